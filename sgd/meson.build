@@ -46,7 +46,7 @@ sgd_model_lib = static_library('hogwild_sgd_model',
   dependencies: [sgd_learn_dep, eigen])
 sgd_model_dep = declare_dependency(link_with: sgd_model_lib, dependencies: sgd_learn_dep)
 
-# What `hogwild train` and nodes have in common. It has no network protocol.
+# The code that `hogwild train` and nodes share. It contains no network protocol.
 sgd_job_lib = static_library('hogwild_sgd_job',
   files(
     'sampling/block_counts.cpp', 'sampling/block_sampler.cpp', 'sampling/segment_sampler.cpp',

@@ -1,7 +1,9 @@
 #!/bin/sh
-# Makes the Debian package of a static program; needs dpkg-deb alone. Part of release.sh.
+# Builds the Debian package from a static program. release.sh calls this script. It needs only dpkg-deb.
 #
-#   build-deb.sh PROGRAM BUILD/daemon COPYRIGHT VERSION DIRECTORY     (BUILD has the manual page and completions)
+#   build-deb.sh PROGRAM MANUAL_DIRECTORY COPYRIGHT_FILE VERSION OUTPUT_DIRECTORY
+#
+# MANUAL_DIRECTORY holds the manual page and the shell completions.
 set -eu
 
 program=$1
@@ -18,7 +20,7 @@ trap 'exit 130' INT
 trap 'exit 143' TERM
 chmod 755 "$root"
 
-install_file() { # MODE FROM TO
+install_file() { # MODE SOURCE DESTINATION
   mkdir -p "$root/$(dirname -- "$3")"
   install -m "$1" "$2" "$root/$3"
 }
@@ -46,11 +48,12 @@ Depends: adduser
 Recommends: ca-certificates
 Section: science
 Priority: optional
-Description: swarm of daemons that trains linear models on sparse data
- Start it on some machines, point each at any other, and they train a support
- vector machine or a logistic regression together. Nobody is in charge: nodes
- join, leave and are killed at any moment, and when the run ends every node
- holds the same model, bit for bit. Each node serves an HTTP API.
+Description: distributed trainer for linear models on sparse data
+ Start hogwild on several machines and point each node at any other. The nodes
+ train a support vector machine, a logistic regression or a linear regression
+ together, without a central server. Nodes may join, leave or crash at any
+ time. At the end of a run, all nodes hold the same model, bit for bit. Each
+ node serves an HTTP API.
 CONTROL
 
 (cd "$root" && find . -type f ! -path './DEBIAN/*' -printf '%P\n' | sort | xargs md5sum) >"$root/DEBIAN/md5sums"

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Makes what people install without a compiler: a static program, a Debian package, an image and a Python wheel.
+# Builds the release files: a static program, a Debian package, a container image and a Python wheel.
 #
 #   sh daemon/packaging/release.sh [DIRECTORY]      ./release by default
 #
@@ -40,7 +40,7 @@ if [ "${CI:-}" = true ]; then werror=true; fi
 compile "$release_build" daemon/hogwild.1 daemon/hogwild.bash daemon/_hogwild
 
 version=$("$release_build/daemon/hogwild" --version | cut -d ' ' -f 2)
-if [ -f "$release/SHA256SUMS" ]; then (cd "$release" && cut -c 67- SHA256SUMS | xargs rm -f --); fi # an earlier release
+if [ -f "$release/SHA256SUMS" ]; then (cd "$release" && cut -c 67- SHA256SUMS | xargs rm -f --); fi # deletes an earlier release
 program=$release/hogwild-$version-linux-$(uname -m)
 install -m 755 "$release_build/daemon/hogwild" "$program"
 

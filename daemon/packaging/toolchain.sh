@@ -2,8 +2,8 @@
 # Functions that set up a compiler and the libraries, and build with them. run.sh and the test scripts source this file
 # after they have set $repository to the root of the checkout.
 #
-# prepare_toolchain takes the first of these that works:
-#   1. what is installed;
+# prepare_toolchain uses the first of these that works:
+#   1. the compiler and libraries that are already installed;
 #   2. Debian's packages, installed as root or with sudo. Boost is unpacked into build/boost if it conflicts;
 #   3. the conda-forge environment of environment.yml, in build/conda.
 # Nothing here removes a package, and none of the packages has a service.
@@ -35,7 +35,7 @@ prepare_apt() {
     apt_state=unusable
     if has_command apt-get && as_root true 2>/dev/null; then
       apt_state=ready
-      as_root apt-get update -qq -o DPkg::Lock::Timeout=300 || say 'apt-get update failed; using the package lists that are here.'
+      as_root apt-get update -qq -o DPkg::Lock::Timeout=300 || say 'apt-get update failed; using the existing package lists.'
     fi
   fi
   [ "$apt_state" = ready ]
@@ -78,7 +78,7 @@ unpack_packages() (
   mv -T files "$directory" 2>/dev/null || [ -d "$directory" ] # another run may have been faster
 )
 
-# ---- What the build needs -------------------------------------------------------------------------------------------
+# ---- Build dependencies ---------------------------------------------------------------------------------------------
 
 # Debian 12's default Boost is 1.74, which has no Boost.JSON.
 boost_version=
@@ -120,11 +120,11 @@ provide_boost() {
     install_packages $boost_packages
   else
     unpack_packages "$build/boost" $boost_packages || return 1
-    find "$build/boost" -xtype l -delete # links to shared libraries that are not there; Meson then takes the static ones
+    find "$build/boost" -xtype l -delete # dangling links to shared libraries; without them, Meson uses the static ones
   fi
 }
 
-# Completes the system's toolchain with Debian's packages. If that fails, $missing names what is still missing.
+# Completes the system's toolchain with Debian's packages. On failure, $missing lists the packages that are still missing.
 # shellcheck disable=SC2086 # lists of names
 prepare_system_toolchain() {
   missing=$(list_missing_packages | xargs)
@@ -138,7 +138,7 @@ prepare_system_toolchain() {
   fi
 }
 
-# Creates the environment in build/conda unless it is there, and puts it on PATH.
+# Creates the environment in build/conda unless it is up to date, and puts it on PATH.
 prepare_conda_toolchain() {
   environment=$build/conda
   if ! cmp -s "$repository/environment.yml" "$environment/environment.yml"; then
@@ -155,7 +155,7 @@ prepare_conda_toolchain() {
   [ -f "$chart_js" ] || npm install --silent --no-save --ignore-scripts --prefix "$environment" chart.js@3.9.1 || :
 }
 
-# Makes sure that the compiler and all libraries are there, or ends the script with a message that says how to get them.
+# Provides the compiler and all libraries, or exits with a message that explains how to get them.
 # TOOLCHAIN=conda asks for the conda-forge environment. A checkout that has this environment keeps using it.
 prepare_toolchain() {
   mkdir -p "$build" || die 1 "cannot write to $build"
@@ -180,7 +180,7 @@ hogwild needs g++ 12, Meson 1.0 and Boost 1.81, or newer ones. Do one of these, 
 
 # ---- Building -------------------------------------------------------------------------------------------------------
 
-# Succeeds if the libraries are installed in the form that a static program needs, as they are on Debian.
+# Succeeds if static versions of the libraries are installed, as they are on Debian.
 # shellcheck disable=SC2046 # a list of flags
 can_link_statically() {
   [ "$toolchain" = system ] && echo 'int main() {}' |
@@ -232,9 +232,9 @@ compile() (
 )
 
 # build_targets TARGET...: prepares the toolchain, and builds the targets in build/. The program is daemon/hogwild.
-# Scripts that start together build one after the other.
+# A lock serialises concurrent builds in one checkout.
 build_targets() {
-  mkdir -p "$build" || die 1 "cannot write to $build; BINARY=FILE uses a program that is there already"
+  mkdir -p "$build" || die 1 "cannot write to $build; set BINARY=FILE to use an existing program"
   exec 9>"$build/run.lock"
   if ! flock -n 9; then
     say 'Waiting for another build in this checkout'

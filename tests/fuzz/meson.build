@@ -1,4 +1,4 @@
-# Fuzz targets for everything that an unauthenticated peer can send. corpus/NAME holds the inputs that each starts from.
+# Fuzz targets for all input that an unauthenticated peer can send. corpus/NAME holds each target's seed inputs.
 fuzz_targets = {
   'encryption': [['fuzz_encryption.cpp'], node_core_dep],
   'node': [['fuzz_node.cpp', '../sim/sim_cluster.cpp', '../sim/sim_node.cpp'], node_core_dep],

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Fuzzes everything that an unauthenticated peer can send, guided by coverage: sh tests/fuzz/run.sh [SECONDS]
+# Runs coverage-guided fuzzers on all input that an unauthenticated peer can send: sh tests/fuzz/run.sh [SECONDS]
 # All targets run in parallel, for 60 seconds by default. A finding is printed with the file of its input, and the exit
 # code is 1. After you fix it, add that file to tests/fuzz/corpus, which the sanitizers tier replays.
 # Needs clang++ 16 or later with libFuzzer (Debian: clang-16 libclang-rt-16-dev); CXX names another one.

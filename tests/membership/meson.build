@@ -4,6 +4,6 @@ membership_test = executable('membership_test',
   dependencies: [membership_dep, boost_test], cpp_args: unoptimized,
   link_with: static_library('membership_sim', 'sim_cluster.cpp', dependencies: membership_dep))
 
-# Changed and forged messages, from seeds: HOGWILD_FUZZ_CASES many of each kind, or HOGWILD_FUZZ_SECONDS.
+# Sends mutated and forged messages. HOGWILD_FUZZ_CASES sets the number of each kind, or HOGWILD_FUZZ_SECONDS the duration.
 membership_fuzz_test = executable('membership_fuzz_test', ['main.cpp', 'wire_fuzz_test.cpp'],
   dependencies: [membership_dep, boost_test], cpp_args: unoptimized, include_directories: root_include)

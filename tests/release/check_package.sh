@@ -1,9 +1,9 @@
 #!/bin/sh
 # Installs, upgrades, removes and purges the Debian package: sh tests/release/check_package.sh [PACKAGE.deb]
 #
-# The package in ./release by default. The script works on a copy of this Debian system, an overlay that vanishes with its
-# mount namespace. It needs root, and test_released_files.py runs it.
-# shellcheck disable=SC2015,SC2016 # A && B || C, where B cannot fail or should end it too; a format of dpkg-query
+# The default is the package in ./release. The script works in an overlay of this Debian system, which disappears with its
+# mount namespace. It needs root. test_released_files.py runs it.
+# shellcheck disable=SC2015,SC2016 # in A && B || C, a failure of B should also run C; ${Version} is for dpkg-query
 set -eu
 
 [ "$(id -u)" -eq 0 ] || { echo 'needs root'; exit 77; }
@@ -18,7 +18,7 @@ fail() {
 }
 inside() { chroot "$root" env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin DEBIAN_FRONTEND=noninteractive "$@"; }
 
-[ -f "$package" ] || fail "$package is not there; sh daemon/packaging/release.sh makes it"
+[ -f "$package" ] || fail "$package does not exist; build it with sh daemon/packaging/release.sh"
 mount -t tmpfs tmpfs "$work"
 mkdir "$work/changes" "$work/overlay" "$root"
 mount -t overlay overlay -o "lowerdir=/,upperdir=$work/changes,workdir=$work/overlay" "$root"
@@ -26,10 +26,10 @@ mount -t proc proc "$root/proc"
 mount --bind /dev "$root/dev"
 before=$(cd "$root" && find etc usr var/lib/hogwild -name '*hogwild*' 2>/dev/null || :)
 [ -z "$before" ] || fail "the root is not clean: $before"
-# What is installed here must not help: the program runs alone in an empty root (test_released_files.py).
+# The package must not depend on libraries. test_released_files.py checks that the program runs in an empty root.
 [ "$(dpkg-deb -f "$package" Depends)" = adduser ] || fail 'the package needs more than adduser'
 
-# The next version: the same files under another number.
+# Repack the same files with a higher version number, to test an upgrade.
 dpkg-deb -R "$package" "$work/next"
 sed -i 's/^Version: .*/Version: 99.0/' "$work/next/DEBIAN/control"
 dpkg-deb --root-owner-group -Znone -b "$work/next" "$work/next.deb" >/dev/null
@@ -38,23 +38,23 @@ cp "$package" "$root/tmp/first.deb"
 mv "$work/next.deb" "$root/tmp/next.deb"
 inside dpkg --no-triggers -i /tmp/first.deb >/dev/null
 inside hogwild --version | grep -q '^hogwild ' || fail 'the program does not run'
-[ "$(stat -c %U:%a "$root/etc/hogwild" 2>/dev/null | cut -d : -f 2)" = 750 ] || fail 'the mode of /etc/hogwild'
-inside getent passwd hogwild | grep -q nologin || fail 'the user hogwild has a shell, or is not there'
-# The service's command, as its user, with the file as it comes; it trains when it is given data.
+[ "$(stat -c %U:%a "$root/etc/hogwild" 2>/dev/null | cut -d : -f 2)" = 750 ] || fail '/etc/hogwild does not have mode 750'
+inside getent passwd hogwild | grep -q nologin || fail 'the user hogwild is missing or has a login shell'
+# Run the service's command as the service's user, with the packaged configuration file and some data.
 inside setpriv --reuid=hogwild --regid=hogwild --init-groups timeout 5 hogwild node --config /etc/hogwild/hogwild.toml \
   --train 'synth:rcv1?n=2000' --test 'synth:rcv1?n=500&part=test' --on-finish exit --http 127.0.0.1:0 --gossip 127.0.0.1:0 \
-  >"$work/node" 2>&1 || { cat "$work/node"; fail 'the node of the service'; }
+  >"$work/node" 2>&1 || { cat "$work/node"; fail "the service's command failed"; }
 [ -f "$root/var/lib/hogwild/out/model.liblinear" ] || fail 'no model in /var/lib/hogwild/out'
 
 echo '# a line of the administrator' >>"$root/etc/hogwild/hogwild.toml"
 inside dpkg --no-triggers -i /tmp/next.deb >/dev/null
-[ "$(inside dpkg-query -W -f '${Version}' hogwild)" = 99.0 ] || fail 'the upgrade'
+[ "$(inside dpkg-query -W -f '${Version}' hogwild)" = 99.0 ] || fail 'the upgrade did not install version 99.0'
 grep -q 'a line of the administrator' "$root/etc/hogwild/hogwild.toml" || fail 'the upgrade changed the configuration'
-[ -f "$root/var/lib/hogwild/out/model.liblinear" ] || fail 'the upgrade took the model'
+[ -f "$root/var/lib/hogwild/out/model.liblinear" ] || fail 'the upgrade deleted the model'
 
 inside dpkg --no-triggers -r hogwild >/dev/null
 [ ! -e "$root/usr/bin/hogwild" ] || fail 'the program is still there after removal'
-[ -f "$root/etc/hogwild/hogwild.toml" ] && [ -d "$root/var/lib/hogwild" ] || fail 'removal took more than the program'
+[ -f "$root/etc/hogwild/hogwild.toml" ] && [ -d "$root/var/lib/hogwild" ] || fail 'removal deleted the configuration or the state'
 inside dpkg --no-triggers -P hogwild >/dev/null 2>&1
 left=$(cd "$root" && find etc lib/systemd usr var/lib/hogwild -name '*hogwild*' 2>/dev/null || :)
 [ -z "$left" ] || fail "left after purge: $left"

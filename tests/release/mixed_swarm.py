@@ -10,7 +10,7 @@ ARM = pathlib.Path(os.environ["E2E_ARM"])
 
 class MixedSwarm(SwarmTest):
     def train(self, programs, *arguments):
-        """The digest of a run that has a node of each program."""
+        """Trains with one node per program, checks that the nodes agree, and returns their state digest."""
         common = [*DATA, "--expect", len(programs), "--epochs", 2, "--instructions", "portable", *arguments]
         nodes = []
         for number, program in enumerate(programs, 1):

@@ -10,7 +10,7 @@ TIMEOUT_SECONDS = 1800  # some commands compile the program
 
 
 def run(*command, **variables):
-    """Runs a command with additional environment variables. Its errors are part of the result's `stdout`."""
+    """Runs a command with additional environment variables. The result's `stdout` includes its standard error."""
     environment = clean_environment(PIP_DISABLE_PIP_VERSION_CHECK="1", **variables)
     environment.pop("PYTHONPATH", None)  # only what a test has installed may be imported
     return subprocess.run(

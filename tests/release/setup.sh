@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # Installs what the release tier needs. tests/run.sh sources this file, after daemon/packaging/toolchain.sh.
-# If something cannot be installed, the tests say what they miss.
+# If something cannot be installed, the tests report what is missing.
 
 install_packages buildah ca-certificates git mmdebstrap python3-venv || :
 

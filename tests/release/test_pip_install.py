@@ -8,7 +8,7 @@ from release_support import assert_trains, check_output, create_venv, run
 
 from support import REPOSITORY
 
-# With the warnings of run.sh, the compiler's commands are equal, and ccache has their results.
+# Use the same warning flags as run.sh, so that ccache can reuse its object files.
 WERROR = ["--config-settings=setup-args=--werror"] if os.environ.get("CI") == "true" else []
 
 

@@ -31,7 +31,7 @@ sgd_run_test = executable('sgd_run_test', 'main.cpp',
     'run/run_test.cpp', 'run/send_window_test.cpp', 'run/settings_merge_test.cpp', 'run/snapshot_test.cpp', 'run/steps_test.cpp',
     'run/timeouts_test.cpp', 'run/transfer_test.cpp'),
   dependencies: [sgd_run_dep, boost_test], cpp_args: unoptimized)
-# A program of its own, because it counts all allocations of the process.
+# This is a separate program, because it counts all allocations of the process.
 sgd_replica_allocation_test = executable('sgd_replica_allocation_test', 'main.cpp',
   'replica/allocation_test.cpp',
   dependencies: [sgd_run_dep, boost_test], cpp_args: unoptimized)

@@ -52,7 +52,7 @@ summarize() {
 
 # ---- Set-up ---------------------------------------------------------------------------------------------------------
 
-# try_install_packages PACKAGE...: installs Debian packages if it can. Tests whose tools are still missing are skipped.
+# try_install_packages PACKAGE...: installs Debian packages if possible. Tests whose tools are still missing are skipped.
 try_install_packages() {
   install_packages "$@" || say "Could not install all of: $*"
 }
@@ -73,7 +73,7 @@ create_venv() {
 
 # pip_install REQUIREMENTS_FILE
 pip_install() {
-  say "Installing into $venv what is missing of $1"
+  say "Installing the missing packages of $1 into $venv"
   "$venv/bin/python" -m pip install --quiet --disable-pip-version-check --no-compile --retries 1 --requirement "$1"
 }
 
@@ -119,12 +119,12 @@ run_pytest() {
   "$venv/bin/python" -m pytest "--junitxml=$reports/pytest.xml" "$@"
 }
 
-# Runs pytest so that tests can create network namespaces. Root can anyway; others need a user namespace.
+# Runs pytest so that tests can create network namespaces. Users other than root need a user namespace for that.
 run_pytest_with_namespaces() {
   # shellcheck disable=SC2016 # the inner shell expands it
   loopback_up='PATH=$PATH:/usr/sbin:/sbin ip link set lo up'
   if [ "$(id -u)" -ne 0 ] && unshare --map-root-user --net --mount sh -c "$loopback_up" 2>/dev/null; then
-    # pytest would take /tmp/pytest-of-root, which may belong to the real root.
+    # By default pytest would use /tmp/pytest-of-root, which may belong to the real root.
     unshare --map-root-user --net --mount sh -c "$loopback_up"' && exec "$@"' sh \
       "$venv/bin/python" -m pytest "--basetemp=$build/pytest-tmp" "--junitxml=$reports/pytest.xml" "$@"
   else

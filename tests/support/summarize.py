@@ -27,7 +27,7 @@ def read_outcomes(report):
 
 
 def read_step_outcomes(directory):
-    """Returns the outcomes of a step. A step without reports is one test, and a bad exit status is always a failure."""
+    """Returns the outcomes of a step. A step without reports is one test, and a nonzero exit status is a failure."""
     outcomes = [outcome for report in sorted(directory.glob("*.xml")) for outcome in read_outcomes(report)]
     status = directory / "status"
     if not status.exists() or int(status.read_text()) != 0:
