@@ -27,7 +27,7 @@ from support import (
     wait_until,
 )
 
-VERSION = int(re.search(r"kProtocolVersion = (\d+)", (REPOSITORY / "daemon" / "host" / "version.hpp").read_text())[1])
+VERSION = int(re.search(r"kProtocolVersion = (\d+)", (REPOSITORY / "daemon" / "os" / "version.hpp").read_text())[1])
 
 
 def sockets_of(pid):
