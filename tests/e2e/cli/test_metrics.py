@@ -8,100 +8,102 @@ import statistics
 from support import SIGTERM, SwarmTest, hogwild, trained
 
 
-def made_rows(count, seed, share):
+def generate_rows(count, seed, positive_rate):
     """Two classes, a `share` of the rows positive, told apart by 20 of 120 words, and not always."""
-    draw = random.Random(seed)
+    rng = random.Random(seed)
     lines = []
     for _ in range(count):
-        is_positive = draw.random() < share
+        is_positive = rng.random() < positive_rate
         ids = {
-            draw.randrange(1, 11) + (10 if draw.random() < 0.3 else 0)
-            if is_positive and draw.random() < 0.8
-            else draw.randrange(11, 31)
+            rng.randrange(1, 11) + (10 if rng.random() < 0.3 else 0)
+            if is_positive and rng.random() < 0.8
+            else rng.randrange(11, 31)
             for _ in range(4)
         }
-        ids |= {31 + draw.randrange(90) for _ in range(6)}
+        ids |= {31 + rng.randrange(90) for _ in range(6)}
         lines.append(("1" if is_positive else "-1") + "".join(f" {i}:0.35" for i in sorted(ids)) + "\n")
     return "".join(lines)
 
 
-class Measures(SwarmTest):
+class Metrics(SwarmTest):
     def setUp(self):
         super().setUp()
-        self.test = self.write("test.svm", made_rows(2000, 2, 0.05))
-        self.data = ["--train", self.write("train.svm", made_rows(8000, 1, 0.05)), "--test", self.test]
+        self.test = self.write("test.svm", generate_rows(2000, 2, 0.05))
+        self.data = ["--train", self.write("train.svm", generate_rows(8000, 1, 0.05)), "--test", self.test]
         self.labels = [int(line.split()[0]) for line in self.test.read_text().splitlines()]
 
     def fit(self, *arguments, model="m"):
         return trained(*self.data, "--seed", 1, "--threads", 1, "--model", self.directory / model, *arguments)
 
-    def predict(self, form, model="m"):
+    def predict(self, output_flag, model="m"):
         """The predicted labels, the score or the probability of the positive class in each row, and the measures."""
         report = self.directory / "predicted.json"
         lines = hogwild(
-            "predict", "--model", self.directory / model, "--data", self.test, "--report", report, form
+            "predict", "--model", self.directory / model, "--data", self.test, "--report", report, output_flag
         ).stdout.splitlines()
-        labels, numbers = zip(*((int(words[0]), float(words[1].removeprefix("1:"))) for words in map(str.split, lines)))
-        return labels, numbers, json.loads(report.read_text())["measures"]
+        labels, values = zip(
+            *((int(fields[0]), float(fields[1].removeprefix("1:"))) for fields in map(str.split, lines))
+        )
+        return labels, values, json.loads(report.read_text())["measures"]
 
     def log_loss(self, probabilities):
         return -statistics.mean(math.log(p if label == 1 else 1 - p) for p, label in zip(probabilities, self.labels))
 
-    def test_a_logistic_model_has_probabilities_and_the_measures_of_scikit_learn(self):
-        facts = self.fit("--loss", "logistic")
+    def test_a_logistic_model_has_probabilities_and_its_metrics_match_scikit_learn(self):
+        report = self.fit("--loss", "logistic")
         _, scores, _ = self.predict("--scores")
-        said, probabilities, measures = self.predict("--probabilities")
-        self.assertEqual([facts["measures"], facts["calibration_rows"]], [measures, 0])
-        self.assertAlmostEqual(measures["log_loss"], facts["test_loss"], places=6)
+        predictions, probabilities, reported = self.predict("--probabilities")
+        self.assertEqual([report["measures"], report["calibration_rows"]], [reported, 0])
+        self.assertAlmostEqual(reported["log_loss"], report["test_loss"], places=6)
         for probability, score in zip(probabilities, scores):
             self.assertAlmostEqual(probability, 1 / (1 + math.exp(-score)))
         try:
             from sklearn import metrics
         except ImportError:
             self.skipTest("scikit-learn is not here")
-        self.assertEqual(measures["confusion"], metrics.confusion_matrix(self.labels, said).tolist())
-        self.assertGreater(measures["recall"], 0)
+        self.assertEqual(reported["confusion"], metrics.confusion_matrix(self.labels, predictions).tolist())
+        self.assertGreater(reported["recall"], 0)
         for name, value in [
-            ("precision", metrics.precision_score(self.labels, said)),
-            ("recall", metrics.recall_score(self.labels, said)),
-            ("f1", metrics.f1_score(self.labels, said)),
-            ("macro_f1", metrics.f1_score(self.labels, said, average="macro")),
-            ("balanced_accuracy", metrics.balanced_accuracy_score(self.labels, said)),
+            ("precision", metrics.precision_score(self.labels, predictions)),
+            ("recall", metrics.recall_score(self.labels, predictions)),
+            ("f1", metrics.f1_score(self.labels, predictions)),
+            ("macro_f1", metrics.f1_score(self.labels, predictions, average="macro")),
+            ("balanced_accuracy", metrics.balanced_accuracy_score(self.labels, predictions)),
             ("majority_accuracy", self.labels.count(-1) / 2000),
             ("roc_auc", metrics.roc_auc_score(self.labels, scores)),
             ("log_loss", metrics.log_loss(self.labels, probabilities)),
         ]:
-            self.assertAlmostEqual(measures[name], value, places=7, msg=name)
+            self.assertAlmostEqual(reported[name], value, places=7, msg=name)
 
-    def test_a_hinge_model_gets_probabilities_from_rows_that_it_never_saw(self):
+    def test_a_hinge_model_is_calibrated_on_held_out_rows(self):
         self.assertIsNone(self.fit()["measures"]["log_loss"])
         for model in ["m", "m.bin"]:
-            facts = self.fit("--probabilities", model=model)
+            report = self.fit("--probabilities", model=model)
         self.assertEqual(
-            (facts["rows"], facts["calibration_rows"], facts["updates"]), (8000, 800, round(facts["epochs"]) * 7200)
+            (report["rows"], report["calibration_rows"], report["updates"]), (8000, 800, round(report["epochs"]) * 7200)
         )
-        _, probabilities, measures = self.predict("--probabilities")
-        self.assertEqual(self.predict("--probabilities", "m.bin")[1:], (probabilities, facts["measures"]))
-        self.assertAlmostEqual(measures["log_loss"], self.log_loss(probabilities), places=6)
-        share = self.labels.count(1) / 2000
+        _, probabilities, reported = self.predict("--probabilities")
+        self.assertEqual(self.predict("--probabilities", "m.bin")[1:], (probabilities, report["measures"]))
+        self.assertAlmostEqual(reported["log_loss"], self.log_loss(probabilities), places=6)
+        positive_rate = self.labels.count(1) / 2000
         self.assertLess(
-            measures["log_loss"], 0.8 * self.log_loss([share] * 2000)
+            reported["log_loss"], 0.8 * self.log_loss([positive_rate] * 2000)
         )  # 1 / (1 + e^-score) is worse than that
-        self.assertAlmostEqual(statistics.mean(probabilities), share, delta=0.02)
+        self.assertAlmostEqual(statistics.mean(probabilities), positive_rate, delta=0.02)
 
-    def test_nodes_hold_one_calibrated_model(self):
+    def test_all_nodes_end_with_the_same_calibrated_model(self):
         arguments = [*self.data, "--epochs", 5, "--on-finish", "serve"]
         nodes = self.start_together(
             [*arguments, "--probabilities"], arguments
         )  # the second one takes the run's setting
         result, _ = (node.await_finished()["result"] for node in nodes)
-        (answer,) = {node.text("/v1/predict?probabilities", "POST", made_rows(50, 3, 0.5)) for node in nodes}
-        self.assertRegex(answer, r"\A(-?1 1:[\d.e-]+ -1:[\d.e-]+\n){50}\Z")
+        (response,) = {node.text("/v1/predict?probabilities", "POST", generate_rows(50, 3, 0.5)) for node in nodes}
+        self.assertRegex(response, r"\A(-?1 1:[\d.e-]+ -1:[\d.e-]+\n){50}\Z")
         for node in nodes:
             node.signal(SIGTERM)
-        measures = self.assert_same_result(nodes, accuracy=0.9)["result"]["measures"]
-        self.assertEqual([measures, measures["rows"]], [nodes[1].report()["result"]["measures"], 2000])
+        reported = self.assert_same_result(nodes, accuracy=0.9)["result"]["measures"]
+        self.assertEqual([reported, reported["rows"]], [nodes[1].report()["result"]["measures"], 2000])
         for key in ["majority_accuracy", "balanced_accuracy", "f1", "roc_auc", "log_loss"]:
-            self.assertEqual(result[key], measures[key])
-        self.assertEqual(self.predict("--probabilities", "node-1/model.liblinear")[2], measures)
+            self.assertEqual(result[key], reported[key])
+        self.assertEqual(self.predict("--probabilities", "node-1/model.liblinear")[2], reported)
         self.assertRegex((nodes[0].out / "report.html").read_text(), r'<th scope="row">-1</th><td>\d+</td><td>\d+</td>')

@@ -37,7 +37,7 @@ signal.signal(SIGHUP, signal.SIG_DFL)  # `nohup` in front of the tests must not 
 ROWS = "".join(f"{1 if i % 2 else -1} {i % 2 + 1}:1 {i % 7 + 3}:0.5\n" for i in range(3000))
 
 
-def has_ended(process):
+def has_exited(process):
     """Returns true if the process with this /proc directory is gone or a zombie. Not every container reaps orphans."""
     try:
         return "State:\tZ" in (process / "status").read_text()
@@ -46,13 +46,13 @@ def has_ended(process):
 
 
 @pytest.mark.timing
-class Endings(SwarmTest):
+class Termination(SwarmTest):
     def setUp(self):
         super().setUp()
         self.data, self.model = self.write("data.svm", ROWS), self.directory / "model"
         self.endless = ["train", self.data, "--epochs", "1000000"]
 
-    def test_a_signal_ends_each_command_and_leaves_no_file(self):
+    def test_a_signal_terminates_each_command_and_leaves_no_file(self):
         hogwild("train", self.data, "--model", self.model, "--epochs", 1)
         for number in [SIGINT, SIGTERM, SIGHUP]:
             for command in [
@@ -66,8 +66,8 @@ class Endings(SwarmTest):
                 self.assertEqual(process.wait(scaled(AT_ONCE)), 128 + number, command)
         self.assertEqual(sorted(os.listdir(self.directory)), ["data.svm", "model"])
 
-    def test_ctrl_c_keeps_the_model_so_far_and_says_what_is_saved(self):
-        for arguments, said in [
+    def test_ctrl_c_saves_the_current_model_and_reports_what_was_saved(self):
+        for arguments, message in [
             (["train", "-", "--model", self.model], "nothing was saved"),
             (self.endless, "the model was not saved"),
             ([*self.endless, "--model", self.model], f"{self.model} has the model so far"),
@@ -78,12 +78,12 @@ class Endings(SwarmTest):
             else:
                 wait_until(lambda lines=process.stdout: " 100.00 " in lines.readline(), "it trains")
             process.send_signal(SIGINT)
-            self.assertIn(said, process.communicate(timeout=scaled(AT_ONCE))[1])
-            self.assertEqual([process.returncode, self.model.exists()], [130, "so far" in said])
+            self.assertIn(message, process.communicate(timeout=scaled(AT_ONCE))[1])
+            self.assertEqual([process.returncode, self.model.exists()], [130, "so far" in message])
 
     @pytest.mark.system
     @needs_root
-    def test_the_first_process_of_a_container_can_be_stopped(self):
+    def test_pid_1_of_a_container_can_be_stopped_by_a_signal(self):
         for number in [SIGINT, SIGTERM]:
             with subprocess.Popen(
                 ["unshare", "--pid", "--kill-child", HOGWILD, *self.endless],
@@ -95,11 +95,11 @@ class Endings(SwarmTest):
                 os.kill(int(pathlib.Path(f"/proc/{outer.pid}/task/{outer.pid}/children").read_text()), number)
                 self.assertEqual(outer.wait(scaled(AT_ONCE)), 128 + number)
 
-    def test_ends_with_its_parent_if_asked(self):
+    def test_exit_with_parent_exits_when_the_parent_dies(self):
         for command in [["train"], ["node", *ANY_PORTS]]:
-            words = [HOGWILD, *command, "--train", TEST, "--max-time", "60s", "--exit-with-parent"]
+            arguments = [HOGWILD, *command, "--train", TEST, "--max-time", "60s", "--exit-with-parent"]
             with subprocess.Popen(
-                ["sh", "-c", '"$@" >/dev/null 2>&1 & echo $!; wait', "sh", *words],
+                ["sh", "-c", '"$@" >/dev/null 2>&1 & echo $!; wait', "sh", *arguments],
                 stdout=subprocess.PIPE,
                 env=clean_environment(),
                 cwd=self.directory,
@@ -108,9 +108,9 @@ class Endings(SwarmTest):
                 wait_until(lambda process=process: len(os.listdir(process / "task")) > 2, "it is past its start")
                 self.assertTrue(process.exists(), "it ended before its parent")
                 parent.kill()
-            wait_until(lambda: has_ended(process), "it ended", limit=30)
+            wait_until(lambda: has_exited(process), "it ended", limit=30)
 
-    def test_a_cache_that_becomes_shorter_while_it_is_used_is_3_and_named(self):
+    def test_a_cache_truncated_during_training_is_reported_with_exit_code_3(self):
         shrinking = shutil.copy(TRAIN, self.directory)
         process = self.spawn("train", shrinking, "--epochs", 1000000)
         process.stdout.readline()  # it trains
@@ -119,39 +119,41 @@ class Endings(SwarmTest):
         self.assertEqual(process.returncode, 3)
 
 
-class Reading(SwarmTest):
-    def test_the_version_names_the_commit(self):
+class InputAndResources(SwarmTest):
+    def test_the_version_includes_the_commit(self):
         commit = r" \([0-9a-f]{7,}(-dirty)?\)" if (REPOSITORY / ".git").exists() and shutil.which("git") else ""
         self.assertRegex(hogwild("--version").stdout, rf"^hogwild \d+\.\d+\.\d+{commit}\n$")
 
-    def test_only_a_terminal_has_a_live_line_while_rows_come_and_it_goes_away(self):
+    def test_loading_progress_is_shown_only_on_a_terminal_and_is_erased_afterwards(self):
         rows = self.write("rows.svm", synthetic_rows(3000))
-        slowly = f"(head -n 2999 {rows}; sleep 0.7; tail -n 1 {rows}) | hogwild data info -"
-        with Terminal(["sh", "-c", f"{slowly} >/dev/null"]) as terminal:
+        slow_pipeline = f"(head -n 2999 {rows}; sleep 0.7; tail -n 1 {rows}) | hogwild data info -"
+        with Terminal(["sh", "-c", f"{slow_pipeline} >/dev/null"]) as terminal:
             self.assertEqual(terminal.end(), 0)
             self.assertRegex(
                 terminal.read(), r"\rloading: 0\.00 GB, 0\.0 million rows, 0\.0\d GB/s\x1b\[K(?s:.*)\r\x1b\[K$"
             )
-        self.assertRegex(shell(f"{slowly} 2>&1"), r"\Aname .*\nrows 3000\n")
+        self.assertRegex(shell(f"{slow_pipeline} 2>&1"), r"\Aname .*\nrows 3000\n")
 
-    def test_training_takes_the_memory_that_is_stated_and_not_much_less(self):
+    def test_peak_memory_is_close_to_the_documented_estimate(self):
         """The refusal of what does not fit stands on this figure: docs/data.md, "Memory"."""
         features = 1_000_000
         rows = self.write(
             "rows.svm",
             [f"{row % 2} " + " ".join(f"{250 * row + i + 1}:0.06" for i in range(250)) + "\n" for row in range(4000)],
         )
-        held_by_rows = features * (8 + 8 + 8)  # each feature comes once: an entry, its number, its mean square
-        program = 50 << 20  # and what the allocator holds
+        row_bytes = features * (8 + 8 + 8)  # each feature comes once: an entry, its number, its mean square
+        overhead_bytes = 50 << 20  # and what the allocator holds
         # A process counts the memory that its parent had at the start, so the parent is a small one.
         measure = "from resource import *; import os, sys; assert not os.system(sys.argv[1]); print(getrusage(RUSAGE_CHILDREN).ru_maxrss)"
         for threads in [1, 2]:
             train = f"hogwild train {rows} --threads {threads} --epochs 2 --log-level 0 --model {self.directory}/m.bin"
             peak = 1024 * int(shell(shlex.join([sys.executable, "-S", "-c", measure, train])))
-            stated = features * (72 + 16 * threads)
-            self.assertTrue(stated / 2 < peak < stated + held_by_rows + program, (threads, peak))
+            documented_bytes = features * (72 + 16 * threads)
+            self.assertTrue(
+                documented_bytes / 2 < peak < documented_bytes + row_bytes + overhead_bytes, (threads, peak)
+            )
 
-    def test_compressed_sparse_rows_are_the_same_set_as_their_text(self):
+    def test_binary_csr_input_is_equivalent_to_text(self):
         lines = synthetic_rows(3000)
         starts, features, values, labels = array("Q", [0]), array("I"), array("f"), array("f")
         for label, *entries in map(str.split, lines):

@@ -18,10 +18,10 @@ import subprocess
 
 from support import LIMIT_SECONDS, SwarmTest, clean_environment, scaled
 
-CASES = pathlib.Path(__file__).parent / "transcripts"
+TRANSCRIPTS = pathlib.Path(__file__).parent / "transcripts"
 
 
-def steps_of(text):
+def parse_steps(text):
     """[(head, [line, ...]), ...] of a case."""
     steps = []
     for line in text.splitlines():
@@ -32,14 +32,14 @@ def steps_of(text):
     return steps
 
 
-def content_of(lines, form):
-    if form == ["escaped"]:
+def encode_file(lines, modifiers):
+    if modifiers == ["escaped"]:
         return "".join(lines).encode("latin-1", "backslashreplace").decode("unicode_escape").encode("latin-1")
     return "".join(line + "\n" for line in lines).encode()
 
 
-def check(test, command, lines):
-    ended = subprocess.run(
+def check_command(test, command, lines):
+    completed = subprocess.run(
         command,
         shell=True,
         cwd=test.directory,
@@ -52,35 +52,35 @@ def check(test, command, lines):
     )
     lines = [line for line in lines if line]
     code = int(lines.pop()[1:-1]) if lines and re.fullmatch(r"\[\d+\]", lines[-1]) else 0
-    printed = ended.stdout.decode(errors="replace")
+    output = completed.stdout.decode(errors="replace")
     expected = "".join(line + "\n" for line in lines)
-    if not re.fullmatch(".*".join(map(re.escape, expected.split("…"))), printed, re.DOTALL):
-        test.assertEqual(printed, expected, command)
-    test.assertEqual(ended.returncode, code, command + "\n" + printed)
+    if not re.fullmatch(".*".join(map(re.escape, expected.split("…"))), output, re.DOTALL):
+        test.assertEqual(output, expected, command)
+    test.assertEqual(completed.returncode, code, command + "\n" + output)
 
 
-def as_test(text):
+def make_test(text):
     def test(self):
         table = None
-        for head, lines in steps_of(text):
-            name, *form = head.split()[1:]
-            if form == ["each"]:
+        for header, lines in parse_steps(text):
+            name, *modifiers = header.split()[1:]
+            if modifiers == ["each"]:
                 table = name, [line.split(" → ") for line in lines if line]
-            elif head.startswith("--- "):
-                self.write(name, content_of(lines, form))
+            elif header.startswith("--- "):
+                self.write(name, encode_file(lines, modifiers))
             elif table is None:
-                check(self, head[2:], lines)
+                check_command(self, header[2:], lines)
             else:
                 for content, result in table[1]:
-                    self.write(table[0], content_of([content], ["escaped"]))
+                    self.write(table[0], encode_file([content], ["escaped"]))
                     with self.subTest(content):
-                        check(self, head[2:], [line.replace("→", result) for line in lines])
+                        check_command(self, header[2:], [line.replace("→", result) for line in lines])
                 table = None
 
     return test
 
 
-for path in sorted(CASES.glob("*.txt")):
+for path in sorted(TRANSCRIPTS.glob("*.txt")):
     cases = re.findall(r"(?ms)^## (.*?)\n(.*?)(?=^## |\Z)", path.read_text())
-    tests = {"test_" + re.sub(r"\W+", "_", title.lower()): as_test(text) for title, text in cases}
+    tests = {"test_" + re.sub(r"\W+", "_", title.lower()): make_test(text) for title, text in cases}
     globals()[path.stem.title()] = type(path.stem.title(), (SwarmTest,), {**tests, "maxDiff": None})

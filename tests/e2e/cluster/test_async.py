@@ -14,17 +14,17 @@ from support import DATA, ENDLESS, FILES, IDLE, SIGINT, SIGKILL, SIGTERM, TEST, 
 SLOW = ["--rate", 10000, "--max-time", "5s", "--loss-interval", "200ms"]
 
 
-class Undisturbed(SwarmTest):
+class WithoutFailures(SwarmTest):
     @pytest.mark.timing
     @pytest.mark.slow
-    def test_how_seldom_news_is_sent_does_not_slow_a_node_with_a_rate_or_without(self):
+    def test_a_long_broadcast_interval_does_not_slow_training_with_or_without_a_rate_limit(self):
         # Workers take what waits for them in a millisecond: more has to come when they want it, not when news is sent.
-        free = self.start("free", *DATA, "--broadcast-interval", "1s", "--epochs", 100)
-        self.assertLess(self.assert_same_result([free])["result"]["elapsed_seconds"], 20)
-        held = self.start("held", *DATA, "--broadcast-interval", "1s", "--rate", 5000, "--max-time", "3s")
-        self.assertGreater(self.assert_same_result([held])["result"]["updates"], 10_000)
+        unlimited = self.start("free", *DATA, "--broadcast-interval", "1s", "--epochs", 100)
+        self.assertLess(self.assert_same_result([unlimited])["result"]["elapsed_seconds"], 20)
+        limited = self.start("held", *DATA, "--broadcast-interval", "1s", "--rate", 5000, "--max-time", "3s")
+        self.assertGreater(self.assert_same_result([limited])["result"]["updates"], 10_000)
 
-    def test_four_nodes_end_with_one_model_and_each_writes_every_file(self):
+    def test_four_nodes_end_with_the_same_model_and_each_writes_all_files(self):
         nodes = self.start_swarm(4, "--epochs", 5)
         report = self.assert_same_result(nodes)
         self.assertGreaterEqual(report["result"]["updates"], 5 * 20000)
@@ -52,7 +52,7 @@ class Undisturbed(SwarmTest):
             self.assertGreaterEqual(page.count("<svg "), 2)
             self.assertIn(node.digest(), page)
 
-    def test_a_time_limit_leaves_no_empty_model_and_an_unknown_error_is_not_zero(self):
+    def test_a_tiny_time_limit_still_trains_and_an_unknown_rmse_is_not_logged_as_zero(self):
         node = self.start("node-1", "--train", TRAIN, "--loss", "squared", "--max-time", "1ms", "--rate", 1000)
         node.assert_ends(0, "test_rmse=- ")
         self.assertGreater(node.report()["result"]["updates"], 0)
@@ -63,19 +63,19 @@ class Undisturbed(SwarmTest):
         idle.assert_ends()
         self.assertFalse(idle.out.exists())
 
-    def test_updates_stop_a_run_whose_interval_is_longer_than_a_node_may_run_ahead(self):
+    def test_the_update_limit_stops_a_run_whose_broadcast_interval_exceeds_the_look_ahead(self):
         result = self.assert_same_result(self.start_swarm(2, "--updates", 60000, "--broadcast-interval", "100000i"))[
             "result"
         ]
         self.assertEqual(result["stop_reason"], "updates")
         self.assertGreaterEqual(result["updates"], 60000)
 
-    def test_nodes_with_text_packed_text_and_a_cache_train_together(self):
+    def test_nodes_with_text_compressed_text_and_a_cache_train_together(self):
         plain = self.write("t.svm", synthetic_rows(2000, "test"))
-        packed = self.write("t.svm.gz", gzip.compress(plain.read_bytes()))
-        forms = [(plain, packed), (packed, TEST), (TEST, plain)]
+        compressed = self.write("t.svm.gz", gzip.compress(plain.read_bytes()))
+        formats = [(plain, compressed), (compressed, TEST), (TEST, plain)]
         self.assert_same_result(
-            self.start_together(*(["--train", train, "--test", test, "--epochs", 3] for train, test in forms))
+            self.start_together(*(["--train", train, "--test", test, "--epochs", 3] for train, test in formats))
         )
 
     def test_the_cluster_logs_each_join_and_death_once_at_the_default_level(self):
@@ -92,33 +92,33 @@ class Undisturbed(SwarmTest):
             [[("member_joined", "node-2"), ("member_joined", "node-3")], [("member_failed", "node-1")], []],
         )
 
-    def test_logs_hold_what_the_level_let_through_and_all(self):
+    def test_the_filtered_log_follows_the_log_level_and_the_full_log_has_everything(self):
         nodes = self.start_swarm(2, "--epochs", 2, "--log-level", 0)
         self.assert_same_result(nodes)
         self.assertNotIn("event=evaluation", (nodes[0].out / "filtered_logs.txt").read_text())
-        everything = (nodes[0].out / "all_logs.txt").read_text()
-        self.assertIn("event=evaluation", everything)
-        self.assertIn("event=member_joined", everything)
+        full_log = (nodes[0].out / "all_logs.txt").read_text()
+        self.assertIn("event=evaluation", full_log)
+        self.assertIn("event=member_joined", full_log)
         # The rate of an evaluation is what was made since the one before.
         points = [
             [float(re.search(rf" {name}=(\S+)", line)[1]) for name in ["t_seconds", "updates", "updates_per_second"]]
-            for line in everything.splitlines()
+            for line in full_log.splitlines()
             if "event=evaluation" in line
         ]
-        for (t, updates, _), (later, more, rate) in zip([[0, 0, 0], *points], points):
-            self.assertAlmostEqual(rate * (later - t), more - updates, delta=1)
-        measures = re.search("event=result_measures .*", everything)[0]
-        self.assertIn("roc_auc=0.", measures)
-        self.assertNotIn("log_loss", measures)  # a hinge model has no probabilities
+        for (t, updates, _), (next_t, next_updates, rate) in zip([[0, 0, 0], *points], points):
+            self.assertAlmostEqual(rate * (next_t - t), next_updates - updates, delta=1)
+        metrics = re.search("event=result_measures .*", full_log)[0]
+        self.assertIn("roc_auc=0.", metrics)
+        self.assertNotIn("log_loss", metrics)  # a hinge model has no probabilities
 
-    def test_json_logs_are_objects(self):
+    def test_each_json_log_line_is_an_object(self):
         node = self.launch("node", "--train", TRAIN, "--epochs", 1, "--log-format", "json", "--log-level", 3)
         node.assert_ends()
         self.assertIn("result", [json.loads(line)["event"] for line in node.log.splitlines()])
 
 
-class Disturbed(SwarmTest):
-    def test_half_of_the_nodes_with_the_first_one_can_be_killed(self):
+class WithFailures(SwarmTest):
+    def test_a_run_survives_the_loss_of_half_its_nodes_including_the_first(self):
         first, *survivors, last = self.start_swarm(4, *SLOW)
         survivors[0].await_training()
         for node in [first, last]:
@@ -129,7 +129,7 @@ class Disturbed(SwarmTest):
         self.assertEqual([states["node-1"], states["node-4"]], ["dead", "dead"])
 
     @pytest.mark.timing
-    def test_nodes_that_get_a_signal_leave_without_a_model_and_the_rest_finish_alike(self):
+    def test_signalled_nodes_leave_without_a_model_and_the_others_end_with_the_same_model(self):
         nodes = self.start_swarm(4, *SLOW)
         for node, number in zip(nodes[2:], [SIGTERM, SIGINT]):
             node.await_training()
@@ -141,7 +141,7 @@ class Disturbed(SwarmTest):
             node.await_members(left=2, limit=5)
         self.assert_same_result(nodes[:2])
 
-    def test_joiners_with_other_flags_a_name_in_use_or_of_another_cluster_are_refused(self):
+    def test_a_joiner_with_conflicting_options_a_duplicate_name_or_another_cluster_name_is_refused(self):
         first = self.start("first", *DATA, *ENDLESS)
         first.await_training()
         self.launch("other", "--join", first.gossip, "--lambda", 0.25).assert_ends(4, "0.25 here and 1e-04")

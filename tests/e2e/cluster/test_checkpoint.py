@@ -23,13 +23,13 @@ RESUMED = r"event=run_resumed from=(\w+) run=(\w+) updates=(\d+) digest=(\w+)"
 
 
 class Checkpoint(SwarmTest):
-    def begin(self, name, *more):
+    def start_with_state(self, name, *arguments):
         """A node whose --state is that of its name."""
-        return self.start(name, "--state", self.directory / f"state-{name}", *more)
+        return self.start(name, "--state", self.directory / f"state-{name}", *arguments)
 
-    def power_cut(self, mode):
-        first = self.begin("a", *SLOW, "--mode", mode, "--expect", 2)
-        before = [first, self.begin("b", *SLOW, "--mode", mode, "--expect", 2, "--join", first.gossip)]
+    def check_resume_after_crash(self, mode):
+        first = self.start_with_state("a", *SLOW, "--mode", mode, "--expect", 2)
+        before = [first, self.start_with_state("b", *SLOW, "--mode", mode, "--expect", 2, "--join", first.gossip)]
         saved = max(
             node.await_status(lambda s: (s["checkpoint"]["updates"] or 0) > ROWS, "saved")["checkpoint"]["updates"]
             for node in before
@@ -39,8 +39,8 @@ class Checkpoint(SwarmTest):
         self.kill_nodes()
 
         # Only one of them is given the data again. The settings come from the checkpoint.
-        first = self.begin("a", *TRAINING)
-        nodes = [first, self.begin("b", "--join", first.gossip, "--rate", 8000)]
+        first = self.start_with_state("a", *TRAINING)
+        nodes = [first, self.start_with_state("b", "--join", first.gossip, "--rate", 8000)]
         # The other one may have saved less, and take its state.
         resumer = wait_until(
             lambda: next((node for node in nodes if re.search(RESUMED, node.log)), None), "a node resumes"
@@ -62,38 +62,38 @@ class Checkpoint(SwarmTest):
         self.assertEqual(table, sorted(table, key=lambda row: float(row[0])))
         self.assertEqual(list(self.directory.glob("state-*/checkpoint")), [], "a run that is over could be resumed")
 
-    def test_a_power_cut_loses_what_was_not_saved_and_nothing_else(self):
-        self.power_cut("async")
+    def test_an_async_run_resumes_from_its_checkpoint_after_a_crash(self):
+        self.check_resume_after_crash("async")
 
-    def test_a_node_that_resumes_without_data_says_what_it_lacks(self):
-        first = self.begin("a", "--train", self.write("rows.svm", synthetic_rows(1000)), *SLOW[4:])
+    def test_a_node_that_resumes_without_data_reports_that_it_waits_for_data(self):
+        first = self.start_with_state("a", "--train", self.write("rows.svm", synthetic_rows(1000)), *SLOW[4:])
         first.await_own_updates()
         first.signal(SIGTERM)
         first.end()
-        self.begin("a").await_status(
+        self.start_with_state("a").await_status(
             lambda s: s["run"]["id"] and s["node"]["waiting_for"] == "a node with training data, see --train",
             "it says so",
         )
 
-    def test_so_it_is_in_rounds(self):
-        self.power_cut("sync")
+    def test_a_sync_run_resumes_from_its_checkpoint_after_a_crash(self):
+        self.check_resume_after_crash("sync")
 
-    def test_work_that_began_at_one_state_merges_into_a_good_model(self):
+    def test_two_runs_resumed_from_the_same_checkpoint_merge_into_a_good_model(self):
         # Without test data, the model is the last state and not an earlier, better one.
         options = [*TRAINING[:2], "--rate", 8000, "--updates", 10**9, "--seed", 7]
-        first = self.begin("a", *options)
+        first = self.start_with_state("a", *options)
         first.await_status(lambda s: (s["training"]["updates_total"] or 0) > 2 * ROWS, "two epochs are done")
         first.signal(SIGTERM)
         first.end()
         for name in ("b", "control"):
             shutil.copytree(self.directory / "state-a", self.directory / f"state-{name}")
-        control = self.begin("control", *options)
+        control = self.start_with_state("control", *options)
         control.await_training()
         control.stop_run()
         control.assert_ends()
 
         # Neither side knows the other one, as in a partition.
-        sides = [self.begin(name, *options) for name in "ab"]
+        sides = [self.start_with_state(name, *options) for name in "ab"]
         for side in sides:
             side.await_status(lambda s: s["training"]["node_updates_total"] > ROWS, "it trained alone")
         both = sum(side.status()["training"]["updates_total"] for side in sides) - first.report()["result"]["updates"]
@@ -107,31 +107,31 @@ class Checkpoint(SwarmTest):
         # About 0.180 after the merge and 0.187 before the sides parted. A sum that overshoots is worse than both.
         self.assertLess(sides[0].report()["result"]["objective"], 1.03 * control.report()["result"]["objective"])
 
-    def test_a_node_told_to_stop_goes_on_from_its_very_last_update(self):
-        node = self.begin("node", *TRAINING, "--epochs", 400, "--checkpoint-interval", "1h", "--seed", 7)
+    def test_a_node_stopped_by_sigterm_resumes_from_its_last_update(self):
+        node = self.start_with_state("node", *TRAINING, "--epochs", 400, "--checkpoint-interval", "1h", "--seed", 7)
         node.await_status(lambda s: (s["training"]["updates_total"] or 0) > ROWS // 2, "some of it is done")
         node.signal(SIGTERM)
         node.assert_ends(143)
         left = node.report()["result"]
-        again = self.begin("node", *TRAINING)
+        again = self.start_with_state("node", *TRAINING)
         again.await_training()
         again.stop_run()
         again.assert_ends(0, f"event=run_resumed .* updates={left['updates']} digest={left['state_digest']}")
         self.assertEqual([again.report()["settings"][name] for name in ("epochs", "seed")], [400, "7"])
 
-    def test_a_result_that_could_not_be_written_is_written_by_the_next_start(self):
+    def test_a_result_that_could_not_be_written_is_written_after_a_restart(self):
         (self.directory / "node/model.bin/obstacle").mkdir(parents=True)
-        node = self.begin("node", *TRAINING, "--epochs", 0.5, "--checkpoint-interval", "1h")
+        node = self.start_with_state("node", *TRAINING, "--epochs", 0.5, "--checkpoint-interval", "1h")
         node.assert_ends(1, "export_failed")
-        again = self.begin("node", *TRAINING)
+        again = self.start_with_state("node", *TRAINING)
         again.assert_ends(0, "event=run_resumed")
         self.assertEqual((again.out / "model.liblinear").read_bytes(), (node.out / "model.liblinear").read_bytes())
 
-    def test_what_is_not_this_runs_checkpoint_is_refused(self):
+    def test_a_locked_mismatched_or_corrupt_checkpoint_is_refused(self):
         def assert_refused(code, reason, *arguments):
             self.launch("node", "--state", self.directory / "state-node", *arguments).assert_ends(code, reason)
 
-        node = self.begin("node", *SLOW)
+        node = self.start_with_state("node", *SLOW)
         node.await_status(lambda s: s["checkpoint"]["updates"], "saved")
         assert_refused(1, "another process uses this directory", *IDLE)
         node.signal(SIGTERM)
@@ -151,12 +151,12 @@ class Checkpoint(SwarmTest):
         other = self.start("other", *SLOW)  # the cluster trains another run meanwhile
         other.await_training()
         assert_refused(4, "the checkpoint in --state belongs to run", "--join", other.gossip)
-        whole = (self.directory / "state-node/checkpoint").read_bytes()
-        self.write("state-node/checkpoint", whole[:-1] + bytes([whole[-1] ^ 1]))
+        content = (self.directory / "state-node/checkpoint").read_bytes()
+        self.write("state-node/checkpoint", content[:-1] + bytes([content[-1] ^ 1]))
         assert_refused(3, "remove it to start a new run", *SLOW)
 
-    def test_a_full_disk_is_told_and_the_run_goes_on(self):
-        node = self.begin("node", *SLOW)
+    def test_a_full_disk_is_reported_and_the_run_continues(self):
+        node = self.start_with_state("node", *SLOW)
         node.await_status(lambda s: s["checkpoint"]["written_total"] > 0, "saved once")
         # The system's limit on the size of files stands for the disk.
         resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, (100_000, resource.RLIM_INFINITY))

@@ -3,8 +3,8 @@
 from support import ENDLESS, SIGKILL, SIGTERM, TRAIN, SwarmTest, synthetic_rows
 
 
-class DataTravels(SwarmTest):
-    def start_donors(self, count, *more):
+class DataTransfer(SwarmTest):
+    def start_donors(self, count, *arguments):
         """They have text files, which no joiner can make by itself."""
         data = [
             "--train",
@@ -12,10 +12,10 @@ class DataTravels(SwarmTest):
             "--test",
             self.write("test.svm", synthetic_rows(500, "test")),
         ]
-        return self.start_swarm(count, *ENDLESS, *more, data=data)
+        return self.start_swarm(count, *ENDLESS, *arguments, data=data)
 
-    def join(self, donor, *more):
-        return self.start("joiner", "--join", donor.gossip, "--log-level", 2, "--rate", 4000, *more)
+    def join(self, donor, *arguments):
+        return self.start("joiner", "--join", donor.gossip, "--log-level", 2, "--rate", 4000, *arguments)
 
     def finish(self, *nodes):
         """Ends the run once the last node trains, with a model that knows more than nothing."""
@@ -23,7 +23,7 @@ class DataTravels(SwarmTest):
         nodes[0].stop_run()
         return self.assert_same_result(nodes, accuracy=0.5)
 
-    def test_a_joiner_is_ready_once_it_has_the_data_also_if_a_donor_dies(self):
+    def test_a_joiner_becomes_ready_after_fetching_the_data_even_if_a_donor_dies(self):
         donors = self.start_donors(2, "--bandwidth", "40Mbit")  # half a megabyte of data per second
         joiner = self.join(donors[0])
         joiner.await_log("event=fetching_data")
@@ -34,17 +34,17 @@ class DataTravels(SwarmTest):
         joiner.await_log("event=data_fetched")
         self.finish(donors[0], joiner)
 
-    def test_test_rows_of_a_class_that_training_never_had_travel_too(self):
+    def test_test_rows_of_a_class_unseen_in_training_are_transferred(self):
         train = self.write("train.svm", [f"{i % 3} {i % 3 + 1}:1 {i % 7 + 4}:0.5\n" for i in range(4000)])
         donor = self.start(
             "donor", "--train", train, "--test", self.write("test.svm", "0 1:1\n1 2:1\n2 3:1\n9 1:1\n9 2:1\n"), *ENDLESS
         )
         joiner = self.join(donor)
         self.finish(donor, joiner)
-        measures = joiner.report()["result"]["measures"]
-        self.assertEqual((measures["balanced_accuracy"], measures["majority_accuracy"]), (0.75, 0.4))
+        metrics = joiner.report()["result"]["measures"]
+        self.assertEqual((metrics["balanced_accuracy"], metrics["majority_accuracy"]), (0.75, 0.4))
 
-    def test_a_joiner_evaluates_when_its_donor_is_gone(self):
+    def test_a_joiner_takes_over_evaluation_when_its_donor_dies(self):
         (donor,) = self.start_donors(1, "--loss-interval", "200ms")
         joiner = self.join(donor)
         joiner.await_own_updates()
@@ -52,14 +52,14 @@ class DataTravels(SwarmTest):
         joiner.await_status(lambda s: s["cluster"]["evaluator"]["name"] == "joiner", "it evaluates")
         self.finish(joiner)
 
-    def test_a_joiner_with_test_data_alone_needs_those_of_the_run(self):
+    def test_a_joiner_with_only_test_data_must_match_the_test_data_of_the_run(self):
         (donor,) = self.start_donors(1)
         donor.await_training()
         other = self.join(donor, "--test", self.directory / "train.svm")
         other.assert_ends(4, "the test data has fingerprint [0-9a-f]{16} here and [0-9a-f]{16} in the run")
         self.finish(donor, self.join(donor, "--test", self.directory / "test.svm"))
 
-    def test_a_joiner_makes_the_data_that_a_cache_was_made_from(self):
+    def test_a_joiner_regenerates_the_synthetic_source_of_a_cache(self):
         donor = self.start(
             "donor", "--train", TRAIN, "--test", self.write("test.svm", synthetic_rows(500, "test")), *ENDLESS
         )
@@ -68,7 +68,7 @@ class DataTravels(SwarmTest):
         joiner.await_log(" event=data_loaded ")
         self.assertEqual(self.finish(donor, joiner)["settings"]["train"], "synth:rcv1?n=20000&seed=1&part=train")
 
-    def test_state_keeps_the_data_for_the_next_start(self):
+    def test_fetched_data_is_kept_in_the_state_directory_for_the_next_start(self):
         (donor,) = self.start_donors(1)
         state = self.directory / "state"
         for is_first in [True, False]:
@@ -80,13 +80,13 @@ class DataTravels(SwarmTest):
         test, train = sorted(state.glob("*.hwd"))
 
         # The user who made the directory may have laid a link there.
-        precious, trap = self.write("precious", "mine"), self.directory / "trap"
+        link_target, trap = self.write("precious", "mine"), self.directory / "trap"
         trap.mkdir()
         for path in [test, train]:
-            (trap / f"{path.name}.partial").symlink_to(precious)
+            (trap / f"{path.name}.partial").symlink_to(link_target)
         trapped = self.launch("trapped", "--join", donor.gossip, "--state", trap, "--log-level", 2)
         trapped.await_log("cannot open")
-        self.assertEqual(precious.read_text(), "mine")
+        self.assertEqual(link_target.read_text(), "mine")
         trapped.signal(SIGTERM)
         trapped.end()
 

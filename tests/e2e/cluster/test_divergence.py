@@ -12,31 +12,31 @@ DIVERGING = ("--loss", "squared", "--epochs", 1, "--seed", 1)
 
 def random_rows(count, label, scale=lambda row, column: 1):
     """Returns lines of svmlight text whose labels do not depend on the ten columns."""
-    draw = random.Random(1)
+    rng = random.Random(1)
     return [
-        f"{label(draw)} " + " ".join(f"{j}:{draw.gauss(0, 1) * scale(row, j):.4g}" for j in range(1, 11)) + "\n"
+        f"{label(rng)} " + " ".join(f"{j}:{rng.gauss(0, 1) * scale(row, j):.4g}" for j in range(1, 11)) + "\n"
         for row in range(count)
     ]
 
 
-def number(draw):
-    return round(draw.gauss(100, 1), 3)
+def random_target(rng):
+    return round(rng.gauss(100, 1), 3)
 
 
-def outliers(row, column):
+def outlier_scale(row, column):
     return 300 if row % 301 == 0 and (row + column) % 3 == 0 else 1
 
 
 class DivergedRun(SwarmTest):
     def setUp(self):
         super().setUp()
-        self.lines = random_rows(12000, number, outliers)
+        self.lines = random_rows(12000, random_target, outlier_scale)
         self.rows = self.write("rows.svm", self.lines)
 
     def test_train_writes_its_files_and_exits_with_1(self):
         model, report = self.directory / "model", self.directory / "report.json"
-        ended = hogwild("train", self.rows, *DIVERGING, "--model", model, "--report", report, code=1)
-        self.assertEqual((ended.stdout + ended.stderr).count(MESSAGE), 1)
+        completed = hogwild("train", self.rows, *DIVERGING, "--model", model, "--report", report, code=1)
+        self.assertEqual((completed.stdout + completed.stderr).count(MESSAGE), 1)
         self.assertTrue(json.loads(report.read_text())["diverged"])
         hogwild("predict", "--model", model, "--data", self.rows)
         self.assertIn(MESSAGE, hogwild("train", self.rows, *DIVERGING, "--log-level", 0, code=1).stderr)
@@ -61,15 +61,19 @@ class DivergedRun(SwarmTest):
             self.assertIn("<h1>Diverged", (node.out / "report.html").read_text())
             self.assertIn(MESSAGE, hogwild("report", node.out).stdout)
 
-    def test_local_says_it_once(self):
+    def test_local_reports_divergence_once(self):
         for mode in ["async", "sync"]:
-            ended = hogwild("local", mode, 3, "--train", self.rows, *DIVERGING, "--out", self.directory / mode, code=1)
-            self.assertEqual((ended.stdout + ended.stderr).count(MESSAGE), 1, ended.stdout + ended.stderr)
-            self.assertNotIn("without a result", ended.stdout)
+            completed = hogwild(
+                "local", mode, 3, "--train", self.rows, *DIVERGING, "--out", self.directory / mode, code=1
+            )
+            self.assertEqual(
+                (completed.stdout + completed.stderr).count(MESSAGE), 1, completed.stdout + completed.stderr
+            )
+            self.assertNotIn("without a result", completed.stdout)
 
-    def test_runs_in_which_no_node_has_all_rows_fail_too(self):
-        parts = [self.write(f"part-{i}.svm", self.lines[i::2]) for i in range(2)]
-        for node in self.start_together(*[["--shard", "--train", part, *DIVERGING] for part in parts]):
+    def test_shard_and_split_runs_also_report_divergence(self):
+        shards = [self.write(f"part-{i}.svm", self.lines[i::2]) for i in range(2)]
+        for node in self.start_together(*[["--shard", "--train", shard, *DIVERGING] for shard in shards]):
             node.assert_ends(1, "event=diverged")
         for node in self.start_swarm(2, "--split", "--train", self.directory / "part-*.svm", *DIVERGING, data=()):
             node.assert_ends(1, "event=diverged")
@@ -77,7 +81,7 @@ class DivergedRun(SwarmTest):
 
 class HealthyRun(SwarmTest):
     def test_short_runs_exit_with_0_however_bad_their_model_is(self):
-        rows = self.write("rows.svm", random_rows(3000, number, outliers))
+        rows = self.write("rows.svm", random_rows(3000, random_target, outlier_scale))
         for limit in [("--updates", 1), ("--updates", 100), ("--epochs", 0.01), ("--max-time", "1ms")]:
             self.assertFalse(trained(rows, "--loss", "squared", *limit)["diverged"])
         short = ("--loss", "squared", "--epochs", 0.9, "--seed", 1)
@@ -86,9 +90,9 @@ class HealthyRun(SwarmTest):
 
     def test_badly_scaled_data_without_signal_exit_with_0(self):
         for label, losses in [
-            (lambda draw: draw.choice([-1, 1]), ["hinge", "logistic", "squared-hinge"]),
-            (lambda draw: draw.randrange(5), ["hinge", "logistic", "squared-hinge"]),
-            (number, ["squared", "huber"]),
+            (lambda rng: rng.choice([-1, 1]), ["hinge", "logistic", "squared-hinge"]),
+            (lambda rng: rng.randrange(5), ["hinge", "logistic", "squared-hinge"]),
+            (random_target, ["squared", "huber"]),
         ]:
             rows = self.write("rows.svm", random_rows(2000, label, lambda row, column: 10.0 ** (column - 6)))
             for loss in losses:

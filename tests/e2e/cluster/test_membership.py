@@ -7,7 +7,7 @@ from support import IDLE, SIGKILL, SwarmTest, hogwild, wait_until
 
 class Membership(SwarmTest):
     @pytest.mark.timing
-    def test_a_killed_member_is_soon_dead_by_its_refused_port_and_only_then_can_be_removed(self):
+    def test_a_killed_member_is_quickly_declared_dead_and_only_then_can_be_removed(self):
         first, second, victim = self.start_idle(3)
         full_id = victim.status()["node"]["id"]
         self.assertIn("node-3 is alive", first.text(f"/v1/members/{full_id}", "DELETE", status=409))
@@ -26,7 +26,7 @@ class Membership(SwarmTest):
         first.text(f"/v1/members/{'0' * 32}", "DELETE", status=404)
 
     @pytest.mark.timing
-    def test_running_nodes_are_told_to_join_and_to_leave(self):
+    def test_running_nodes_join_and_leave_on_request(self):
         first, second = self.start("first", *IDLE), self.start("second", *IDLE)
         second.text(f"/v1/join?address={first.gossip}", "POST", status=202)
         for node in [first, second]:
@@ -37,7 +37,7 @@ class Membership(SwarmTest):
         first.await_log("event=member_left name=second .*evidence=")
         self.assertNotIn("member_suspect", first.log)
 
-    def test_members_read_well(self):
+    def test_the_members_command_prints_a_table(self):
         lines = hogwild("members", self.start_idle(3)[1].http).stdout.splitlines()
         self.assertEqual(
             lines[0].split(), ["name", "state", "for", "note", "rtt_ms", "gossip", "http", "version", "keys", "id"]
@@ -47,16 +47,16 @@ class Membership(SwarmTest):
         self.assertRegex(lines[3], r"^node-3 ")
         self.assertEqual(lines[5], "3 members: 3 alive, 0 suspect, 0 dead, 0 left")
 
-    def test_a_node_that_starts_again_finds_its_cluster_by_itself_and_survives_a_broken_file(self):
+    def test_a_restarted_node_rejoins_from_its_peers_file_and_a_corrupt_file_is_ignored(self):
         state = self.directory / "state"
         state.mkdir()
         peers = self.write("state/peers", "nonsense\n")
         seed, _ = self.start_idle(2)
-        lonely = self.start("lonely", *IDLE, "--state", state, "--join", seed.gossip)
-        lonely.await_log("event=peers_forgotten.*line 1")
+        joiner = self.start("lonely", *IDLE, "--state", state, "--join", seed.gossip)
+        joiner.await_log("event=peers_forgotten.*line 1")
         wait_until(lambda: peers.read_text().count("node-") == 2, "both are remembered")
-        for node in [lonely, seed]:
+        for node in [joiner, seed]:
             node.signal(SIGKILL)
             node.end()
-        again = self.start("lonely", *IDLE, "--state", state)
-        again.await_status(lambda s: s["cluster"]["members"]["alive"] >= 2, "found the other", limit=10)
+        restarted = self.start("lonely", *IDLE, "--state", state)
+        restarted.await_status(lambda s: s["cluster"]["members"]["alive"] >= 2, "found the other", limit=10)

@@ -20,23 +20,25 @@ class VersionNumbers(SwarmTest):
             if member["state"] == "alive"
         }
 
-    def test_nodes_restart_one_by_one_under_another_release_number_while_the_run_goes_on(self):
+    def test_a_run_continues_through_a_rolling_upgrade(self):
         train = [*DATA, *ENDLESS, "--log-level", 2]
         states = [["--state", self.directory / f"state-{number}"] for number in range(2)]
         nodes = self.start_together(*([*train, *state] for state in states))
         run_id = nodes[0].await_training()["run"]["id"]
         old = self.versions(nodes[0])["node-1"]
         self.assertNotEqual(old, "9.9.9")
-        for at, versions in enumerate([{"node-1": "9.9.9", "node-2": old}, {"node-1": "9.9.9", "node-2": "9.9.9"}]):
-            nodes[at].signal(SIGTERM)
-            nodes[at].assert_ends(143)
-            nodes[at] = self.start(nodes[at].name, *train, *states[at], "--join", nodes[1 - at].gossip, program=[OTHER])
-            self.assertEqual(nodes[at].await_own_updates()["run"]["id"], run_id)
-            self.assertEqual(self.versions(nodes[1 - at]), versions)
+        for index, versions in enumerate([{"node-1": "9.9.9", "node-2": old}, {"node-1": "9.9.9", "node-2": "9.9.9"}]):
+            nodes[index].signal(SIGTERM)
+            nodes[index].assert_ends(143)
+            nodes[index] = self.start(
+                nodes[index].name, *train, *states[index], "--join", nodes[1 - index].gossip, program=[OTHER]
+            )
+            self.assertEqual(nodes[index].await_own_updates()["run"]["id"], run_id)
+            self.assertEqual(self.versions(nodes[1 - index]), versions)
         nodes[0].stop_run()
         self.assert_same_result(nodes, accuracy=0.5)
 
-    def test_another_protocol_is_kept_out_and_both_sides_say_so(self):
+    def test_another_protocol_version_is_refused_and_both_sides_log_it(self):
         node = self.start("node", *IDLE)
         other = self.start(
             "other", *IDLE, "--join", node.gossip, "--join-timeout", "2s", program=[OTHER], env={"E2E_PROTOCOL": "99"}

@@ -10,19 +10,19 @@ ROWS = synthetic_rows(9000)
 
 
 class Shard(SwarmTest):
-    def start_parts(self, parts, *arguments):
+    def start_shards(self, shards, *arguments):
         """A node for each list of rows."""
         return self.start_together(
             *(
                 ["--shard", "--train", self.write(f"part-{number}.svm", rows), "--log-level", 2, *arguments]
-                for number, rows in enumerate(parts)
+                for number, rows in enumerate(shards)
             )
         )
 
     def start_thirds(self, count, *arguments):
-        return self.start_parts([ROWS[:3000], ROWS[3000:6000], ROWS[6000:]][:count], "--test", TEST, *arguments)
+        return self.start_shards([ROWS[:3000], ROWS[3000:6000], ROWS[6000:]][:count], "--test", TEST, *arguments)
 
-    def test_three_parts_make_the_model_of_the_whole_in_both_modes(self):
+    def test_three_shards_train_as_well_as_the_full_data_in_both_modes(self):
         alone = trained(self.write("whole.svm", ROWS), "--test", TEST, "--epochs", 3, "--threads", 1)
         for mode in ["async", "sync"]:
             with self.subTest(mode):
@@ -34,7 +34,7 @@ class Shard(SwarmTest):
                 self.assertLess(report["result"]["test_loss"], alone["test_loss"] * 1.1)
                 self.assertNotIn("fetching_data", "".join(node.log for node in nodes))
 
-    def test_each_row_counts_once_however_small_its_part_and_fast_its_node(self):
+    def test_rows_have_equal_weight_regardless_of_shard_size_and_node_speed(self):
         # Each row has a feature of its own, whose weight says how much the row was learned from.
         rows = [f"{1 if row % 2 else -1} {row + 1}:1\n" for row in range(3000)]
         common = ["--shard", "--loss", "logistic", "--lambda", 1e-7, "--epochs", 5]
@@ -48,8 +48,8 @@ class Shard(SwarmTest):
         # 20 passes over the small part, and 2 over the large one.
         self.assertAlmostEqual(statistics.median(weights[2500:]) / statistics.median(weights[:2500]), 1, delta=0.3)
 
-    def test_a_later_part_may_have_the_features_and_labels_that_were_declared(self):
-        (first,) = self.start_parts(
+    def test_a_late_shard_may_use_declared_features_and_labels(self):
+        (first,) = self.start_shards(
             [[f"{1 + i % 2} {1 + i % 2}:1 {3 + i % 7}:0.5\n" for i in range(400)]],
             *ENDLESS,
             "--test",
@@ -72,7 +72,7 @@ class Shard(SwarmTest):
             3, "has feature 20, and --features is 5"
         )
 
-    def test_every_loss_is_learned_from_parts(self):
+    def test_every_loss_works_with_shards(self):
         for loss in [["--loss", "squared-hinge", "--l1", 1e-5], ["--loss", "logistic", "--lambda", 1e-5]]:
             with self.subTest(loss):
                 report = self.assert_same_result(
@@ -80,15 +80,15 @@ class Shard(SwarmTest):
                 )
                 self.assertEqual(report["run"]["rows"], 6000)
 
-    def test_a_part_that_is_lost_is_counted_and_a_later_one_must_fit(self):
-        def await_all_parts(node):
+    def test_a_lost_shard_is_reported_and_a_replacement_must_be_compatible(self):
+        def await_all_shards(node):
             node.await_status(
                 lambda s: s["training"]["node_updates_total"] and s["run"]["rows_missing"] == 0, "all parts train"
             )
 
         first, second, third = self.start_thirds(3, *ENDLESS)
         for node in [first, second, third]:
-            await_all_parts(node)
+            await_all_shards(node)
         third.signal(SIGKILL)
         self.assertEqual(
             first.await_status(lambda s: s["run"]["rows_missing"] == 3000, "a part is missing")["run"]["rows"], 9000
@@ -97,7 +97,7 @@ class Shard(SwarmTest):
         self.assertIn("hogwild_rows_missing 3000", first.text("/metrics"))
 
         # Other rows than it had are welcome if they fit; these do not. A node with the whole set is no part.
-        strange = self.launch(
+        incompatible = self.launch(
             "strange",
             "--shard",
             "--train",
@@ -105,21 +105,21 @@ class Shard(SwarmTest):
             "--join",
             first.gossip,
         )
-        strange.assert_ends(3, "feature 999999 did not occur in any shard when the run began")
+        incompatible.assert_ends(3, "feature 999999 did not occur in any shard when the run began")
         self.launch("whole", "--train", self.write("whole.svm", ROWS), "--join", first.gossip).assert_ends(
             4, "expected --shard here, too"
         )
 
         again = self.start("node-3", "--shard", "--train", self.directory / "part-2.svm", "--join", second.gossip)
-        await_all_parts(again)
+        await_all_shards(again)
         first.stop_run()
         self.assertNotIn("missing", self.assert_same_result([first, second, again])["result"]["advice"] or "")
 
-    def test_a_saved_run_waits_for_its_parts_unless_fewer_are_expected(self):
-        def start(part, *more):
-            rows = self.write(f"part-{part}.svm", ROWS[3000 * part : 3000 * (part + 1)])
+    def test_a_resumed_run_waits_for_all_shards_unless_fewer_are_expected(self):
+        def start(shard, *arguments):
+            rows = self.write(f"part-{shard}.svm", ROWS[3000 * shard : 3000 * (shard + 1)])
             return self.start(
-                f"node-{part}",
+                f"node-{shard}",
                 "--shard",
                 "--train",
                 rows,
@@ -127,8 +127,8 @@ class Shard(SwarmTest):
                 TEST,
                 *ENDLESS,
                 "--state",
-                self.directory / f"state-{part}",
-                *more,
+                self.directory / f"state-{shard}",
+                *arguments,
             )
 
         def interrupt(*nodes):
@@ -155,11 +155,11 @@ class Shard(SwarmTest):
             self.assert_same_result([alone], accuracy=None)["result"]["advice"],
         )
 
-    def test_a_saved_run_that_is_over_waits_for_no_part(self):
-        def start(part, *more):
-            rows = self.write(f"part-{part}.svm", ROWS[3000 * part : 3000 * (part + 1)])
+    def test_a_resumed_run_that_has_finished_does_not_wait_for_shards(self):
+        def start(shard, *arguments):
+            rows = self.write(f"part-{shard}.svm", ROWS[3000 * shard : 3000 * (shard + 1)])
             return self.start(
-                f"node-{part}",
+                f"node-{shard}",
                 "--shard",
                 "--train",
                 rows,
@@ -167,8 +167,8 @@ class Shard(SwarmTest):
                 "--expect",
                 2,
                 "--state",
-                self.directory / f"state-{part}",
-                *more,
+                self.directory / f"state-{shard}",
+                *arguments,
             )
 
         first = start(0)
@@ -184,8 +184,10 @@ class Shard(SwarmTest):
         self.assertEqual(again.report()["result"]["state_digest"], second.report()["result"]["state_digest"])
         self.assertNotIn("missing", again.report()["result"]["advice"] or "")
 
-    def test_a_part_of_classes_cannot_join_a_run_of_numbers(self):
-        (first,) = self.start_parts([[f"{i % 50 / 7} 1:{i % 50}\n" for i in range(400)]], *ENDLESS, "--loss", "squared")
+    def test_a_classification_shard_cannot_join_a_regression_run(self):
+        (first,) = self.start_shards(
+            [[f"{i % 50 / 7} 1:{i % 50}\n" for i in range(400)]], *ENDLESS, "--loss", "squared"
+        )
         first.await_training()
         later = self.launch(
             "later", "--shard", "--train", self.write("later.svm", "1 1:7\n2 1:14\n"), "--join", first.gossip

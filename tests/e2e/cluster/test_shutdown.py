@@ -40,7 +40,7 @@ from support import (
 signal.signal(SIGHUP, signal.SIG_DFL)  # `nohup` in front of the tests must not change what they test
 
 
-class Endings(SwarmTest):
+class Termination(SwarmTest):
     def terminate(self, node):
         node.signal(SIGTERM)
         node.assert_ends(143, limit=AT_ONCE)
@@ -63,13 +63,13 @@ class Endings(SwarmTest):
         self.terminate(node)
 
     @pytest.mark.timing
-    def test_a_node_that_waits_for_others_can_be_told_to_terminate(self):
+    def test_a_node_that_waits_for_peers_exits_on_sigterm(self):
         node = self.start("node", "--train", TRAIN, "--expect", 3)
         node.signal(SIGTERM)
         node.assert_ends(143, limit=AT_ONCE)
 
     @pytest.mark.timing
-    def test_unusable_data_end_a_node_at_once(self):
+    def test_a_node_with_unusable_data_exits_immediately(self):
         for data, reason in [
             ("/nonexistent", "No such file"),
             ("/dev/null", "no rows"),
@@ -77,12 +77,12 @@ class Endings(SwarmTest):
         ]:
             self.launch("node", "--train", data).assert_ends(3, reason, limit=AT_ONCE)
 
-    def test_a_port_that_is_taken_is_named(self):
+    def test_a_port_in_use_is_reported(self):
         first = self.start("first", *IDLE)
         self.launch("second", "--http", first.http).assert_ends(1, first.http)
 
     @pytest.mark.timing
-    def test_hang_up_opens_the_log_anew_and_ends_nothing(self):
+    def test_sighup_reopens_the_log_file_and_the_node_keeps_running(self):
         log = self.directory / "log"
         node = self.launch("node", *DATA, *ENDLESS, "--log-file", log)
         wait_until(lambda: log.exists() and "event=evaluation" in log.read_text(), "an evaluation")
@@ -92,7 +92,7 @@ class Endings(SwarmTest):
         self.terminate(node)
 
     @pytest.mark.timing
-    def test_hang_up_while_a_node_reads_its_files_ends_nothing(self):
+    def test_sighup_during_startup_does_not_terminate_the_node(self):
         pipe = self.directory / "pipe"
         os.mkfifo(pipe)
         node = self.launch("node", "--train", TEST, *ENDLESS, "--init", pipe)
@@ -104,7 +104,7 @@ class Endings(SwarmTest):
         self.terminate(node)
 
     @pytest.mark.timing
-    def test_a_terminal_that_is_closed_is_a_goodbye(self):
+    def test_a_node_leaves_gracefully_when_its_terminal_closes(self):
         child, terminal = pty.fork()
         if child == 0:
             os.execve(
@@ -112,16 +112,16 @@ class Endings(SwarmTest):
                 list(map(str, [HOGWILD, "node", *ANY_PORTS, *DATA, *ENDLESS, "--out", self.directory])),
                 clean_environment(),
             )
-        seen = b""
-        while b"accuracy" not in seen:  # the head of the table of evaluations
-            seen += os.read(terminal, 4096)
+        output = b""
+        while b"accuracy" not in output:  # the head of the table of evaluations
+            output += os.read(terminal, 4096)
         os.close(terminal)
         started = time.monotonic()
         self.assertEqual(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]), 143)
         self.assertLess(time.monotonic() - started, scaled(AT_ONCE))
         self.assertIn('"left"', (self.directory / "report.json").read_text())
 
-    def test_a_reader_of_the_log_may_go_away_or_stall(self):
+    def test_a_closed_or_stalled_log_pipe_does_not_block_the_node(self):
         for reader in ["goes", "stalls"]:
             out = self.directory / reader
             process = self.spawn(
@@ -145,7 +145,7 @@ class Endings(SwarmTest):
             self.assertEqual(process.wait(scaled(20)), 0, reader)
             self.assertEqual(sorted(os.listdir(out)), FILES)
 
-    def test_an_output_directory_is_for_one_run_and_may_be_moved_away(self):
+    def test_an_output_directory_is_locked_and_may_be_renamed_during_the_run(self):
         node = self.start("node", *DATA, *ENDLESS)
         node.await_training()
         wait_until(node.out.exists, "the output directory")
@@ -158,7 +158,7 @@ class Endings(SwarmTest):
         for name in ["model.liblinear", "all_logs.txt", "filtered_logs.txt"]:
             self.assertGreater((node.out / name).stat().st_size, 0, name)
 
-    def test_a_file_that_cannot_be_written_costs_no_other_one(self):
+    def test_one_unwritable_file_does_not_prevent_writing_the_others(self):
         for name in ["model.bin", "model.liblinear", "weights.csv", "report.json"]:
             (self.directory / name / name / "obstacle").mkdir(parents=True)
             model = self.directory / f"{name}.model"
@@ -169,7 +169,7 @@ class Endings(SwarmTest):
 
     @pytest.mark.timing
     @pytest.mark.slow
-    def test_a_silent_name_server_holds_neither_start_nor_end(self):
+    def test_an_unresponsive_dns_server_delays_neither_startup_nor_shutdown(self):
         enter_own_network(self)
         self.enterContext(socket.socket(type=socket.SOCK_DGRAM)).bind(("127.0.0.1", 53))
         shell(f"mount --bind {self.write('resolv.conf', 'nameserver 127.0.0.1')} /etc/resolv.conf")
@@ -185,8 +185,8 @@ class Endings(SwarmTest):
         self.assertEqual(client.returncode, 1)
 
 
-class Machines(SwarmTest):
-    def test_a_full_disk_fails_the_node_that_has_it_and_no_other(self):
+class HostFaults(SwarmTest):
+    def test_a_full_disk_fails_only_the_affected_node(self):
         train = [*DATA, "--expect", 2, "--epochs", 2]
         first = self.start("first", *train)
         # The limit on the size of files stands for the disk: the model is longer.
@@ -197,33 +197,33 @@ class Machines(SwarmTest):
 
     @pytest.mark.timing
     @pytest.mark.slow
-    def test_a_node_without_descriptors_keeps_its_cluster(self):
+    def test_a_node_that_runs_out_of_file_descriptors_stays_in_the_cluster(self):
         """HTTP clients take all descriptors of a node; it goes on gossiping, and answers when some are free again."""
         first, second = self.start_idle(2)
         open_now = len(os.listdir(f"/proc/{second.process.pid}/fd"))
         resource.prlimit(second.process.pid, resource.RLIMIT_NOFILE, (open_now + 10, open_now + 10))
-        with contextlib.ExitStack() as held:
+        with contextlib.ExitStack() as connections:
             for _ in range(60):
-                held.enter_context(connect(second.http))
+                connections.enter_context(connect(second.http))
             time.sleep(4)
             first.await_members(alive=2, dead=0, limit=0)
         second.await_alive(2)
 
-    def test_too_few_descriptors_to_start_is_told(self):
+    def test_too_few_file_descriptors_at_startup_is_reported(self):
         self.launch("node", *IDLE, program=["prlimit", "--nofile=6", HOGWILD]).assert_ends(1, "Too many open files")
 
     @pytest.mark.system
-    def test_a_quota_of_the_cgroup_sets_the_threads(self):
+    def test_the_cgroup_cpu_quota_sets_the_thread_count(self):
         with cpu_limit(1) as enter:
             process = self.spawn("node", *IDLE, *ANY_PORTS, preexec_fn=enter)
-            shown = shell(f"curl -s {re.search('http=([^ ]+)', process.stderr.readline())[1]}/v1/config || :")
+            config = shell(f"curl -s {re.search('http=([^ ]+)', process.stderr.readline())[1]}/v1/config || :")
             process.kill()
             process.wait()
-        self.assertIn('"threads":1,', shown)
+        self.assertIn('"threads":1,', config)
 
     @pytest.mark.timing
     @pytest.mark.slow
-    def test_steps_of_the_wall_clock_change_nothing_but_the_dates_in_the_log(self):
+    def test_wall_clock_jumps_affect_only_the_log_timestamps(self):
         clock, library = self.directory / "clock", self.directory / "stepped_clock.so"
         shell(f"cc -shared -fPIC -o {library} {REPOSITORY}/tests/e2e/support/stepped_clock.c")
         train = [*DATA, "--expect", 2, "--max-time", "5s", "--rate", 5000, "--log-level", 2, "--loss-interval", "200ms"]

@@ -12,15 +12,15 @@ ROWS = synthetic_rows(20000)
 REPEATABLE = ("--mode", "sync", "--broadcast-interval", "1000i")
 
 
-def table(rows, label_of, seed):
+def generate_table(rows, to_label, seed):
     """A year, a small column, a large one, and a huge one that only the last rows have."""
-    draw = random.Random(seed)
+    rng = random.Random(seed)
     lines = []
     for row in range(rows):
-        a, b, c = (draw.gauss(0, 1) for _ in range(3))
+        a, b, c = (rng.gauss(0, 1) for _ in range(3))
         huge = " 4:1e9" if row >= 59_990 else ""
         lines.append(
-            f"{label_of(a + b - c + draw.gauss(0, 0.3))} 1:{2000 + 5 * a:.3f} 2:{b:.3f} 3:{1e5 * c:.0f}{huge}\n"
+            f"{to_label(a + b - c + rng.gauss(0, 0.3))} 1:{2000 + 5 * a:.3f} 2:{b:.3f} 3:{1e5 * c:.0f}{huge}\n"
         )
     return lines
 
@@ -29,12 +29,12 @@ class Split(SwarmTest):
     def write(self, name, lines):
         return super().write(name, gzip.compress("".join(lines).encode(), 1) if name.endswith(".gz") else lines)
 
-    def split(self, count, train, *arguments, test=TEST):
+    def start_split(self, count, train, *arguments, test=TEST):
         return self.start_swarm(count, "--split", *arguments, data=("--train", train, "--test", test))
 
-    def test_each_node_reads_its_share_of_sorted_text_and_the_model_is_that_of_all_rows(self):
+    def test_each_node_reads_only_its_share_of_sorted_text_and_the_model_fits_all_rows(self):
         text = self.write("sorted.svm", sorted(ROWS, key=lambda row: row[0]))
-        nodes = self.split(4, text, "--epochs", 10, "--on-finish", "serve")
+        nodes = self.start_split(4, text, "--epochs", 10, "--on-finish", "serve")
         for node in nodes:
             status = node.await_finished()
             read = int(re.search(r"rchar: (\d+)", pathlib.Path(f"/proc/{node.process.pid}/io").read_text())[1])
@@ -43,12 +43,12 @@ class Split(SwarmTest):
         expected = trained("--threads", 1, "--train", text, "--test", TEST, "--epochs", 10)
         self.assertLess(status["training"]["test_loss"], 1.05 * expected["test_loss"])
 
-    def test_a_node_dies_and_one_joins(self):
-        for part in range(12):
-            self.write(f"part-{part}.gz", ROWS[part::12])
+    def test_no_block_is_missed_when_a_node_dies_and_another_joins(self):
+        for index in range(12):
+            self.write(f"part-{index}.gz", ROWS[index::12])
         for train, mode in [(self.directory / "part-*.gz", "async"), (TRAIN, "sync")]:
             with self.subTest(mode):
-                first, *others = self.split(3, train, "--mode", mode, "--epochs", 3, "--rate", 6000)
+                first, *others = self.start_split(3, train, "--mode", mode, "--epochs", 3, "--rate", 6000)
                 for node in others:
                     node.await_training()
                 first.signal(SIGKILL)
@@ -61,33 +61,33 @@ class Split(SwarmTest):
                 self.assertEqual((training["sampling"]["epochs"], training["sampling"]["missed_blocks"]), (3, 0))
                 self.kill_nodes()
 
-    def test_unlike_columns_give_the_model_of_one_machine(self):
-        for loss, label_of in [
+    def test_features_of_different_scales_train_as_well_as_on_one_machine(self):
+        for loss, to_label in [
             ("squared", lambda z: round(500 + 100 * z, 2)),
             ("logistic", lambda z: 1 + (z > -1) + (z > 1)),
         ]:
             text, test = (
-                self.write("table.svm", table(60_000, label_of, 1)),
-                self.write("test.svm", table(2000, label_of, 2)),
+                self.write("table.svm", generate_table(60_000, to_label, 1)),
+                self.write("test.svm", generate_table(2000, to_label, 2)),
             )
             cache = self.directory / "table.hwd"
             hogwild("data", "convert", text, cache)
             expected = trained("--threads", 1, "--train", text, "--test", test, "--loss", loss, "--epochs", 10)
             for train in [text, cache]:
                 with self.subTest(loss=loss, train=train.name):
-                    nodes = self.split(2, train, "--loss", loss, "--epochs", 10, *REPEATABLE, test=test)
+                    nodes = self.start_split(2, train, "--loss", loss, "--epochs", 10, *REPEATABLE, test=test)
                     self.assertEqual([node.end() for node in nodes], [0, 0], nodes[0].log)
                     self.assertLess(nodes[0].report()["result"]["test_loss"], 1.05 * expected["test_loss"])
 
-    def test_a_bad_row_is_named_by_its_line_in_the_file(self):
+    def test_a_bad_row_is_reported_with_its_line_number_in_the_file(self):
         for bad, reason in [("1 5:x\n", "15001:5: found"), ("5:1\n", "15001:1: no label")]:
             node = self.launch(
                 "one", "--split", "--train", self.write("bad.svm", [*ROWS[:15_000], bad, *ROWS[15_000:]])
             )
             node.assert_ends(3, f"bad.svm:{reason}")
 
-    def test_a_node_with_other_files_does_not_train(self):
-        (first,) = self.split(1, self.write("right.svm", ROWS[:2000]), "--max-time", "60s", "--rate", 2000)
+    def test_a_node_with_different_files_is_refused(self):
+        (first,) = self.start_split(1, self.write("right.svm", ROWS[:2000]), "--max-time", "60s", "--rate", 2000)
         first.await_training()
         for rows, code, reason in [
             (ROWS[:1999], 4, "files differ between this node and the run"),
@@ -98,7 +98,7 @@ class Split(SwarmTest):
             )
             other.assert_ends(code, reason)
 
-    def test_the_later_one_of_unlike_nodes_leaves_before_the_survey_and_test_data_may_be_missing(self):
+    def test_a_node_without_split_is_refused_before_the_statistics_pass_and_test_data_is_optional(self):
         text = self.write("right.svm", ROWS[:4000])
         first = self.start(
             "first", "--split", "--train", text, "--test", TEST, "--expect", 2, "--epochs", 2, "--log-level", 2
@@ -114,17 +114,19 @@ class Split(SwarmTest):
     def test_few_files_that_are_sorted_by_label_get_a_warning(self):
         for is_negative in [True, False]:
             self.write(f"{is_negative}.gz", [row for row in ROWS[:1000] if row.startswith("-") == is_negative])
-        self.split(2, self.directory / "*.gz", "--epochs", 1)[0].await_log("shares_unlike.*sorted by label")
+        self.start_split(2, self.directory / "*.gz", "--epochs", 1)[0].await_log("shares_unlike.*sorted by label")
 
-    def test_equal_seeds_give_equal_bits(self):
+    def test_equal_seeds_give_identical_states(self):
         text = self.write("rows.svm", ROWS[:3000])
         digests = set()
         for _ in range(3):
-            nodes = self.split(3, text, "--mode", "sync", "--broadcast-interval", "100i", "--seed", 1, "--epochs", 3)
+            nodes = self.start_split(
+                3, text, "--mode", "sync", "--broadcast-interval", "100i", "--seed", 1, "--epochs", 3
+            )
             digests.add(self.assert_same_result(nodes)["result"]["state_digest"])
         self.assertEqual(len(digests), 1)
 
-    def test_text_that_has_to_be_read_whole_is_trained_on_with_a_note(self):
-        nodes = self.split(2, self.write("all.svm", ROWS[:8000]), "--epochs", 3, "--class-weight", "balanced")
+    def test_an_option_that_needs_all_rows_falls_back_to_reading_everything_with_a_note(self):
+        nodes = self.start_split(2, self.write("all.svm", ROWS[:8000]), "--epochs", 3, "--class-weight", "balanced")
         self.assert_same_result(nodes)
         self.assertIn("each node reads all rows, because --class-weight balanced needs all rows", nodes[0].log)

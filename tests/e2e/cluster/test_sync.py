@@ -21,7 +21,7 @@ class Sync(SwarmTest):
             limit,
         )
 
-    def test_four_nodes_agree_and_are_as_good_as_without_rounds(self):
+    def test_four_nodes_agree_and_match_the_accuracy_of_a_single_process(self):
         nodes = self.start_sync(4, "--epochs", 5, "--on-finish", "serve")
         status = self.await_round(nodes[1], 5)
         self.assertEqual(status["cluster"]["mode"], "sync")
@@ -29,8 +29,10 @@ class Sync(SwarmTest):
         self.assertIsNone(status["rounds"]["waiting"])
         self.assertTrue(status["cluster"]["coordinator"]["since"])
         self.assertIn("coordinator", nodes[1].request("/v1/status?format=text")[2])
-        named = [each["name"] for each in nodes[1].json("/v1/members")["members"] if "coordinator" in each["roles"]]
-        self.assertEqual(named, [status["cluster"]["coordinator"]["name"]])
+        coordinators = [
+            each["name"] for each in nodes[1].json("/v1/members")["members"] if "coordinator" in each["roles"]
+        ]
+        self.assertEqual(coordinators, [status["cluster"]["coordinator"]["name"]])
         lines = nodes[1].json("/v1/logs?limit=10000")["lines"]
         self.assertEqual({line["level"] for line in lines if " event=round " in line["text"]}, {3})
         metrics = [node.request("/metrics")[2] for node in nodes]
@@ -45,13 +47,13 @@ class Sync(SwarmTest):
             self.assertIn("event=coordinator ", (node.out / "all_logs.txt").read_text())
         self.assertAlmostEqual(trained(*DATA, "--epochs", 5, "--threads", 1)["test_accuracy"], accuracy, delta=0.01)
 
-    def test_equal_seeds_give_equal_bits(self):
+    def test_equal_seeds_give_identical_models(self):
         runs = [self.start_sync(3, "--seed", 7, "--broadcast-interval", "700i", "--epochs", 2) for _ in range(2)]
         self.assertEqual(*(self.assert_same_result(nodes)["result"]["state_digest"] for nodes in runs))
         self.assertEqual(*((nodes[0].out / "model.liblinear").read_bytes() for nodes in runs))
 
     @pytest.mark.timing
-    def test_the_coordinator_and_its_successor_are_killed_and_a_joiner_comes_with_nothing(self):
+    def test_a_run_survives_two_coordinator_failures_and_admits_a_joiner_without_data(self):
         nodes = self.start_sync(4, *ENDLESS)
         status = self.await_round(nodes[0], 20)
         for _ in range(2):
@@ -70,7 +72,7 @@ class Sync(SwarmTest):
         nodes[-1].stop_run()
         self.assert_same_result(nodes)
 
-    def test_a_finished_node_does_not_wait_for_those_that_have_ended(self):
+    def test_a_finished_node_does_not_wait_for_nodes_that_have_exited(self):
         sync = [*DATA, "--mode", "sync", "--epochs", 1]
         nodes = self.start_together([*sync, "--on-finish", "serve"], sync, sync)
         self.assert_same_result(nodes[1:])

@@ -22,8 +22,8 @@ class Bench(SwarmTest):
         )
 
     @unittest.skipUnless(HAS_SKLEARN, "scikit-learn is not here")
-    def test_objectives_are_compared_with_those_of_peers(self):
-        ended = self.bench(
+    def test_against_peers_compares_objectives_with_other_libraries(self):
+        completed = self.bench(
             "against_peers",
             "--only",
             "logistic, L2",
@@ -31,10 +31,12 @@ class Bench(SwarmTest):
             "100000",
             self.write("rows.svm", synthetic_rows(1000)),
         )
-        self.assertEqual([ended.returncode, ended.stdout.count("| ok |")], [0, 2], ended.stdout + ended.stderr)
+        self.assertEqual(
+            [completed.returncode, completed.stdout.count("| ok |")], [0, 2], completed.stdout + completed.stderr
+        )
 
-    def test_runs_are_measured_and_drawn(self):
-        ended = self.bench(
+    def test_a_sweep_writes_a_table_and_charts(self):
+        completed = self.bench(
             "sweep",
             "--replicas",
             "2,1",
@@ -50,7 +52,7 @@ class Bench(SwarmTest):
             "--lambda",
             "1e-3",
         )
-        self.assertEqual(ended.returncode, 0, ended.stderr)
+        self.assertEqual(completed.returncode, 0, completed.stderr)
         with (self.directory / "sweep" / "sweep.csv").open() as file:
             rows = list(csv.DictReader(file))
         self.assertEqual([(row["mode"], row["replicas"]) for row in rows], [("async", "1"), ("async", "2")])
@@ -59,15 +61,15 @@ class Bench(SwarmTest):
             self.assertGreater(float(row["time_to_target"]), 0)
             self.assertAlmostEqual(float(row["epochs"]), 1.5, delta=0.5)
         page = (self.directory / "sweep" / "sweep.html").read_text()
-        drawings = page.split("<svg ")[1:]
-        self.assertEqual(len(drawings), 4)
-        for drawing in drawings:
-            xml.etree.ElementTree.fromstring("<svg " + drawing.split("</svg>")[0] + "</svg>")
+        charts = page.split("<svg ")[1:]
+        self.assertEqual(len(charts), 4)
+        for chart in charts:
+            xml.etree.ElementTree.fromstring("<svg " + chart.split("</svg>")[0] + "</svg>")
         self.assertNotRegex(page, r"(src|href)=")
         self.assertNotIn("nan", page)
 
-    def test_a_run_that_fails_is_said_and_fails_the_sweep(self):
-        ended = self.bench("sweep", "--replicas", "1", "--train", "synth:rcv1?n=2000", "--", "--no-such-flag")
-        self.assertEqual(ended.returncode, 1)
-        self.assertIn("async, 1 node, run 1: node-1 did not start: hogwild: ", ended.stderr)
+    def test_a_failed_run_is_reported_and_fails_the_sweep(self):
+        completed = self.bench("sweep", "--replicas", "1", "--train", "synth:rcv1?n=2000", "--", "--no-such-flag")
+        self.assertEqual(completed.returncode, 1)
+        self.assertIn("async, 1 node, run 1: node-1 did not start: hogwild: ", completed.stderr)
         self.assertEqual(self.bench("sweep", "--replicas", "none").returncode, 2)

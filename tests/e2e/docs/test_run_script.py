@@ -13,7 +13,7 @@ UNREACHABLE = "127.0.0.1:9"  # as a proxy, it keeps uploads on this machine
 
 
 class RunScript(SwarmTest):
-    def environment(self, **more):
+    def environment(self, **overrides):
         settings = {
             "OUT": str(self.directory / "out"),
             "TMPDIR": str(self.directory),
@@ -22,12 +22,12 @@ class RunScript(SwarmTest):
             "TEST": TEST,
             "BINARY": str(HOGWILD),
         }
-        return clean_environment(**{**settings, **more})
+        return clean_environment(**{**settings, **overrides})
 
-    def run_script(self, *arguments, script=REPOSITORY / "run.sh", **more):
+    def run_script(self, *arguments, script=REPOSITORY / "run.sh", **overrides):
         return subprocess.run(
             ["sh", script, *arguments],
-            env=self.environment(**more),
+            env=self.environment(**overrides),
             capture_output=True,
             text=True,
             timeout=120,
@@ -36,24 +36,24 @@ class RunScript(SwarmTest):
         )
 
     def test_a_run_takes_its_settings_from_the_environment(self):
-        ended = self.run_script("sync", "2", "", HOGWILD_EPOCHS="2", HOGWILD_LAMBDA="1e-3")
-        self.assertEqual(ended.returncode, 0, ended.stdout + ended.stderr)
-        self.assertRegex(ended.stdout, r"= 2\.\d\d epochs in .*, stop reason: epochs")
-        self.assertRegex(ended.stdout, r"digest +[0-9a-f]+, model identical on all 2 nodes")
+        completed = self.run_script("sync", "2", "", HOGWILD_EPOCHS="2", HOGWILD_LAMBDA="1e-3")
+        self.assertEqual(completed.returncode, 0, completed.stdout + completed.stderr)
+        self.assertRegex(completed.stdout, r"= 2\.\d\d epochs in .*, stop reason: epochs")
+        self.assertRegex(completed.stdout, r"digest +[0-9a-f]+, model identical on all 2 nodes")
         self.assertTrue((self.directory / "out" / "node-2" / "model.liblinear").is_file())
 
     @needs_wordnet
-    def test_its_defaults_override_no_setting(self):
+    def test_its_defaults_do_not_override_user_settings(self):
         config = self.write("run.toml", 'upload = "none"\nloss = "logistic"\n')
         settings = {"HOGWILD_MODE": "sync", "HOGWILD_UPDATES": "500000", "HOGWILD_CONFIG": str(config)}
-        ended = self.run_script(TRAIN="", TEST="", UPLOAD="", https_proxy=UNREACHABLE, **settings)
-        self.assertIn("Starting 4 nodes, sync", ended.stdout)
-        self.assertIn("stop reason: updates", ended.stdout)  # the example's 5 epochs are fewer
-        self.assertNotIn("transfer.sh", ended.stdout + ended.stderr)
+        completed = self.run_script(TRAIN="", TEST="", UPLOAD="", https_proxy=UNREACHABLE, **settings)
+        self.assertIn("Starting 4 nodes, sync", completed.stdout)
+        self.assertIn("stop reason: updates", completed.stdout)  # the example's 5 epochs are fewer
+        self.assertNotIn("transfer.sh", completed.stdout + completed.stderr)
         report = json.loads((self.directory / "out/node-1/report.json").read_text())
         self.assertEqual(report["settings"]["loss"], "logistic")
 
-    def test_wrong_arguments_are_2_with_words(self):
+    def test_invalid_arguments_exit_with_2_and_a_message(self):
         for arguments, word in [
             (["asinc"], "asinc"),
             (["async", "0"], "REPLICAS"),
@@ -62,9 +62,9 @@ class RunScript(SwarmTest):
             (["down", "now"], "usage"),
         ]:
             with self.subTest(arguments=arguments):
-                ended = self.run_script(*arguments)
-                self.assertEqual(ended.returncode, 2)
-                self.assertIn(word, ended.stderr)
+                completed = self.run_script(*arguments)
+                self.assertEqual(completed.returncode, 2)
+                self.assertIn(word, completed.stderr)
         self.assertEqual(self.run_script(TARGET="nowhere").returncode, 2)
 
     def test_only_the_example_is_uploaded_by_default(self):
@@ -74,14 +74,16 @@ class RunScript(SwarmTest):
         self.assertIsNone(json.loads((self.directory / "out/node-1/report.json").read_text())["upload"])
 
     @needs_wordnet
-    def test_in_a_pipe_the_example_runs_at_full_speed_and_its_failed_upload_takes_one_sentence(self):
-        ended = self.run_script("async", "4", "1", TRAIN="", TEST="", UPLOAD="", https_proxy=UNREACHABLE)
-        self.assertEqual((ended.returncode, ended.stderr), (0, ""), ended.stdout)
-        self.assertNotIn("slowed down", ended.stdout)
-        accuracy = float(re.search(r"(?m)^accuracy +([\d.]+) %", ended.stdout).group(1))
+    def test_in_a_pipe_the_example_runs_at_full_speed_and_reports_a_failed_upload_in_one_line(self):
+        completed = self.run_script("async", "4", "1", TRAIN="", TEST="", UPLOAD="", https_proxy=UNREACHABLE)
+        self.assertEqual((completed.returncode, completed.stderr), (0, ""), completed.stdout)
+        self.assertNotIn("slowed down", completed.stdout)
+        accuracy = float(re.search(r"(?m)^accuracy +([\d.]+) %", completed.stdout).group(1))
         self.assertAlmostEqual(accuracy, 95.1, delta=0.5)
-        self.assertEqual(ended.stdout.count("test_loss"), 1)  # the table of evaluations is not repeated
-        self.assertRegex(ended.stdout.splitlines()[-1], r"^The upload to https://transfer\.sh failed \(.*refused\); ")
+        self.assertEqual(completed.stdout.count("test_loss"), 1)  # the table of evaluations is not repeated
+        self.assertRegex(
+            completed.stdout.splitlines()[-1], r"^The upload to https://transfer\.sh failed \(.*refused\); "
+        )
         labels = collections.Counter(line.split("\t")[0] for line in NOUNS.read_text().splitlines())
         self.assertEqual(labels, {"living": 26626, "other": 55489})
 
@@ -96,16 +98,18 @@ class RunScript(SwarmTest):
             (programs / tool).symlink_to(shutil.which(tool))
         return checkout, programs
 
-    def test_without_wordnet_the_example_says_so_and_uses_generated_data(self):
+    def test_without_wordnet_the_example_prints_a_note_and_uses_synthetic_data(self):
         if INSTALLED_WORDNET.exists():
             self.skipTest("wordnet-base is installed, so it cannot be missing")
         checkout, programs = self.copy_scripts()
-        ended = self.run_script("async", "1", script=checkout / "run.sh", PATH=str(programs), TRAIN="", TEST="")
-        self.assertEqual(ended.returncode, 0, ended.stdout + ended.stderr)
-        self.assertRegex(ended.stdout, r"(?s)wordnet-base is not available.*train: synth:rcv1.*\naccuracy +9")
+        completed = self.run_script("async", "1", script=checkout / "run.sh", PATH=str(programs), TRAIN="", TEST="")
+        self.assertEqual(completed.returncode, 0, completed.stdout + completed.stderr)
+        self.assertRegex(completed.stdout, r"(?s)wordnet-base is not available.*train: synth:rcv1.*\naccuracy +9")
 
-    def test_without_apt_and_conda_it_names_what_is_missing_and_how_to_get_it(self):
+    def test_without_apt_and_conda_it_lists_the_missing_packages_and_how_to_install_them(self):
         checkout, programs = self.copy_scripts()
-        ended = self.run_script("build", script=checkout / "run.sh", PATH=str(programs), CXX="")
-        self.assertEqual(ended.returncode, 1, ended.stdout + ended.stderr)
-        self.assertRegex(ended.stderr, r"(?s)g\+\+ meson ninja-build .* libboost\S*-dev .*apt-get install.*micromamba")
+        completed = self.run_script("build", script=checkout / "run.sh", PATH=str(programs), CXX="")
+        self.assertEqual(completed.returncode, 1, completed.stdout + completed.stderr)
+        self.assertRegex(
+            completed.stderr, r"(?s)g\+\+ meson ninja-build .* libboost\S*-dev .*apt-get install.*micromamba"
+        )

@@ -24,7 +24,7 @@ from support import (
 
 
 class Finished(SwarmTest):
-    def test_a_finished_node_serves_its_figures_and_its_model_until_it_is_told_to_end(self):
+    def test_a_finished_node_serves_its_status_and_model_until_sigterm(self):
         node = self.start_finished()
         status = node.status()
         self.assertEqual(status["cluster"]["members"], {"alive": 1, "suspect": 0, "dead": 0, "left": 0})
@@ -41,7 +41,7 @@ class Finished(SwarmTest):
         node.assert_ends(limit=15)
 
     @needs_tool("curl")
-    def test_predictions_are_those_of_the_command(self):
+    def test_predictions_match_the_predict_command(self):
         node = self.start_finished()
         rows, model = self.write("rows.svm", synthetic_rows(300, "test")), self.directory / "model.bin"
         shell(f"curl -fsS -o {model} {node.http}/v1/model.bin")
@@ -49,7 +49,7 @@ class Finished(SwarmTest):
         self.assertEqual((status, headers["Content-Type"], text.count("\n")), (200, "text/plain; charset=utf-8", 300))
         self.assertEqual(text, hogwild("predict", "--model", model, "--data", rows, "--scores").stdout)
 
-    def test_the_first_prediction_after_the_end_is_that_of_the_final_model(self):
+    def test_the_first_prediction_after_the_run_uses_the_final_model(self):
         node = self.start("node", *DATA, *ENDLESS, "--probabilities", "--on-finish", "serve")
         node.await_training()
         node.text("/v1/predict", "POST", "1:1\n")
@@ -59,7 +59,7 @@ class Finished(SwarmTest):
         self.assertEqual(node.text("/v1/predict?probabilities", "POST", "1:1\n"), expected)
         self.assertIn("UTF-16", node.text("/v1/predict", "POST", "1:1\n".encode("utf-16"), status=400))
 
-    def test_no_reason_to_stop_spoils_the_end_of_a_run(self):
+    def test_a_stop_reason_must_be_utf_8_and_is_truncated_at_a_character_boundary(self):
         node = self.start("node", *DATA, *ENDLESS)
         node.await_training()
         node.text("/v1/stop?reason=f%FCr", "POST", status=400)
@@ -71,21 +71,21 @@ class Finished(SwarmTest):
 
 
 class Tokens(SwarmTest):
-    def test_with_a_token_file_changes_need_the_token(self):
+    def test_write_requests_need_the_token_from_the_token_file(self):
         token = ["--http-token-file", self.write("token", "correct-horse\n")]
         node = self.start("node", *IDLE, *token)
         for headers in [{}, {"Authorization": "Bearer wrong"}]:
             self.assertEqual(node.request("/v1/leave", method="POST", headers=headers)[0], 401)
         for other in [[], ["--http-token-file", self.write("other", "staple\n")]]:
-            said = hogwild("leave", node.http, *other, code=4).stderr
-            self.assertIn("--http-token-file", said)
-            self.assertNotIn("staple", said)
+            stderr = hogwild("leave", node.http, *other, code=4).stderr
+            self.assertIn("--http-token-file", stderr)
+            self.assertNotIn("staple", stderr)
         hogwild("leave", node.http, "--http-token-file", self.directory / "none", code=2)
         self.assertIn("no run is under way", hogwild("stop", node.http, *token, code=1).stderr)
         hogwild("leave", node.http, *token)
         node.assert_ends(limit=15)
 
-    def test_without_a_token_file_the_node_makes_one_that_its_user_finds(self):
+    def test_without_a_token_file_the_node_creates_a_token_that_local_clients_find(self):
         for state in [[], ["--state", self.directory / "state"]]:
             node = self.start("node", *IDLE, *state)
             path = pathlib.Path(node.await_log(r"event=token_made file=(\S+)")[1])
@@ -100,14 +100,14 @@ class Tokens(SwarmTest):
 
     @pytest.mark.system
     @needs_root
-    def test_another_user_of_the_machine_stops_nothing(self):
+    def test_another_local_user_cannot_stop_the_node(self):
         node = self.start("node", *IDLE)
         self.assertRegex(
             shell(f"{shlex.join(self.as_nobody())} leave {node.http} 2>&1; echo $?"), r"(?s)--http-token-file.*\n4\n$"
         )
         node.await_alive(1)
 
-    def test_without_a_private_place_for_it_changes_are_refused(self):
+    def test_write_requests_are_refused_if_the_token_cannot_be_stored_privately(self):
         node = self.start("node", *IDLE, env={"XDG_RUNTIME_DIR": "/nonexistent", "TMPDIR": "/proc"})
         node.await_log("event=changes_refused .*--http-token-file")
         self.assertEqual(node.request("/v1/leave", method="POST", headers={"Authorization": "Bearer "})[0], 403)
@@ -124,11 +124,11 @@ class Https(SwarmTest):
             2, "does not match the certificate"
         )
 
-    def test_the_name_is_checked_only_of_nodes_that_the_user_names(self):
-        authority, signing = self.certificate()
+    def test_the_host_name_is_verified_only_for_addresses_given_by_the_user(self):
+        ca_certificate, ca_key = self.certificate()
         certificate, key = self.directory / "leaf.pem", self.directory / "leaf.key"
         shell(
-            f"openssl req -x509 -newkey ed25519 -nodes -subj /CN=localhost -CA {authority} -CAkey {signing} -keyout {key} -out {certificate}"
+            f"openssl req -x509 -newkey ed25519 -nodes -subj /CN=localhost -CA {ca_certificate} -CAkey {ca_key} -keyout {key} -out {certificate}"
         )
         https = ["--http-cert", certificate, "--http-key", key]
         self.assertIn(
@@ -137,9 +137,9 @@ class Https(SwarmTest):
         )
         first, second = self.start_swarm(2, *ENDLESS, *https)
         self.assertIn(
-            "IP address mismatch", hogwild("watch", f"https://{first.http}", "--ca-file", authority, code=1).stderr
+            "IP address mismatch", hogwild("watch", f"https://{first.http}", "--ca-file", ca_certificate, code=1).stderr
         )
-        watch = self.spawn("watch", f"https://localhost:{first.http.split(':')[1]}", "--ca-file", authority)
+        watch = self.spawn("watch", f"https://localhost:{first.http.split(':')[1]}", "--ca-file", ca_certificate)
         watch.stdout.readline()
         first.process.kill()
         self.assertTrue(any("node-1 died" in line for line in watch.stdout))
@@ -147,7 +147,7 @@ class Https(SwarmTest):
     def test_https_to_a_node_without_a_certificate_gets_a_hint(self):
         self.assertIn("leave out https://", run("status", f"https://{self.start('node-1', *IDLE).http}").stderr)
 
-    def test_with_a_certificate_nothing_is_said_in_the_clear(self):
+    def test_with_a_certificate_the_node_serves_only_https_and_reloads_it_on_sighup(self):
         certificate, key = self.certificate()
         node = self.start("node-1", *IDLE, "--http-cert", certificate, "--http-key", key)
         url = f"https://{node.http}"

@@ -17,19 +17,19 @@ from support import (
     run,
     wait_until,
 )
-from support.terminal import Terminal, without_controls
+from support.terminal import Terminal, strip_ansi_escapes
 from support.upload_server import Target
 
 TABLE_HEADING = r" +time_s +epoch +updates .* test_loss +accuracy\n"
 
 
-class Faults(SwarmTest):
+class Upload(SwarmTest):
     def train(self, *arguments):
         node = self.start("node-1", *DATA, "--epochs", "1", *arguments)
         node.assert_ends(limit=40)
         return node
 
-    def test_files_arrive_after_a_busy_server_and_the_report_comes_last_with_their_links(self):
+    def test_a_busy_server_is_retried_and_the_report_is_sent_last_with_all_links(self):
         with Target([503]) as target:
             node = self.train("--upload", target.url, "--upload-model")
             self.assertEqual(sorted(target.stored), FILES)
@@ -42,7 +42,7 @@ class Faults(SwarmTest):
             self.assertEqual(node.report()["links"]["report.json"], f"{target.url}/link/report.json")
             self.assertIn(f"{target.url}/link/weights.csv", target.stored["report.html"].decode())
 
-    def test_a_file_that_is_refused_fails_alone_and_is_named(self):
+    def test_a_rejected_file_is_reported_and_the_others_are_uploaded(self):
         with Target([403]) as target:
             node = self.train("--upload", target.url, "--upload-model", "--on-finish", "exit")
             report = node.report()
@@ -51,32 +51,32 @@ class Faults(SwarmTest):
             self.assertIn("403", report["upload"]["errors"]["model.liblinear"])
             self.assertRegex(node.stdout, TABLE_HEADING)
 
-    def test_what_was_not_sent_is_sent_later_by_hand(self):
+    def test_the_report_command_retries_a_failed_upload(self):
         with Target([403] * len(FILES)) as target:
             node = self.train("--upload", target.url, "--upload-model")
             self.assertFalse(node.report()["links"])
-        again = re.search(r'again="hogwild (report \S+) --upload', node.log).group(1).split()
+        retry_command = re.search(r'again="hogwild (report \S+) --upload', node.log).group(1).split()
         with Target([500]) as target:
-            ended = hogwild(*again, "--upload", target.url, "--upload-model")
-            self.assertIn(f"to {target.url}", ended.stderr)
+            completed = hogwild(*retry_command, "--upload", target.url, "--upload-model")
+            self.assertIn(f"to {target.url}", completed.stderr)
             self.assertEqual(sorted(target.stored), FILES)
             for name in FILES:
-                self.assertIn(f"{name}  {target.url}/link/{name}", ended.stdout)
+                self.assertIn(f"{name}  {target.url}/link/{name}", completed.stdout)
             links = node.report()["links"]
             self.assertEqual(set(links), set(FILES))
-            shown = hogwild("report", node.out)
-            self.assertIn(links["weights.csv"], shown.stdout)
+            printed = hogwild("report", node.out)
+            self.assertIn(links["weights.csv"], printed.stdout)
             self.assertIn(links["weights.csv"], (node.out / "report.html").read_text())
         with Target([403] * len(FILES)) as target:
-            ended = hogwild("report", node.out, "--upload", target.url, "--upload-model", code=1)
-            self.assertIn("model.liblinear was not sent", ended.stderr)
+            completed = hogwild("report", node.out, "--upload", target.url, "--upload-model", code=1)
+            self.assertIn("model.liblinear was not sent", completed.stderr)
         hogwild("report", self.directory, code=3)
         hogwild("report", self.write("report.json", "{}").parent, code=3)
 
-    def test_a_proxy_of_the_environment_is_used_and_said(self):
+    def test_a_proxy_from_the_environment_is_used_and_reported(self):
         with Target() as proxy:
             node = self.train()
-            ended = hogwild(
+            completed = hogwild(
                 "report",
                 node.out,
                 "--upload",
@@ -84,11 +84,11 @@ class Faults(SwarmTest):
                 "--upload-model",
                 env=clean_environment(http_proxy=proxy.url),
             )
-            self.assertIn(f"through the proxy {proxy.url[7:]}", ended.stderr)
+            self.assertIn(f"through the proxy {proxy.url[7:]}", completed.stderr)
             self.assertEqual(proxy.requests[0], "http://upload.invalid/x/model.liblinear")
 
     @needs_tool("openssl")
-    def test_https_wants_a_certificate_of_an_authority_that_is_trusted(self):
+    def test_https_requires_a_trusted_certificate(self):
         certificate, key = self.certificate()
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(certificate, key)
@@ -97,9 +97,9 @@ class Faults(SwarmTest):
             node = self.train("--upload", url, "--upload-model", "--ca-file", certificate)
             self.assertEqual(sorted(target.stored), FILES, node.log)
             target.stored.clear()
-            unknown = run("report", node.out, "--upload", url, "--upload-model")
-            self.assertEqual((unknown.returncode, target.stored), (1, {}))
-            self.assertIn("certificate that is not trusted", unknown.stderr)
+            untrusted = run("report", node.out, "--upload", url, "--upload-model")
+            self.assertEqual((untrusted.returncode, target.stored), (1, {}))
+            self.assertIn("certificate that is not trusted", untrusted.stderr)
             hogwild(
                 "report",
                 node.out,
@@ -110,7 +110,7 @@ class Faults(SwarmTest):
             )
             self.assertEqual(sorted(target.stored), FILES)
 
-    def test_where_nobody_answers_the_statistics_are_printed_and_the_run_is_well(self):
+    def test_an_unreachable_server_does_not_fail_the_run_and_the_statistics_are_printed(self):
         node = self.train("--upload", "http://127.0.0.1:9")
         node.await_log("upload_failed")
         self.assertRegex(node.stdout, TABLE_HEADING)
@@ -119,7 +119,7 @@ class Faults(SwarmTest):
         self.assertFalse(node.report()["links"])
         self.assertEqual(sorted(os.listdir(node.out)), FILES)
 
-    def test_the_result_is_shown_before_the_upload_ends_and_a_failure_after_it(self):
+    def test_the_result_is_shown_during_the_upload_and_a_failure_afterwards(self):
         with Target(["stall", *[403] * len(FILES)]) as target:
             command = [HOGWILD, "local", "async", 2, 0, *DATA, "--epochs", 1, "--out", self.directory]
             terminal = self.enterContext(Terminal([*command, "--upload", target.url]))
@@ -128,7 +128,7 @@ class Faults(SwarmTest):
             self.assertNotIn("test_loss", terminal.read())  # level 0 shows no table
             target.released.set()
             self.assertEqual(terminal.end(), 0, terminal.read())
-        screen = without_controls(terminal.read())
+        screen = strip_ansi_escapes(terminal.read())
         self.assertRegex(screen, rf"\nThe upload to {target.url} failed \(.* 403 .*report\.html\.\n{TABLE_HEADING}")
         self.assertEqual((screen.count("model identical"), screen.count("event=")), (1, 0), screen)
 
@@ -141,12 +141,12 @@ class Faults(SwarmTest):
             node.assert_ends(0, "event=result ")
             self.assertEqual(node.report()["node"]["state"], "finished")
 
-    def test_a_node_whose_upload_is_left_undone_logs_the_command_for_it(self):
+    def test_a_node_that_does_not_upload_logs_the_command_to_do_so(self):
         run = [*DATA, "--epochs", 1]
         _, second = self.start_together(run, [*run, "--upload", "http://127.0.0.1:9"])
         second.assert_ends(0, r"event=not_uploaded again=\"hogwild report \S+ --upload http://127.0.0.1:9")
 
-    def test_the_next_member_sends_the_files_if_the_uploader_dies(self):
+    def test_the_next_member_uploads_the_files_if_the_uploader_dies(self):
         with Target(["stall"]) as target:
             nodes = self.start_swarm(3, "--epochs", "1", "--upload", target.url, "--upload-model")
             self.assertTrue(target.stalled.wait(40))

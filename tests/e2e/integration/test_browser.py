@@ -15,7 +15,7 @@ from support import DATA, ENDLESS, SIGKILL, TRAIN, SwarmTest, hogwild, scaled, w
 
 CHROMIUM = shutil.which("chromium") or shutil.which("chromium-browser") or shutil.which("google-chrome")
 PREFIX = "/clusters/rain/"  # the path below which the proxy serves the page
-PICTURES = os.environ.get("E2E_PICTURES")  # a folder for screenshots, if you want to look at them
+SCREENSHOT_DIRECTORY = os.environ.get("E2E_PICTURES")  # a folder for screenshots, if you want to look at them
 
 
 class Tab:
@@ -53,7 +53,7 @@ class Tab:
 
 
 @pytest.mark.skipif(CHROMIUM is None, reason="chromium is not installed")
-class ThePage(SwarmTest):
+class StatusPage(SwarmTest):
     def setUp(self):
         super().setUp()
         playwright = self.enterContext(pytest.importorskip("playwright.sync_api").sync_playwright())
@@ -72,25 +72,27 @@ class ThePage(SwarmTest):
         tab.wait(ready)
         return tab
 
-    def picture(self, tab, name):
+    def save_screenshots(self, tab, name):
         """Saves screenshots at two widths, in light and dark, if E2E_PICTURES is set."""
-        if not PICTURES:
+        if not SCREENSHOT_DIRECTORY:
             return
         for width in [1240, 390]:
             for scheme in ["light", "dark"]:
                 tab.resize(width, 800)
                 tab.page.emulate_media(color_scheme=scheme)
                 time.sleep(1.5)  # the charts change colour with their next update
-                tab.page.screenshot(path=pathlib.Path(PICTURES, f"{name}-{width}-{scheme}.png"), full_page=True)
+                tab.page.screenshot(
+                    path=pathlib.Path(SCREENSHOT_DIRECTORY, f"{name}-{width}-{scheme}.png"), full_page=True
+                )
 
-    def check_clean(self, tab, url):
+    def assert_no_errors_or_external_requests(self, tab, url):
         self.assertEqual(tab.errors, [])
         self.assertEqual([each for each in tab.requests if not each.startswith(url)], [], "requests to other hosts")
 
-    def finished_url(self):
+    def start_finished_and_get_url(self):
         return f"http://{self.start_finished().http}/"
 
-    def test_a_waiting_node_says_for_what_and_how_to_go_on(self):
+    def test_a_waiting_node_shows_what_it_waits_for_and_how_to_proceed(self):
         node = self.start("node-1", *DATA, "--expect", "3")
         page = self.open(f"http://{node.http}/")
         page.wait("document.querySelector('#headline').innerText.startsWith('Waiting for 2 more nodes (1 of 3')")
@@ -98,10 +100,10 @@ class ThePage(SwarmTest):
         self.assertFalse(
             page.evaluate("document.querySelector('#figures').checkVisibility()"), "empty figures are shown"
         )
-        self.picture(page, "waiting")
-        self.check_clean(page, f"http://{node.http}/")
+        self.save_screenshots(page, "waiting")
+        self.assert_no_errors_or_external_requests(page, f"http://{node.http}/")
 
-    def test_figures_change_and_a_killed_node_is_a_problem(self):
+    def test_the_page_updates_and_reports_a_killed_node(self):
         nodes = self.start_swarm(3, *ENDLESS)
         url = f"http://{nodes[0].http}/"
         page = self.open(url)
@@ -111,15 +113,15 @@ class ThePage(SwarmTest):
         points = page.wait("Chart.getChart('loss-chart').data.datasets[1].data.length")
         page.wait(f"Chart.getChart('loss-chart').data.datasets[1].data.length > {points}")
         self.assertEqual(page.text("#problems"), "")
-        self.picture(page, "training")
+        self.save_screenshots(page, "training")
 
         nodes[1].signal(SIGKILL)
         page.wait("document.querySelector('#problems').innerText.startsWith('node-2 stopped responding at')")
         page.wait("document.querySelector('#members tr').innerText.includes('dead since')")
         page.wait("document.querySelector('#nodes').innerText === '2 of 3'")
         page.wait("events.some((event) => event.text === 'node-2 died')")
-        self.picture(page, "lost")
-        self.check_clean(page, url)
+        self.save_screenshots(page, "lost")
+        self.assert_no_errors_or_external_requests(page, url)
 
         nodes[0].signal(SIGKILL)
         page.wait(
@@ -127,9 +129,9 @@ class ThePage(SwarmTest):
         )
         nodes[2].signal(SIGKILL)
         page.wait("document.querySelector('#problems').innerText.startsWith('This node has not responded since')")
-        self.picture(page, "gone")
+        self.save_screenshots(page, "gone")
 
-    def test_a_node_that_serves_a_model_says_how_to_use_it(self):
+    def test_a_node_that_serves_a_model_shows_how_to_use_it(self):
         model = self.directory / "my.model"
         hogwild("train", TRAIN, "--epochs", "1", "--model", model)
         node = self.start("node-1", "--mode", "idle", "--init", model)
@@ -137,9 +139,9 @@ class ThePage(SwarmTest):
         page.wait("document.querySelector('#headline').innerText.startsWith('Serving ')")
         self.assertEqual(page.text("#problems"), "")
         self.assertIn(f"@FILE http://{node.http}/v1/predict", page.text("#predict"))
-        self.picture(page, "serving")
+        self.save_screenshots(page, "serving")
 
-    def test_numbers_have_the_size_of_the_labels(self):
+    def test_regression_charts_use_the_scale_of_the_labels(self):
         data = self.write(
             "prices.csv",
             "area,price\n" + "".join(f"{i % 97 + 20},{300000 + 3000 * (i % 97) + i}\n" for i in range(2000)),
@@ -169,11 +171,11 @@ class ThePage(SwarmTest):
             0,
             "columns are out of sight",
         )
-        self.picture(page, "numbers")
+        self.save_screenshots(page, "numbers")
 
-    def test_it_works_in_many_tabs_and_below_a_path_of_a_proxy(self):
-        url = self.finished_url()
-        proxy = http.server.ThreadingHTTPServer(("127.0.0.1", 0), proxy_to(url))
+    def test_it_works_in_many_tabs_and_behind_a_proxy_with_a_path_prefix(self):
+        url = self.start_finished_and_get_url()
+        proxy = http.server.ThreadingHTTPServer(("127.0.0.1", 0), make_proxy_handler(url))
         self.addCleanup(proxy.server_close)
         self.addCleanup(proxy.shutdown)
         threading.Thread(target=proxy.serve_forever, daemon=True).start()
@@ -181,30 +183,30 @@ class ThePage(SwarmTest):
         context = self.new_context()  # its tabs share connections
         for page in [self.open(url, context) for _ in range(10)]:  # browsers open six connections to one host
             page.wait("document.querySelector('#headline').innerText.startsWith('Finished: 9')")
-            self.check_clean(page, url)
+            self.assert_no_errors_or_external_requests(page, url)
 
-    def test_it_reads_well_in_the_dark_on_a_phone_and_after_the_run(self):
-        url = self.finished_url()
+    def test_a_finished_run_is_usable_on_a_phone_in_dark_mode(self):
+        url = self.start_finished_and_get_url()
         page = self.open(url, self.new_context(360, 740, dark=True))
         page.wait("document.querySelector('#loss-note').innerText.startsWith('the saved model, from epoch')")
         page.evaluate("document.querySelectorAll('details').forEach((each) => { each.open = true })")
         page.wait("[...document.querySelectorAll('pre')].every((each) => each.innerText !== '')")
         self.assertEqual(page.evaluate("document.documentElement.scrollWidth"), 360, "it scrolls to the side")
         self.assertEqual(page.evaluate("getComputedStyle(document.body).backgroundColor"), "rgb(15, 18, 22)")
-        out_of_reach = page.evaluate(
+        unfocusable = page.evaluate(
             "[...document.querySelectorAll('.scroll, pre, a, summary')]"
             ".filter((each) => each.offsetParent && each.tabIndex < 0).map((each) => each.outerHTML)"
         )
-        self.assertEqual(out_of_reach, [], "the keyboard does not reach it")
-        self.picture(page, "finished")
-        self.check_clean(page, url)
+        self.assertEqual(unfocusable, [], "the keyboard does not reach it")
+        self.save_screenshots(page, "finished")
+        self.assert_no_errors_or_external_requests(page, url)
         is_shown = "document.querySelector('h1').innerText.startsWith('Finished: 9')"
         report = self.open(f"{url}v1/report/report.html", self.new_context(360, 740), ready=is_shown)
         self.assertEqual(report.evaluate("document.documentElement.scrollWidth"), 360, "the report scrolls to the side")
-        self.picture(report, "report")
+        self.save_screenshots(report, "report")
 
-    def test_without_the_library_of_charts_there_is_a_table(self):
-        url = self.finished_url()
+    def test_a_table_replaces_the_charts_if_the_chart_library_fails_to_load(self):
+        url = self.start_finished_and_get_url()
         context = self.new_context()
         context.route("**/chart.min.js*", lambda route: route.abort())
         page = self.open(
@@ -214,22 +216,22 @@ class ThePage(SwarmTest):
             page.evaluate("[...document.querySelectorAll('figure')].filter((each) => each.offsetParent).length"), 0
         )
 
-    def test_axe_finds_nothing(self):
-        url = self.finished_url()
+    def test_axe_finds_no_accessibility_violations(self):
+        url = self.start_finished_and_get_url()
         axe = (importlib.resources.files(pytest.importorskip("axe_playwright_python")) / "axe.min.js").read_text()
         for dark in [False, True]:
             page = self.open(url, self.new_context(dark=dark))
             page.evaluate("document.querySelectorAll('details').forEach((each) => { each.open = true })")
             page.wait("[...document.querySelectorAll('pre')].every((each) => each.innerText !== '')")
             page.evaluate(axe)
-            found = page.evaluate(
+            violations = page.evaluate(
                 "axe.run().then((result) => result.violations.map("
                 "(each) => `${each.impact}: ${each.help}: ${each.nodes.map((node) => node.html)}`))"
             )
-            self.assertEqual(found, [], f"dark: {dark}")
+            self.assertEqual(violations, [], f"dark: {dark}")
 
 
-def proxy_to(url):
+def make_proxy_handler(url):
     """Serves what is at `url` below PREFIX."""
 
     class Proxy(http.server.BaseHTTPRequestHandler):
@@ -241,12 +243,12 @@ def proxy_to(url):
             request = urllib.request.Request(
                 url + self.path.removeprefix(PREFIX), headers={"Accept": self.headers["Accept"]}
             )
-            with urllib.request.urlopen(request, timeout=10) as answer:
-                body = answer.read()
-                self.send_response(answer.status)
+            with urllib.request.urlopen(request, timeout=10) as response:
+                body = response.read()
+                self.send_response(response.status)
                 for name in ["Content-Type", "Content-Security-Policy"]:
-                    if name in answer.headers:
-                        self.send_header(name, answer.headers[name])
+                    if name in response.headers:
+                        self.send_header(name, response.headers[name])
             self.send_header("Content-Length", str(len(body)))
             self.end_headers()
             return self.wfile.write(body)

@@ -30,7 +30,7 @@ FAULTS = {
 }
 
 
-def scraped(pod, values):
+def make_input_series(pod, values):
     """Input for promtool, with the labels that Prometheus adds."""
     labels = f'{{namespace="ns",pod="{pod}",instance="{pod}:7421"'
     return [
@@ -39,7 +39,7 @@ def scraped(pod, values):
     ]
 
 
-def finds(query, labels="{}"):
+def expect_result(query, labels="{}"):
     """A check for promtool: after nine minutes, the query has a result with these labels, and no other."""
     return {"expr": query, "eval_time": "9m", "exp_samples": [{"labels": labels, "value": 1}]}
 
@@ -73,16 +73,21 @@ class Monitoring(SwarmTest):
         ]
         tests = [
             {
-                "input_series": scraped("a", healthy) + scraped("b", healthy),
-                "promql_expr_test": [finds("absent(ALERTS)"), *(finds(f"group({query})") for query in queries)],
+                "input_series": make_input_series("a", healthy) + make_input_series("b", healthy),
+                "promql_expr_test": [
+                    expect_result("absent(ALERTS)"),
+                    *(expect_result(f"group({query})") for query in queries),
+                ],
             }
         ]
         for alert, (name, values) in FAULTS.items():
             tests.append(
                 {
-                    "input_series": scraped("a", healthy) + scraped("b", {**healthy, name: values}),
+                    "input_series": make_input_series("a", healthy) + make_input_series("b", {**healthy, name: values}),
                     "promql_expr_test": [
-                        finds('group by (alertname) (ALERTS{alertstate="firing"})', f'{{alertname="Hogwild{alert}"}}')
+                        expect_result(
+                            'group by (alertname) (ALERTS{alertstate="firing"})', f'{{alertname="Hogwild{alert}"}}'
+                        )
                     ],
                 }
             )
@@ -96,7 +101,7 @@ class Monitoring(SwarmTest):
 class RealPrometheus(SwarmTest):
     @needs_tool("prometheus")
     @pytest.mark.timing
-    def test_it_scrapes_a_swarm_without_an_error(self):
+    def test_it_scrapes_a_cluster_without_errors(self):
         nodes = self.start_swarm(2, *ENDLESS)
         nodes[0].await_training()
         targets = json.dumps([node.http for node in nodes])
@@ -141,7 +146,7 @@ class RealPrometheus(SwarmTest):
         self.assertEqual(query('count(hogwild_probe_rtt_seconds_bucket{le="+Inf"})'), [2])
 
     @needs_tool("promtool")
-    def test_metrics_are_clean_for_promtool_and_begin_at_zero(self):
+    def test_metrics_pass_promtool_and_counters_start_at_zero(self):
         self.assertEqual(
             shell(f"promtool check metrics <{self.write('metrics', self.start_finished().text('/metrics'))} 2>&1"), ""
         )

@@ -51,12 +51,12 @@ STOP = re.search(r"`(kubectl exec .* stop)`", GUIDE).group(1)
 JOB_RESULT = re.search(r"`(kubectl logs .*)` shows the result", GUIDE).group(1)
 
 
-def kustomization(image, form, pods, additions):
+def kustomization(image, variant, pods, additions):
     """Returns the guide's kustomization.yaml, extended by the sections whose headings are in `additions`."""
     blocks = [
         re.search(r"(?m)(^    .*\n)+", section(heading)).group() for heading in ["Deploy it yourself", *additions]
     ]
-    text = re.sub(r"(?m)^    ", "", "".join(blocks)).replace("manifests/async", f"manifests/{form}")
+    text = re.sub(r"(?m)^    ", "", "".join(blocks)).replace("manifests/async", f"manifests/{variant}")
     text = re.sub(r"\b8\b", str(pods), text)
     name, tag = image.rsplit(":", 1)
     text = re.sub(r"newName: .*(\s+)newTag: .*", rf'newName: {name}\1newTag: "{tag}"', text)
@@ -68,7 +68,7 @@ def kustomization(image, form, pods, additions):
     assert last_setting in text
     text = text.replace(last_setting, last_setting + "".join(f'        {k}: "{v}"\n' for k, v in settings.items()))
 
-    if form == "job":
+    if variant == "job":
         text = re.sub(r"replicas:\n.*\n.*\n", "", text)
         text += "components: [../manifests/components/key, ../manifests/components/monitoring]\n"
     return text
@@ -93,7 +93,7 @@ class Namespace:
         )
         self._environment.pop("NAMESPACE", None)
         self.shell(f"kubectl create namespace {self.name}")
-        self.at_end(f"kubectl delete namespace {self.name} --wait=false")
+        self.add_cleanup(f"kubectl delete namespace {self.name} --wait=false")
         self.shell(f"""kubectl config set-context --current --namespace={self.name}
             kubectl label namespace {self.name} pod-security.kubernetes.io/enforce=restricted \
                 pod-security.kubernetes.io/warn=restricted""")
@@ -108,7 +108,7 @@ class Namespace:
         assert process.returncode == code, f"{script}\n{output}"
         return output
 
-    def at_end(self, script):
+    def add_cleanup(self, script):
         self._cleanup.callback(self.shell, script)
 
     def create(self, kind, name, spec):
@@ -130,12 +130,12 @@ class Namespace:
         """Waits until a pod logs `text`. The pod may not exist yet, or be replaced meanwhile."""
         self.shell(f"until kubectl logs {pod} 2>&1 | grep -q {text}; do sleep 1; done")
 
-    def write_overlay(self, form, pods, *additions):
+    def write_overlay(self, variant, pods, *additions):
         """Writes the guide's kustomization.yaml into a folder beside a copy of manifests/, and returns the folder."""
         checkout = pathlib.Path(tempfile.mkdtemp(dir=self.directory))
         shutil.copytree(REPOSITORY / "manifests", checkout / "manifests")
         (checkout / "mine").mkdir()
-        (checkout / "mine" / "kustomization.yaml").write_text(kustomization(self.image, form, pods, additions))
+        (checkout / "mine" / "kustomization.yaml").write_text(kustomization(self.image, variant, pods, additions))
         return checkout / "mine"
 
     def _spawn(self, arguments, variables, **options):
@@ -202,7 +202,7 @@ def provide_volumes(namespace, count):
         os.chown(path, POD_USER, POD_USER)
         spec = {"capacity": {"storage": "1Gi"}, "accessModes": ["ReadWriteOnce"], "hostPath": {"path": str(path)}}
         namespace.create("PersistentVolume", name, spec)
-        namespace.at_end(f"kubectl delete persistentvolume {name} --wait=false")
+        namespace.add_cleanup(f"kubectl delete persistentvolume {name} --wait=false")
 
 
 def create_data_claim(namespace):
@@ -211,13 +211,13 @@ def create_data_claim(namespace):
     namespace.create("PersistentVolumeClaim", "data", claim)
     containers = [
         {
-            "name": part,
+            "name": split,
             "image": namespace.image,
-            "args": ["data", "convert", SETTINGS[f"HOGWILD_{part.upper()}"], f"/data/{part}.svm"],
+            "args": ["data", "convert", SETTINGS[f"HOGWILD_{split.upper()}"], f"/data/{split}.svm"],
             "volumeMounts": [{"name": "data", "mountPath": "/data"}],
             "securityContext": {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}},
         }
-        for part in ["train", "test"]
+        for split in ["train", "test"]
     ]
     pod = {
         "restartPolicy": "Never",
@@ -279,7 +279,7 @@ def test_a_followed_run_survives_a_restart_scaling_and_a_drain(namespace):
         {WAIT} '--for=jsonpath={{.status.containerStatuses[0].restartCount}}=1' pod/hogwild-0""")
 
     node = namespace.shell("kubectl get pod hogwild-2 -o jsonpath={.spec.nodeName}")
-    namespace.at_end(f"kubectl uncordon {node}")
+    namespace.add_cleanup(f"kubectl uncordon {node}")
     namespace.shell(f"""{STATUS}
         kubectl label pods --all drain={namespace.name}
         kubectl drain {node} --pod-selector=drain={namespace.name} --delete-emptydir-data""")  # spares all other pods
@@ -328,11 +328,11 @@ def test_a_job_replaces_evicted_pods_and_ends_with_a_result(namespace):
         {JOB_RESULT}""")
 
 
-def test_every_form_is_valid_and_restricted(namespace):
-    def check(form):
-        output = namespace.shell(f"kubectl apply --dry-run=server --validate=strict -k manifests/{form}")
-        assert "/hogwild created (server dry run)" in output, form
-        assert "Warning" not in output, form
+def test_every_manifest_variant_is_valid_under_the_restricted_policy(namespace):
+    def check(variant):
+        output = namespace.shell(f"kubectl apply --dry-run=server --validate=strict -k manifests/{variant}")
+        assert "/hogwild created (server dry run)" in output, variant
+        assert "Warning" not in output, variant
 
     define_operator_resources(namespace)
     run_concurrently(check, ["async", "sync", "job", "secure", "monitoring"])
@@ -342,7 +342,7 @@ def test_every_form_is_valid_and_restricted(namespace):
         assert patched in job
 
 
-def test_a_start_that_cannot_succeed_shows_the_reason(new_namespace):
+def test_a_failed_start_shows_the_reason(new_namespace):
     def check_error(namespace, prefix, code, reason):
         output = namespace.shell(f"{prefix} TARGET=kubernetes sh run.sh async 1 1", code)
         assert re.match(f"run.sh: .*{reason}", output.splitlines()[-1]), output

@@ -20,80 +20,80 @@ import sets  # noqa: E402
 
 PEERS = json.loads((REPOSITORY / "tests/e2e/learning/data" / "peers.json").read_text(encoding="ascii"))
 LOSSES = ["hinge", "logistic"]
-MAKERS = sets.SETS | {f"{name}, numbers": make for name, make in sets.NUMBERS.items()}
+GENERATORS = sets.CLASSIFICATION_SETS | {f"{name}, numbers": make for name, make in sets.REGRESSION_SETS.items()}
 
 
 @functools.cache
-def rows_of(name):
-    return MAKERS[name]()
+def load_data_set(name):
+    return GENERATORS[name]()
 
 
-class Ordinary(SwarmTest):
+class FewSplits(SwarmTest):
     splits = range(6)
-    swarm_splits = range(3)
-    swarm_sets = ["durations", "years", "census", "blobs"]
+    cluster_splits = range(3)
+    cluster_sets = ["durations", "years", "census", "blobs"]
     is_full = False
     # In points of accuracy. A mean of few splits moves by more than one point when one row changes sides.
-    shortfall = 2.0
+    tolerance = 2.0
 
-    def split(self, name, seed):
+    def write_split(self, name, seed):
         """The files of one split: rows to train on, and rows to test on."""
-        x, y = rows_of(name)
+        x, y = load_data_set(name)
         files = [self.directory / f"{name}-{seed}.{part}.svm" for part in ("train", "test")]
         for file, rows in zip(files, sets.split(len(x), seed)):
             if not file.exists():
                 sets.write(file, x, y, rows)
         return files
 
-    def score(self, name, seed, loss, count):
+    def score(self, name, seed, loss, node_count):
         """The accuracy in percent, or the RMSE, of the model of so many nodes. They never see the test rows."""
-        train, test = self.split(name, seed)
+        train, test = self.write_split(name, seed)
         if loss == "huber":
             rows = [line.partition(" ") for line in train.read_text().splitlines()]
             train = self.write(
                 "wrong.svm", [f"{float(y) * (1 if i % 20 else 10)} {x}\n" for i, (y, _, x) in enumerate(rows)]
             )
         model = self.directory / "model"
-        if count == 1:
+        if node_count == 1:
             hogwild("train", train, "--loss", loss, "--seed", seed + 1, "--model", model)
         else:
-            nodes = self.start_swarm(count, "--loss", loss, data=("--train", train))
+            nodes = self.start_swarm(node_count, "--loss", loss, data=("--train", train))
             self.assert_same_result(nodes, accuracy=None)
             model = nodes[0].out / "model.liblinear"
         return float(
             re.search(r"(?:accuracy|RMSE) ([\d.e+-]+)", hogwild("predict", "--model", model, "--data", test).stderr)[1]
         )
 
-    def compare_classes(self, name, loss, splits, count):
-        ours = mean(self.score(name, seed, loss, count) for seed in splits)
+    def compare_accuracy(self, name, loss, splits, node_count):
+        ours = mean(self.score(name, seed, loss, node_count) for seed in splits)
         theirs = max(100 * mean(each[seed] for seed in splits) for each in PEERS[name][loss].values())
-        print(f"{name:15}{loss:10}{count} nodes: {ours:6.1f} %, scikit-learn {theirs:5.1f} %", file=sys.stderr)
-        self.assertGreaterEqual(ours, theirs - self.shortfall, f"{name}, {loss}")
+        print(f"{name:15}{loss:10}{node_count} nodes: {ours:6.1f} %, scikit-learn {theirs:5.1f} %", file=sys.stderr)
+        self.assertGreaterEqual(ours, theirs - self.tolerance, f"{name}, {loss}")
 
-    def compare_numbers(self, name, loss, splits, count, factor):
-        ours = mean(self.score(f"{name}, numbers", seed, loss, count) for seed in splits)
+    def compare_rmse(self, name, loss, splits, node_count, factor):
+        ours = mean(self.score(f"{name}, numbers", seed, loss, node_count) for seed in splits)
         theirs = mean(PEERS[f"{name}, numbers"]["rmse"][seed] for seed in splits)
-        print(f"{name:15}{loss:10}{count} nodes: RMSE {ours:.5g}, least squares {theirs:.5g}", file=sys.stderr)
-        self.assertLess(ours, factor * theirs, f"{name}, {count} nodes")
+        print(f"{name:15}{loss:10}{node_count} nodes: RMSE {ours:.5g}, least squares {theirs:.5g}", file=sys.stderr)
+        self.assertLess(ours, factor * theirs, f"{name}, {node_count} nodes")
 
-    def test_the_stored_figures_are_of_these_sets(self):
-        for name in MAKERS:
+    def test_the_stored_scores_match_the_current_data_sets(self):
+        for name in GENERATORS:
             self.assertEqual(
-                sets.fingerprint(*rows_of(name)),
+                sets.fingerprint(*load_data_set(name)),
                 PEERS[name]["fingerprint"],
                 f"{name}: see tests/e2e/learning/data/peers.py",
             )
 
-    def test_one_node(self):
-        for name in sets.SETS:
+    def test_one_node_matches_the_accuracy_of_scikit_learn(self):
+        for name in sets.CLASSIFICATION_SETS:
             for loss in LOSSES:
                 with self.subTest(f"{name}, {loss}"):
-                    self.compare_classes(name, loss, self.splits, 1)
+                    self.compare_accuracy(name, loss, self.splits, 1)
 
-    def test_a_model_is_a_start_for_more_training(self):
+    def test_a_warm_start_preserves_the_loss_on_unscaled_data(self):
         """Its weights are those of the data as they are; training goes on with columns centred and scaled."""
         for name in ["years", "scales"]:
-            train, model = self.split(name, 0)[0], self.directory / "model"
+            train, model = self.write_split(name, 0)[0], self.directory / "model"
             first, more = (
                 trained(train, "--seed", 1, *flags) for flags in [["--model", model], ["--init", model, "--updates", 1]]
             )
@@ -104,40 +104,44 @@ class Ordinary(SwarmTest):
             rows = self.write(
                 "rows.svm", "".join(f"{i % 2} 1:{i % 7} 4:{i % 5}\n" for i in range(300)) + f"1 4:{value}\n"
             )
-            said = run("train", rows, "--epochs", 1).stderr
-            self.assertEqual("one value of feature 4 dwarfs" in said, is_reported, said)
+            stderr = run("train", rows, "--epochs", 1).stderr
+            self.assertEqual("one value of feature 4 dwarfs" in stderr, is_reported, stderr)
 
     @pytest.mark.slow
-    def test_numbers(self):
+    def test_regression_matches_the_rmse_of_least_squares(self):
         """The mean RMSE is that of ordinary least squares, of `hogwild train` and of four nodes."""
-        for number, name in enumerate(sets.NUMBERS):
-            self.compare_numbers(name, "squared", self.splits, 1, factor=1.01)
+        for number, name in enumerate(sets.REGRESSION_SETS):
+            self.compare_rmse(name, "squared", self.splits, 1, factor=1.01)
             if self.is_full or number % 3 == 1:
-                self.compare_numbers(name, "squared", self.swarm_splits, 4, factor=1.01)
+                self.compare_rmse(name, "squared", self.cluster_splits, 4, factor=1.01)
 
     def test_wrong_labels_do_little_harm_with_the_huber_loss(self):
         """Each twentieth training label is ten times too large. Least squares has the right labels."""
-        for name, count in [("prices", 1), ("precise", 1), ("far from 0", 1), ("precise", 4)]:
-            self.compare_numbers(
-                name, "huber", self.splits if self.is_full else range(2 if count == 1 else 1), count, factor=1.1
+        for name, node_count in [("prices", 1), ("precise", 1), ("far from 0", 1), ("precise", 4)]:
+            self.compare_rmse(
+                name,
+                "huber",
+                self.splits if self.is_full else range(2 if node_count == 1 else 1),
+                node_count,
+                factor=1.1,
             )
 
-    def test_columns_that_stay_as_they_are_get_a_warning(self):
+    def test_badly_scaled_columns_get_a_warning_when_scaling_is_off(self):
         for name, is_reported in [("places", True), ("alike", False)]:
-            said = run("train", self.split(name, 0)[0], "--l1", "1e-4", "--epochs", 1).stderr
-            self.assertEqual("is far from zero or on a different scale" in said, is_reported, said)
+            stderr = run("train", self.write_split(name, 0)[0], "--l1", "1e-4", "--epochs", 1).stderr
+            self.assertEqual("is far from zero or on a different scale" in stderr, is_reported, stderr)
 
     @pytest.mark.slow
-    def test_four_nodes(self):
-        for number, name in enumerate(self.swarm_sets):
+    def test_four_nodes_match_the_accuracy_of_scikit_learn(self):
+        for number, name in enumerate(self.cluster_sets):
             for loss in LOSSES if self.is_full else [LOSSES[number % 2]]:
                 with self.subTest(f"{name}, {loss}"):
-                    self.compare_classes(name, loss, self.swarm_splits, 4)
+                    self.compare_accuracy(name, loss, self.cluster_splits, 4)
 
 
 @pytest.mark.long
-class AllSplits(Ordinary):
-    splits = swarm_splits = range(sets.SPLITS)
-    swarm_sets = list(sets.SETS)
+class AllSplits(FewSplits):
+    splits = cluster_splits = range(sets.SPLITS)
+    cluster_sets = list(sets.CLASSIFICATION_SETS)
     is_full = True
-    shortfall = 1.0
+    tolerance = 1.0

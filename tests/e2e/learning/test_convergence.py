@@ -24,7 +24,7 @@ REPEATABLE = ["--seed", 1, "--threads", 1]
 
 class Quality(SwarmTest):
     @pytest.mark.slow
-    def test_objective_and_error_on_the_built_in_set(self):
+    def test_objective_and_error_are_near_the_optimum_on_the_built_in_data(self):
         # At lambda 1e-4 the optimum is 0.25955 with an intercept and 0.25986 without (LIBLINEAR -s 3, -B 1 and -B -1).
         data = [
             "--train",
@@ -38,27 +38,27 @@ class Quality(SwarmTest):
                 for epochs, objective in enumerate(objectives, start=1):
                     with self.subTest(bias=bias, threads=threads, epochs=epochs):
                         for _ in range(tries):
-                            facts = trained(
+                            report = trained(
                                 *data, "--lambda", 1e-4, bias, "--epochs", epochs, "--threads", threads, "--seed", 1
                             )
-                            if facts["objective"] <= margin * objective:
+                            if report["objective"] <= margin * objective:
                                 break
-                        self.assertEqual(facts["updates"], epochs * 200_000)
-                        self.assertLessEqual(facts["objective"], margin * objective)
-                        self.assertLessEqual(1 - facts["test_accuracy"], 0.0566)
+                        self.assertEqual(report["updates"], epochs * 200_000)
+                        self.assertLessEqual(report["objective"], margin * objective)
+                        self.assertLessEqual(1 - report["test_accuracy"], 0.0566)
 
-    def test_the_report_has_the_figures_of_the_contract_and_predict_finds_its_accuracy(self):
+    def test_the_report_has_the_documented_fields_and_predict_reproduces_its_accuracy(self):
         model = self.directory / "m"
-        facts = trained("synth:rcv1?n=20000", "--test", "synth:rcv1", "--epochs", 3, "--threads", 1, "--model", model)
-        self.assertLess({"load_s", "train_s", "nonzeros", "test_loss", "objective", "threads", "epochs"}, set(facts))
-        self.assertEqual(facts["updates"], 60000)
-        self.assertGreater(facts["test_accuracy"], 0.9)
+        report = trained("synth:rcv1?n=20000", "--test", "synth:rcv1", "--epochs", 3, "--threads", 1, "--model", model)
+        self.assertLess({"load_s", "train_s", "nonzeros", "test_loss", "objective", "threads", "epochs"}, set(report))
+        self.assertEqual(report["updates"], 60000)
+        self.assertGreater(report["test_accuracy"], 0.9)
         predicted = hogwild("predict", "--model", model, "--data", "synth:rcv1")
         self.assertEqual(predicted.stdout.count("\n"), 23149)
-        self.assertIn(f"accuracy {100 * facts['test_accuracy']:.4f}%", predicted.stderr)
+        self.assertIn(f"accuracy {100 * report['test_accuracy']:.4f}%", predicted.stderr)
 
     @needs_tool("liblinear-predict")
-    def test_liblinear_predicts_the_same_with_a_trained_model(self):
+    def test_liblinear_makes_the_same_predictions_with_a_trained_model(self):
         model, rows = self.directory / "m", self.write("rows.svm", synthetic_rows(2000, "test"))
         hogwild("train", TRAIN, "--probabilities", "--model", model)
         self.assertEqual(
@@ -66,17 +66,17 @@ class Quality(SwarmTest):
             hogwild("predict", "--model", model, "--data", rows).stdout,
         )
 
-    def test_every_instruction_path_learns_alike(self):
+    def test_every_instruction_set_reaches_the_same_objective(self):
         objectives = []
         for path in ["portable", "avx2"]:
-            ended = run("train", TRAIN, "--epochs", 3, *REPEATABLE, "--instructions", path, "--report", "-")
-            if ended.returncode != 2 or "this CPU does not support it" not in ended.stderr:
-                facts = json.loads(ended.stdout)
-                self.assertEqual(facts["instructions"], path)
-                objectives.append(facts["objective"])
+            completed = run("train", TRAIN, "--epochs", 3, *REPEATABLE, "--instructions", path, "--report", "-")
+            if completed.returncode != 2 or "this CPU does not support it" not in completed.stderr:
+                report = json.loads(completed.stdout)
+                self.assertEqual(report["instructions"], path)
+                objectives.append(report["objective"])
         self.assertLess(max(objectives) - min(objectives), 1e-5)
 
-    def test_a_file_sorted_by_label_trains_as_well_as_a_mixed_one(self):
+    def test_a_file_sorted_by_label_trains_as_well_as_a_shuffled_file(self):
         rows = synthetic_rows(20000)
         mixed, by_label = (
             trained(self.write("rows.svm", lines), "--test", TEST, "--epochs", 1, *REPEATABLE)
@@ -100,7 +100,7 @@ class Quality(SwarmTest):
 
 
 class Objectives(SwarmTest):
-    def test_two_nodes_come_as_near_to_each_objective_as_one(self):
+    def test_two_nodes_reach_the_same_objective_as_one(self):
         for mode, flags in [
             ("sync", ["--loss", "squared-hinge", "--class-weight", "-1=3", "--lambda", 1e-3]),
             ("async", ["--loss", "logistic", "--class-weight", "balanced", "--lambda", 0, "--l1", 3e-4]),
@@ -123,7 +123,7 @@ class Objectives(SwarmTest):
 
         self.assertGreater(positives("--class-weight", "1=5"), 1.05 * positives())
 
-    def test_a_run_starts_from_a_model_in_either_form_and_members_get_the_same_start(self):
+    def test_a_run_starts_from_a_text_or_binary_model_and_joiners_get_the_same_initial_weights(self):
         def objective(*arguments):
             return trained(*DATA, "--seed", 1, *arguments)["objective"]
 

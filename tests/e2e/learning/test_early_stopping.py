@@ -10,7 +10,7 @@ TEST = cache("synth:rcv1?n=1000&part=test", "few-test.hwd")
 OVERFITS = ["--train", cache("synth:rcv1?n=2000&part=train", "few.hwd"), "--test", TEST, "--lambda", "1e-7"]
 
 
-class BestState(SwarmTest):
+class BestModel(SwarmTest):
     def test_a_run_stops_when_it_no_longer_improves(self):
         nodes = self.start_swarm(2, "--epochs", "300", "--rate", "20000", "--early-stopping", "5", data=OVERFITS)
         report = self.assert_same_result(nodes, accuracy=0.8)

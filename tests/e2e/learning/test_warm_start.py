@@ -8,25 +8,25 @@ import pytest
 from support import SwarmTest, run, synthetic_rows
 
 
-class Rows(SwarmTest):
+class TrainingTestBase(SwarmTest):
     def train(self, rows, *arguments, code=0):
         """The report of a run, whose model is then in self.model."""
         self.runs = getattr(self, "runs", 0) + 1
         self.model = self.directory / f"model-{self.runs}"
         report = self.directory / "report.json"
-        ended = run(
+        completed = run(
             "train", "--train", rows, "--model", self.model, "--report", report, "--seed", 1, "--threads", 1, *arguments
         )
-        self.assertEqual(ended.returncode, code, ended.stderr)
-        return json.loads(report.read_text()) if code == 0 else ended.stderr
+        self.assertEqual(completed.returncode, code, completed.stderr)
+        return json.loads(report.read_text()) if code == 0 else completed.stderr
 
-    def rows_of_model(self):
+    def model_row_count(self):
         return int(next(line for line in self.model.read_text().splitlines() if line.startswith("rows ")).split()[1])
 
 
-class Weights(Rows):
+class RowWeights(TrainingTestBase):
     @pytest.mark.slow
-    def test_whole_weights_are_repeated_rows(self):
+    def test_integer_weights_are_equivalent_to_repeated_rows(self):
         lines = synthetic_rows(4000)
         classes = [f"{i % 3} {line.split(' ', 1)[1].rstrip()} {50000 + i % 3}:0.1\n" for i, line in enumerate(lines)]
         for name, rows in [("two", lines), ("three", classes)]:
@@ -41,9 +41,9 @@ class Weights(Rows):
                     self.assertAlmostEqual(
                         self.train(weighted, *options)["objective"], expected, delta=0.001 * expected
                     )
-                    self.assertEqual(self.rows_of_model(), sum(weights))
+                    self.assertEqual(self.model_row_count(), sum(weights))
 
-    def test_nodes_share_weights_and_parts_have_none(self):
+    def test_row_weights_are_transferred_to_joiners_and_refused_with_shard(self):
         lines = synthetic_rows(2000)
         rows = self.write("rows.svm", lines)
         self.write("rows.svm.weight", [f"{i % 3 + 0.5}\n" for i in range(len(lines))])
@@ -59,14 +59,14 @@ class Weights(Rows):
         self.assertIn("expected rows without weights, or no --shard", alone.log)
 
 
-class Days(Rows):
-    def test_train_advises_all_files_at_once_while_the_rows_are_few(self):
+class IncrementalTraining(TrainingTestBase):
+    def test_train_suggests_using_all_files_at_once_while_there_are_few_rows(self):
         rows = self.write("rows.svm", ["+1 1:1\n", "-1 2:1\n"] * 20000)
 
         def is_advised(*more):
-            ended = run("train", rows, "--epochs", 1, "--model", self.directory / "next", *more)
-            self.assertEqual(ended.returncode, 0, ended.stderr)
-            return "all files at once" in ended.stdout
+            completed = run("train", rows, "--epochs", 1, "--model", self.directory / "next", *more)
+            self.assertEqual(completed.returncode, 0, completed.stderr)
+            return "all files at once" in completed.stdout
 
         self.assertFalse(is_advised())
         self.train(rows, "--epochs", 1)
@@ -91,40 +91,40 @@ class Days(Rows):
 
     @staticmethod
     def table_lines():
-        draw = random.Random(1)
-        strengths = [draw.gauss(0, 1) for _ in range(40)]
+        rng = random.Random(1)
+        strengths = [rng.gauss(0, 1) for _ in range(40)]
         lines = []
         for _ in range(40000):
-            features = sorted(draw.sample(range(40), 8))
-            label = 1 if sum(strengths[j] for j in features) + draw.gauss(0, 2) > 0 else -1
+            features = sorted(rng.sample(range(40), 8))
+            label = 1 if sum(strengths[j] for j in features) + rng.gauss(0, 2) > 0 else -1
             lines.append(f"{label} " + " ".join(f"{j + 1}:0.35" for j in features) + "\n")
         return lines
 
-    def test_a_day_of_one_class_counts_only_as_much_as_its_rows(self):
+    def test_a_day_with_one_class_is_weighted_by_its_row_count(self):
         lines = self.table_lines()
         for label, more in ("1", []), ("-1", ["--epochs", 1]):
             days = lines[:20000], [line for line in lines[20000:] if line.split()[0] == label][:2000]
-            everything = self.write("all.svm", days[0] + days[1])
-            self.train(everything, *more)
-            expected = self.objective(everything)
+            all_rows = self.write("all.svm", days[0] + days[1])
+            self.train(all_rows, *more)
+            expected = self.objective(all_rows)
             self.train_days(days, *more)
-            self.assertLess(self.objective(everything), 1.02 * expected, label)
+            self.assertLess(self.objective(all_rows), 1.02 * expected, label)
 
     def test_a_day_of_one_of_three_classes_does_not_displace_the_others(self):
-        draw = random.Random(1)
+        rng = random.Random(1)
 
         def day(classes, rows):  # each class prefers a third of 60 features
             return [
                 f"{k} "
-                + " ".join(f"{j}:1" for j in sorted({*draw.sample(range(1, 61), 10), *draw.sample(range(k, 61, 3), 4)}))
+                + " ".join(f"{j}:1" for j in sorted({*rng.sample(range(1, 61), 10), *rng.sample(range(k, 61, 3), 4)}))
                 + "\n"
-                for k in draw.choices(classes, k=rows)
+                for k in rng.choices(classes, k=rows)
             ]
 
         mixed, single, new = day([1, 2, 3], 9000), day([1], 900), day([1, 2, 3], 3000)
         for loss in "hinge", "logistic":
             self.train_days([mixed, single], "--loss", loss, "--epochs", 5)
-            self.assertLess(self.predicted(*new).count(1), 1200, loss)  # 1,000 rows are of class 1
+            self.assertLess(self.predict(*new).count(1), 1200, loss)  # 1,000 rows are of class 1
 
     def test_rows_just_inside_the_margin_do_not_keep_a_model_from_learning(self):
         old = self.write(
@@ -144,34 +144,34 @@ class Days(Rows):
 
     def test_ten_days_are_as_good_as_all_at_once(self):
         lines = self.table_lines()
-        everything = self.write("all.svm", lines)
-        self.train(everything)
-        expected = self.objective(everything)
+        all_rows = self.write("all.svm", lines)
+        self.train(all_rows)
+        expected = self.objective(all_rows)
         self.train_days([lines[first : first + 4000] for first in range(0, 40000, 4000)])
-        self.assertEqual(self.rows_of_model(), 40000)
-        self.assertLess(self.objective(everything), 1.005 * expected)
+        self.assertEqual(self.model_row_count(), 40000)
+        self.assertLess(self.objective(all_rows), 1.005 * expected)
 
-    def predicted(self, *lines):
+    def predict(self, *lines):
         return [
             float(number)
             for number in run("predict", "--model", self.model, "--data", self.write("new.svm", lines)).stdout.split()
         ]
 
-    def test_numbers_of_the_last_day_count_as_much_as_the_others(self):
+    def test_regression_weights_the_last_day_like_earlier_days(self):
         def day(slope, level, rows):
             return [f"{level + slope * x} 1:{x}\n" for x in (-1, 1)] * (rows // 2)
 
         self.train_days([day(10, 100, 9000), day(20, 110, 1000)], "--loss", "squared", "--epochs", 300)
-        low, high = self.predicted("0 1:-1\n", "0 1:1\n")
+        low, high = self.predict("0 1:-1\n", "0 1:1\n")
         self.assertAlmostEqual((high - low) / 2, 12, delta=1.5)  # least squares has 11, and the last day alone 20
         self.assertAlmostEqual((high + low) / 2, 101.5, delta=1)
 
-    def test_a_tenth_of_the_rows_does_not_overturn_the_others_and_a_contradiction_is_reported(self):
+    def test_a_contradicting_day_does_not_overturn_the_model_and_is_reported(self):
         agreeing, contrary = ["1 1:1\n", "-1 1:-1\n"], ["-1 1:1\n", "1 1:-1\n"]
         self.train(self.write("old.svm", agreeing * 22500), "--loss", "squared")
         for lines in [agreeing, contrary]:
             before, self.model = self.model, self.model.with_name(self.model.name + "-next")
-            said = run(
+            stderr = run(
                 "train",
                 self.write("day.svm", lines * 2500),
                 "--loss",
@@ -181,40 +181,40 @@ class Days(Rows):
                 "--model",
                 self.model,
             ).stderr
-            self.assertEqual("worse on these rows than no model" in said, lines is contrary, said)
-        self.assertGreater(self.predicted("0 1:1\n")[0], 0.3)  # least squares has 0.82
+            self.assertEqual("worse on these rows than no model" in stderr, lines is contrary, stderr)
+        self.assertGreater(self.predict("0 1:1\n")[0], 0.3)  # least squares has 0.82
 
-    def test_a_day_may_have_one_number(self):
+    def test_a_regression_day_may_have_a_single_target_value(self):
         self.train_days([["100 1:1\n", "300 2:1\n"] * 5000, ["110 1:1\n"]], "--loss", "squared")
-        for found, expected in zip(self.predicted("0 1:1\n", "0 2:1\n"), [100, 300], strict=True):
-            self.assertAlmostEqual(found, expected, delta=1)
+        for actual, expected in zip(self.predict("0 1:1\n", "0 2:1\n"), [100, 300], strict=True):
+            self.assertAlmostEqual(actual, expected, delta=1)
 
     @pytest.mark.slow
-    def test_fifty_parts_are_as_good_as_one_pass(self):
+    def test_fifty_increments_are_as_good_as_one_pass(self):
         lines = synthetic_rows(50000)
-        everything = self.write("all.svm", lines)
-        self.train(everything, "--epochs", 1)
-        expected = self.objective(everything)
+        all_rows = self.write("all.svm", lines)
+        self.train(all_rows, "--epochs", 1)
+        expected = self.objective(all_rows)
         self.train_days([lines[first : first + 1000] for first in range(0, 50000, 1000)], "--epochs", 1)
-        self.assertLess(self.objective(everything), 1.005 * expected)
+        self.assertLess(self.objective(all_rows), 1.005 * expected)
 
-    def test_a_kept_state_makes_small_parts_as_good_as_one_pass_with_little_regularisation(self):
+    def test_keep_state_makes_small_increments_as_good_as_one_pass_with_weak_regularisation(self):
         lines = synthetic_rows(10000)
-        everything = self.write("all.svm", lines)
+        all_rows = self.write("all.svm", lines)
         options = ["--epochs", 1, "--lambda", 1e-6, "--keep-state"]
-        self.train(everything, *options)
-        expected = self.objective(everything, 1e-6)
+        self.train(all_rows, *options)
+        expected = self.objective(all_rows, 1e-6)
         self.train_days([lines[first : first + 500] for first in range(0, 10000, 500)], *options)
-        self.assertLess(self.objective(everything, 1e-6), 1.005 * expected)
+        self.assertLess(self.objective(all_rows, 1e-6), 1.005 * expected)
 
-    def test_a_kept_state_adds_up_what_speaks_for_a_weight_of_zero(self):
+    def test_keep_state_accumulates_gradients_of_weights_that_l1_holds_at_zero(self):
         usual = ["1 1:1\n", "-1 2:1\n"] * 50
         days = [usual * 10] + [usual + ["1 3:1\n"] * 10] * 6  # no day alone has 2 % of all rows with feature 3
         for more, is_used in [([], False), (["--keep-state"], True)]:
             self.train_days(days, "--l1", 0.02, "--bias=false", "--epochs", 1, *more)
             self.assertEqual(float(self.model.read_text().split("\nw\n")[1].split()[2]) > 0, is_used)
 
-    def test_days_may_have_new_features_lack_old_ones_or_have_one_class(self):
+    def test_a_day_may_add_features_omit_features_or_have_one_class(self):
         first = ["1 1:1 3:1\n", "-1 2:1 3:1\n"] * 50
         self.train_days([first, ["1 4:1\n", "-1 5:1\n"] * 20, ["1 6:1\n"] * 5])
         data = self.write("each.svm", ["1 1:1\n", "-1 2:1\n", "1 4:1\n", "-1 5:1\n", "1 6:1\n"])
@@ -222,7 +222,7 @@ class Days(Rows):
             run("predict", "--model", self.model, "--data", data).stdout.split(), ["1", "-1", "1", "-1", "1"]
         )
 
-    def test_a_table_is_read_as_on_the_first_day(self):
+    def test_a_csv_file_is_read_with_the_recipe_of_the_first_day(self):
         def day(name, sizes):
             return self.write(
                 name, ["size,kind\n"] + [f"{size},{'large' if size >= 50 else 'small'}\n" for size in sizes]
@@ -245,9 +245,9 @@ class Days(Rows):
             self.train(self.write("before.svm", before))
             self.train(data, "--init", self.model, "--epochs", 5, *more)
             self.assertIn(accuracy, run("predict", "--model", self.model, "--data", data).stderr)
-        self.assertEqual(self.rows_of_model(), 30)
+        self.assertEqual(self.model_row_count(), 30)
 
-    def test_nodes_go_on_together(self):
+    def test_a_cluster_continues_training_from_a_model(self):
         lines = synthetic_rows(6000)
         self.train(self.write("old.svm", lines[:4000]), "--epochs", 5, "--keep-state")
         common = [
@@ -266,6 +266,6 @@ class Days(Rows):
         ]
         self.assert_same_result(nodes)
         self.model = first.out / "model.liblinear"
-        self.assertEqual(self.rows_of_model(), 6000)
+        self.assertEqual(self.model_row_count(), 6000)
         self.assertIn("\nstate ", self.model.read_text())
         self.assertEqual(len({(node.out / "model.bin").read_bytes() for node in nodes}), 1)

@@ -31,9 +31,9 @@ except ImportError:
 
 
 class Package(unittest.TestCase):
-    def test_needs_no_other_package_until_a_classifier_is_used(self):
+    def test_importing_the_package_needs_no_dependencies(self):
         code = "import hogwild, sys; assert 'numpy' not in sys.modules; print(hogwild.__all__)"
-        ended = subprocess.run(
+        completed = subprocess.run(
             [sys.executable, "-S", "-c", code],
             capture_output=True,
             text=True,
@@ -42,7 +42,7 @@ class Package(unittest.TestCase):
             env=clean_environment(PYTHONPATH=str(REPOSITORY / "python")),
         )
         self.assertEqual(
-            ended.stdout, "['HogwildClassifier', 'HogwildClassifierCV', 'HogwildRegressor']\n", ended.stderr
+            completed.stdout, "['HogwildClassifier', 'HogwildClassifierCV', 'HogwildRegressor']\n", completed.stderr
         )
 
 
@@ -53,27 +53,27 @@ class Estimator(SwarmTest):
         X, y = make_classification(2000, 50, n_informative=20, n_classes=3, random_state=0)
         cls.X, cls.y = X * (np.abs(X) > 0.5), np.array(["a", "b", "c"])[y]
 
-    def check(self, estimator):
+    def run_estimator_checks(self, estimator):
         from sklearn.utils.estimator_checks import check_estimator
 
         check_estimator(estimator)
 
-    def test_the_classifier_passes_the_checks_of_scikit_learn(self):
-        self.check(HogwildClassifier())
+    def test_the_classifier_passes_the_estimator_checks(self):
+        self.run_estimator_checks(HogwildClassifier())
 
-    def test_the_one_with_probabilities_passes_them(self):
-        self.check(HogwildClassifier("log_loss"))
+    def test_the_logistic_classifier_passes_the_estimator_checks(self):
+        self.run_estimator_checks(HogwildClassifier("log_loss"))
 
     @pytest.mark.slow
-    def test_the_one_that_chooses_alpha_passes_them(self):
-        self.check(HogwildClassifierCV())
+    def test_the_cv_classifier_passes_the_estimator_checks(self):
+        self.run_estimator_checks(HogwildClassifierCV())
 
-    def test_the_regressor_passes_them_and_is_as_good_as_least_squares(self):
+    def test_the_regressor_passes_the_estimator_checks_and_matches_least_squares(self):
         from sklearn.datasets import load_diabetes
         from sklearn.linear_model import LinearRegression
 
         for loss in ["squared_error", "huber"]:
-            self.check(HogwildRegressor(loss))
+            self.run_estimator_checks(HogwildRegressor(loss))
         X, y = load_diabetes(return_X_y=True)
         ours, theirs = (model.fit(X, y).score(X, y) for model in (HogwildRegressor(), LinearRegression()))
         self.assertGreater(ours, theirs - 0.01)
@@ -84,12 +84,10 @@ class Estimator(SwarmTest):
         from sklearn.model_selection import GridSearchCV, cross_val_score
         from sklearn.pipeline import make_pipeline
 
-        draw = np.random.default_rng(1)
+        rng = np.random.default_rng(1)
         words = np.array([f"w{i}" for i in range(400)])
-        labels = draw.choice(["ham", "spam"], 1000)
-        texts = [
-            " ".join(words[np.minimum(draw.geometric(0.01, 30) + 20 * (label == "spam"), 399)]) for label in labels
-        ]
+        labels = rng.choice(["ham", "spam"], 1000)
+        texts = [" ".join(words[np.minimum(rng.geometric(0.01, 30) + 20 * (label == "spam"), 399)]) for label in labels]
         ours, theirs = (
             cross_val_score(make_pipeline(TfidfVectorizer(), classifier), texts, labels).mean()
             for classifier in (HogwildClassifier(random_state=1), SGDClassifier(random_state=1))
@@ -103,7 +101,7 @@ class Estimator(SwarmTest):
         again = pickle.loads(pickle.dumps(search))
         np.testing.assert_array_equal(again.predict_proba(texts), search.predict_proba(texts))
 
-    def test_more_classes_are_as_good_as_those_of_scikit_learn(self):
+    def test_multiclass_accuracy_matches_scikit_learn(self):
         ours = HogwildClassifier(alpha=1e-3, random_state=0, n_jobs=-1).fit(self.X, self.y)
         theirs = SGDClassifier(alpha=1e-3, random_state=0).fit(self.X, self.y)
         self.assertGreater(ours.score(self.X, self.y), theirs.score(self.X, self.y) - 0.01)
@@ -119,20 +117,20 @@ class Estimator(SwarmTest):
             self.assertLessEqual(model.n_iter_, 20)
             self.assertGreater(model.score(self.X, self.y), model.scores_.mean(axis=1)[0])
 
-    def test_parts_are_as_good_as_one_pass_over_all_rows(self):
+    def test_partial_fit_is_as_good_as_one_pass_over_all_rows(self):
         at_once = HogwildClassifier("log_loss", max_iter=1, random_state=0).fit(self.X, self.y)
         model = HogwildClassifier("log_loss", random_state=0)
-        for part in np.array_split(np.arange(2000), 10):
-            model.partial_fit(self.X[part], self.y[part], classes=["a", "b", "c"])
+        for batch in np.array_split(np.arange(2000), 10):
+            model.partial_fit(self.X[batch], self.y[batch], classes=["a", "b", "c"])
         self.assertGreater(model.score(self.X, self.y), at_once.score(self.X, self.y) - 0.015)
         model.partial_fit(self.X[:1], self.y[:1])  # rows of one class
         with self.assertRaisesRegex(ValueError, "classes that the first call did not name"):
             model.partial_fit(self.X[:2], ["a", "d"])
 
-    def test_a_small_table_of_few_different_rows_is_learned_in_one_pass_and_scored_by_its_rows(self):
-        draw = np.random.default_rng(0)
-        X = draw.integers(0, 2, (9000, 4))
-        y = X @ [2, -2, 1, 0] + draw.logistic(size=9000) > 0.5  # the best accuracy is 75 %
+    def test_data_with_few_distinct_rows_is_learned_in_one_pass_and_cross_validated_correctly(self):
+        rng = np.random.default_rng(0)
+        X = rng.integers(0, 2, (9000, 4))
+        y = X @ [2, -2, 1, 0] + rng.logistic(size=9000) > 0.5  # the best accuracy is 75 %
         self.assertGreater(HogwildClassifier(random_state=0).partial_fit(X, y).score(X, y), 0.72)
         self.assertGreater(HogwildClassifierCV(random_state=0).fit(X, y).scores_.min(), 0.7)
 
@@ -149,21 +147,21 @@ class Estimator(SwarmTest):
         with self.assertRaisesRegex(ValueError, "checksum"):
             HogwildClassifier.load(file)
 
-    def test_equal_weights_of_a_part_count_beside_other_parts(self):
+    def test_uniform_sample_weights_count_relative_to_other_batches(self):
         model = HogwildRegressor(random_state=0)
         for weight in [5, 1]:
             model.partial_fit(self.X[:100], self.X[:100, 0], sample_weight=np.full(100, weight))
         model.save(self.directory / "model.bin")
-        shown = run(
+        completed = run(
             "train", "synth:rcv1?n=100", "--loss", "squared", "--epochs", 1, "--init", self.directory / "model.bin"
         )
-        self.assertIn("it counts as 600 rows", shown.stdout)
+        self.assertIn("it counts as 600 rows", completed.stdout)
 
     def test_takes_the_usual_arguments_of_scikit_learn(self):
         self.assertEqual(HogwildClassifier(penalty=None, max_iter=5, tol=None).fit(self.X, self.y).n_iter_, 5)
         self.assertLess(HogwildClassifier(max_iter=1000, tol=1e-3).fit(self.X, self.y).n_iter_, 1000)
 
-    def test_the_weighted_objective_is_that_of_scikit_learn(self):
+    def test_the_weighted_objective_matches_scikit_learn(self):
         from sklearn.linear_model import LogisticRegression
 
         X, y = make_classification(10000, 50, n_informative=20, n_classes=3, random_state=0)
@@ -178,13 +176,13 @@ class Estimator(SwarmTest):
         ours = objective(HogwildClassifier("log_loss", alpha=0.01, random_state=0).fit(X, y, weights))
         self.assertLess(ours, 1.001 * theirs)
 
-    def test_heavy_rows_count_like_repeated_ones(self):
+    def test_large_sample_weights_converge_to_the_weighted_optimum(self):
         from sklearn.linear_model import LogisticRegression, Ridge
 
-        draw = np.random.default_rng(0)
+        rng = np.random.default_rng(0)
 
-        def excess(ours, theirs, X, y, loss):
-            weights = np.where(draw.random(len(y)) < 0.01, 100.0, 1.0)
+        def relative_gap(ours, theirs, X, y, loss):
+            weights = np.where(rng.random(len(y)) < 0.01, 100.0, 1.0)
             models = ours.fit(X, y, weights), theirs(1e-4 * weights.sum()).fit(X, y, weights)
             objectives = [
                 5e-5 * np.sum(model.coef_**2)
@@ -193,34 +191,34 @@ class Estimator(SwarmTest):
             ]
             return objectives[0] / objectives[1] - 1
 
-        def labels_of(X):
-            scores = X @ draw.normal(size=X.shape[1])
-            return np.sign(scores - np.median(scores) + draw.normal(0, scores.std() / 2, len(scores)))
+        def make_labels(X):
+            scores = X @ rng.normal(size=X.shape[1])
+            return np.sign(scores - np.median(scores) + rng.normal(0, scores.std() / 2, len(scores)))
 
-        table = (draw.random((20000, 100)) < draw.random(100) ** 4).astype(float)  # of frequent and rare categories
+        table = (rng.random((20000, 100)) < rng.random(100) ** 4).astype(float)  # of frequent and rare categories
         self.assertLess(
-            excess(
+            relative_gap(
                 HogwildClassifier("log_loss", random_state=0),
                 lambda alpha: LogisticRegression(C=1 / alpha, tol=1e-8, max_iter=1000),
                 table,
-                labels_of(table),
+                make_labels(table),
                 lambda score, y: np.logaddexp(0, -score * y),
             ),
             0.002,
         )
-        text = sparse.csr_matrix((np.full(240000, 20**-0.5), draw.integers(0, 20000, 240000), np.arange(0, 240001, 20)))
+        text = sparse.csr_matrix((np.full(240000, 20**-0.5), rng.integers(0, 20000, 240000), np.arange(0, 240001, 20)))
         self.assertLess(
-            excess(
+            relative_gap(
                 HogwildRegressor(max_iter=5, random_state=0),
                 lambda alpha: Ridge(alpha, tol=1e-8),
                 text,
-                labels_of(text),
+                make_labels(text),
                 lambda score, y: (score - y) ** 2 / 2,
             ),
             0.1,
         )
 
-    def test_trains_with_the_nodes_that_wait(self):
+    def test_join_trains_together_with_waiting_nodes(self):
         first = self.start("node-1", env={"HOGWILD_SEED": ""})  # the estimator chooses it
         others = [first, self.start("node-2", "--join", first.gossip)]
         first.await_alive(2)
@@ -233,7 +231,7 @@ class Estimator(SwarmTest):
             digests.add((node.out / "model.bin").read_bytes())
         self.assertEqual(digests, {model._model})
 
-    def test_model_files_of_the_program_predict_alike(self):
+    def test_the_estimator_and_the_program_read_each_others_model_files(self):
         rows, file = self.directory / "rows.svm", self.directory / "model.bin"
         for classes in [[-1, 1], [3, 1, 7]]:
             with self.subTest(classes=classes):
@@ -247,7 +245,7 @@ class Estimator(SwarmTest):
                 self.assertEqual(list(HogwildClassifier.load(file).classes_), sorted(classes))
                 self.assertEqual(run("predict", "--model", file, "--data", rows).returncode, 0)
 
-    def test_a_loaded_model_accepts_the_empty_columns_of_its_rows(self):
+    def test_a_loaded_model_accepts_trailing_all_zero_columns(self):
         wide, file = np.pad(self.X, [(0, 0), (0, 7)]), self.directory / "model.bin"
         y = self.y == "a"
         model = HogwildClassifier(max_iter=1).fit(wide, y.astype(int))
@@ -289,7 +287,7 @@ class Estimator(SwarmTest):
         self.assertLess(np.mean(model.predict(self.X) == "a"), 0.01)
         self.assertGreater(model.score(self.X[self.y != "a"], self.y[self.y != "a"]), 0.7)
 
-    def test_the_guide_lists_each_name_of_scikit_learn_that_is_missing(self):
+    def test_the_guide_lists_each_unsupported_scikit_learn_name(self):
         from sklearn.linear_model import SGDRegressor
 
         def names(model):
@@ -300,22 +298,22 @@ class Estimator(SwarmTest):
         for ours, theirs in (HogwildClassifier(), SGDClassifier()), (HogwildRegressor(), SGDRegressor()):
             self.assertEqual([name for name in names(theirs) - names(ours) if f"`{name}`" not in differences], [])
 
-    def test_a_refusal_is_an_exception_with_the_reason(self):
+    def test_an_invalid_parameter_raises_with_the_reason(self):
         with self.assertRaisesRegex(ValueError, "--lambda"):
             HogwildClassifier(alpha=-1).fit(self.X, self.y)
         with self.assertRaisesRegex(ValueError, "loss='log'; expected one of 'hinge'"):
             HogwildClassifier("log").fit(self.X, self.y)
 
-    def test_a_diverged_model_is_an_exception(self):
-        draw = np.random.default_rng(0)
-        X, y = draw.normal(size=(3000, 10)), draw.normal(size=3000)
+    def test_divergence_raises_an_exception(self):
+        rng = np.random.default_rng(0)
+        X, y = rng.normal(size=(3000, 10)), rng.normal(size=3000)
         X[::100] *= 300  # steps of the squared loss overshoot on these rows
         model = HogwildRegressor(max_iter=1, random_state=0)
         with self.assertRaisesRegex(RuntimeError, "^training diverged"):
             model.fit(X, y)
         self.assertFalse(hasattr(model, "coef_"))
 
-    def test_text_has_the_features_of_the_hashing_vectorizer(self):
+    def test_text_features_match_the_hashing_vectorizer(self):
         from sklearn.datasets import load_svmlight_file
         from sklearn.feature_extraction.text import HashingVectorizer, TfidfTransformer
         from sklearn.pipeline import make_pipeline
@@ -323,8 +321,8 @@ class Estimator(SwarmTest):
         texts = ["The cat sat; the cat ran.", "A dog sat", "Dogs and cats_2 ran, ran", "nothing of it", "x"]
         raw, rows = self.directory / "raw.txt", self.directory / "rows.svm"
         raw.write_text("".join(f"1\t{text}\n" for text in texts))
-        ended = run("data", "convert", "--from", "text", raw, rows)
-        self.assertEqual(ended.returncode, 0, ended.stderr)
+        completed = run("data", "convert", "--from", "text", raw, rows)
+        self.assertEqual(completed.returncode, 0, completed.stderr)
         terms = make_pipeline(HashingVectorizer(n_features=2**18, alternate_sign=False, norm=None), TfidfTransformer())
         ours, _ = load_svmlight_file(str(rows), n_features=2**18, zero_based=False)
         self.assertLess(abs(ours - terms.fit_transform(texts)).max(), 1e-6)

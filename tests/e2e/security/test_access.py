@@ -30,41 +30,43 @@ from support import (
 VERSION = int(re.search(r"kProtocolVersion = (\d+)", (REPOSITORY / "daemon" / "os" / "version.hpp").read_text())[1])
 
 
-def sockets_of(pid):
+def list_bound_ports(pid):
     """{(protocol, local port)} that a process listens at or is bound to."""
     inodes = re.findall(r"socket:\[(\d+)\]", shell(f"ls -l /proc/{pid}/fd || :"))
     bound = set()
     for protocol, listening in [("tcp", "0A"), ("tcp6", "0A"), ("udp", "07"), ("udp6", "07")]:
         for line in pathlib.Path(f"/proc/{pid}/net/{protocol}").read_text().splitlines()[1:]:
-            words = line.split()
-            if words[9] in inodes and words[3] == listening:
-                bound.add((protocol[:3], int(words[1].rsplit(":", 1)[1], 16)))
+            fields = line.split()
+            if fields[9] in inodes and fields[3] == listening:
+                bound.add((protocol[:3], int(fields[1].rsplit(":", 1)[1], 16)))
     return bound
 
 
-def root_of(key):
+def derive_root_key(key):
     return hmac.digest(b"hogwild cluster key", base64.b64decode(key), "sha256")
 
 
-def sealing_keys(key, members):
+def derive_encryption_keys(key, members):
     """Those of the first messages of these processes, for each socket (daemon/core/secure_channel.hpp)."""
     cluster = clean_environment()["HOGWILD_CLUSTER"].encode()
     return [
-        hmac.digest(root_of(key), struct.pack("<BBIQ", VERSION, socket_number, 0, member) + cluster + b"\x01", "sha256")
+        hmac.digest(
+            derive_root_key(key), struct.pack("<BBIQ", VERSION, socket_number, 0, member) + cluster + b"\x01", "sha256"
+        )
         for socket_number in range(3)
         for member in members
     ]
 
 
-def secrets_in(pid, secrets):
+def find_secrets_in_memory(pid, secrets):
     """Those that are somewhere in the memory of a process."""
     found = set()
     with open(f"/proc/{pid}/maps", encoding="ascii") as maps, open(f"/proc/{pid}/mem", "rb", 0) as memory:
         for line in maps:
-            region, rights, *_ = line.split()
-            if not rights.startswith("rw"):
+            region, permissions, *_ = line.split()
+            if not permissions.startswith("rw"):
                 continue
-            begin, end = (int(part, 16) for part in region.split("-"))
+            begin, end = (int(bound, 16) for bound in region.split("-"))
             memory.seek(begin)
             content = memory.read(end - begin)
             found |= {secret for secret in secrets if secret in content}
@@ -72,43 +74,43 @@ def secrets_in(pid, secrets):
 
 
 class Security(SwarmTest):
-    def sealed(self, name, *arguments):
+    def start_with_key(self, name, *arguments):
         key = self.directory / "key"
         if not key.exists():
             hogwild("keygen", "--add-to", key)
         return self.start(name, *arguments, "--key-file", key)
 
-    def test_no_answer_is_longer_than_its_question(self):
-        node = self.sealed("node", *IDLE)
-        draw = random.Random(7)
-        heads = [b"", b"hw\x63\x01", *(b"hw" + bytes([VERSION, channel]) for channel in [1, 2, 3, 0x81, 0x82])]
+    def test_no_response_to_an_unauthenticated_request_is_longer_than_the_request(self):
+        node = self.start_with_key("node", *IDLE)
+        rng = random.Random(7)
+        headers = [b"", b"hw\x63\x01", *(b"hw" + bytes([VERSION, channel]) for channel in [1, 2, 3, 0x81, 0x82])]
         for size in [0, 1, 4, 15, 16, 17, 24, 40, 64, 1400]:
-            for head in heads:
-                question = (head + draw.randbytes(size))[:size]
+            for header in headers:
+                request = (header + rng.randbytes(size))[:size]
                 with connect(node.gossip) as connection:
-                    connection.sendall(struct.pack("<I", size) + question)
+                    connection.sendall(struct.pack("<I", size) + request)
                     connection.shutdown(socket.SHUT_WR)
-                    self.assertLessEqual(len(connection.makefile("rb").read()), 4 + size, question)
+                    self.assertLessEqual(len(connection.makefile("rb").read()), 4 + size, request)
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
             probe.settimeout(0.3)
-            for protocol, bound in sockets_of(node.process.pid):
+            for protocol, bound in list_bound_ports(node.process.pid):
                 if protocol == "udp":
-                    for head in heads:
-                        probe.sendto(head + draw.randbytes(100), ("127.0.0.1", bound))
+                    for header in headers:
+                        probe.sendto(header + rng.randbytes(100), ("127.0.0.1", bound))
             with self.assertRaises(TimeoutError):
                 probe.recv(2048)
 
-    def test_nothing_is_open_but_what_the_documents_say(self):
-        node = self.sealed("node", *IDLE)
-        ports = sockets_of(node.process.pid)
-        gossip, http = (int(at.rsplit(":", 1)[1]) for at in [node.gossip, node.http])
+    def test_only_the_documented_ports_are_open(self):
+        node = self.start_with_key("node", *IDLE)
+        ports = list_bound_ports(node.process.pid)
+        gossip, http = (int(address.rsplit(":", 1)[1]) for address in [node.gossip, node.http])
         self.assertLessEqual({("tcp", gossip), ("udp", gossip), ("tcp", http)}, ports)
         # And the UDP port of the deltas.
         self.assertEqual(sorted(protocol for protocol, _ in ports), ["tcp", "tcp", "udp", "udp"])
 
-    def test_secrets_are_nowhere_to_be_seen(self):
+    def test_secrets_appear_in_no_log_response_or_file(self):
         token = self.write("token", "bWFueSBzZWNyZXRz\n")
-        node = self.sealed(
+        node = self.start_with_key(
             "node", *DATA, "--epochs", 1, "--http-token-file", token, "--log-level", 3, "--on-finish", "serve"
         )
         node.await_finished()
@@ -137,7 +139,7 @@ class Security(SwarmTest):
 
     @pytest.mark.system
     @needs_root
-    def test_a_process_with_a_key_leaves_no_core_and_shows_its_memory_to_nobody(self):
+    def test_a_process_with_a_key_is_not_dumpable(self):
         # The kernel gives what shows the memory of such a process to root alone.
         key = self.write("nobody.key", hogwild("keygen").stdout)
         os.chown(key, NOBODY, NOBODY)
@@ -147,25 +149,32 @@ class Security(SwarmTest):
 
     @pytest.mark.system
     @needs_root
-    def test_retired_keys_are_gone_from_memory(self):
-        first = self.sealed("first", *IDLE)
-        gone = self.sealed("gone", *IDLE, "--join", first.gossip)
-        second = self.sealed("second", *IDLE, "--join", first.gossip)
+    def test_retired_keys_are_erased_from_memory(self):
+        first = self.start_with_key("first", *IDLE)
+        leaver = self.start_with_key("gone", *IDLE, "--join", first.gossip)
+        second = self.start_with_key("second", *IDLE, "--join", first.gossip)
         second.await_alive(3)
         members = [int(member["id"][16:], 16) for member in first.json("/v1/members")["members"]]
-        gone.signal(SIGTERM)
-        gone.end()
+        leaver.signal(SIGTERM)
+        leaver.end()
         old = self.key_lines()[0]
         for count, step in enumerate(["--add-to", "--promote-in", "--retire-in"], 1):
             hogwild("keygen", step, self.directory / "key")
             for node in [first, second]:
                 node.signal(SIGHUP)
-                wait_until(lambda at=node, loaded=count: at.log.count("event=keys_loaded") >= loaded, "keys are loaded")
+                wait_until(
+                    lambda target=node, loaded=count: target.log.count("event=keys_loaded") >= loaded, "keys are loaded"
+                )
         new = self.key_lines()[0]
-        wait_until(lambda: secrets_in(first.process.pid, sealing_keys(new, members)), "the new key opens and seals", 20)
+        wait_until(
+            lambda: find_secrets_in_memory(first.process.pid, derive_encryption_keys(new, members)),
+            "the new key opens and seals",
+            20,
+        )
         self.assertEqual(
-            secrets_in(
-                first.process.pid, [old.encode(), base64.b64decode(old), root_of(old), *sealing_keys(old, members)]
+            find_secrets_in_memory(
+                first.process.pid,
+                [old.encode(), base64.b64decode(old), derive_root_key(old), *derive_encryption_keys(old, members)],
             ),
             [],
         )

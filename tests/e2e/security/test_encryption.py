@@ -14,7 +14,7 @@ def new_key():
     return re.fullmatch(r"# .*key ([0-9a-f]{4}).*\n([A-Za-z0-9+/]{43}=)\n", hogwild("keygen").stdout).group(2, 1)
 
 
-class Sealed(SwarmTest):
+class Encryption(SwarmTest):
     def key_file(self, name, *keys):
         return self.write(f"{name}.key", "# a cluster's key\n" + "\n".join(keys) + "\n")
 
@@ -29,7 +29,7 @@ class Sealed(SwarmTest):
         """{name: keys} of the live members as `node` sees them."""
         return {member["name"]: member["keys"] for member in node.json("/v1/members?state=alive")["members"]}
 
-    def test_a_sealed_run_on_a_bad_network_ends_with_one_model(self):
+    def test_an_encrypted_run_on_a_lossy_network_ends_with_the_same_model(self):
         key, key_id = new_key()
         nodes = self.start_swarm(
             4, "--key-file", self.key_file("all", key), *ENDLESS, "--fault", "drop=0.3,dup=0.1,reorder=0.1,seed=5"
@@ -45,7 +45,7 @@ class Sealed(SwarmTest):
         self.assert_same_result(nodes)
 
     @pytest.mark.timing
-    def test_keys_change_while_a_run_goes_on_and_nobody_is_missed(self):
+    def test_keys_rotate_during_a_run_without_any_member_being_suspected(self):
         old, old_id = new_key()
         file = self.key_file("all", old)
         nodes = self.start_swarm(3, *ENDLESS, "--log-level", 2, "--key-file", file)
@@ -72,7 +72,7 @@ class Sealed(SwarmTest):
         self.assertNotRegex("".join(node.log for node in nodes), "event=(member_suspect|traffic_refused)")
 
     @pytest.mark.timing
-    def test_a_key_file_that_became_a_pipe_changes_nothing(self):
+    def test_a_key_file_replaced_by_a_pipe_is_ignored(self):
         key, key_id = new_key()
         first, second = self.start_two(key)
         (self.directory / "second.key").unlink()
@@ -81,49 +81,51 @@ class Sealed(SwarmTest):
         second.await_log("event=keys_kept .*pipe", limit=2)
         self.assertEqual(self.keys_seen(first), {"node-1": [key_id], "node-2": [key_id]})
 
-    def test_strangers_end_with_4_and_know_why_and_members_only_count_them(self):
+    def test_refused_nodes_exit_with_4_and_log_why_and_members_count_the_refusals(self):
         key, other = (["--key-file", self.key_file(name, new_key()[0])] for name in ["all", "other"])
-        sealed, unsealed = self.start_idle(2, *key), self.start_idle(2)
+        encrypted, plaintext = self.start_idle(2, *key), self.start_idle(2)
         cases = [
-            (sealed, other, "other_key", "does not have the key"),
-            (sealed, [], "not_sealed", "this node has none"),
-            (unsealed, other, "sealed", "has no key"),
-            (sealed, [*key, "--cluster", "other"], "other_cluster", "another cluster, so set --cluster"),
+            (encrypted, other, "other_key", "does not have the key"),
+            (encrypted, [], "not_sealed", "this node has none"),
+            (plaintext, other, "sealed", "has no key"),
+            (encrypted, [*key, "--cluster", "other"], "other_cluster", "another cluster, so set --cluster"),
         ]
-        strangers = [
+        outsiders = [
             self.start(reason, *IDLE, *flags, "--join", members[0].gossip, "--join-timeout", "5s")
             for members, flags, reason, _ in cases
         ]
-        shown = wait_until(lambda: strangers[0].json("/v1/members")["refused_by"], "the stranger shows who refuses it")
-        self.assertEqual([shown[0]["gossip"], shown[0]["reason"]], [sealed[0].gossip, "other_key"])
-        self.assertIn("refuse messages from this one", strangers[0].text("/v1/members?format=text"))
-        metrics = strangers[0].text("/metrics")
+        refusals = wait_until(
+            lambda: outsiders[0].json("/v1/members")["refused_by"], "the stranger shows who refuses it"
+        )
+        self.assertEqual([refusals[0]["gossip"], refusals[0]["reason"]], [encrypted[0].gossip, "other_key"])
+        self.assertIn("refuse messages from this one", outsiders[0].text("/v1/members?format=text"))
+        metrics = outsiders[0].text("/metrics")
         self.assertRegex(metrics, r'hogwild_messages_refused_by_peers_total\{reason="other_key"\} [1-9]')
         self.assertIn("\nhogwild_messages_unsealable_total 0\n", metrics)
-        for stranger, (members, _, reason, words) in zip(strangers, cases):
-            stranger.assert_ends(4, f"event=refused_by_peer .*reason={reason}", limit=20)
-            stranger.await_log(f"event=join_fails .*{words}")
+        for outsider, (members, _, reason, message) in zip(outsiders, cases):
+            outsider.assert_ends(4, f"event=refused_by_peer .*reason={reason}", limit=20)
+            outsider.await_log(f"event=join_fails .*{message}")
             members[0].await_log(f"reason={reason}")
             self.assertRegex(members[0].text("/metrics"), rf'hogwild_messages_refused_total{{reason="{reason}"}} [1-9]')
-        for member in sealed + unsealed:
+        for member in encrypted + plaintext:
             member.await_members(alive=2, suspect=0, dead=0, left=0, limit=0)
 
-    def test_a_request_of_another_version_gets_a_hint_but_only_so_often(self):
+    def test_hints_about_another_protocol_version_are_rate_limited(self):
         node = self.start("node", *IDLE)
-        answers = []
+        responses = []
         message = b"hw\x63\x01" + bytes(4) + struct.pack("<Q", 77) + bytes(60)
         for _ in range(60):
             with connect(node.gossip) as connection:
                 connection.sendall(struct.pack("<I", len(message)) + message)
-                answers.append(connection.recv(64))
-        hint = answers[0]
-        self.assertEqual(set(answers), {hint, b""})
+                responses.append(connection.recv(64))
+        hint = responses[0]
+        self.assertEqual(set(responses), {hint, b""})
         self.assertEqual(
             (hint[:6], hint[7:]),
             (struct.pack("<I", 16) + b"hw", b"\x03" + struct.pack("<I", 2) + struct.pack("<Q", 77)),
         )
 
-    def test_a_member_that_was_left_behind_by_a_change_of_keys_learns_it(self):
+    def test_a_member_that_missed_a_key_rotation_reports_it_and_recovers(self):
         (old, _), (new, _) = new_key(), new_key()
         first, second = self.start_two(old)
         self.key_file("first", new)

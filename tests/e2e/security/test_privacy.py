@@ -7,7 +7,7 @@ from support.upload_server import SENT_FILES, Target
 MARK = "zq"
 
 
-def table(rows, amount="{}"):
+def generate_csv(rows, amount="{}"):
     lines = [f"{MARK}mail,{MARK}plan,{MARK}amount,{MARK}note,{MARK}left"]
     lines += [
         f"{MARK}ann{i % 150}@example.com,{MARK}plan{i % 3},{amount.format(i % 7)},{MARK}word{i % 9} is here too,"
@@ -20,7 +20,7 @@ def table(rows, amount="{}"):
 class Privacy(SwarmTest):
     def setUp(self):
         super().setUp()
-        self.data = self.write("data.csv", table(400))
+        self.data = self.write("data.csv", generate_csv(400))
 
     def assert_no_data_were_sent(self, target):
         self.assertEqual(
@@ -36,7 +36,7 @@ class Privacy(SwarmTest):
         for path in node.out.glob("*_logs.txt"):
             self.assertNotIn(MARK, path.read_text(), path.name)
 
-    def test_notes_and_classes_are_for_the_user_alone(self):
+    def test_column_notes_and_class_names_appear_only_on_stderr(self):
         with Target() as target:
             node = self.start(
                 "node-1",
@@ -65,13 +65,13 @@ class Privacy(SwarmTest):
         self.assertRegex(node.log, f"event=raw_data .*{MARK}mail")
         self.assert_clean(node)
 
-    def test_rows_that_cannot_be_read_are_for_the_user_alone(self):
+    def test_unparsable_values_appear_only_on_stderr(self):
         first = self.start(
             "node-1", "--train", self.data, "--label", f"{MARK}left", "--max-time", "60s", "--rate", "1000"
         )
         first.await_training()
         second = self.start(
-            "node-2", "--join", first.gossip, "--test", self.write("bad.csv", table(20, amount=f"{MARK}{{}}"))
+            "node-2", "--join", first.gossip, "--test", self.write("bad.csv", generate_csv(20, amount=f"{MARK}{{}}"))
         )
         second.assert_ends(3, f"event=data_unusable .*{MARK}amount")
         self.assert_clean(second)

@@ -22,9 +22,11 @@ class Node:
     def __init__(self, name, out, arguments, program=(HOGWILD,), env=None, **options):
         self.name, self.out = name, out
         self._log, self._stdout = pathlib.Path(f"{out}.log"), pathlib.Path(f"{out}.out")
-        usual = {"--gossip": "127.0.0.1:0", "--http": "127.0.0.1:0", "--threads": 1}
-        given = [part for flag, value in usual.items() if flag not in arguments for part in (flag, value)]
-        command = [*program, "node", "--name", name, *given, "--out", out, *arguments]
+        defaults = {"--gossip": "127.0.0.1:0", "--http": "127.0.0.1:0", "--threads": 1}
+        default_flags = [
+            argument for flag, value in defaults.items() if flag not in arguments for argument in (flag, value)
+        ]
+        command = [*program, "node", "--name", name, *default_flags, "--out", out, *arguments]
         environment = clean_environment(**env or {})
         if "--join" in arguments or "--state" in arguments:
             del environment["HOGWILD_SEED"]  # the node must learn it from its peers or its checkpoint
@@ -56,13 +58,13 @@ class Node:
             headers = self.authorization()
         with contextlib.closing(http.client.HTTPConnection(self.http, timeout=scaled(10))) as connection:
             connection.request(method, path, body=body, headers=headers or {})
-            answer = connection.getresponse()
-            return answer.status, answer.headers, answer.read().decode(errors="replace")
+            response = connection.getresponse()
+            return response.status, response.headers, response.read().decode(errors="replace")
 
     def text(self, path, method="GET", body=None, status=200):
         """Returns the body of a response, which must have this status."""
-        found, _, text = self.request(path, method, body=body)
-        assert found == status, f"{method} {path}: {found} {text[:500]}"
+        actual, _, text = self.request(path, method, body=body)
+        assert actual == status, f"{method} {path}: {actual} {text[:500]}"
         return text
 
     def json(self, path):
@@ -71,16 +73,18 @@ class Node:
     def status(self):
         return self.json("/v1/status")
 
-    def await_status(self, condition, what, limit=LIMIT_SECONDS):
-        def ask():
+    def await_status(self, condition, description, limit=LIMIT_SECONDS):
+        def poll():
             if self.process.poll() is not None:
-                raise AssertionError(f"{self.name} ended with {self.process.returncode} before: {what}\n{self.log}")
+                raise AssertionError(
+                    f"{self.name} ended with {self.process.returncode} before: {description}\n{self.log}"
+                )
             with contextlib.suppress(OSError, http.client.HTTPException):
                 status = self.status()
                 return condition(status) and status
             return None
 
-        return wait_until(ask, f"{self.name}: {what}", limit)
+        return wait_until(poll, f"{self.name}: {description}", limit)
 
     def await_training(self):
         return self.await_status(lambda s: (s["training"]["updates_total"] or 0) > 0, "training")
@@ -124,14 +128,14 @@ class Node:
     def await_log(self, pattern, limit=LIMIT_SECONDS):
         """Waits for a match in the log and returns it. The log may lag behind the status."""
 
-        def look():
+        def poll():
             has_ended = self.process.poll() is not None
-            found = re.search(pattern, self.log)
-            if has_ended and not found:
+            match = re.search(pattern, self.log)
+            if has_ended and not match:
                 raise AssertionError(f"{self.name} never said {pattern}:\n{self.log}")
-            return found
+            return match
 
-        return wait_until(look, f"{self.name} says {pattern}", limit)
+        return wait_until(poll, f"{self.name} says {pattern}", limit)
 
     def report(self):
         return json.loads((self.out / "report.json").read_text())
@@ -183,12 +187,12 @@ class SwarmTest(unittest.TestCase):
 
     def spawn(self, *arguments, **options):
         """Starts `hogwild ARGUMENTS...` in the background, with pipes for all three streams."""
-        usual = {
+        defaults = {
             "env": clean_environment(),
             "text": True,
             **dict.fromkeys(["stdin", "stdout", "stderr"], subprocess.PIPE),
         }
-        process = self.enterContext(subprocess.Popen([HOGWILD, *map(str, arguments)], **usual | options))
+        process = self.enterContext(subprocess.Popen([HOGWILD, *map(str, arguments)], **defaults | options))
         self.addCleanup(process.kill)
         return process
 
@@ -209,12 +213,12 @@ class SwarmTest(unittest.TestCase):
         node.await_finished()
         return node
 
-    def start_together(self, *arguments_of_each):
+    def start_together(self, *arguments_per_node):
         """Starts node-1, node-2, ..., which join through the first one and wait for each other."""
         nodes = []
-        for number, arguments in enumerate(arguments_of_each, 1):
+        for number, arguments in enumerate(arguments_per_node, 1):
             join = ["--join", nodes[0].gossip] if nodes else []
-            nodes.append(self.start(f"node-{number}", *arguments, "--expect", len(arguments_of_each), *join))
+            nodes.append(self.start(f"node-{number}", *arguments, "--expect", len(arguments_per_node), *join))
         return nodes
 
     def start_swarm(self, count, *arguments, data=DATA):

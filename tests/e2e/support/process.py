@@ -47,41 +47,52 @@ def scaled(seconds):
     return seconds * TIME_FACTOR
 
 
-def clean_environment(**more):
+def clean_environment(**overrides):
     """Returns the environment for the program: without the user's HOGWILD_* settings, and with a fixed seed.
 
     Each test process has its own cluster name. Nodes keep probing the ports of dead members, and a test that runs in
     parallel may have taken those ports.
     """
-    kept = {key: value for key, value in os.environ.items() if not key.startswith("HOGWILD_")}
-    return {**kept, "HOGWILD_CLUSTER": f"tests-{os.getpid()}", "HOGWILD_SEED": os.environ.get("E2E_SEED", "1"), **more}
+    inherited = {key: value for key, value in os.environ.items() if not key.startswith("HOGWILD_")}
+    return {
+        **inherited,
+        "HOGWILD_CLUSTER": f"tests-{os.getpid()}",
+        "HOGWILD_SEED": os.environ.get("E2E_SEED", "1"),
+        **overrides,
+    }
 
 
-def wait_until(condition, what, limit=LIMIT_SECONDS):
+def wait_until(condition, description, limit=LIMIT_SECONDS):
     """Polls condition() and returns its first true value. Fails after `limit` seconds."""
-    end = time.monotonic() + scaled(limit)
+    deadline = time.monotonic() + scaled(limit)
     while True:
         value = condition()
         if value:
             return value
-        if time.monotonic() > end:
-            raise AssertionError(f"not within {scaled(limit)} s: {what}")
+        if time.monotonic() > deadline:
+            raise AssertionError(f"not within {scaled(limit)} s: {description}")
         time.sleep(0.02)
 
 
 def run(*arguments, limit=LIMIT_SECONDS, **options):
     """Runs `hogwild ARGUMENTS...` to its end."""
-    usual = {"env": clean_environment(), "text": True, **({} if "input" in options else {"stdin": subprocess.DEVNULL})}
+    defaults = {
+        "env": clean_environment(),
+        "text": True,
+        **({} if "input" in options else {"stdin": subprocess.DEVNULL}),
+    }
     return subprocess.run(
-        [HOGWILD, *map(str, arguments)], capture_output=True, timeout=scaled(limit), check=False, **usual | options
+        [HOGWILD, *map(str, arguments)], capture_output=True, timeout=scaled(limit), check=False, **defaults | options
     )
 
 
 def hogwild(*arguments, code=0, **options):
     """Like run(), and checks the exit code."""
-    ended = run(*arguments, **options)
-    assert ended.returncode == code, f"{arguments} ended with {ended.returncode}:\n{ended.stdout}{ended.stderr}"
-    return ended
+    completed = run(*arguments, **options)
+    assert completed.returncode == code, (
+        f"{arguments} ended with {completed.returncode}:\n{completed.stdout}{completed.stderr}"
+    )
+    return completed
 
 
 def trained(*arguments):
@@ -91,7 +102,7 @@ def trained(*arguments):
 
 def shell(command):
     """Runs a shell command, which must succeed, and returns its output."""
-    ended = subprocess.run(
+    completed = subprocess.run(
         command,
         shell=True,
         capture_output=True,
@@ -100,8 +111,8 @@ def shell(command):
         env=clean_environment(),
         check=False,
     )
-    assert ended.returncode == 0, f"{command}\n{ended.stdout}{ended.stderr}"
-    return ended.stdout
+    assert completed.returncode == 0, f"{command}\n{completed.stdout}{completed.stderr}"
+    return completed.stdout
 
 
 def synthetic_rows(count, part="train"):

@@ -44,10 +44,10 @@ class Terminal:
         """All that it has written so far."""
         with contextlib.suppress(OSError):  # EIO: the other side is closed
             while select.select([self._master], [], [], 0)[0]:
-                piece = os.read(self._master, 65536)
-                if not piece:
+                chunk = os.read(self._master, 65536)
+                if not chunk:
                     break
-                self._bytes += piece
+                self._bytes += chunk
         return self._bytes.decode(errors="replace").replace("\r\n", "\n")
 
     def await_text(self, pattern, limit=30):
@@ -57,14 +57,14 @@ class Terminal:
 
     def end(self, limit=30):
         """The exit code."""
-        end = time.monotonic() + scaled(limit)
-        while self.process.poll() is None and time.monotonic() < end:
+        deadline = time.monotonic() + scaled(limit)
+        while self.process.poll() is None and time.monotonic() < deadline:
             self.read()  # or it waits for room
             time.sleep(0.01)
         self.read()
         return self.process.wait(1)
 
 
-def without_controls(text):
+def strip_ansi_escapes(text):
     """What would be left on paper: without what moves the cursor or colours."""
     return re.sub(r"\x1b\[[0-9;?]*[A-Za-z]", "", text)

@@ -15,71 +15,73 @@ import pytest
 from support import SIGKILL, SIGTERM, TEST, SwarmTest, hogwild, synthetic_rows
 
 
-class Storm(SwarmTest):
+class Chaos(SwarmTest):
     seconds, size, seed = 6, 5, 1
 
-    def storm(self, *mode):
-        draw = random.Random(self.seed)
+    def run_chaos(self, *mode):
+        rng = random.Random(self.seed)
         print(f"storm: E2E_STORM_SEED={self.seed}", flush=True)
         train = self.directory / "train.hwd"  # of text, so that joiners must fetch it
         hogwild("data", "convert", self.write("train.svm", synthetic_rows(20000)), train)
         options = ["--rate", "5000", *mode]
-        founding = ["--train", train, "--test", TEST, "--expect", 2, "--max-time", "3600s"]
-        up = [self.start("node-0", *founding, *options)]
+        initial_options = ["--train", train, "--test", TEST, "--expect", 2, "--max-time", "3600s"]
+        members = [self.start("node-0", *initial_options, *options)]
 
         def join(name=None):
             # Two, since one may be killed before it has answered.
-            running = [node for node in up if node not in stopped]
-            through = [word for node in draw.sample(running, min(2, len(running))) for word in ["--join", node.gossip]]
+            running = [node for node in members if node not in paused]
+            join_options = [
+                argument for node in rng.sample(running, min(2, len(running))) for argument in ["--join", node.gossip]
+            ]
             # Half of them come with nothing but a peer.
-            data = founding if draw.random() < 0.5 else []
-            up.append(self.start(name or f"node-{len(self.nodes)}", *through, *data, *options))
+            data = initial_options if rng.random() < 0.5 else []
+            members.append(self.start(name or f"node-{len(self.nodes)}", *join_options, *data, *options))
 
-        stopped = {}  # node: when it goes on
-        frozen_once = set()
-        while len(up) < self.size:
+        paused = {}  # node: when it goes on
+        ever_paused = set()
+        while len(members) < self.size:
             join()
-        up[0].await_training()
+        members[0].await_training()
         end = time.monotonic() + self.seconds
         while time.monotonic() < end:
-            time.sleep(draw.uniform(0.05, 0.8))
-            for node, until in list(stopped.items()):
+            time.sleep(rng.uniform(0.05, 0.8))
+            for node, until in list(paused.items()):
                 if time.monotonic() >= until:
                     node.signal(signal.SIGCONT)
-                    del stopped[node]
-            running = [node for node in up if node not in stopped]
-            action = draw.choice(["kill", "leave", "stop", "join", "join", "restart"])
-            victim = draw.choice(running)
-            if action == "join" and len(up) < 2 * self.size:
+                    del paused[node]
+            running = [node for node in members if node not in paused]
+            action = rng.choice(["kill", "leave", "stop", "join", "join", "restart"])
+            victim = rng.choice(running)
+            if action == "join" and len(members) < 2 * self.size:
                 join()
             elif action == "stop" and len(running) > 2:
                 victim.signal(signal.SIGSTOP)
-                frozen_once.add(victim)
-                stopped[victim] = time.monotonic() + draw.uniform(0.2, 6)
+                ever_paused.add(victim)
+                paused[victim] = time.monotonic() + rng.uniform(0.2, 6)
             elif action in ["kill", "restart", "leave"] and len(running) > 3:
-                up.remove(victim)
+                members.remove(victim)
                 victim.signal(SIGTERM if action == "leave" else SIGKILL)
                 if action == "leave":
                     self.assertEqual(victim.end(), 143, victim.log[-3000:])
                 if action == "restart":
                     join(victim.name)
-        for node in stopped:
+        for node in paused:
             node.signal(signal.SIGCONT)
-        for node in up:
+        for node in members:
             node.await_status(lambda status: status["run"]["id"] is not None, "in the run")
-        self.assertEqual(up[0].request("/v1/stop?reason=calm", method="POST")[0], 202)
+        self.assertEqual(members[0].request("/v1/stop?reason=calm", method="POST")[0], 202)
         # A node that is killed before it has answered again cannot be told from one that is cut off.
-        report = self.assert_same_result(up, accuracy=0.8, silent=frozen_once - set(up))
+        report = self.assert_same_result(members, accuracy=0.8, silent=ever_paused - set(members))
         self.assertEqual(report["result"]["stop_reason"], "calm")
 
-    def test_a_storm_ends_with_one_model(self):
-        self.storm()
+    def test_an_async_run_ends_with_the_same_model_on_all_nodes(self):
+        self.run_chaos()
 
-    def test_a_storm_in_rounds_ends_with_one_model(self):
-        self.storm("--mode", "sync")
+    def test_a_sync_run_ends_with_the_same_model_on_all_nodes(self):
+        self.run_chaos("--mode", "sync")
 
 
 @pytest.mark.long
-class LongStorm(Storm):
+class LongChaos(Chaos):
     seconds, size = 120, 10
     seed = int(os.environ.get("E2E_STORM_SEED") or random.SystemRandom().randrange(10**6))

@@ -33,7 +33,7 @@ CACHED_SECONDS = 30  # as CoreDNS does with `cache 30`
 A, AAAA = 1, 28
 
 
-class CachingNames(threading.Thread):
+class CachingDnsServer(threading.Thread):
     """A DNS server that remembers for long that a name was missing. `records` has the addresses of each name."""
 
     def __init__(self, test, address, records):
@@ -56,72 +56,72 @@ class CachingNames(threading.Thread):
             self._socket.sendto(self._answer(question), peer)
 
     def _answer(self, question):
-        labels, at = [], 12
-        while question[at]:
-            labels.append(question[at + 1 : at + 1 + question[at]].decode())
-            at += 1 + question[at]
-        (kind,) = struct.unpack(">H", question[at + 1 : at + 3])
+        labels, offset = [], 12
+        while question[offset]:
+            labels.append(question[offset + 1 : offset + 1 + question[offset]].decode())
+            offset += 1 + question[offset]
+        (kind,) = struct.unpack(">H", question[offset + 1 : offset + 3])
         addresses = self.records.get(labels[0]) if "svc" in labels else None
         if time.monotonic() < self.missing.get((*labels, kind), 0):
             addresses = None
         elif addresses is None:
             self.missing[(*labels, kind)] = time.monotonic() + CACHED_SECONDS
         found = [socket.inet_pton(self._family, each) for each in addresses or [] if kind == self._kind]
-        head = question[:2] + struct.pack(">HHHHH", 0x8180 | (3 if addresses is None else 0), 1, len(found), 0, 0)
+        header = question[:2] + struct.pack(">HHHHH", 0x8180 | (3 if addresses is None else 0), 1, len(found), 0, 0)
         return (
-            head
-            + question[12 : at + 5]
+            header
+            + question[12 : offset + 5]
             + b"".join(b"\xc0\x0c" + struct.pack(">HHIH", kind, 1, 5, len(each)) + each for each in found)
         )
 
 
-class OwnNetwork(SwarmTest):
+class PrivateNetworkTestBase(SwarmTest):
     def setUp(self):
         super().setUp()
         enter_own_network(self)
 
 
-class Hosts(OwnNetwork):
+class Hosts(PrivateNetworkTestBase):
     def setUp(self):
         super().setUp()
-        shell(f"mount --bind {self.name_hosts()} /etc/hosts")
+        shell(f"mount --bind {self.write_hosts_file()} /etc/hosts")
 
-    def name_hosts(self, *addresses):
+    def write_hosts_file(self, *addresses):
         return self.write("hosts", ["127.0.0.1 localhost\n", *(f"{address} swarm.test\n" for address in addresses)])
 
-    def test_a_name_that_gets_addresses_later_stands_for_all_of_them_and_joins_a_node_alone_or_a_group(self):
+    def test_a_name_that_resolves_later_is_retried_on_all_addresses_by_single_nodes_and_groups(self):
         far = self.start("far", *IDLE, "--gossip", "127.0.0.1:7420")
         alone, near = (self.start(name, *IDLE, "--join", "swarm.test:7420") for name in ["alone", "near"])
         other = self.start("other", *IDLE, "--join", near.gossip)
         other.await_alive(2)
         time.sleep(1)
         alone.await_alive(1, limit=0)
-        self.name_hosts("127.0.0.9", "127.0.0.1")  # nobody is at the first
+        self.write_hosts_file("127.0.0.9", "127.0.0.1")  # nobody is at the first
         for node in [far, alone, near, other]:
             node.await_alive(4)
 
-    def test_a_node_that_listens_with_ipv4_announces_the_ipv4_address_of_its_name(self):
-        self.name_hosts("::1", "127.0.0.9")
+    def test_a_node_that_listens_on_ipv4_advertises_the_ipv4_address_of_its_name(self):
+        self.write_hosts_file("::1", "127.0.0.9")
         node = self.start("node", *IDLE, "--advertise", "swarm.test")
         self.assertRegex(node.status()["node"]["gossip"], r"^127\.0\.0\.9:\d+$")
 
 
-class Pods(OwnNetwork):
+class Pods(PrivateNetworkTestBase):
     """Nodes that find each other by the names of manifests/."""
 
     seeds = re.search(r"HOGWILD_JOIN: (\S+)", (REPOSITORY / "manifests/base/settings.yaml").read_text()).group(1)
 
     @needs_tool("iptables")
     @pytest.mark.timing
-    def test_pods_meet_in_time_where_missing_names_are_cached(self):
+    def test_pods_find_each_other_quickly_despite_negative_dns_caching(self):
         addresses = ["127.0.0.11", "127.0.0.12", "127.0.0.13"]
         # As kube-proxy does it: the Service has an address that no pod has.
         shell("ip route add 10.96.0.0/16 dev lo src 127.0.0.1")
         shell(
             f"iptables -t nat -A OUTPUT -d 10.96.0.1 -p tcp --dport 7420 -j DNAT --to-destination {addresses[0]}:7420"
         )
-        names = CachingNames(self, "127.0.0.2", {"hogwild-0": ["10.96.0.1"]})
-        began = time.monotonic()
+        dns = CachingDnsServer(self, "127.0.0.2", {"hogwild-0": ["10.96.0.1"]})
+        start = time.monotonic()
         pods = [
             self.start(
                 f"hogwild-{number}",
@@ -135,17 +135,15 @@ class Pods(OwnNetwork):
             )
             for number, address in enumerate(addresses)
         ]
-        wait_until(
-            lambda: any("hogwild-gossip" in question for question in list(names.missing)), "a pod asks too early"
-        )
-        names.records["hogwild-gossip"] = addresses
+        wait_until(lambda: any("hogwild-gossip" in question for question in list(dns.missing)), "a pod asks too early")
+        dns.records["hogwild-gossip"] = addresses
         for pod in pods:
             pod.await_alive(3, limit=5)
-        self.assertLess(time.monotonic() - began, scaled(5))
+        self.assertLess(time.monotonic() - start, scaled(5))
 
     @pytest.mark.timing
-    def test_a_pod_that_stays_alone_begins_at_once(self):
-        CachingNames(self, "127.0.0.2", {})
+    def test_a_single_pod_starts_training_immediately(self):
+        CachingDnsServer(self, "127.0.0.2", {})
         seeds = self.seeds.replace("hogwild-0", socket.gethostname())
         pod = self.start(
             "hogwild-0", "--gossip", "127.0.0.1:7420", "--join", seeds, "--train", TRAIN, "--on-finish", "serve"
@@ -153,13 +151,13 @@ class Pods(OwnNetwork):
         pod.await_finished(limit=5)
         self.assertNotIn("join_fails", pod.log)
 
-    def test_nodes_meet_by_name_where_there_is_no_ipv4(self):
+    def test_nodes_find_each_other_by_name_on_an_ipv6_only_network(self):
         """As docs/kubernetes.md sets it up. In one network they cannot all have the same port."""
         addresses = ["fd00::1", "fd00::2", "fd00::3"]
         for address in addresses:
             shell(f"ip address add {address}/128 dev lo")
         shell("ip address delete 127.0.0.1/8 dev lo")
-        CachingNames(
+        CachingDnsServer(
             self, "::1", {"hogwild-gossip": addresses, "hogwild-0": addresses[:1], "hogwild-http": addresses[:1]}
         )
         for number, address in enumerate(addresses):
@@ -186,10 +184,10 @@ class Pods(OwnNetwork):
         self.assert_same_result(self.nodes)
 
 
-class Addresses(OwnNetwork):
+class Addresses(PrivateNetworkTestBase):
     @needs_tool("iptables")
     @pytest.mark.timing
-    def test_a_run_with_a_node_that_only_one_mapped_port_leads_to(self):
+    def test_a_node_behind_nat_needs_only_one_forwarded_port(self):
         for protocol in ["tcp", "udp"]:
             shell(
                 f"iptables -t nat -A OUTPUT -d 127.0.0.9 -p {protocol} --dport 9000 -j DNAT --to-destination 127.0.0.1:7420"
@@ -201,10 +199,10 @@ class Addresses(OwnNetwork):
         self.assertGreater(int(shell("iptables -t mangle -vnxL OUTPUT 1").split()[0]), 10)
         self.assertNotIn("member_suspect", nodes[0].log + nodes[1].log)
 
-    def test_a_run_on_the_loopback_address_of_ipv6_needs_no_key(self):
+    def test_a_run_on_ipv6_loopback_needs_no_key(self):
         self.assert_same_result(self.start_swarm(2, "--epochs", 3, "--gossip", "[::1]:0", "--http", "[::1]:0"))
 
-    def test_port_0_takes_one_that_is_free_for_tcp_and_udp(self):
+    def test_port_0_picks_a_port_that_is_free_for_both_tcp_and_udp(self):
         shell("echo 40000 40029 >/proc/sys/net/ipv4/ip_local_port_range")
         for port in range(40000, 40030):
             if port % 5:
@@ -213,7 +211,7 @@ class Addresses(OwnNetwork):
             self.start("node", *IDLE)
             self.kill_nodes()
 
-    def test_without_a_default_route_nodes_announce_an_address_that_other_machines_reach(self):
+    def test_without_a_default_route_nodes_advertise_a_non_loopback_address(self):
         shell(
             "ip link add lan type veth peer name wall && ip address add 10.9.0.1/24 dev lan && ip link set lan up && ip link set wall up"
         )
@@ -221,7 +219,7 @@ class Addresses(OwnNetwork):
         second = self.start("second", *IDLE, "--insecure", "--gossip", "0.0.0.0:7422", "--join", "127.0.0.1:7420")
         self.assertEqual([first.gossip, second.gossip], ["10.9.0.1:7420", "10.9.0.1:7422"])
 
-    def test_a_name_that_leads_to_the_node_alone_lets_it_begin(self):
+    def test_a_node_whose_seed_is_itself_starts_training(self):
         """The only pod of a set finds itself behind the first name that it is to join through."""
         node = self.start(
             "node", "--gossip", "127.0.0.1:7420", "--join", "127.0.0.1:7420,127.0.0.1:9", *DATA, "--on-finish", "serve"
@@ -231,22 +229,23 @@ class Addresses(OwnNetwork):
         node.text("/readyz")
 
 
-class UsualPorts(OwnNetwork):
+class DefaultPorts(PrivateNetworkTestBase):
     """Commands without an address, and nodes of yesterday beside those of today."""
 
-    def start_usual(self, name, http, *arguments):
+    def start_on_port(self, name, http, *arguments):
         return self.start(name, "--gossip", f"127.0.0.1:{http - 1}", "--http", f"127.0.0.1:{http}", *DATA, *arguments)
 
-    def test_a_joiner_that_starts_first_leaves_the_usual_ports_to_its_seed(self):
+    def test_a_joiner_that_starts_first_leaves_the_default_ports_to_its_seed(self):
         joiner = self.spawn("node", "--name", "b", "--join", "localhost", cwd=self.directory)
         wait_until(lambda: run("status").returncode == 0, "the joiner has its ports")
         hogwild("node", "--name", "a", "--train", TRAIN, "--expect", 2, "--epochs", 1, cwd=self.directory)
         self.assertEqual(joiner.wait(LIMIT_SECONDS), 0)
 
-    def test_any_node_of_this_machine_answers_when_the_first_one_is_gone(self):
-        first = self.start_usual("node-1", 7421, "--expect", 3, *ENDLESS)
+    def test_clients_find_another_local_node_when_the_first_is_gone(self):
+        first = self.start_on_port("node-1", 7421, "--expect", 3, *ENDLESS)
         rest = [
-            self.start_usual(f"node-{i}", 7419 + 2 * i, "--expect", 3, "--join", first.gossip, *ENDLESS) for i in [2, 3]
+            self.start_on_port(f"node-{i}", 7419 + 2 * i, "--expect", 3, "--join", first.gossip, *ENDLESS)
+            for i in [2, 3]
         ]
         rest[0].await_training()
         first.signal(SIGKILL)
@@ -258,19 +257,19 @@ class UsualPorts(OwnNetwork):
         self.assert_same_result(rest, accuracy=None)
 
     @pytest.mark.timing
-    def test_a_run_under_way_is_meant_before_one_that_is_over(self):
-        self.start_usual("a", 7421, "--epochs", 1, "--on-finish", "serve").await_finished()
-        said = r"This run ended \S+ s ago; its nodes serve the result"
-        wait_until(lambda: re.match(said, run("watch").stdout), said, limit=5)
+    def test_clients_prefer_an_active_run_to_a_finished_run(self):
+        self.start_on_port("a", 7421, "--epochs", 1, "--on-finish", "serve").await_finished()
+        message = r"This run ended \S+ s ago; its nodes serve the result"
+        wait_until(lambda: re.match(message, run("watch").stdout), message, limit=5)
         self.assertIn("the run is over; hogwild leave", hogwild("stop", code=1).stderr)
-        new = self.start_usual("b", 7423, *ENDLESS)
+        new = self.start_on_port("b", 7423, *ENDLESS)
         new.await_training()
         self.assertRegex(run("status").stdout, r"node\.name +b\n")
         hogwild("stop")
         new.assert_ends()
 
-    def test_a_first_node_says_that_another_one_has_the_usual_ports(self):
-        self.start_usual("a", 7421, "--expect", 2)
+    def test_a_seed_node_reports_that_the_default_ports_are_in_use(self):
+        self.start_on_port("a", 7421, "--expect", 2)
         with Terminal(
             [HOGWILD, "node", "--name", "b", "--train", TRAIN, "--expect", 2, "--out", self.directory / "b"]
         ) as terminal:

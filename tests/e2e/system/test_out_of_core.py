@@ -10,7 +10,7 @@ from support import SwarmTest, clean_environment, hogwild, memory_limit, run, sc
 MEBIBYTE = 1 << 20
 
 
-class LargerThanTheMemory(SwarmTest):
+class OutOfCore(SwarmTest):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
@@ -20,7 +20,7 @@ class LargerThanTheMemory(SwarmTest):
             "split -d -a 1 -l 20000 --filter 'gzip -1 >$FILE.svm.gz' all.svm part-"
         )
 
-    def run_small(self, *arguments, code=0, **environment):
+    def run_with_memory_limit(self, *arguments, code=0, **environment):
         """With less memory than the rows take, which is 37 MiB."""
         with memory_limit(60 * MEBIBYTE) as enter:
             return hogwild(
@@ -30,17 +30,17 @@ class LargerThanTheMemory(SwarmTest):
                 env={**clean_environment(), "TMPDIR": str(self.directory), **environment},
             )
 
-    def test_one_file_and_many_become_the_same_cache_as_with_enough_memory(self):
+    def test_conversion_gives_the_same_cache_as_with_enough_memory(self):
         expected = self.directory / "expected.hwd"
         hogwild("data", "convert", self.data + "all.svm", expected)
         for source in [self.data + "all.svm", self.data + "part-*.svm.gz"]:
             with self.subTest(source):
                 cache = self.directory / "small.hwd"
-                self.run_small("data", "convert", source, cache)
+                self.run_with_memory_limit("data", "convert", source, cache)
                 self.assertEqual(cache.read_bytes(), expected.read_bytes())
                 self.assertEqual(sorted(os.listdir(self.directory)), ["expected.hwd", "small.hwd"])
 
-    def test_too_many_features_end_with_a_message_instead_of_a_kill(self):
+    def test_too_many_features_cause_an_error_instead_of_an_oom_kill(self):
         wide = self.directory / "wide.svm"
         wide.write_text(
             "".join(
@@ -49,15 +49,15 @@ class LargerThanTheMemory(SwarmTest):
             )
         )
         for command in [["train", wide], ["data", "convert", wide, self.directory / "wide.hwd"]]:
-            ended = self.run_small(*command, code=1)
-            self.assertRegex(ended.stderr, r"needs? .*\d+ MiB.*, and \d+ MiB are available")
+            completed = self.run_with_memory_limit(*command, code=1)
+            self.assertRegex(completed.stderr, r"needs? .*\d+ MiB.*, and \d+ MiB are available")
 
-    def test_too_many_weights_are_refused_early_with_both_figures(self):
+    def test_too_many_weights_are_refused_early_with_the_needed_and_available_memory(self):
         rows = self.write(
             "wide.svm", [f"{i % 1500} {i % 1500 + 1}:1 {i % 1500 + 1501}:1\n" for i in range(3000)]
         )  # 1,500 classes
         self.assertRegex(
-            self.run_small("train", rows, "--threads", 1, code=1).stderr,
+            self.run_with_memory_limit("train", rows, "--threads", 1, code=1).stderr,
             r"needs \d+ MiB of memory, and \d\d MiB are available",
         )
 
@@ -67,35 +67,35 @@ class LargerThanTheMemory(SwarmTest):
                 arguments = ["train", "--train", self.data + "part-*.svm.gz", "--test", test]
                 arguments += ["--threads", 1, "--seed", 1, "--epochs", 1, "--model", "-"]
                 expected = run(*arguments)
-                ended = self.run_small(*arguments)
-                self.assertEqual(ended.stdout, expected.stdout)
+                completed = self.run_with_memory_limit(*arguments)
+                self.assertEqual(completed.stdout, expected.stdout)
                 self.assertEqual(os.listdir(self.directory), [])
 
-    def test_info_needs_no_memory_for_the_rows_of_text_or_cache(self):
+    def test_info_streams_both_text_and_caches(self):
         cache = self.directory / "t.hwd"
         hogwild("data", "convert", self.data + "all.svm", cache)
         expected = json.loads(run("data", "info", "--json", self.data + "all.svm").stdout)
         for source in [self.data + "all.svm", cache]:
-            ended = self.run_small("data", "info", "--json", source)
-            self.assertEqual({**json.loads(ended.stdout), "name": ""}, {**expected, "name": ""})
+            completed = self.run_with_memory_limit("data", "info", "--json", source)
+            self.assertEqual({**json.loads(completed.stdout), "name": ""}, {**expected, "name": ""})
 
-    def test_a_cache_is_predicted_in_the_order_of_its_text(self):
+    def test_predictions_on_a_cache_keep_the_row_order_of_the_text(self):
         cache, model = self.directory / "t.hwd", self.directory / "m"
         hogwild("data", "convert", self.data + "all.svm", cache)
         hogwild("train", cache, "--epochs", "1", "--model", model)
         expected = hogwild("predict", "--model", model, "--data", self.data + "all.svm", "--scores")
         self.assertEqual(
-            self.run_small("predict", "--model", model, "--data", cache, "--scores").stdout, expected.stdout
+            self.run_with_memory_limit("predict", "--model", model, "--data", cache, "--scores").stdout, expected.stdout
         )
 
-    def test_too_little_memory_and_disk_is_said_with_both_figures_before_the_data_are_read(self):
+    def test_insufficient_memory_and_disk_space_are_reported_before_loading(self):
         for arguments in [
             ["train", "--train", self.data + "all.svm"],
             ["train", "--train", self.data + "part-*.svm.gz"],
         ]:
-            ended = self.run_small(*arguments, TMPDIR="/proc", code=1)  # which has no room
-            self.assertRegex(ended.stderr, r"take about [34]\d MiB, and 1\d MiB of memory are available for them")
-            self.assertRegex(ended.stderr, r"spilling them needs [678]\d MiB on disk, and /proc has 0 MiB")
+            completed = self.run_with_memory_limit(*arguments, TMPDIR="/proc", code=1)  # which has no room
+            self.assertRegex(completed.stderr, r"take about [34]\d MiB, and 1\d MiB of memory are available for them")
+            self.assertRegex(completed.stderr, r"spilling them needs [678]\d MiB on disk, and /proc has 0 MiB")
 
     def test_a_killed_conversion_leaves_nothing_behind(self):
         with memory_limit(60 * MEBIBYTE) as enter:

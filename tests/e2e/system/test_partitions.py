@@ -47,17 +47,19 @@ class SeveralHosts(SwarmTest):
             self.start_on(host, *arguments)
         self.await_counts(ALL, alive=HOSTS, limit=30)
 
-    def counts(self, host):
+    def member_counts(self, host):
         status = self.netlab(f"exec {host} hogwild status --format json || :")
         return json.loads(status)["cluster"]["members"] if status else {}
 
     def await_counts(self, hosts, limit, **wanted):
         start = time.monotonic()
         for host in hosts:
-            wait_until(lambda at=host: wanted.items() <= self.counts(at).items(), f"h{host} sees {wanted}", limit)
+            wait_until(
+                lambda at=host: wanted.items() <= self.member_counts(at).items(), f"h{host} sees {wanted}", limit
+            )
         return time.monotonic() - start
 
-    def await_one_result(self, limit):
+    def await_same_result(self, limit):
         """The results of all hosts, which have one state."""
         reports = [node.out / "report.json" for node in self.nodes]
         wait_until(lambda: all(report.exists() for report in reports), "all have ended", limit)
@@ -65,12 +67,12 @@ class SeveralHosts(SwarmTest):
         self.assertEqual(len({result["state_digest"] for result in results}), 1)
         return results
 
-    def assert_nobody_was_buried(self):
+    def assert_no_member_declared_dead(self):
         for host in ALL:
             self.assertNotIn("member_failed", self.log(host), f"h{host}")
 
     @pytest.mark.timing
-    def test_loss_with_every_core_busy_buries_nobody(self):
+    def test_packet_loss_under_full_cpu_load_causes_no_false_failures(self):
         # 20 threads on the machine's cores; 25 % of what leaves each host is lost.
         self.start_hosts(
             "--train", TRAIN, "--threads", "4", "--max-time", "60s", "--expect", HOSTS, "--on-finish", "serve"
@@ -78,29 +80,29 @@ class SeveralHosts(SwarmTest):
         self.netlab("loss all 25%")
         time.sleep(12)
         self.netlab("loss all off")
-        self.assert_nobody_was_buried()
+        self.assert_no_member_declared_dead()
         self.assertLessEqual(sum(self.log(host).count("event=member_suspect") for host in ALL), 50)
         self.await_counts(ALL, alive=HOSTS, limit=10)
 
     @pytest.mark.timing
-    def test_a_broken_link_buries_nobody_keeps_nobody_out_of_rounds_and_delays_no_end(self):
+    def test_a_broken_link_causes_no_false_failures_and_delays_neither_rounds_nor_termination(self):
         # The first host coordinates and ends the run. From then on nothing passes between it and the second one.
         self.start_hosts("--mode", "sync", "--train", TRAIN, "--expect", HOSTS, "--rate", 2000, "--max-time", "12s")
         self.netlab("partition 1 2")
-        results = self.await_one_result(limit=12 + 8)
+        results = self.await_same_result(limit=12 + 8)
         self.assertEqual([result["unreached"] for result in results], [[]] * HOSTS)
         self.assertGreater(results[0]["updates"], 0.8 * HOSTS * 2000 * 12)
-        self.assert_nobody_was_buried()
+        self.assert_no_member_declared_dead()
 
     @pytest.mark.timing
-    def test_paths_that_take_no_large_packets_are_as_good_as_others(self):
+    def test_an_mtu_black_hole_does_not_slow_training(self):
         # Nothing says that the packets are gone, as behind a tunnel whose routers are silent.
         for host in ALL:
             self.netlab(f"exec {host} iptables -A INPUT -i eth0 -m length --length 1281:65535 -j DROP")
         self.start_hosts(
             "--train", TRAIN, "--expect", HOSTS - 1, "--rate", 4000, "--max-time", "3s", "--on-finish", "serve"
         )
-        results = self.await_one_result(limit=10)
+        results = self.await_same_result(limit=10)
         self.assertGreater(results[0]["updates"], 0.8 * (HOSTS - 1) * 4000 * 3)
 
     @pytest.mark.timing
@@ -110,12 +112,12 @@ class SeveralHosts(SwarmTest):
         self.start_hosts(
             "--train", TRAIN, "--threads", 1, "--expect", HOSTS, "--max-time", "5s", "--on-finish", "serve"
         )
-        self.await_one_result(limit=90)
+        self.await_same_result(limit=90)
         for host in ALL:
             self.assertNotIn("work_lost", self.log(host), f"h{host}")
             self.assertIn("network_is_full", self.log(host), f"h{host}")
 
-    def test_an_interface_gets_another_address(self):
+    def test_a_host_can_rejoin_after_its_address_changes(self):
         self.start_hosts("--mode", "idle")
         self.netlab("exec 5 ip address delete 10.77.0.5/24 dev eth0")
         self.netlab("exec 5 ip address add 10.77.0.105/24 dev eth0")
@@ -125,7 +127,7 @@ class SeveralHosts(SwarmTest):
         self.await_counts([1, 2, 3, 4], alive=5, limit=15)
 
     @pytest.mark.timing
-    def test_a_partition_is_noticed_and_merged(self):
+    def test_a_partition_is_detected_and_the_sides_merge_after_it_heals(self):
         self.start_hosts("--mode", "idle")
         start = time.monotonic()
         self.netlab("partition 1,2 3,4,5")

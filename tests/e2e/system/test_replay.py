@@ -23,11 +23,11 @@ class Recorder(threading.Thread):
         self._socket = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(0x0800))
         self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 8 << 20)
         self._socket.settimeout(0.2)
-        self._is_on = True
+        self._is_running = True
         self.start()
 
     def run(self):
-        while self._is_on:
+        while self._is_running:
             try:
                 packet, (_, _, kind, *_) = self._socket.recvfrom(1 << 16)
             except TimeoutError:
@@ -42,15 +42,15 @@ class Recorder(threading.Thread):
                 self.requests.setdefault(ports, payload)
 
     def stop(self):
-        self._is_on = False
+        self._is_running = False
         self.join()
         self._socket.close()
 
 
-def send_as(source, port, payload, forged):
+def send_spoofed(source, port, payload, raw_socket):
     """Sends a datagram whose source address is a lie."""
     udp = struct.pack("!HHHH", source[1], port, 8 + len(payload), 0) + payload
-    head = struct.pack(
+    ip_header = struct.pack(
         "!BBHHHBBH4s4s",
         0x45,
         0,
@@ -63,70 +63,70 @@ def send_as(source, port, payload, forged):
         socket.inet_aton(source[0]),
         socket.inet_aton("127.0.0.1"),
     )
-    forged.sendto(head + udp, ("127.0.0.1", 0))
+    raw_socket.sendto(ip_header + udp, ("127.0.0.1", 0))
 
 
-def answer_to(request, port):
+def send_request(request, port):
     with socket.create_connection(("127.0.0.1", port), timeout=5) as connection:
         connection.sendall(request)
         return connection.makefile("rb").read()
 
 
-class Recorded(SwarmTest):
+class Replay(SwarmTest):
     def setUp(self):
         super().setUp()
         enter_own_network(self)  # nothing else is heard there
-        self.forged = self.enterContext(socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW))
+        self.raw_socket = self.enterContext(socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW))
         self.recorder = Recorder()
         self.addCleanup(self.recorder.stop)
         self.key = self.directory / "key"
         run("keygen", "--add-to", self.key)
 
-    def sealed(self, name, port, *arguments):
+    def start_with_key(self, name, port, *arguments):
         return self.start(name, *IDLE, "--gossip", f"127.0.0.1:{port}", "--key-file", self.key, *arguments)
 
-    def sealed_swarm(self, count=3):
-        first = self.sealed("n0", PORT)
-        nodes = [first, *(self.sealed(f"n{i}", PORT + i, "--join", first.gossip) for i in range(1, count))]
+    def start_encrypted_cluster(self, count=3):
+        first = self.start_with_key("n0", PORT)
+        nodes = [first, *(self.start_with_key(f"n{i}", PORT + i, "--join", first.gossip) for i in range(1, count))]
         for node in nodes:
             node.await_alive(count)
         return nodes
 
-    def gossip(self):
+    def recorded_gossip(self):
         """What members said to each other by UDP."""
-        return [said for said in self.recorder.datagrams if {*said[:2]} <= {PORT, PORT + 1, PORT + 2}]
+        return [datagram for datagram in self.recorder.datagrams if {*datagram[:2]} <= {PORT, PORT + 1, PORT + 2}]
 
-    def test_no_member_answers_a_datagram_that_was_for_another(self):
-        self.sealed_swarm()
+    def test_no_member_responds_to_a_replayed_datagram(self):
+        self.start_encrypted_cluster()
         time.sleep(3)
-        said = self.gossip()
-        self.assertGreater(len(said), 3)
+        recorded = self.recorded_gossip()
+        self.assertGreater(len(recorded), 3)
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as victim:
             victim.bind(VICTIM)
             victim.settimeout(0.5)
-            for source, _, payload in said:
+            for source, _, payload in recorded:
                 for other in {PORT, PORT + 1, PORT + 2} - {source}:
-                    send_as(VICTIM, other, payload, self.forged)
+                    send_spoofed(VICTIM, other, payload, self.raw_socket)
             with self.assertRaises(TimeoutError):
                 victim.recv(2048)
 
-    def test_no_member_gives_more_for_a_recorded_request_than_it_gets(self):
-        self.sealed_swarm()
+    def test_the_response_to_a_replayed_request_is_no_longer_than_the_request(self):
+        self.start_encrypted_cluster()
         members = [PORT, PORT + 1, PORT + 2]
         recorded = [request for (_, port), request in list(self.recorder.requests.items()) if port in members]
         self.assertGreater(len(recorded), 3)
         for request in recorded:
             for port in members:
-                self.assertLessEqual(len(answer_to(request, port)), len(request), request)
+                self.assertLessEqual(len(send_request(request, port)), len(request), request)
 
     @pytest.mark.timing
-    def test_who_starts_again_elsewhere_is_not_kept_out_by_what_it_had_said(self):
-        old = self.sealed_swarm(2)[1]
+    def test_replayed_messages_do_not_keep_a_restarted_node_from_joining(self):
+        old = self.start_encrypted_cluster(2)[1]
         time.sleep(3)
         old.signal(SIGKILL)
         old.end()
-        said = [payload for source, _, payload in self.gossip() if source == PORT + 1]
-        self.assertGreater(len(said), 3)
+        recorded = [payload for source, _, payload in self.recorded_gossip() if source == PORT + 1]
+        self.assertGreater(len(recorded), 3)
         # The old address is silent, so that only recorded answers can come from it.
         with socket.socket() as stream, socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as datagrams:
             stream.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -137,32 +137,32 @@ class Recorded(SwarmTest):
 
             def replay():
                 while not is_over.is_set():
-                    for payload in said:
-                        send_as(("127.0.0.1", PORT + 1), PORT + 9, payload, self.forged)
+                    for payload in recorded:
+                        send_spoofed(("127.0.0.1", PORT + 1), PORT + 9, payload, self.raw_socket)
                     time.sleep(0.002)
 
-            stranger = threading.Thread(target=replay)
-            stranger.start()
+            attacker = threading.Thread(target=replay)
+            attacker.start()
             try:
-                new = self.sealed("n1", PORT + 9, "--join", f"127.0.0.1:{PORT}")
+                new = self.start_with_key("n1", PORT + 9, "--join", f"127.0.0.1:{PORT}")
                 new.await_alive(2, limit=5)
                 time.sleep(2)
             finally:
                 is_over.set()
-                stranger.join()
+                attacker.join()
         self.assertEqual(new.status()["cluster"]["members"]["alive"], 2, new.log)
 
     @pytest.mark.timing
-    def test_words_of_former_processes_bury_nobody(self):
-        self.sealed_swarm()
+    def test_replayed_messages_of_earlier_processes_cause_no_false_failures(self):
+        self.start_encrypted_cluster()
         time.sleep(2)
         self.kill_nodes()
-        said = self.gossip()
-        self.assertGreater(len(said), 3)
-        nodes = self.sealed_swarm()
-        for source, _, payload in said:
+        recorded = self.recorded_gossip()
+        self.assertGreater(len(recorded), 3)
+        nodes = self.start_encrypted_cluster()
+        for source, _, payload in recorded:
             for other in {PORT, PORT + 1, PORT + 2} - {source}:
-                send_as(("127.0.0.1", source), other, payload, self.forged)
+                send_spoofed(("127.0.0.1", source), other, payload, self.raw_socket)
             time.sleep(0.02)
         time.sleep(1)
         for node in nodes:

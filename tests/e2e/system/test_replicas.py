@@ -16,5 +16,5 @@ def test_overloaded_nodes_end_with_one_good_model(arguments):
     # The accuracy varies by 0.2 points from run to run. A model that overload has spoiled loses 7 or more.
     command = [sys.executable, REPOSITORY / "bench/replicas.py", "--tolerance", "1", *arguments]
     environment = clean_environment(BINARY=str(HOGWILD))
-    ended = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=600, check=False)
-    assert ended.returncode == 0, ended.stdout + ended.stderr
+    completed = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=600, check=False)
+    assert completed.returncode == 0, completed.stdout + completed.stderr

@@ -20,53 +20,56 @@ from sklearn.svm import LinearSVC
 LAMBDA = 1e-4
 
 
-def peer(loss, rows):
+def make_classifier(loss, rows):
     strength = 1 / (LAMBDA * rows)
     if loss == "hinge":
         return LinearSVC(loss="hinge", C=strength, max_iter=5000, random_state=1)
     return LogisticRegression(C=strength, max_iter=2000)
 
 
-def accuracies(x, y, loss, is_scaled):
-    found = []
+def compute_accuracies(x, y, loss, is_scaled):
+    scores = []
     for seed in range(sets.SPLITS):
         train, test = sets.split(len(x), seed)
-        model = peer(loss, len(train))
+        model = make_classifier(loss, len(train))
         if is_scaled:
             model = make_pipeline(StandardScaler(), model)
         model.fit([x[i] for i in train], [y[i] for i in train])
-        found.append(round(model.score([x[i] for i in test], [y[i] for i in test]), 4))
-    return found
+        scores.append(round(model.score([x[i] for i in test], [y[i] for i in test]), 4))
+    return scores
 
 
-def errors(x, y):
-    found = []
+def compute_rmses(x, y):
+    scores = []
     for seed in range(sets.SPLITS):
         train, test = sets.split(len(x), seed)
         model = make_pipeline(StandardScaler(), LinearRegression()).fit([x[i] for i in train], [y[i] for i in train])
         residuals = model.predict([x[i] for i in test]) - [y[i] for i in test]
-        found.append(float(f"{(residuals**2).mean() ** 0.5:.5g}"))
-    return found
+        scores.append(float(f"{(residuals**2).mean() ** 0.5:.5g}"))
+    return scores
 
 
 def main():
     warnings.simplefilter("ignore")  # some do not converge on rows as they are
-    figures = {}
-    for name, make in sets.SETS.items():
+    results = {}
+    for name, make in sets.CLASSIFICATION_SETS.items():
         x, y = make()
-        figures[name] = {"fingerprint": sets.fingerprint(x, y)}
+        results[name] = {"fingerprint": sets.fingerprint(x, y)}
         for loss in ("hinge", "logistic"):
-            figures[name][loss] = {"as they are": accuracies(x, y, loss, False), "scaled": accuracies(x, y, loss, True)}
+            results[name][loss] = {
+                "as they are": compute_accuracies(x, y, loss, False),
+                "scaled": compute_accuracies(x, y, loss, True),
+            }
             print(
                 name,
                 loss,
-                *(f"{kind} {100 * sum(each) / len(each):.1f} %" for kind, each in figures[name][loss].items()),
+                *(f"{kind} {100 * sum(each) / len(each):.1f} %" for kind, each in results[name][loss].items()),
                 flush=True,
             )
-    for name, make in sets.NUMBERS.items():
+    for name, make in sets.REGRESSION_SETS.items():
         x, y = make()
-        figures[name + ", numbers"] = {"fingerprint": sets.fingerprint(x, y), "rmse": errors(x, y)}
-    lines = [f"{json.dumps(name)}: {json.dumps(each)}" for name, each in figures.items()]
+        results[name + ", numbers"] = {"fingerprint": sets.fingerprint(x, y), "rmse": compute_rmses(x, y)}
+    lines = [f"{json.dumps(name)}: {json.dumps(each)}" for name, each in results.items()]
     (sets.HERE / "peers.json").write_text("{\n" + ",\n".join(lines) + "\n}\n", encoding="ascii")
 
 

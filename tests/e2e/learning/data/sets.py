@@ -14,162 +14,162 @@ HERE = pathlib.Path(__file__).parent
 SPLITS = 20
 
 
-def from_file(name):
+def load_csv(name):
     with open(HERE / f"{name}.csv", encoding="ascii") as file:
         rows = [[float(value) for value in row] for row in list(csv.reader(file))[1:]]
     return [row[1:] for row in rows], [int(row[0]) for row in rows]
 
 
-def normals(random_, count=5):
-    return [random_.gauss(0, 1) for _ in range(count)]
+def normals(rng, count=5):
+    return [rng.gauss(0, 1) for _ in range(count)]
 
 
-def made(name, row_of, rows=500, noise=0.8):
+def make_classification(name, make_row, rows=500, noise=0.8):
     """Rows of row_of(random) -> (columns, score): the label says whether score and some noise are above 0."""
-    random_ = random.Random(name)
+    rng = random.Random(name)
     x, y = [], []
     for _ in range(rows):
-        columns, score = row_of(random_)
+        columns, score = make_row(rng)
         x.append([float(f"{value:.6g}") for value in columns])
-        y.append(1 if score + random_.gauss(0, noise) > 0 else -1)
+        y.append(1 if score + rng.gauss(0, noise) > 0 else -1)
     return x, y
 
 
-def measured(name, row_of, centre, unit, rows=500, noise=0.8):
+def make_regression(name, make_row, centre, unit, rows=500, noise=0.8):
     """The same, but each label is a number: the score and some noise, in that unit from that centre on."""
-    random_ = random.Random(f"measured {name}")
+    rng = random.Random(f"measured {name}")
     x, y = [], []
     for _ in range(rows):
-        columns, score = row_of(random_)
+        columns, score = make_row(rng)
         x.append([float(f"{value:.6g}") for value in columns])
-        y.append(float(f"{centre + unit * (score + random_.gauss(0, noise)):.6g}"))
+        y.append(float(f"{centre + unit * (score + rng.gauss(0, noise)):.6g}"))
     return x, y
 
 
 def proline():
     """The last column of wine from the others."""
-    x, _ = from_file("wine")
+    x, _ = load_csv("wine")
     return [row[:-1] for row in x], [row[-1] for row in x]
 
 
-def constant(random_):
-    x = normals(random_)
+def constant(rng):
+    x = normals(rng)
     return [*x, 1000], x[0] - x[1] + 0.5 * x[2]
 
 
-def kelvin(random_):
-    x = normals(random_)
-    return [*x, 293 + 5 * random_.gauss(0, 1)], x[0] - x[1]
+def kelvin(rng):
+    x = normals(rng)
+    return [*x, 293 + 5 * rng.gauss(0, 1)], x[0] - x[1]
 
 
-def years(random_):
-    x, year = normals(random_), random_.randint(1980, 2025)
+def years(rng):
+    x, year = normals(rng), rng.randint(1980, 2025)
     return [year, *x], x[0] - x[1] + (year - 2002) / 10
 
 
-def scales(random_):
-    x = normals(random_, 10)
+def scales(rng):
+    x = normals(rng, 10)
     return [value * 10.0 ** (power - 3) for power, value in enumerate(x)], sum(x[::2]) - sum(x[1::2])
 
 
-def timestamps(random_):
+def timestamps(rng):
     """Seconds since 1970, and amounts that few rows have."""
-    x, day = normals(random_, 4), random_.random()
-    amount = random_.choice([0] * 30 + [1e6, 2e6])
+    x, day = normals(rng, 4), rng.random()
+    amount = rng.choice([0] * 30 + [1e6, 2e6])
     return [1.7e9 + 86400 * 365 * day, amount, *x], 2 * x[0] + x[1] + 3 * (day - 0.5)
 
 
-def rare(random_):
-    x = normals(random_)
+def rare(rng):
+    x = normals(rng)
     return x, 1.5 * x[0] + x[1] - 3.2
 
 
-def census(random_):
+def census(rng):
     """Numbers as they are, beside columns of zeros and ones."""
-    age, hours = random_.randint(17, 80), max(1, round(random_.gauss(40, 12)))
-    gain = random_.choice([0] * 11 + [random_.randint(100, 15000)])
-    weight = random_.randint(20_000, 500_000)
-    work, region = random_.randrange(6), random_.randrange(9)
+    age, hours = rng.randint(17, 80), max(1, round(rng.gauss(40, 12)))
+    gain = rng.choice([0] * 11 + [rng.randint(100, 15000)])
+    weight = rng.randint(20_000, 500_000)
+    work, region = rng.randrange(6), rng.randrange(9)
     row = [age, weight, gain, hours, *(float(work == k) for k in range(6)), *(float(region == k) for k in range(9))]
     return row, (age - 45) / 12 + (hours - 44) / 10 + gain / 4000 + (work - 3) / 2
 
 
-def counts(random_):
-    x = [min(200, int(random_.expovariate(1 / mean))) for mean in (1, 2, 3, 8, 20, 60)]
+def counts(rng):
+    x = [min(200, int(rng.expovariate(1 / mean))) for mean in (1, 2, 3, 8, 20, 60)]
     return x, math.log1p(x[3]) + math.log1p(x[5]) - math.log1p(x[4]) - math.log1p(x[1]) - 1.5
 
 
-def alike(random_):
+def correlated(rng):
     """Columns that say nearly the same."""
-    x = normals(random_, 3)
-    return [*x, *(value + 0.05 * random_.gauss(0, 1) for value in x), x[0] + x[1]], x[0] - x[1] + x[2]
+    x = normals(rng, 3)
+    return [*x, *(value + 0.05 * rng.gauss(0, 1) for value in x), x[0] + x[1]], x[0] - x[1] + x[2]
 
 
-def tails(random_):
+def heavy_tails(rng):
     """Amounts: most are small, some are huge."""
-    x = normals(random_, 6)
+    x = normals(rng, 6)
     return [math.exp(1.5 * value) for value in x], x[0] + x[1] - x[2]
 
 
-def places(random_):
+def coordinates(rng):
     """Latitude and longitude in one town, and an area: most columns vary very little."""
-    x = normals(random_, 3)
+    x = normals(rng, 3)
     return [48.14 + 0.02 * x[0], 11.58 + 0.03 * x[1], 80 + 25 * x[2]], 2 * x[0] - x[1] + x[2]
 
 
-def durations(random_):
+def durations(rng):
     """A start and an end, of which only the difference matters."""
-    start, duration = random_.uniform(0, 1000), random_.gauss(0, 1)
-    return [start, start + 100 + 25 * duration, *normals(random_, 2)], 2 * duration
+    start, duration = rng.uniform(0, 1000), rng.gauss(0, 1)
+    return [start, start + 100 + 25 * duration, *normals(rng, 2)], 2 * duration
 
 
-def wide(random_):
+def wide(rng):
     """More columns than rows; the few that matter are larger."""
-    x = normals(random_, 200)
+    x = normals(rng, 200)
     return [*(3 * value for value in x[:10]), *x[10:]], sum(x[:5]) - sum(x[5:10])
 
 
 def blobs(classes=7, rows=700):
-    random_ = random.Random("blobs")
-    centres = [[random_.gauss(0, 2) for _ in range(6)] for _ in range(classes)]
-    y = [random_.randrange(classes) for _ in range(rows)]
-    return [[float(f"{random_.gauss(value, 1):.6g}") for value in centres[label]] for label in y], y
+    rng = random.Random("blobs")
+    centres = [[rng.gauss(0, 2) for _ in range(6)] for _ in range(classes)]
+    y = [rng.randrange(classes) for _ in range(rows)]
+    return [[float(f"{rng.gauss(value, 1):.6g}") for value in centres[label]] for label in y], y
 
 
-SETS = {
-    "iris": lambda: from_file("iris"),
-    "wine": lambda: from_file("wine"),
-    "breast cancer": lambda: from_file("breast_cancer"),
-    "constant": lambda: made("constant", constant),
-    "kelvin": lambda: made("kelvin", kelvin),
-    "years": lambda: made("years", years),
-    "scales": lambda: made("scales", scales),
-    "timestamps": lambda: made("timestamps", timestamps),
-    "rare class": lambda: made("rare", rare, rows=1500),
-    "census": lambda: made("census", census, rows=1000),
-    "counts": lambda: made("counts", counts),
-    "alike": lambda: made("alike", alike),
-    "tails": lambda: made("tails", tails),
-    "few rows": lambda: made("few", kelvin, rows=120, noise=0.5),
-    "wide": lambda: made("wide", wide, rows=150),
+CLASSIFICATION_SETS = {
+    "iris": lambda: load_csv("iris"),
+    "wine": lambda: load_csv("wine"),
+    "breast cancer": lambda: load_csv("breast_cancer"),
+    "constant": lambda: make_classification("constant", constant),
+    "kelvin": lambda: make_classification("kelvin", kelvin),
+    "years": lambda: make_classification("years", years),
+    "scales": lambda: make_classification("scales", scales),
+    "timestamps": lambda: make_classification("timestamps", timestamps),
+    "rare class": lambda: make_classification("rare", rare, rows=1500),
+    "census": lambda: make_classification("census", census, rows=1000),
+    "counts": lambda: make_classification("counts", counts),
+    "alike": lambda: make_classification("alike", correlated),
+    "tails": lambda: make_classification("tails", heavy_tails),
+    "few rows": lambda: make_classification("few", kelvin, rows=120, noise=0.5),
+    "wide": lambda: make_classification("wide", wide, rows=150),
     "blobs": blobs,
-    "places": lambda: made("places", places),
-    "durations": lambda: made("durations", durations),
+    "places": lambda: make_classification("places", coordinates),
+    "durations": lambda: make_classification("durations", durations),
 }
 
-NUMBERS = {
+REGRESSION_SETS = {
     "proline": proline,
-    "prices": lambda: measured("prices", census, 250_000, 60_000, rows=1000),
-    "shares": lambda: measured("shares", kelvin, 0.01, 0.002),
-    "far from 0": lambda: measured("far from 0", years, 1.0e6, 3),
-    "units": lambda: measured("units", scales, 0, 1),
-    "few rows": lambda: measured("few rows", constant, 5, 10, rows=120),
-    "counts": lambda: measured("counts", counts, 20, 5),
-    "alike": lambda: measured("alike", alike, -7, 0.1),
-    "tails": lambda: measured("tails", tails, 100, 30),
-    "timestamps": lambda: measured("timestamps", timestamps, 1e-6, 1e-6),
-    "places": lambda: measured("places", places, 500, 100),
-    "precise": lambda: measured("precise", scales, 100, 10, noise=0.03),
+    "prices": lambda: make_regression("prices", census, 250_000, 60_000, rows=1000),
+    "shares": lambda: make_regression("shares", kelvin, 0.01, 0.002),
+    "far from 0": lambda: make_regression("far from 0", years, 1.0e6, 3),
+    "units": lambda: make_regression("units", scales, 0, 1),
+    "few rows": lambda: make_regression("few rows", constant, 5, 10, rows=120),
+    "counts": lambda: make_regression("counts", counts, 20, 5),
+    "alike": lambda: make_regression("alike", correlated, -7, 0.1),
+    "tails": lambda: make_regression("tails", heavy_tails, 100, 30),
+    "timestamps": lambda: make_regression("timestamps", timestamps, 1e-6, 1e-6),
+    "places": lambda: make_regression("places", coordinates, 500, 100),
+    "precise": lambda: make_regression("precise", scales, 100, 10, noise=0.03),
 }
 
 
