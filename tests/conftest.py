@@ -1,4 +1,4 @@
-"""Sorts the tests into tiers, and turns skips into failures in CI."""
+"""Assigns each test to a tier, and turns skips into failures in CI."""
 
 import os
 import signal
@@ -10,15 +10,16 @@ TIERS = {"default", "long", "real_data", *TIER_OF_FOLDER.values()}
 
 
 def pytest_configure(config):
+    """Selects the default tier unless markers or paths are given, and restores the SIGINT handler."""
     if not config.option.markexpr and config.args_source == config.ArgsSource.TESTPATHS:
         config.option.markexpr = "default"
     # A background job ignores SIGINT, and the nodes that tests interrupt would inherit that.
     signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
-@pytest.hookimpl(tryfirst=True)  # before -m selects
+@pytest.hookimpl(tryfirst=True)  # must run before -m filters the tests
 def pytest_collection_modifyitems(items):
-    """Gives each test the tier of its folder, unless the test names a tier itself. Slow tests go to `system`."""
+    """Marks each test with the tier of its folder, unless it already has a tier. Slow tests go to `system`."""
     for item in items:
         if any(marker.name in TIERS for marker in item.iter_markers()):
             continue
@@ -37,7 +38,7 @@ def pytest_make_collect_report():
 
 
 def fail_if_skipped_in_ci(report):
-    """CI installs everything that a tier needs, so a skip there means that the set-up is broken."""
+    """Turns a skip into a failure if CI=true. CI installs all dependencies, so a skip means a broken setup."""
     if report.skipped and os.environ.get("CI") == "true" and not hasattr(report, "wasxfail"):
         report.outcome = "failed"
         report.longrepr = f"{report.longrepr[2]} (a skip is a failure with CI=true)"

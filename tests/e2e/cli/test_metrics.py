@@ -1,4 +1,4 @@
-"""Measures beside the accuracy, and probabilities, on one machine and across nodes."""
+"""Evaluation metrics and probabilities, with `hogwild train` and on a cluster."""
 
 import json
 import math
@@ -9,7 +9,7 @@ from support import SIGTERM, SwarmTest, hogwild, trained
 
 
 def generate_rows(count, seed, positive_rate):
-    """Two classes, a `share` of the rows positive, told apart by 20 of 120 words, and not always."""
+    """Returns svmlight text with two imbalanced classes. 20 of the 120 features are noisy predictors of the class."""
     rng = random.Random(seed)
     lines = []
     for _ in range(count):
@@ -36,7 +36,7 @@ class Metrics(SwarmTest):
         return trained(*self.data, "--seed", 1, "--threads", 1, "--model", self.directory / model, *arguments)
 
     def predict(self, output_flag, model="m"):
-        """The predicted labels, the score or the probability of the positive class in each row, and the measures."""
+        """Returns the predicted labels, the positive class's score or probability for each row, and the metrics."""
         report = self.directory / "predicted.json"
         lines = hogwild(
             "predict", "--model", self.directory / model, "--data", self.test, "--report", report, output_flag
@@ -60,7 +60,7 @@ class Metrics(SwarmTest):
         try:
             from sklearn import metrics
         except ImportError:
-            self.skipTest("scikit-learn is not here")
+            self.skipTest("scikit-learn is not installed")
         self.assertEqual(reported["confusion"], metrics.confusion_matrix(self.labels, predictions).tolist())
         self.assertGreater(reported["recall"], 0)
         for name, value in [
@@ -86,16 +86,14 @@ class Metrics(SwarmTest):
         self.assertEqual(self.predict("--probabilities", "m.bin")[1:], (probabilities, report["measures"]))
         self.assertAlmostEqual(reported["log_loss"], self.log_loss(probabilities), places=6)
         positive_rate = self.labels.count(1) / 2000
-        self.assertLess(
-            reported["log_loss"], 0.8 * self.log_loss([positive_rate] * 2000)
-        )  # 1 / (1 + e^-score) is worse than that
+        # The uncalibrated probability 1 / (1 + e^-score) would exceed this bound.
+        self.assertLess(reported["log_loss"], 0.8 * self.log_loss([positive_rate] * 2000))
         self.assertAlmostEqual(statistics.mean(probabilities), positive_rate, delta=0.02)
 
     def test_all_nodes_end_with_the_same_calibrated_model(self):
         arguments = [*self.data, "--epochs", 5, "--on-finish", "serve"]
-        nodes = self.start_together(
-            [*arguments, "--probabilities"], arguments
-        )  # the second one takes the run's setting
+        # The second node adopts --probabilities from the run.
+        nodes = self.start_together([*arguments, "--probabilities"], arguments)
         result, _ = (node.await_finished()["result"] for node in nodes)
         (response,) = {node.text("/v1/predict?probabilities", "POST", generate_rows(50, 3, 0.5)) for node in nodes}
         self.assertRegex(response, r"\A(-?1 1:[\d.e-]+ -1:[\d.e-]+\n){50}\Z")

@@ -1,4 +1,4 @@
-"""Commands of one process, where a transcript cannot express what happens: signals, terminals, memory, binary rows."""
+"""Single-process commands, in cases that a transcript cannot express: signals, terminals, memory and binary input."""
 
 import os
 import pathlib
@@ -33,7 +33,7 @@ from support import (
 )
 from support.terminal import Terminal
 
-signal.signal(SIGHUP, signal.SIG_DFL)  # `nohup` in front of the tests must not change what they test
+signal.signal(SIGHUP, signal.SIG_DFL)  # undo `nohup`, because child processes would inherit the ignored signal
 ROWS = "".join(f"{1 if i % 2 else -1} {i % 2 + 1}:1 {i % 7 + 3}:0.5\n" for i in range(3000))
 
 
@@ -61,7 +61,7 @@ class Termination(SwarmTest):
                 "train - --model m",
             ]:
                 process = self.spawn(*command.split(), cwd=self.directory)
-                print(2 * ROWS, file=process.stdin, flush=True)  # more than a pipe holds: it reads
+                print(2 * ROWS, file=process.stdin, flush=True)  # overfills the pipe, so blocks until it is read
                 process.send_signal(number)
                 self.assertEqual(process.wait(scaled(AT_ONCE)), 128 + number, command)
         self.assertEqual(sorted(os.listdir(self.directory)), ["data.svm", "model"])
@@ -74,9 +74,9 @@ class Termination(SwarmTest):
         ]:
             process = self.spawn(*arguments)
             if "-" in arguments:
-                process.stdin.write(2 * ROWS)  # more than a pipe holds: it reads
+                process.stdin.write(2 * ROWS)  # overfills the pipe, so blocks until it is read
             else:
-                wait_until(lambda lines=process.stdout: " 100.00 " in lines.readline(), "it trains")
+                wait_until(lambda lines=process.stdout: " 100.00 " in lines.readline(), "the first epoch is done")
             process.send_signal(SIGINT)
             self.assertIn(message, process.communicate(timeout=scaled(AT_ONCE))[1])
             self.assertEqual([process.returncode, self.model.exists()], [130, "so far" in message])
@@ -91,7 +91,7 @@ class Termination(SwarmTest):
                 stderr=subprocess.DEVNULL,
                 env=clean_environment(),
             ) as outer:
-                outer.stdout.readline()  # it trains
+                outer.stdout.readline()  # wait until training has started
                 os.kill(int(pathlib.Path(f"/proc/{outer.pid}/task/{outer.pid}/children").read_text()), number)
                 self.assertEqual(outer.wait(scaled(AT_ONCE)), 128 + number)
 
@@ -105,15 +105,15 @@ class Termination(SwarmTest):
                 cwd=self.directory,
             ) as parent:
                 process = pathlib.Path(f"/proc/{int(parent.stdout.readline())}")
-                wait_until(lambda process=process: len(os.listdir(process / "task")) > 2, "it is past its start")
-                self.assertTrue(process.exists(), "it ended before its parent")
+                wait_until(lambda process=process: len(os.listdir(process / "task")) > 2, "its threads have started")
+                self.assertTrue(process.exists(), "the process exited before its parent")
                 parent.kill()
-            wait_until(lambda: has_exited(process), "it ended", limit=30)
+            wait_until(lambda: has_exited(process), "the process has exited", limit=30)
 
     def test_a_cache_truncated_during_training_is_reported_with_exit_code_3(self):
         shrinking = shutil.copy(TRAIN, self.directory)
         process = self.spawn("train", shrinking, "--epochs", 1000000)
-        process.stdout.readline()  # it trains
+        process.stdout.readline()  # wait until training has started
         os.truncate(shrinking, 5000)
         self.assertIn("train.hwd: the file was truncated", process.communicate(timeout=scaled(AT_ONCE))[1])
         self.assertEqual(process.returncode, 3)
@@ -135,15 +135,15 @@ class InputAndResources(SwarmTest):
         self.assertRegex(shell(f"{slow_pipeline} 2>&1"), r"\Aname .*\nrows 3000\n")
 
     def test_peak_memory_is_close_to_the_documented_estimate(self):
-        """The refusal of what does not fit stands on this figure: docs/data.md, "Memory"."""
+        """The check that refuses oversized models relies on this estimate. See "Memory" in docs/data.md."""
         features = 1_000_000
         rows = self.write(
             "rows.svm",
             [f"{row % 2} " + " ".join(f"{250 * row + i + 1}:0.06" for i in range(250)) + "\n" for row in range(4000)],
         )
-        row_bytes = features * (8 + 8 + 8)  # each feature comes once: an entry, its number, its mean square
-        overhead_bytes = 50 << 20  # and what the allocator holds
-        # A process counts the memory that its parent had at the start, so the parent is a small one.
+        row_bytes = features * (8 + 8 + 8)  # each feature occurs once: an entry, its id, its mean square
+        overhead_bytes = 50 << 20  # the program itself and the allocator's reserves
+        # A child inherits its parent's peak RSS, so start it from a small process.
         measure = "from resource import *; import os, sys; assert not os.system(sys.argv[1]); print(getrusage(RUSAGE_CHILDREN).ru_maxrss)"
         for threads in [1, 2]:
             train = f"hogwild train {rows} --threads {threads} --epochs 2 --log-level 0 --model {self.directory}/m.bin"

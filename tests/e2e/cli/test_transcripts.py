@@ -1,15 +1,15 @@
-"""Commands with their files, what they print and their exit codes, as transcripts/*.txt record them.
+"""Runs the test cases in transcripts/*.txt. A case lists input files, commands, expected output and exit codes.
 
     ## The name of a case
-    --- a.csv                    a file: the lines up to the next line that begins with ---, $ or ##
-    --- b.csv escaped            the same, joined without line ends; \\r, \\n and \\xNN stand for bytes
-    --- c.csv each               a table of lines `CONTENT → TEXT`: the next command runs for each CONTENT, which is
-                                 escaped; → in its output stands for the TEXT
+    --- a.csv                    creates a file from the lines up to the next line that begins with ---, $ or ##
+    --- b.csv escaped            creates a file from the lines, joined without newlines; \\r, \\n and \\xNN stand for bytes
+    --- c.csv each               a table of lines `CONTENT → TEXT`: the next command runs once per line, with CONTENT
+                                 as the escaped file; → in the expected output stands for TEXT
     $ hogwild data info a.csv    a shell command in the directory of these files
-    a.csv: no rows               what it prints on standard output and standard error; … stands for any text
-    [3]                          its exit code, where it is not 0
+    a.csv: no rows               the expected standard output and standard error; … matches any text
+    [3]                          the expected exit code, if it is not 0
 
-Each file is a class of tests: `pytest tests/e2e/cli/test_transcripts.py::Csv` runs transcripts/csv.txt.
+Each file becomes a test class: `pytest tests/e2e/cli/test_transcripts.py::Csv` runs transcripts/csv.txt.
 """
 
 import pathlib
@@ -22,7 +22,7 @@ TRANSCRIPTS = pathlib.Path(__file__).parent / "transcripts"
 
 
 def parse_steps(text):
-    """[(head, [line, ...]), ...] of a case."""
+    """Splits a case into steps, and returns a list of (header line, body lines)."""
     steps = []
     for line in text.splitlines():
         if line.startswith(("--- ", "$ ")):
@@ -33,12 +33,14 @@ def parse_steps(text):
 
 
 def encode_file(lines, modifiers):
+    """Returns the bytes of the file that a `---` step describes."""
     if modifiers == ["escaped"]:
         return "".join(lines).encode("latin-1", "backslashreplace").decode("unicode_escape").encode("latin-1")
     return "".join(line + "\n" for line in lines).encode()
 
 
 def check_command(test, command, lines):
+    """Runs a shell command, and compares its output and exit code with the expected `lines`."""
     completed = subprocess.run(
         command,
         shell=True,
@@ -60,6 +62,8 @@ def check_command(test, command, lines):
 
 
 def make_test(text):
+    """Returns a test method that runs the steps of one case."""
+
     def test(self):
         table = None
         for header, lines in parse_steps(text):

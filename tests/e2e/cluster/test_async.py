@@ -1,4 +1,4 @@
-"""Several daemons and one model, whatever happens to them."""
+"""Asynchronous runs end with the same model on all nodes, with and without failures."""
 
 import gzip
 import json
@@ -10,7 +10,7 @@ import pytest
 
 from support import DATA, ENDLESS, FILES, IDLE, SIGINT, SIGKILL, SIGTERM, TEST, TRAIN, SwarmTest, synthetic_rows
 
-# A run that lasts long enough to be disturbed, and not longer.
+# A run that lasts just long enough to inject failures.
 SLOW = ["--rate", 10000, "--max-time", "5s", "--loss-interval", "200ms"]
 
 
@@ -18,7 +18,8 @@ class WithoutFailures(SwarmTest):
     @pytest.mark.timing
     @pytest.mark.slow
     def test_a_long_broadcast_interval_does_not_slow_training_with_or_without_a_rate_limit(self):
-        # Workers take what waits for them in a millisecond: more has to come when they want it, not when news is sent.
+        # Workers finish their queued rows within a millisecond, so the queue must be refilled on demand, not once per
+        # broadcast.
         unlimited = self.start("free", *DATA, "--broadcast-interval", "1s", "--epochs", 100)
         self.assertLess(self.assert_same_result([unlimited])["result"]["elapsed_seconds"], 20)
         limited = self.start("held", *DATA, "--broadcast-interval", "1s", "--rate", 5000, "--max-time", "3s")
@@ -47,7 +48,11 @@ class WithoutFailures(SwarmTest):
             self.assertAlmostEqual(
                 float(validation[1 + result["best_row"]].split(",")[3]), result["test_accuracy"], places=6
             )
-            self.assertNotRegex(pathlib.Path(f"{node.out}.log").read_bytes(), b"[\r\x1b]", "a file got a live line")
+            self.assertNotRegex(
+                pathlib.Path(f"{node.out}.log").read_bytes(),
+                b"[\r\x1b]",
+                "the log file contains terminal control codes",
+            )
             page = (node.out / "report.html").read_text()
             self.assertGreaterEqual(page.count("<svg "), 2)
             self.assertIn(node.digest(), page)
@@ -99,7 +104,7 @@ class WithoutFailures(SwarmTest):
         full_log = (nodes[0].out / "all_logs.txt").read_text()
         self.assertIn("event=evaluation", full_log)
         self.assertIn("event=member_joined", full_log)
-        # The rate of an evaluation is what was made since the one before.
+        # Each evaluation reports the update rate since the previous evaluation.
         points = [
             [float(re.search(rf" {name}=(\S+)", line)[1]) for name in ["t_seconds", "updates", "updates_per_second"]]
             for line in full_log.splitlines()

@@ -1,4 +1,4 @@
-"""The commands that ask a node, as people at a terminal and scripts behind a pipe use them."""
+"""The output of nodes and client commands, on a terminal and in a pipe."""
 
 import json
 import re
@@ -45,7 +45,7 @@ class OnATerminal(SwarmTest):
         return self.enterContext(Terminal(command, **options))
 
     def interrupt(self, terminal, pattern):
-        """The screen after Ctrl-C."""
+        """Sends SIGINT once the output matches `pattern`, and returns the final output."""
         terminal.await_text(pattern)
         terminal.process.send_signal(SIGINT)
         self.assertEqual(terminal.end(), 130)

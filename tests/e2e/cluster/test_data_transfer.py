@@ -1,11 +1,11 @@
-"""A node that joins with nothing gets the run's data from its members, and takes part."""
+"""A node that joins without data fetches it from other members, and then trains."""
 
 from support import ENDLESS, SIGKILL, SIGTERM, TRAIN, SwarmTest, synthetic_rows
 
 
 class DataTransfer(SwarmTest):
     def start_donors(self, count, *arguments):
-        """They have text files, which no joiner can make by itself."""
+        """Starts nodes that train on text files. A joiner must fetch these, whereas it could generate synthetic data."""
         data = [
             "--train",
             self.write("train.svm", synthetic_rows(4000)),
@@ -18,7 +18,7 @@ class DataTransfer(SwarmTest):
         return self.start("joiner", "--join", donor.gossip, "--log-level", 2, "--rate", 4000, *arguments)
 
     def finish(self, *nodes):
-        """Ends the run once the last node trains, with a model that knows more than nothing."""
+        """Stops the run once the last node is training, and checks that all nodes have the same model."""
         nodes[-1].await_own_updates()
         nodes[0].stop_run()
         return self.assert_same_result(nodes, accuracy=0.5)
@@ -49,7 +49,7 @@ class DataTransfer(SwarmTest):
         joiner = self.join(donor)
         joiner.await_own_updates()
         donor.signal(SIGKILL)
-        joiner.await_status(lambda s: s["cluster"]["evaluator"]["name"] == "joiner", "it evaluates")
+        joiner.await_status(lambda s: s["cluster"]["evaluator"]["name"] == "joiner", "the joiner is the leader")
         self.finish(joiner)
 
     def test_a_joiner_with_only_test_data_must_match_the_test_data_of_the_run(self):
@@ -79,7 +79,7 @@ class DataTransfer(SwarmTest):
             self.assertEqual("event=fetching_data" in joiner.log, is_first)
         test, train = sorted(state.glob("*.hwd"))
 
-        # The user who made the directory may have laid a link there.
+        # The owner of the directory could plant a symlink in it. The node must not follow the link.
         link_target, trap = self.write("precious", "mine"), self.directory / "trap"
         trap.mkdir()
         for path in [test, train]:

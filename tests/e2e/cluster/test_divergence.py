@@ -1,4 +1,7 @@
-"""A diverged model is written and reported, and the exit code is 1. tests/daemon/training/divergence_test.cpp tests the limits."""
+"""A diverged model is written and reported, and the exit code is 1.
+
+tests/daemon/training/divergence_test.cpp tests the thresholds.
+"""
 
 import json
 import random
@@ -6,7 +9,8 @@ import random
 from support import ANY_PORTS, FILES, SIGTERM, SwarmTest, hogwild, trained
 
 MESSAGE = "training diverged"
-# On rows with outliers, steps of the squared loss overshoot. One epoch ends about 100 times above the zero model.
+# On rows with outliers, steps of the squared loss overshoot. After one epoch, the objective is about 100 times that of
+# the zero model.
 DIVERGING = ("--loss", "squared", "--epochs", 1, "--seed", 1)
 
 

@@ -1,4 +1,4 @@
-"""`hogwild local` and `demo`: swarms on this machine. `hogwild watch`, which follows them and any other run."""
+"""`hogwild local` and `hogwild demo`, which start a cluster on one machine, and `hogwild watch`, which follows a run."""
 
 import contextlib
 import json
@@ -31,7 +31,7 @@ ROW = r"(?m)^ +\d+\.\d+ +\d+\.\d\d +\d+ "
 
 
 def find_processes(directory):
-    """Command lines with that directory: each test has one of its own."""
+    """Returns the command lines that contain `directory`. Each test has its own directory."""
     found = []
     for file in pathlib.Path("/proc").glob("[0-9]*/cmdline"):
         with contextlib.suppress(OSError):
@@ -40,7 +40,7 @@ def find_processes(directory):
 
 
 class BackgroundCommand:
-    """A `hogwild local` or `demo` that is under way."""
+    """A `hogwild local` or `hogwild demo` process whose output is captured in a file."""
 
     def __init__(self, test, arguments, environment):
         path = test.directory / f"screen-{len(list(test.directory.glob('screen-*')))}"
@@ -74,7 +74,7 @@ class Local(SwarmTest):
         return [command, *arguments, *data, "--out", self.directory / out]
 
     def environment(self):
-        return clean_environment(TMPDIR=str(self.directory), HOGWILD_CLUSTER="")  # It names its cluster itself.
+        return clean_environment(TMPDIR=str(self.directory), HOGWILD_CLUSTER="")  # `local` chooses its own name
 
     def start_in_background(self, *arguments, **options):
         return BackgroundCommand(self, self.build_arguments(*arguments, **options), self.environment())
@@ -85,7 +85,7 @@ class Local(SwarmTest):
         )
 
     def assert_no_processes_remain(self):
-        wait_until(lambda: find_processes(self.directory) == [], "the end of what was started", 15)
+        wait_until(lambda: find_processes(self.directory) == [], "all child processes have exited", 15)
 
     def test_nodes_train_and_the_result_is_shown(self):
         for mode, name in [("async", "model.liblinear"), ("sync", "model.bin")]:
@@ -172,7 +172,7 @@ class Local(SwarmTest):
         self.assertIn("cannot create a file there", self.run_to_end(code=1, out="file").stderr)
 
     def test_killing_the_parent_process_leaves_no_nodes_running(self):
-        # While the data are read, and while nodes train.
+        # Kill it once during loading and once during training.
         for marker, data in [("Starting 2 nodes", "synth:rcv1?n=2000000"), ("event=training_started", TRAIN)]:
             with self.subTest(moment=marker):
                 local = self.start_in_background("local", "async", "2", "2", *ENDLESS, train=data)
@@ -196,7 +196,7 @@ class Local(SwarmTest):
         local.await_text("event=training_started")
         command = local.await_text(r"Add a node: +(.*)").group(1)
         self.assertIn("--key-file '", command)
-        # As a person would paste it.
+        # Run the command through a shell, as if it were pasted.
         joined = subprocess.run(
             ["sh", "-c", f"exec {command} --out '{self.directory}/late' --threads 1"],
             env=clean_environment(),
@@ -254,7 +254,7 @@ class Watch(SwarmTest):
     def test_an_idle_member_shows_the_speed_and_the_result(self):
         node = self.start("node", *DATA, *ENDLESS)
         idle = self.start("idle", "--mode", "idle", "--join", node.gossip)
-        idle.await_status(lambda s: s["training"]["updates_per_second"], "the speed of the cluster")
+        idle.await_status(lambda s: s["training"]["updates_per_second"], "the update rate is known")
         watch = self.spawn("watch", idle.http)
         watch.stdout.readline()
         node.stop_run()
@@ -262,9 +262,8 @@ class Watch(SwarmTest):
         self.assertFalse(idle.out.exists())
 
     def test_every_view_of_the_result_warns_about_a_model_no_better_than_the_majority_class(self):
-        rows = self.write(
-            "rows.svm", [f"{min(i % 5, 3)} 1:{i % 7 + 1}\n" for i in range(700)]
-        )  # the column has no information
+        # The only feature carries no information about the label.
+        rows = self.write("rows.svm", [f"{min(i % 5, 3)} 1:{i % 7 + 1}\n" for i in range(700)])
         warning = "the model is no better than always predicting the largest class"
         self.assertIn(warning, run("train", rows, "--test", rows, "--epochs", 20).stdout)
         node = self.start("node-1", "--train", rows, "--test", rows, "--epochs", 20, "--on-finish", "serve")
@@ -272,7 +271,7 @@ class Watch(SwarmTest):
         self.assertIn(warning, run("status", node.http).stdout)
         self.assertIn(warning, (node.out / "report.html").read_text())
         train_accuracy = float((node.out / "train_stats.csv").read_text().splitlines()[-1].split(",")[3])
-        self.assertLess(train_accuracy, 0.55)  # of rows, not of four decisions per row
+        self.assertLess(train_accuracy, 0.55)  # accuracy counts rows, not the four one-vs-rest outputs of each row
 
     def test_it_exits_with_1_when_all_nodes_die(self):
         nodes = self.start_swarm(2, *ENDLESS)

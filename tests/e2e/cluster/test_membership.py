@@ -1,4 +1,4 @@
-"""What people do about members, and how soon the others notice what happens to one."""
+"""Membership commands, and how quickly members detect failures."""
 
 import pytest
 
@@ -54,9 +54,9 @@ class Membership(SwarmTest):
         seed, _ = self.start_idle(2)
         joiner = self.start("lonely", *IDLE, "--state", state, "--join", seed.gossip)
         joiner.await_log("event=peers_forgotten.*line 1")
-        wait_until(lambda: peers.read_text().count("node-") == 2, "both are remembered")
+        wait_until(lambda: peers.read_text().count("node-") == 2, "both peers are saved")
         for node in [joiner, seed]:
             node.signal(SIGKILL)
             node.end()
         restarted = self.start("lonely", *IDLE, "--state", state)
-        restarted.await_status(lambda s: s["cluster"]["members"]["alive"] >= 2, "found the other", limit=10)
+        restarted.await_status(lambda s: s["cluster"]["members"]["alive"] >= 2, "the node has rejoined", limit=10)

@@ -1,6 +1,6 @@
 """Nodes that report different versions: another release number is accepted, and another protocol version is refused.
 
-The other program is this source under another version number. So these tests cover the procedure of a rolling upgrade,
+The second binary is the same source with another version number. These tests therefore cover the rolling upgrade steps,
 but cannot show that messages and checkpoints are compatible with an earlier release.
 """
 
@@ -11,7 +11,7 @@ from support import DATA, ENDLESS, HOGWILD, IDLE, SIGTERM, SwarmTest
 OTHER = HOGWILD.with_name("hogwild-other-version")  # 9.9.9
 
 
-@unittest.skipUnless(OTHER.exists(), "the program of another version is not built")
+@unittest.skipUnless(OTHER.exists(), "hogwild-other-version is not built")
 class VersionNumbers(SwarmTest):
     def versions(self, node):
         return {

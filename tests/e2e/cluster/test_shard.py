@@ -1,4 +1,4 @@
-"""Private parts: each node has rows that no other has, and all end with one model of all of them."""
+"""--shard: each node has its own private rows, and all nodes end with one model trained on all rows."""
 
 import csv
 import shutil
@@ -11,7 +11,7 @@ ROWS = synthetic_rows(9000)
 
 class Shard(SwarmTest):
     def start_shards(self, shards, *arguments):
-        """A node for each list of rows."""
+        """Starts one node for each list of rows in `shards`."""
         return self.start_together(
             *(
                 ["--shard", "--train", self.write(f"part-{number}.svm", rows), "--log-level", 2, *arguments]
@@ -35,7 +35,7 @@ class Shard(SwarmTest):
                 self.assertNotIn("fetching_data", "".join(node.log for node in nodes))
 
     def test_rows_have_equal_weight_regardless_of_shard_size_and_node_speed(self):
-        # Each row has a feature of its own, whose weight says how much the row was learned from.
+        # Each row has a unique feature, whose weight shows how much that row influenced the model.
         rows = [f"{1 if row % 2 else -1} {row + 1}:1\n" for row in range(3000)]
         common = ["--shard", "--loss", "logistic", "--lambda", 1e-7, "--epochs", 5]
         nodes = self.start_together(
@@ -45,7 +45,7 @@ class Shard(SwarmTest):
         self.assert_same_result(nodes, accuracy=None)
         weight = dict(csv.reader((nodes[0].out / "weights.csv").read_text().splitlines()))
         weights = [abs(float(weight.get(str(row + 1), 0))) for row in range(3000)]
-        # 20 passes over the small part, and 2 over the large one.
+        # The nodes make 20 passes over the small shard and 2 over the large shard.
         self.assertAlmostEqual(statistics.median(weights[2500:]) / statistics.median(weights[:2500]), 1, delta=0.3)
 
     def test_a_late_shard_may_use_declared_features_and_labels(self):
@@ -63,7 +63,7 @@ class Shard(SwarmTest):
         rows = self.write("later.svm", [f"3 20:1 {3 + i % 7}:0.5\n" for i in range(400)])
         later = self.start("later", "--shard", "--train", rows, "--join", first.gossip)
         later.await_own_updates()
-        first.await_status(lambda s: s["training"]["test_accuracy"] == 1, "the class of the later part is found")
+        first.await_status(lambda s: s["training"]["test_accuracy"] == 1, "the late shard's class is learned")
         first.stop_run()
         report = self.assert_same_result([first, later])
         self.assertEqual((report["run"]["features"], report["run"]["labels"]), (25, 3))
@@ -83,7 +83,8 @@ class Shard(SwarmTest):
     def test_a_lost_shard_is_reported_and_a_replacement_must_be_compatible(self):
         def await_all_shards(node):
             node.await_status(
-                lambda s: s["training"]["node_updates_total"] and s["run"]["rows_missing"] == 0, "all parts train"
+                lambda s: s["training"]["node_updates_total"] and s["run"]["rows_missing"] == 0,
+                "all shards are training",
             )
 
         first, second, third = self.start_thirds(3, *ENDLESS)
@@ -91,12 +92,13 @@ class Shard(SwarmTest):
             await_all_shards(node)
         third.signal(SIGKILL)
         self.assertEqual(
-            first.await_status(lambda s: s["run"]["rows_missing"] == 3000, "a part is missing")["run"]["rows"], 9000
+            first.await_status(lambda s: s["run"]["rows_missing"] == 3000, "a shard is missing")["run"]["rows"], 9000
         )
         first.await_log("event=part_gone")
         self.assertIn("hogwild_rows_missing 3000", first.text("/metrics"))
 
-        # Other rows than it had are welcome if they fit; these do not. A node with the whole set is no part.
+        # A replacement may have different rows if their features are known, and these are not. A node without --shard
+        # is refused too.
         incompatible = self.launch(
             "strange",
             "--shard",
@@ -142,7 +144,8 @@ class Shard(SwarmTest):
         interrupt(first, start(1, "--join", first.gossip))
         first = start(0)
         status = first.await_status(
-            lambda s: "1 more node of the saved run" in (s["node"]["waiting_for"] or ""), "it waits"
+            lambda s: "1 more node of the saved run" in (s["node"]["waiting_for"] or ""),
+            "the node waits for the other shard",
         )
         self.assertIsNone(status["run"]["id"])
         interrupt(first, start(1, "--join", first.gossip))

@@ -1,4 +1,4 @@
-"""What ends a node, what does not, and what is left of its work: signals, closed streams, lost files, a lack of resources."""
+"""How a node handles signals, closed streams, unwritable files and exhausted resources, and which files it leaves."""
 
 import contextlib
 import os
@@ -37,11 +37,12 @@ from support import (
     wait_until,
 )
 
-signal.signal(SIGHUP, signal.SIG_DFL)  # `nohup` in front of the tests must not change what they test
+signal.signal(SIGHUP, signal.SIG_DFL)  # undo `nohup`, because child processes would inherit the ignored signal
 
 
 class Termination(SwarmTest):
     def terminate(self, node):
+        """Sends SIGTERM, and checks that the node leaves promptly, with a report and no partial files."""
         node.signal(SIGTERM)
         node.assert_ends(143, limit=AT_ONCE)
         self.assertEqual(node.report()["node"]["state"], "left")
@@ -57,9 +58,9 @@ class Termination(SwarmTest):
             print(*synthetic_rows(3000), file=rows, flush=True)
             node.await_log(r" event=data_loading bytes=\d+ total_bytes=0 ")
             self.assertEqual([each.status()["node"]["state"] for each in (node, idle)], ["loading", "waiting"])
-        node.await_status(lambda s: s["node"]["state"] == "training", "it trains", limit=20)
+        node.await_status(lambda s: s["node"]["state"] == "training", "the node is training", limit=20)
         node.text("/readyz")
-        idle.await_status(lambda s: s["node"]["state"] == "following", "it follows")
+        idle.await_status(lambda s: s["node"]["state"] == "following", "the idle node follows the run")
         self.terminate(node)
 
     @pytest.mark.timing
@@ -97,7 +98,7 @@ class Termination(SwarmTest):
         os.mkfifo(pipe)
         node = self.launch("node", "--train", TEST, *ENDLESS, "--init", pipe)
         status = pathlib.Path(f"/proc/{node.process.pid}/status")
-        wait_until(lambda: re.search(r"SigBlk:\s*0*1\n", status.read_text()), "it holds the signal back")
+        wait_until(lambda: re.search(r"SigBlk:\s*0*1\n", status.read_text()), "SIGHUP is blocked")
         node.signal(SIGHUP)
         pipe.write_text(hogwild("train", TEST, "--epochs", 1, "--model", "-").stdout)
         node.await_log("event=evaluation")
@@ -113,7 +114,7 @@ class Termination(SwarmTest):
                 clean_environment(),
             )
         output = b""
-        while b"accuracy" not in output:  # the head of the table of evaluations
+        while b"accuracy" not in output:  # the header of the evaluation table
             output += os.read(terminal, 4096)
         os.close(terminal)
         started = time.monotonic()
@@ -181,7 +182,7 @@ class Termination(SwarmTest):
         node.signal(SIGTERM)
         node.assert_ends(143, "event=left exit_code=143")
         self.assertLess(time.monotonic() - started, scaled(AT_ONCE))
-        self.assertIn("timed out", client.communicate(timeout=5 + scaled(AT_ONCE))[1])  # its own limit
+        self.assertIn("timed out", client.communicate(timeout=5 + scaled(AT_ONCE))[1])  # the client's timeout is 5 s
         self.assertEqual(client.returncode, 1)
 
 
@@ -189,7 +190,7 @@ class HostFaults(SwarmTest):
     def test_a_full_disk_fails_only_the_affected_node(self):
         train = [*DATA, "--expect", 2, "--epochs", 2]
         first = self.start("first", *train)
-        # The limit on the size of files stands for the disk: the model is longer.
+        # A file size limit below the model's size simulates a full disk.
         second = self.launch("second", *train, "--join", first.gossip, program=["prlimit", "--fsize=50000", HOGWILD])
         second.assert_ends(1, "File too large")
         first.assert_ends()
@@ -198,7 +199,7 @@ class HostFaults(SwarmTest):
     @pytest.mark.timing
     @pytest.mark.slow
     def test_a_node_that_runs_out_of_file_descriptors_stays_in_the_cluster(self):
-        """HTTP clients take all descriptors of a node; it goes on gossiping, and answers when some are free again."""
+        """HTTP clients use up the descriptors. The node keeps gossiping, and responds again once some are free."""
         first, second = self.start_idle(2)
         open_now = len(os.listdir(f"/proc/{second.process.pid}/fd"))
         resource.prlimit(second.process.pid, resource.RLIMIT_NOFILE, (open_now + 10, open_now + 10))
@@ -228,7 +229,7 @@ class HostFaults(SwarmTest):
         shell(f"cc -shared -fPIC -o {library} {REPOSITORY}/tests/e2e/support/stepped_clock.c")
         train = [*DATA, "--expect", 2, "--max-time", "5s", "--rate", 5000, "--log-level", 2, "--loss-interval", "200ms"]
         first = self.start("first", *train)
-        # HOGWILD may be a static program, which takes no other clock.
+        # HOGWILD may be statically linked, in which case LD_PRELOAD has no effect.
         stepped = self.start(
             "stepped",
             *train,

@@ -1,4 +1,7 @@
-"""--split: all nodes name the same files, and each one reads only its share. tests/sim/split_sim_test.cpp has more faults."""
+"""--split: all nodes are given the same files, and each node reads only its share.
+
+tests/sim/split_sim_test.cpp covers more failures.
+"""
 
 import gzip
 import pathlib
@@ -8,12 +11,13 @@ import re
 from support import SIGKILL, TEST, TRAIN, SwarmTest, hogwild, synthetic_rows, trained
 
 ROWS = synthetic_rows(20000)
-# A short asynchronous run has few exchanges, so the scheduler moves its loss by several percent. These rounds repeat exactly.
+# A short async run exchanges few deltas, so thread scheduling changes its loss by several percent. Sync runs with these
+# options are deterministic.
 REPEATABLE = ("--mode", "sync", "--broadcast-interval", "1000i")
 
 
 def generate_table(rows, to_label, seed):
-    """A year, a small column, a large one, and a huge one that only the last rows have."""
+    """Returns svmlight lines with a year, a small feature, a large feature, and a huge feature in the last rows only."""
     rng = random.Random(seed)
     lines = []
     for row in range(rows):
@@ -38,7 +42,7 @@ class Split(SwarmTest):
         for node in nodes:
             status = node.await_finished()
             read = int(re.search(r"rchar: (\d+)", pathlib.Path(f"/proc/{node.process.pid}/io").read_text())[1])
-            self.assertLess(read, 0.75 * text.stat().st_size)  # a quarter twice, and a sample
+            self.assertLess(read, 0.75 * text.stat().st_size)  # two passes over a quarter, plus a sample
         self.assertEqual((status["run"]["rows"], status["training"]["updates_total"]), (20_000, 200_000))
         expected = trained("--threads", 1, "--train", text, "--test", TEST, "--epochs", 10)
         self.assertLess(status["training"]["test_loss"], 1.05 * expected["test_loss"])
@@ -103,7 +107,7 @@ class Split(SwarmTest):
         first = self.start(
             "first", "--split", "--train", text, "--test", TEST, "--expect", 2, "--epochs", 2, "--log-level", 2
         )
-        first.await_status(lambda s: "more node" in s["node"]["waiting_for"], "its text is listed")
+        first.await_status(lambda s: "more node" in s["node"]["waiting_for"], "the node has listed its files")
         other = self.launch("other", "--train", text, "--join", first.gossip)
         other.assert_ends(4, "expected the same --split")
         self.assert_same_result([first, self.start("second", "--split", "--train", text, "--join", first.gossip)])

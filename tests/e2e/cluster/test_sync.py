@@ -1,4 +1,4 @@
-"""Synchronous runs of real processes: one model on all nodes, whoever coordinates and whoever dies."""
+"""Synchronous runs end with the same model on all nodes, even if the coordinator dies."""
 
 import time
 
@@ -12,7 +12,7 @@ class Sync(SwarmTest):
         return self.start_swarm(count, "--mode", "sync", *arguments)
 
     def await_round(self, node, number, limit=20):
-        # Rounds are counted while the founders gather, too. Those have no contributors.
+        # Rounds are also counted during bootstrap, but those rounds have no contributors.
         return node.await_status(
             lambda s: (
                 (s["training"]["round"] or 0) >= number and s["cluster"]["coordinator"] and s["rounds"]["contributors"]
@@ -67,7 +67,8 @@ class Sync(SwarmTest):
             status = self.await_round(nodes[0], status["training"]["round"] + 1, limit=10)
         nodes.append(self.start("late", "--join", nodes[0].gossip))
         nodes[-1].await_status(
-            lambda s: s["rounds"] and s["rounds"]["member"] and s["training"]["epoch"] > 1, "member of the roster"
+            lambda s: s["rounds"] and s["rounds"]["member"] and s["training"]["epoch"] > 1,
+            "the joiner is in the roster",
         )
         nodes[-1].stop_run()
         self.assert_same_result(nodes)
@@ -76,5 +77,5 @@ class Sync(SwarmTest):
         sync = [*DATA, "--mode", "sync", "--epochs", 1]
         nodes = self.start_together([*sync, "--on-finish", "serve"], sync, sync)
         self.assert_same_result(nodes[1:])
-        time.sleep(2)  # longer than rounds wait for a member
+        time.sleep(2)  # longer than the round timeout
         self.assertIsNone(nodes[0].await_finished()["node"]["waiting_for"])

@@ -1,4 +1,4 @@
-"""The tools of bench/ that read the files of the program, on few rows."""
+"""Smoke tests for the scripts in bench/ that parse the program's output."""
 
 import csv
 import subprocess
@@ -21,7 +21,7 @@ class Bench(SwarmTest):
             check=False,
         )
 
-    @unittest.skipUnless(HAS_SKLEARN, "scikit-learn is not here")
+    @unittest.skipUnless(HAS_SKLEARN, "scikit-learn is not installed")
     def test_against_peers_compares_objectives_with_other_libraries(self):
         completed = self.bench(
             "against_peers",

@@ -1,4 +1,4 @@
-"""Every command of README.md and of the guides in docs/, run as printed, in its order, as a new user types it."""
+"""Runs every command in README.md and in the guides in docs/, verbatim and in order, as a new user would."""
 
 import contextlib
 import csv
@@ -22,12 +22,12 @@ from support import (
 from support.terminal import Terminal, strip_ansi_escapes
 from support.wordnet import needs_wordnet
 
-# Blocks without commands, by how they begin.
+# Prefixes of indented blocks that are not commands.
 NON_COMMAND_BLOCKS = ("LABEL ID:VALUE", "scrape_configs:", "Look at it:")
-# Commands that are not run, by how they begin, and why.
+# Prefixes of commands that are not run here, with the reason or the place that tests them.
 NOT_RUN = {
     "sh run.sh build": "the program is built already",
-    "sh run.sh async 4 1": "test_readme_example takes part in this run",
+    "sh run.sh async 4 1": "test_readme_example runs it",
     "sh tests/run.sh": "it runs this test",
     "export PATH": "the program is on the PATH here",
     "python3 -m venv": "tests/release",
@@ -50,8 +50,8 @@ THIRD_PARTY_OPTIONS = {
     "--now",
 }  # curl, kubectl, systemctl
 
-ROW = r"(?m)^ +\d+\.\d+ +\d+\.\d\d +\d+ "  # of the table of evaluations
-# Programs that run on, and what they show when the next command can be typed.
+ROW = r"(?m)^ +\d+\.\d+ +\d+\.\d\d +\d+ "  # a row of the evaluation table
+# Prefixes of long-running commands, with the output that shows that the next command can start.
 LONG_RUNNING = {
     "hogwild node --train train.svm --http": ROW,
     "hogwild node": "https?://",
@@ -63,7 +63,7 @@ ROWS = synthetic_rows(10000)
 
 
 def parse_sections(document):
-    """{heading: [(language, lines of a block)]}"""
+    """Returns the code blocks of a Markdown file as {heading: [(language, text)]}."""
     found = {}
     for section in re.split(r"(?m)^#+ (?=.*\n\n)", (REPOSITORY / document).read_text())[1:]:
         heading, text = section.split("\n", 1)
@@ -78,7 +78,10 @@ def parse_sections(document):
 
 
 def to_screen_regex(expected):
-    """Matches a screen with that text. Numbers, ids and widths may differ; `…` stands for any text, a line `...` for any lines."""
+    """Converts example output to a regular expression.
+
+    Numbers, ids and spacing may differ. `…` matches any text within a line, and a line `...` matches any lines.
+    """
     replacements = {
         r"\.\.\.": r"[^\0]*?",
         "…": ".*",
@@ -112,10 +115,10 @@ class Guides(SwarmTest):
         }
         self.screens = {}
         self.running = []
-        self.python_globals = {}  # of Python blocks
+        self.python_globals = {}  # shared by the Python blocks of a guide
 
     def write_data(self):
-        """The files that the guides name."""
+        """Creates the input files that the guides refer to."""
         words = [("bad", "negative"), ("great", "positive")]
         table = [
             f"{words[i % 2][0]} thing number {i},{1 + 3 * (i % 2) + i % 3 // 2},{words[i % 2][1]}" for i in range(400)
@@ -149,7 +152,7 @@ class Guides(SwarmTest):
         (self.directory / "run.sh").symlink_to(REPOSITORY / "run.sh")
 
     def run_command(self, command):
-        """Runs a command to its end, or until the next one can be typed."""
+        """Runs a command until it exits, or until it is ready if it is listed in LONG_RUNNING."""
         line = command.removesuffix(" &")
         terminal = self.enterContext(
             Terminal(["sh", "-c", line if line.startswith("(") else f"exec {line}"], **self.environment)
@@ -162,9 +165,8 @@ class Guides(SwarmTest):
             self.assertEqual(terminal.end(), 0, f"{command}\n{terminal.read()}")
         else:
             self.running.append((command, terminal))
-            self.await_output(
-                terminal, ready_pattern, 60 if command == "hogwild demo" else 20
-            )  # the demo first makes 200,000 rows
+            # The demo first generates 200,000 rows.
+            self.await_output(terminal, ready_pattern, 60 if command == "hogwild demo" else 20)
 
     def await_output(self, terminal, expected, limit=20):
         def has_matched_or_exited():
@@ -182,7 +184,10 @@ class Guides(SwarmTest):
         self.running = []
 
     def run_guide(self, document, before=None, after=None):
-        """Runs all blocks. Before those of a heading come more commands, and after them a check."""
+        """Runs all code blocks of a document.
+
+        `before` maps a heading to setup commands, and `after` maps a heading to a function that checks the result.
+        """
         before, after = before or {}, after or {}
         found = parse_sections(document)
         self.assertLessEqual({*before, *after}, set(found))
@@ -208,7 +213,7 @@ class Guides(SwarmTest):
                     self.run_command(line)
 
     def await_same_models(self, count):
-        """What runs ends well, with one model on so many nodes."""
+        """Checks that all running commands exit with 0, and report identical models on `count` nodes."""
         for command, terminal in self.running:
             self.assertEqual(terminal.end(), 0, f"{command}\n{terminal.read()}")
             self.assertIn(f"model identical on all {count} nodes", terminal.read(), command)
@@ -219,7 +224,7 @@ class Guides(SwarmTest):
         self.environment.update(TRAIN="", TEST="")
         example = self.enterContext(Terminal(["sh", REPOSITORY / "run.sh", "async", "4", "1"], **self.environment))
         self.await_output(example, r"slowed down to 30 seconds.* async 4 1 \| cat")
-        self.await_output(example, r"[\r\n] +\d+\.\d+ +0\.[2-9]\d ")  # enough is learned to classify a sentence
+        self.await_output(example, r"[\r\n] +\d+\.\d+ +0\.[2-9]\d ")  # trained enough to classify a sentence
         commands = dict(re.findall(r"(?m)^(\w+ \w+(?: node)?): +(.*?)\r?$", strip_ansi_escapes(example.read())))
         for title in ["Ask a node", "Classify text", "Add a node"]:
             self.run_command(commands[title].replace(str(HOGWILD.resolve()), "hogwild"))
@@ -335,9 +340,9 @@ class Guides(SwarmTest):
             },
         )
 
-    @unittest.skipUnless(HAS_SKLEARN, "scikit-learn is not here")
+    @unittest.skipUnless(HAS_SKLEARN, "scikit-learn is not installed")
     def test_python(self):
-        self.environment["HOGWILD_SEED"] = ""  # the estimator chooses it
+        self.environment["HOGWILD_SEED"] = ""  # the estimator chooses the seed
 
         def fit_on_all_machines():
             rows, labels = self.python_globals["rows"], self.python_globals["labels"]
@@ -347,7 +352,7 @@ class Guides(SwarmTest):
 
 
 class References(unittest.TestCase):
-    """What the documents name exists."""
+    """Checks that the documents, this file and the program's options stay consistent."""
 
     def test_each_guide_has_a_test(self):
         guides = re.search(r"(?s)\* Guides: (.*?)\n\*", (REPOSITORY / "README.md").read_text()).group(1)

@@ -1,4 +1,4 @@
-"""run.sh, as the README tells people to use it."""
+"""Tests run.sh as the README describes it."""
 
 import collections
 import json
@@ -9,7 +9,7 @@ import subprocess
 from support import HOGWILD, REPOSITORY, TEST, TRAIN, SwarmTest, clean_environment
 from support.wordnet import INSTALLED_WORDNET, NOUNS, needs_wordnet
 
-UNREACHABLE = "127.0.0.1:9"  # as a proxy, it keeps uploads on this machine
+UNREACHABLE = "127.0.0.1:9"  # used as a proxy, so that no upload leaves this machine
 
 
 class RunScript(SwarmTest):
@@ -48,7 +48,9 @@ class RunScript(SwarmTest):
         settings = {"HOGWILD_MODE": "sync", "HOGWILD_UPDATES": "500000", "HOGWILD_CONFIG": str(config)}
         completed = self.run_script(TRAIN="", TEST="", UPLOAD="", https_proxy=UNREACHABLE, **settings)
         self.assertIn("Starting 4 nodes, sync", completed.stdout)
-        self.assertIn("stop reason: updates", completed.stdout)  # the example's 5 epochs are fewer
+        self.assertIn(
+            "stop reason: updates", completed.stdout
+        )  # the example's limit of 5 epochs would have stopped it earlier
         self.assertNotIn("transfer.sh", completed.stdout + completed.stderr)
         report = json.loads((self.directory / "out/node-1/report.json").read_text())
         self.assertEqual(report["settings"]["loss"], "logistic")

@@ -1,4 +1,4 @@
-"""The status endpoint as a user with curl sees it: figures, tokens, HTTPS."""
+"""The HTTP API from a client's point of view: results, predictions, tokens and HTTPS."""
 
 import json
 import pathlib
@@ -63,7 +63,7 @@ class Finished(SwarmTest):
         node = self.start("node", *DATA, *ENDLESS)
         node.await_training()
         node.text("/v1/stop?reason=f%FCr", "POST", status=400)
-        # The 40th byte is half a letter, and reasons have 40 bytes.
+        # A reason is limited to 40 bytes, and the 40th byte here is the first half of a character.
         node.text("/v1/stop?reason=" + "a" * 39 + "%C3%BCr%20heute", "POST", status=202)
         node.assert_ends()
         self.assertEqual(node.report()["result"]["stop_reason"], "a" * 39)
@@ -92,7 +92,7 @@ class Tokens(SwarmTest):
             self.assertEqual(node.json("/v1/config")["settings"]["http-token-file"], str(path))
             self.assertEqual(path.stat().st_mode & 0o7777, 0o600)
             self.assertNotIn(path.read_text().strip(), node.log)
-            # This machine's loopback proves nothing: proxies and other users come from there, too.
+            # Loopback is not trusted, because proxies and other users connect from there too.
             self.assertEqual(node.request("/v1/leave", method="POST", headers={})[0], 401)
             hogwild("leave", node.http)
             node.assert_ends(limit=15)
@@ -155,9 +155,9 @@ class Https(SwarmTest):
             json.loads(hogwild("status", url, "--format", "json", "--ca-file", certificate).stdout)["node"]["name"],
             "node-1",
         )
-        self.assertIn("--ca-file", run("status", url).stderr)  # no known authority vouches for it
+        self.assertIn("--ca-file", run("status", url).stderr)  # no trusted CA signed the certificate
         self.assertNotIn("node-1", shell(f"curl -s -m 5 http://{node.http}/v1/status || :"))
-        # Pages over 16 KiB, a connection that serves several requests, and a new certificate without a restart.
+        # This covers responses over 16 KiB, several requests on one connection, and a certificate reload.
         for _ in range(2):
             self.assertEqual(
                 shell(f"curl -sS --cacert {certificate} {url}/v1/openapi.json {url}/livez")[-5:], "}\nok\n"

@@ -1,4 +1,4 @@
-"""The HTTP interface as programs use it: its own description, events, hostile clients."""
+"""The HTTP API as programs use it: the OpenAPI document, events, logs, and hostile clients."""
 
 import contextlib
 import fnmatch
@@ -20,7 +20,7 @@ JSON_TYPES = ["application/json", "application/problem+json"]
 
 
 def forbid_extra_properties(schema):
-    """The schema, where objects have no members but those that it names."""
+    """Returns a copy of `schema` in which objects may have only their declared properties."""
     if isinstance(schema, dict):
         strict = {key: forbid_extra_properties(value) for key, value in schema.items()}
         if "properties" in strict and "additionalProperties" not in strict:
@@ -37,7 +37,7 @@ def validator_for(schema, document):
 @unittest.skipIf(jsonschema is None, "jsonschema is not installed")
 class OpenApiDocument(SwarmTest):
     def check_response(self, node, doc, operation, url, method="GET", body=None):
-        """One real answer against what the document says of it."""
+        """Sends a request, validates the response against the OpenAPI `operation`, and returns the HTTP status."""
         status, headers, text = node.request(url, method=method, body=body)
         context = f"{method} {url}: {status} {text[:300]}"
         response = operation["responses"]["2XX" if status < 300 else "default"]
@@ -52,6 +52,7 @@ class OpenApiDocument(SwarmTest):
         return status
 
     def check_all_routes(self, node):
+        """Validates the responses of the routes, and returns the set of HTTP statuses of the plain GET requests."""
         doc = forbid_extra_properties(node.json("/v1/openapi.json"))
         for schema in doc["components"]["schemas"].values():
             jsonschema.Draft202012Validator.check_schema(schema)
@@ -99,7 +100,7 @@ class OpenApiDocument(SwarmTest):
 
 
 def read_events(node, last_event_id, is_done):
-    """What /v1/events says, [(type, data)], until is_enough(that)."""
+    """Reads /v1/events until `is_done(events)` is true, and returns the events as a list of (type, data)."""
     received = []
     with connect(node.http) as connection:
         connection.sendall(
@@ -153,14 +154,14 @@ class Logs(SwarmTest):
                 for line in nodes[0].json(f"/v1/logs?level={level}&limit=10000")["lines"]
             )
 
-        wait_until(lambda: is_printed("evaluation"), "evaluations are shown")
+        wait_until(lambda: is_printed("evaluation"), "evaluations are printed")
         wait_until(
             lambda: is_buffered(3, "sent") and is_buffered(3, "received") and is_buffered(2, "member_joined"),
-            "all of it is kept",
+            "all levels are buffered",
         )
         self.assertFalse(is_printed("sent") or "event=member_joined" in nodes[1].log or is_buffered(2, "sent"))
         self.assertEqual(nodes[0].request("/v1/log-level?level=3", method="PUT")[0], 200)
-        wait_until(lambda: is_printed("sent") and is_printed("received"), "traffic is shown")
+        wait_until(lambda: is_printed("sent") and is_printed("received"), "traffic is printed")
         self.assertEqual(nodes[0].json("/v1/config")["settings"]["log-level"], 3)
 
 
@@ -189,7 +190,7 @@ class Waiting(SwarmTest):
 
 class HostileClients(SwarmTest):
     def test_the_size_of_a_prediction_response_is_limited(self):
-        # Each row of two bytes would get a line of 60 scores.
+        # Each two-byte row would produce a line of 60 scores.
         node = self.start_finished(
             data=["--train", self.write("classes.svm", [f"{row % 60 + 1} {row % 60 + 1}:1\n" for row in range(600)])]
         )
@@ -209,10 +210,11 @@ class HostileClients(SwarmTest):
         def memory():
             return float(re.search(r"(?m)^process_resident_memory_bytes (\S+)", node.text("/metrics"))[1])
 
+        # Derive the latency bound from this machine under its current load.
         resident, max_latency = (
             memory(),
             scaled(1) + 20 * max(latency() for _ in range(5)),
-        )  # on this machine, with whatever else it does now
+        )
         with contextlib.ExitStack() as connections:
             for description, count, sent in [
                 ("nothing sent", 150, b""),
@@ -222,12 +224,12 @@ class HostileClients(SwarmTest):
                     150,
                     b"POST /v1/predict HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 1000000\r\n\r\n1 1:1",
                 ),
-                ("answers not read", 150, b"GET /v1/model.liblinear HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n" * 20),
-                ("many at once", 50, b"GET /v1/status HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n" * 50),
+                ("responses not read", 150, b"GET /v1/model.liblinear HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n" * 20),
+                ("pipelined requests", 50, b"GET /v1/status HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n" * 50),
             ]:
                 for _ in range(count):
                     connections.enter_context(connect(node.http)).sendall(sent)
                 self.assertLess(latency(), max_latency, description)
-        self.assertLess(latency(), max_latency, "after all")
+        self.assertLess(latency(), max_latency, "after the clients have disconnected")
         self.assertLess(memory() - resident, 100e6)
-        node.await_status(lambda now: now["training"]["updates_total"] > before + 4000, "training goes on")
+        node.await_status(lambda now: now["training"]["updates_total"] > before + 4000, "training continues")

@@ -1,4 +1,4 @@
-"""What happens to the files of a run at its end."""
+"""Uploads of result files at the end of a run, including failures and retries."""
 
 import json
 import os

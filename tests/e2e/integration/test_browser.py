@@ -1,4 +1,4 @@
-"""The page of a node in a real browser."""
+"""Tests a node's web page in a real browser."""
 
 import http.server
 import importlib.resources
@@ -14,8 +14,8 @@ import pytest
 from support import DATA, ENDLESS, SIGKILL, TRAIN, SwarmTest, hogwild, scaled, wait_until
 
 CHROMIUM = shutil.which("chromium") or shutil.which("chromium-browser") or shutil.which("google-chrome")
-PREFIX = "/clusters/rain/"  # the path below which the proxy serves the page
-SCREENSHOT_DIRECTORY = os.environ.get("E2E_PICTURES")  # a folder for screenshots, if you want to look at them
+PREFIX = "/clusters/rain/"  # the path prefix under which the proxy serves the page
+SCREENSHOT_DIRECTORY = os.environ.get("E2E_PICTURES")  # optional
 
 
 class Tab:
@@ -40,7 +40,7 @@ class Tab:
             try:
                 return self.evaluate(f"() => {{ try {{ return {expression} }} catch {{ return null }} }}")
             except Exception as error:
-                if "Execution context was destroyed" not in str(error):  # the page moves on to another node
+                if "Execution context was destroyed" not in str(error):  # expected during a redirect to another node
                     raise
 
         return wait_until(poll, expression, limit=30)
@@ -98,7 +98,7 @@ class StatusPage(SwarmTest):
         page.wait("document.querySelector('#headline').innerText.startsWith('Waiting for 2 more nodes (1 of 3')")
         self.assertIn(f"--join {node.gossip}", page.text("#command"))
         self.assertFalse(
-            page.evaluate("document.querySelector('#figures').checkVisibility()"), "empty figures are shown"
+            page.evaluate("document.querySelector('#figures').checkVisibility()"), "empty statistics are shown"
         )
         self.save_screenshots(page, "waiting")
         self.assert_no_errors_or_external_requests(page, f"http://{node.http}/")
@@ -169,7 +169,7 @@ class StatusPage(SwarmTest):
                 "document.querySelector('#nodes-table').scrollWidth - document.querySelector('#nodes-table').clientWidth"
             ),
             0,
-            "columns are out of sight",
+            "the table overflows",
         )
         self.save_screenshots(page, "numbers")
 
@@ -191,18 +191,20 @@ class StatusPage(SwarmTest):
         page.wait("document.querySelector('#loss-note').innerText.startsWith('the saved model, from epoch')")
         page.evaluate("document.querySelectorAll('details').forEach((each) => { each.open = true })")
         page.wait("[...document.querySelectorAll('pre')].every((each) => each.innerText !== '')")
-        self.assertEqual(page.evaluate("document.documentElement.scrollWidth"), 360, "it scrolls to the side")
+        self.assertEqual(page.evaluate("document.documentElement.scrollWidth"), 360, "the page scrolls horizontally")
         self.assertEqual(page.evaluate("getComputedStyle(document.body).backgroundColor"), "rgb(15, 18, 22)")
         unfocusable = page.evaluate(
             "[...document.querySelectorAll('.scroll, pre, a, summary')]"
             ".filter((each) => each.offsetParent && each.tabIndex < 0).map((each) => each.outerHTML)"
         )
-        self.assertEqual(unfocusable, [], "the keyboard does not reach it")
+        self.assertEqual(unfocusable, [], "not reachable by keyboard")
         self.save_screenshots(page, "finished")
         self.assert_no_errors_or_external_requests(page, url)
         is_shown = "document.querySelector('h1').innerText.startsWith('Finished: 9')"
         report = self.open(f"{url}v1/report/report.html", self.new_context(360, 740), ready=is_shown)
-        self.assertEqual(report.evaluate("document.documentElement.scrollWidth"), 360, "the report scrolls to the side")
+        self.assertEqual(
+            report.evaluate("document.documentElement.scrollWidth"), 360, "the report scrolls horizontally"
+        )
         self.save_screenshots(report, "report")
 
     def test_a_table_replaces_the_charts_if_the_chart_library_fails_to_load(self):
@@ -232,7 +234,7 @@ class StatusPage(SwarmTest):
 
 
 def make_proxy_handler(url):
-    """Serves what is at `url` below PREFIX."""
+    """Returns a request handler class that serves the content of `url` under PREFIX."""
 
     class Proxy(http.server.BaseHTTPRequestHandler):
         protocol_version = "HTTP/1.1"

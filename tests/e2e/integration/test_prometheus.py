@@ -31,7 +31,7 @@ FAULTS = {
 
 
 def make_input_series(pod, values):
-    """Input for promtool, with the labels that Prometheus adds."""
+    """Returns promtool input series for one pod, with the labels that Prometheus adds when it scrapes."""
     labels = f'{{namespace="ns",pod="{pod}",instance="{pod}:7421"'
     return [
         {"series": name.replace("{", labels + ",") if "{" in name else name + labels + "}", "values": value}
@@ -40,13 +40,13 @@ def make_input_series(pod, values):
 
 
 def expect_result(query, labels="{}"):
-    """A check for promtool: after nine minutes, the query has a result with these labels, and no other."""
+    """Returns a promtool check that, after nine minutes, `query` has exactly one result, with these labels."""
     return {"expr": query, "eval_time": "9m", "exp_samples": [{"labels": labels, "value": 1}]}
 
 
 class Monitoring(SwarmTest):
     def metrics_after_a_restart(self):
-        """Of a healthy run in which a node was killed and came back under its name."""
+        """Returns the metrics of a healthy run in which a node was killed and restarted under the same name."""
         settings = ["--mode", "sync", "--max-time", "10m", "--rate", "2000"]
         first, second = self.start_swarm(2, *settings)
         second.await_training()
@@ -54,7 +54,7 @@ class Monitoring(SwarmTest):
         first.await_status(lambda s: s["cluster"]["members"]["dead"] == 1, "node-2 is dead")
         self.start("node-2", *settings, "--join", first.gossip)
         first.await_status(
-            lambda s: s["cluster"]["members"]["alive"] == 2 and s["training"]["test_loss"], "node-2 is back"
+            lambda s: s["cluster"]["members"]["alive"] == 2 and s["training"]["test_loss"], "node-2 has rejoined"
         )
         return dict(re.findall(r"(?m)^(\w.*) (\S+)$", first.request("/metrics")[2]))
 

@@ -18,12 +18,15 @@ KUBELAB_UNAVAILABLE = 77
 
 @dataclasses.dataclass
 class Cluster:
+    """The settings that a test needs to use a Kubernetes cluster."""
+
     kubeconfig: str  # the text of a self-contained file
     path: str  # a PATH with kubectl
     image: str  # an image of the program under test
 
 
 def check_output(*command):
+    """Runs a command, which must succeed, and returns its output. Skips the test if kubelab cannot run here."""
     result = subprocess.run(command, capture_output=True, text=True, check=False, timeout=600)
     if command[0] == KUBELAB and result.returncode == KUBELAB_UNAVAILABLE:
         pytest.skip(f"KUBECONFIG is not set, and kubelab cannot run: {result.stderr.strip()}")
@@ -40,7 +43,7 @@ def connect(image, settings=""):
 
 @contextlib.contextmanager
 def shared_kubelab():
-    """Starts kubelab, and stops it when the last of the test processes that run side by side is done."""
+    """Starts kubelab, and stops it when the last of the parallel test processes is done."""
     with KUBELAB.open() as lock:
         fcntl.flock(lock, fcntl.LOCK_SH)
         settings = check_output(KUBELAB, "up", "2")
@@ -56,7 +59,7 @@ def shared_kubelab():
 
 @pytest.fixture(scope="session")
 def cluster():
-    """The cluster in KUBECONFIG, or else kubelab."""
+    """Yields the cluster in KUBECONFIG, or kubelab if KUBECONFIG is not set."""
     if not os.environ.get("KUBECONFIG"):
         with shared_kubelab() as lab:
             yield lab

@@ -1,7 +1,7 @@
-"""Runs the commands of docs/kubernetes.md, and so manifests/ and `TARGET=kubernetes sh run.sh`, on a real cluster.
+"""Runs the commands of docs/kubernetes.md on a real cluster, which tests manifests/ and `TARGET=kubernetes sh run.sh`.
 
-Each test has its own namespaces and mostly waits, so the tests can run side by side. While one node is drained, the pods
-of the long tests must fit on the other one. Two CPUs hold eight pods, and these tests have 3 + 2 + 2 + 1.
+Each test has its own namespaces and mostly waits, so the tests can run in parallel. While one node is drained, the pods
+of the long tests must fit on the other node. Two CPUs hold eight pods, and these tests have 3 + 2 + 2 + 1.
 """
 
 import concurrent.futures
@@ -36,6 +36,7 @@ SETTINGS = {
 
 
 def section(heading):
+    """Returns the text between `heading` and the next heading of the guide."""
     return re.split(r"(?m)^#+ ", GUIDE.split(f"# {heading}\n", 1)[1])[0]
 
 
@@ -109,9 +110,11 @@ class Namespace:
         return output
 
     def add_cleanup(self, script):
+        """Schedules a script to run when the test ends."""
         self._cleanup.callback(self.shell, script)
 
     def create(self, kind, name, spec):
+        """Creates a core/v1 resource in the namespace."""
         manifest = {"apiVersion": "v1", "kind": kind, "metadata": {"name": name}, "spec": spec}
         self.shell("kubectl create -f -", stdin=json.dumps(manifest))
 
@@ -184,7 +187,7 @@ def define_operator_resources(namespace):
                 "versions": [{"name": "v1", "served": True, "storage": True, "schema": schema}],
             },
         }
-        # Until it is established, a new definition has no conditions, which `kubectl wait` takes for an error.
+        # A new definition has no conditions until it is established, which `kubectl wait` treats as an error.
         namespace.shell(
             f"""kubectl create -f - || kubectl get customresourcedefinition {plural}.{group}
             until kubectl get {plural}.{group}; do sleep 1; done""",
@@ -282,7 +285,7 @@ def test_a_followed_run_survives_a_restart_scaling_and_a_drain(namespace):
     namespace.add_cleanup(f"kubectl uncordon {node}")
     namespace.shell(f"""{STATUS}
         kubectl label pods --all drain={namespace.name}
-        kubectl drain {node} --pod-selector=drain={namespace.name} --delete-emptydir-data""")  # spares all other pods
+        kubectl drain {node} --pod-selector=drain={namespace.name} --delete-emptydir-data""")  # evicts only this test's pods
     assert node not in namespace.shell("kubectl get pods -o 'jsonpath={.items[*].spec.nodeName}'").split()
     namespace.shell(f"kubectl uncordon {node}\n{STATUS}")
 
@@ -320,7 +323,7 @@ def test_a_job_replaces_evicted_pods_and_ends_with_a_result(namespace):
 
     second = await_training_pods()
     assert not set(first) & set(second)
-    evict(second[0])  # so late that its replacement would find no run
+    evict(second[0])  # just before the run stops, so that its replacement would find no run
     namespace.shell(f"""
         while kubectl get pod {second[0]} -o jsonpath={{.status.phase}} | grep -q Running; do sleep 1; done
         {STOP.replace("statefulset", "job")}

@@ -1,6 +1,6 @@
-"""With defaults, hogwild is as good as scikit-learn's linear models on the small sets of tests/e2e/learning/data.
+"""With default options, hogwild is as good as scikit-learn's linear models on the data sets in data/sets.py.
 
-The default tier trains on a few splits of each set. After a change of the learner, run all of them (ten minutes):
+The default tier trains on a few splits of each set. After changing the learner, run all splits (ten minutes):
 
     sh tests/run.sh long -- -k against_sklearn
 """
@@ -33,11 +33,11 @@ class FewSplits(SwarmTest):
     cluster_splits = range(3)
     cluster_sets = ["durations", "years", "census", "blobs"]
     is_full = False
-    # In points of accuracy. A mean of few splits moves by more than one point when one row changes sides.
+    # In percentage points of accuracy. With few splits, one misclassified row can move the mean by over one point.
     tolerance = 2.0
 
     def write_split(self, name, seed):
-        """The files of one split: rows to train on, and rows to test on."""
+        """Writes one split of a data set, and returns the paths of the training file and the test file."""
         x, y = load_data_set(name)
         files = [self.directory / f"{name}-{seed}.{part}.svm" for part in ("train", "test")]
         for file, rows in zip(files, sets.split(len(x), seed)):
@@ -46,7 +46,7 @@ class FewSplits(SwarmTest):
         return files
 
     def score(self, name, seed, loss, node_count):
-        """The accuracy in percent, or the RMSE, of the model of so many nodes. They never see the test rows."""
+        """Trains on `node_count` nodes, and returns the accuracy in percent, or the RMSE, on held-out rows."""
         train, test = self.write_split(name, seed)
         if loss == "huber":
             rows = [line.partition(" ") for line in train.read_text().splitlines()]
@@ -91,7 +91,7 @@ class FewSplits(SwarmTest):
                     self.compare_accuracy(name, loss, self.splits, 1)
 
     def test_a_warm_start_preserves_the_loss_on_unscaled_data(self):
-        """Its weights are those of the data as they are; training goes on with columns centred and scaled."""
+        """A model stores weights for the raw features, whereas training continues on centred and scaled features."""
         for name in ["years", "scales"]:
             train, model = self.write_split(name, 0)[0], self.directory / "model"
             first, more = (
@@ -109,14 +109,14 @@ class FewSplits(SwarmTest):
 
     @pytest.mark.slow
     def test_regression_matches_the_rmse_of_least_squares(self):
-        """The mean RMSE is that of ordinary least squares, of `hogwild train` and of four nodes."""
+        """Covers both `hogwild train` and a cluster of four nodes."""
         for number, name in enumerate(sets.REGRESSION_SETS):
             self.compare_rmse(name, "squared", self.splits, 1, factor=1.01)
             if self.is_full or number % 3 == 1:
                 self.compare_rmse(name, "squared", self.cluster_splits, 4, factor=1.01)
 
     def test_wrong_labels_do_little_harm_with_the_huber_loss(self):
-        """Each twentieth training label is ten times too large. Least squares has the right labels."""
+        """Every twentieth training label is ten times too large. The least squares baseline has the correct labels."""
         for name, node_count in [("prices", 1), ("precise", 1), ("far from 0", 1), ("precise", 4)]:
             self.compare_rmse(
                 name,

@@ -1,4 +1,4 @@
-"""The quality of the learner: objectives on one machine and on several, class weights, and where a run starts."""
+"""Convergence of the learner on one machine and on a cluster, with class weights and with initial models."""
 
 import json
 
@@ -33,7 +33,7 @@ class Quality(SwarmTest):
             cache("synth:rcv1?part=test", "rcv1.test.hwd"),
         ]
         for bias, objectives in [("--bias", [0.2615, 0.2602, 0.2600]), ("--bias=false", [0.2618, 0.2605, 0.2603])]:
-            # Two workers that a busy machine keeps waiting see less of each other, so they have three tries.
+            # On a busy machine, two workers see each other's updates later, so they get three attempts.
             for threads, tries, margin in [(1, 1, 1), (2, 3, 1.0005)]:
                 for epochs, objective in enumerate(objectives, start=1):
                     with self.subTest(bias=bias, threads=threads, epochs=epochs):
@@ -110,7 +110,7 @@ class Objectives(SwarmTest):
                 nodes = self.start_swarm(2, "--epochs", 4, "--mode", mode, *flags)
                 result = self.assert_same_result(nodes)["result"]
                 self.assertAlmostEqual(result["objective"] / alone["objective"], 1, delta=0.05)
-                # Beside the header and the intercept.
+                # Subtract the header line and the intercept.
                 self.assertEqual(
                     result["nonzero_weights"], len((nodes[0].out / "weights.csv").read_text().splitlines()) - 2
                 )
@@ -131,7 +131,7 @@ class Objectives(SwarmTest):
         optimum = objective("--epochs", 10, "--model", text)
         objective("--epochs", 10, "--model", binary, "--threads", 1)
         objective("--epochs", 1, "--lambda", 1e-2, "--model", other)
-        for model in [text, binary]:  # what it starts from is the model, to half a unit of the sums
+        for model in [text, binary]:  # the initial state equals the model, up to rounding of the integer sums
             self.assertLess(objective("--init", model, "--updates", 1), 1.01 * optimum)
         self.assertGreater(objective("--updates", 1), 1.5 * optimum)
 
@@ -139,8 +139,7 @@ class Objectives(SwarmTest):
         nodes[0].await_training()
         nodes.append(self.start("late", "--join", nodes[0].gossip))
         self.launch("stranger", "--join", nodes[0].gossip, "--init", other).assert_ends(4, "--init is")
-        self.assertLess(
-            self.assert_same_result(nodes)["result"]["objective"], 1.06 * optimum
-        )  # from zeros it is 1.15 after so few rows
-        for node in nodes:  # a node that does not have the start yet is no mismatch
+        # Without --init, so few updates would reach only 1.15 times the optimum.
+        self.assertLess(self.assert_same_result(nodes)["result"]["objective"], 1.06 * optimum)
+        for node in nodes:  # a node that has not yet received the initial weights must not report a mismatch
             self.assertNotIn("digest_mismatch", node.log)

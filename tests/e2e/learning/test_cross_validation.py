@@ -1,4 +1,4 @@
-"""The search for lambda: by test rows, and by cross-validation."""
+"""The search for the best lambda, on test data and by cross-validation."""
 
 import math
 import random
@@ -12,7 +12,7 @@ ALL_LAMBDAS = ["--lambda", "1e-6,1e-3,10"]
 
 
 def generate_rows(count, seed):
-    """Two classes that 40 words tell apart, one label in five wrong; 400 words that only a small lambda learns by heart."""
+    """Returns rows with 40 informative features, 20 % label noise, and 400 noise features that a small lambda overfits."""
     rng = random.Random(seed)
     lines = []
     for _ in range(count):
@@ -61,13 +61,13 @@ class Search(SearchTestBase):
             self.assertAlmostEqual(setting["loss"], statistics.mean(setting["losses"]))
             self.assertAlmostEqual(setting["loss_spread"], statistics.stdev(setting["losses"]))
             self.assertAlmostEqual(setting["accuracy"], statistics.mean(setting["accuracies"]))
-        # Noise is learned by heart: a model that had seen the rows that it is measured on would look much better.
+        # The model memorizes noise, so it would score much higher if it had been trained on the validation fold.
         overfitted = self.fit("--lambda", "1e-6", "--threads", "1")
         self.assertGreater(overfitted["train_accuracy"], settings[0]["accuracy"] + 0.05)
         again = self.fit("--cv", "5", *ALL_LAMBDAS, "--threads", "1")
-        self.assertEqual(again["search"], report["search"])  # for any number of threads
+        self.assertEqual(again["search"], report["search"])  # independent of the thread count
         self.assertEqual(report["rows"], 1000)
-        self.assertEqual(report["updates"], 20_000)  # the model that is kept is of all rows
+        self.assertEqual(report["updates"], 20_000)  # the final model is trained on all rows
 
     def test_one_lambda_can_be_cross_validated(self):
         report = self.fit("--cv", "3", "--lambda", "1e-2")
@@ -80,12 +80,12 @@ class Search(SearchTestBase):
             from sklearn.linear_model import LogisticRegression
             from sklearn.model_selection import cross_val_score
         except ImportError:
-            self.skipTest("scikit-learn is not here")
+            self.skipTest("scikit-learn is not installed")
         report = self.fit("--cv", "10", "--lambda", "1e-3,1e-2,1e-1", "--loss", "logistic", "--bias")
         rows, labels = load_svmlight_file(str(self.train))
         for setting in report["search"]["settings"]:
             theirs = LogisticRegression(C=1 / (setting["lambda"] * 900), tol=1e-8, max_iter=1000)
             losses = -cross_val_score(theirs, rows, labels, cv=10, scoring="neg_log_loss")
-            # Other parts of the rows: within two standard errors of the difference.
+            # scikit-learn uses different folds, so allow two standard errors of the difference.
             error = math.hypot(setting["loss_spread"], statistics.stdev(losses)) / math.sqrt(10)
             self.assertAlmostEqual(setting["loss"], statistics.mean(losses), delta=2 * error)

@@ -1,4 +1,4 @@
-"""Early stopping, and the best weights as the model."""
+"""Early stopping, and exporting the best model instead of the last."""
 
 import csv
 import json
@@ -6,7 +6,7 @@ import json
 from support import SwarmTest, cache, hogwild, run
 
 TEST = cache("synth:rcv1?n=1000&part=test", "few-test.hwd")
-# So little regularisation on so few rows that the test loss soon rises.
+# With so few rows and so little regularisation, the test loss soon rises.
 OVERFITS = ["--train", cache("synth:rcv1?n=2000&part=train", "few.hwd"), "--test", TEST, "--lambda", "1e-7"]
 
 
@@ -16,7 +16,8 @@ class BestModel(SwarmTest):
         report = self.assert_same_result(nodes, accuracy=0.8)
         self.assertEqual(report["result"]["stop_reason"], "early_stopping")
         self.assertLess(report["result"]["epochs"], 100)
-        # The exported model is the row that the report names, and the best one. The second node has not measured it.
+        # The exported model must match the best evaluation, which the report names. Check the second node, which did
+        # not run the evaluations.
         node = nodes[1]
         rows = list(csv.DictReader((node.out / "val_stats.csv").read_text().splitlines()))
         losses = [float(row["loss"]) for row in rows if int(row["updates"]) >= 2000]

@@ -1,4 +1,4 @@
-"""Several classes and several labels, on one machine and across nodes."""
+"""Multiclass and multilabel classification, with `hogwild train` and on a cluster."""
 
 import random
 import re
@@ -12,7 +12,7 @@ REUTERS = [REAL_DATA / f"reuters21578.ml.{part}.svm.gz" for part in ["train", "t
 
 
 def generate_rows(count, seed, is_multilabel):
-    """Rows that words of each label give away: 20 words a label, 100 that say nothing, one label in ten wrong."""
+    """Returns svmlight text with 20 informative features per label, 100 noise features, and 10 % label noise."""
     rng = random.Random(seed)
     lines = []
     for _ in range(count):
@@ -32,7 +32,7 @@ class MulticlassAndMultilabel(SwarmTest):
         return ["--train", self.write("train.svm", generate_rows(4000, 1, is_multilabel)), "--test", self.test]
 
     def train_and_predict(self, is_multilabel, *arguments):
-        """The report, the predicted lines and what is said beside them, which are the same for both forms of the model."""
+        """Returns the report, the predictions and the stderr of `predict`. Text and binary models must agree."""
         predicted = set()
         for model in [self.directory / "m", self.directory / "m.bin"]:
             report = trained(*self.data(is_multilabel), "--seed", 1, "--threads", 1, "--model", model)
@@ -43,7 +43,7 @@ class MulticlassAndMultilabel(SwarmTest):
         return report, lines.splitlines(), stderr
 
     def train_together(self, count, is_multilabel, accuracy):
-        """The result of a run, and what `predict` says of its model."""
+        """Trains on a cluster, and returns the result and the stderr of `predict` for its model."""
         nodes = self.start_swarm(count, "--epochs", 5, data=self.data(is_multilabel))
         report = self.assert_same_result(nodes, accuracy)
         self.assertEqual((report["run"]["labels"], report["run"]["multilabel"]), (5, is_multilabel))
@@ -90,8 +90,8 @@ class MulticlassAndMultilabel(SwarmTest):
 
     @pytest.mark.real_data
     def test_reuters_topics(self):
-        # LIBLINEAR, one model a topic (hinge, the same lambda, a regularised bias): micro-F1 0.8518, macro-F1 0.3027,
-        # 80.4 % of whole sets, objective 0.5165.
+        # LIBLINEAR with one model per topic (hinge loss, equal lambda, regularised bias) gets micro-F1 0.8518, macro-F1
+        # 0.3027, subset accuracy 80.4 % and objective 0.5165.
         report = trained(
             REUTERS[0], "--test", REUTERS[1], "--lambda", "1e-4", "--bias", "--epochs", "20", "--seed", "1"
         )

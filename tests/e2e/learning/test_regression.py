@@ -1,4 +1,4 @@
-"""Labels that are numbers to predict: prices, counts, ages."""
+"""Regression, with `hogwild train` and on a cluster."""
 
 import json
 import random
@@ -9,7 +9,7 @@ from support import ENDLESS, SwarmTest, hogwild, synthetic_rows, trained
 
 class Regression(SwarmTest):
     def houses(self, rows=900):
-        """The lines of a table of houses; their prices have 20,000 dollars of noise."""
+        """Yields CSV lines of house prices, with noise whose standard deviation is 20,000 dollars."""
         rng = random.Random(7)
         for _ in range(rows):
             area, year = rng.randint(30, 300), rng.randint(1950, 2025)
@@ -44,7 +44,7 @@ class Regression(SwarmTest):
         prices = [float(line) for line in hogwild("predict", "--model", model, "--data", new).stdout.split()]
         self.assertLess(abs(prices[0] - 350_000), 5_000)
         self.assertLess(abs(prices[1] - 368_000), 5_000)
-        # More of the same changes little; a start far away would.
+        # One more update leaves the RMSE unchanged only if the model was loaded correctly.
         self.assert_near_noise_level(
             trained(*self.options, "squared", "--init", model, "--updates", 1)["measures"]["rmse"]
         )
@@ -61,7 +61,7 @@ class Regression(SwarmTest):
         self.assertIn("RMSE", stdout)
         result = json.loads(report.read_text())
         self.assertEqual(result["lambda"], 1e-6)
-        self.assert_near_noise_level(result["search"]["settings"][0]["mae"] / 0.8)  # of normal noise
+        self.assert_near_noise_level(result["search"]["settings"][0]["mae"] / 0.8)  # for Gaussian noise, MAE = 0.8 RMSE
         self.assertRegex(stdout, r"MAE +R2\n.* 0\.99\d\d  best")
         self.assert_near_noise_level(result["measures"]["rmse"])
 
@@ -97,9 +97,8 @@ class Regression(SwarmTest):
             "--seed",
             1,
         ]
-        nodes = self.start_swarm(
-            6, "--mode", "sync", "--broadcast-interval", "1000i", data=options
-        )  # repeats bit for bit
+        # Sync mode makes the run deterministic.
+        nodes = self.start_swarm(6, "--mode", "sync", "--broadcast-interval", "1000i", data=options)
         result = self.assert_same_result(nodes, accuracy=None)["result"]
         self.assertLess(result["objective"], 1.01 * trained(*options, "--threads", 1)["objective"])
 

@@ -1,4 +1,4 @@
-"""Training that goes on with new rows, and rows that do not all count alike."""
+"""Row weights, and incremental training with --init. A "day" is one batch of new rows."""
 
 import json
 import random
@@ -10,7 +10,7 @@ from support import SwarmTest, run, synthetic_rows
 
 class TrainingTestBase(SwarmTest):
     def train(self, rows, *arguments, code=0):
-        """The report of a run, whose model is then in self.model."""
+        """Trains a model and stores its path in self.model. Returns the report, or stderr if `code` is not 0."""
         self.runs = getattr(self, "runs", 0) + 1
         self.model = self.directory / f"model-{self.runs}"
         report = self.directory / "report.json"
@@ -76,7 +76,7 @@ class IncrementalTraining(TrainingTestBase):
         self.assertFalse(is_advised("--init", self.model))
 
     def objective(self, rows, strength=1e-4):
-        """λ/2·‖w‖² + the mean hinge loss of the present model."""
+        """Returns λ/2·‖w‖² plus the mean hinge loss of self.model on `rows`."""
         weights = self.model.read_text().split("\nw\n")[1].split("rows")[0].split()[:-1]  # without the intercept
         scored = run("predict", "--model", self.model, "--data", rows, "--scores").stdout.splitlines()
         labels = [float(line.split(" ", 1)[0]) for line in rows.read_text().splitlines()]
@@ -84,6 +84,7 @@ class IncrementalTraining(TrainingTestBase):
         return strength / 2 * sum(float(weight) ** 2 for weight in weights) + sum(losses) / len(losses)
 
     def train_days(self, days, *arguments):
+        """Trains on each list of rows in turn, starting each time from the previous model."""
         start = []
         for number, day in enumerate(days):
             self.train(self.write(f"day-{number}.svm", day), *start, *arguments)
@@ -163,7 +164,7 @@ class IncrementalTraining(TrainingTestBase):
 
         self.train_days([day(10, 100, 9000), day(20, 110, 1000)], "--loss", "squared", "--epochs", 300)
         low, high = self.predict("0 1:-1\n", "0 1:1\n")
-        self.assertAlmostEqual((high - low) / 2, 12, delta=1.5)  # least squares has 11, and the last day alone 20
+        self.assertAlmostEqual((high - low) / 2, 12, delta=1.5)  # least squares gives 11, and the last day alone 20
         self.assertAlmostEqual((high + low) / 2, 101.5, delta=1)
 
     def test_a_contradicting_day_does_not_overturn_the_model_and_is_reported(self):
@@ -182,7 +183,7 @@ class IncrementalTraining(TrainingTestBase):
                 self.model,
             ).stderr
             self.assertEqual("worse on these rows than no model" in stderr, lines is contrary, stderr)
-        self.assertGreater(self.predict("0 1:1\n")[0], 0.3)  # least squares has 0.82
+        self.assertGreater(self.predict("0 1:1\n")[0], 0.3)  # least squares gives 0.82
 
     def test_a_regression_day_may_have_a_single_target_value(self):
         self.train_days([["100 1:1\n", "300 2:1\n"] * 5000, ["110 1:1\n"]], "--loss", "squared")
@@ -209,7 +210,7 @@ class IncrementalTraining(TrainingTestBase):
 
     def test_keep_state_accumulates_gradients_of_weights_that_l1_holds_at_zero(self):
         usual = ["1 1:1\n", "-1 2:1\n"] * 50
-        days = [usual * 10] + [usual + ["1 3:1\n"] * 10] * 6  # no day alone has 2 % of all rows with feature 3
+        days = [usual * 10] + [usual + ["1 3:1\n"] * 10] * 6  # feature 3 exceeds 2 % of the rows only over several days
         for more, is_used in [([], False), (["--keep-state"], True)]:
             self.train_days(days, "--l1", 0.02, "--bias=false", "--epochs", 1, *more)
             self.assertEqual(float(self.model.read_text().split("\nw\n")[1].split()[2]) > 0, is_used)

@@ -1,4 +1,4 @@
-"""The estimators of python/hogwild, which run the program."""
+"""The scikit-learn estimators in python/hogwild, which run the program as a subprocess."""
 
 import inspect
 import os
@@ -15,7 +15,7 @@ from support import HOGWILD, REPOSITORY, SwarmTest, clean_environment, run
 
 sys.path.insert(0, str(REPOSITORY / "python"))
 os.environ["PATH"] = f"{pathlib.Path(HOGWILD).parent}:{os.environ['PATH']}"
-os.environ["PYTHONPATH"] = f"{REPOSITORY / 'python'}:{os.environ.get('PYTHONPATH', '')}"  # for processes of joblib
+os.environ["PYTHONPATH"] = f"{REPOSITORY / 'python'}:{os.environ.get('PYTHONPATH', '')}"  # for joblib's workers
 
 try:
     import numpy as np
@@ -46,7 +46,7 @@ class Package(unittest.TestCase):
         )
 
 
-@unittest.skipUnless(HAS_SKLEARN, "scikit-learn is not here")
+@unittest.skipUnless(HAS_SKLEARN, "scikit-learn is not installed")
 class Estimator(SwarmTest):
     @classmethod
     def setUpClass(cls):
@@ -195,7 +195,7 @@ class Estimator(SwarmTest):
             scores = X @ rng.normal(size=X.shape[1])
             return np.sign(scores - np.median(scores) + rng.normal(0, scores.std() / 2, len(scores)))
 
-        table = (rng.random((20000, 100)) < rng.random(100) ** 4).astype(float)  # of frequent and rare categories
+        table = (rng.random((20000, 100)) < rng.random(100) ** 4).astype(float)  # frequent and rare categories
         self.assertLess(
             relative_gap(
                 HogwildClassifier("log_loss", random_state=0),
@@ -219,7 +219,7 @@ class Estimator(SwarmTest):
         )
 
     def test_join_trains_together_with_waiting_nodes(self):
-        first = self.start("node-1", env={"HOGWILD_SEED": ""})  # the estimator chooses it
+        first = self.start("node-1", env={"HOGWILD_SEED": ""})  # the estimator chooses the seed
         others = [first, self.start("node-2", "--join", first.gossip)]
         first.await_alive(2)
         with mock.patch.dict(os.environ, clean_environment()):
@@ -282,7 +282,7 @@ class Estimator(SwarmTest):
     def test_a_class_of_weight_zero_is_not_predicted(self):
         model = HogwildClassifier(class_weight={"a": 0}, max_iter=5, random_state=0).fit(self.X, self.y)
         self.assertLess(np.mean(model.predict(self.X) == "a"), 0.01)
-        for label in "ab":  # parts with only that class, and without it
+        for label in "ab":  # one batch with only that class, and one without it
             model.partial_fit(self.X[self.y == label][:20], [label] * 20)
         self.assertLess(np.mean(model.predict(self.X) == "a"), 0.01)
         self.assertGreater(model.score(self.X[self.y != "a"], self.y[self.y != "a"]), 0.7)

@@ -1,4 +1,4 @@
-"""What a stranger, a curious user and an operator who changes keys see of a sealed node."""
+"""What a node with a cluster key exposes to unauthenticated peers and to local users."""
 
 import base64
 import hmac
@@ -31,7 +31,7 @@ VERSION = int(re.search(r"kProtocolVersion = (\d+)", (REPOSITORY / "daemon" / "o
 
 
 def list_bound_ports(pid):
-    """{(protocol, local port)} that a process listens at or is bound to."""
+    """Returns the set of (protocol, port) on which a process listens."""
     inodes = re.findall(r"socket:\[(\d+)\]", shell(f"ls -l /proc/{pid}/fd || :"))
     bound = set()
     for protocol, listening in [("tcp", "0A"), ("tcp6", "0A"), ("udp", "07"), ("udp6", "07")]:
@@ -43,11 +43,12 @@ def list_bound_ports(pid):
 
 
 def derive_root_key(key):
+    """Returns the root key that the program derives from a line of the key file."""
     return hmac.digest(b"hogwild cluster key", base64.b64decode(key), "sha256")
 
 
 def derive_encryption_keys(key, members):
-    """Those of the first messages of these processes, for each socket (daemon/core/secure_channel.hpp)."""
+    """Returns the first encryption key of each member and socket. See daemon/core/secure_channel.hpp."""
     cluster = clean_environment()["HOGWILD_CLUSTER"].encode()
     return [
         hmac.digest(
@@ -59,7 +60,7 @@ def derive_encryption_keys(key, members):
 
 
 def find_secrets_in_memory(pid, secrets):
-    """Those that are somewhere in the memory of a process."""
+    """Returns the `secrets` that occur in the writable memory of a process."""
     found = set()
     with open(f"/proc/{pid}/maps", encoding="ascii") as maps, open(f"/proc/{pid}/mem", "rb", 0) as memory:
         for line in maps:
@@ -105,7 +106,7 @@ class Security(SwarmTest):
         ports = list_bound_ports(node.process.pid)
         gossip, http = (int(address.rsplit(":", 1)[1]) for address in [node.gossip, node.http])
         self.assertLessEqual({("tcp", gossip), ("udp", gossip), ("tcp", http)}, ports)
-        # And the UDP port of the deltas.
+        # The second UDP port carries the deltas.
         self.assertEqual(sorted(protocol for protocol, _ in ports), ["tcp", "tcp", "udp", "udp"])
 
     def test_secrets_appear_in_no_log_response_or_file(self):
@@ -129,8 +130,11 @@ class Security(SwarmTest):
             places[path] = node.request(path)[2]
         for name in ["cmdline", "environ"]:
             places[name] = pathlib.Path(f"/proc/{node.process.pid}/{name}").read_text(errors="replace")
-        # The logs are the last to be written.
-        wait_until(lambda: (node.out / "all_logs.txt").exists() and not list(node.out.glob("*.partial")), "all files")
+        # The logs are written last.
+        wait_until(
+            lambda: (node.out / "all_logs.txt").exists() and not list(node.out.glob("*.partial")),
+            "all files are written",
+        )
         for path in node.out.iterdir():
             places[path.name] = path.read_text(errors="replace")
         for place, text in places.items():
@@ -140,7 +144,7 @@ class Security(SwarmTest):
     @pytest.mark.system
     @needs_root
     def test_a_process_with_a_key_is_not_dumpable(self):
-        # The kernel gives what shows the memory of such a process to root alone.
+        # The kernel makes root the owner of /proc/PID/mem of a process that is not dumpable.
         key = self.write("nobody.key", hogwild("keygen").stdout)
         os.chown(key, NOBODY, NOBODY)
         program = self.as_nobody()
@@ -168,7 +172,7 @@ class Security(SwarmTest):
         new = self.key_lines()[0]
         wait_until(
             lambda: find_secrets_in_memory(first.process.pid, derive_encryption_keys(new, members)),
-            "the new key opens and seals",
+            "the new key is in use",
             20,
         )
         self.assertEqual(

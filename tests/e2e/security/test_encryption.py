@@ -1,4 +1,4 @@
-"""Clusters with a key: who has it takes part, who has another one learns why, and keys change while a run goes on."""
+"""Encrypted clusters: joining with the right or wrong key, and key rotation during a run."""
 
 import os
 import re
@@ -10,7 +10,7 @@ from support import ENDLESS, IDLE, SIGHUP, SwarmTest, connect, hogwild, wait_unt
 
 
 def new_key():
-    """(the key's line, its id)"""
+    """Generates a key, and returns (the line for the key file, the key id)."""
     return re.fullmatch(r"# .*key ([0-9a-f]{4}).*\n([A-Za-z0-9+/]{43}=)\n", hogwild("keygen").stdout).group(2, 1)
 
 
@@ -19,14 +19,14 @@ class Encryption(SwarmTest):
         return self.write(f"{name}.key", "# a cluster's key\n" + "\n".join(keys) + "\n")
 
     def start_two(self, key):
-        """Two members, each with its own file of this key."""
+        """Starts two idle members, each with its own file that contains `key`."""
         nodes = self.start_together(*([*IDLE, "--key-file", self.key_file(name, key)] for name in ["first", "second"]))
         for node in nodes:
             node.await_alive(2)
         return nodes
 
     def keys_seen(self, node):
-        """{name: keys} of the live members as `node` sees them."""
+        """Returns {name: key ids} of the live members, as `node` sees them."""
         return {member["name"]: member["keys"] for member in node.json("/v1/members?state=alive")["members"]}
 
     def test_an_encrypted_run_on_a_lossy_network_ends_with_the_same_model(self):
@@ -37,8 +37,8 @@ class Encryption(SwarmTest):
         nodes[0].await_log(f"sealed_with={key_id}")
         nodes[3].await_alive(4)
         self.assertEqual(self.keys_seen(nodes[3]), {f"node-{i}": [key_id] for i in range(1, 5)})
-        nodes[0].await_status(lambda s: s["network"]["datagrams_rejected_total"] > 0, "doubles are dropped")
-        nodes[0].await_status(lambda s: s["network"]["datagrams_repaired_total"] > 0, "something was lost and repaired")
+        nodes[0].await_status(lambda s: s["network"]["datagrams_rejected_total"] > 0, "duplicates are dropped")
+        nodes[0].await_status(lambda s: s["network"]["datagrams_repaired_total"] > 0, "a lost datagram is repaired")
         self.assertIn('hogwild_messages_refused_total{reason="forged"} 0\n', nodes[0].request("/metrics")[2])
         nodes[0].await_status(lambda s: (s["training"]["epoch"] or 0) > 1, "an epoch is done")
         nodes[0].stop_run()
@@ -50,7 +50,7 @@ class Encryption(SwarmTest):
         file = self.key_file("all", old)
         nodes = self.start_swarm(3, *ENDLESS, "--log-level", 2, "--key-file", file)
         nodes[0].await_training()
-        # The first key of a list seals. Nodes also notice a changed file without a signal.
+        # The first key in the list encrypts. Nodes also notice a changed file without a signal.
         for step, is_old, signalled in [
             ("--add-to", [True, False], []),
             ("--promote-in", [False, True], nodes),
@@ -64,7 +64,7 @@ class Encryption(SwarmTest):
             wait_until(
                 lambda wanted=expected: all(self.keys_seen(node) == wanted for node in nodes), f"all see {ids}", 20
             )
-        # It has no data, and joins through a node that is not the first.
+        # This node has no data, and joins through a node other than the first.
         nodes.append(self.start("late", "--key-file", file, "--join", nodes[1].gossip))
         nodes[-1].await_own_updates()
         nodes[-1].stop_run()
@@ -94,9 +94,7 @@ class Encryption(SwarmTest):
             self.start(reason, *IDLE, *flags, "--join", members[0].gossip, "--join-timeout", "5s")
             for members, flags, reason, _ in cases
         ]
-        refusals = wait_until(
-            lambda: outsiders[0].json("/v1/members")["refused_by"], "the stranger shows who refuses it"
-        )
+        refusals = wait_until(lambda: outsiders[0].json("/v1/members")["refused_by"], "the refusal is reported")
         self.assertEqual([refusals[0]["gossip"], refusals[0]["reason"]], [encrypted[0].gossip, "other_key"])
         self.assertIn("refuse messages from this one", outsiders[0].text("/v1/members?format=text"))
         metrics = outsiders[0].text("/metrics")
@@ -130,9 +128,9 @@ class Encryption(SwarmTest):
         first, second = self.start_two(old)
         self.key_file("first", new)
         first.signal(SIGHUP)
-        wait_until(lambda: second.json("/v1/members")["refused_by"], "second learns that it lacks the key", limit=15)
+        wait_until(lambda: second.json("/v1/members")["refused_by"], "the second node is refused", limit=15)
         self.key_file("second", new, old)
         second.signal(SIGHUP)
-        wait_until(lambda: not second.json("/v1/members")["refused_by"], "second is taken again", limit=30)
+        wait_until(lambda: not second.json("/v1/members")["refused_by"], "the second node is accepted again", limit=30)
         second.await_alive(2)
         first.await_alive(2)

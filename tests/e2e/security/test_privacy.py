@@ -1,5 +1,7 @@
-"""What a node leaves for others has nothing of its user's data. In the data of these tests each name, value and class begins
-with MARK."""
+"""Logs and uploads contain none of the user's data.
+
+In these tests, every column name, text value and class begins with MARK, so that a leak is easy to detect.
+"""
 
 from support import SwarmTest, hogwild
 from support.upload_server import SENT_FILES, Target
@@ -29,7 +31,7 @@ class Privacy(SwarmTest):
         )
 
     def assert_clean(self, node):
-        """Neither its files nor what is sent of them later has a word of the data."""
+        """Checks that the node's log files and a later upload of its results contain no user data."""
         with Target() as target:
             hogwild("report", node.out, "--upload", target.url)
             self.assert_no_data_were_sent(target)

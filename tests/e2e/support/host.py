@@ -1,6 +1,6 @@
-"""What tests need from the machine: tools, root, namespaces and control groups.
+"""Host requirements of the tests: tools, root, namespaces and cgroups.
 
-A test that lacks one of these is skipped. With CI=true, tests/conftest.py turns the skip into a failure.
+A test is skipped if a requirement is missing. With CI=true, tests/conftest.py turns the skip into a failure.
 """
 
 import contextlib
@@ -26,6 +26,7 @@ def is_real_root():
 
 
 def needs_tool(name):
+    """Returns a decorator that skips a test if the program `name` is not on the PATH."""
     return unittest.skipIf(shutil.which(name) is None, f"{name} is not installed")
 
 
@@ -40,9 +41,9 @@ def _libc(function, *arguments):
 
 @contextlib.contextmanager
 def _restore_namespaces():
-    """Returns the thread to its current network, mounts, root and working directory on exit.
+    """Restores the thread's network namespace, mount namespace, root and working directory on exit.
 
-    Yields the descriptor of the current mount namespace.
+    Yields the file descriptor of the current mount namespace.
     """
     paths = ["/proc/thread-self/ns/net", "/proc/thread-self/ns/mnt", "/"]
     network, mounts, root = descriptors = [os.open(path, os.O_RDONLY) for path in paths]
@@ -53,7 +54,7 @@ def _restore_namespaces():
         _libc("unshare", CLONE_FS)  # a thread that shares its root with other threads cannot change its mounts
         _libc("setns", network, 0)
         _libc("setns", mounts, 0)
-        os.fchdir(root)  # setns() forgets a chroot
+        os.fchdir(root)  # setns() resets the root directory, which undoes a chroot
         os.chroot(".")
         os.chdir(directory)
         for descriptor in descriptors:
@@ -61,7 +62,10 @@ def _restore_namespaces():
 
 
 def enter_own_network(test, *addresses):
-    """Gives the calling thread, and all that it starts, a private network and private mounts until `test` ends."""
+    """Moves the calling thread and its future children into new network and mount namespaces until `test` ends.
+
+    Adds `addresses` to the loopback interface. Skips the test if namespaces are not available.
+    """
     if shutil.which("ip") is None:
         test.skipTest("ip is not installed")
     if subprocess.run(["unshare", "--net", "true"], capture_output=True, check=False).returncode != 0:
@@ -93,7 +97,7 @@ def cpu_limit(cpus):
 
 @contextlib.contextmanager
 def control_group(controller, v1, v2):
-    """Creates a control group with the settings for the host's version. Yields a `preexec_fn` that enters it."""
+    """Creates a cgroup with the settings `v1` or `v2`, depending on the host. Yields a `preexec_fn` that enters it."""
     is_v2 = (CGROUPS / "cgroup.controllers").exists()
     group = (CGROUPS if is_v2 else CGROUPS / controller) / f"hogwild-test-{os.getpid()}"
     try:

@@ -1,6 +1,7 @@
-"""Nodes as real processes, and the base class of the tests that start them.
+"""Runs nodes as real processes, and defines the base class of the tests that start them.
 
-The kernel chooses all ports, and each node's `started` log line reports them. Every wait has a time limit.
+The kernel chooses all ports, and each node reports them in its `started` log line. Every wait has a timeout: `limit`
+parameters are in seconds, and are multiplied by E2E_TIME_FACTOR.
 """
 
 import contextlib
@@ -17,7 +18,11 @@ from .process import DATA, HOGWILD, IDLE, LIMIT_SECONDS, NOBODY, clean_environme
 
 
 class Node:
-    """One `hogwild node`."""
+    """A `hogwild node` process that writes its results to the directory `out`.
+
+    By default it has one thread and listens on free loopback ports. `program` is the command that replaces `hogwild`,
+    `env` adds environment variables, and `options` are passed to subprocess.Popen.
+    """
 
     def __init__(self, name, out, arguments, program=(HOGWILD,), env=None, **options):
         self.name, self.out = name, out
@@ -37,13 +42,16 @@ class Node:
 
     @property
     def log(self):
+        """The node's standard error so far."""
         return self._log.read_text(errors="replace")
 
     @property
     def stdout(self):
+        """The node's standard output so far."""
         return self._stdout.read_text(errors="replace")
 
     def await_started(self):
+        """Waits until the node listens, stores its addresses in `gossip` and `http`, and returns the node."""
         self.gossip, self.http = self.await_log(r" event=started .*?gossip=(\S+) http=\"?https?://([^\s\"]+)").groups()
         return self
 
@@ -62,22 +70,26 @@ class Node:
             return response.status, response.headers, response.read().decode(errors="replace")
 
     def text(self, path, method="GET", body=None, status=200):
-        """Returns the body of a response, which must have this status."""
+        """Sends a request, checks the HTTP status of the response, and returns its body."""
         actual, _, text = self.request(path, method, body=body)
         assert actual == status, f"{method} {path}: {actual} {text[:500]}"
         return text
 
     def json(self, path):
+        """Returns the parsed JSON response to `GET path`."""
         return json.loads(self.text(path))
 
     def status(self):
+        """Returns the parsed response of /v1/status."""
         return self.json("/v1/status")
 
     def await_status(self, condition, description, limit=LIMIT_SECONDS):
+        """Polls /v1/status until `condition(status)` is true, and returns that status. Fails if the node exits."""
+
         def poll():
             if self.process.poll() is not None:
                 raise AssertionError(
-                    f"{self.name} ended with {self.process.returncode} before: {description}\n{self.log}"
+                    f"{self.name} exited with {self.process.returncode} while waiting for: {description}\n{self.log}"
                 )
             with contextlib.suppress(OSError, http.client.HTTPException):
                 status = self.status()
@@ -87,30 +99,37 @@ class Node:
         return wait_until(poll, f"{self.name}: {description}", limit)
 
     def await_training(self):
-        return self.await_status(lambda s: (s["training"]["updates_total"] or 0) > 0, "training")
+        """Waits until this node has seen an update from any node, and returns the status."""
+        return self.await_status(lambda s: (s["training"]["updates_total"] or 0) > 0, "the cluster is training")
 
     def await_own_updates(self):
-        return self.await_status(lambda s: s["training"]["node_updates_total"], "it trains")
+        """Waits until this node has made an update itself, and returns the status."""
+        return self.await_status(lambda s: s["training"]["node_updates_total"], "the node is training")
 
     def await_finished(self, limit=LIMIT_SECONDS):
-        return self.await_status(lambda s: s["node"]["state"] == "finished", "finished", limit)
+        """Waits until the node is in the state `finished`, and returns the status."""
+        return self.await_status(lambda s: s["node"]["state"] == "finished", "the run has finished", limit)
 
     def await_members(self, limit=LIMIT_SECONDS, **counts):
+        """Waits until the member counts match `counts`, such as `alive=2, dead=1`, and returns the status."""
         return self.await_status(
-            lambda s: counts.items() <= s["cluster"]["members"].items(), f"members are {counts}", limit
+            lambda s: counts.items() <= s["cluster"]["members"].items(), f"the member counts are {counts}", limit
         )
 
     def await_alive(self, count, limit=LIMIT_SECONDS):
+        """Waits until the node sees exactly `count` live members, including itself."""
         return self.await_members(limit, alive=count)
 
     def stop_run(self):
+        """Requests the end of the run on all nodes. Does not wait for it."""
         self.text("/v1/stop", "POST", status=202)
 
     def signal(self, number):
+        """Sends a signal to the process."""
         self.process.send_signal(number)
 
     def end(self, limit=LIMIT_SECONDS):
-        """Waits for the process to end, and returns its exit code."""
+        """Waits for the process to exit, and returns its exit code."""
         try:
             return self.process.wait(scaled(limit))
         except subprocess.TimeoutExpired:
@@ -118,11 +137,13 @@ class Node:
                 status = self.request("/v1/status?format=text")[2] + self.request("/v1/members?format=text")[2]
             except (OSError, http.client.HTTPException) as error:
                 status = f"no status: {error!r}"
-            raise AssertionError(f"{self.name} still runs after {limit} s:\n{status}\n{self.log[-4000:]}") from None
+            raise AssertionError(
+                f"{self.name} is still running after {limit} s:\n{status}\n{self.log[-4000:]}"
+            ) from None
 
     def assert_ends(self, code=0, logged="", limit=LIMIT_SECONDS):
-        """Checks that the node ends with this exit code, and that its log matches `logged`."""
-        assert self.end(limit) == code, f"{self.name} ended with {self.process.returncode}:\n{self.log[-4000:]}"
+        """Checks that the node exits with `code`, and that its log matches the regular expression `logged`."""
+        assert self.end(limit) == code, f"{self.name} exited with {self.process.returncode}:\n{self.log[-4000:]}"
         self.await_log(logged)
 
     def await_log(self, pattern, limit=LIMIT_SECONDS):
@@ -132,20 +153,22 @@ class Node:
             has_ended = self.process.poll() is not None
             match = re.search(pattern, self.log)
             if has_ended and not match:
-                raise AssertionError(f"{self.name} never said {pattern}:\n{self.log}")
+                raise AssertionError(f"{self.name} exited without logging {pattern}:\n{self.log}")
             return match
 
-        return wait_until(poll, f"{self.name} says {pattern}", limit)
+        return wait_until(poll, f"{self.name} logs {pattern}", limit)
 
     def report(self):
+        """Returns the parsed report.json that the node wrote."""
         return json.loads((self.out / "report.json").read_text())
 
     def digest(self):
+        """Returns the digest of the final state, from report.json."""
         return self.report()["result"]["state_digest"]
 
 
 class SwarmTest(unittest.TestCase):
-    """A test with its own temporary directory. The nodes that it starts are killed when it ends."""
+    """Base class that gives each test a temporary `directory`, and kills the test's nodes when it ends."""
 
     def setUp(self):
         self.directory = pathlib.Path(tempfile.mkdtemp(prefix="hogwild-e2e-"))
@@ -154,6 +177,7 @@ class SwarmTest(unittest.TestCase):
         self.addCleanup(self.kill_nodes)
 
     def kill_nodes(self):
+        """Kills all nodes that the test has started, and waits for them to exit."""
         for node in self.nodes:
             node.process.kill()
             node.process.wait()
@@ -175,7 +199,7 @@ class SwarmTest(unittest.TestCase):
         return certificate, key
 
     def as_nobody(self):
-        """Returns a command that runs the program as another user."""
+        """Returns a command that runs a copy of the program as the user `nobody`."""
         self.directory.chmod(0o755)
         return [
             "setpriv",
@@ -197,7 +221,7 @@ class SwarmTest(unittest.TestCase):
         return process
 
     def launch(self, name, *arguments, **options):
-        """Starts a node without waiting for it. It gets its own files, even if an earlier node had its name."""
+        """Starts a node without waiting for it. If a name is reused, the new node gets a new output directory."""
         is_taken = any(node.name == name for node in self.nodes)
         self.nodes.append(
             Node(name, self.directory / (f"{name}.{len(self.nodes)}" if is_taken else name), arguments, **options)
@@ -205,16 +229,17 @@ class SwarmTest(unittest.TestCase):
         return self.nodes[-1]
 
     def start(self, name, *arguments, **options):
+        """Starts a node, and waits until it listens."""
         return self.launch(name, *arguments, **options).await_started()
 
     def start_finished(self, *arguments, data=DATA):
-        """Starts a node that serves the result of a short run."""
+        """Starts a node, waits until it has finished a short run, and leaves it serving the result."""
         node = self.start("node-1", *data, "--epochs", 2, "--on-finish", "serve", *arguments)
         node.await_finished()
         return node
 
     def start_together(self, *arguments_per_node):
-        """Starts node-1, node-2, ..., which join through the first one and wait for each other."""
+        """Starts one node per argument list: node-1, node-2, ... They join through node-1 and wait for each other."""
         nodes = []
         for number, arguments in enumerate(arguments_per_node, 1):
             join = ["--join", nodes[0].gossip] if nodes else []
@@ -222,17 +247,22 @@ class SwarmTest(unittest.TestCase):
         return nodes
 
     def start_swarm(self, count, *arguments, data=DATA):
+        """Starts a cluster of `count` nodes with identical arguments, and returns the nodes."""
         return self.start_together(*[[*data, *arguments]] * count)
 
     def start_idle(self, count, *arguments):
-        """Starts members without a run, and waits until all know each other."""
+        """Starts a cluster of `count` idle nodes, waits until they all see each other, and returns them."""
         nodes = self.start_swarm(count, *IDLE, *arguments, data=())
         for node in nodes:
             node.await_alive(count)
         return nodes
 
     def assert_same_result(self, nodes, accuracy=0.85, silent=()):
-        """Checks that all nodes end with the same state and model. Only `silent` nodes may be reported as unreached."""
+        """Checks that all nodes exit with 0 and have identical states and models. Returns the first node's report.
+
+        The test accuracy must be at least `accuracy`, unless that is None. Only the nodes in `silent` may be reported
+        as unreached.
+        """
         for node in nodes:
             node.assert_ends()
         reports = [node.report() for node in nodes]

@@ -1,5 +1,5 @@
-// A program of another version, for tests of upgrades: linked in the place of
-// daemon/os/version.cpp.in.in and daemon/os/protocol_version.cpp.
+// Reports a different version, for the upgrade tests. hogwild-other-version links this file
+// instead of daemon/os/version.cpp.in and daemon/os/protocol_version.cpp.
 #include <cstdlib>
 
 #include "daemon/os/version.hpp"

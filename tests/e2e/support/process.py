@@ -1,4 +1,4 @@
-"""Paths, time limits, and functions that run the program under test."""
+"""Paths, timeouts, and functions that run the program under test."""
 
 import json
 import os
@@ -14,9 +14,9 @@ HOGWILD = pathlib.Path(os.environ.get("E2E_HOGWILD", REPOSITORY / "build" / "dae
 REAL_DATA = pathlib.Path(os.environ.get("E2E_DATA", "."))  # the folder of the data sets that `real_data` tests read
 NOBODY = 65534
 SIGKILL, SIGTERM, SIGINT, SIGHUP = signal.SIGKILL, signal.SIGTERM, signal.SIGINT, signal.SIGHUP
-AT_ONCE = 2  # seconds for an action that waits for nothing
-LIMIT_SECONDS = 60  # the default limit of one wait
-TIME_FACTOR = float(os.environ.get("E2E_TIME_FACTOR", "1"))  # multiplies every time limit, for slow machines
+AT_ONCE = 2  # timeout in seconds for an action that should be immediate
+LIMIT_SECONDS = 60  # the default timeout of a wait
+TIME_FACTOR = float(os.environ.get("E2E_TIME_FACTOR", "1"))  # multiplies every timeout, for slow machines
 
 # Nodes store their tokens here, so the tokens of killed nodes are removed too.
 RUNTIME = tempfile.TemporaryDirectory(prefix="hogwild-e2e-runtime-")
@@ -29,6 +29,7 @@ os.environ["PATH"] = f"{RUNTIME.name}/bin:{os.environ['PATH']}:/usr/sbin:/sbin"
 ANY_PORTS = ("--gossip", "127.0.0.1:0", "--http", "127.0.0.1:0")
 IDLE = ("--mode", "idle", "--log-level", 2)
 ENDLESS = ("--rate", 4000, "--max-time", "10m")  # needs little CPU, and lasts until the test ends it
+# The files that a node writes to its output directory, sorted by name.
 FILES = [
     "all_logs.txt",
     "filtered_logs.txt",
@@ -43,7 +44,7 @@ FILES = [
 
 
 def scaled(seconds):
-    """Returns a time limit multiplied by E2E_TIME_FACTOR. Helpers with a `limit` parameter apply this themselves."""
+    """Returns a timeout multiplied by E2E_TIME_FACTOR. Helpers with a `limit` parameter apply this themselves."""
     return seconds * TIME_FACTOR
 
 
@@ -70,12 +71,12 @@ def wait_until(condition, description, limit=LIMIT_SECONDS):
         if value:
             return value
         if time.monotonic() > deadline:
-            raise AssertionError(f"not within {scaled(limit)} s: {description}")
+            raise AssertionError(f"timed out after {scaled(limit)} s waiting for: {description}")
         time.sleep(0.02)
 
 
 def run(*arguments, limit=LIMIT_SECONDS, **options):
-    """Runs `hogwild ARGUMENTS...` to its end."""
+    """Runs `hogwild ARGUMENTS...`, and returns the CompletedProcess with the captured output."""
     defaults = {
         "env": clean_environment(),
         "text": True,
@@ -87,16 +88,16 @@ def run(*arguments, limit=LIMIT_SECONDS, **options):
 
 
 def hogwild(*arguments, code=0, **options):
-    """Like run(), and checks the exit code."""
+    """Runs `hogwild ARGUMENTS...`, checks that it exits with `code`, and returns the CompletedProcess."""
     completed = run(*arguments, **options)
     assert completed.returncode == code, (
-        f"{arguments} ended with {completed.returncode}:\n{completed.stdout}{completed.stderr}"
+        f"{arguments} exited with {completed.returncode}:\n{completed.stdout}{completed.stderr}"
     )
     return completed
 
 
 def trained(*arguments):
-    """Returns the report of `hogwild train ARGUMENTS...`."""
+    """Runs `hogwild train ARGUMENTS...`, and returns its parsed JSON report."""
     return json.loads(hogwild("train", *arguments, "--report", "-").stdout)
 
 
@@ -116,7 +117,7 @@ def shell(command):
 
 
 def synthetic_rows(count, part="train"):
-    """Returns `count` lines of svmlight text."""
+    """Returns `count` lines of svmlight text from the "train" or "test" split of synth:rcv1."""
     return hogwild("data", "synth", f"synth:rcv1?n={count}&part={part}").stdout.splitlines(keepends=True)
 
 
@@ -142,4 +143,5 @@ def free_port():
 
 
 def connect(address):
+    """Opens a TCP connection to "HOST:PORT"."""
     return socket.create_connection(address.rsplit(":", 1), timeout=scaled(LIMIT_SECONDS))

@@ -1,5 +1,5 @@
-// A wall clock that is ahead by as many seconds as the file E2E_CLOCK says, for LD_PRELOAD.
-// (libfaketime also changes timers that should run by the steady clock, and then some never fire.)
+// An LD_PRELOAD library that shifts the wall clock by the seconds in the file named by E2E_CLOCK.
+// libfaketime does not work here: it also shifts steady-clock timers, so some never fire.
 #define _GNU_SOURCE
 #include <stdio.h>
 #include <stdlib.h>

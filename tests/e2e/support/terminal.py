@@ -1,4 +1,4 @@
-"""A program on a terminal of its own, for tests of what people see."""
+"""Runs a program on a pseudo-terminal, to test its interactive output."""
 
 import contextlib
 import fcntl
@@ -15,7 +15,7 @@ from .process import clean_environment, scaled, wait_until
 
 
 class Terminal:
-    """A process whose standard output and error are a terminal of that size; read from all the time."""
+    """A process whose standard output and error go to a pseudo-terminal. Leaving the context kills the process."""
 
     def __init__(self, arguments, columns=80, rows=24, **environment):
         master, terminal = pty.openpty()
@@ -41,7 +41,7 @@ class Terminal:
         os.close(self._master)
 
     def read(self):
-        """All that it has written so far."""
+        """Returns all output so far, without blocking."""
         with contextlib.suppress(OSError):  # EIO: the other side is closed
             while select.select([self._master], [], [], 0)[0]:
                 chunk = os.read(self._master, 65536)
@@ -51,20 +51,21 @@ class Terminal:
         return self._bytes.decode(errors="replace").replace("\r\n", "\n")
 
     def await_text(self, pattern, limit=30):
+        """Waits until the output matches the regular expression `pattern`, and returns the match."""
         return wait_until(
             lambda: re.search(pattern, self.read()), f"{pattern!r} on the terminal:\n{self.read()}", limit
         )
 
     def end(self, limit=30):
-        """The exit code."""
+        """Waits for the process to exit, and returns its exit code."""
         deadline = time.monotonic() + scaled(limit)
         while self.process.poll() is None and time.monotonic() < deadline:
-            self.read()  # or it waits for room
+            self.read()  # otherwise the process blocks on a full terminal buffer
             time.sleep(0.01)
         self.read()
         return self.process.wait(1)
 
 
 def strip_ansi_escapes(text):
-    """What would be left on paper: without what moves the cursor or colours."""
+    """Returns `text` without the escape sequences that move the cursor or set colours."""
     return re.sub(r"\x1b\[[0-9;?]*[A-Za-z]", "", text)

@@ -3,17 +3,22 @@
 import http.server
 import threading
 
+# The files that are uploaded without --upload-model.
 SENT_FILES = [
     "filtered_logs.txt",
     "report.html",
     "report.json",
     "train_stats.csv",
     "val_stats.csv",
-]  # without --upload-model
+]
 
 
 class Target(http.server.ThreadingHTTPServer):
-    """Keeps what is PUT, after `faults`: one per request, a status or "stall"."""
+    """An upload server on a free loopback port. It keeps each file in `stored`, and each path in `requests`.
+
+    Each of the first requests consumes one entry of `faults`. An entry is either an HTTP error status, or "stall",
+    which sets `stalled` and blocks until `released` is set. `tls` is an optional ssl.SSLContext.
+    """
 
     daemon_threads = True
 
@@ -34,6 +39,8 @@ class Target(http.server.ThreadingHTTPServer):
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
+    """Stores the body of a PUT request and responds with a link to it, or injects the next fault."""
+
     def do_PUT(self):
         self.server.requests.append(self.path)
         fault = self.server.faults.pop(0) if self.server.faults else None

@@ -1,4 +1,4 @@
-"""The example data of run.sh. tests/run.sh unpacks them, so that no test has to download them."""
+"""Locates WordNet, the example data of run.sh. tests/run.sh unpacks it, so that no test has to download it."""
 
 import pathlib
 import unittest

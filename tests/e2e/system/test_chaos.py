@@ -1,6 +1,6 @@
-"""A storm: nodes are killed, stopped, restarted, sent away and joined by a seeded script while they train.
+"""Chaos test: a seeded script kills, pauses, restarts, removes and adds nodes during training.
 
-    E2E_STORM_SEED=7 sh tests/run.sh long -- -k LongStorm
+    E2E_STORM_SEED=7 sh tests/run.sh long -- -k LongChaos
 
 At the end, all remaining nodes must hold the same state and model.
 """
@@ -20,24 +20,24 @@ class Chaos(SwarmTest):
 
     def run_chaos(self, *mode):
         rng = random.Random(self.seed)
-        print(f"storm: E2E_STORM_SEED={self.seed}", flush=True)
-        train = self.directory / "train.hwd"  # of text, so that joiners must fetch it
+        print(f"chaos: E2E_STORM_SEED={self.seed}", flush=True)
+        train = self.directory / "train.hwd"  # converted from text, so that joiners must fetch it
         hogwild("data", "convert", self.write("train.svm", synthetic_rows(20000)), train)
         options = ["--rate", "5000", *mode]
         initial_options = ["--train", train, "--test", TEST, "--expect", 2, "--max-time", "3600s"]
         members = [self.start("node-0", *initial_options, *options)]
 
         def join(name=None):
-            # Two, since one may be killed before it has answered.
+            # Join through two nodes, because one may be killed before it responds.
             running = [node for node in members if node not in paused]
             join_options = [
                 argument for node in rng.sample(running, min(2, len(running))) for argument in ["--join", node.gossip]
             ]
-            # Half of them come with nothing but a peer.
+            # Half of the joiners start without data.
             data = initial_options if rng.random() < 0.5 else []
             members.append(self.start(name or f"node-{len(self.nodes)}", *join_options, *data, *options))
 
-        paused = {}  # node: when it goes on
+        paused = {}  # maps each paused node to the time at which it resumes
         ever_paused = set()
         while len(members) < self.size:
             join()
@@ -68,9 +68,9 @@ class Chaos(SwarmTest):
         for node in paused:
             node.signal(signal.SIGCONT)
         for node in members:
-            node.await_status(lambda status: status["run"]["id"] is not None, "in the run")
+            node.await_status(lambda status: status["run"]["id"] is not None, "the node has joined the run")
         self.assertEqual(members[0].request("/v1/stop?reason=calm", method="POST")[0], 202)
-        # A node that is killed before it has answered again cannot be told from one that is cut off.
+        # A paused node that is killed before it responds again is indistinguishable from a partitioned node.
         report = self.assert_same_result(members, accuracy=0.8, silent=ever_paused - set(members))
         self.assertEqual(report["result"]["stop_reason"], "calm")
 

@@ -1,4 +1,4 @@
-"""Where members are: names with several addresses, names that work later, addresses behind a router, IPv6."""
+"""Addressing: host names with several or late addresses, NAT, IPv6, and the default ports."""
 
 import re
 import socket
@@ -34,12 +34,12 @@ A, AAAA = 1, 28
 
 
 class CachingDnsServer(threading.Thread):
-    """A DNS server that remembers for long that a name was missing. `records` has the addresses of each name."""
+    """A DNS server with negative caching. `records` maps the first label of each name to its addresses."""
 
     def __init__(self, test, address, records):
         super().__init__(daemon=True)
         self.records = records
-        self.missing = {}  # when it forgets that (*labels, type) was missing
+        self.missing = {}  # maps (*labels, type) to the expiry time of its negative cache entry
         is_v6 = ":" in address
         self._kind, self._family = (AAAA, socket.AF_INET6) if is_v6 else (A, socket.AF_INET)
         self._socket = socket.socket(self._family, socket.SOCK_DGRAM)
@@ -96,7 +96,7 @@ class Hosts(PrivateNetworkTestBase):
         other.await_alive(2)
         time.sleep(1)
         alone.await_alive(1, limit=0)
-        self.write_hosts_file("127.0.0.9", "127.0.0.1")  # nobody is at the first
+        self.write_hosts_file("127.0.0.9", "127.0.0.1")  # nothing listens on the first address
         for node in [far, alone, near, other]:
             node.await_alive(4)
 
@@ -107,7 +107,7 @@ class Hosts(PrivateNetworkTestBase):
 
 
 class Pods(PrivateNetworkTestBase):
-    """Nodes that find each other by the names of manifests/."""
+    """Nodes that discover each other through the DNS names in manifests/."""
 
     seeds = re.search(r"HOGWILD_JOIN: (\S+)", (REPOSITORY / "manifests/base/settings.yaml").read_text()).group(1)
 
@@ -115,7 +115,7 @@ class Pods(PrivateNetworkTestBase):
     @pytest.mark.timing
     def test_pods_find_each_other_quickly_despite_negative_dns_caching(self):
         addresses = ["127.0.0.11", "127.0.0.12", "127.0.0.13"]
-        # As kube-proxy does it: the Service has an address that no pod has.
+        # Imitate kube-proxy: the Service has a virtual address that belongs to no pod.
         shell("ip route add 10.96.0.0/16 dev lo src 127.0.0.1")
         shell(
             f"iptables -t nat -A OUTPUT -d 10.96.0.1 -p tcp --dport 7420 -j DNAT --to-destination {addresses[0]}:7420"
@@ -135,7 +135,9 @@ class Pods(PrivateNetworkTestBase):
             )
             for number, address in enumerate(addresses)
         ]
-        wait_until(lambda: any("hogwild-gossip" in question for question in list(dns.missing)), "a pod asks too early")
+        wait_until(
+            lambda: any("hogwild-gossip" in question for question in list(dns.missing)), "a failed lookup is cached"
+        )
         dns.records["hogwild-gossip"] = addresses
         for pod in pods:
             pod.await_alive(3, limit=5)
@@ -152,7 +154,7 @@ class Pods(PrivateNetworkTestBase):
         self.assertNotIn("join_fails", pod.log)
 
     def test_nodes_find_each_other_by_name_on_an_ipv6_only_network(self):
-        """As docs/kubernetes.md sets it up. In one network they cannot all have the same port."""
+        """Follows docs/kubernetes.md, except that the nodes share a network namespace and so need different ports."""
         addresses = ["fd00::1", "fd00::2", "fd00::3"]
         for address in addresses:
             shell(f"ip address add {address}/128 dev lo")
@@ -179,7 +181,7 @@ class Pods(PrivateNetworkTestBase):
                 3,
             )
             self.assertEqual(node.gossip, f"[{address}]:{7420 + 2 * number}")
-            if number == 0:  # it waits for the others
+            if number == 0:  # the first node is still waiting for the others
                 hogwild("status", "hogwild-http")
         self.assert_same_result(self.nodes)
 
@@ -192,7 +194,7 @@ class Addresses(PrivateNetworkTestBase):
             shell(
                 f"iptables -t nat -A OUTPUT -d 127.0.0.9 -p {protocol} --dport 9000 -j DNAT --to-destination 127.0.0.1:7420"
             )
-        shell("iptables -t mangle -A OUTPUT -d 127.0.0.9 -p udp --dport 9000")  # only counts
+        shell("iptables -t mangle -A OUTPUT -d 127.0.0.9 -p udp --dport 9000")  # this rule only counts packets
         common = [*DATA, "--epochs", 3, "--log-level", 2]
         nodes = self.start_together([*common, "--gossip", "127.0.0.1:7420", "--advertise", "127.0.0.9:9000"], common)
         self.assert_same_result(nodes)
@@ -220,7 +222,7 @@ class Addresses(PrivateNetworkTestBase):
         self.assertEqual([first.gossip, second.gossip], ["10.9.0.1:7420", "10.9.0.1:7422"])
 
     def test_a_node_whose_seed_is_itself_starts_training(self):
-        """The only pod of a set finds itself behind the first name that it is to join through."""
+        """This happens to the only pod of a StatefulSet, whose first --join name resolves to the pod itself."""
         node = self.start(
             "node", "--gossip", "127.0.0.1:7420", "--join", "127.0.0.1:7420,127.0.0.1:9", *DATA, "--on-finish", "serve"
         )
@@ -230,14 +232,14 @@ class Addresses(PrivateNetworkTestBase):
 
 
 class DefaultPorts(PrivateNetworkTestBase):
-    """Commands without an address, and nodes of yesterday beside those of today."""
+    """Client commands without an address, and several runs that compete for the default ports."""
 
     def start_on_port(self, name, http, *arguments):
         return self.start(name, "--gossip", f"127.0.0.1:{http - 1}", "--http", f"127.0.0.1:{http}", *DATA, *arguments)
 
     def test_a_joiner_that_starts_first_leaves_the_default_ports_to_its_seed(self):
         joiner = self.spawn("node", "--name", "b", "--join", "localhost", cwd=self.directory)
-        wait_until(lambda: run("status").returncode == 0, "the joiner has its ports")
+        wait_until(lambda: run("status").returncode == 0, "the joiner is listening")
         hogwild("node", "--name", "a", "--train", TRAIN, "--expect", 2, "--epochs", 1, cwd=self.directory)
         self.assertEqual(joiner.wait(LIMIT_SECONDS), 0)
 
@@ -252,7 +254,7 @@ class DefaultPorts(PrivateNetworkTestBase):
         first.end()
         self.assertRegex(run("status").stdout, r"node\.name +node-2")
         self.assertIn("node-3", run("members").stdout)
-        hogwild("leave", code=1)  # of 7421, and of no other node
+        hogwild("leave", code=1)  # `leave` tries only port 7421
         hogwild("stop")
         self.assert_same_result(rest, accuracy=None)
 

@@ -1,4 +1,4 @@
-"""Text that is larger than the memory: converted, trained on, and described."""
+"""`data convert`, `data info`, `train` and `predict` on data that does not fit in memory."""
 
 import contextlib
 import json
@@ -21,7 +21,7 @@ class OutOfCore(SwarmTest):
         )
 
     def run_with_memory_limit(self, *arguments, code=0, **environment):
-        """With less memory than the rows take, which is 37 MiB."""
+        """Runs the program in a cgroup that leaves too little memory for the 37 MiB of rows."""
         with memory_limit(60 * MEBIBYTE) as enter:
             return hogwild(
                 *arguments,
@@ -53,9 +53,8 @@ class OutOfCore(SwarmTest):
             self.assertRegex(completed.stderr, r"needs? .*\d+ MiB.*, and \d+ MiB are available")
 
     def test_too_many_weights_are_refused_early_with_the_needed_and_available_memory(self):
-        rows = self.write(
-            "wide.svm", [f"{i % 1500} {i % 1500 + 1}:1 {i % 1500 + 1501}:1\n" for i in range(3000)]
-        )  # 1,500 classes
+        # These rows have 1,500 classes.
+        rows = self.write("wide.svm", [f"{i % 1500} {i % 1500 + 1}:1 {i % 1500 + 1501}:1\n" for i in range(3000)])
         self.assertRegex(
             self.run_with_memory_limit("train", rows, "--threads", 1, code=1).stderr,
             r"needs \d+ MiB of memory, and \d\d MiB are available",
@@ -93,7 +92,7 @@ class OutOfCore(SwarmTest):
             ["train", "--train", self.data + "all.svm"],
             ["train", "--train", self.data + "part-*.svm.gz"],
         ]:
-            completed = self.run_with_memory_limit(*arguments, TMPDIR="/proc", code=1)  # which has no room
+            completed = self.run_with_memory_limit(*arguments, TMPDIR="/proc", code=1)  # /proc has no free space
             self.assertRegex(completed.stderr, r"take about [34]\d MiB, and 1\d MiB of memory are available for them")
             self.assertRegex(completed.stderr, r"spilling them needs [678]\d MiB on disk, and /proc has 0 MiB")
 
@@ -101,7 +100,7 @@ class OutOfCore(SwarmTest):
         with memory_limit(60 * MEBIBYTE) as enter:
             process = self.spawn("data", "convert", "-", self.directory / "t.hwd", text=False, preexec_fn=enter)
             with open(self.data + "all.svm", "rb") as text, contextlib.suppress(BrokenPipeError), process.stdin as pipe:
-                pipe.write(text.read(60 * MEBIBYTE))  # returns when nearly all of it was taken
+                pipe.write(text.read(60 * MEBIBYTE))  # returns once nearly all of it has been read
                 process.kill()
             self.assertEqual(process.wait(scaled(60)), -9)
         self.assertEqual(os.listdir(self.directory), [])

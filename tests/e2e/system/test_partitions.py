@@ -1,4 +1,4 @@
-"""Several hosts: network namespaces with loss, cuts and partitions, under a key and with every core busy training."""
+"""Encrypted clusters on simulated hosts (network namespaces), with packet loss, broken links and partitions."""
 
 import json
 import os
@@ -52,6 +52,7 @@ class SeveralHosts(SwarmTest):
         return json.loads(status)["cluster"]["members"] if status else {}
 
     def await_counts(self, hosts, limit, **wanted):
+        """Waits until each host reports the `wanted` member counts, and returns the elapsed seconds."""
         start = time.monotonic()
         for host in hosts:
             wait_until(
@@ -60,9 +61,9 @@ class SeveralHosts(SwarmTest):
         return time.monotonic() - start
 
     def await_same_result(self, limit):
-        """The results of all hosts, which have one state."""
+        """Waits for the reports of all hosts, checks that their digests match, and returns the results."""
         reports = [node.out / "report.json" for node in self.nodes]
-        wait_until(lambda: all(report.exists() for report in reports), "all have ended", limit)
+        wait_until(lambda: all(report.exists() for report in reports), "all reports are written", limit)
         results = [json.loads(report.read_text())["result"] for report in reports]
         self.assertEqual(len({result["state_digest"] for result in results}), 1)
         return results
@@ -73,7 +74,7 @@ class SeveralHosts(SwarmTest):
 
     @pytest.mark.timing
     def test_packet_loss_under_full_cpu_load_causes_no_false_failures(self):
-        # 20 threads on the machine's cores; 25 % of what leaves each host is lost.
+        # 20 threads compete for the machine's cores, and each host loses 25 % of its outgoing packets.
         self.start_hosts(
             "--train", TRAIN, "--threads", "4", "--max-time", "60s", "--expect", HOSTS, "--on-finish", "serve"
         )
@@ -86,7 +87,7 @@ class SeveralHosts(SwarmTest):
 
     @pytest.mark.timing
     def test_a_broken_link_causes_no_false_failures_and_delays_neither_rounds_nor_termination(self):
-        # The first host coordinates and ends the run. From then on nothing passes between it and the second one.
+        # Host 1 is the coordinator and ends the run. Its link to host 2 is cut once the cluster has formed.
         self.start_hosts("--mode", "sync", "--train", TRAIN, "--expect", HOSTS, "--rate", 2000, "--max-time", "12s")
         self.netlab("partition 1 2")
         results = self.await_same_result(limit=12 + 8)
@@ -96,7 +97,7 @@ class SeveralHosts(SwarmTest):
 
     @pytest.mark.timing
     def test_an_mtu_black_hole_does_not_slow_training(self):
-        # Nothing says that the packets are gone, as behind a tunnel whose routers are silent.
+        # Large packets are dropped without an ICMP error, as in a misconfigured tunnel.
         for host in ALL:
             self.netlab(f"exec {host} iptables -A INPUT -i eth0 -m length --length 1281:65535 -j DROP")
         self.start_hosts(
@@ -107,7 +108,7 @@ class SeveralHosts(SwarmTest):
 
     @pytest.mark.timing
     def test_slow_links_lose_no_work(self):
-        # Full of news at their own speed the nodes would send a hundred times what passes.
+        # Without congestion control, the nodes would send a hundred times the link's capacity.
         self.netlab("rate all 5mbit")
         self.start_hosts(
             "--train", TRAIN, "--threads", 1, "--expect", HOSTS, "--max-time", "5s", "--on-finish", "serve"
@@ -121,7 +122,7 @@ class SeveralHosts(SwarmTest):
         self.start_hosts("--mode", "idle")
         self.netlab("exec 5 ip address delete 10.77.0.5/24 dev eth0")
         self.netlab("exec 5 ip address add 10.77.0.105/24 dev eth0")
-        # The process cannot be reached where it said it was; it, too, sees that it is alone.
+        # The node is no longer reachable at its advertised address.
         self.await_counts([1, 2, 3, 4], alive=4, dead=1, limit=30)
         self.start_on(5, "--mode", "idle", address="10.77.0.105", http="127.0.0.1:7521")
         self.await_counts([1, 2, 3, 4], alive=5, limit=15)
@@ -137,4 +138,4 @@ class SeveralHosts(SwarmTest):
         time.sleep(max(0.0, PARTITION_SECONDS - (time.monotonic() - start)))
         self.netlab("heal")
         seconds = self.await_counts(ALL, alive=HOSTS, limit=15)
-        self.assertLess(seconds, scaled(12))  # the dead are asked each 2 to 10 s
+        self.assertLess(seconds, scaled(12))  # dead members are probed every 2 to 10 s

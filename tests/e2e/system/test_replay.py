@@ -1,4 +1,4 @@
-"""A stranger without the key records the traffic of a sealed cluster and sends it again, with any source address."""
+"""Replay attacks: an attacker without the key records encrypted traffic and resends it from any source address."""
 
 import socket
 import struct
@@ -14,7 +14,7 @@ VICTIM = ("127.0.0.9", 22499)
 
 
 class Recorder(threading.Thread):
-    """All that passes on the loopback device: datagrams, and the first bytes of each TCP connection."""
+    """Captures loopback traffic: all UDP datagrams, and the first payload of each TCP connection in each direction."""
 
     def __init__(self):
         super().__init__(daemon=True)
@@ -33,7 +33,7 @@ class Recorder(threading.Thread):
             except TimeoutError:
                 continue
             if kind == socket.PACKET_OUTGOING:
-                continue  # it comes again as one that arrives
+                continue  # loopback delivers the same packet again as incoming
             inner = packet[(packet[0] & 15) * 4 :]
             ports = struct.unpack("!HH", inner[:4])
             if packet[9] == socket.IPPROTO_UDP:
@@ -48,7 +48,7 @@ class Recorder(threading.Thread):
 
 
 def send_spoofed(source, port, payload, raw_socket):
-    """Sends a datagram whose source address is a lie."""
+    """Sends a UDP datagram to a loopback `port`, with the spoofed (address, port) `source`."""
     udp = struct.pack("!HHHH", source[1], port, 8 + len(payload), 0) + payload
     ip_header = struct.pack(
         "!BBHHHBBH4s4s",
@@ -67,6 +67,7 @@ def send_spoofed(source, port, payload, raw_socket):
 
 
 def send_request(request, port):
+    """Sends `request` over TCP, and returns the complete response."""
     with socket.create_connection(("127.0.0.1", port), timeout=5) as connection:
         connection.sendall(request)
         return connection.makefile("rb").read()
@@ -75,7 +76,7 @@ def send_request(request, port):
 class Replay(SwarmTest):
     def setUp(self):
         super().setUp()
-        enter_own_network(self)  # nothing else is heard there
+        enter_own_network(self)  # so that the recorder sees no other traffic
         self.raw_socket = self.enterContext(socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW))
         self.recorder = Recorder()
         self.addCleanup(self.recorder.stop)
@@ -93,7 +94,7 @@ class Replay(SwarmTest):
         return nodes
 
     def recorded_gossip(self):
-        """What members said to each other by UDP."""
+        """Returns the recorded datagrams between members, as (source port, destination port, payload)."""
         return [datagram for datagram in self.recorder.datagrams if {*datagram[:2]} <= {PORT, PORT + 1, PORT + 2}]
 
     def test_no_member_responds_to_a_replayed_datagram(self):
@@ -127,7 +128,7 @@ class Replay(SwarmTest):
         old.end()
         recorded = [payload for source, _, payload in self.recorded_gossip() if source == PORT + 1]
         self.assertGreater(len(recorded), 3)
-        # The old address is silent, so that only recorded answers can come from it.
+        # Hold the old address without responding, so that only replayed messages come from it.
         with socket.socket() as stream, socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as datagrams:
             stream.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             stream.bind(("127.0.0.1", PORT + 1))

@@ -1,4 +1,4 @@
-"""Many nodes at full speed on this machine: the short form of the table in bench/README.md."""
+"""Many nodes at full speed on one machine. This is a short version of the benchmark in bench/README.md."""
 
 import subprocess
 import sys
@@ -13,7 +13,7 @@ from support.wordnet import needs_wordnet
 @pytest.mark.timing
 @pytest.mark.parametrize("arguments", [["--nodes", "2,64"], ["--nodes", "32", "--kill-half"]], ids=["all", "half"])
 def test_overloaded_nodes_end_with_one_good_model(arguments):
-    # The accuracy varies by 0.2 points from run to run. A model that overload has spoiled loses 7 or more.
+    # The accuracy varies by 0.2 points between runs. A model damaged by overload loses 7 points or more.
     command = [sys.executable, REPOSITORY / "bench/replicas.py", "--tolerance", "1", *arguments]
     environment = clean_environment(BINARY=str(HOGWILD))
     completed = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=600, check=False)

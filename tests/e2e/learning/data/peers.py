@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
-"""Makes peers.json: what scikit-learn's linear models get on the sets of sets.py. Needs scikit-learn.
+"""Writes peers.json, the scores of scikit-learn's linear models on the data sets in sets.py. Needs scikit-learn.
 
     python3 tests/e2e/learning/data/peers.py
 
-LinearSVC has the hinge loss and LogisticRegression its own, both with C = 1/(lambda*rows), hogwild's default lambda.
-Each is trained on the rows as they are and behind a StandardScaler. A figure is the accuracy on one split's test rows.
-Of numbers it is the RMSE of ordinary least squares: LinearRegression behind a StandardScaler, without which it drops tiny columns.
+Classification uses LinearSVC (hinge loss) and LogisticRegression, both with C = 1/(lambda*rows) for hogwild's default
+lambda. Each is trained with and without a StandardScaler. A score is the test accuracy of one split.
+
+Regression uses LinearRegression after a StandardScaler, without which it drops tiny columns. A score is the test RMSE.
 """
 
 import json
@@ -28,6 +29,7 @@ def make_classifier(loss, rows):
 
 
 def compute_accuracies(x, y, loss, is_scaled):
+    """Returns the test accuracy for each split."""
     scores = []
     for seed in range(sets.SPLITS):
         train, test = sets.split(len(x), seed)
@@ -40,6 +42,7 @@ def compute_accuracies(x, y, loss, is_scaled):
 
 
 def compute_rmses(x, y):
+    """Returns the test RMSE of ordinary least squares for each split."""
     scores = []
     for seed in range(sets.SPLITS):
         train, test = sets.split(len(x), seed)
@@ -50,7 +53,7 @@ def compute_rmses(x, y):
 
 
 def main():
-    warnings.simplefilter("ignore")  # some do not converge on rows as they are
+    warnings.simplefilter("ignore")  # some models do not converge on unscaled data
     results = {}
     for name, make in sets.CLASSIFICATION_SETS.items():
         x, y = make()

@@ -1,7 +1,7 @@
-"""Small sets as people have them, and how they are split: the same on every machine, without any package.
+"""Small, realistic data sets and their train/test splits. They are deterministic and need only the standard library.
 
-The three files are common knowledge (UCI: iris, wine, and the ten means of breast cancer in Wisconsin). The others are
-made, each around one habit of real columns: another unit, a constant, a year, a rare class.
+The three CSV files are from UCI: iris, wine, and the ten mean features of Wisconsin breast cancer. The other sets are
+generated, each with one trait of real data, such as mixed units, a constant column, a year or a rare class.
 """
 
 import csv
@@ -15,6 +15,7 @@ SPLITS = 20
 
 
 def load_csv(name):
+    """Returns (x, y) from a CSV file whose first column is the label."""
     with open(HERE / f"{name}.csv", encoding="ascii") as file:
         rows = [[float(value) for value in row] for row in list(csv.reader(file))[1:]]
     return [row[1:] for row in rows], [int(row[0]) for row in rows]
@@ -25,7 +26,7 @@ def normals(rng, count=5):
 
 
 def make_classification(name, make_row, rows=500, noise=0.8):
-    """Rows of row_of(random) -> (columns, score): the label says whether score and some noise are above 0."""
+    """Returns (x, y) from `make_row(rng) -> (features, score)`. The label is the sign of the score plus noise."""
     rng = random.Random(name)
     x, y = [], []
     for _ in range(rows):
@@ -36,7 +37,7 @@ def make_classification(name, make_row, rows=500, noise=0.8):
 
 
 def make_regression(name, make_row, centre, unit, rows=500, noise=0.8):
-    """The same, but each label is a number: the score and some noise, in that unit from that centre on."""
+    """Returns (x, y) from `make_row(rng) -> (features, score)`. The target is centre + unit * (score + noise)."""
     rng = random.Random(f"measured {name}")
     x, y = [], []
     for _ in range(rows):
@@ -47,7 +48,7 @@ def make_regression(name, make_row, centre, unit, rows=500, noise=0.8):
 
 
 def proline():
-    """The last column of wine from the others."""
+    """Returns the wine data with its last column, proline, as the target."""
     x, _ = load_csv("wine")
     return [row[:-1] for row in x], [row[-1] for row in x]
 
@@ -73,7 +74,7 @@ def scales(rng):
 
 
 def timestamps(rng):
-    """Seconds since 1970, and amounts that few rows have."""
+    """Returns a row with a Unix timestamp and an amount that is usually zero."""
     x, day = normals(rng, 4), rng.random()
     amount = rng.choice([0] * 30 + [1e6, 2e6])
     return [1.7e9 + 86400 * 365 * day, amount, *x], 2 * x[0] + x[1] + 3 * (day - 0.5)
@@ -85,7 +86,7 @@ def rare(rng):
 
 
 def census(rng):
-    """Numbers as they are, beside columns of zeros and ones."""
+    """Returns a row with unscaled numeric features and one-hot features."""
     age, hours = rng.randint(17, 80), max(1, round(rng.gauss(40, 12)))
     gain = rng.choice([0] * 11 + [rng.randint(100, 15000)])
     weight = rng.randint(20_000, 500_000)
@@ -100,31 +101,31 @@ def counts(rng):
 
 
 def correlated(rng):
-    """Columns that say nearly the same."""
+    """Returns a row with nearly collinear features."""
     x = normals(rng, 3)
     return [*x, *(value + 0.05 * rng.gauss(0, 1) for value in x), x[0] + x[1]], x[0] - x[1] + x[2]
 
 
 def heavy_tails(rng):
-    """Amounts: most are small, some are huge."""
+    """Returns a row of log-normal amounts: most are small, and a few are huge."""
     x = normals(rng, 6)
     return [math.exp(1.5 * value) for value in x], x[0] + x[1] - x[2]
 
 
 def coordinates(rng):
-    """Latitude and longitude in one town, and an area: most columns vary very little."""
+    """Returns a row with a latitude and longitude in one town, which vary very little, and an area."""
     x = normals(rng, 3)
     return [48.14 + 0.02 * x[0], 11.58 + 0.03 * x[1], 80 + 25 * x[2]], 2 * x[0] - x[1] + x[2]
 
 
 def durations(rng):
-    """A start and an end, of which only the difference matters."""
+    """Returns a row with a start and an end time, of which only the difference matters."""
     start, duration = rng.uniform(0, 1000), rng.gauss(0, 1)
     return [start, start + 100 + 25 * duration, *normals(rng, 2)], 2 * duration
 
 
 def wide(rng):
-    """More columns than rows; the few that matter are larger."""
+    """Returns a row with 200 features, more than the set has rows. The ten informative features are larger."""
     x = normals(rng, 200)
     return [*(3 * value for value in x[:10]), *x[10:]], sum(x[:5]) - sum(x[5:10])
 
@@ -174,14 +175,14 @@ REGRESSION_SETS = {
 
 
 def split(rows, seed):
-    """Indexes of rows to train and to test on: 7 and 3 of 10."""
+    """Returns the row indexes of a random 70/30 train/test split."""
     order = list(range(rows))
     random.Random(seed).shuffle(order)
     return order[: rows * 7 // 10], order[rows * 7 // 10 :]
 
 
 def write(path, x, y, rows):
-    """Those rows as svmlight text."""
+    """Writes the rows with the indexes `rows` as svmlight text."""
     with open(path, "w", encoding="ascii") as file:
         for row in rows:
             values = " ".join(f"{i}:{value!r}" for i, value in enumerate(x[row], start=1) if value)
@@ -189,5 +190,5 @@ def write(path, x, y, rows):
 
 
 def fingerprint(x, y):
-    """Names the rows: other ones would make peers.json say nothing."""
+    """Returns a hash of the data, which detects a stale peers.json."""
     return hashlib.sha256(repr((x, y)).encode()).hexdigest()[:16]
