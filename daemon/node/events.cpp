@@ -99,7 +99,7 @@ void Node::on_run_event(sgd::RunEvent& event) {
            {"hint", "start a member that has the data, with --train and --join"}});
       break;
     case Type::kShardLost:
-      log.warning("part_gone", {{"name", peer}, {"rows", event.detail}});
+      log.warning("shard_lost", {{"name", peer}, {"rows", event.detail}});
       break;
     case Type::kComputeStatistics:
       loader_.run_statistics_pass();
@@ -154,10 +154,10 @@ void Node::on_run_event(sgd::RunEvent& event) {
                                      {"hint", "this node follows without training"}});
       break;
     case Type::kLeaderBypassed:
-      log.warning("nominee_passed_over", {{"node", peer},
-                                          {"reason",
-                                           "the leader made no progress on evaluating, finishing "
-                                           "or uploading; this node takes over"}});
+      log.warning("leader_skipped", {{"node", peer},
+                                     {"reason",
+                                      "the leader made no progress on evaluating, finishing "
+                                      "or uploading; this node takes over"}});
       break;
     case Type::kWorkLost:
       log.warning("work_lost", {{"lost", event.detail}, {"reason", "fell behind"}});

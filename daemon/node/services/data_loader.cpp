@@ -173,7 +173,7 @@ void DataLoader::on_loaded(std::expected<TrainingData, DataFailure> loaded) {
     if (!model_fits) return reject_data(model_fits.error(), kBadData);
   }
   if (!loaded->feature_warning.text.empty()) {
-    context_.log.log_sensitive(LogLevel::kMinimal, "columns_unlike", "reason",
+    context_.log.log_sensitive(LogLevel::kMinimal, "features_badly_scaled", "reason",
                                loaded->feature_warning);
   }
   if (loaded->unknown_test_entries > 0) {
@@ -194,7 +194,7 @@ void DataLoader::run_statistics_pass() {
   const sgd::StatsAssignment share = context_.run().assigned_share();
   if (is_loading() || share.count == 0 || (data_->summary && data_->summary->assignment == share))
     return;
-  context_.log.event(LogLevel::kMembership, "surveying_text",
+  context_.log.event(LogLevel::kMembership, "statistics_pass_started",
                      {{"share", share.index + 1}, {"of", share.count}});
   start_loading(
       [listed = data_, share, learn = context_.options.learn](sgd::LoadProgress* progress) {
@@ -268,7 +268,7 @@ void DataLoader::lay_out_shard(const sgd::RunSpec& spec) {
         std::max<std::size_t>(context_.run().peers().size() + 1, spec.settings.expect);
     if (const auto reason = diagnose_split(spec.constants.segments, members); !reason.empty()) {
       context_.log.warning(
-          "shares_unlike",
+          "split_unbalanced",
           {{"reason", reason}, {"hint", "train on a cache, see hogwild data convert"}});
     }
     return start_loading([listed = data_, learn = merged_learn_options(spec),

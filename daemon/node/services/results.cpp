@@ -313,7 +313,7 @@ void RunResults::print_result() {
     context_.log.event(LogLevel::kMinimal, "advice", {{"hint", *advice}});
   }
   if (metrics.is_regression()) {
-    context_.log.event(LogLevel::kMinimal, "result_measures",
+    context_.log.event(LogLevel::kMinimal, "result_metrics",
                        {{"mae", metrics.regression.mae},
                         {"r2", metrics.regression.r2},
                         {"mean_rmse", metrics.regression.mean_rmse}});
@@ -324,7 +324,7 @@ void RunResults::print_result() {
     // These two metrics are not defined for every model.
     if (std::isfinite(metrics.roc_auc)) fields.push_back({"roc_auc", metrics.roc_auc});
     if (std::isfinite(metrics.log_loss)) fields.push_back({"log_loss", metrics.log_loss});
-    context_.log.event(LogLevel::kMinimal, "result_measures", fields);
+    context_.log.event(LogLevel::kMinimal, "result_metrics", fields);
   }
   if (run.spec()->constants.labels.is_multilabel) {
     context_.log.event(

@@ -112,7 +112,7 @@ class WithoutFailures(SwarmTest):
         ]
         for (t, updates, _), (next_t, next_updates, rate) in zip([[0, 0, 0], *points], points):
             self.assertAlmostEqual(rate * (next_t - t), next_updates - updates, delta=1)
-        metrics = re.search("event=result_measures .*", full_log)[0]
+        metrics = re.search("event=result_metrics .*", full_log)[0]
         self.assertIn("roc_auc=0.", metrics)
         self.assertNotIn("log_loss", metrics)  # a hinge model has no probabilities
 

@@ -94,7 +94,7 @@ class Shard(SwarmTest):
         self.assertEqual(
             first.await_status(lambda s: s["run"]["rows_missing"] == 3000, "a shard is missing")["run"]["rows"], 9000
         )
-        first.await_log("event=part_gone")
+        first.await_log("event=shard_lost")
         self.assertIn("hogwild_rows_missing 3000", first.text("/metrics"))
 
         # A replacement may have different rows if their features are known, and these are not. A node without --shard

@@ -111,14 +111,14 @@ class Split(SwarmTest):
         other = self.launch("other", "--train", text, "--join", first.gossip)
         other.assert_ends(4, "expected the same --split")
         self.assert_same_result([first, self.start("second", "--split", "--train", text, "--join", first.gossip)])
-        self.assertEqual(re.findall("event=surveying_text (.*)", first.log), ["share=1 of=2"])
+        self.assertEqual(re.findall("event=statistics_pass_started (.*)", first.log), ["share=1 of=2"])
         self.assertNotIn("seconds=-", first.log)
-        self.assertNotIn("shares_unlike", first.log)
+        self.assertNotIn("split_unbalanced", first.log)
 
     def test_few_files_that_are_sorted_by_label_get_a_warning(self):
         for is_negative in [True, False]:
             self.write(f"{is_negative}.gz", [row for row in ROWS[:1000] if row.startswith("-") == is_negative])
-        self.start_split(2, self.directory / "*.gz", "--epochs", 1)[0].await_log("shares_unlike.*sorted by label")
+        self.start_split(2, self.directory / "*.gz", "--epochs", 1)[0].await_log("split_unbalanced.*sorted by label")
 
     def test_equal_seeds_give_identical_states(self):
         text = self.write("rows.svm", ROWS[:3000])
