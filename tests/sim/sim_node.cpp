@@ -263,7 +263,7 @@ bool SimNode::check_progress() {
   }
   const sgd::RoundCommit& commit = run.rounds()->last_commit();
   require(commit.round >= progress_.round, "the round fell");
-  require(commit.number >= progress_.commit, "the number of the border fell");
+  require(commit.number >= progress_.commit, "the commit number decreased");
   progress_.commit = commit.number;
   return commit.round != std::exchange(progress_.round, commit.round);
 }
