@@ -224,7 +224,7 @@ class Guides(SwarmTest):
         self.environment.update(TRAIN="", TEST="")
         example = self.enterContext(Terminal(["sh", REPOSITORY / "run.sh", "async", "4", "1"], **self.environment))
         self.await_output(example, r"slowed down to 30 seconds.* async 4 1 \| cat")
-        self.await_output(example, r"[\r\n] +\d+\.\d+ +0\.[2-9]\d ")  # trained enough to classify a sentence
+        self.await_output(example, r"[\r\n] +\d+\.\d+ +[1-4]\.\d\d ")  # the model has seen every definition
         commands = dict(re.findall(r"(?m)^(\w+ \w+(?: node)?): +(.*?)\r?$", strip_ansi_escapes(example.read())))
         for title in ["Ask a node", "Classify text", "Add a node"]:
             self.run_command(commands[title].replace(str(HOGWILD.resolve()), "hogwild"))

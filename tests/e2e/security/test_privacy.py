@@ -6,7 +6,7 @@ In these tests, every column name, text value and class begins with MARK, so tha
 from support import SwarmTest, hogwild
 from support.upload_server import SENT_FILES, Target
 
-MARK = "zq"
+MARK = "zqxjk"  # Long enough not to occur by chance in the random names of temporary directories.
 
 
 def generate_csv(rows, amount="{}"):
