@@ -61,7 +61,7 @@ sgd_run_lib = static_library('hogwild_sgd_run',
     'run/messages/snapshot.cpp',
     'run/state/evaluator.cpp', 'run/state/peers.cpp', 'run/state/rounds.cpp', 'run/state/run_context.cpp',
     'run/state/settings_merge.cpp', 'run/state/timeouts.cpp', 'run/state/transfer.cpp',
-    'run/steps/anti_entropy.cpp', 'run/steps/bootstrap.cpp', 'run/steps/round_driver.cpp', 'run/steps/row_feeder.cpp',
+    'run/steps/anti_entropy.cpp', 'run/steps/bootstrap.cpp', 'run/steps/round_contributor.cpp', 'run/steps/row_feeder.cpp',
     'run/steps/send_window.cpp', 'run/steps/stop_rules.cpp', 'run/steps/termination.cpp',
     'run/run.cpp', 'run/run_join.cpp', 'run/run_transfer.cpp'),
   dependencies: sgd_job_dep, override_options: ['unity_size=30'])

@@ -169,7 +169,7 @@ void Node::on_run_event(sgd::RunEvent& event) {
            {"hint", "the same deltas gave different sums; this is a bug or a hardware fault"}});
       break;
     case Type::kRoundCommitted: {
-      const sgd::RoundSummary& round = run.round_driver().last_round();
+      const sgd::RoundSummary& round = run.round_contributor().last_round();
       backend_->observe_round_duration(round.seconds);
       log.event(LogLevel::kTraffic, "round",
                 {{"number", round.round},

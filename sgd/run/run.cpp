@@ -121,7 +121,7 @@ void Run::set_members(const std::vector<MemberView>& members, Instant now, RunOu
   }
   fetcher_.on_members_changed(now);
   if (!local_.peers.empty()) bootstrap_.allow_solo_start();
-  if (rounds()) run_->round_driver->on_members_changed(now);
+  if (rounds()) run_->round_contributor->on_members_changed(now);
   if (!change.joined.empty()) {
     send_heartbeat_to(change.joined, now, out);
     heartbeats_.last_change = now;  // that heartbeat may be lost, so keep the period short
@@ -164,13 +164,13 @@ FeedResult Run::feed(RowQueue& queue, Instant now) {
 void Run::flush(PendingDelta& pending, Instant now, RunOutbox& out) {
   if (phase() != Phase::kTraining) return;
   if (!rounds()) return run_->feeder.publish(pending, now, out);
-  run_->round_driver->contribute(pending, rounds()->last_commit().round + 1, now, out);
+  run_->round_contributor->contribute(pending, rounds()->last_commit().round + 1, now, out);
 }
 
 void Run::drive_round(PendingDelta& pending, RoundBarrier& barrier, bool can_send, Instant now,
                       RunOutbox& out) {
   if (rounds() && local_.is_training)
-    run_->round_driver->drive(pending, barrier, can_send, now, out);
+    run_->round_contributor->drive(pending, barrier, can_send, now, out);
 }
 
 void Run::on_workers_stopped(PendingDelta* pending, Instant now, RunOutbox& out) {
@@ -224,7 +224,7 @@ void Run::on_datagram(PeerId from, std::span<const std::byte> payload, Instant n
       break;
     case MessageType::kRound:
       if (!rounds() || !local_.peers.contains(from)) return;
-      return run_->round_driver->with_rounds(
+      return run_->round_contributor->with_rounds(
           now, out, [&](Rounds& rounds, RunOutbox& round_outbox) {
             if (!rounds.on_datagram(from, payload, now, round_outbox))
               local_.peers.record_rejection(from, Rejection::kBadMessage);
@@ -243,7 +243,7 @@ void Run::on_delta(PeerId from, std::span<const std::byte> payload, Instant now,
   if (!origin) return local_.peers.record_rejection(from, origin.error());
   if (*origin == 0) return;
   if (!rounds()) return run_->anti_entropy.send_requested_ack(*origin, out);
-  run_->round_driver->with_rounds(now, out, [&](Rounds& rounds, RunOutbox& round_outbox) {
+  run_->round_contributor->with_rounds(now, out, [&](Rounds& rounds, RunOutbox& round_outbox) {
     rounds.on_delta(*origin, now, round_outbox);
   });
 }
@@ -395,7 +395,7 @@ void Run::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, Run
   const bool is_first = !peer->has_heartbeat;
   const bool is_another_origin = peer->heartbeat.origin != heartbeat.origin;
   if (!local_.peers.record_heartbeat(from, heartbeat, now)) return;
-  if (is_another_origin && rounds()) run_->round_driver->on_members_changed(now);
+  if (is_another_origin && rounds()) run_->round_contributor->on_members_changed(now);
   if (is_first) send_heartbeat_to(std::array{from}, now, out);
   if (!run_) {  // the creation of a run may be waiting for this heartbeat
     const auto valid = bootstrap_.add_member_settings(from, heartbeat.explicit_settings);
@@ -451,7 +451,7 @@ void Run::on_tick(Instant now, RunOutbox& out) {
   pause_if_data_missing(now, out);
   if (run_) {
     run_->stop_rules.on_tick(now, out);
-    if (rounds()) run_->round_driver->on_tick(now, out);
+    if (rounds()) run_->round_contributor->on_tick(now, out);
     run_->termination.on_tick(fetcher_.is_fetching(TransferKind::kSnapshot), now, out);
     // A finished run is never abandoned.
     if (run_->phase == Phase::kDone) bootstrap_.clear_target_run();
@@ -479,8 +479,8 @@ void Run::on_tick(Instant now, RunOutbox& out) {
                                   fetcher_.next_deadline(now));
   if (!run_) return;
   local_.wake_at(run_->replica.next_repair_deadline());
-  if (rounds() && run_->round_driver->deadline() > now)
-    local_.wake_at(run_->round_driver->deadline());
+  if (rounds() && run_->round_contributor->deadline() > now)
+    local_.wake_at(run_->round_contributor->deadline());
 }
 
 }  // namespace hogwild::sgd

@@ -48,7 +48,7 @@
 #include "sgd/run/messages/bootstrap_message.hpp"
 #include "sgd/run/state/transfer.hpp"
 #include "sgd/run/steps/bootstrap.hpp"
-#include "sgd/run/steps/round_driver.hpp"
+#include "sgd/run/steps/round_contributor.hpp"
 #include "sgd/run/steps/termination.hpp"
 
 namespace hogwild::sgd {
@@ -172,7 +172,9 @@ class Run {
   [[nodiscard]] const Rounds* rounds() const { return run_ ? run_->rounds.get() : nullptr; }
   /// Returns the driver of the synchronous rounds, which has their statistics.
   /// REQUIRES: rounds() is not null.
-  [[nodiscard]] const RoundDriver& round_driver() const { return *run_->round_driver; }
+  [[nodiscard]] const RoundContributor& round_contributor() const {
+    return *run_->round_contributor;
+  }
   /// Returns the run's evaluations so far, oldest first. Empty if this member is in no run.
   [[nodiscard]] const std::vector<HistoryPoint>& history() const;
   /// Returns the earliest known order to stop training, or nullopt if there is none.
@@ -239,7 +241,7 @@ class Run {
     StopRules stop_rules{*this};
     AntiEntropy anti_entropy{*this};
     Termination termination{*this, stop_rules, anti_entropy, feeder};
-    std::optional<RoundDriver> round_driver{};  ///< Present exactly if `rounds` is.
+    std::optional<RoundContributor> round_contributor{};  ///< Present exactly if `rounds` is.
     /// Set if this member created the run. It is sent to the missing initial members.
     std::optional<BootstrapMessage> bootstrap_message{};
     Instant next_bootstrap_at{};

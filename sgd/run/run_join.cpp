@@ -48,8 +48,8 @@ void Run::enter_run(RunSpec spec, Instant now, double elapsed_s) {
   fetcher_.clear();
   run_ = std::make_unique<ActiveRun>(local_, std::move(spec), elapsed_s, now);
   if (rounds()) {
-    run_->round_driver.emplace(*run_, run_->feeder, run_->stop_rules, run_->anti_entropy);
-    run_->round_driver->on_members_changed(now);
+    run_->round_contributor.emplace(*run_, run_->feeder, run_->stop_rules, run_->anti_entropy);
+    run_->round_contributor->on_members_changed(now);
   }
   local_.schedule_heartbeat(now);
 }
@@ -84,7 +84,7 @@ void Run::try_create(Instant now, RunOutbox& out) {
   // Install the initial model before any delta is published. Other members get it in a snapshot.
   if (start) run_->replica.sums().install(*start);
   if (rounds()) {
-    run_->round_driver->with_rounds(now, out, [&](Rounds& rounds, RunOutbox& round_outbox) {
+    run_->round_contributor->with_rounds(now, out, [&](Rounds& rounds, RunOutbox& round_outbox) {
       rounds.create_run(now, round_outbox);
     });
   }
@@ -120,7 +120,7 @@ void Run::resume(Instant now, RunOutbox& out) {
   run_->evaluator.set_history(std::move(state.history), state.replica.sums.scalars, now);
   if (state.best_model) run_->evaluator.offer_best_model(std::move(*state.best_model));
   if (rounds()) {
-    run_->round_driver->with_rounds(now, out, [&](Rounds& rounds, RunOutbox& round_outbox) {
+    run_->round_contributor->with_rounds(now, out, [&](Rounds& rounds, RunOutbox& round_outbox) {
       rounds.resume(*state.commit, now, round_outbox);
     });
   }

@@ -185,7 +185,7 @@ Instant SimNode::next_deadline() const {
 void SimNode::step_training(Instant now, NodeOutbox& out) {
   SimSession& session = *session_;
   if (core.run().rounds() != nullptr) {
-    if (!session.barrier.is_running() && !core.run().round_driver().is_waiting_for_commit())
+    if (!session.barrier.is_running() && !core.run().round_contributor().is_waiting_for_commit())
       update_worker_control(now);
     core.call_run(now, out, &sgd::Run::drive_round, session.pending, session.barrier,
                   core.can_send(now));

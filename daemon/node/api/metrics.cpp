@@ -63,8 +63,8 @@ void NodeBackend::add_round_metrics(http::MetricsWriter& out) const {
   out.counter("hogwild_elections_total", "Coordinator elections that this node has seen.")
       .sample(counters.elections_total);
   out.counter("hogwild_sync_rounds_total", "Synchronous rounds, by outcome.")
-      .samples("outcome", {{"complete", rounds ? run.round_driver().complete_total() : 0},
-                           {"partial", rounds ? run.round_driver().partial_total() : 0}});
+      .samples("outcome", {{"complete", rounds ? run.round_contributor().complete_total() : 0},
+                           {"partial", rounds ? run.round_contributor().partial_total() : 0}});
   out.histogram("hogwild_sync_round_duration_seconds", "Durations of synchronous rounds.",
                 round_duration_);
   out.counter("hogwild_sync_stragglers_total", "Contributions that arrived after their round.")

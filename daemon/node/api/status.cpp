@@ -199,7 +199,7 @@ std::optional<http::RoundsInfo> NodeBackend::rounds_info() const {
   http::RoundsInfo info;
   info.members = rounds->last_commit().roster.size();
   info.member = rounds->is_member();
-  info.contributors = core.run().round_driver().last_round().contributors;
+  info.contributors = core.run().round_contributor().last_round().contributors;
   info.round_seconds = duration<double>(rounds->round_time()).count();
   info.elections_total = rounds->counters().elections_total;
   info.stragglers_total = rounds->counters().stragglers_total;

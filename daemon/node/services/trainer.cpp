@@ -121,7 +121,7 @@ void Trainer::update_worker_control(Instant now) {
 // The look-ahead changes only between rounds, so it is constant while the workers run.
 void Trainer::step_round(Instant now) {
   sgd::RoundBarrier& barrier = *session_->barrier;
-  if (!barrier.is_running() && !context_.run().round_driver().is_waiting_for_commit())
+  if (!barrier.is_running() && !context_.run().round_contributor().is_waiting_for_commit())
     update_worker_control(now);
   context_.core->call_run(now, context_.outbox, &sgd::Run::drive_round, session_->pending, barrier,
                           can_publish());

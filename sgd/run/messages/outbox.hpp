@@ -47,7 +47,7 @@ enum class RunEventType : std::uint8_t {
   kWorkLost,        ///< Some of this member's deltas are lost for good. `detail` says how many.
   /// `peer` has the same deltas but different sums, which means a bug or faulty hardware.
   kDigestMismatch,
-  kRoundCommitted,      ///< A synchronous round was committed; see RoundDriver::last_round().
+  kRoundCommitted,      ///< A synchronous round was committed; see RoundContributor::last_round().
   kCoordinatorChanged,  ///< `peer` now coordinates the rounds. `detail` is the reason.
   kCoordinatorLost,     ///< The rounds have no coordinator. `detail` is the reason.
   kOverflow,            ///< A gradient sum overflowed. `detail` names the feature.

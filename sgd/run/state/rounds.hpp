@@ -26,7 +26,7 @@ struct RoundOptions {
   std::chrono::nanoseconds round_time = std::chrono::milliseconds(20);
 };
 
-/// The state of the run and of this member that Rounds needs for its decisions. RoundDriver
+/// The state of the run and of this member that Rounds needs for its decisions. RoundContributor
 /// refreshes it on every tick and after every commit.
 struct RoundInputs {
   bool is_trainer = false;  ///< True if this member contributes to rounds.

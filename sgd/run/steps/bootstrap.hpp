@@ -10,7 +10,7 @@
 // During training:
 // * RowFeeder chooses the rows for the workers, and publishes their updates as deltas. Its
 //   SendWindow limits the unacknowledged rows of an asynchronous run.
-// * RoundDriver connects RowFeeder and the workers to Rounds in a synchronous run.
+// * RoundContributor connects RowFeeder and the workers to Rounds in a synchronous run.
 // * AntiEntropy requests lost deltas again, retransmits deltas, and falls back to snapshots.
 // * StopRules triggers evaluations, and orders the stop when a limit is reached.
 //

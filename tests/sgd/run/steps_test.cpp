@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/run/steps/round_driver.hpp"
+#include "sgd/run/steps/round_contributor.hpp"
 #include "sgd/run/steps/termination.hpp"
 #include "tests/sgd/run/toy_run.hpp"
 
@@ -179,7 +179,7 @@ BOOST_AUTO_TEST_CASE(the_leader_uploads_and_the_next_member_takes_over_only_if_n
 
 BOOST_AUTO_TEST_CASE(rounds_have_the_configured_number_of_updates_and_the_last_round_has_the_rest) {
   Cluster alone({.mode = "sync", .updates = 450, .broadcast_interval = {true, 200}});
-  RoundDriver driver(alone.run, alone.feeder, alone.stop_rules, alone.anti_entropy);
+  RoundContributor driver(alone.run, alone.feeder, alone.stop_rules, alone.anti_entropy);
   PendingDelta pending(alone.run.spec.layout());
   RoundBarrier barrier(1, [] {});
   alone.run.rounds->create_run(alone.now, alone.out);

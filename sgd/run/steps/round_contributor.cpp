@@ -1,4 +1,4 @@
-#include "sgd/run/steps/round_driver.hpp"
+#include "sgd/run/steps/round_contributor.hpp"
 
 #include <algorithm>
 #include <cmath>
@@ -16,7 +16,7 @@ constexpr double kInitialRowsPerSecond = 1e6;
 // so far. Late rounds add at most the rest of the run. If rounds do not wait for all members, half
 // of the contributions may arrive after the others have finished the run
 // (Rounds::is_round_expired).
-RoundDriver::BatchLimit RoundDriver::compute_batch_limit(Instant now) const {
+RoundContributor::BatchLimit RoundContributor::compute_batch_limit(Instant now) const {
   const std::size_t trainers = std::max<std::size_t>(1, feeder_.trainers(now).size());
   const auto nodes = static_cast<double>(trainers);
   const auto rows = static_cast<double>(run_.spec.trained_rows());
@@ -40,14 +40,14 @@ RoundDriver::BatchLimit RoundDriver::compute_batch_limit(Instant now) const {
 }
 
 // Further work on the same stale state would be added all at once when it is finally committed.
-bool RoundDriver::can_start() const {
+bool RoundContributor::can_start() const {
   const Rounds& rounds = *run_.rounds;
   return rounds.last_commit().has_started &&
          rounds.contributed_round() <= rounds.last_commit().round && !run_.has_uncommitted_work() &&
          rounds.is_member();
 }
 
-void RoundDriver::start_round(RoundBarrier& barrier, Instant now) {
+void RoundContributor::start_round(RoundBarrier& barrier, Instant now) {
   if (!can_start()) return;
   const Rounds& rounds = *run_.rounds;
   const std::uint64_t next = rounds.last_commit().round + 1;
@@ -69,7 +69,7 @@ void RoundDriver::start_round(RoundBarrier& barrier, Instant now) {
 }
 
 // Requeues the rows that the parked workers did not reach, and measures the workers' speed.
-void RoundDriver::collect(RoundBarrier& barrier, Instant now) {
+void RoundContributor::collect(RoundBarrier& barrier, Instant now) {
   const std::vector<RowRange> left = barrier.untrained_rows();
   feeder_.requeue(left);
   std::uint64_t done = active_->rows;
@@ -80,8 +80,8 @@ void RoundDriver::collect(RoundBarrier& barrier, Instant now) {
   }
 }
 
-void RoundDriver::drive(PendingDelta& pending, RoundBarrier& barrier, bool can_send, Instant now,
-                        RunOutbox& out) {
+void RoundContributor::drive(PendingDelta& pending, RoundBarrier& barrier, bool can_send,
+                             Instant now, RunOutbox& out) {
   const bool must_end =
       run_.local.leaving_since || run_.local.next_run || (run_.stop && !run_.is_reproducible());
   const bool is_over = now >= deadline() || must_end;
@@ -100,8 +100,8 @@ void RoundDriver::drive(PendingDelta& pending, RoundBarrier& barrier, bool can_s
   if (!must_end && !run_.stop) start_round(barrier, now);
 }
 
-void RoundDriver::contribute(PendingDelta& pending, std::uint64_t round, Instant now,
-                             RunOutbox& out) {
+void RoundContributor::contribute(PendingDelta& pending, std::uint64_t round, Instant now,
+                                  RunOutbox& out) {
   active_.reset();
   feeder_.publish(pending, now, out);
   with_rounds(now, out, [&](Rounds& rounds, RunOutbox& round_outbox) {
@@ -109,7 +109,7 @@ void RoundDriver::contribute(PendingDelta& pending, std::uint64_t round, Instant
   });
 }
 
-void RoundDriver::on_members_changed(Instant now) {
+void RoundContributor::on_members_changed(Instant now) {
   std::map<PeerId, OriginId> live;
   for (const auto& [id, peer] : run_.local.peers) {
     live.emplace(id, run_.local.peers.is_in_run(peer) ? peer.heartbeat.origin : 0);
@@ -117,7 +117,7 @@ void RoundDriver::on_members_changed(Instant now) {
   run_.rounds->set_live_members(std::move(live), now);
 }
 
-void RoundDriver::update_inputs(Instant now) {
+void RoundContributor::update_inputs(Instant now) {
   const auto initial_members = std::ranges::count_if(run_.spec.initial_members, [this](PeerId id) {
     return id == run_.local.id || run_.local.peers.contains(id);
   });
@@ -134,14 +134,14 @@ void RoundDriver::update_inputs(Instant now) {
                             .members_ahead()});
 }
 
-void RoundDriver::on_tick(Instant now, RunOutbox& out) {
+void RoundContributor::on_tick(Instant now, RunOutbox& out) {
   update_inputs(now);
   if (now < run_.rounds->next_deadline()) return;
   with_rounds(now, out,
               [&](Rounds& rounds, RunOutbox& round_outbox) { rounds.on_tick(now, round_outbox); });
 }
 
-void RoundDriver::dispatch(RunOutbox& round_outbox, Instant now, RunOutbox& out) {
+void RoundContributor::dispatch(RunOutbox& round_outbox, Instant now, RunOutbox& out) {
   std::ranges::move(round_outbox.datagrams, std::back_inserter(out.datagrams));
   for (const RunEvent& event : round_outbox.events) {
     if (event.type == RunEventType::kRoundCommitted) {
@@ -161,7 +161,7 @@ void RoundDriver::dispatch(RunOutbox& round_outbox, Instant now, RunOutbox& out)
   run_.local.wake_at(run_.rounds->next_deadline());
 }
 
-void RoundDriver::on_round_committed(Instant now, RunOutbox& out) {
+void RoundContributor::on_round_committed(Instant now, RunOutbox& out) {
   run_.local.wake_at(now);
   RoundSummary summary{.round = run_.rounds->last_commit().round};
   for (const RosterEntry& entry : run_.rounds->last_commit().roster) {

@@ -23,11 +23,12 @@ struct RoundSummary {
 /// publishes their contribution, and passes the events of Rounds on to the other steps.
 ///
 /// Thread safety: network thread only.
-class RoundDriver {
+class RoundContributor {
  public:
   /// All arguments must outlive this object.
   /// REQUIRES: run.rounds is not null.
-  RoundDriver(RunContext& run, RowFeeder& feeder, StopRules& stop_rules, AntiEntropy& anti_entropy)
+  RoundContributor(RunContext& run, RowFeeder& feeder, StopRules& stop_rules,
+                   AntiEntropy& anti_entropy)
       : run_(run), feeder_(feeder), stop_rules_(stop_rules), anti_entropy_(anti_entropy) {}
 
   /// Calls `step(Rounds&, RunOutbox&)`, then handles the resulting events and forwards the
