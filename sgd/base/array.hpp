@@ -56,6 +56,7 @@ class Array {
 
  public:
   Array() = default;
+  /// Allocates `size` uninitialized elements. Throws std::bad_alloc.
   explicit Array(std::size_t size)
       : data_(size == 0 ? nullptr : static_cast<T*>(allocate_array(size * sizeof(T)))),
         size_(size) {}

@@ -9,17 +9,23 @@
 
 namespace hogwild::sgd {
 
+/// An owned buffer of raw bytes, such as an encoded message.
 using Bytes = std::vector<std::byte>;
 
 /// Appends values to a byte buffer. Fixed-width integers are little-endian; varints are LEB128.
 /// The buffer must outlive the writer.
 class ByteWriter {
  public:
+  /// Creates a writer that appends to `out`, which must outlive it.
   explicit ByteWriter(Bytes& out) : out_(out) {}
 
+  /// Appends one byte.
   void u8(std::uint8_t value) { out_.push_back(static_cast<std::byte>(value)); }
+  /// Appends `value` as 2 little-endian bytes.
   void u16(std::uint16_t value);
+  /// Appends `value` as 8 little-endian bytes.
   void u64(std::uint64_t value);
+  /// Appends `value` as a LEB128 varint of 1 to 10 bytes, with 7 bits per byte, lowest first.
   void varint(std::uint64_t value) {
     if (value < 0x80U) return u8(static_cast<std::uint8_t>(value));  // the common case in deltas
     long_varint(value);
@@ -50,18 +56,24 @@ class ByteWriter {
 /// reads return zero and ok() stays false, so a decoder can read every field and check once.
 class ByteReader {
  public:
+  /// Creates a reader at the start of `in`, which must outlive it.
   explicit ByteReader(std::span<const std::byte> in) : in_(in) {}
 
+  /// Reads one byte. At the end of the input, returns 0 and makes ok() false.
   [[nodiscard]] std::uint8_t u8() { return fixed<std::uint8_t>(); }
+  /// Reads a 2-byte little-endian integer. If fewer bytes remain, returns 0 and makes ok() false.
   [[nodiscard]] std::uint16_t u16() { return fixed<std::uint16_t>(); }
+  /// Reads an 8-byte little-endian integer. If fewer bytes remain, returns 0 and makes ok() false.
   [[nodiscard]] std::uint64_t u64() { return fixed<std::uint64_t>(); }
+  /// Reads a LEB128 varint. If it is truncated or exceeds 64 bits, returns 0 and makes ok() false.
   [[nodiscard]] std::uint64_t varint() {
     if (in_.empty() || (in_.front() & std::byte{0x80}) != std::byte{0}) return long_varint();
     const auto value = std::to_integer<std::uint64_t>(in_.front());
     in_ = in_.subspan(1);
     return value;
   }
-  /// Reads a varint, and fails if it exceeds kMaxCounter.
+  /// Reads a LEB128 varint. If it is malformed or exceeds kMaxCounter, returns 0 and makes ok()
+  /// false.
   [[nodiscard]] std::uint64_t counter() {
     const std::uint64_t value = varint();
     if (value <= kMaxCounter) return value;
@@ -70,7 +82,8 @@ class ByteReader {
   }
   /// The largest counter that is accepted. It is small enough that sums of counters cannot wrap.
   static constexpr std::uint64_t kMaxCounter = std::uint64_t{1} << 48U;
-  /// Reads a signed value that ByteWriter::zigzag() wrote.
+  /// Reads a signed zigzag varint (0, 1, 2, 3 … stand for 0, −1, 1, −2 …). If it is malformed,
+  /// returns 0 and makes ok() false.
   [[nodiscard]] std::int64_t zigzag() {
     const std::uint64_t value = varint();
     return static_cast<std::int64_t>((value >> 1U) ^ (~(value & 1U) + 1U));
@@ -81,7 +94,8 @@ class ByteReader {
   [[nodiscard]] bool try_small_varints(unsigned count, std::array<std::uint8_t, 16>& out);
   /// Returns true if all unread bytes are zero.
   [[nodiscard]] bool has_only_zeros_left() const;
-  /// Reads sizeof(T) bytes as a little-endian T.
+  /// Reads sizeof(T) bytes as a little-endian T. If fewer bytes remain, returns zero and makes ok()
+  /// false.
   template <typename T>
   T fixed() {
     T value{};
@@ -93,8 +107,8 @@ class ByteReader {
     in_ = in_.subspan(sizeof value);
     return value;
   }
-  /// Reads `count` elements into a new vector or string. Fails before allocating if the input is
-  /// too short, so a forged count cannot exhaust memory.
+  /// Reads `count` elements into a new vector or string. If the input is too short, returns an
+  /// empty one and makes ok() false before allocating, so a forged count cannot exhaust memory.
   template <typename Values>
   [[nodiscard]] Values raw(std::uint64_t count) {
     constexpr std::size_t kWidth = sizeof(typename Values::value_type);

@@ -24,6 +24,7 @@ class Codec {
   /// Creates a Codec that reads records. `reader` must outlive it.
   explicit Codec(ByteReader& reader) : reader_(&reader) {}
 
+  /// Returns true if this Codec deserializes, and false if it serializes.
   [[nodiscard]] bool is_reading() const { return reader_ != nullptr; }
   /// Returns false once reading has failed. Writing never fails.
   [[nodiscard]] bool ok() const { return !is_reading() || reader_->ok(); }
@@ -128,7 +129,8 @@ class Codec {
   ByteReader* reader_ = nullptr;
 };
 
-/// Serializes `record` with its `code()` function and appends the bytes to `out`.
+/// Serializes `record` with its `code()` function and appends the bytes to `out`. `context` is
+/// passed on to that function.
 template <typename Record>
 void encode_into(Bytes& out, const Record& record, const auto&... context) {
   ByteWriter writer(out);
@@ -136,7 +138,8 @@ void encode_into(Bytes& out, const Record& record, const auto&... context) {
   code(codec, const_cast<Record&>(record), context...);  // a writing Codec only reads it
 }
 
-/// Serializes `record` with its `code()` function and returns the bytes.
+/// Serializes `record` with its `code()` function and returns the bytes. `context` is passed on to
+/// that function.
 template <typename Record>
 [[nodiscard]] Bytes encode(const Record& record, const auto&... context) {
   Bytes bytes;
@@ -145,7 +148,7 @@ template <typename Record>
 }
 
 /// Deserializes a record from untrusted `bytes` with its `code()` function. Returns nullopt unless
-/// the bytes are exactly one valid record.
+/// the bytes are exactly one valid record. `context` is passed on to that function.
 template <typename Record>
 [[nodiscard]] std::optional<Record> decode(std::span<const std::byte> bytes,
                                            const auto&... context) {

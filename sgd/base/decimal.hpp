@@ -17,7 +17,7 @@ static_assert(std::endian::native == std::endian::little, "digits are read as li
 
 [[nodiscard]] constexpr bool is_digit(char c) { return c >= '0' && c <= '9'; }
 
-/// The lookup table of ends_token(), indexed by byte.
+/// For each byte, true if it ends a token of svmlight text: whitespace, '#' or a zero byte.
 inline constexpr std::array<bool, 256> kEndsToken = [] {
   std::array<bool, 256> ends{};
   for (const char c : std::string_view(" \t\r\n#\0", 6)) ends[static_cast<unsigned char>(c)] = true;
@@ -107,8 +107,10 @@ inline constexpr float kPowerOfTen[] = {1e0F, 1e1F, 1e2F, 1e3F, 1e4F, 1e5F,
 
 /// Parses the decimal number at the start of [text, end) and returns the nearest float.
 ///
-/// See read_decimal_slow() for the syntax. The common forms "7" and "0.123456" take 1 to 4 ns. They
-/// are exact because a mantissa m < 2²⁴ and 10^k are both floats, so m/10^k is rounded only once.
+/// Accepts [+|-] digits [. digits] [e[+|-]digits], and also ".5" and "1.". The result's state
+/// reports an overflow or a missing number. The common forms "7" and "0.123456" take 1 to 4 ns.
+/// They are exact because their digits (below 2²⁴) and the power of ten are both floats, so the
+/// quotient is rounded only once.
 /// REQUIRES: text <= end; 24 readable non-digit bytes follow `end`, as in a TextBuffer.
 [[nodiscard, gnu::always_inline]] inline Decimal read_decimal(const char* text, const char* end) {
   if (text[1] == '.' && is_digit(text[0])) {

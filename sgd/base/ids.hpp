@@ -33,7 +33,8 @@ struct Id {
 
 /// Identifies a member of the cluster in packets. It is 64 bits of the membership id.
 using PeerId = Id<struct PeerKind>;
-/// Identifies a source of deltas: one process in one run. It is random and never reused.
+/// Identifies a source of deltas (datagrams of model changes): one process in one run. It is random
+/// and never reused.
 using OriginId = Id<struct OriginKind>;
 /// Identifies one training run. It is drawn at random when the run is created.
 using RunId = Id<struct RunKind>;

@@ -63,8 +63,11 @@ class OrderedTicket {
  public:
   /// The position of the item that may enter the critical section, or kFailed after an error.
   using Current = std::atomic<std::uint32_t>;
+  /// The value of the shared position after an item has failed.
   static constexpr std::uint32_t kFailed = 0xffffffffU;
 
+  /// Creates the ticket of item number `position`, which thread number `thread` processes.
+  /// `current` is shared by all items, and holds the position whose turn it is.
   OrderedTicket(Current& current, std::uint32_t position, std::size_t thread)
       : current_(current), position_(position), thread_(thread) {}
 

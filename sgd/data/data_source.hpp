@@ -14,6 +14,7 @@ namespace hogwild::sgd {
 
 /// A parsed DATA argument of the command line, which says where rows come from and in what format.
 struct DataSource {
+  /// The kinds of input, each of which has its own reader.
   enum class Kind : std::uint8_t {
     kSvmlight,   ///< svmlight text files, possibly compressed; `PATH.weight` has row weights
     kCsvOrText,  ///< CSV or plain-text files, which need a Recipe

@@ -39,7 +39,7 @@ struct DataSummary {
   std::uint64_t rows = 0;
   std::uint64_t fingerprint = 0;       ///< a hash of the shard; for text, the assignment's index
   std::uint64_t test_fingerprint = 0;  ///< a hash of the member's test data, or 0 for none
-  std::int32_t scale_exponent = 0;     ///< see RunConstants::scale_exponent
+  std::int32_t scale_exponent = 0;     ///< all values are multiplied by 2 to this power
   bool is_multilabel = false;
   /// The classes that occur, ascending; empty for regression.
   std::vector<float> labels{};
@@ -74,8 +74,9 @@ void code(Codec& codec, DataSummary& summary);
 [[nodiscard]] std::expected<RunConstants, std::string> merge_summaries(
     std::span<const DataSummary> summaries, const DeclaredSchema& schema = {});
 
-/// Returns a copy of `shard` converted to the feature order, scale and label encoding of `run`. The
-/// order of the rows is unchanged. The copy is in memory, or on disk if `create_file` is given.
+/// Returns a copy of `shard`, one member's private rows, converted to the feature order, scale and
+/// label encoding that all members share in `run`. The order of the rows is unchanged. The copy is
+/// in memory, or on disk if `create_file` is given.
 ///
 /// Returns an error if the shard has a label or feature that the run lacks, or needs a smaller
 /// scale.

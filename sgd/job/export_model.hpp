@@ -9,18 +9,21 @@
 
 namespace hogwild::daemon {
 
-/// Converts the trained `weights` of a run to a model that can be saved. Restores the feature ids
-/// and units of the input data, and omits features whose weights are all zero. `sigmoids` is the
-/// probability calibration, if one was fitted. `order` is optional; passing the run's feature order
-/// avoids rebuilding it.
+/// Converts the trained `weights` of a run to a model that can be saved, and omits features whose
+/// weights are all zero. `spec` describes the run, and supplies the scaling and feature numbering
+/// that are undone to restore the ids and units of the input data. `sigmoids` is the probability
+/// calibration, if one was fitted. `order` is optional; passing the run's feature order avoids
+/// rebuilding it.
 [[nodiscard]] sgd::LinearModel to_linear_model(const sgd::Weights& weights,
                                                const sgd::RunSpec& spec,
                                                const sgd::Sigmoids& sigmoids = {},
                                                const sgd::FeatureIndex* order = nullptr,
                                                unsigned threads = 1);
 
-/// Returns the feature names, class names and feature spreads that make the weights of `model`
-/// human-readable. The result is empty if the model has no recipe. `spec` must outlive it.
+/// Returns what is needed to explain the weights of `model` to a user. `model` supplies the
+/// features to describe, and the class and column names. `spec`, the run that trained it, supplies
+/// each feature's name and spread (root mean square), and must outlive the result. The result is
+/// empty unless the model was trained on CSV or text input.
 [[nodiscard]] sgd::FeatureInfo make_feature_info(const sgd::LinearModel& model,
                                                  const sgd::RunSpec& spec);
 

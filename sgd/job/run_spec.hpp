@@ -114,8 +114,8 @@ struct RunSpec {
   /// The names of the features, in the format of TrainingSet::names, or empty. They are used in
   /// reports, and never stored in a model.
   std::string feature_names{};
-  /// The preconditioner of the rows that the --init model was trained on, by feature index. Empty
-  /// unless that model was saved with --keep-state.
+  /// The root mean square of each feature in the rows that the --init model was trained on, by
+  /// feature index. Empty unless that model was saved with --keep-state.
   std::vector<float> prior_preconditioner{};
 
   /// Returns the number of rows in one epoch: the training rows minus those reserved for
@@ -135,9 +135,10 @@ struct RunSpec {
   [[nodiscard]] bool is_built_from_summaries() const {
     return settings.is_sharded || constants.text_id != 0;
   }
-  /// Returns the row count of each segment that --split assigns to a member.
+  /// Returns the row count of each segment, a range of rows that --split assigns to one member.
   [[nodiscard]] std::vector<std::uint64_t> segment_rows() const;
-  /// Returns the number of blocks per epoch that BlockCounts tracks, or 0 with --shard.
+  /// Returns the number of blocks (the runs of consecutive rows that members divide among them) per
+  /// epoch, or 0 with --shard.
   [[nodiscard]] std::uint64_t block_count() const;
   /// Returns the update limit of the run, the lower of --epochs and --updates, or 0 if neither is
   /// set.
@@ -174,9 +175,10 @@ struct RunSpec {
   /// Returns how many updates the --init model counts as in the step-size schedule (t₀ in
   /// docs/algorithm.md), or 0 without --init.
   [[nodiscard]] double initial_updates() const;
-  /// Returns the hyperparameters of the update rule, converted to the scaled rows and losses that
-  /// workers train on: λ′ = λ·c²/loss_scale() and λ₁′ = λ₁·c/loss_scale(), where c is
-  /// 2^scale_exponent times the unit of the targets. Takes O(features) time.
+  /// Returns the constants of the formula that turns gradient sums into weights, converted to the
+  /// scaled rows and losses that workers train on. The L2 strength is multiplied by c²/loss_scale()
+  /// and the L1 strength by c/loss_scale(), where c is 2^scale_exponent times the unit of the
+  /// targets. Takes O(features) time.
   [[nodiscard]] UpdateRule rule() const;
 };
 

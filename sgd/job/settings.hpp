@@ -40,7 +40,7 @@ struct RunSettings {
   bool bias = false;           ///< true to fit an intercept
   bool probabilities = false;  ///< true to reserve rows for calibrating probabilities
   ClassWeightSetting class_weight{};
-  DeclaredSchema schema{};  ///< the values of --features and --labels
+  DeclaredSchema schema{};  ///< the feature count and labels that the user declared
   /// Identifies the --init model as `FINGERPRINT:ROWS`, or as `FINGERPRINT` if its row count is
   /// unknown. Empty if training starts from zero weights.
   std::string init{};
@@ -58,7 +58,7 @@ struct RunSettings {
   std::uint64_t seed = 0;      ///< seeds the order in which rows are sampled
   bool is_sharded = false;     ///< true if each member trains on its own private shard
   bool is_split = false;       ///< true if each member reads only its segments of the data
-  std::string recipe{};        ///< hash_text() of RunSpec::recipe
+  std::string recipe{};        ///< a hash of the recipe that turns CSV or text into features
   std::string train_source{};  ///< `synth:…` if any node can generate the data, or empty
   std::string test_source{};   ///< like train_source, for the test data
 

@@ -42,8 +42,9 @@ struct FeatureImportance {
 };
 
 /// Returns the most important CSV columns, followed by the features with the largest effects on
-/// each label: up to 10 per label, and fewer if there are more than two labels. Returns an empty
-/// vector if `info` has no feature names.
+/// each label: up to 10 per label, and fewer if there are more than two labels. `model` supplies
+/// the weights, and `info` the features' names and spreads. Returns an empty vector if `info` has
+/// no feature names.
 [[nodiscard]] std::vector<FeatureImportance> rank_features(const LinearModel& model,
                                                            const FeatureInfo& info);
 /// Formats the result of rank_features() as a human-readable table, or returns "" if it is empty.

@@ -33,11 +33,12 @@ namespace hogwild::sgd {
 struct PredictionStats {
   std::uint64_t rows = 0;              ///< All rows that were predicted.
   std::uint64_t labelled = 0;          ///< Rows that have a true label.
-  std::uint64_t correct = 0;           ///< Rows that were classified correctly; see Predictor.
+  std::uint64_t correct = 0;           ///< Rows whose predicted labels equal their true labels.
   std::uint64_t unknown_labels = 0;    ///< Occurrences of labels that the model does not know.
   MetricsAccumulator metrics{};        ///< Covers the labelled rows, or all rows if multilabel.
   RegressionAccumulator regression{};  ///< Covers the labelled rows of a regression.
 
+  /// Adds the statistics of further rows that were predicted with the same model.
   PredictionStats& operator+=(PredictionStats&& other);
 };
 

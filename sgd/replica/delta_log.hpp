@@ -29,7 +29,8 @@ class DeltaLog {
   /// Returns true if the datagram with this origin and sequence number should be evicted last.
   using PinPredicate = std::function<bool(OriginId, std::uint64_t)>;
 
-  /// Creates a log that is limited to `max_bytes`. Without `is_pinned`, no datagram is pinned.
+  /// Creates a log that is limited to `max_bytes`. Datagrams for which `is_pinned` returns true are
+  /// evicted last. Without it, no datagram is pinned.
   explicit DeltaLog(std::size_t max_bytes, PinPredicate is_pinned = {})
       : max_bytes_(max_bytes), is_pinned_(std::move(is_pinned)) {}
 

@@ -35,11 +35,13 @@ class NackTimer {
     std::vector<SeqRange> missing;
   };
 
-  /// Starts the timer for new gaps, or stops all timers if nothing is missing. Call it whenever
-  /// `window` or `highest_known`, the origin's highest known sequence number, changes.
+  /// Starts the timer for new gaps, or stops all timers if nothing is missing. `window` holds the
+  /// sequence numbers received from one publisher, and `highest_known` is the highest that it is
+  /// known to have sent. Call it whenever either changes. `delays` determines the timeouts.
   void update(const SeqWindow& window, std::uint64_t highest_known, const RepairDelays& delays,
               Instant now);
-  /// Returns the NACKs that are due at `now`, and schedules their retries.
+  /// Returns the retransmission requests that are due at `now`, and schedules their retries.
+  /// `window` holds the sequence numbers received so far, and `delays` determines the timeouts.
   [[nodiscard]] std::vector<DueNack> take_due(const SeqWindow& window, const RepairDelays& delays,
                                               Instant now);
   /// Returns when take_due() should next be called, or Instant::max() if nothing is missing.

@@ -15,8 +15,9 @@ struct SeqRange {
   friend bool operator==(const SeqRange&, const SeqRange&) = default;
 };
 
-/// The set of sequence numbers received from one origin. As in TCP, it consists of a cumulative ack
-/// (all numbers up to it were received) and of selective acks for numbers past the first gap.
+/// The set of sequence numbers received from one origin (a process that publishes deltas). As in
+/// TCP, it consists of a cumulative ack (all numbers up to it were received) and of selective acks
+/// for numbers past the first gap.
 ///
 /// Invariant: the set contains neither cumulative_ack() + 1 nor any number above cumulative_ack() +
 /// kSize.
@@ -34,7 +35,7 @@ class SeqWindow {
   [[nodiscard]] bool contains(std::uint64_t seq) const {
     return seq <= cumulative_ack_ || (seq - cumulative_ack_ <= kSize && bits_[seq % kSize]);
   }
-  /// Returns true if `seq` is not yet in the set and lies within the window.
+  /// Returns true if `seq` is not yet in the set, and is at most kSize past the cumulative ack.
   [[nodiscard]] bool can_insert(std::uint64_t seq) const {
     return !contains(seq) && seq - cumulative_ack_ <= kSize;
   }

@@ -85,21 +85,24 @@ class Run {
   Run(RunOptions options, PeerId self, std::uint64_t start_time, std::uint64_t seed, Instant now);
 
   // ── Inputs ──
-  /// Sets the checkpoint to resume. Call it before on_data_loaded().
+  /// Sets the saved run that this member should resume. Call it before on_data_loaded().
   void set_checkpoint(Snapshot checkpoint);
-  /// Sets the other members of the cluster, both live and lost. Call it after each membership
-  /// change.
+  /// Sets the other members of the cluster, both live and lost (declared dead for their silence).
+  /// Call it after each membership change. Adds heartbeats for new members to `out`, and kShardLost
+  /// events for departed members with private rows.
   void set_members(const std::vector<MemberView>& members, Instant now, RunOutbox& out);
   /// Reports that this node has loaded its data, or has none to load. No run is created or joined
   /// before the first call. Call it again whenever the data changes, such as after a statistics
-  /// pass, a download, or the conversion of the rows to the run's feature order.
+  /// pass, a download, or the conversion of the rows to the run's feature order. If training can
+  /// now start, adds a kStartTraining event to `out`.
   void on_data_loaded(LocalData data, Instant now, RunOutbox& out);
-  /// Handles a UDP payload from member `from`. Malformed payloads are counted and dropped.
+  /// Handles a UDP payload from member `from`. Malformed payloads are counted and dropped. Adds any
+  /// replies and resulting events to `out`.
   void on_datagram(PeerId from, std::span<const std::byte> payload, Instant now, RunOutbox& out);
   /// Returns the response to a TCP request (a ChunkRequest) from member `from`. It is never empty.
   [[nodiscard]] Bytes on_request(PeerId from, std::span<const std::byte> request, Instant now);
-  /// Handles the response to the PeerRequest with `token`. Pass no `response` if the request
-  /// failed.
+  /// Handles the response to the TCP request (PeerRequest) with `token`. Pass no `response` if the
+  /// request failed. Adds downloaded chunks of rows and any resulting events to `out`.
   void on_response(std::uint64_t token, std::optional<std::span<const std::byte>> response,
                    Instant now, RunOutbox& out);
   /// Lets other members download the run's training or test rows from this member.
@@ -110,41 +113,50 @@ class Run {
   /// are already stored; otherwise pass zeros.
   /// REQUIRES: joined().
   void fetch_data(DataSplit split, std::uint64_t id, std::uint64_t stored_bytes, Instant now);
-  /// Reports that the downloaded rows failed validation. The next fetch_data() prefers other
-  /// donors.
+  /// Reports that the downloaded training or test rows failed validation. The next fetch_data()
+  /// prefers to download from other members.
   void report_corrupt_data(DataSplit split, Instant now) {
     fetcher_.report_corrupt_data(to_transfer_kind(split), now);
   }
-  /// Runs all timers of the protocol. Call it when next_deadline() is reached.
+  /// Runs all timers of the protocol. Call it when next_deadline() is reached. Adds the heartbeats,
+  /// other messages and events that are due to `out`.
   void on_tick(Instant now, RunOutbox& out);
   /// Returns the time at which on_tick() must be called next. Any input may make it earlier.
   [[nodiscard]] Instant next_deadline() const { return local_.next_deadline; }
-  /// Publishes the updates that the workers have added to `pending` since the last flush, as deltas
-  /// in RunOutbox::broadcasts. Does nothing outside of kTraining.
+  /// Publishes the updates that the workers have added to `pending` since the last flush, by adding
+  /// them to `out` as deltas (datagrams of model changes) to broadcast. Does nothing outside of
+  /// kTraining.
   void flush(PendingDelta& pending, Instant now, RunOutbox& out);
   /// Refills the workers' `queue` with rows in an asynchronous run, within the limits on the rate
-  /// and on rows in flight. The result tells the caller when to call again.
+  /// and on rows whose updates are still unacknowledged. The result tells the caller when to call
+  /// again.
   FeedResult feed(RowQueue& queue, Instant now);
   /// Drives the workers of a synchronous run, in place of flush() and feed(). It starts and ends
-  /// their batch for each round, and publishes `pending` if `can_send` is true. Call it after every
-  /// input, and when the last worker has finished its batch.
+  /// their batch of rows for each round through `barrier`. If `can_send` is true, it adds the
+  /// finished batch's updates from `pending` to `out` as broadcasts, with a report for the
+  /// coordinator. Call it after every input, and when the last worker has finished its batch.
   void drive_round(PendingDelta& pending, RoundBarrier& barrier, bool can_send, Instant now,
                    RunOutbox& out);
-  /// Handles the result of a kEvaluate event. Reports for outdated requests are ignored.
+  /// Handles the model metrics that the caller computed for a kEvaluate event. Adds the resulting
+  /// events, such as a changed history or a stop, to `out`. Reports for outdated requests are
+  /// ignored.
   void on_evaluated(const EvaluationReport& report, Instant now, RunOutbox& out);
-  /// Reports that the workers have stopped after kStopTraining, and publishes their remaining
-  /// updates from `pending`. `pending` may be null if there were no workers.
+  /// Reports that the workers have stopped after kStopTraining, and adds their remaining updates
+  /// from `pending` to the broadcasts of `out`. `pending` may be null if there were no workers.
   void on_workers_stopped(PendingDelta* pending, Instant now, RunOutbox& out);
-  /// Orders all members to stop training and finish the run.
+  /// Orders all members to stop training and finish the run. `reason` is a short name for the
+  /// cause. Unless the run is already stopping, adds kStopping to `out`, and kStopTraining if
+  /// workers are running.
   /// REQUIRES: joined().
   void request_stop(std::string reason, Instant now, RunOutbox& out) {
     run_->request_stop(std::move(reason), now, out);
   }
   /// Starts a graceful departure. This member stops training, and the run continues without it.
-  /// Keep driving this object until has_left() returns true.
+  /// Keep driving this object until has_left() returns true. If workers are running, adds
+  /// kStopTraining to `out`.
   void leave(Instant now, RunOutbox& out);
   /// Records the URLs of the uploaded result files, and shares them with the other members. Only
-  /// the first call has an effect.
+  /// the first call has an effect. It adds a kLinksKnown event to `out`.
   /// REQUIRES: joined().
   void set_links(UploadLinks links, Instant now, RunOutbox& out);
 
@@ -152,10 +164,12 @@ class Run {
   /// Returns the state of the run that this member is in, or null if it is in no run.
   [[nodiscard]] const RunContext* joined() const { return run_.get(); }
   [[nodiscard]] const RunOptions& options() const { return local_.options; }
+  /// Returns the table of the other live members.
   [[nodiscard]] const Peers& peers() const { return local_.peers; }
+  /// Returns the protocol's intervals and timeouts, adapted to the cluster's size and delays.
   [[nodiscard]] const Timeouts& timeouts() const { return local_.timeouts(); }
-  /// Returns the time between two flushes in an asynchronous run. If --broadcast-interval is given
-  /// in updates, returns the minimum time between two flushes.
+  /// Returns the time between two calls to flush(), which broadcast this member's updates in an
+  /// asynchronous run. If --broadcast-interval is given in updates, returns the minimum time.
   /// REQUIRES: joined().
   [[nodiscard]] std::chrono::nanoseconds broadcast_interval() const;
   /// Returns this member's phase. It is kNoRun until a run is entered, even while heartbeats say
@@ -166,7 +180,8 @@ class Run {
   /// Returns this member's copy of the run's state, or null if this member is in no run.
   [[nodiscard]] Replica* replica() { return run_ ? &run_->replica : nullptr; }
   [[nodiscard]] const Replica* replica() const { return run_ ? &run_->replica : nullptr; }
-  /// Returns the share of the text that a kComputeStatistics event asks this member to read.
+  /// Returns the segments of the input text whose statistics a kComputeStatistics event asks this
+  /// member to compute.
   [[nodiscard]] StatsAssignment assigned_share() const { return bootstrap_.assigned_share(); }
   /// Returns the state machine of the synchronous rounds, or null outside of a synchronous run.
   [[nodiscard]] const Rounds* rounds() const { return run_ ? run_->rounds.get() : nullptr; }
@@ -185,12 +200,13 @@ class Run {
   [[nodiscard]] const std::optional<UploadLinks>& links() const;
   /// Returns the member that evaluates and finishes the run, or 0 if this member is in no run.
   [[nodiscard]] PeerId leader() const { return run_ ? run_->ranking().leader() : 0; }
-  /// Returns a copy of the sums from which the run's model is computed. This is the current state,
-  /// unless the confirmed final record names an earlier, better model.
+  /// Returns a copy of the gradient sums from which the model's weights are computed. This is the
+  /// current state, unless the members have agreed on an earlier, better model as the result.
   /// REQUIRES: joined().
   [[nodiscard]] SumsSnapshot model_snapshot() const;
-  /// Returns a copy of the run's current state for a checkpoint, without the final record and the
-  /// lost members.
+  /// Returns a copy of the run's current state for a checkpoint, without the agreed outcome and the
+  /// list of lost members. If `with_best_model` is true, it includes the saved model with the
+  /// lowest test loss.
   /// REQUIRES: joined().
   [[nodiscard]] StateSnapshot state(Instant now, bool with_best_model = true) const;
   /// Returns the estimated number of cluster-wide updates per update of this member, which is at
@@ -198,20 +214,20 @@ class Run {
   [[nodiscard]] double lookahead(Instant now) const {
     return run_ ? run_->feeder.lookahead(now) : 1.0;
   }
-  /// Returns the factor by which the workers scale their gradients, so that each shard of a --shard
-  /// run counts in proportion to its rows. Returns 1 in other runs.
+  /// Returns the factor by which the workers scale their gradients, so that each member's private
+  /// rows in a --shard run count in proportion to their number. Returns 1 in other runs.
   [[nodiscard]] double row_weight(Instant now) const;
   /// Returns this member's updates per second, or 0 if the rate is unknown.
   [[nodiscard]] double local_rate() const { return run_ ? run_->feeder.rate() : 0.0; }
   /// Returns the updates per second of all training members together.
   [[nodiscard]] double cluster_rate() const;
-  /// Returns true from kStartTraining until on_workers_stopped().
+  /// Returns true while the workers run: from the kStartTraining event until on_workers_stopped().
   [[nodiscard]] bool is_training() const { return local_.is_training; }
   /// Returns true if the departure that leave() started is complete. The other members then have
   /// all of this member's deltas, or the wait for that has timed out.
   [[nodiscard]] bool has_left(Instant now) const;
-  /// Allows this member to create a run without having met a peer. Call it if the seeds resolve
-  /// only to this member.
+  /// Allows this member to create a run without having met a peer. Call it if the addresses of
+  /// --join resolve only to this member.
   void allow_solo_start(Instant now) {
     bootstrap_.allow_solo_start();
     local_.wake_at(now);

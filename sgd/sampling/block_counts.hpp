@@ -33,7 +33,8 @@ class BlockCounts {
   /// 31 bits and wrap around, so epochs that are far apart share indices.
   [[nodiscard]] static std::uint64_t block_index(std::uint64_t epoch, std::uint64_t position,
                                                  std::uint64_t blocks_per_epoch);
-  /// The increment for a block that a member trained on as part of its own partition.
+  /// The increment for a block of rows that a member trained on as part of its own share of an
+  /// epoch.
   static constexpr std::uint8_t kAssigned = 1;
   /// The increment for a block that a member trained on in place of the member it was assigned to.
   static constexpr std::uint8_t kLeftover = 16;
@@ -44,8 +45,8 @@ class BlockCounts {
   /// Returns true if any member has trained on block `position` in `epoch`, or if that epoch has
   /// been evicted.
   [[nodiscard]] bool is_trained(std::uint64_t epoch, std::uint64_t position) const;
-  /// Returns true if no member trained on block `position` as part of its own partition. The result
-  /// no longer changes once all members have passed the epoch.
+  /// Returns true if the block of rows number `position` was not trained on in `epoch` by a member
+  /// that it was assigned to. The result no longer changes once all members have passed the epoch.
   /// REQUIRES: has_epoch(epoch).
   [[nodiscard]] bool is_leftover(std::uint64_t epoch, std::uint64_t position) const;
   /// Returns true if the counts of `epoch` are stored, that is, it has begun and is not evicted.
@@ -63,21 +64,24 @@ class BlockCounts {
   /// Returns the progress in the newest epoch, or the start of the next epoch if the newest one is
   /// complete.
   [[nodiscard]] Progress progress() const;
-  /// Closes all epochs before `epoch`, and evicts all but the last 8 closed epochs.
+  /// Closes all epochs before `epoch`, which means that no more training on them is expected, and
+  /// drops the counts of all but the last 8 closed epochs.
   void close_before(std::uint64_t epoch);
-  /// Records that all members have reached `epoch`. Closes the earlier epochs that are complete,
-  /// and those that are more than 32 epochs old.
+  /// Records that all members have reached `epoch`. Closes (expects no more training on) the
+  /// earlier epochs that are complete, and those that are more than 32 epochs old.
   void advance_to(std::uint64_t epoch);
   /// Overrides the number of closed epochs with the value from the run's final record, so that all
   /// members report the same statistics.
   void set_closed_epochs(std::uint64_t closed_epochs);
 
   [[nodiscard]] std::uint64_t blocks_per_epoch() const { return blocks_; }
-  /// Returns the number of epochs that have been closed since counting started.
+  /// Returns the number of closed epochs, on which no more training is expected, since counting
+  /// started.
   [[nodiscard]] std::uint64_t closed_epochs() const { return closed_ - base_; }
-  /// Returns the number of blocks in closed epochs that no member trained on.
+  /// Returns the number of blocks of rows that no member trained on, in the epochs that are over.
   [[nodiscard]] std::uint64_t missed_blocks() const;
-  /// Returns the number of blocks in closed epochs that were trained on more than once.
+  /// Returns the number of blocks of rows that were trained on more than once in an epoch that is
+  /// over.
   [[nodiscard]] std::uint64_t repeated_blocks() const;
 
   /// Encodes or decodes `counts`, depending on the direction of `codec`.

@@ -55,11 +55,12 @@ class BlockSampler {
   /// REQUIRES: rows > 0.
   BlockSampler(std::uint64_t rows, std::uint64_t seed, std::uint64_t self);
 
-  /// Starts sampling at `epoch`, dividing the blocks with `participants`. This member is added to
-  /// them automatically.
+  /// Starts sampling at `epoch`, dividing the blocks of rows with the members in `participants`.
+  /// This member is added to them automatically.
   void start(std::uint64_t epoch, Participants participants);
   [[nodiscard]] bool has_started() const { return !participants_.empty(); }
-  /// Updates the participants and their progress. Partitions change from the next epoch on.
+  /// Updates the members that divide the rows, and their progress. Their shares change from the
+  /// next epoch on.
   void set_participants(Participants participants);
   /// Enables work stealing once this member has finished `epochs` epochs, the length of the run. It
   /// then takes blocks of the last two epochs that slower members have not trained on yet, so that
@@ -75,8 +76,8 @@ class BlockSampler {
   /// REQUIRES: `rows` are unreported results of next(), in their original order.
   void requeue(std::span<const RowRange> rows);
   /// Returns the epoch of the fastest member if this member lags behind the start of that epoch by
-  /// more than `max_lag_blocks` and by more than an eighth of a partition. Otherwise returns
-  /// nullopt.
+  /// more than `max_lag_blocks` blocks of rows and by more than an eighth of its share of an epoch.
+  /// Otherwise returns nullopt.
   [[nodiscard]] std::optional<std::uint64_t> epoch_to_skip_to(double max_lag_blocks) const;
   /// Jumps ahead to `epoch`, abandoning the rest of this member's partitions in earlier epochs.
   /// REQUIRES: `epoch` is later than the epoch that is being sampled.
@@ -88,9 +89,10 @@ class BlockSampler {
     std::uint64_t count = 0;
     std::uint64_t total = 0;
   };
-  /// Queues this member's share of the leftover blocks of each epoch that all members have passed.
-  /// `compute_share(epoch)` returns this member's share of the blocks trained in that epoch, and
-  /// the leftovers are divided in the same proportion.
+  /// Queues this member's share of the leftover blocks (blocks of rows that their assigned member
+  /// skipped) of each epoch that all members have passed. `compute_share(epoch)` returns this
+  /// member's share of the blocks trained in that epoch, and the leftovers are divided in the same
+  /// proportion.
   /// REQUIRES: `counts` has all blocks that the members trained in these epochs. If it lacks some
   /// of this member's blocks, `first_uncounted_epoch` is the earliest epoch that may be affected.
   void claim_leftovers(const BlockCounts& counts,
@@ -98,7 +100,7 @@ class BlockSampler {
                        std::optional<std::uint64_t> first_uncounted_epoch = {});
   /// A trained block, in the form in which a delta reports it to BlockCounts::add().
   struct FinishedBlock {
-    std::uint64_t index = 0;     ///< see BlockCounts::block_index()
+    std::uint64_t index = 0;     ///< encodes the epoch and the block's position in it
     std::uint8_t increment = 0;  ///< BlockCounts::kAssigned or BlockCounts::kLeftover
   };
   /// Returns the blocks that were trained since the previous call, sorted by index. All results of
@@ -111,7 +113,7 @@ class BlockSampler {
   /// Returns the epoch that was passed to start().
   [[nodiscard]] std::uint64_t first_epoch() const { return first_epoch_; }
 
-  /// Returns the number of blocks per epoch.
+  /// Returns the number of blocks (runs of 64 to 256 consecutive rows) per epoch.
   [[nodiscard]] std::uint64_t block_count() const { return block_count_; }
   /// Returns the block size for a data set of `rows` rows: 64, 128 or 256. It is the largest size
   /// that gives at least 512 blocks, if there is one.

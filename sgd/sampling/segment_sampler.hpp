@@ -33,8 +33,9 @@ class SegmentSampler {
   /// may read 32 segments, at about 200,000 rows per second, before it reports any work.
   static constexpr std::chrono::microseconds kReadTimePerRow{160};
 
-  /// Creates a sampler for the member with the key `self`. `segment_rows` has the row count of each
-  /// segment. `is_shuffled` is true if each segment is a random sample of the rows.
+  /// Creates a sampler for the member with the unique key `self`. `segment_rows` has the row count
+  /// of each segment (a range of rows that one member reads). `is_shuffled` is true if each segment
+  /// is a random sample of the rows. `seed` determines the sampling order.
   /// REQUIRES: at least one segment has rows.
   SegmentSampler(std::span<const std::uint64_t> segment_rows, bool is_shuffled, std::uint64_t seed,
                  std::uint64_t self);
@@ -47,11 +48,13 @@ class SegmentSampler {
   [[nodiscard]] std::vector<std::uint64_t> assign_owners(
       const std::set<std::uint64_t>& members) const;
 
-  /// Reassigns the segments if the members changed, a new epoch began or training has stalled.
-  /// `others` are the keys of the other members that have the data. Returns true after a
-  /// reassignment; the caller should then requeue() the rows that still wait for a worker.
+  /// Reassigns the segments (ranges of rows) to members if the members changed, a new epoch began
+  /// or training has stalled. `others` are the keys of the other members that have the data, and
+  /// `counts` shows the cluster's progress. Returns true after a reassignment; the caller should
+  /// then requeue() the rows that still wait for a worker.
   bool update(std::set<std::uint64_t> others, const BlockCounts& counts, Instant now);
-  /// Returns the rows of this member's next block, or nullopt if it has no more in this epoch.
+  /// Returns the rows of this member's next block that `counts` does not show as trained, or
+  /// nullopt if it has no more in this epoch.
   [[nodiscard]] std::optional<RowRange> next(const BlockCounts& counts);
   /// Gives back blocks that were not trained on, so that next() can return them again.
   /// REQUIRES: `rows` are unfinished results of next(), in their original order.

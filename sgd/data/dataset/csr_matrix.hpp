@@ -57,8 +57,11 @@ class CsrMatrix {
   [[nodiscard]] std::span<const std::uint32_t> all_features() const { return feature_.span(); }
   /// Returns the values of all rows, concatenated.
   [[nodiscard]] std::span<const float> all_values() const { return value_.span(); }
+  /// Returns the row_count() + 1 row offsets, for filling the matrix.
   [[nodiscard]] std::span<std::uint64_t> starts() { return start_.span(); }
+  /// Returns the concatenated features of all rows, for filling the matrix.
   [[nodiscard]] std::span<std::uint32_t> all_features() { return feature_.span(); }
+  /// Returns the concatenated values of all rows, for filling the matrix.
   [[nodiscard]] std::span<float> all_values() { return value_.span(); }
 
   /// Returns the offset and the number of the entries that belong to rows [first, first + count).

@@ -35,12 +35,13 @@ class MetadataCollector {
 /// A RowSink that assembles batches into a single Dataset in source order.
 class DatasetBuilder : public RowSink {
  public:
-  /// Creates a builder. If `keeps_entries` is false, it stores only row offsets and metadata.
+  /// Creates a builder whose memory `spill` limits. If `keeps_entries` is false, it drops the
+  /// features and values, and stores only row offsets and metadata.
   explicit DatasetBuilder(SpillPolicy spill = {}, bool keeps_entries = true)
       : spill_(std::move(spill)), keeps_entries_(keeps_entries) {}
 
-  /// Stores a batch, on disk if it exceeds the memory limit. Throws std::system_error on I/O
-  /// errors.
+  /// Stores a batch that starts at source row `first_row`, on disk if it exceeds the memory limit.
+  /// Throws std::system_error on I/O errors.
   void take(Dataset batch, std::uint64_t first_row) override;
   /// Concatenates all batches and returns the Dataset. Each batch is freed once it has been copied,
   /// so the peak memory is little more than one copy of the rows.
@@ -72,6 +73,8 @@ class TrainTestSplitter : public RowSink {
         train_(train),
         test_(test) {}
 
+  /// Divides a batch that starts at source row `first_row` between the two sinks. Its rows are
+  /// forwarded once all earlier batches have arrived.
   void take(Dataset batch, std::uint64_t first_row) override;
   /// Returns the number of rows sent to the training sink. REQUIRES: no take() is running.
   [[nodiscard]] std::uint64_t train_rows() const { return train_rows_; }

@@ -40,6 +40,7 @@ struct LabelEncoding {
   [[nodiscard]] static LabelEncoding regression() { return {.labels = {}}; }
 
   [[nodiscard]] bool is_regression() const { return labels.empty(); }
+  /// Returns true if there are exactly two classes and each row has one of them.
   [[nodiscard]] bool is_binary() const { return !is_multilabel && labels.size() == 2; }
   /// Returns the number of model outputs: 1 for binary and regression, otherwise one per label.
   [[nodiscard]] std::uint32_t output_count() const {
@@ -77,6 +78,7 @@ class RowLabels {
   RowLabels(std::uint32_t output_count, bool is_multilabel, std::vector<std::uint64_t> start,
             std::vector<std::uint32_t> positive, std::vector<float> unseen = {});
 
+  /// Returns the number of scores per row: 1 for two classes or regression, else one per label.
   [[nodiscard]] std::uint32_t output_count() const { return output_count_; }
   /// Returns true if each output is an independent decision, and false if the best score wins.
   [[nodiscard]] bool is_multilabel() const { return is_multilabel_; }
@@ -148,7 +150,8 @@ class RowLabels {
 [[nodiscard]] Result<LabelEncoding> infer_label_encoding(
     const Dataset& dataset, std::optional<LabelKind> kind = LabelKind::kClasses);
 
-/// Converts the labels and weights of `dataset` to RowLabels under `encoding`, in the same order.
+/// Converts the labels and weights of `dataset` to the form that the learner reads, in the same
+/// order. `encoding` says which output of the model each label value belongs to.
 ///
 /// Multiclass and multilabel rows may have labels that `encoding` lacks (see RowLabels::unseen()).
 /// No model can predict those labels, so such rows always count as misclassified.
@@ -158,13 +161,14 @@ class RowLabels {
 [[nodiscard]] Result<RowLabels> encode_labels(const Dataset& dataset,
                                               const LabelEncoding& encoding);
 
-/// Reverses encode_labels(): returns a Dataset with the original label values and the weights, but
-/// with an empty `rows` matrix.
+/// Converts the encoded labels in `rows` back to the label values that `encoding` lists. Returns a
+/// Dataset with these values and the sample weights, but without features.
 [[nodiscard]] Dataset decode_labels(const RowLabels& rows, const LabelEncoding& encoding);
 
-/// Re-encodes `rows` from the encoding `from` to the encoding `to`. Labels that `to` lacks become
-/// unseen labels. REQUIRES: if `to` is binary, it has every label that occurs; `to` is multilabel
-/// if `from` is; `to` is regression if `from` is.
+/// Re-encodes the labels in `rows`, which were encoded for the list of classes `from`, for the list
+/// of classes `to`. Labels that `to` lacks are kept as RowLabels::unseen().
+/// REQUIRES: if `to` is binary, it has every label that occurs; `to` is multilabel if `from` is;
+/// `to` is regression if `from` is.
 [[nodiscard]] RowLabels remap_labels(const RowLabels& rows, const LabelEncoding& from,
                                      const LabelEncoding& to);
 

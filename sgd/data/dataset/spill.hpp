@@ -22,7 +22,7 @@ struct SpillPolicy {
   std::uint64_t memory_bytes = std::uint64_t{1} << 62U;
   TempFileFactory create_file{};     ///< needed if the limit can be exceeded
   std::uint64_t expected_bytes = 0;  ///< estimated size of all rows; 0 if unknown
-  /// Smaller writes are deferred.
+  /// The minimum size of a write to a temporary file. Smaller writes are deferred.
   std::uint64_t min_write_bytes = std::uint64_t{1} << 17U;
   CorruptionHandler on_corruption{};  ///< called if lazily loaded rows are corrupt
 
@@ -114,6 +114,7 @@ struct SpillArray : SpillBuffer {
   static_assert(std::is_trivially_copyable_v<T>);
 
   void append(std::span<const T> values) { SpillBuffer::append(std::as_bytes(values)); }
+  /// Returns the number of elements, in memory and on disk.
   [[nodiscard]] std::size_t size() const { return byte_count() / sizeof(T); }
   /// Returns all elements. REQUIRES: map_all() was called if any elements were spilled.
   [[nodiscard]] std::span<const T> span() const { return {static_cast<const T*>(data()), size()}; }

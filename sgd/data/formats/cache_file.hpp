@@ -47,6 +47,7 @@ enum class CacheSection : std::size_t {
   kCount
 };
 
+/// The number of sections in a cache file.
 inline constexpr std::size_t kCacheSections = static_cast<std::size_t>(CacheSection::kCount);
 /// A marker that reveals a cache written on a machine with a different byte order.
 inline constexpr std::uint32_t kCacheByteOrder = 0x01020304U;
@@ -58,15 +59,15 @@ struct CacheHeader {
   std::uint32_t byte_order = kCacheByteOrder;
   std::uint32_t version = kCacheVersion;
   std::uint64_t file_bytes{};
-  std::uint64_t fingerprint{};
+  std::uint64_t fingerprint{};  ///< the content hash of the source rows
   std::uint64_t rows{};
   std::uint64_t nonzeros{};
-  std::uint64_t positives{};  ///< the number of elements in the kPositives section
-  std::uint64_t source_bytes{};
-  std::uint64_t names_bytes{};
-  double median_norm{};
-  double max_norm{};
-  float scale{};
+  std::uint64_t positives{};      ///< the number of elements in the kPositives section
+  std::uint64_t source_bytes{};   ///< the size of the kSource section
+  std::uint64_t names_bytes{};    ///< the size of the kNames section
+  double median_norm{};           ///< the median row norm before scaling, or 0
+  double max_norm{};              ///< the largest row norm before scaling
+  float scale{};                  ///< the power of two by which all values were multiplied
   std::uint32_t index_count{};    ///< the number of feature indices
   std::uint32_t feature_count{};  ///< the largest 1-based feature id
   std::uint32_t labels{};         ///< the number of classes; 0 for regression

@@ -55,7 +55,7 @@ class LineReader {
   /// the last ends in a newline.
   [[nodiscard]] std::optional<TextBuffer> next();
   /// Returns the first error: the file is unreadable; the compressed data is corrupt, truncated or
-  /// followed by garbage; or validate_text_prefix() rejected the decompressed text.
+  /// followed by garbage; or the decompressed data is in a binary or unsupported format.
   [[nodiscard]] const Result<void>& status() const { return input_.status(); }
 
   [[nodiscard]] const std::string& name() const { return input_.name(); }
@@ -94,7 +94,7 @@ class LineReader {
 };
 
 /// Reads a whole file, or standard input for "-", into memory, and decompresses it if necessary.
-/// Returns the errors of LineReader::status().
+/// Fails if the file is unreadable or its compressed data is corrupt.
 [[nodiscard]] Result<TextBuffer> read_decompressed(const std::string& path);
 
 }  // namespace hogwild::sgd

@@ -20,6 +20,7 @@ struct DeclaredSchema {
   std::uint32_t features = 0;   ///< the model has ids 1 to `features`; 0: infer from rows
   std::vector<float> labels{};  ///< ascending; empty: infer from the rows
 
+  /// The largest feature count that may be declared.
   static constexpr std::uint32_t kMaxFeatures = 0x7fffffffU;
 
   /// Returns the labels as a comma-separated list, such as "-1,1".
@@ -31,7 +32,7 @@ struct DeclaredSchema {
 };
 
 /// Returns the labels that occur in at least one row of `set`, in ascending order. This excludes
-/// the placeholder class that infer_label_encoding() may add. Empty for regression.
+/// the placeholder second class of data with only one label. Empty for regression.
 [[nodiscard]] std::vector<float> find_present_labels(const TrainingSet& set);
 
 /// Extends `set` to all labels and features of `schema`. Declared features that occur in no row get

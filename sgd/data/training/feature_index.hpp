@@ -33,6 +33,7 @@ class FeatureIndex {
   /// Creates an empty mapping.
   FeatureIndex() = default;
 
+  /// A list of 0-based feature ids, as the input data numbers them.
   using Features = std::span<const std::uint32_t>;
   class Builder;
 

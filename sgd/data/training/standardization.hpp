@@ -49,17 +49,18 @@ struct Standardization {
 [[nodiscard]] Standardization fit_standardization(const TrainingSet& set, bool may_centre,
                                                   bool is_warm_start = false);
 
-/// Returns a standardized copy of the `selected` rows, in the given order. The copy is on the heap,
-/// or in a temporary file if `create_file` is set. It grows by 8 bytes for each row and centred
-/// feature that had no entry.
+/// Returns a centred and rescaled copy of those `rows` whose indices are in `selected`, in the
+/// given order. The copy is on the heap, or in a temporary file if `create_file` is set. It grows
+/// by 8 bytes for each row and centred feature that had no entry.
 [[nodiscard]] TrainingRows copy_standardized(const TrainingRows& rows,
                                              std::span<const std::size_t> selected,
                                              const Standardization& standardization,
                                              unsigned threads,
                                              const TempFileFactory& create_file = {});
 
-/// Applies `standardization` to `rows`, in place if possible. Other copies of `rows` are not
-/// affected. If a copy is needed and exceeds the memory limit of `spill`, the rows become lazy.
+/// Centres and rescales the features of `rows` by `standardization`, in place if possible. Other
+/// copies of `rows` are not affected. If a copy is needed and exceeds the memory limit of `spill`,
+/// the rows are instead converted on first access.
 /// REQUIRES: standardization.changes_rows(), and it covers all features of `rows`.
 void standardize(TrainingRows& rows, const Standardization& standardization, unsigned threads,
                  const SpillPolicy& spill = {});

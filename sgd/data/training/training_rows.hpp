@@ -83,7 +83,8 @@ class TrainingRows {
   /// Wraps a matrix for a single-output model, with one target per row.
   TrainingRows(CsrMatrix rows, std::vector<float> target, std::uint32_t feature_count)
       : TrainingRows(std::move(rows), RowLabels(std::move(target)), feature_count) {}
-  /// Creates lazy rows, in which segment i has segment_rows[i] rows and is loaded by `loader`.
+  /// Creates rows that are loaded on first access, in segments. Segment i has segment_rows[i] rows
+  /// and is loaded by `loader`. `nonzeros` is the number of entries in all segments.
   ///
   /// The labels and the feature count are taken from `reference`. If `reference` has no rows,
   /// labels are available only through find(). `on_corruption` is called if a segment cannot be
@@ -96,13 +97,13 @@ class TrainingRows {
   /// Returns the number of feature indices (weights per output), including any that no row uses.
   [[nodiscard]] std::uint32_t feature_count() const { return feature_count_; }
 
-  /// Identifies a row within non-lazy TrainingRows; the result of find().
+  /// A row's position within rows that are already loaded; the result of find().
   struct Location {
     const TrainingRows& rows;
     std::uint64_t row;
   };
-  /// Loads the lazy segment that contains `row`, so that find() will not block. Returns false if
-  /// the load was cancelled. Does nothing for rows that are not lazy.
+  /// Loads the segment that contains `row`, if the rows are loaded on demand, so that find() will
+  /// not block. Returns false if the load was cancelled. Does nothing for other rows.
   [[nodiscard]] bool load(std::uint64_t row, const CancelCheck& is_cancelled) const;
   /// Returns the non-lazy rows that contain `row`, and its position in them. The following rows are
   /// contiguous up to the end of Location::rows. Blocks if a segment has to be loaded first.
@@ -233,7 +234,9 @@ struct TrainingSet {
   std::string shared_source{};        ///< a `synth:…` spec that regenerates the rows, or empty
   std::string names{};                ///< feature names of CSV or text input; see join_names()
 
-  /// Re-encodes the labels of all rows under `to`. See remap_labels() for the preconditions.
+  /// Re-encodes the labels of all rows under `to`.
+  /// REQUIRES: if `to` is binary, it has every label that occurs; `to` is multilabel or regression
+  /// if the current encoding is.
   void relabel(LabelEncoding to) {
     rows.reshape(remap_labels(rows.labels(), labels, to), rows.feature_count());
     labels = std::move(to);
@@ -243,8 +246,9 @@ struct TrainingSet {
 /// Returns the shuffle permutation for `rows` rows: training row i is source row result[i].
 [[nodiscard]] std::vector<std::size_t> training_order(std::size_t rows);
 
-/// Builds a TrainingSet from an in-memory Dataset, using as much memory again as `dataset`.
-/// Returns the errors of TrainingSetBuilder::finish().
+/// Shuffles, renumbers and scales the rows of `dataset` for training, using as much memory again.
+/// `kind` says whether the labels are classes or regression targets. Fails if labels or weights are
+/// invalid, no row has a feature, or the model would be too large.
 [[nodiscard]] Result<TrainingSet> prepare_training(const Dataset& dataset, unsigned threads,
                                                    LabelKind kind = LabelKind::kClasses);
 
@@ -257,9 +261,10 @@ struct TrainingSet {
 /// reads no entries, so it is fast even for a large cache.
 [[nodiscard]] Dataset to_dataset_without_entries(const TrainingSet& set);
 
-/// Converts test rows in place to the feature indices, label encoding and scale of `reference`.
-/// The rows keep their order, and entries of features that `reference` lacks are dropped.
-/// Returns the errors of encode_labels().
+/// Prepares the test rows in `dataset` for scoring by a model that was trained on `reference`, by
+/// converting them in place to its feature indices, label encoding and scale. The rows keep their
+/// order, and entries of features that `reference` lacks are dropped. Fails if their labels or
+/// weights are invalid or do not fit that encoding.
 [[nodiscard]] Result<TrainingRows> prepare_scoring(Dataset dataset, const TrainingSet& reference,
                                                    unsigned threads);
 

@@ -30,11 +30,13 @@ namespace hogwild::sgd {
 /// Source: the bucket shuffle of Rao (1961) and Sandelius (1962).
 class TrainingSetBuilder : public RowSink {
  public:
-  /// Creates a builder. If `kind` is nullopt, it is inferred; see infer_label_encoding().
+  /// Creates a builder. `kind` says whether the labels are classes or regression targets; with
+  /// nullopt, they are classes if they can be. `spill` limits the memory for the rows.
   explicit TrainingSetBuilder(std::optional<LabelKind> kind = LabelKind::kClasses,
                               SpillPolicy spill = {});
 
-  /// Adds a batch to the buckets. Throws std::system_error if spilling to disk fails.
+  /// Adds a batch of rows, the first of which is row `first_row` of the source. Throws
+  /// std::system_error if spilling to disk fails.
   void take(Dataset batch, std::uint64_t first_row) override;
 
   /// Returns the TrainingSet of all rows received, which does not depend on `threads`.

@@ -60,35 +60,44 @@ enum class InstructionSet : std::uint8_t {
 /// The parameters that stay constant while a worker trains on one window, the rows between two
 /// exchanges with the shared state (docs/algorithm.md, "The worker").
 struct WindowParams {
-  double lookahead = 1.0;                 ///< s, the multiplier of this worker's gradients.
-  double denominator = 1.0;               ///< δ + λ·t at the start of the window.
+  double lookahead = 1.0;  ///< The factor by which this worker scales its gradients.
+  /// The divisor δ + λ·t of all weights at the start of the window, where δ is its initial value
+  /// and t the number of updates so far.
+  double denominator = 1.0;
   double lambda = 0.0;                    ///< The L2 strength λ.
   std::vector<float> bias;                ///< Each output's intercept at the start of the window.
   std::vector<float> bias_step;           ///< Each output's intercept step size; 0 without one.
   std::vector<ClassWeight> class_weight;  ///< The class weights of each output.
   float inverse_mean_weight = 1.0F;       ///< 1 / the mean sample weight.
-  double threshold = 0.0;                 ///< The L1 threshold λ₁·t at the start of the window.
+  double threshold = 0.0;                 ///< The L1 threshold, `l1` times the updates so far.
   double l1 = 0.0;                        ///< The L1 strength λ₁; 0 turns thresholding off.
-  /// The weight θ of the first update. It decays at the end of a run; values above 1 count as 1.
+  /// The factor θ of the first row's gradient. It falls from 1 to 0 at the end of a run, which
+  /// averages out noise. Values above 1 count as 1.
   double weight = 1.0;
-  double weight_decrement = 0.0;  ///< The decrease of θ per update.
-  /// The limit at which the weighted −ℓ′ is clipped. Only the two squared losses need a limit.
+  double weight_decrement = 0.0;  ///< The decrease of `weight` per row.
+  /// The limit at which the weighted derivative of the loss is clipped. Only the two squared losses
+  /// need a limit.
   float max_slope = std::numeric_limits<float>::max();
   /// For regression, training uses the target (y − centre)·inverse_unit.
   float centre = 0.0F;
   float inverse_unit = 1.0F;
 
+  /// Creates default parameters for a model with `outputs` scores per row.
   explicit WindowParams(std::uint32_t outputs)
       : bias(outputs), bias_step(outputs), class_weight(outputs) {}
 
-  /// Returns the decay weight θ in [0, 1] of the next update, after `updates` rows of the window.
+  /// Returns the factor in [0, 1] by which the next row's gradient is multiplied, once `updates`
+  /// rows of the window (the rows that a worker trains between two merges with the shared state)
+  /// are done. It is 1 for most of a run, and falls to 0 at its end to average out noise.
   [[nodiscard]] double weight_after(std::uint64_t updates) const {
     return std::clamp(weight - weight_decrement * static_cast<double>(updates), 0.0, 1.0);
   }
 };
 
-/// Returns the change of the intercept during a window: lookahead·step·slopes, clamped to [−1, 1],
-/// where `slopes` is Σ −ℓ′·y over the window's rows.
+/// Returns the change of the intercept during a window (the rows that a worker trains between two
+/// merges): lookahead·step·slopes, clamped to [−1, 1]. `slopes` is the intercept's negative
+/// gradient summed over these rows, `step` its step size, and `lookahead` the factor by which a
+/// worker scales its gradients to stand in for the other workers.
 ///
 /// The clamp matters for unbalanced classes. Early in a run, nearly all rows of all workers push
 /// the intercept the same way, and later steps are too short to undo an overshoot.
@@ -96,21 +105,24 @@ struct WindowParams {
   return std::clamp(lookahead * step * static_cast<float>(slopes), -1.0F, 1.0F);
 }
 
-/// The statistics that a worker accumulates while it trains on one window of rows. The vectors have
-/// one entry per output. Losses and errors are measured before each row's own update.
+/// The statistics that a worker accumulates while it trains on one window (the rows between two
+/// merges with the shared state). The vectors have one entry per output (score) of the model.
+/// Losses and errors are measured before each row's own update.
 struct WindowStats {
   std::uint64_t updates = 0;              ///< The number of rows processed.
   std::uint64_t nonzeros = 0;             ///< The number of nonzero feature values in these rows.
-  double weight = 0.0;                    ///< Σ θ, the total decay weight of the updates.
+  double weight = 0.0;                    ///< The sum of the rows' end-of-run decay factors.
   std::vector<std::uint64_t> errors;      ///< The number of misclassified rows.
-  std::vector<double> squared_gradients;  ///< Σ ℓ′².
-  std::vector<double> loss;               ///< Σ ℓ.
-  std::vector<double> bias;           ///< Σ −ℓ′·y, the negative gradient of the intercept.
-  std::vector<float> scratch;         ///< Kernel scratch: kScratchPerOutput floats per output.
-  std::vector<std::uint32_t> active;  ///< Kernel scratch: the outputs that a row updates.
+  std::vector<double> squared_gradients;  ///< The sum of the squared derivatives of the loss.
+  std::vector<double> loss;               ///< The sum of the losses.
+  std::vector<double> bias;               ///< The summed negative gradient of the intercept.
+  std::vector<float> scratch;             ///< Kernel scratch: kScratchPerOutput floats per output.
+  std::vector<std::uint32_t> active;      ///< Kernel scratch: the outputs that a row updates.
 
+  /// The number of floats of temporary storage that the training kernel needs per output.
   static constexpr std::size_t kScratchPerOutput = 3;
 
+  /// Creates zeroed statistics for a model with `outputs` scores per row.
   explicit WindowStats(std::uint32_t outputs)
       : errors(outputs),
         squared_gradients(outputs),
@@ -123,32 +135,34 @@ struct WindowStats {
 /// Non-owning pointers to the arrays of a LocalModel that the training kernel uses. The float
 /// arrays are indexed by feature·outputs + output.
 struct LocalModelView {
-  float* u;                    ///< The weights, multiplied by δ + λ·t.
-  const float* inverse_scale;  ///< im = 1/(1 + ρ·sv), the factor of each step.
-  std::uint8_t* is_dirty;      ///< One flag per tile, set when u changes. May be null.
+  float* u;                    ///< The weights, multiplied by WindowParams::denominator.
+  const float* inverse_scale;  ///< The factor in (0, 1] by which each weight's steps are scaled.
+  std::uint8_t* is_dirty;      ///< Per kTileSize weights, set when `u` changes. May be null.
 };
 
-/// The arguments of Kernels::exchange_tile, which merges one tile of a worker's local model into
-/// the node's pending delta and rebuilds the tile.
+/// The arguments of Kernels::exchange_tile, which moves a worker's new gradients for one tile
+/// (kTileSize consecutive weights) to the node's unpublished sums, and rebuilds the tile. A
+/// look-ahead is a factor that scales local gradients to stand in for unseen concurrent work.
 ///
 /// Each pointer refers to kTileSize entries, and the arrays must not overlap. The last tile of a
 /// model is padded with unused entries.
 struct TileExchange {
   float* u;                     ///< In and out: the local model.
   float* start;                 ///< In and out: u without the unmerged gradients.
-  float* inverse_scale;         ///< In and out: im = 1/(1 + ρ·sv).
-  const float* preconditioner;  ///< sv.
-  const float* rho;             ///< The new ρ = √(A + 1)/(δ + λ·t).
-  std::int32_t* unsent;         ///< In and out: the pending delta W. The caller locks it.
-  const std::int32_t* shared;   ///< The shared sums S, which may change concurrently.
-  float built_lookahead;        ///< The look-ahead s with which u was trained.
-  float lookahead;              ///< The look-ahead s of the next window.
-  float cluster_lookahead;      ///< s_cluster, the multiplier of W in the next window.
+  float* inverse_scale;         ///< In and out: the step factor 1/(1 + rho·preconditioner).
+  const float* preconditioner;  ///< The root mean square of each weight's feature.
+  const float* rho;             ///< √(squared-gradient sum + 1)/WindowParams::denominator.
+  std::int32_t* unsent;         ///< In and out: the node's unpublished sums. The caller locks them.
+  const std::int32_t* shared;   ///< The replicated gradient sums, which may change concurrently.
+  float built_lookahead;        ///< The worker's look-ahead with which `u` was trained.
+  float lookahead;              ///< The worker's look-ahead from now on.
+  float cluster_lookahead;      ///< The node's look-ahead from now on, which multiplies `unsent`.
 };
 
-/// The result of merging one tile of a local model with Kernels::exchange_tile.
+/// The result of merging one tile (kTileSize weights) of a worker's model with
+/// Kernels::exchange_tile.
 struct TileResult {
-  bool has_changed;     ///< True if a nonzero integer was added to the pending delta.
+  bool has_changed;     ///< True if the node's unpublished sums have changed.
   bool has_more;        ///< True if a gradient was too large to merge in one call.
   bool has_overflowed;  ///< True if a shared plus pending sum is outside ±SharedSums::kMaxSum.
 };
@@ -156,30 +170,38 @@ struct TileResult {
 /// A table of the inner loops of training, compiled for one instruction set.
 struct Kernels {
   InstructionSet instruction_set;
-  /// Returns Σ value[i]·u[feature[i]] over `size` entries. This product dominates training time.
+  /// Returns the dot product of a sparse row (`size` pairs of `feature` index and `value`) with the
+  /// dense weights `u`. This product dominates training time.
   /// REQUIRES: 8 entries after the last one are readable and hold valid feature indices.
   float (*sparse_dot)(const std::uint32_t* feature, const float* value, std::size_t size,
                       const float* u);
-  /// Trains on `range` of `rows` in order. Updates `model` and adds to `stats`.
+  /// Runs SGD on `range` of `rows` in order. Updates one worker's private `model`, and adds to
+  /// `stats`. `params` is constant for the window, the rows between two merges with the shared
+  /// state.
   ///
-  /// For each row, with n = Σ θ over the earlier rows of the window:
+  /// For each row with values x and target y, where u and im are model.u and model.inverse_scale, s
+  /// is params.lookahead, θ is params.weight_after(), n is the sum of θ over the window's earlier
+  /// rows, b is the intercept, ℓ′ is the derivative of `loss`, and soft(z, τ) shrinks z towards 0
+  /// by τ:
   ///
-  ///     lt     = δ + λ·(t + s·n),  τ = λ₁·(t + s·n)
-  ///     margin = y·(Σ x_j·soft(u_j, τ·im_j) / lt + b)
+  ///     d      = params.denominator + params.lambda·s·n,  τ = params.threshold + params.l1·s·n
+  ///     margin = y·(Σ x_j·soft(u_j, τ·im_j) / d + b)
   ///     g      = −ℓ′·θ·class weight·sample weight (limited so that the step cannot overshoot)
   ///     u_j   += s·y·g·im_j·x_j
   ///
   /// Rows are processed in groups: 16 for the hinge loss, 4 for other losses, and 1 with several
   /// outputs. All margins of a group are computed before its updates, with the τ of its first row.
-  /// A margin differs from the exact sum by at most nonzeros·2⁻²³·Σ|x_j·u_j|/lt.
+  /// A margin differs from the exact sum by at most nonzeros·2⁻²³·Σ|x_j·u_j|/d.
   /// Cost: one random read per nonzero, plus one read and one write if g is not 0.
   void (*train_window)(const TrainingRows& rows, RowRange range, Loss loss,
                        const WindowParams& params, LocalModelView model, WindowStats& stats);
-  /// Merges the gradients of one tile into the pending delta, and rebuilds the tile.
+  /// Hands over what a worker has learned for one tile (kTileSize consecutive weights), and
+  /// refreshes its private copy of these weights with the work of all others.
   ///
-  /// The unmerged gradient is p = (u − start)/(im·s). The integer k = round(p/q) is added to
-  /// `unsent`, and the remainder p − k·q stays in u. Then u is rebuilt from q·(S + s_cluster·W)
-  /// with the new ρ and s. k is clamped to ±2²², and NaN is treated as the lower bound.
+  /// Each weight's new gradient is rounded to an integer multiple of kSumUnit, which is added to
+  /// tile.unsent, the node's unpublished sums. The rounding remainder stays in the private copy
+  /// tile.u, which is then rebuilt from the replicated sums tile.shared and from tile.unsent. One
+  /// call adds at most ±2²² units per weight, and treats NaN as the lower bound.
   TileResult (*exchange_tile)(const TileExchange& tile);
 };
 
@@ -189,6 +211,7 @@ struct Kernels {
 /// The kernel tables. Use get_kernels() to select one.
 extern const Kernels kPortableKernels;
 #if defined(__x86_64__)
+/// The kernels for AVX2 and FMA. Use get_kernels() to select them.
 extern const Kernels kAvx2Kernels;
 #endif
 

@@ -44,13 +44,16 @@ inline float dot_by_fours(const float* value, std::size_t size, const LoadFour& 
   return _mm_cvtss_f32(_mm_add_ss(two, _mm_movehdup_ps(two)));
 }
 
-/// The sparse dot products of the AVX2 kernels. See kernel_body.hpp for their contracts.
+/// The dot products of a sparse row with dense weights, for the AVX2 kernels.
 struct X86DotProducts {
+  /// Returns Σ value[i]·u[feature[i]] over `size` entries. May read kMaxOverread further entries.
   static float sparse_dot(const std::uint32_t* feature, const float* value, std::size_t size,
                           const float* u) {
     return dot_by_fours(value, size, [=](std::size_t i) { return load_four(u, feature + i); });
   }
 
+  /// Returns Σ value[i]·u[feature[i]] over `size` entries, with each weight u[j] first shrunk
+  /// towards 0 by threshold·im[j] for L1 regularization. May read kMaxOverread further entries.
   static float soft_dot(const std::uint32_t* feature, const float* value, std::size_t size,
                         const float* u, const float* im, float threshold) {
     const __m128 signs = _mm_set1_ps(-0.0F);

@@ -42,9 +42,9 @@ using Sigmoids = std::vector<Sigmoid>;
 /// Fits a sigmoid that maps `scores` to probabilities (Platt scaling). The scores should come from
 /// rows that the model was not trained on.
 ///
-/// Maximizes the likelihood by Newton's method with backtracking. The targets are (N₊+1)/(N₊+2) and
-/// 1/(N₋+2) instead of 1 and 0, which keeps the result finite if a class is missing or the classes
-/// are separable. The result is deterministic.
+/// Maximizes the likelihood by Newton's method with backtracking. With N₊ positive and N₋ negative
+/// rows, the targets are (N₊+1)/(N₊+2) and 1/(N₋+2) instead of 1 and 0, which keeps the result
+/// finite if a class is missing or the classes are separable. The result is deterministic.
 /// Source: Lin, Lin and Weng, "A note on Platt's probabilistic outputs for support vector machines"
 /// (2007).
 /// REQUIRES: both spans have the same size, and all scores are finite.

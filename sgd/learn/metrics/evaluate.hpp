@@ -32,7 +32,8 @@
 
 namespace hogwild::sgd {
 
-/// Writes the score w·x + b of each output for row `row` to `score`.
+/// Writes the model's scores (weights · values + intercept) for row number `row` of `rows` to
+/// `score`, one per output.
 /// REQUIRES: score.size() == weights.output_count().
 void compute_scores(const Weights& weights, const TrainingRows& rows, std::uint64_t row,
                     std::span<double> score);
@@ -65,7 +66,8 @@ struct LabelCounts {
   }
 };
 
-/// Returns the F1 score of one label, 2·tp / (2·tp + fp + fn), or 0 if all counts are 0.
+/// Returns the F1 score of one label, the harmonic mean of its precision and recall, or 0 if all
+/// counts are 0.
 [[nodiscard]] double compute_f1(const LabelCounts& counts);
 /// Returns the micro- and macro-averaged F1 scores of `labels`. REQUIRES: `labels` is not empty.
 [[nodiscard]] F1Scores compute_f1(std::span<const LabelCounts> labels);
@@ -153,12 +155,14 @@ struct RowSpan {
                                   Loss loss, unsigned threads,
                                   std::span<const ClassWeight> class_weight = {});
 
-/// Returns the regularized objective λ/2·‖W‖² + λ₁·‖W‖₁ + mean_loss over all outputs, in the units
-/// of the user's original data. `mean_loss` comes from evaluate().
+/// Returns the regularized objective λ/2·‖W‖² + λ₁·‖W‖₁ + mean_loss, in the units of the user's
+/// original data. W is all of `weights`, `rule` supplies the L2 and L1 strengths λ and λ₁, and
+/// `mean_loss` comes from evaluate().
 [[nodiscard]] double objective(const Weights& weights, const UpdateRule& rule, double mean_loss);
 
-/// Returns the regularization term that training minimizes, in the units of the loss. It differs
-/// from the term in objective() if features were standardized; see UpdateRule::penalty_factor.
+/// Returns the L2 and L1 penalty of `weights` that training minimizes, with the strengths in
+/// `rule`, in the units of the loss. It differs from the term in objective() if features were
+/// standardized, because training penalizes the weights of the rescaled features.
 [[nodiscard]] double training_penalty(const Weights& weights, const UpdateRule& rule);
 
 /// Returns the mean loss of the model that a run without --init starts from: all weights are 0, and

@@ -61,8 +61,9 @@ inline constexpr std::string_view kDivergedWarning =
 /// Returns a one-line warning with a suggested fix if the model overfits, has not converged, or is
 /// no better than a constant prediction. Otherwise returns an empty string.
 ///
-/// `metrics` are measured on the test rows. `search_options` are the options to suggest against
-/// overfitting; pass an empty string if the user has already searched for lambda.
+/// `losses` summarizes the run's learning curve, and `metrics` are the final model's results on the
+/// test rows. `search_options` are the options to suggest against overfitting; pass an empty string
+/// if the user has already searched for lambda.
 [[nodiscard]] std::string diagnose_model(const RecentLosses& losses, const Metrics& metrics,
                                          std::string_view search_options = "a larger --lambda");
 

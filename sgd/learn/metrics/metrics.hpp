@@ -19,9 +19,9 @@ namespace hogwild::sgd {
 /// The maximum number of classes for which Metrics holds a confusion matrix.
 inline constexpr std::size_t kMaxConfusionClasses = 64;
 
-/// Returns the precision tp / (tp + fp), or 0 if the label was never predicted.
+/// Returns the fraction of a label's predictions that were right, or 0 if it was never predicted.
 [[nodiscard]] double compute_precision(const LabelCounts& counts);
-/// Returns the recall tp / (tp + fn), or 0 if no row has the label.
+/// Returns the fraction of a label's rows for which it was predicted, or 0 if no row has it.
 [[nodiscard]] double compute_recall(const LabelCounts& counts);
 
 /// The detailed quality metrics of a model on a set of rows. Accuracy alone is misleading if the
@@ -133,13 +133,16 @@ class MetricsAccumulator {
 
 /// Computes the Metrics of a classifier on `rows`. The result does not depend on `threads`.
 ///
-/// `sigmoids` may be empty, and the log loss is then NaN. Takes O(nonzeros·outputs) time, and 8
-/// bytes per row with two classes. REQUIRES: all arguments have the same number of outputs.
+/// `sigmoids` maps the scores of `weights` to probabilities. It may be empty, and the log loss is
+/// then NaN. Takes O(nonzeros·outputs) time, and 8 bytes per row with two classes.
+/// REQUIRES: all arguments have the same number of outputs.
 [[nodiscard]] Metrics compute_metrics(const Weights& weights, const TrainingRows& rows,
                                       const Sigmoids& sigmoids, unsigned threads);
 
-/// Fits one probability sigmoid per output (Platt scaling) to the scores of `calibration_rows`,
-/// which the model should not have been trained on. REQUIRES: `calibration_rows` is not empty.
+/// Fits one sigmoid per output that maps the scores of `weights` to probabilities (Platt scaling).
+/// `rows` supplies the data, and `calibration_rows` the range of it to use, which the model should
+/// not have been trained on.
+/// REQUIRES: `calibration_rows` is not empty.
 [[nodiscard]] Sigmoids fit_sigmoids(const Weights& weights, const TrainingRows& rows,
                                     RowSpan calibration_rows);
 

@@ -47,8 +47,9 @@ struct ClassWeightSetting {
   friend bool operator==(const ClassWeightSetting&, const ClassWeightSetting&) = default;
 };
 
-/// Checks that every label in `setting` occurs in `labels`, and returns an error message if not.
-/// `names` holds the class names of the labels 1, 2, …, and is empty if classes have no names.
+/// Checks that every label that the user weighted in `setting` is among the data's `labels`, and
+/// returns an error message if not. `names` holds the class names of the labels 1, 2, …, and is
+/// empty if classes have no names.
 [[nodiscard]] std::expected<void, std::string> validate_class_weights(
     const ClassWeightSetting& setting, const LabelEncoding& labels,
     std::span<const std::string> names = {});
@@ -60,14 +61,16 @@ struct ClassWeightSetting {
 /// `balanced` gives a class with n_c of n rows the weight n/(k·n_c), for k classes. In multilabel
 /// data, each output is balanced as a separate binary problem.
 ///
-/// `positives` holds the number of positive rows of each output, and `rows` is n.
+/// `setting` is the user's --class-weight, and `labels` has the data's classes. `positives` holds
+/// the number of positive rows of each output, and `rows` is n. `names` holds the class names of
+/// the labels 1, 2, …, if they have any.
 /// REQUIRES: validate_class_weights() succeeds.
 [[nodiscard]] std::vector<ClassWeight> compute_class_weights(
     const ClassWeightSetting& setting, const LabelEncoding& labels,
     std::span<const std::uint64_t> positives, std::uint64_t rows,
     std::span<const std::string> names = {});
 
-/// Returns the number of positive rows of each output.
+/// Returns the number of positive rows of each output (score) of the model.
 [[nodiscard]] std::vector<std::uint64_t> count_positives(const RowLabels& labels);
 
 }  // namespace hogwild::sgd

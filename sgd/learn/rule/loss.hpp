@@ -45,8 +45,9 @@ inline constexpr std::array<std::string_view, 5> kLossNames{"hinge", "logistic",
 }
 
 /// The weight of the one-vs-rest term in the multiclass hinge losses, which are
-/// ℓ(true score − best other score) + kOneVsRestWeight·Σ_c ℓ(±score_c). The first term can learn a
-/// class that lies between others, and the second improves well-separated classes.
+/// ℓ(true score − best other score) + kOneVsRestWeight·Σ_c ℓ(±score_c) for the binary loss ℓ and
+/// the classes c. The first term can learn a class that lies between others, and the second
+/// improves well-separated classes.
 inline constexpr float kOneVsRestWeight = 0.25F;
 
 /// Returns the classification loss ℓ(m) at margin m: max(0, 1 − m) for the hinge loss, its square
@@ -60,8 +61,9 @@ inline constexpr float kOneVsRestWeight = 0.25F;
   return loss == Loss::kHinge ? gap : gap * gap;
 }
 
-/// Returns −ℓ′(m) of a classification loss, the factor of y·x in a gradient step. It is in [0, 1]
-/// for the hinge and logistic losses, and 2·max(0, 1 − m) for the squared hinge loss.
+/// Returns the negative derivative of a classification loss at `margin` (the score times the ±1
+/// target), which scales the row's gradient step. It is in [0, 1] for the hinge and logistic
+/// losses, and 2·max(0, 1 − margin) for the squared hinge loss.
 [[nodiscard]] inline float negative_derivative(Loss loss, float margin) {
   if (loss == Loss::kLogistic) return 1.0F / (1.0F + std::exp(margin));
   if (loss == Loss::kHinge) return margin < 1.0F ? 1.0F : 0.0F;

@@ -81,8 +81,9 @@ class SharedSums {
   [[nodiscard]] std::uint64_t updates() const {
     return static_cast<std::uint64_t>(scalar(SumsLayout::kUpdatesCell));
   }
-  /// Returns a counter that increases after each change to the sums of `tile`. Sums that are read
-  /// after this call are at least as recent as the counter. Any thread may call it.
+  /// Returns a counter that increases after each change to `tile`, a group of kTileSize consecutive
+  /// gradient sums. Sums that are read after this call are at least as recent as the counter. Any
+  /// thread may call it.
   [[nodiscard]] std::uint32_t version(std::uint32_t tile) const {
     return std::atomic_ref(version_[tile]).load(std::memory_order_acquire);
   }

@@ -11,7 +11,8 @@ inline constexpr std::uint32_t kTileSize = 64;
 
 /// Maps the replicated state of a run to one vector of integers, called cells.
 ///
-/// A delta adds integers to cells, whatever they mean. With K outputs, the cells are:
+/// A delta adds integers to cells, whatever they mean. With K outputs (scores per row), and ℓ for
+/// the loss of a row, the cells are:
 ///
 ///     cell 0                  the number of updates, t
 ///     cell 1 + 4c             output c: the squared-gradient sum A = Σ ℓ′², unit 2⁻⁸
@@ -23,13 +24,16 @@ inline constexpr std::uint32_t kTileSize = 64;
 /// Binary classification and regression have one output. Other models have one per class or label.
 class SumsLayout {
  public:
+  /// The number of 64-bit cells per output: squared gradients, intercept, loss and errors.
   static constexpr std::uint32_t kScalarsPerOutput = 4;
   static constexpr std::uint32_t kUpdatesCell = 0;  ///< The cell that counts updates.
 
+  /// Creates the layout for a model with `features` features and `outputs` scores per row.
   constexpr SumsLayout(std::uint32_t features, std::uint32_t outputs)
       : features_(features), outputs_(outputs) {}
 
   [[nodiscard]] constexpr std::uint32_t features() const { return features_; }
+  /// Returns the number of scores per row: 1 for two classes or regression, else one per label.
   [[nodiscard]] constexpr std::uint32_t outputs() const { return outputs_; }
   /// Returns the number of 64-bit cells (counters and intercepts). They precede the gradient sums.
   [[nodiscard]] constexpr std::uint32_t scalar_count() const {
@@ -37,18 +41,19 @@ class SumsLayout {
   }
   /// Returns the number of 32-bit gradient sums, one per feature and output.
   [[nodiscard]] constexpr std::uint32_t sum_count() const { return features_ * outputs_; }
-  /// Returns the number of tiles that cover the gradient sums. The last tile may be partial.
+  /// Returns the number of tiles (groups of kTileSize) that cover the gradient sums. The last tile
+  /// may be partial.
   [[nodiscard]] constexpr std::uint32_t tile_count() const {
     return (sum_count() + kTileSize - 1) / kTileSize;
   }
-  /// Returns sum_count() rounded up to whole tiles.
+  /// Returns the number of gradient sums, rounded up to a multiple of kTileSize.
   [[nodiscard]] constexpr std::size_t padded_sum_count() const {
     return std::size_t{tile_count()} * kTileSize;
   }
   /// Returns the number of all cells: scalars and gradient sums.
   [[nodiscard]] constexpr std::uint32_t cell_count() const { return scalar_count() + sum_count(); }
 
-  /// Returns the index of the cell that holds the squared-gradient sum Σ ℓ′² of `output`.
+  /// Returns the index of the cell that sums the squared derivatives of the loss for `output`.
   [[nodiscard]] static constexpr std::uint32_t squared_gradient_cell(std::uint32_t output) {
     return 1 + kScalarsPerOutput * output;
   }

@@ -14,7 +14,8 @@ struct TargetStats {
   double stddev = 0.0;  ///< The standard deviation.
   double median = 0.0;
   double median_abs_deviation = 0.0;  ///< The median of |y − median|.
-  /// The number of times the Huber width is halved to match the residuals; 0 if they are unknown.
+  /// The number of times the Huber width (the residual at which that loss turns linear) is halved
+  /// to match the residuals; 0 if they are unknown.
   std::uint32_t huber_halvings = 0;
 
   friend bool operator==(const TargetStats&, const TargetStats&) = default;

@@ -34,20 +34,24 @@
 namespace hogwild::sgd {
 
 /// Fixed-point units of the integers that nodes exchange (docs/algorithm.md, "State").
-inline constexpr double kSumUnit = 1.0 / 64.0;               ///< Unit q of a gradient sum.
-inline constexpr double kSquaredGradientUnit = 1.0 / 256.0;  ///< Unit of Σ ℓ′².
+inline constexpr double kSumUnit = 1.0 / 64.0;               ///< Unit of a gradient sum.
+inline constexpr double kSquaredGradientUnit = 1.0 / 256.0;  ///< Unit of a squared-gradient sum.
 inline constexpr double kLossUnit = 1.0 / 256.0;             ///< Unit of the summed training loss.
 inline constexpr double kBiasUnit = 1.0 / (1 << 20);         ///< Unit of an intercept.
 
 /// Holds the constants of the formula that turns gradient sums into weights:
 ///
 ///     w_j = soft(S_j·q, λ₁·t) / (δ + λ·t + sv_j·√(A + 1)),  soft(z, τ) = sign(z)·max(0, |z| − τ)
+///
+/// S_j is the integer gradient sum of feature j, q is kSumUnit, t is the number of updates (trained
+/// rows), and A is the sum of the squared derivatives of the loss. λ₁, δ, λ and sv are the fields
+/// `l1`, `delta`, `lambda` and `preconditioner`.
 struct UpdateRule {
   Loss loss = Loss::kHinge;
   bool has_bias = false;  ///< True if the model has an intercept.
   /// The L2 strength λ, converted to the scaled training rows.
   double lambda = 1e-4;
-  double delta = 1.0;  ///< δ, the denominator at t = 0; see initial_denominator().
+  double delta = 1.0;  ///< The divisor of all weights before the first update.
   /// The preconditioner sv: each feature's root mean square. Larger values give shorter steps.
   std::vector<float> preconditioner;
   /// For each feature that standardization scaled, the factor that converts its squared weight to
@@ -62,10 +66,11 @@ struct UpdateRule {
   /// it is the largest weighted −ℓ′ at margin 0, and for regression the square of `target.unit`.
   double loss_scale = 1.0;
   TargetScale target{};  ///< The normalization of regression targets.
-  /// The number of updates that the initial sums of a warm start represent. It is added to t.
+  /// The number of updates that the initial model of a warm start (--init) counts as.
   double initial_updates = 0.0;
-  /// The number of squared gradients that A contains at a warm start. It exceeds `initial_updates`
-  /// if the initial model was trained on other rows, whose influence must survive further training.
+  /// The number of rows that the squared-gradient sum stands for at a warm start (--init). It
+  /// exceeds `initial_updates` if the initial model was trained on other rows, whose influence must
+  /// survive further training.
   double initial_gradient_count = 0.0;
   /// The number of updates after which the run ends, or 0 to turn off the final decay.
   double total_updates = 0.0;
@@ -76,18 +81,22 @@ struct UpdateRule {
   /// Returns the number of updates at the end of the run over which the weight of a row falls from
   /// 1 to 0, which averages out the noise of single rows. Returns 0 if `total_updates` is 0.
   [[nodiscard]] double decay_updates() const { return total_updates / 10.0; }
-  /// Returns the effective t after `updates` updates, with `initial_updates` and the final decay.
+  /// Returns the update count that the weight formula uses after `updates` trained rows. It
+  /// includes those of a warm start, and discounts the rows whose weight decays at the end of the
+  /// run.
   [[nodiscard]] double effective_updates(double updates) const {
     const double decay = decay_updates();
     if (decay == 0.0 || updates <= total_updates - decay) return initial_updates + updates;
     const double weight = std::max(0.0, (total_updates - updates) / decay);
     return initial_updates + total_updates - decay * (1.0 + weight * weight) / 2.0;
   }
-  /// Returns δ + λ·t, the part of the denominator that all features share, after `updates` updates.
+  /// Returns the part of the divisor from gradient sums to weights that all features share, after
+  /// `updates` trained rows. It grows with training, so steps shrink.
   [[nodiscard]] double denominator(double updates) const {
     return delta + lambda * effective_updates(updates);
   }
-  /// Returns the L1 threshold λ₁·t after `updates` updates. Smaller sums give a weight of 0.
+  /// Returns the L1 threshold after `updates` trained rows. A feature whose gradient sum is smaller
+  /// in magnitude gets the weight 0.
   [[nodiscard]] double threshold(double updates) const { return l1 * effective_updates(updates); }
 };
 
@@ -97,8 +106,9 @@ struct UpdateRule {
 /// gives the longest step that cannot move a row away from its best margin. With δ = 1, a single
 /// pass would hardly move rare features.
 ///
-/// With the squared loss, δ grows with the number of training `nodes`. The look-ahead makes a
-/// node's steps `nodes` times as long, and a step that overshoots causes a still larger step.
+/// With the squared loss, δ grows with the number of training `nodes`. Each node makes its steps
+/// `nodes` times as long to stand in for the others, and a step that overshoots causes a still
+/// larger step.
 [[nodiscard]] constexpr double initial_denominator(Loss loss, std::size_t nodes = 1) {
   if (loss == Loss::kSquared) return std::max(1.0, static_cast<double>(nodes) / 6);
   return loss == Loss::kLogistic ? 0.125 : 1.0;
@@ -111,8 +121,9 @@ struct UpdateRule {
   return std::max(256.0, updates / 64);
 }
 
-/// Returns the per-feature step scale sv_j = √max(v_j, 0.01/rows), where v_j = mean_square[j] is
-/// the mean of x_j² over the `rows` training rows.
+/// Returns each feature's root mean square, by which training shortens that feature's steps:
+/// √max(mean_square[j], 0.01/rows). mean_square[j] is the mean squared value of feature j over the
+/// `rows` training rows.
 [[nodiscard]] std::vector<float> compute_preconditioner(const std::vector<double>& mean_square,
                                                         std::size_t rows);
 

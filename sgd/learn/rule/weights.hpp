@@ -15,7 +15,8 @@ namespace hogwild::sgd {
 struct Weights {
   std::vector<double> w;           ///< Feature j, output c is at w[j·output_count() + c].
   std::vector<double> bias = {0};  ///< The intercept of each output.
-  /// TargetScale::unit, which the Huber loss needs. `w` and `bias` are already multiplied by it.
+  /// The scale by which training divided the regression targets, which the Huber loss needs. `w`
+  /// and `bias` are already multiplied by it.
   double unit = 1.0;
   /// For each weight, its gradient sum divided by the L1 threshold and clamped to [−1, 1]. It shows
   /// how close a zero weight is to becoming nonzero. Empty without L1 regularization.
@@ -26,8 +27,9 @@ struct Weights {
   }
 };
 
-/// Computes the model from a snapshot of the gradient sums, by the formula in UpdateRule. For
-/// regression, the weights and intercepts are converted back to the unit of the targets.
+/// Computes the model's weights. `snapshot` supplies the learned gradient sums, and `rule` the
+/// run's constants, such as the regularization strengths. For regression, the weights and
+/// intercepts are converted back to the unit of the targets.
 ///
 /// All nodes get the same bits from equal snapshots: the code uses doubles in a fixed order of
 /// operations, and is compiled once for all CPUs, without fused multiply-add.
@@ -37,14 +39,16 @@ struct Weights {
 /// The model from which a warm start (--init) begins.
 struct InitialWeights {
   Weights weights;
-  /// For each output, the mean of ℓ′² at `weights`. It determines the first step sizes.
+  /// For each output, the mean squared derivative of the loss at `weights`. It determines the first
+  /// step sizes.
   std::vector<double> mean_squared_gradient;
   /// Each feature's root mean square in the earlier data (--keep-state), or empty if unknown.
   std::vector<float> preconditioner{};
 };
 
-/// Returns the sums from which compute_weights() reproduces the weights of `start`, up to rounding
-/// of the sums. The update counter is 0. Returns nullopt if a weight is too large or not finite.
+/// Returns the initial state of a warm start: the gradient sums from which compute_weights()
+/// reproduces the weights of `start` under the run's constants `rule`, up to rounding of the sums.
+/// The update counter is 0. Returns nullopt if a weight is too large or not finite.
 [[nodiscard]] std::optional<SumsSnapshot> make_initial_sums(const InitialWeights& start,
                                                             const UpdateRule& rule);
 

@@ -12,22 +12,27 @@
 
 namespace hogwild::sgd {
 
-/// The factors with which LocalModel::exchange() rebuilds a worker's model for the next window of
-/// rows (docs/algorithm.md, "The worker").
+/// The factors with which LocalModel::exchange() rebuilds a worker's private model for the rows
+/// that it trains on next (docs/algorithm.md, "The worker").
 struct ExchangeFactors {
-  /// The look-ahead s, which multiplies this worker's unmerged gradients. It is divided by
-  /// WorkerControl::row_weight, so that an exchange merges the gradients with that weight.
+  /// The look-ahead, which multiplies this worker's unmerged gradients to stand in for the other
+  /// workers. It is divided by WorkerControl::row_weight, so that an exchange merges the gradients
+  /// with that weight.
   float lookahead = 1.0F;
-  /// s_cluster, which multiplies the node's unpublished gradients. It is 0 in synchronous rounds.
+  /// The factor of the node's unpublished gradients, which stands in for those of the other nodes.
+  /// It is 0 in synchronous rounds.
   float cluster_lookahead = 1.0F;
-  std::vector<float> rho;  ///< ρ = √(A + 1)/(δ + λ·t) for each output.
+  /// For each output, √(squared-gradient sum + 1)/UpdateRule::denominator(). Larger values shorten
+  /// the steps of frequent features.
+  std::vector<float> rho;
 };
 
-/// Selects how much of a wide LocalModel an exchange covers. kHot covers the first 2¹⁷ weights,
-/// which belong to the most frequent features, and kFull covers all weights.
+/// Selects which weights of a large LocalModel are merged and rebuilt. kHot covers the first 2¹⁷
+/// weights, which belong to the most frequent features, and kFull covers all weights.
 enum class ExchangeScope : std::uint8_t { kHot, kFull };
 
-/// Selects whether an exchange skips or waits for a PendingDelta stripe that is locked.
+/// Selects whether a worker that merges its gradients skips or waits for a range of the
+/// PendingDelta that another thread has locked.
 enum class WhenBusy : std::uint8_t { kSkip, kWait };
 
 /// One worker's private floating-point copy of the model, on which it trains without locks.
@@ -43,7 +48,8 @@ class LocalModel {
   /// Allocates the model, which the first exchange() fills. `rule` and `kernels` must outlive it.
   LocalModel(const UpdateRule& rule, SumsLayout layout, const Kernels& kernels);
 
-  /// Returns true if the model has more than 2¹⁷ weights, and therefore tracks which tiles changed.
+  /// Returns true if the model has more than 2¹⁷ weights, and therefore tracks which groups of
+  /// weights have changed, so that it can merge only those.
   [[nodiscard]] bool is_wide() const { return is_wide_; }
 
   /// Returns the arrays that Kernels::train_window updates. REQUIRES: exchange() has been called.
@@ -51,18 +57,20 @@ class LocalModel {
     return {u_.data(), inverse_scale_.data(), is_wide_ ? is_dirty_.data() : nullptr};
   }
 
-  /// Moves the worker's new gradients into `pending`, and rebuilds the model from `shared` and
-  /// `pending` with `factors`. Returns the number of stripes that it skipped because they were
-  /// locked.
+  /// Moves the worker's new gradients into `pending`, the node's unpublished sums. Then rebuilds
+  /// the model with `factors` from these and from `shared`, the replicated sums of all nodes.
+  /// Returns the number of stripes (separately locked ranges of `pending`) that it skipped.
   ///
-  /// Stripes are visited cyclically from `first_stripe`. `scope` is ignored if the model is not
-  /// wide or a look-ahead has changed.
+  /// Stripes are visited cyclically from `first_stripe`, and `when_busy` says whether to skip a
+  /// locked one. `scope` can limit the work to the most frequent features. It is ignored if the
+  /// model is not wide or a look-ahead in `factors` has changed.
   std::uint32_t exchange(PendingDelta& pending, const SharedSums& shared,
                          const ExchangeFactors& factors, ExchangeScope scope,
                          std::uint32_t first_stripe, WhenBusy when_busy = WhenBusy::kSkip);
 
-  /// Returns true if the last exchange may have left gradients unmerged, because it covered only
-  /// the hot features, skipped a stripe, or met a value that was too large to merge at once.
+  /// Returns true if the last exchange() may have left gradients in this copy, because it covered
+  /// only the most frequent features, skipped a locked range, or met a value that was too large to
+  /// merge at once.
   [[nodiscard]] bool has_unmerged() const { return has_unmerged_; }
   /// Returns true if an exchange has found a sum outside ±SharedSums::kMaxSum. Training must stop.
   [[nodiscard]] bool has_overflowed() const { return has_overflowed_; }

@@ -25,36 +25,44 @@ class PendingDelta {
  public:
   /// The number of gradient sums that one mutex guards: 16 KiB, half of an L1 cache.
   static constexpr std::uint32_t kStripeSize = 4096;
+  /// The number of tiles (groups of kTileSize gradient sums) that one mutex guards.
   static constexpr std::uint32_t kTilesPerStripe = kStripeSize / kTileSize;
 
+  /// Creates an all-zero accumulator for a state of the shape `layout`.
   explicit PendingDelta(SumsLayout layout);
 
   [[nodiscard]] const SumsLayout& layout() const { return layout_; }
+  /// Returns the number of stripes, the separately locked ranges of gradient sums.
   [[nodiscard]] std::uint32_t stripe_count() const { return stripe_count_; }
-  /// Returns the index of the first gradient sum in `stripe`.
+  /// Returns the index of the first gradient sum in `stripe`, a separately locked range of sums.
   [[nodiscard]] std::uint32_t stripe_begin(std::uint32_t stripe) const {
     return stripe * kStripeSize;
   }
-  /// Returns the number of gradient sums in `stripe`. Only the last stripe may be short.
+  /// Returns the number of gradient sums in `stripe`, a separately locked range of sums. Only the
+  /// last stripe may be short.
   [[nodiscard]] std::uint32_t stripe_size(std::uint32_t stripe) const;
 
   /// A lock on one stripe of the gradient sums. It converts to false if locking failed.
   using StripeLock = std::unique_lock<std::timed_mutex>;
 
-  /// Tries to lock `stripe` without blocking. The result is false if another thread holds the lock.
+  /// Tries to lock the range of gradient sums number `stripe` without blocking. The result is false
+  /// if another thread holds the lock.
   /// REQUIRES: the caller does not hold this lock.
   [[nodiscard]] StripeLock try_lock_stripe(std::uint32_t stripe) {
     return {mutexes_[stripe], std::try_to_lock};
   }
-  /// Locks `stripe`, and blocks until that is possible. REQUIRES: the caller holds no stripe lock.
+  /// Locks the range of gradient sums number `stripe`, and blocks until that is possible.
+  /// REQUIRES: the caller holds no stripe lock.
   [[nodiscard]] StripeLock lock_stripe(std::uint32_t stripe) {
     return StripeLock(mutexes_[stripe]);
   }
-  /// Returns the unpublished gradient sums of `stripe`. REQUIRES: the caller holds its lock.
+  /// Returns the unpublished gradient sums of `stripe`, a separately locked range of sums.
+  /// REQUIRES: the caller holds its lock.
   [[nodiscard]] std::span<std::int32_t> unsent(std::uint32_t stripe);
 
-  /// Returns the change counters of the tiles of `stripe`. Increment a tile's counter after adding
-  /// to unsent(), or the tile is not drained. REQUIRES: the caller holds the stripe's lock.
+  /// Returns one change counter for each tile (kTileSize sums) of the locked range `stripe`.
+  /// Increment a tile's counter after adding to unsent(), or the tile is not published.
+  /// REQUIRES: the caller holds the stripe's lock.
   [[nodiscard]] std::span<std::uint32_t> versions(std::uint32_t stripe) {
     return std::span(version_).subspan(std::size_t{stripe} * kTilesPerStripe, kTilesPerStripe);
   }
@@ -68,7 +76,8 @@ class PendingDelta {
     return merged_scalars_[cell].load(std::memory_order_relaxed) -
            sent_scalars_[cell].load(std::memory_order_relaxed);
   }
-  /// Returns the number of rows merged since construction or reset(). Any thread may call it.
+  /// Returns the number of rows whose gradients the workers have added since construction or
+  /// reset(). Any thread may call it.
   [[nodiscard]] std::uint64_t merged_updates() const {
     return static_cast<std::uint64_t>(
         merged_scalars_[SumsLayout::kUpdatesCell].load(std::memory_order_relaxed));

@@ -74,8 +74,9 @@ struct WorkerContext {
 /// factor σ′ of CoCoA+ (Ma et al. 2015).
 class Worker {
  public:
-  /// Creates worker number `index`. Each worker starts its exchanges at a different stripe, which
-  /// reduces lock contention. REQUIRES: index < context.workers.
+  /// Creates worker number `index`, which uses the shared objects in `context`. The index
+  /// determines where it starts to merge its gradients, which reduces lock contention.
+  /// REQUIRES: index < context.workers.
   Worker(const WorkerContext& context, std::uint32_t index);
 
   /// Trains until the queue or the barrier ends the work or a value overflows. Merges all remaining
@@ -84,12 +85,14 @@ class Worker {
 
   // The simulator calls these steps of run() directly, because it supplies the rows and never
   // blocks.
-  /// Trains the local model on `rows`, without merging. REQUIRES: synchronize() has been called.
+  /// Trains this worker's private model on `rows`, without sharing the gradients yet.
+  /// REQUIRES: synchronize() has been called.
   void train_rows(RowRange rows) {
     rows_ = rows;
     train(rows.count);
   }
-  /// Returns true if run() would end the current window of an asynchronous run now.
+  /// Returns true if this worker has trained on enough rows since it last merged its gradients that
+  /// an asynchronous run would merge them now.
   [[nodiscard]] bool is_window_full() const { return stats_.updates >= window_size(); }
   /// Merges all new gradients into the node's PendingDelta, and rebuilds the local model.
   void synchronize() {

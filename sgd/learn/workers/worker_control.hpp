@@ -12,8 +12,9 @@ namespace hogwild::sgd {
 /// Thread safety: the comment of each field names its writer. All accesses are relaxed, because a
 /// stale value only delays a change slightly.
 struct WorkerControl {
-  /// The cluster look-ahead s_cluster: the training rate of the whole cluster divided by that of
-  /// this node, or 1 for a single node. The network thread writes it.
+  /// The look-ahead, by which this node scales its gradients to stand in for the other nodes: the
+  /// training rate of the whole cluster divided by that of this node, or 1 for a single node. The
+  /// network thread writes it.
   std::atomic<float> lookahead{1.0F};
   /// The factor by which this node multiplies its gradients. With --shard, it compensates for
   /// shards whose rows are visited more or less often than average. The network thread writes it.

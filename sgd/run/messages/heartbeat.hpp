@@ -106,12 +106,12 @@ struct Heartbeat {
   std::optional<std::uint64_t> best_row;
   /// The number of rows in the private shard that the sender trains on.
   std::uint64_t shard_rows = 0;
-  /// Identifies the sender's text input with --split; see RunConstants::text_id.
+  /// Identifies the sender's text files with --split, by a hash of their segment sizes; else 0.
   std::uint64_t text_id = 0;
   /// Before a run, the share of the text that the sender has computed statistics for.
   StatsAssignment summarized_share;
-  /// The settings that the sender's user gave; see to_heartbeat_settings(). Empty if the sender and
-  /// the receiver are in the same run.
+  /// The settings that the sender's user gave, with long values abbreviated. Empty if the sender
+  /// and the receiver are in the same run.
   SettingValues explicit_settings;
   /// A hash of the set of applied deltas; see Replica::applied_hash().
   std::uint64_t applied_hash = 0;
@@ -126,7 +126,8 @@ struct Heartbeat {
   /// Run::send_heartbeat_to().
   std::vector<VersionVectorEntry> version_vector;
 
-  /// Returns true if the sender holds the state that the final record `record_id` names.
+  /// Returns true if the sender has confirmed that it holds the run's final state, as named by the
+  /// FinalRecord whose id() is `record_id`.
   [[nodiscard]] bool has_confirmed(std::uint64_t record_id) const {
     return phase >= Phase::kConfirmed && final_record_id == record_id;
   }
@@ -142,15 +143,17 @@ struct Heartbeat {
 /// split over several datagrams, each of which decodes as a complete Heartbeat.
 [[nodiscard]] std::vector<Bytes> encode_heartbeat(const Heartbeat& heartbeat);
 
-/// A negative acknowledgement, which asks the receiver to retransmit deltas of one origin.
+/// A negative acknowledgement, which asks the receiver to retransmit lost deltas (datagrams of
+/// model changes) of one origin (the process that published them).
 struct Nack {
   RunId run = 0;
   OriginId origin = 0;
   std::vector<SeqRange> missing;  ///< The sequence numbers to retransmit, in ascending order.
 };
 
-/// A cumulative acknowledgement that the sender has all deltas of `origin` up to `seq`, or a
-/// request for such an acknowledgement. SendWindow uses it for flow control.
+/// A cumulative acknowledgement that the sender has all deltas (datagrams of model changes) that
+/// the process `origin` published up to sequence number `seq`, or a request for such an
+/// acknowledgement. SendWindow uses it for flow control.
 struct Ack {
   RunId run = 0;
   OriginId origin = 0;
@@ -160,9 +163,14 @@ struct Ack {
 
 /// Encodes or decodes a message, depending on the direction of `codec`.
 void code(Codec& codec, Heartbeat& heartbeat);
+/// Encodes or decodes `ack`, depending on the direction of `codec`.
 void code(Codec& codec, Ack& ack);
+/// Encodes or decodes `nack`, depending on the direction of `codec`.
 void code(Codec& codec, Nack& nack);
+/// Encodes or decodes `entry`, depending on the direction of `codec`. Decoding rejects more than
+/// `max_ranges` selective acks.
 void code(Codec& codec, VersionVectorEntry& entry, std::size_t max_ranges);
+/// Encodes or decodes `stop`, depending on the direction of `codec`.
 void code(Codec& codec, StopOrder& stop);
 
 }  // namespace hogwild::sgd

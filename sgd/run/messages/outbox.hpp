@@ -113,7 +113,8 @@ struct FetchResult {
 /// chunks, handles the events, and then clears the outbox.
 struct RunOutbox {
   std::vector<PeerDatagram> datagrams;
-  DatagramBatch broadcasts;  ///< New deltas, each of which goes to every member in `broadcast_to`.
+  /// New deltas (datagrams of model changes), each of which goes to every member in `broadcast_to`.
+  DatagramBatch broadcasts;
   std::vector<PeerId> broadcast_to;
   std::vector<PeerRequest> requests;
   /// Fetched chunks of the run's data sets, which the caller must store.

@@ -11,7 +11,7 @@
 
 namespace hogwild::sgd {
 
-/// One member's entry in the roster of a RoundCommit.
+/// One member's entry in the roster (the list of participants) of a synchronous round's commit.
 struct RosterEntry {
   OriginId origin = 0;
   PeerId peer = 0;
@@ -44,7 +44,8 @@ struct RoundCommit {
   [[nodiscard]] bool is_newer_than(const RoundCommit& other) const {
     return std::pair(number, coordinator()) > std::pair(other.number, other.coordinator());
   }
-  /// Returns the roster entry of `origin`, or null if there is none.
+  /// Returns the entry of the member that publishes its deltas as `origin`, or null if there is
+  /// none.
   [[nodiscard]] const RosterEntry* find(OriginId origin) const;
   friend bool operator==(const RoundCommit&, const RoundCommit&) = default;
 };
@@ -96,6 +97,7 @@ inline constexpr std::size_t kMaxRosterSize = 1024;
 [[nodiscard]] Bytes encode_round_report(RunId run, const RoundReport& report);
 /// Encodes or decodes a message, depending on the direction of `codec`.
 void code(Codec& codec, RoundCommit& commit);
+/// Encodes or decodes `message`, depending on the direction of `codec`.
 void code(Codec& codec, RoundMessage& message);
 
 }  // namespace hogwild::sgd

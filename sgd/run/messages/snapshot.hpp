@@ -34,8 +34,8 @@ using RunResult = EvaluationReport;
 struct FinalRecord {
   RunId run = 0;
   PeerId leader = 0;               ///< The member that created this record.
-  std::uint64_t applied_hash = 0;  ///< Replica::applied_hash() of the final state.
-  std::uint64_t digest = 0;        ///< Replica::digest() of the final state.
+  std::uint64_t applied_hash = 0;  ///< Identifies the set of deltas in the final state.
+  std::uint64_t digest = 0;        ///< The checksum of the final state.
   std::uint64_t updates = 0;       ///< The number of updates in the final state.
   StopOrder stop;
   RunResult result;
@@ -44,10 +44,11 @@ struct FinalRecord {
   /// The index of an earlier history row whose test loss was better than that of the final state.
   /// If it is set, the model of that row is the run's result.
   std::optional<std::uint64_t> best_row{};
-  std::uint64_t best_digest = 0;  ///< The digest of the model at best_row; 0 without best_row.
-  /// The number of epochs whose block counts are final; see BlockCounts.
+  std::uint64_t best_digest = 0;  ///< The checksum of the model at best_row, or 0.
+  /// The number of epochs for which the counts of missed and repeated rows are final.
   std::uint64_t closed_epochs = 0;
-  std::uint64_t rows_missing = 0;  ///< RunContext::rows_missing() at the end of the run, or 0.
+  /// The number of rows whose private shard (--shard) was on no live trainer at the end, or 0.
+  std::uint64_t rows_missing = 0;
 
   /// Returns the index of the history row that describes the resulting model.
   /// REQUIRES: the history is not empty.
@@ -78,7 +79,8 @@ struct StateSnapshot {
   std::optional<FinalRecord> final_record;
   /// In a synchronous run, the commit that produced this state.
   std::optional<RoundCommit> commit;
-  /// See Peers::lost(). Empty in checkpoints, because restarted nodes have new ids.
+  /// The members that were declared dead for their silence and may only be partitioned. Empty in
+  /// checkpoints, because restarted nodes have new ids.
   std::vector<PeerId> lost;
 };
 
@@ -98,12 +100,17 @@ struct RunReport {
   std::optional<UploadLinks> links;
 };
 
-/// Returns the encoding of Snapshot{spec, state}, without copying the arguments into a Snapshot.
+/// Serializes a run's fixed description `spec` and its changing `state` as one Snapshot, without
+/// copying them.
 [[nodiscard]] Bytes encode_snapshot(const RunSpec& spec, const StateSnapshot& state);
 /// Encodes or decodes a message, depending on the direction of `codec`. Decoding fails if the sizes
 /// or digests in the message do not match the run's spec.
 void code(Codec& codec, Snapshot& snapshot);
+/// Encodes or decodes `report`, depending on the direction of `codec`. Decoding fails if it does
+/// not match the run that `spec` describes.
 void code(Codec& codec, RunReport& report, const RunSpec& spec);
+/// Encodes or decodes `best_model`, depending on the direction of `codec`. Decoding fails if it
+/// does not match the run that `spec` describes.
 void code(Codec& codec, BestModel& best_model, const RunSpec& spec);
 
 }  // namespace hogwild::sgd

@@ -34,8 +34,8 @@ class Evaluator {
   Evaluator(const RunSpec& spec, Instant now);
 
   /// Returns true if a state with `updates` updates should be evaluated now. Evaluations are due
-  /// after each --loss-interval and at the epochs of next_milestone_epoch(). Returns false while an
-  /// evaluation is in progress, or if the history has no capacity for the row.
+  /// after each --loss-interval and at fixed epochs (0.1, 0.2, 0.5, 1, 2, …). Returns false while
+  /// an evaluation is in progress, or if the history has no capacity for the row.
   [[nodiscard]] bool is_due(std::uint64_t updates, Instant now) const;
   /// Schedules the next evaluation relative to an evaluation at `updates` and `now`. Any
   /// evaluations that were due earlier are skipped.
@@ -59,17 +59,20 @@ class Evaluator {
   /// last history row. Returns nothing if `report` belongs to a different request.
   [[nodiscard]] std::optional<Outcome> complete(const EvaluationReport& report);
 
+  /// Returns the run's evaluations so far, oldest first.
   [[nodiscard]] const std::vector<HistoryPoint>& history() const { return history_; }
-  /// Appends `point` to the history and emits kHistoryChanged. `scalars` are the state's counters
-  /// at that point, from which the next row's training loss is measured. Returns false if the
-  /// history is full.
+  /// Appends `point` to the history, and adds a kHistoryChanged event to `out`. `scalars` are the
+  /// state's counters (SumsSnapshot::scalars) at that point, from which the next row's training
+  /// loss is measured. Returns false if the history is full.
   bool append(HistoryPoint point, std::vector<std::int64_t> scalars, RunOutbox& out);
   /// Replaces the history and reschedules the next evaluation. `scalars` are the state's counters
   /// at the last row.
   void set_history(std::vector<HistoryPoint> history, std::vector<std::int64_t> scalars,
                    Instant now);
 
+  /// Returns the saved model with the lowest test loss so far, if this member has one.
   [[nodiscard]] const std::optional<BestModel>& best_model() const { return best_model_; }
+  /// Replaces the saved model with the lowest test loss, without any checks.
   void set_best_model(BestModel best_model) { best_model_ = std::move(best_model); }
   /// Returns true if `best_model` has the update count of its row in the local history. They differ
   /// if another leader has written different rows, for example during a partition.

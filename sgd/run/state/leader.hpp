@@ -34,7 +34,7 @@ struct LeaderRank {
   bool is_missing_train = false;  ///< True if the member cannot train.
   /// True in a synchronous run unless the member coordinates. The coordinator has the newest state.
   bool is_not_coordinator = false;
-  std::uint64_t start_time = 0;  ///< See MemberView::start_time. Older members come first.
+  std::uint64_t start_time = 0;  ///< When the member's process started. Older members come first.
   PeerId id = 0;
 
   friend auto operator<=>(const LeaderRank&, const LeaderRank&) = default;
@@ -44,9 +44,11 @@ struct LeaderRank {
 /// rank, then add() the rank of every other member.
 class LeaderRanking {
  public:
+  /// Creates a ranking that contains only this member, whose sort key is `local`.
   explicit LeaderRanking(const LeaderRank& local) : local_(local), leader_(local) {}
 
-  /// Adds another member, which last reported activity on a leader task at `last_active_at`.
+  /// Adds another member with the sort key `rank`. It last reported work on a leader's task (such
+  /// as an evaluation) at `last_active_at`.
   void add(const LeaderRank& rank, Instant last_active_at) {
     if (local_ < rank) return;
     ++members_ahead_;
@@ -56,14 +58,16 @@ class LeaderRanking {
 
   /// Returns the member with the smallest rank, which may be this member.
   [[nodiscard]] PeerId leader() const { return leader_.id; }
-  /// Returns the number of members that rank before this member; 0 if this member leads.
+  /// Returns the number of members before this member in the order of succession for the leader; 0
+  /// if this member leads.
   [[nodiscard]] int members_ahead() const { return members_ahead_; }
   /// Returns true if this member has test and training rows wherever the leader has them.
   [[nodiscard]] bool has_equal_data() const {
     return local_.is_missing_test <= leader_.is_missing_test &&
            local_.is_missing_train <= leader_.is_missing_train;
   }
-  /// Returns the last time at which a member ahead of this member reported activity on a task.
+  /// Returns the last time at which a member before this one in the order of succession reported
+  /// work on a leader's task.
   [[nodiscard]] Instant last_active_at() const { return last_active_at_; }
 
  private:
@@ -76,12 +80,13 @@ class LeaderRanking {
 /// Decides when this member takes over a leader task that the members ahead of it leave undone.
 class TakeoverTimer {
  public:
-  /// Returns true if this member should do the task now. Call it on every tick while the task is
-  /// due.
+  /// Returns true if this member should now do a task that one member does for all, such as an
+  /// evaluation. Call it on every tick while the task is due.
   ///
-  /// The leader gets true at once. Other members get true when the members ahead have been inactive
-  /// for `timeout` per member ahead. Activity defers this by at most kTaskTimeout per member ahead.
-  /// If `is_capable` is false, this member would do the task worse, and always waits that maximum.
+  /// `ranking` gives the members ahead of this one in the order of succession. The leader has none,
+  /// and gets true at once. Other members get true when the members ahead have been inactive for
+  /// `timeout` per member ahead. Activity defers this by at most kTaskTimeout per member ahead. If
+  /// `is_capable` is false, this member would do the task worse, and always waits that maximum.
   [[nodiscard]] bool try_take_task(const LeaderRanking& ranking, bool is_capable,
                                    std::chrono::nanoseconds timeout, Instant now) {
     // A gap between calls means that a new task is due, or that this process was suspended.

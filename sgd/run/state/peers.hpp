@@ -34,8 +34,8 @@ struct MemberView {
 
 /// The protocol state that this member tracks for one other live member.
 struct Peer {
-  std::uint64_t start_time = 0;  ///< See MemberView::start_time.
-  std::uint64_t name_key = 0;    ///< See MemberView::name_key.
+  std::uint64_t start_time = 0;  ///< The start of the process, as Unix time in milliseconds.
+  std::uint64_t name_key = 0;    ///< A hash of the peer's name, which selects its rows.
   Instant joined_at{};           ///< The time at which this member learned of the peer.
   bool has_heartbeat = false;
   /// The newest heartbeat, without its history rows, settings and version vector.
@@ -43,7 +43,7 @@ struct Peer {
   /// The deltas that the peer is known to have, collected from heartbeats and acks.
   std::map<OriginId, VersionVectorEntry> version_vector;
   Instant last_heartbeat_at{};
-  Instant last_active_at{};  ///< The arrival of the newest heartbeat with has_leader_task.
+  Instant last_active_at{};  ///< When the peer last reported work on a leader's task.
   /// The arrival of the first heartbeat that named a run.
   std::optional<Instant> first_seen_in_run_at;
   /// The start of the current series of failed TCP requests.
@@ -103,6 +103,7 @@ class Peers {
   [[nodiscard]] bool contains(PeerId id) const { return live_.contains(id); }
   /// Returns the live member `id`, or null if there is none.
   [[nodiscard]] const Peer* find(PeerId id) const;
+  /// Returns the live member `id` for modification, or null if there is none.
   [[nodiscard]] Peer* find(PeerId id);
 
   /// Returns the live member of this run that publishes deltas as `origin`, or 0 if there is none.
@@ -158,12 +159,13 @@ class Peers {
   /// Returns the members of the run that were declared dead for their silence. They may be training
   /// on the other side of a partition.
   [[nodiscard]] const std::set<PeerId>& lost() const { return lost_; }
-  /// Adds `id` to lost(), unless it is alive. A joiner uses this for the members that its snapshot
-  /// lists as lost.
+  /// Records that member `id` was declared dead for its silence, unless it is alive. A joining
+  /// member uses this for the members that its snapshot lists as lost.
   void add_lost(PeerId id) {
     if (!contains(id)) lost_.insert(id);
   }
-  /// Returns true if a silent member of the run may still return, so deltas must be kept for it.
+  /// Returns true if a silent member of the run may still return, so that deltas must be kept for
+  /// retransmission to it.
   [[nodiscard]] bool is_lost_member_expected() const { return is_lost_member_expected_; }
 
   /// Chooses a random member of `candidates` to send a request to, or returns 0 if the list is

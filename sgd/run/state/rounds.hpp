@@ -77,27 +77,35 @@ class Rounds {
          Instant now);
 
   // ── Inputs ──
-  /// Starts the rounds of a new run, with this member as the coordinator and only roster entry.
+  /// Starts the rounds of a new run, with this member as the coordinator and only participant. Adds
+  /// a kCoordinatorChanged event to `out`.
   void create_run(Instant now, RunOutbox& out);
   /// Continues from the `commit` of a checkpoint, with this member as the coordinator. If other
-  /// members resume too, their commits merge.
+  /// members resume too, their commits merge. Adds a new commit for the other members and a
+  /// kCoordinatorChanged event to `out`.
   void resume(const RoundCommit& commit, Instant now, RunOutbox& out);
   /// Adopts `commit` as a follower, after the replica has received the state of that commit from a
   /// snapshot or a BootstrapMessage.
   void follow(const RoundCommit& commit, Instant now);
-  /// Sets the other live members of the cluster and their origins. An origin is 0 if it is unknown.
+  /// Sets the other live members of the cluster, each with its origin (the id under which it
+  /// publishes deltas). An origin is 0 if it is unknown.
   void set_live_members(std::map<PeerId, OriginId> live, Instant now);
+  /// Sets the state of the run and of this member on which later decisions are based.
   void set_inputs(const RoundInputs& inputs) { inputs_ = inputs; }
-  /// Records that this member has published all of its deltas for `round`, and reports this to the
-  /// coordinator.
+  /// Records that this member has published all of its deltas for `round`, and adds a report for
+  /// the coordinator to `out`. If this member coordinates, it adds the commit instead, once the
+  /// round is complete.
   void on_contributed(std::uint64_t round, Instant now, RunOutbox& out);
   /// Handles a RoundMessage from member `from`. Returns false if it is malformed or its numbers are
-  /// implausibly large. Messages of other runs are ignored.
+  /// implausibly large. Messages of other runs are ignored. Adds replies, relayed reports, commits
+  /// and events to `out`.
   bool on_datagram(PeerId from, std::span<const std::byte> payload, Instant now, RunOutbox& out);
-  /// Handles the arrival of a new delta of `origin` in the replica, which may complete a
-  /// contribution or a pending commit.
+  /// Handles the arrival of a new delta from the publisher `origin`, which may complete a member's
+  /// work for the round or a commit that waits for it. Adds any resulting commit and events to
+  /// `out`.
   void on_delta(OriginId origin, Instant now, RunOutbox& out);
   /// Runs the timers for round deadlines, keep-alives, repeated reports and coordinator takeover.
+  /// Adds the resulting commits, reports and events to `out`.
   void on_tick(Instant now, RunOutbox& out);
 
   // ── Accessors ──
@@ -110,7 +118,7 @@ class Rounds {
   [[nodiscard]] Instant coordinator_since() const { return coordinator_.since; }
   /// Returns a human-readable reason for the last change of coordinator.
   [[nodiscard]] const std::string& coordinator_reason() const { return coordinator_.reason; }
-  /// Returns true if the roster of the last commit lists this member.
+  /// Returns true if the last commit lists this member as a participant of the rounds.
   [[nodiscard]] bool is_member() const { return commit_.find(replica_.self()) != nullptr; }
   /// Returns true if the rounds are stalled, because there has been no coordinator for a second.
   [[nodiscard]] bool lacks_coordinator(Instant now) const;

@@ -49,7 +49,7 @@ struct RunOptions {
   /// The capacity of the log of deltas that are kept for retransmission.
   std::size_t delta_log_bytes = std::size_t{64} << 20U;
   bool can_upload = true;      ///< False if this node has no destination for the result files.
-  std::uint64_t name_key = 0;  ///< The hash of this member's name; see MemberView::name_key.
+  std::uint64_t name_key = 0;  ///< A hash of this member's name, which selects its rows.
   /// The rate limit for all TCP transfers to other members; 0 means no limit.
   double donor_bytes_per_second = 0;
   /// The maximum size of a chunk that this member serves.
@@ -68,7 +68,7 @@ struct LocalData {
   std::optional<RunConstants> standardized{};
   /// The number of nonzero values in the training rows, as a new run would train on them.
   std::uint64_t nonzeros = 0;
-  /// Identifies text input with --split, which has no `constants`; see RunConstants::text_id.
+  /// Identifies text input with --split, which has no `constants`, by a hash of its segment sizes.
   std::uint64_t text_id = 0;
   /// The statistics of this node's shard (--shard) or of its share of the text (--split), or null.
   std::shared_ptr<const DataSummary> summary{};
@@ -82,8 +82,9 @@ struct LocalData {
   std::string recipe{};  ///< RunSpec::recipe for a run that this member creates.
   std::string names{};   ///< RunSpec::feature_names for a run that this member creates.
 
-  /// Returns true if a BootstrapMessage is enough to start a run on this data. An initial model,
-  /// merged statistics, a recipe and feature names are sent only in snapshots.
+  /// Returns true if this member can enter a new run from the creator's announcement (a
+  /// BootstrapMessage) alone, without downloading a snapshot. An initial model, merged statistics,
+  /// a feature recipe and feature names are sent only in snapshots.
   [[nodiscard]] bool can_skip_snapshot() const {
     return constants && !initial_model && !summary && recipe.empty() && names.empty();
   }
@@ -99,7 +100,7 @@ struct LocalData {
 /// Thread safety: network thread only.
 struct LocalMember {
   PeerId id = 0;
-  std::uint64_t start_time = 0;  ///< See MemberView::start_time.
+  std::uint64_t start_time = 0;  ///< The start of the process, as Unix time in milliseconds.
   RunOptions options;
   std::optional<LocalData> data{};  ///< Absent until loading has finished.
   Peers peers{};
@@ -112,6 +113,7 @@ struct LocalMember {
   bool has_heartbeat_changes = false;  ///< True if the next heartbeat should be sent early.
   Instant next_deadline{};             ///< The time at which Run::on_tick() must be called next.
 
+  /// Returns the protocol's intervals and timeouts, adapted to the cluster's size and delays.
   [[nodiscard]] const Timeouts& timeouts() const { return peers.timeouts(); }
   /// Makes sure that Run::on_tick() is called no later than `time`.
   void wake_at(Instant time) { next_deadline = std::min(next_deadline, time); }
@@ -154,7 +156,8 @@ struct RunContext {
   /// The start of the run. It moves forward while no member has training rows, so that pauses do
   /// not count.
   Instant start;
-  /// True if the run is too close to Replica::kMaxOrigins, so this member cannot train.
+  /// True if so many processes have published deltas (nearly Replica::kMaxOrigins) that this member
+  /// cannot train.
   bool is_over_origin_limit = false;
   std::optional<ResumeInfo> resumed{};  ///< Set if this member resumed the run from its checkpoint.
   std::optional<StopOrder> stop{};      ///< The earliest known stop order.
@@ -168,27 +171,39 @@ struct RunContext {
   /// Returns this member's position in the order of succession for the leader. It considers the
   /// members that hold the run's state and have sent a heartbeat since `seen_since`.
   [[nodiscard]] LeaderRanking ranking(Instant seen_since = {}) const;
-  /// Returns true if this member should do the leader task that is due, either as the leader or
-  /// because the members ahead are inactive. Call it on every tick while the task is due. See
-  /// TakeoverTimer::try_take_task() for `is_capable`.
+  /// Returns true if this member should now do a task that one member does for all, such as an
+  /// evaluation or the upload. Call it on every tick while the task is due.
+  ///
+  /// The leader gets true at once. Another member gets true when all members before it in the order
+  /// of succession (by available data, then by age) have been inactive for a timeout each. It then
+  /// adds a kLeaderBypassed event to `out`, once per leader. Pass false for `is_capable` if this
+  /// member would do the task worse, for example without an upload destination. It then waits
+  /// kTaskTimeout for each member before it.
   [[nodiscard]] bool try_take_task(Instant now, RunOutbox& out, bool is_capable = true);
-  /// Enters phase `next`, restarts the takeover timer, and schedules a heartbeat.
+  /// Enters phase `next`, restarts the wait before taking over from the leader, and schedules a
+  /// heartbeat.
   void set_phase(Phase next, Instant now);
   /// Orders all members to stop training, unless a stop order is already known. `reason` is
-  /// truncated to StopOrder::kMaxReasonBytes.
+  /// truncated to StopOrder::kMaxReasonBytes. Adds kStopping to `out`, and kStopTraining if workers
+  /// are running.
   void request_stop(std::string reason, Instant now, RunOutbox& out);
-  /// Adopts `order`, unless the known stop order takes precedence. The first order stops this
-  /// member's training.
+  /// Adopts an order to stop training, unless the known order takes precedence. The first order
+  /// adds kStopping to `out`, and kStopTraining if workers are running.
   void adopt_stop(const StopOrder& order, Instant now, RunOutbox& out);
-  /// Stops the run if a gradient sum or the update counter is about to overflow.
+  /// Stops the run if a gradient sum or the update counter is about to overflow. Adds the stop
+  /// events to `out`, and kOverflow for a gradient sum.
   void check_overflow(Instant now, RunOutbox& out);
-  /// Emits a kEvaluate event that asks the caller of Run to evaluate `sums`.
+  /// Adds a kEvaluate event to `out`, which asks the caller of Run to compute the metrics of the
+  /// model state `sums`. `kind` is the purpose of the evaluation.
   /// REQUIRES: !evaluator.is_busy().
   void begin_evaluation(EvaluationKind kind, SumsSnapshot sums, Instant now, RunOutbox& out);
 
   /// Returns the number of training updates of all members in the local replica.
   [[nodiscard]] std::uint64_t updates() const { return replica.sums().updates(); }
+  /// Returns true if each member trains on its own private rows (--shard).
   [[nodiscard]] bool is_sharded() const { return spec.settings.is_sharded; }
+  /// Returns true if the run uses synchronous rounds of a fixed number of updates, so that the same
+  /// seed and members give the same model.
   [[nodiscard]] bool is_reproducible() const { return spec.settings.is_reproducible(); }
   /// Returns true if this member's rows use the run's feature order. With --shard, or --split on
   /// text, the order comes from merged statistics, so members convert their rows after they join.

@@ -48,10 +48,11 @@ class SettingsMerger {
   /// of each member are stored and checked.
   [[nodiscard]] std::expected<void, std::string> add_member_settings(
       Seniority member, SettingValues explicit_settings);
-  /// Returns the merged settings for a run that this member creates. `is_compatible` returns true
-  /// if the local data, as it was loaded, can be used with the given settings. A member's settings
-  /// are skipped if they are incompatible. Returns nothing if such a member is older and can create
-  /// the run itself.
+  /// Returns the merged settings for a run that this member creates. `find_role` says whether a
+  /// given member is alive and could create the run. `is_compatible` returns true if the local
+  /// data, as it was loaded, can be used with the given settings. A member's settings are skipped
+  /// if they are incompatible. Returns nothing if such a member is older and can create the run
+  /// itself.
   [[nodiscard]] std::optional<Merged> merge(
       const std::function<MemberRole(PeerId)>& find_role,
       const std::function<bool(const RunSettings&)>& is_compatible) const;

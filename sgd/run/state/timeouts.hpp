@@ -54,11 +54,11 @@ class Timeouts {
   [[nodiscard]] Duration broadcast_interval(Duration minimum) const;
   /// Returns how long to wait for a response before a small request is sent again.
   [[nodiscard]] Duration retry_interval() const;
-  /// Returns how long this member waits, per inactive member ahead of it in the ranking, before it
-  /// takes over a leader task.
+  /// Returns how long this member waits before it takes over a task that the leader leaves undone.
+  /// The wait is multiplied by the number of members before it in the order of succession.
   [[nodiscard]] Duration leader_timeout() const;
-  /// Returns `timeout` plus the amount by which leader_timeout() exceeds its minimum. Use it for
-  /// every wait that takes several heartbeats.
+  /// Returns `timeout`, lengthened for a large or overloaded cluster by the amount by which
+  /// leader_timeout() exceeds its minimum. Use it for every wait that takes several heartbeats.
   [[nodiscard]] Duration extended(Duration timeout) const {
     return timeout + (leader_timeout() - kMinLeaderTimeout);
   }

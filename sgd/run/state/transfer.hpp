@@ -50,8 +50,9 @@ struct OfferedData {
 /// Thread safety: network thread only.
 class Donor {
  public:
-  /// Creates a donor that sends at most `bytes_per_second` on average; 0 means no limit. `seed`
-  /// must differ between members, so that their snapshots get different ids.
+  /// Creates the serving side of transfers, which sends at most `bytes_per_second` on average (0
+  /// means no limit) and at most `chunk_bytes` per response. `seed` must differ between members, so
+  /// that their snapshots get different ids.
   Donor(std::uint64_t seed, double bytes_per_second, std::size_t chunk_bytes = kMaxChunkBytes)
       : last_id_(seed), chunk_bytes_(chunk_bytes) {
     if (bytes_per_second > 0) rate_limiter_.emplace(bytes_per_second, bytes_per_second / 10);
@@ -119,14 +120,16 @@ class Fetcher {
   }
   /// Cancels all downloads.
   void clear() { transfers_.clear(); }
+  /// Returns true if a download of this kind is in progress.
   [[nodiscard]] bool is_fetching(TransferKind kind) const { return transfers_.contains(kind); }
-  /// Adds a request for the next chunk to `out`, addressed to one of `donors`. Does nothing while a
-  /// request is outstanding or a retry delay is running.
+  /// Adds a TCP request for the next chunk to `out`, addressed to one of `donors`, the members that
+  /// have the object. Does nothing while a request is outstanding or a retry delay is running.
   /// REQUIRES: is_fetching(kind).
   void request_next_chunk(TransferKind kind, const std::vector<PeerId>& donors, Instant now,
                           RunOutbox& out);
-  /// Starts or continues the download of `target`, and cancels all other downloads except those of
-  /// data sets. Returns false if the download should start now but `target` has no donors.
+  /// Starts or continues the download of `target`, and adds its next TCP request to `out` when that
+  /// is due. Cancels all other downloads except those of data sets. Returns false if the download
+  /// should start now but no member can serve it.
   [[nodiscard]] bool fetch(const std::optional<FetchTarget>& target, Instant now, RunOutbox& out);
   /// Prevents fetch() from starting a new download before `time`.
   void wait_until(Instant time) { next_start_at_ = std::max(next_start_at_, time); }

@@ -20,36 +20,41 @@ class AntiEntropy {
   explicit AntiEntropy(RunContext& run) : run_(run) {}
 
   // ── Deltas ──
-  /// Learns from a heartbeat which deltas exist, so that missing deltas can be requested. Emits
-  /// kDigestMismatch once if the sender has the same deltas but different sums.
+  /// Learns from a heartbeat which deltas (datagrams of model changes) exist, so that missing ones
+  /// can be requested. Adds a kDigestMismatch event to `out`, once, if the sender has the same
+  /// deltas but a different state.
   void on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out);
-  /// Retransmits the requested deltas that are still in the log, within the rate limit for `from`.
+  /// Adds the deltas that `nack` requests to `out`, addressed to `from`, if they are still in the
+  /// log and within the rate limit for that member.
   void on_nack(PeerId from, const Nack& nack, Instant now, RunOutbox& out);
   /// Records an acknowledgement of this member's deltas, or handles a request for an
-  /// acknowledgement.
+  /// acknowledgement. If the requested deltas have arrived, adds the Ack to `out`.
   void on_ack(PeerId from, const Ack& ack, Instant now, RunOutbox& out);
-  /// Sends the Ack that the owner of `origin` has requested, if all requested deltas have arrived.
+  /// Adds to `out` the Ack that the member publishing as `origin` has requested, if all requested
+  /// deltas have arrived.
   void send_requested_ack(OriginId origin, RunOutbox& out);
-  /// Requests the missing deltas whose timers have expired. Falls back to a snapshot if 25 requests
-  /// for the same deltas have failed.
+  /// Adds retransmission requests (Nacks) to `out` for the missing deltas whose timers have
+  /// expired. Falls back to fetching a snapshot if 25 requests for the same deltas have failed.
   void send_nacks(Instant now, RunOutbox& out);
-  /// Drops the logged deltas that all members have, and forgets origins that exist only in old
-  /// heartbeats. Pass `should_keep_deltas` while another member is downloading a snapshot.
+  /// Drops the logged deltas that all members have, and forgets origins (publishers of deltas) that
+  /// exist only in old heartbeats. Pass `should_keep_deltas` while another member is downloading a
+  /// snapshot and will need the later deltas.
   void collect_garbage(bool should_keep_deltas, Instant now);
 
   // ── Snapshots ──
   /// Sets whether this member must fetch a snapshot. If there is a final record, the snapshot must
   /// be of the final state.
   void set_needs_snapshot(bool is_needed) { needs_snapshot_ = is_needed; }
-  /// Gives up on retransmission, so that a snapshot is fetched, and emits kFellBehind. `source` is
-  /// the member that was asked for the missing deltas.
+  /// Gives up on retransmission, so that a snapshot is fetched, and adds a kFellBehind event to
+  /// `out`. `source` is the member that was asked for the missing deltas.
   void fall_back_to_snapshot(PeerId source, Instant now, RunOutbox& out);
   /// Returns the members to fetch a snapshot from, or an empty list if no snapshot is needed.
   [[nodiscard]] std::vector<PeerId> donors() const;
-  /// Installs the snapshot `state` from `donor`, and reapplies the logged deltas that it is
-  /// missing. Returns false if the snapshot is invalid, has no new deltas, or would lose local
-  /// deltas. After 4 seconds without a lossless snapshot, the member with fewer updates accepts the
-  /// loss.
+  /// Replaces the local state by the snapshot `state` from member `donor`, and reapplies the logged
+  /// deltas that it is missing. Returns false if the snapshot is invalid, has no new deltas, or
+  /// would lose local deltas. After 4 seconds without a lossless snapshot, the member with fewer
+  /// updates accepts the loss. Lost deltas of this member are reported in `out` as a kWorkLost
+  /// event.
   [[nodiscard]] bool try_install(const StateSnapshot& state, PeerId donor, Instant now,
                                  RunOutbox& out);
 

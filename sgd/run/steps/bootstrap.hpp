@@ -73,11 +73,13 @@ class Bootstrap {
   }
 
   // ── Joining the run of another member ──
-  /// Makes the run of `peer` the target_run(), if it wins over the `current` run and the previous
-  /// target. `current` is null if this member is in no run. Returns true if the target changed.
+  /// Decides whether to join the run that `peer` announces. That run becomes the target_run() if it
+  /// takes precedence over this member's `current` run and over the previous target. `current` is
+  /// null if this member is in no run. Returns true if the target changed.
   [[nodiscard]] bool consider_run(const Peer& peer, const RunContext* current, Instant now);
   /// Returns the run that this member should join by fetching a snapshot, or 0 if there is none.
   [[nodiscard]] RunId target_run() const { return target_run_; }
+  /// Abandons the attempt to join another member's run.
   void clear_target_run() { target_run_ = 0; }
   /// Records that this member's options or data conflict with the cluster. It enters no run
   /// afterwards.
@@ -85,6 +87,8 @@ class Bootstrap {
     is_refused_ = true;
     clear_target_run();
   }
+  /// Returns true if this member enters no run, because its options or data conflict with the
+  /// cluster.
   [[nodiscard]] bool is_refused() const { return is_refused_; }
 
   // ── Statistics of shards (--shard) and of text (--split) ──
@@ -98,7 +102,9 @@ class Bootstrap {
   bool store_summary(PeerId member, DataSummary summary);
 
   // ── Resuming a checkpoint ──
+  /// Stores a saved run for this member to resume.
   void set_checkpoint(Snapshot checkpoint) { checkpoint_ = std::move(checkpoint); }
+  /// Returns the saved run that waits to be resumed, if there is one.
   [[nodiscard]] const std::optional<Snapshot>& checkpoint() const { return checkpoint_; }
   /// Returns true if `peer` is in the checkpoint's run and is missing deltas that the checkpoint
   /// has. This member then resumes its checkpoint instead of fetching a snapshot, so that no work
@@ -149,8 +155,9 @@ class Bootstrap {
   std::optional<Snapshot> checkpoint_;
 };
 
-/// Checks that this member's explicit settings and loaded data match the run `spec`. Returns a
-/// message for the user that describes the first difference.
+/// Checks that this member may join a run. `local` supplies the settings that its user gave and the
+/// description of its loaded data, and `spec` what the run requires. Returns a message for the user
+/// that describes the first difference.
 [[nodiscard]] std::expected<void, std::string> validate_compatibility(const LocalMember& local,
                                                                       const RunSpec& spec);
 /// Checks that the local test data with `fingerprint` is the test data of the run `spec`. Succeeds

@@ -39,16 +39,20 @@ class RoundContributor {
     step(*run_.rounds, round_outbox);
     dispatch(round_outbox, now, out);
   }
-  /// Passes the current live members and their origins to Rounds.
+  /// Tells the state machine of the rounds which members are alive, and under which ids they
+  /// publish.
   void on_members_changed(Instant now);
-  /// Refreshes the RoundInputs, and runs the timers of Rounds if they are due.
+  /// Passes the run's current state to the state machine of the rounds, and runs its timers if they
+  /// are due. Adds the resulting commits, reports and events to `out`.
   void on_tick(Instant now, RunOutbox& out);
-  /// Advances the workers through the current round. It starts a batch on `barrier`, ends the batch
-  /// at the deadline, and publishes `pending` as the contribution if `can_send` is true.
+  /// Advances the workers through the current round. It starts a batch of rows on `barrier`, and
+  /// ends the batch at the deadline. If `can_send` is true, it then adds the updates in `pending`
+  /// to the broadcasts of `out`, with a report for the coordinator.
   void drive(PendingDelta& pending, RoundBarrier& barrier, bool can_send, Instant now,
              RunOutbox& out);
-  /// Publishes `pending` as this member's contribution to `round`, and reports it to the
-  /// coordinator.
+  /// Publishes the workers' updates in `pending` as this member's contribution to `round`. Adds the
+  /// deltas and a report for the coordinator to `out`. If this member coordinates, the round's
+  /// commit may follow.
   void contribute(PendingDelta& pending, std::uint64_t round, Instant now, RunOutbox& out);
 
   /// Returns true if the workers are idle until the next commit arrives.

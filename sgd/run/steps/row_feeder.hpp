@@ -47,15 +47,18 @@ class RowFeeder {
   void mark_late_joiner() { is_late_joiner_ = true; }
   /// Resets the counters and sets up the sampler. Call it when the workers start.
   void start(Instant now);
-  /// Refills the workers' `queue` in an asynchronous run, within the rate limit, the limit on rows
-  /// in flight and the run's update limit. It may also take surplus rows back out of the queue.
+  /// Refills the workers' `queue` in an asynchronous run, within the rate limit, the run's update
+  /// limit and the limit on rows in flight (given to workers, but not yet acknowledged by peers).
+  /// It may also take surplus rows back out of the queue. The result says when to call again.
   FeedResult feed(RowQueue& queue, Instant now);
 
-  /// Asks the witnesses to acknowledge this member's deltas, if feed() is blocked or soon will be.
+  /// Adds requests to `out` that ask a few peers to acknowledge this member's deltas, if feed() is
+  /// blocked by unacknowledged rows or soon will be.
   void request_acks(Instant now, RunOutbox& out);
-  /// Returns the maximum number of rows that each of `trainers` members may have in flight, so that
-  /// late updates exceed the run's limit by less than 5 %. The result is at least one block, and is
-  /// infinite if the run has no update limit.
+  /// Returns the maximum number of rows that each of `trainers` members may have in flight (given
+  /// to workers, but not yet acknowledged by peers), so that late updates exceed the run's limit by
+  /// less than 5 %. The result is at least one block of rows, and is infinite if the run has no
+  /// update limit.
   [[nodiscard]] double max_overshoot(std::size_t trainers) const;
 
   // ── Synchronous runs ──
@@ -74,7 +77,8 @@ class RowFeeder {
   /// Turns the workers' `pending` updates into deltas, and adds them to the broadcasts of `out`.
   /// The deltas also list the blocks of rows that were completed.
   void publish(PendingDelta& pending, Instant now, RunOutbox& out);
-  /// Finalizes the block counts of the epochs that all trainers have finished.
+  /// Finalizes the counts of missed and repeated blocks of rows for the epochs that all training
+  /// members have finished.
   void close_passed_epochs(Instant now);
 
   // ── Accessors ──
@@ -88,7 +92,8 @@ class RowFeeder {
   /// member. It is at least 1, and is computed from the rates in heartbeats.
   [[nodiscard]] double lookahead(Instant now) const;
   /// Returns the factor by which this member's gradients are scaled in a --shard run, so that each
-  /// shard counts in proportion to its rows and not its speed. Returns 1 in other runs.
+  /// shard counts in proportion to its rows and not its speed. Returns 1 in other runs. `lookahead`
+  /// is the estimated number of cluster-wide updates per update of this member.
   [[nodiscard]] double row_weight(double lookahead) const;
 
  private:

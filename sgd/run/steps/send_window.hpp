@@ -25,13 +25,15 @@ class SendWindow {
   /// `run` must outlive this object.
   explicit SendWindow(RunContext& run) : run_(run) {}
 
-  /// Records a flush whose deltas, which end at Replica::last_seq(), contain `rows` training rows.
+  /// Records that the deltas just published contain the updates of `rows` training rows, which
+  /// count as unacknowledged from now on.
   void add_published(std::uint64_t rows);
   /// Removes the deltas that are now acknowledged. Returns the number of unacknowledged rows.
   std::uint64_t update(Instant now);
-  /// Asks the witnesses to acknowledge the latest delta, if at least `min_rows` rows were published
-  /// since the last request. If `is_blocked` is true, the workers are waiting, so it ignores
-  /// `min_rows` and also repeats unanswered requests.
+  /// Adds requests to `out` that ask the witnesses (the few peers used for flow control) to
+  /// acknowledge the latest delta, if at least `min_rows` rows were published since the last
+  /// request. If `is_blocked` is true, the workers are waiting, so it ignores `min_rows` and also
+  /// repeats unanswered requests.
   void request_acks(std::uint64_t min_rows, bool is_blocked, Instant now, RunOutbox& out);
 
  private:

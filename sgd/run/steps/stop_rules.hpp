@@ -20,24 +20,27 @@ class StopRules {
   /// `run` must outlive this object.
   explicit StopRules(RunContext& run) : run_(run) {}
 
-  /// Orders the stop if a limit is reached. Otherwise starts an evaluation, if one is due and this
-  /// member leads or takes over.
+  /// Orders the run to stop if its limit on epochs, updates or time is reached. Otherwise starts an
+  /// evaluation, if one is due and this member is the leader or takes over for it. Adds the stop
+  /// events or the kEvaluate event to `out`.
   void on_tick(Instant now, RunOutbox& out);
   /// Appends the result of this member's periodic evaluation to the history, and updates the best
-  /// model. Orders the stop if --min-loss or --early-stopping is met.
+  /// model. Orders the stop if --min-loss or --early-stopping is met. Adds kHistoryChanged and any
+  /// stop events to `out`.
   void on_evaluated(Evaluator::Outcome outcome, Instant now, RunOutbox& out);
-  /// Copies new history rows from a heartbeat. Returns false if earlier rows are missing, in which
-  /// case the caller must fetch a RunReport.
+  /// Copies new rows of the evaluation history from a heartbeat, and adds kHistoryChanged events to
+  /// `out`. Returns false if earlier rows are missing, in which case the caller must fetch a
+  /// RunReport.
   /// REQUIRES: `from` is a live member.
   [[nodiscard]] bool on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now,
                                   RunOutbox& out);
-  /// Appends the entries of another member's `rows` that the local history does not have yet.
-  /// `first` is the index of rows[0] in the history.
+  /// Appends the entries of another member's `rows` that the local evaluation history does not have
+  /// yet, and adds kHistoryChanged events to `out`. `first` is the index of rows[0] in the history.
   /// REQUIRES: the local history has at least `first` rows.
   void copy_rows(std::uint64_t first, const std::vector<HistoryPoint>& rows, Instant now,
                  RunOutbox& out);
-  /// Returns a member from which to fetch a newer best model, or 0 if no fetch is needed. Only the
-  /// leader and the next two members in the ranking keep the best model.
+  /// Returns a member from which to fetch a newer best model (the one with the lowest test loss),
+  /// or 0 if no fetch is needed. Only the leader and its next two successors keep that model.
   [[nodiscard]] PeerId best_model_source() const;
 
  private:

@@ -25,19 +25,24 @@ class Termination {
       : run_(run), stop_rules_(stop_rules), anti_entropy_(anti_entropy), feeder_(feeder) {}
 
   /// Advances a stopped member through the final evaluation, the confirmation and the upload.
-  /// `is_fetching` is true while a snapshot is being downloaded.
+  /// `is_fetching` is true while a snapshot is being downloaded. Adds the events of these stages
+  /// (such as kEvaluate, kConfirmed, kDone and kUpload) to `out`.
   void on_tick(bool is_fetching, Instant now, RunOutbox& out);
-  /// Handles the result of the final evaluation. If an earlier model had a lower test loss,
-  /// evaluates that model next. Otherwise creates the final record and adopts it.
+  /// Handles the result of the final evaluation. `report` has the metrics that the caller computed,
+  /// and `outcome` has the evaluated state and its history row. If an earlier model had a lower
+  /// test loss, adds a kEvaluate event for that model to `out`. Otherwise creates the final record
+  /// (the run's agreed outcome), adopts it, and adds the resulting events to `out`.
   void on_evaluated(const EvaluationReport& report, const Evaluator::Outcome& outcome, Instant now,
                     RunOutbox& out);
-  /// Adopts `record` as the run's final record, unless the current record wins over it or the local
-  /// state is clearly ahead of it. A partition can produce two records, of which the record with
-  /// more updates wins. If `record` has a best_row, `best_model` must be the model of that row.
+  /// Adopts `record` as the run's agreed outcome, unless the current record wins over it or the
+  /// local state is clearly ahead of it. A partition can produce two records, of which the record
+  /// with more updates wins. If `record` has a best_row, `best_model` must be the model of that
+  /// row. Adds kHistoryChanged to `out`, and the events of stopping and confirming if they follow.
   void adopt(const FinalRecord& record, std::optional<BestModel> best_model, Instant now,
              RunOutbox& out);
-  /// Enters kConfirmed if the local state equals the state in the final record, and otherwise
-  /// requests a snapshot. Does nothing unless this member has stopped and has a final record.
+  /// Enters kConfirmed, and adds that event to `out`, if the local state equals the state in the
+  /// final record (the run's agreed outcome). Otherwise requests a snapshot. Does nothing unless
+  /// this member has stopped and has a final record.
   void confirm_if_equal(Instant now, RunOutbox& out);
 
   /// Returns true if all live members have stopped with the same deltas (in kStopped), or all
