@@ -72,9 +72,10 @@ constexpr std::pair<std::string_view, std::string_view> kFieldDescriptions[] = {
     {"balanced_accuracy", "The mean of the recalls of all classes."},
     {"blocks", "The number of blocks of rows per epoch."},
     {"change",
-     "The last change that this node saw: joined, suspect, refuted, failed, returned or left. In a "
-     "member event it can also be changed (new metadata or address) or reaped (removed from the "
-     "member list)."},
+     "The last change that this node saw: joined, suspect, refuted, failed, returned, left, "
+     "name_in_use (this older member has the node's name, so the node exits) or expelled (the "
+     "other members have removed the node, so it exits). In a member event it can also be changed "
+     "(new metadata or address) or reaped (removed from the member list)."},
     {"checkpoint", "The saved state of the run; null without --state."},
     {"complete", "True if all output files of the run have been written."},
     {"contributors", "The number of members whose work the last round included."},
