@@ -66,7 +66,8 @@ class Connection {
 
   explicit Connection(boost::asio::ip::tcp::socket socket) : stream_(std::move(socket)) {}
 
-  /// Sets the deadline for the following operations to now + min(`timeout`, time_left()).
+  /// Makes the following operations fail once `timeout` has passed from now, or at the overall
+  /// deadline (`time_left`) if that is earlier.
   void set_timeout(Duration timeout) { stream_.expires_after(std::min(timeout, time_left())); }
   /// Closes any earlier connection, then tries `addresses` in order until a connection succeeds.
   /// Yields the last error if none does.
@@ -77,9 +78,10 @@ class Connection {
   Operation handshake(boost::asio::ssl::context& context, std::string host = {});
   /// Writes all of `first` followed by all of `second`, without concatenating them.
   Operation write(std::string_view first, std::string_view second = {});
-  /// Reads at least one byte and appends it to `buffer`.
+  /// Reads at least one byte and appends it to the member `buffer`.
   Operation read_some();
-  /// Feeds `parser` either the complete message header or the next chunk of the body.
+  /// Reads from the connection, and feeds `parser` either the complete message header or the next
+  /// chunk of the body.
   template <bool kIsRequest>
   Operation read_some(boost::beast::http::basic_parser<kIsRequest>& parser);
   /// Shuts down TLS and the sending side of the socket. Later reads return undecrypted bytes.

@@ -31,12 +31,14 @@ struct HostPort {
 /// set. On failure, returns a message that says what was expected.
 [[nodiscard]] std::expected<HostPort, std::string> parse_host_port(
     std::string_view text, std::optional<std::uint16_t> default_port = std::nullopt);
-/// Parses a HOST:PORT address to connect to. Unlike parse_host_port(), it rejects port 0.
+/// Parses a HOST:PORT address to connect to, and rejects port 0. The port is optional if
+/// `default_port` is set. On failure, returns a message that says what was expected.
 [[nodiscard]] std::expected<HostPort, std::string> parse_destination(
     std::string_view text, std::optional<std::uint16_t> default_port = std::nullopt);
 
 /// A URL split into scheme, authority and rest, without validation. The members view the input.
 struct UrlParts {
+  /// Splits the URL `text`, which must outlive this object. Never fails.
   explicit UrlParts(std::string_view text);
   /// Returns true if the scheme is https, in any case.
   [[nodiscard]] bool is_tls() const;

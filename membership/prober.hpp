@@ -29,6 +29,7 @@ using RandomEngine = std::mt19937_64;
 /// The state of one liveness check of a member: first direct pings, then pings through other
 /// members ("helpers") and a TCP probe.
 struct Probe {
+  /// How far a probe has escalated without an ack.
   enum class Stage {
     kDirect,    ///< One ping was sent.
     kResent,    ///< A second ping was sent.
@@ -47,6 +48,7 @@ struct Probe {
   /// Short ids of the helpers that reported no ack from the target.
   std::vector<std::uint64_t> nacks;
   TcpToken tcp_token = 0;  ///< Token of the TCP probe, or 0 if none was started.
+  /// True if the TCP probe has ended without a response.
   bool tcp_failed = false;
 };
 
@@ -60,9 +62,11 @@ struct Probe {
 /// repeats only after 2^32 others.
 class Prober {
  public:
+  /// Maximum number of probes in progress at once.
   static constexpr std::size_t kMaxProbes = 8;
-  /// Minimum time between direct pings in the indirect stage. At 25% packet loss, a single ping or
-  /// its ack is lost with probability 0.44, but all of seven pings only with 0.003.
+  /// Minimum time between direct pings while other members also ping the target. At 25% packet
+  /// loss, a single ping or its ack is lost with probability 0.44, but all of seven pings only with
+  /// 0.003.
   static constexpr Duration kMinPingInterval = std::chrono::milliseconds(90);
 
   /// The action that the caller must take for a probe whose timer has expired.
@@ -84,12 +88,15 @@ class Prober {
     bool direct = false;          ///< False if the ack came through a helper.
   };
 
-  /// Creates a prober whose sequence numbers start after `first_sequence`. That value should be
-  /// random: without encryption, a replayed ack for an earlier process must not match a new ping.
+  /// Creates a prober. `indirect_timeout` is the time to wait for pings through other members and
+  /// for the TCP probe, after direct pings have failed. Sequence numbers start after
+  /// `first_sequence`. That value should be random: without encryption, a replayed ack for an
+  /// earlier process must not match a new ping.
   explicit Prober(Duration indirect_timeout, std::uint32_t first_sequence = 0)
       : indirect_timeout_(indirect_timeout), sequence_(first_sequence) {}
 
-  /// Starts a probe with the given ack timeout, and returns the sequence number for its pings.
+  /// Starts a probe of the member with the short id `target`, and returns the sequence number for
+  /// its pings, which the caller sends. `timeout` is the time to wait for the ack of one ping.
   /// Returns nullopt if the target is already being probed or kMaxProbes probes are in progress.
   std::optional<std::uint32_t> start(std::uint64_t target, Duration timeout, Instant now);
   [[nodiscard]] bool is_probing(std::uint64_t target) const;
@@ -101,15 +108,17 @@ class Prober {
   /// Ends the probe that matches a direct ack. Returns nullopt if no probe of `sender` has this
   /// sequence number.
   std::optional<ProbeAck> on_ack(std::uint32_t sequence, std::uint64_t sender, Instant now);
-  /// Ends the probe for which a helper has relayed the target's ack. Returns nullopt if no probe
-  /// has this sequence number and this helper.
+  /// Ends a probe whose target responded to `helper`, the short id of a member that pinged it on
+  /// this node's behalf. Returns nullopt if no probe has this sequence number and this helper.
   std::optional<ProbeAck> on_relayed_ack(std::uint32_t sequence, std::uint64_t helper);
-  /// Records that a helper got no ack from the target. The probe fails early once all helpers have
-  /// reported that. Returns false if no probe has this sequence number and this helper.
+  /// Records that `helper`, a member that pinged the target on this node's behalf, got no ack. The
+  /// probe fails early once all helpers have reported that. Returns false if no probe has this
+  /// sequence number and this helper.
   bool on_nack(std::uint32_t sequence, std::uint64_t helper, Instant now);
 
-  /// Records the helpers and the TCP probe that the caller started after a kStartIndirect step.
-  /// `tcp_token` is 0 if there is no TCP probe.
+  /// Records how the caller escalated the probe `sequence` after a kStartIndirect step. `helpers`
+  /// are the short ids of the members that it asked to ping the target. `tcp_token` identifies its
+  /// TCP probe, and is 0 if there is none.
   void on_indirect_started(std::uint32_t sequence, std::vector<std::uint64_t> helpers,
                            TcpToken tcp_token, Instant now);
   /// Records that the TCP probe with this token ended without a response.
@@ -141,7 +150,9 @@ struct Relay {
   std::uint64_t requester_id = 0;        ///< Short id of the member that sent the ping request.
   std::uint32_t requester_sequence = 0;  ///< Sequence number of the ping request.
   Duration timeout{0};                   ///< Ack timeout of one ping.
+  /// Time at which the last ping times out.
   Instant deadline{};
+  /// True if the second and last ping was sent.
   bool resent = false;
 };
 
@@ -160,12 +171,14 @@ class RelayTable {
     Relay relay;
   };
 
-  /// Starts tracking a relayed ping. Returns false if the table is full.
+  /// Starts tracking a ping that this node sends on behalf of another member. Returns false if the
+  /// table is full.
   bool add(Relay relay);
   /// Removes and returns the relay that matches an ack from `sender`, or nullopt if none does.
   std::optional<Relay> on_ack(std::uint32_t sequence, std::uint64_t sender);
-  /// Advances one relay whose timer has expired. The first timeout gives kResend. The second gives
-  /// kNack and removes the relay. Call it repeatedly until it returns nullopt.
+  /// Returns the action for one ping, sent on behalf of another member, that has timed out. The
+  /// first timeout gives kResend. The second gives kNack (report the failure) and removes the
+  /// entry. Call it repeatedly until it returns nullopt.
   [[nodiscard]] std::optional<Step> advance(Instant now);
   /// Returns the time at which advance() next has work, or kNever if there are no relays.
   [[nodiscard]] Instant next_deadline() const;

@@ -60,22 +60,25 @@ namespace hogwild::membership {
 /// docs/membership.md lists the differences.
 class Swim {
  public:
-  /// Creates a cluster that consists of only this node. `seed` seeds the random choices and jitter.
+  /// Creates a cluster that consists of only this node, whose identity is `self`. `seed` seeds the
+  /// random choices and jitter.
   /// REQUIRES: is_valid(self).
   Swim(SwimConfig config, Profile self, std::uint64_t seed, Instant now);
 
-  /// Handles a UDP datagram from the member with the short id `sender`. Drops and counts a payload
+  /// Handles a UDP datagram from the member with the short id `sender`, at the address `from`.
+  /// Appends responses, follow-up probes and membership events to `out`. Drops and counts a payload
   /// that cannot be decoded.
   void on_packet(Endpoint from, std::uint64_t sender, std::span<const std::byte> payload,
                  Instant now, Outbox& out);
-  /// Handles a TCP request from the member with the short id `sender`, and returns the response.
-  /// Returns an empty vector if the request is invalid or this node has left. The caller then
-  /// closes the connection without a response.
+  /// Handles a TCP request (a probe or an exchange of member lists) from the member with the short
+  /// id `sender`, and returns the response. Appends membership events and follow-up messages to
+  /// `out`. Returns an empty vector if the request is invalid or this node has left. The caller
+  /// then closes the connection without a response.
   [[nodiscard]] std::vector<std::byte> on_tcp_request(Endpoint from, std::uint64_t sender,
                                                       std::span<const std::byte> request,
                                                       Instant now, Outbox& out);
-  /// Handles the response to, or the failure of, the TcpRequest with this token. Ignores an unknown
-  /// token.
+  /// Handles the response to, or the failure of, the TcpRequest with this token. Appends membership
+  /// events and follow-up messages to `out`. Ignores an unknown token.
   void on_tcp_response(TcpToken token,
                        std::expected<std::span<const std::byte>, TcpFailure> response, Instant now,
                        Outbox& out);
@@ -88,36 +91,42 @@ class Swim {
   /// measure it, because they are rare and their late acks are ambiguous.
   void set_queueing_delay(Duration delay) { view_.health().set_queueing_delay(delay); }
   /// Handles an ICMP "port unreachable" error for a member's gossip address. ICMP errors can be
-  /// forged, so this only starts a TCP probe of the member.
+  /// forged, so this only appends a TCP probe of the member to `out`.
   void on_port_unreachable(Endpoint endpoint, Instant now, Outbox& out);
 
   /// Handles the resumption of the host after a suspend, during which the monotonic clock stood
-  /// still. Restarts the probes in progress, and postpones all suspicions.
+  /// still. Restarts the probes in progress, appending their pings to `out`, and gives all suspects
+  /// more time to respond.
   void on_host_resumed(Instant now, Outbox& out);
 
   /// Runs all timers that are due at `now`: probes, suspicions, gossip, reconnects and the leave.
+  /// Appends the resulting messages and membership events to `out`.
   void on_tick(Instant now, Outbox& out);
   /// Returns the time at which the caller must next call on_tick(), or kNever. Takes O(probes +
   /// suspects) time.
   [[nodiscard]] Instant next_deadline() const;
 
-  /// Starts to join the cluster by exchanging member lists over TCP with the node at `seed`. It is
-  /// safe to call this repeatedly, and with this node's own address.
+  /// Starts to join the cluster by exchanging member lists with the node at `seed`. Appends the
+  /// first TCP request to `out`. It is safe to call this repeatedly, and with this node's own
+  /// address.
   void join(Endpoint seed, Instant now, Outbox& out);
   /// Returns true if a live peer has the address `seed`, or responded at that address in the last
   /// join. The second case covers a load balancer, whose address belongs to no member.
   [[nodiscard]] bool is_joined_via(Endpoint seed) const;
-  /// Marks a suspect or dead member as left, and gossips that. This is final: if the process is
-  /// still running, it must restart. Returns false, and changes nothing, for any other member.
+  /// Marks a suspect or dead member as left, and appends a kLeft event and gossip packets to `out`.
+  /// This is final: if the process is still running, it must restart. Returns false, and changes
+  /// nothing, for any other member.
   bool remove(std::uint64_t short_id, Instant now, Outbox& out);
-  /// Replaces the metadata of this node, increments its incarnation, and gossips the change.
+  /// Replaces the opaque application data that this node announces to the cluster, and appends
+  /// gossip packets with the change to `out`.
   /// REQUIRES: meta.size() <= kMaxMetaBytes.
   void set_meta(std::vector<std::byte> meta, Instant now, Outbox& out);
-  /// Replaces the address that this node advertises, increments its incarnation, and gossips the
-  /// change.
+  /// Replaces the address that this node advertises, and appends gossip packets with the change to
+  /// `out`.
   void set_gossip_address(Endpoint gossip, Instant now, Outbox& out);
-  /// Starts to leave the cluster: notifies up to 128 members directly, and stops probing. A second
-  /// call does nothing. Poll is_leave_complete() to find out when the process may exit.
+  /// Starts to leave the cluster: appends leave packets for up to 128 members to `out`, and stops
+  /// probing. A second call does nothing. Poll is_leave_complete() to find out when the process may
+  /// exit.
   void leave(Instant now, Outbox& out);
   /// Returns true once three members (or all, if there are fewer) have acked this node's leave, or
   /// a second has passed since leave().
@@ -129,12 +138,15 @@ class Swim {
   [[nodiscard]] const SwimConfig& config() const { return view_.config(); }
   /// The sizes of the containers that Swim keeps besides the member table.
   struct QueueSizes {
+    /// Member updates that still have to be gossiped.
     std::size_t rumors = 0;
+    /// TCP requests that wait for a response.
     std::size_t tcp_requests = 0;
+    /// Records of members that were removed from the table.
     std::size_t tombstones = 0;
   };
-  /// Returns the numbers of queued rumors, pending TCP requests and tombstones. Tests use them to
-  /// check that memory is bounded.
+  /// Returns the numbers of updates queued for gossip, pending TCP requests, and records of removed
+  /// members. Tests use them to check that memory is bounded.
   [[nodiscard]] QueueSizes queue_sizes() const {
     return {view_.rumors().size(), pending_tcp_.size(), view_.tombstones().size()};
   }

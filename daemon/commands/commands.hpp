@@ -39,8 +39,9 @@ int run_node(Options options);
 /// Runs `hogwild keygen`, which prints a new key or rotates a key file. Returns the exit code.
 int run_keygen(const Options& options);
 
-/// Prints the progress of a run as `hogwild watch` does, for `nodes` that this program started with
-/// `options`. Trusts their --http-cert. Returns the exit code.
+/// Prints the progress of a run until it ends, as `hogwild watch` does. `nodes` are the HTTP
+/// addresses of nodes that this program started with `options`. Trusts their --http-cert. Returns
+/// the exit code.
 int watch_local_nodes(Options options, std::vector<HostPort> nodes);
 
 /// The hint appended to a client command's error if no node is listening at the address.

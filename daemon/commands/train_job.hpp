@@ -45,9 +45,11 @@ struct TrainingOutcome {
   LocalProgress progress{};
   sgd::Weights weights{};
   std::optional<sgd::Evaluation> test{};  ///< The evaluation on the test rows, if any.
+  /// The losses of recent evaluations, from which advice about the model is derived.
   sgd::RecentLosses losses{};
   /// The evaluation on the training rows. If it is never reported, only an estimated loss is set.
   sgd::Evaluation train_evaluation{};
+  /// The mean training loss plus the regularization term.
   double objective = 0;
   bool has_diverged = false;
 
@@ -66,11 +68,17 @@ struct TrainResult {
 
 /// Prints a summary of the data and settings before training, if the progress format is text.
 void print_start(const TrainJob& job);
-/// Prints one evaluation as a table row or a JSON event. `is_first` adds the table's header.
+/// Prints the progress and the losses in `trained` as a table row or a JSON event, in the job's
+/// progress format. `is_first` adds the table's header.
 void print_evaluation(const TrainJob& job, const TrainingOutcome& trained, bool is_first);
-/// Prints the final objective and metrics, in the job's progress format.
+/// Prints the final summary of `hogwild train` on standard output, in the job's progress format.
+/// `trained` supplies the figures of training: the objective, the accuracies and the time. `result`
+/// supplies the exported model, for the detailed test metrics and the most important features,
+/// which only the text format shows.
 void print_result(const TrainJob& job, const TrainingOutcome& trained, const TrainResult& result);
-/// Builds the JSON object that `hogwild train --report` writes.
+/// Builds the JSON object that `hogwild train --report` writes. `job` supplies the settings and the
+/// data, `trained` the objective and the progress of training, and `result` the exported model and
+/// its detailed test metrics.
 [[nodiscard]] boost::json::object make_report(const TrainJob& job, const TrainingOutcome& trained,
                                               const TrainResult& result);
 

@@ -17,16 +17,18 @@ struct DeliveryReceipt {
 /// Measures how many of this node's datagrams reach one peer, from the peer's cumulative receipts.
 class DeliveryTracker {
  public:
-  /// Starts a new sample at the newest receipt.
+  /// Starts a new measurement of delivered datagrams, from the peer's newest delivery report.
   void restart() {
     if (first_) first_ = newest_;
   }
-  /// Starts a new sample that excludes the first `sent` datagrams to the peer.
+  /// Starts a new measurement of delivered datagrams that excludes the first `sent` datagrams that
+  /// this node has sent to the peer.
   void restart_after(std::uint32_t sent);
-  /// Records a receipt from the peer. Ignores a receipt that is older than the newest one.
+  /// Records the peer's cumulative report of how many datagrams arrived. Ignores a report that is
+  /// older than the newest one.
   void on_receipt(DeliveryReceipt receipt);
-  /// Returns the numbers of datagrams that were sent and that arrived in the current sample, that
-  /// is, between its first and its newest receipt.
+  /// Returns the numbers of datagrams that were sent and that arrived between the peer's first and
+  /// newest delivery report since the last restart.
   [[nodiscard]] DeliveryReceipt sample() const;
 
  private:
@@ -51,17 +53,20 @@ class CongestionControl {
   /// REQUIRES: max_bytes_per_second > 0.
   CongestionControl(double max_bytes_per_second, Instant now);
 
-  /// Charges sent deltas, whether new or retransmitted, against the rate.
+  /// Charges `bytes` of sent model updates (deltas), whether new or retransmitted, against the rate
+  /// limit.
   void on_deltas_sent(std::size_t bytes);
-  /// Charges other messages, such as heartbeats and gossip, against the rate, but for at most half
-  /// of it. They are never throttled, so on a slow link they could otherwise starve the deltas.
+  /// Charges control messages, such as heartbeats and gossip, against the rate limit, but for at
+  /// most half of it. They are never throttled, so on a slow link they could otherwise starve the
+  /// model updates.
   void on_control_sent(std::size_t bytes, Instant now);
-  /// Returns true if new deltas may be sent now. That requires that all earlier traffic is within
-  /// the rate, and that `unacked_bytes` is at most 150 kB plus `window_seconds` of traffic at the
-  /// current rate. Without the second limit, retransmission might never catch up.
+  /// Returns true if new model updates may be sent now. That requires that all earlier traffic is
+  /// within the rate limit, and that the bytes sent but not yet acknowledged (`unacked_bytes`) are
+  /// at most 150 kB plus `window_seconds` of traffic at that rate. `window_seconds` is the time
+  /// that an ack may take. Without the second limit, retransmission might never catch up.
   [[nodiscard]] bool can_send(Instant now, double unacked_bytes, double window_seconds);
-  /// Returns the number of bytes that may be retransmitted now. New deltas do not reduce this
-  /// budget, but retransmissions delay new deltas.
+  /// Returns the number of bytes that may be retransmitted now. New model updates do not reduce
+  /// this budget, but retransmissions delay new updates.
   [[nodiscard]] std::size_t repair_budget(Instant now);
   /// Charges a retransmission against repair_budget(). Call on_deltas_sent() for it as well.
   void on_repair_sent(std::size_t bytes) { repairs_.bytes -= static_cast<double>(bytes); }
@@ -70,9 +75,10 @@ class CongestionControl {
   /// means a backoff because of loss. kFaster covers all other cases, even if the rate did not
   /// rise.
   enum class Change : std::uint8_t { kNone, kFaster, kSlower };
-  /// Adapts the rate to `sample`, the deliveries to all peers since the last adaptation. Unless the
-  /// result is kNone, the caller must start a new sample. After kSlower, that sample must include
-  /// only datagrams that are sent from now on.
+  /// Raises or lowers the rate limit according to `sample`, the numbers of datagrams sent to and
+  /// received by all peers since the last adaptation. Unless the result is kNone, the caller must
+  /// start a new sample. After kSlower, that sample must include only datagrams that are sent from
+  /// now on.
   [[nodiscard]] Change adapt(Instant now, DeliveryReceipt sample);
 
   /// Returns the current limit of the send rate.

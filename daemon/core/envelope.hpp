@@ -48,6 +48,7 @@ inline constexpr std::size_t kRefusalReasonCount = 11;
 ///
 /// daemon/core/secure_channel.hpp describes the rest of an encrypted message.
 struct Envelope {
+  /// The size of the encoded header.
   static constexpr std::size_t kBytes = 24;
 
   Channel channel = Channel::kMembership;
@@ -56,12 +57,14 @@ struct Envelope {
   std::uint64_t recipient = 0;  ///< Short id of the receiving process, or 0 for any process.
 };
 
+/// The encoded header of a message between nodes.
 using EnvelopeBytes = std::array<std::byte, Envelope::kBytes>;
 
 /// Returns the hash that identifies a cluster in envelopes: 64-bit FNV-1a, folded to 32 bits.
 [[nodiscard]] std::uint32_t hash_cluster_name(std::string_view cluster_name);
 
-/// Encodes an envelope. `cluster` is the result of hash_cluster_name().
+/// Encodes the header of a message between nodes. `cluster` is the hash of the cluster's name, from
+/// hash_cluster_name().
 [[nodiscard]] EnvelopeBytes encode(const Envelope& envelope, std::uint32_t cluster);
 /// Decodes the envelope at the start of an untrusted message. Fails unless the message has this
 /// protocol version and the cluster hash `cluster`, and is addressed to the short id `self` or to
@@ -82,14 +85,18 @@ struct RefusalHint {
   std::uint64_t requester = 0;  ///< Short id of the node whose request was refused.
 };
 
+/// An encoded RefusalHint, the response that tells a node why its request was refused.
 using HintBytes = std::array<std::byte, 16>;
 
-/// Encodes a hint in its version-independent 16-byte format.
+/// Encodes the reason for refusing a TCP request, in a 16-byte format that all protocol versions
+/// can read.
 [[nodiscard]] HintBytes encode(const RefusalHint& hint);
-/// Decodes a refusal hint of any protocol version. Returns nullopt if `message` is not a hint.
+/// Decodes a response that says why a node of any protocol version refused a TCP request. Returns
+/// nullopt if `message` is not such a response.
 [[nodiscard]] std::optional<RefusalHint> decode_hint(std::span<const std::byte> message);
-/// Returns the hint to send in response to a refused TCP request. Returns nullopt unless the cause
-/// is a different version, cluster name or key, or if the request is too short or itself a hint.
+/// Returns the response (hint) that tells the sender of the TCP `request` that it was refused for
+/// the reason `refusal`. Returns nullopt if the cause is not a different version, cluster name or
+/// key, or if the request is too short or itself a hint.
 [[nodiscard]] std::optional<RefusalHint> make_hint(std::span<const std::byte> request,
                                                    RefusalReason refusal);
 

@@ -17,7 +17,9 @@ namespace hogwild::daemon {
 /// The metadata that a node gossips in its membership profile. The membership protocol treats the
 /// encoded form as opaque bytes.
 struct MemberMeta {
+  /// The maximum length of `http`. encode_meta() truncates a longer string.
   static constexpr std::size_t kMaxHttpBytes = 72;
+  /// The maximum length of `version`. encode_meta() truncates a longer string.
   static constexpr std::size_t kMaxVersionBytes = 32;
 
   /// UDP port for the messages of the training run, at the same IP address as the gossip port.
@@ -51,8 +53,8 @@ struct MemberMeta {
   return sgd::decode<MemberMeta>(bytes, bytes.size());
 }
 
-/// Returns the data port from encoded MemberMeta bytes, or 0 if they are too short. Does not
-/// allocate, because it runs for each datagram that is sent.
+/// Returns a member's UDP port for training traffic from its encoded MemberMeta, or 0 if `bytes` is
+/// too short. Does not allocate, because it runs for each datagram that is sent.
 [[nodiscard]] inline std::uint16_t decode_data_port(std::span<const std::byte> bytes) {
   std::uint16_t port = 0;
   if (bytes.size() >= sizeof port) std::memcpy(&port, bytes.data(), sizeof port);

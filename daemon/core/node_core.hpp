@@ -44,7 +44,8 @@ using Bytes = std::vector<std::byte>;
 /// the membership protocol and of the training run.
 struct NodeCoreOptions {
   membership::SwimConfig swim;
-  membership::Profile self;         ///< Its `meta` must be the result of encode_meta().
+  /// This node's identity. Its `meta` must be the result of encode_meta().
+  membership::Profile self;
   std::string cluster = "hogwild";  ///< The cluster name. Other clusters' messages are refused.
   KeyRing keys;                     ///< If empty, messages are not encrypted.
   sgd::RunOptions run;
@@ -57,7 +58,8 @@ struct NodeCoreOptions {
 /// that the kernel can send them in one system call.
 struct OutgoingDatagrams {
   Endpoint to;
-  bool is_data = false;   ///< True to send from the data socket, false for the gossip socket.
+  /// True to send from the socket for training traffic, false for the gossip socket.
+  bool is_data = false;
   std::size_t begin = 0;  ///< Offset of the first datagram in NodeOutbox::bytes.
   std::size_t size = 0;   ///< Total bytes of all datagrams in the batch.
   std::size_t segment_bytes = 0;
@@ -79,7 +81,7 @@ struct OutgoingRequest {
 struct RefusalEvent {
   RefusalReason reason = RefusalReason::kWrongProtocol;
   Endpoint from;  ///< Address of the other node.
-  /// True if the other node refused this node's request, according to an unauthenticated hint.
+  /// True if the other node refused this node's request, according to its unauthenticated response.
   bool is_remote = false;
   std::uint8_t version = 0;  ///< If is_remote, the protocol version of the other node.
 };
@@ -116,7 +118,7 @@ struct NodeOutbox {
 };
 
 /// A record that the node at some address refuses this node's requests, according to an
-/// unauthenticated hint from that node.
+/// unauthenticated response (a RefusalHint) from that node.
 struct RefusedBy {
   Endpoint at;  ///< Address of the refusing node.
   RefusalReason reason = RefusalReason::kWrongProtocol;
@@ -136,7 +138,7 @@ struct PeerTraffic {
 };
 
 /// Counters of a node's traffic since it started. The delta_ fields count all UDP datagrams of the
-/// training run, including heartbeats and nacks.
+/// training run: model updates (deltas), heartbeats and retransmission requests.
 struct NodeTraffic {
   std::uint64_t sent_bytes_total = 0;  ///< Bytes of all UDP datagrams, including envelopes.
   std::uint64_t received_bytes_total = 0;
@@ -163,49 +165,58 @@ class NodeCore {
  public:
   NodeCore(NodeCoreOptions options, Instant now);
 
-  /// Handles an untrusted UDP datagram from either socket. Drops and counts a datagram that fails
+  /// Handles an untrusted UDP datagram of the membership protocol or the training run, and appends
+  /// the resulting messages and events to `out`. Drops and counts a datagram that fails
   /// authentication. Ignores run messages from senders that are not live members.
   void on_datagram(Endpoint from, std::span<const std::byte> datagram, Instant now,
                    NodeOutbox& out);
-  /// Handles an untrusted TCP request, and returns the encoded response. For a refused request, the
-  /// response may be a RefusalHint. If it is empty, the caller closes the connection without one.
+  /// Handles an untrusted TCP request, and returns the encoded response. Appends events and any
+  /// further messages to `out`. For a refused request, the response may give the reason (a
+  /// RefusalHint). If it is empty, the caller closes the connection without a response.
   [[nodiscard]] Bytes on_tcp_request(Endpoint from, std::span<const std::byte> request, Instant now,
                                      NodeOutbox& out);
-  /// Handles the response to, or the failure of, the OutgoingRequest with this token. Call it
-  /// exactly once per request. A response that fails authentication counts as a failure.
+  /// Handles the response to, or the failure of, the OutgoingRequest with this token. Appends
+  /// follow-up messages, events and downloaded data to `out`. Call it exactly once per request. A
+  /// response that fails authentication counts as a failure.
   void on_tcp_response(std::uint64_t token,
                        std::expected<std::span<const std::byte>, membership::TcpFailure> response,
                        Instant now, NodeOutbox& out);
   /// Handles an ICMP "port unreachable" error for a member's gossip or data port. ICMP errors can
-  /// be forged, so this only starts a TCP probe of the member.
+  /// be forged, so this only appends a TCP probe of the member to `out`.
   void on_port_unreachable(Endpoint endpoint, Instant now, NodeOutbox& out);
   /// Handles the resumption of the host after a suspend, during which the monotonic clock stood
-  /// still. Restarts the membership probes in progress, and postpones all suspicions.
+  /// still. Restarts the liveness probes in progress, appending their pings to `out`, and gives all
+  /// suspects more time to respond.
   void on_host_resumed(Instant now, NodeOutbox& out);
-  /// Runs the timers of the membership protocol and of the run that are due at `now`.
+  /// Runs the timers of the membership protocol and of the run that are due at `now`, and appends
+  /// the resulting messages and events to `out`.
   void on_tick(Instant now, NodeOutbox& out);
   /// Returns the time at which the caller must next call on_tick(). Any call may change it.
   [[nodiscard]] Instant next_deadline() const;
 
-  /// Starts to join the cluster through the node at `seed`. It is safe to call this repeatedly.
+  /// Starts to join the cluster through the node at `seed`, by appending a TCP request to `out`. It
+  /// is safe to call this repeatedly.
   void join(Endpoint seed, Instant now, NodeOutbox& out);
-  /// Replaces the cluster keys, and gossips `meta`, the encoded MemberMeta with the new key ids.
+  /// Replaces the cluster keys. `meta` is this node's encoded MemberMeta with the new key ids;
+  /// gossip packets that announce it are appended to `out`.
   void set_keys(KeyRing keys, std::vector<std::byte> meta, Instant now, NodeOutbox& out);
-  /// Changes the gossip address that this node advertises to the other members.
+  /// Changes the gossip address that this node advertises, and appends packets that announce the
+  /// change to `out`.
   void set_address(Endpoint gossip, Instant now, NodeOutbox& out);
-  /// Marks a suspect or dead member as left, which is final. Returns false, and changes nothing,
-  /// for any other member.
+  /// Marks a suspect or dead member as left, which is final, and appends the member event and
+  /// gossip packets to `out`. Returns false, and changes nothing, for any other member.
   bool remove(std::uint64_t short_id, Instant now, NodeOutbox& out);
-  /// Starts a graceful shutdown: leaves the run, and then the cluster. Keep driving the node until
-  /// has_left() returns true.
+  /// Starts a graceful shutdown: leaves the run, and then the cluster. Appends the first messages
+  /// and events of the shutdown to `out`. Keep driving the node until has_left() returns true.
   void leave(Instant now, NodeOutbox& out);
   /// Returns true once the shutdown that leave() started is complete, so that the process may exit.
   [[nodiscard]] bool has_left(Instant now) const { return swim_.is_leave_complete(now); }
 
-  /// Returns true if congestion control allows this node to broadcast new deltas now.
+  /// Returns true if congestion control allows this node to broadcast new model updates now.
   [[nodiscard]] bool can_send(Instant now);
 
-  /// Calls `step(run, run_outbox)`, and moves the messages and events that it produces into `out`.
+  /// Calls `step(sgd::Run&, sgd::RunOutbox&)` with this node's training run. Encrypts the messages
+  /// that it produces, and appends them and its events to `out`.
   template <typename Step>
   void with_run(Instant now, NodeOutbox& out, Step step) {
     sgd::RunOutbox actions;
@@ -226,9 +237,10 @@ class NodeCore {
   /// Returns this node's state of the training run.
   [[nodiscard]] const sgd::Run& run() const { return run_; }
   [[nodiscard]] sgd::Run& run() { return run_; }
-  /// Returns the look-ahead factor for the workers: how much the whole cluster learns per unit that
-  /// this node learns. In async mode, it raises Run::lookahead() to account for the deltas in
-  /// flight, based on the median round-trip time. See sgd/learn/workers/worker_control.hpp.
+  /// Returns the look-ahead: the factor by which workers multiply their own gradients, to
+  /// anticipate the other nodes' updates that have not arrived yet. It is the training rate of the
+  /// cluster divided by that of this node. In async mode it is raised for updates in flight, based
+  /// on the median round-trip time.
   [[nodiscard]] double lookahead(Instant now) const;
   [[nodiscard]] const NodeTraffic& traffic() const { return traffic_; }
   [[nodiscard]] const CongestionControl& congestion_control() const { return congestion_; }

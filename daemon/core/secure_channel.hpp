@@ -26,9 +26,11 @@ namespace hogwild::daemon {
 /// Source: RFC 6479.
 class ReplayWindow {
  public:
+  /// How many of the most recent message numbers are tracked. Older numbers count as replays.
   static constexpr std::uint64_t kWidth = 4096;
 
-  /// Returns true if `number` has not been seen. Numbers below the window count as seen.
+  /// Returns true if the message `number` has not been seen. Numbers that are kWidth or more below
+  /// the highest number seen count as seen.
   [[nodiscard]] bool is_new(std::uint64_t number) const {
     return number >= next_ || (next_ - number <= kWidth && !seen_[number % kWidth]);
   }
@@ -59,8 +61,9 @@ struct DecryptedMessage {
   std::span<const std::byte> payload;
 };
 
-/// Adds envelopes to outgoing messages, and checks and removes them from incoming messages. If the
-/// cluster has a key, it also encrypts and authenticates messages, and rejects replays.
+/// Adds the plaintext header (Envelope) to outgoing messages between nodes, and checks and removes
+/// it from incoming messages. If the cluster has a key, it also encrypts and authenticates
+/// messages, and rejects replays.
 ///
 /// An encrypted message has this layout:
 ///
@@ -100,13 +103,15 @@ class SecureChannel {
   /// The first 32 bytes of an encrypted TCP request. The response authenticates them too.
   using RequestHeader = std::array<std::byte, kEncryptedHeaderBytes>;
 
-  /// Creates the channel of the process with the short id `self`. Empty `keys` disable encryption.
-  /// Only tests set `first_number`, the number of the first message.
+  /// Creates the channel of the process with the short id `self`, in the cluster named `cluster`.
+  /// Empty `keys` disable encryption. Only tests set `first_number`, the number of the first
+  /// message.
   /// REQUIRES: self != 0.
   SecureChannel(std::string cluster, std::uint64_t self, KeyRing keys,
                 std::uint64_t first_number = 0);
 
-  /// Replaces the cluster keys. The message numbers and the replay windows are preserved.
+  /// Replaces the cluster keys. The message numbers and the records that detect replays are
+  /// preserved.
   void set_keys(KeyRing keys);
   [[nodiscard]] const KeyRing& keys() const { return keys_; }
   /// Returns true if the channel has a key, and so encrypts all messages.
@@ -116,34 +121,36 @@ class SecureChannel {
     return is_encrypted() ? kEncryptedHeaderBytes + kTagBytes : Envelope::kBytes;
   }
 
-  /// Appends a UDP datagram with an envelope and `payload` to `out`, encrypted if there is a key.
-  /// `recipient` is a short id, or 0 for any process. Returns false, and appends nothing, if the
-  /// socket has already sent kMaxMessages encrypted messages.
+  /// Appends a UDP datagram with a header and `payload` to `out`, encrypted if there is a key.
+  /// `channel` names the protocol of the payload. `recipient` is a member's short id, or 0 for any
+  /// process. Returns false, and appends nothing, if the socket has already sent kMaxMessages
+  /// encrypted messages.
   [[nodiscard]] bool encrypt_datagram(Channel channel, std::uint64_t recipient, ByteView payload,
                                       Bytes& out) {
     return encrypt(datagram_lane(channel), channel, recipient, payload, {}, out);
   }
-  /// Appends a TCP request with an envelope and `payload` to `out`, encrypted if there is a key.
-  /// `recipient` is a short id, or 0 for any process. Returns false, and appends nothing, if the
-  /// message numbers are exhausted.
+  /// Appends a TCP request with a header and `payload` to `out`, encrypted if there is a key.
+  /// `channel` names the protocol of the payload. `recipient` is a member's short id, or 0 for any
+  /// process. Returns false, and appends nothing, after kMaxMessages encrypted TCP messages.
   [[nodiscard]] bool encrypt_request(Channel channel, std::uint64_t recipient, ByteView payload,
                                      Bytes& out) {
     return encrypt(kTcpLane, channel, recipient, payload, {}, out);
   }
-  /// Appends a TCP response to `out`. If there is a key, the response is encrypted, and is valid
-  /// only for the request with the header `request`. Returns false, and appends nothing, if the
-  /// message numbers are exhausted.
+  /// Appends a TCP response with a header and `payload` to `out`. `channel` names the protocol of
+  /// the payload, and `recipient` is the requester's short id. If there is a key, the response is
+  /// encrypted, and is valid only for the request with the header `request`. Returns false, and
+  /// appends nothing, after kMaxMessages encrypted TCP messages.
   [[nodiscard]] bool encrypt_response(const RequestHeader& request, Channel channel,
                                       std::uint64_t recipient, ByteView payload, Bytes& out) {
     return encrypt(kTcpLane, channel, recipient, payload, request, out);
   }
   /// Checks a received UDP datagram, and decrypts it if there is a key. On failure, returns the
-  /// reason and leaves the replay windows unchanged.
+  /// reason and does not record the message as seen.
   [[nodiscard]] std::expected<DecryptedMessage, RefusalReason> decrypt_datagram(ByteView message) {
     return decrypt(/*is_tcp=*/false, message, {});
   }
   /// Checks a received TCP request, and decrypts it if there is a key. On failure, returns the
-  /// reason and leaves the replay windows unchanged.
+  /// reason and does not record the message as seen.
   [[nodiscard]] std::expected<DecryptedMessage, RefusalReason> decrypt_request(ByteView message) {
     return decrypt(/*is_tcp=*/true, message, {});
   }

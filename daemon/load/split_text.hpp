@@ -23,22 +23,24 @@
 
 namespace hogwild::daemon {
 
-/// Checks that the training data can be read segment by segment with --split. The error says why
-/// they cannot, for example because they are not svmlight text or an option needs all rows.
+/// Checks that the training files can be divided into byte ranges (segments) that nodes read
+/// separately, as --split does. The error says why they cannot, for example because they are not
+/// svmlight text or an option needs all rows.
 [[nodiscard]] std::expected<void, std::string> validate_split(const LearnOptions& learn,
                                                               const sgd::RunSettings& settings);
 
-/// Returns a warning if dividing `segments` among this many members would train badly, because the
-/// text is sorted by label or the segments are too few. Otherwise returns an empty string.
+/// Returns a warning if dividing `segments` (byte ranges of the training files) among `members`
+/// nodes would train badly, because the text is sorted by label or the segments are too few.
+/// Otherwise returns an empty string.
 [[nodiscard]] std::string_view diagnose_split(const std::vector<sgd::SegmentSummary>& segments,
                                               std::size_t members);
 
-/// Returns a nonzero hash of the segments' sizes, or 0 if there are no segments. Nodes compare it
-/// to check that they have the same files; see sgd::RunConstants::text_id.
+/// Returns a nonzero hash of the sizes of `segments` (byte ranges of the training files), or 0 if
+/// there are none. Nodes compare it to check that they have the same files.
 [[nodiscard]] std::uint64_t compute_text_id(const std::vector<sgd::TextSegment>& segments);
 
-/// Lists the segments of the training files for --split (step 1), without reading their rows. Also
-/// reads the test data, but keeps only their fingerprint.
+/// Divides the training files into byte ranges (segments) for --split, without reading their rows.
+/// Also reads the test data, but keeps only their hash.
 ///
 /// Fails with exit code 3 if the files are empty or the test data are unreadable, and with exit
 /// code 1 if the temporary directory is not writable.
@@ -46,9 +48,10 @@ namespace hogwild::daemon {
 [[nodiscard]] DataResult<TrainingData> list_text_segments(const LearnOptions& learn,
                                                           sgd::LoadProgress* progress);
 
-/// Reads the segments in `assignment` (step 2 of --split), and returns `listed`, the result of
-/// list_text_segments(), with its summary set. Needs about 50 bytes of memory per feature and
-/// thread.
+/// Counts the rows, labels and features in this node's share of the training files before a --split
+/// run. `listed` holds all byte ranges (segments) of the files, from list_text_segments(), and
+/// `assignment` selects the ones to read. Returns `listed` with the counts in its `summary`. Needs
+/// about 50 bytes of memory per feature and thread.
 ///
 /// Fails with exit code 3 on a malformed line or label.
 /// REQUIRES: `progress` is not null.
@@ -57,8 +60,10 @@ namespace hogwild::daemon {
                                                            const LearnOptions& learn,
                                                            sgd::LoadProgress* progress);
 
-/// Returns training data whose segments are read on first use (step 3 of --split), together with
-/// the test rows. If a segment later differs from its summary, the process exits with code 3.
+/// Returns training data for a --split run whose byte ranges (segments) are read on first use,
+/// together with the test rows. `listed` holds the segments, from list_text_segments(). `constants`
+/// gives the run's feature order and scaling, and `members` the number of nodes that share the
+/// rows. If a segment later differs from its counts in `constants`, the process exits with code 3.
 ///
 /// Fails with exit code 1 if the model does not fit in memory, or if 1/`members` of the rows does
 /// not fit on disk. Fails with exit code 3 if the files differ from the run's, or the test data are

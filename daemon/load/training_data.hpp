@@ -56,7 +56,8 @@ using DataResult = std::expected<T, DataFailure>;
 /// Converts `error` to a DataFailure with exit code 3 (bad data).
 [[nodiscard]] std::unexpected<DataFailure> bad_data(const sgd::DataError& error);
 /// Returns the failure (exit code 3) for a data set named `data` that has too many distinct labels
-/// for its rows to be a classification problem. The message suggests regression.
+/// (`labels`) for its number of `rows` to be a classification problem. The message suggests
+/// regression.
 [[nodiscard]] std::unexpected<DataFailure> too_many_classes(const std::string& data,
                                                             std::uint64_t labels,
                                                             std::uint64_t rows);
@@ -74,8 +75,10 @@ void exit_on_read_error(const sgd::DataError& error);
 struct InputData {
   sgd::TrainingSet train{};
   std::optional<sgd::Dataset> test{};
-  std::string recipe{};                ///< The serialized recipe of CSV or text input, or empty.
-  std::vector<SensitiveText> notes{};  ///< Lines that explain choices made in fitting the recipe.
+  /// The serialized conversion of CSV or text input to features (the recipe), or empty.
+  std::string recipe{};
+  /// Lines for the user that explain how CSV or text input was converted to features.
+  std::vector<SensitiveText> notes{};
 };
 
 /// Reads the training and test data named in `learn`, in any supported format. If --test is a
@@ -96,9 +99,10 @@ struct InputData {
 struct TrainingData {
   std::optional<sgd::TrainingSet> train{};
   std::optional<sgd::TrainingRows> test{};
-  /// The standardization that has been applied to `train` and `test`, if any.
+  /// The centring and scaling of features that has been applied to `train` and `test`, if any.
   sgd::Standardization standardization{};
-  /// A standardized copy of these data, for runs that need one. Null if no feature needs it.
+  /// A copy of these data with centred and scaled features, for runs that need one. Null if no
+  /// feature needs it.
   std::shared_ptr<const TrainingData> standardized{};
   /// A warning about features or an --init model that may spoil training, or empty.
   SensitiveText feature_warning{};
@@ -108,10 +112,14 @@ struct TrainingData {
   std::string test_source{};  ///< `synth:…` if any node can generate the test data, or empty.
   double load_s = 0;          ///< The wall time spent on loading.
   std::shared_ptr<const sgd::InitialWeights> initial{};  ///< From --init; null means zero weights.
-  std::string recipe{};                                  ///< See InputData::recipe.
-  std::vector<SensitiveText> notes{};                    ///< See InputData::notes.
-  std::vector<sgd::TextSegment> segments{};              ///< The segments of text with --split.
-  /// The statistics of this node's shard or assigned segments. Null if it has all the data.
+  /// The serialized conversion of CSV or text input to features (the recipe), or empty.
+  std::string recipe{};
+  /// Lines for the user that explain how CSV or text input was converted to features.
+  std::vector<SensitiveText> notes{};
+  /// With --split, the byte ranges of the text files, which are read one by one.
+  std::vector<sgd::TextSegment> segments{};
+  /// The counts of rows, labels and features in this node's share of the data (--shard or --split).
+  /// Null if it has all the data.
   std::shared_ptr<const sgd::DataSummary> summary{};
 };
 
@@ -123,8 +131,9 @@ struct TrainingData {
 [[nodiscard]] DataResult<TrainingData> load_training_data(const LearnOptions& learn,
                                                           sgd::LoadProgress* progress);
 
-/// Calls load_training_data() for data that are a complete training set, not a shard. It also
-/// fails, with exit code 3, if all rows have the same class and --labels names no others.
+/// Loads and validates the data named in `learn` as a complete training set, not one node's shard
+/// of it. Fails like load_training_data(), and also with exit code 3 if all rows have the same
+/// class and --labels names no others. `progress` may be null.
 [[nodiscard]] DataResult<TrainingData> load_full_training_data(const LearnOptions& learn,
                                                                sgd::LoadProgress* progress);
 
@@ -138,19 +147,20 @@ struct TrainingData {
                                                            const sgd::RunSettings& settings,
                                                            unsigned threads);
 
-/// Centres and scales the features of `data` that need it, like standardize_copy() but without a
-/// copy. May set data.feature_warning.
+/// Centres and scales, in place, the features of `data` that would train slowly: those far from
+/// zero, or much larger or smaller than the rest. Does nothing if --l1 or --shard in `settings`
+/// rules it out. May set data.feature_warning.
 void standardize_in_place(const sgd::RunSettings& settings, unsigned threads, TrainingData& data);
 
 /// Returns a training set without rows that has the feature order, labels and scale of a run. It
 /// serves as the template to which other rows are converted.
 [[nodiscard]] sgd::TrainingSet make_empty_set(const sgd::RunConstants& constants);
-/// Returns the standardization of a run, in the form that applies to rows that have already been
-/// multiplied by 2^scale_exponent.
+/// Returns the centring and scaling of a run's features, in the form that applies to rows that have
+/// already been multiplied by the run's global scale, 2^constants.scale_exponent.
 [[nodiscard]] sgd::Standardization make_standardization(const sgd::RunConstants& constants);
 
-/// Loads only the test data named in `learn`, and converts them to the feature order and scaling of
-/// a run. It is for nodes that do not hold the run's full training data.
+/// Loads only the test data named in `learn`, and converts them to a run's feature order and
+/// scaling, which `constants` gives. It is for nodes that do not hold the run's full training data.
 [[nodiscard]] DataResult<TrainingData> load_test_data(const LearnOptions& learn,
                                                       const sgd::RunConstants& constants,
                                                       sgd::LoadProgress* progress);
@@ -161,9 +171,9 @@ struct FetchedData {
   std::string test_cache;   ///< If empty, the local --test data are used, if any.
 };
 
-/// Loads the data of a run from the downloaded caches in `fetched`, and from the sources in `learn`
-/// where there is no cache. Fails with exit code 3 if a cache is unusable or does not match `spec`.
-/// Otherwise fails like load_training_data().
+/// Loads the data of the run `spec` from the files in `fetched`, which were downloaded from other
+/// members, and from the sources in `learn` where there is no such file. Fails with exit code 3 if
+/// a file is unusable or does not match `spec`. Otherwise fails like load_training_data().
 [[nodiscard]] DataResult<TrainingData> load_fetched_data(const FetchedData& fetched,
                                                          const LearnOptions& learn,
                                                          const sgd::RunSpec& spec,
@@ -177,7 +187,8 @@ struct FetchedData {
                                                      const sgd::RunConstants& constants,
                                                      sgd::LoadProgress* progress);
 
-/// Returns the constants for a new run that trains on `data`. REQUIRES: data.train is set.
+/// Returns the properties that a new run derives from `data` and shares with all members: the size,
+/// the labels, and the order and scaling of the features. REQUIRES: data.train is set.
 [[nodiscard]] sgd::RunConstants compute_run_constants(const TrainingData& data);
 
 /// Returns the rows at the end of the training set that are reserved for calibrating probabilities,

@@ -14,15 +14,16 @@ namespace hogwild::daemon {
 struct WarmStartModel {
   std::string path;
   sgd::LinearModel model;  ///< In the feature ids and units of the input data.
-  /// The value for RunSettings::init: `FINGERPRINT:ROWS`, or `FINGERPRINT` if the model's row count
-  /// is unknown. The text and binary formats of a model have the same fingerprint.
+  /// Identifies the model in the run's settings: `FINGERPRINT:ROWS`, a hash of the model and the
+  /// number of rows that it was trained on, or `FINGERPRINT` if that number is unknown. The text
+  /// and binary formats of a model have the same fingerprint.
   std::string id;
 };
 
 /// Loads the --init model, or returns null if there is none. Also updates `learn` so that the new
-/// rows are read like the model's rows: it adopts the model's recipe and features, its labels
-/// unless --labels is given, and a classifier's loss unless --loss is given. Loads the --recipe
-/// file into learn.recipe_text even without --init.
+/// rows are read like the model's rows: it adopts the model's recipe (its conversion of CSV or text
+/// to features) and features, its labels unless --labels is given, and a classifier's loss unless
+/// --loss is given. Loads the --recipe file into learn.recipe_text even without --init.
 ///
 /// Fails with exit code 3 if a file is unusable or the model does not match --loss, and with exit
 /// code 2 if an option contradicts the model's recipe.
@@ -32,10 +33,10 @@ struct WarmStartModel {
 /// Sets data.initial, the starting point of a run that continues from the model `initial`. It
 /// consists of the weights in the run's order and units, and of the size of the gradients at these
 /// weights, measured on up to 10,000 rows. Only the creator of a run uses it; the other members
-/// receive the resulting sums.
+/// receive the resulting training state.
 ///
 /// Sets data.feature_warning if the model is much worse on these rows than a constant prediction.
-/// Fails with exit code 3 if the labels differ or the weights are too large for the sums, and with
+/// Fails with exit code 3 if the labels differ or the weights are too large to represent, and with
 /// exit code 2 if the model has an intercept but `settings` has none.
 /// REQUIRES: settings.init and data.train are set.
 [[nodiscard]] DataResult<void> prepare_warm_start(const WarmStartModel& initial,

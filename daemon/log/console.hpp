@@ -37,7 +37,8 @@ class Console {
   /// Opens --log-file, or reopens it after log rotation. Does nothing without --log-file. On
   /// failure, keeps the previous destination and returns a message that names the file.
   [[nodiscard]] std::expected<void, std::string> open();
-  /// Writes `line` and a newline. Skips lines that `hogwild watch` shows on the same terminal.
+  /// Writes `line` and a newline. `level` and `is_warning` select its colour on a terminal. Skips
+  /// lines that `hogwild watch` shows on the same terminal.
   void print(std::string_view line, LogLevel level, bool is_warning);
 
  private:

@@ -21,6 +21,8 @@ class LogFile {
   /// The maximum size of the lines buffered before open().
   static constexpr std::size_t kMaxPendingBytes = 1U << 20U;
 
+  /// Creates a log file that is not open yet. It drops the most verbose lines (kTraffic) beyond
+  /// `max_bytes`, and all lines beyond twice that size.
   explicit LogFile(std::uint64_t max_bytes) : max_bytes_(max_bytes) {}
   ~LogFile();
   LogFile(const LogFile&) = delete;

@@ -63,7 +63,8 @@ class Logging {
   void event(LogLevel level, std::string_view event, std::span<const LogField> fields) {
     log(*main_logger_, level, /*is_warning=*/false, event, fields);
   }
-  /// Logs `event` at kMinimal, so that it is always printed. A terminal shows it in yellow.
+  /// Logs `event` with `fields` as a warning, which is printed at every log level. A terminal shows
+  /// it in yellow.
   void warning(std::string_view event, std::initializer_list<LogField> fields = {}) {
     log(*main_logger_, LogLevel::kMinimal, /*is_warning=*/true, event, fields);
   }
@@ -100,7 +101,8 @@ class Logging {
   static constexpr std::size_t kMaxQueuedLines = 2048;
   /// The number of recent lines per level that are kept in memory for /v1/logs.
   static constexpr std::size_t kRingLinesPerLevel = 1000;
-  /// The size at which a log file stops accepting kTraffic lines. Other lines stop at twice this.
+  /// The size at which a log file stops accepting lines of the most verbose level (kTraffic). Other
+  /// lines stop at twice this.
   static constexpr std::uint64_t kMaxFileBytes = 64U << 20U;
 
  private:

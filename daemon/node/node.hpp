@@ -48,8 +48,9 @@ class NodeBackend;
 class Node {
  public:
   /// Opens the sockets and locks the --state directory.
-  /// `checkpoint` is the snapshot found in --state, if any. `initial_model` is the model from
-  /// --init, or null. `log` must outlive the node.
+  /// `keys` encrypt the traffic between nodes; if empty, it is not encrypted. `checkpoint` is the
+  /// saved run found in --state, if any. `initial_model` is the model from --init, or null. `log`
+  /// must outlive the node.
   /// Throws std::exception with a message for the user if the node cannot start.
   Node(NodeOptions options, KeyRing keys, std::optional<sgd::Snapshot> checkpoint, Logging& log,
        std::shared_ptr<const WarmStartModel> initial_model);

@@ -54,6 +54,7 @@ inline constexpr std::array kEnumNames<sgd::ColumnKind> = sgd::kColumnKindNames;
 
 /// Converts a value to the unit of ValueRange: the number itself, or seconds for a duration.
 inline double to_range_units(auto number) { return static_cast<double>(number); }
+/// Converts a duration to seconds, the unit in which an option's valid range is given.
 inline double to_range_units(Duration time) { return std::chrono::duration<double>(time).count(); }
 
 /// Returns `value` if it is within the range of `option`. If it is nullopt (parsing failed),
@@ -212,16 +213,18 @@ T unwrap_optional(T);
 template <typename T>
 T unwrap_optional(std::optional<T>);
 
-/// Returns a target that parses with kParse and stores into the member at kPath. /v1/config omits
-/// the option.
+/// Returns the binding for an option that /v1/config omits. It parses the text with the function
+/// kParse, and stores the value in the member of Options that the chain of member pointers kPath
+/// selects.
 template <auto kParse, auto... kPath>
 constexpr OptionTarget hidden_target() {
   using Value = std::remove_cvref_t<decltype(*kParse({}, {}))>;
   return {.set = set_option<kParse, kPath...>, .repeatable = ListOf<MemberAt<kPath...>, Value>};
 }
 
-/// Returns a target that parses with kParse and stores into the member at kPath. /v1/config reports
-/// the option if that member belongs to NodeOptions.
+/// Returns the binding for an option with its own parser, the function kParse. It stores the value
+/// in the member of Options that the chain of member pointers kPath selects. /v1/config reports the
+/// option if that member belongs to NodeOptions.
 template <auto kParse, auto... kPath>
 constexpr OptionTarget parsed_target() {
   OptionTarget target = hidden_target<kParse, kPath...>();
@@ -233,7 +236,8 @@ constexpr OptionTarget parsed_target() {
   return target;
 }
 
-/// Returns a target that stores into the member at kPath, with the default parser for its type.
+/// Returns the binding for an option that is stored in the member of Options that the chain of
+/// member pointers kPath selects. The member's type determines the parser.
 template <auto... kPath>
 constexpr OptionTarget member_target() {
   using Value = decltype(unwrap_optional(std::declval<MemberAt<kPath...>>()));

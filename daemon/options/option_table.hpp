@@ -67,6 +67,7 @@ struct OptionSpec {
   std::string_view default_description;
   /// The help text. Its first clause also appears in "is missing" errors and in zsh completions.
   std::string_view help;
+  /// Parses the option's value and stores it in a member of Options.
   OptionTarget target;
   std::optional<ValueRange> range = {};
   CommandMask required_by = 0;  ///< The commands that require the option.
@@ -109,7 +110,8 @@ struct CommandSpec {
 [[nodiscard]] std::string format_range(const OptionSpec& option);
 /// Formats the option's valid values, such as `text or json`. Returns "" if it is not an enum.
 [[nodiscard]] std::string format_choices(const OptionSpec& option);
-/// Returns the option's help text with its default and range: `... [default: 1e-4; 0 to 1000]`.
+/// Returns the option's help text for `command`, with its default and range: `... [default: 1e-4; 0
+/// to 1000]`.
 [[nodiscard]] std::string format_option_help(const OptionSpec& option, Command command);
 /// Returns the text of `hogwild --help`.
 [[nodiscard]] std::string format_general_help();

@@ -99,7 +99,7 @@ struct LearnOptions {
   [[nodiscard]] std::optional<double> holdout_fraction() const;
   /// The input format (--from), which overrides detection by file extension.
   std::optional<sgd::InputFormat> from{};
-  /// The options for fitting a recipe, which turns CSV or text input into features.
+  /// The options for turning CSV or text input into features. The fitted conversion is a recipe.
   sgd::RecipeOptions recipe_options{};
   sgd::Loss loss = sgd::Loss::kHinge;
   bool is_loss_explicit = false;  ///< True if the user set --loss.
@@ -109,7 +109,8 @@ struct LearnOptions {
   sgd::ClassWeightSetting class_weight;
   sgd::DeclaredSchema schema{};  ///< The values of --features and --labels.
   std::filesystem::path init;    ///< The model to warm-start from; may be empty.
-  /// The maximum number of training rows that the `init` model counts as (--forget).
+  /// The maximum number of training rows that the `init` model counts as (--forget). A lower value
+  /// lets new rows change that model faster.
   std::optional<std::uint64_t> forget{};
   /// True if the model file also stores the gradient sums, so that --init can continue from them.
   bool keep_state = false;
@@ -117,9 +118,11 @@ struct LearnOptions {
   std::vector<std::uint32_t> extra_features{};
   bool bias = true;            ///< True to learn an intercept.
   bool probabilities = false;  ///< True to calibrate or to predict probabilities.
-  /// The recipe file to apply to the input, or that produced it (--recipe); may be empty.
+  /// The file with the recipe (the conversion of CSV or text to features) to apply to the input, or
+  /// that produced it (--recipe); may be empty.
   std::filesystem::path recipe{};
-  /// The serialized recipe, once it has been loaded from `recipe` or from the `init` model.
+  /// The serialized conversion of CSV or text to features, once it has been loaded from `recipe` or
+  /// from the `init` model.
   std::string recipe_text{};
   bool exits_with_parent = false;  ///< True to exit when the parent process exits.
   unsigned threads = 0;  ///< The maximum number of worker threads; at least 1 after parsing.
@@ -130,7 +133,9 @@ struct LearnOptions {
 
 /// The limits that end training. Training stops at the first limit that it reaches.
 struct StopOptions {
+  /// The number of passes over the training rows; may be fractional.
   std::optional<double> epochs;
+  /// The number of rows to train on, counting repeats.
   std::optional<std::uint64_t> updates;
   std::optional<Duration> max_time;
   std::optional<double> min_loss;  ///< The target for the validation loss.
@@ -152,18 +157,23 @@ struct NodeOptions {
   std::string name;  ///< If empty, default_node_name() is used once the port is known.
   HostPort gossip;   ///< The listen address for other nodes, TCP and UDP.
   std::optional<HostPort> advertise;  ///< Port 0 means the port that `gossip` is bound to.
+  /// The listen address of the HTTP API.
   HostPort http;
   std::vector<HostPort> join;  ///< The seed nodes to join the cluster through.
+  /// The name of the cluster. Messages from clusters with other names are refused.
   std::string cluster;
   std::filesystem::path key_file;  ///< If empty, traffic between nodes is not encrypted.
   bool insecure = false;           ///< True to let other machines join without a key.
   NodeMode mode = NodeMode::kAsync;
+  /// The time, or the number of trained rows, between two evaluations of the model.
   sgd::Interval loss_interval;
+  /// The time, or the number of trained rows, between two broadcasts of this node's updates.
   sgd::Interval broadcast_interval;
-  bool shard = false;          ///< True if the training data is this node's private shard.
-  bool split = false;          ///< True if each node loads only its share of the same files.
-  unsigned expect = 1;         ///< The number of members to wait for before training starts.
-  std::optional<double> rate;  ///< The limit on this node's updates per second.
+  bool shard = false;   ///< True if the training data is this node's private shard.
+  bool split = false;   ///< True if each node loads only its share of the same files.
+  unsigned expect = 1;  ///< The number of members to wait for before training starts.
+  /// The maximum number of rows that this node trains on per second.
+  std::optional<double> rate;
   std::uint64_t bandwidth_bits_per_second = 0;
   std::optional<Duration> join_timeout;
   /// How long the node waits for a response from a seed before it warns that it cannot join.
@@ -177,15 +187,19 @@ struct NodeOptions {
   /// The http:// or https:// URL to upload results to, without a trailing slash; may be empty.
   std::string upload;
   bool upload_model = false;  ///< True to upload the model as well as statistics and logs.
+  /// A PEM file with the CA certificates to trust for HTTPS. If empty, the system's CAs.
   std::filesystem::path ca_file;
+  /// The file with the bearer token for mutating HTTP requests. If empty, a token is generated.
   std::filesystem::path http_token_file;
   std::vector<std::string> http_hosts;  ///< Additional names that the Host header may have.
   std::filesystem::path http_cert;      ///< If empty, the HTTP server does not use TLS.
+  /// The PEM file with the private key of `http_cert`.
   std::filesystem::path http_key;
   /// Returns the base URL of the node's HTTP server, such as `http://127.0.0.1:7421`.
   [[nodiscard]] std::string http_url() const {
     return (http_cert.empty() ? "http://" : "https://") + http.text();
   }
+  /// True to add a series for each peer to /metrics.
   bool metrics_per_peer = false;
   FaultSpec fault;
   /// The options that the user set explicitly. Only these must match a run that the node joins.
@@ -207,14 +221,16 @@ enum class OutputFormat { kText, kJson };
 struct Options : NodeOptions {
   Command command = kPrintCommand;
   std::string text;  ///< The text that kPrintCommand prints.
+  /// The TOML file of --config; may be empty.
   std::filesystem::path config;
   // train, predict, data, report
   std::string data;              ///< The source of the input data.
   std::filesystem::path output;  ///< Standard output if empty.
   std::filesystem::path report;  ///< The JSON report to write; may be empty.
-  std::filesystem::path fit;     ///< The file to write the fitted recipe to; may be empty.
-  unsigned folds = 0;            ///< The number of cross-validation folds; 0 disables it.
-  bool scores = false;           ///< True if `predict` also prints the scores.
+  /// The file to write the fitted conversion of CSV or text to features to; may be empty.
+  std::filesystem::path fit;
+  unsigned folds = 0;   ///< The number of cross-validation folds; 0 disables it.
+  bool scores = false;  ///< True if `predict` also prints the scores.
   OutputFormat format = OutputFormat::kText;
   // status, members, stop, leave, watch
   std::vector<HostPort> nodes;  ///< HTTP endpoints. If empty, find_local_node() chooses one.
@@ -223,8 +239,11 @@ struct Options : NodeOptions {
   // local, demo
   unsigned node_count = 4;  ///< The number of nodes to start.
   // keygen: the key file for each step of a key rotation. At most one may be set.
+  /// The key file to append a new key to.
   std::filesystem::path add_to;
+  /// The key file whose last key becomes the key that encrypts.
   std::filesystem::path promote_in;
+  /// The key file from which all keys but the first are removed.
   std::filesystem::path retire_in;
 };
 

@@ -38,7 +38,8 @@ class OutputFile {
   [[nodiscard]] static std::expected<std::unique_ptr<OutputFile>, std::string> open(
       const std::filesystem::path& path, CompressionMode compression = CompressionMode::kNone,
       mode_t mode = 0666);
-  /// Opens `path` for writing like open(), but returns null if `path` is empty.
+  /// Opens `path` for writing, to be replaced atomically by commit(). Returns null if `path` is
+  /// empty, and an error message if it cannot be written.
   [[nodiscard]] static std::expected<std::unique_ptr<OutputFile>, std::string> open_optional(
       const std::filesystem::path& path) {
     return path.empty() ? nullptr : open(path);

@@ -43,7 +43,7 @@ struct MetricsReport {
   /// Present for every classification.
   Metric log_loss, macro_precision, macro_recall, macro_f1, micro_f1;
   http::Omissible<std::vector<LabelReport>> labels;  ///< The metrics of at most 1,000 labels.
-  /// Indexed by [true][predicted].
+  /// The confusion matrix: the number of test rows, indexed by [true class][predicted class].
   http::Omissible<std::vector<std::vector<std::uint64_t>>> confusion;
 };
 BOOST_DESCRIBE_STRUCT(MetricsReport, (),

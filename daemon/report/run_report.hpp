@@ -30,19 +30,22 @@
 namespace hogwild::daemon {
 
 /// Returns a warning about the final model of a run, such as divergence, missing rows or a poor
-/// fit, with a suggested remedy. Returns std::nullopt if there is no problem.
+/// fit, with a suggested remedy. `run` supplies the settings and the size of the data, and `record`
+/// the final metrics. Returns std::nullopt if there is no problem.
 [[nodiscard]] std::optional<std::string> diagnose_final_model(const sgd::RunSpec& run,
                                                               const sgd::FinalRecord& record);
 
-/// Returns how many blocks of rows the finished epochs missed or repeated. Returns std::nullopt if
-/// the run does not count blocks, as with --shard.
+/// Returns how many blocks of rows the finished epochs missed or repeated, as counted in `replica`,
+/// this node's copy of the run's state. Returns std::nullopt if the run does not count blocks, as
+/// with --shard.
 [[nodiscard]] std::optional<http::SamplingInfo> to_sampling_info(const sgd::Replica& replica);
 
 /// Converts a run's settings to a JSON object that is keyed by flag name. Durations include their
 /// unit, and unset settings are null. The seed is a string, because JSON parsers may round it.
 [[nodiscard]] boost::json::object settings_to_json(const sgd::RunSettings& settings);
 
-/// Compares node names in natural order, in which "node-2" comes before "node-10".
+/// Returns true if `name` sorts before `other` in natural order, in which "node-2" comes before
+/// "node-10".
 [[nodiscard]] bool node_name_less(const std::string& name, const std::string& other);
 
 /// Returns the URL of the uploaded file `name`, or std::nullopt if it was not uploaded.
@@ -99,9 +102,10 @@ struct ReportedResult {
   std::optional<double> elapsed_seconds;         ///< Empty if the node left before the end.
   std::optional<std::string> stop_reason;
   std::optional<std::uint64_t> best_row;  ///< The saved model's row in val_stats.csv, from 0.
-  /// A warning about the model; see diagnose_final_model().
+  /// A warning about the model, such as divergence or a poor fit, with a suggested remedy.
   std::optional<std::string> advice;
   bool diverged = false;
+  /// How many blocks of rows the finished epochs missed or repeated. Empty with --shard.
   std::optional<http::SamplingInfo> sampling;
   bool partial = false;                ///< True if some members did not confirm the final state.
   std::vector<std::string> unreached;  ///< The names of those members.
@@ -130,7 +134,8 @@ struct NodeReport {
   ReportingNode node;
   std::string version;             ///< The version of hogwild.
   std::optional<ReportedRun> run;  ///< Empty if the node never joined a run.
-  boost::json::value settings;     ///< The run's settings; see settings_to_json().
+  /// The run's settings, as an object that is keyed by flag name.
+  boost::json::value settings;
   ReportedResult result;
   std::vector<ReportedNode> nodes;        ///< All known members, sorted by name.
   std::vector<MemberChange> members;      ///< The membership events, oldest first.

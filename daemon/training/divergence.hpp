@@ -17,8 +17,10 @@ struct TrainingLoss {
   std::uint64_t rows = 0;  ///< The rows measured; with --shard or --split only a subset, maybe 0.
 };
 
-/// Returns the mean loss of `weights` on the training rows, in one pass over them. Skips rows that
-/// are reserved for calibration, and segments that --split has not read on this node.
+/// Returns the mean loss of `weights` on the training rows, in one pass over them. `spec` and
+/// `rule` are the description and the update rule of the run that produced the weights. Skips rows
+/// that are reserved for calibrating probabilities, and parts of the files that this node has not
+/// read under --split.
 [[nodiscard]] TrainingLoss measure_training_loss(const sgd::Weights& weights,
                                                  const sgd::RunSpec& spec,
                                                  const sgd::UpdateRule& rule,
@@ -27,13 +29,15 @@ struct TrainingLoss {
 /// The model at the end of a run, with the facts that has_diverged() needs about it.
 struct FinalModel {
   const sgd::Weights& weights;
-  std::uint64_t updates = 0;  ///< The updates it was trained with, on all nodes together.
+  /// The number of rows that it was trained on, on all nodes together, counting repeats.
+  std::uint64_t updates = 0;
   TrainingLoss loss{};
 };
 
-/// Returns true if the objective of `model` is not finite, or is more than twice that of both the
-/// zero model and the --init model. The second test is skipped for short runs, and if the loss was
-/// measured on no rows.
+/// Returns true if training has diverged: the objective (training loss plus regularization) of
+/// `model` is not finite, or is more than twice that of both the all-zero model and the --init
+/// model. The second test is skipped for short runs, and if the loss was measured on no rows.
+/// `spec` and `rule` are the description and the update rule of the run.
 ///
 /// Takes one pass over the labels. The --init model is evaluated only if the comparison with the
 /// zero model fails.

@@ -28,8 +28,10 @@ struct GridSearchResult {
   std::vector<sgd::Evaluation> folds{};
 };
 
-/// Trains and scores one model per lambda and fold. Returns one result per lambda, in the order of
-/// plan.lambdas. A fold is a contiguous range of the training rows, which are already shuffled.
+/// Trains and scores one model per L2 strength (lambda) and cross-validation fold in `plan`. `spec`
+/// supplies all other training settings, and `kernels` the inner loops for this CPU. Returns one
+/// result per lambda, in the order of plan.lambdas. A fold is a contiguous range of the training
+/// rows, which are already shuffled.
 ///
 /// Each model is trained by a single thread, so with a fixed seed the scores are reproducible for
 /// any plan.threads. The threads share the rows, but each needs the memory for one model.
@@ -48,7 +50,8 @@ struct GridSearchResult {
 /// REQUIRES: `results` is not empty. `best` points into `results` or is null.
 [[nodiscard]] std::string format_search_results(std::span<const GridSearchResult> results,
                                                 const GridSearchResult* best);
-/// Returns grid search results as the "search" object of report.json. `best` may be null.
+/// Returns grid search results as the "search" object of report.json. `best` is the chosen result,
+/// or null. `folds` is the number of cross-validation folds, or 0 if the test rows were used.
 [[nodiscard]] boost::json::object search_results_to_json(std::span<const GridSearchResult> results,
                                                          const GridSearchResult* best,
                                                          unsigned folds);

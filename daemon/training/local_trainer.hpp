@@ -43,8 +43,9 @@ struct LocalProgress {
   std::uint64_t nonzeros = 0;  ///< Total nonzero values in those rows.
   /// The mean loss of the rows in the last call, each measured just before its update.
   double train_loss = 0;
-  bool is_done = false;         ///< True if training has ended, for any reason.
-  bool has_overflowed = false;  ///< True if training ended because the sums overflowed.
+  bool is_done = false;  ///< True if training has ended, for any reason.
+  /// True if training ended because the accumulated gradients overflowed.
+  bool has_overflowed = false;
 };
 
 /// Trains a model on one machine, with the same worker threads as a node but without a cluster.
@@ -55,8 +56,10 @@ struct LocalProgress {
 class LocalTrainer {
  public:
   /// Prepares to train on `rows` except for the `excluded` range, such as a validation fold. An
-  /// epoch is one pass over the remaining rows. Training starts from the sums in `initial`, or from
-  /// zero if it is null. `rows` and `kernels` must outlive the trainer.
+  /// epoch is one pass over the remaining rows. `rule` computes the weights from the accumulated
+  /// gradients, which start from `initial`, or from zero if it is null. `seed` determines the order
+  /// of the rows, and `kernels` are the inner loops for this CPU. `rows` and `kernels` must outlive
+  /// the trainer.
   /// REQUIRES: at least one row is not excluded.
   LocalTrainer(const sgd::TrainingRows& rows, sgd::RowSpan excluded, sgd::UpdateRule rule,
                LocalLimits limits, std::uint64_t seed, const sgd::Kernels& kernels,
@@ -64,12 +67,13 @@ class LocalTrainer {
 
   /// Trains until the next evaluation is due or a limit is reached, and blocks meanwhile. An
   /// evaluation is due after each epoch. For small data, which get hundreds of epochs, it is due
-  /// only at each sgd::next_milestone_epoch().
+  /// only after epochs 1, 2, 3, 4, 5, 10, 20, 50, 100 and so on.
   /// REQUIRES: no earlier call has reported is_done.
   LocalProgress train_to_next_evaluation();
-  /// Returns a copy of the current sums, from which the weights can be computed.
+  /// Returns a copy of the accumulated gradient sums, from which rule() computes the weights.
   /// REQUIRES: train_to_next_evaluation() is not running.
   [[nodiscard]] sgd::SumsSnapshot snapshot() const { return sums_.snapshot(); }
+  /// Returns the rule that computes the model's weights from the accumulated gradient sums.
   [[nodiscard]] const sgd::UpdateRule& rule() const { return rule_; }
 
  private:

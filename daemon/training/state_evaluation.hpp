@@ -8,8 +8,9 @@
 
 namespace hogwild::daemon {
 
-/// Computes the metrics of the state in `request` on the test rows. For the final evaluation, also
-/// computes the training objective, checks for divergence and calibrates probabilities.
+/// Evaluates a model on the test rows. `request` holds the training state, from which `rule`
+/// computes the weights, and `spec` describes the run. For the final evaluation, also computes the
+/// training objective, checks for divergence and calibrates probabilities.
 ///
 /// `data` has this node's rows, and may be null. Metrics that need missing rows are left unknown.
 /// Makes passes over the rows with `threads` threads, so do not call it on the network thread.

@@ -15,9 +15,11 @@ namespace hogwild::daemon {
 /// `barrier`, which do their own synchronization.
 class TrainingSession {
  public:
-  /// Creates the workers without starting them. `rows`, `rule` and `sums` must outlive the session.
-  /// Workers call `wake` to wake the network thread: when one of them needs a flush, when all have
-  /// finished a round, and when all have exited.
+  /// Creates `threads` workers without starting them. They train on `rows`, and compute the weights
+  /// with `rule` from `sums`, the cluster's accumulated gradients. These three must outlive the
+  /// session. `kernels` are the inner loops for this CPU. `is_sync` selects synchronous rounds.
+  /// Workers call `wake` to wake the network thread: when one of them needs its gradients to be
+  /// published, when all have finished a round, and when all have exited.
   TrainingSession(const sgd::TrainingRows& rows, const sgd::UpdateRule& rule,
                   const sgd::SharedSums& sums, const sgd::Kernels& kernels, unsigned threads,
                   Pinning pinning, bool is_sync, std::function<void()> wake)
@@ -35,6 +37,7 @@ class TrainingSession {
   sgd::RowQueue queue;         ///< Row ranges that wait for a worker.
   sgd::WorkerControl control;  ///< Settings and signals for the workers.
   std::unique_ptr<sgd::RoundBarrier> barrier;  ///< Replaces `queue` in sync mode; otherwise null.
+  /// True once the workers have been asked to stop.
   bool is_stopping = false;
   WorkerPool pool;  ///< Declared last, so that its threads are joined first.
 };

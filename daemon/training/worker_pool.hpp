@@ -23,9 +23,10 @@ namespace hogwild::daemon {
 /// and is_running().
 class WorkerPool {
  public:
-  /// Creates `context.workers` workers, but starts no threads. The last worker to exit calls
-  /// `on_all_exited` on its own thread, unless that function is empty. Workers are pinned to `cpus`
-  /// round-robin, or not at all if `cpus` is empty.
+  /// Creates `context.workers` workers, but starts no threads. `context` refers to the rows, the
+  /// model state and the queue that they share. The last worker to exit calls `on_all_exited` on
+  /// its own thread, unless that function is empty. Workers are pinned to `cpus` round-robin, or
+  /// not at all if `cpus` is empty.
   WorkerPool(const sgd::WorkerContext& context, std::function<void()> on_all_exited,
              std::vector<unsigned> cpus);
   /// Stops the workers and waits for them to exit.

@@ -64,9 +64,9 @@ class Backend {
   [[nodiscard]] virtual MemberList members() const = 0;
   /// Returns all evaluations of the run, oldest first, for `GET /v1/training/history`.
   [[nodiscard]] virtual History history() const = 0;
-  /// Returns the delta traffic with each peer, for `GET /v1/deltas`.
+  /// Returns counters of the model updates (deltas) exchanged with each peer, for `GET /v1/deltas`.
   [[nodiscard]] virtual Deltas deltas() const = 0;
-  /// Returns the digest, size and norm of the current model, for `GET /v1/model`.
+  /// Returns the checksum, size and norm of the current model, for `GET /v1/model`.
   [[nodiscard]] virtual ModelSummary model_summary() const = 0;
   /// Writes all Prometheus metrics of the node to `out`, for `GET /metrics`.
   virtual void metrics(MetricsWriter& out) const = 0;
@@ -95,7 +95,8 @@ class Backend {
   virtual ApiResult<void> request_leave() = 0;
   /// Asks this node to join a cluster through the node at `peer`. Does not wait for the join.
   virtual ApiResult<void> request_join(const HostPort& peer) = 0;
-  /// Changes the log level of this node. REQUIRES: 0 <= level <= 3.
+  /// Changes the log level of this node, from 0 (warnings and results) to 3 (every message).
+  /// REQUIRES: 0 <= level <= 3.
   virtual ApiResult<void> set_log_level(int level) = 0;
   /// Marks a suspect or dead member as having left. `id` is its id, or a unique prefix of it.
   virtual ApiResult<void> remove_member(std::string_view id) = 0;

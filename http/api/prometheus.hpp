@@ -54,7 +54,8 @@ class MetricsWriter {
   MetricsWriter& sample(const std::optional<T>& value, Labels labels = {}) {
     return value ? sample(*value, labels) : *this;
   }
-  /// Adds one sample to the current metric for each (label value, number) pair in `values`.
+  /// Adds one sample to the current metric for each (label value, number) pair in `values`. `label`
+  /// is the name of the label that distinguishes these samples.
   template <typename Values = std::initializer_list<std::pair<std::string_view, std::uint64_t>>>
   MetricsWriter& samples(std::string_view label, const Values& values) {
     for (const auto& [value, count] : values) sample(count, {{label, value}});

@@ -46,7 +46,8 @@ struct RouteResult {
   HandlerResult result;
 };
 
-/// Validates and authorizes `request`, and calls the handler of its route. Performs no I/O. An
+/// Validates `request`, authorizes it against the token and host names in `access`, and calls the
+/// handler of its route, which queries or controls the node through `backend`. Performs no I/O. An
 /// invalid request results in an error response.
 ///
 /// HEAD is handled like GET, and the server drops the body. `backend` must outlive a returned

@@ -57,7 +57,9 @@ inline constexpr std::string_view kWaitReasons[] = {
     "loading", "join", "more_nodes", "peers", "run_state", "training_data", "run"};
 /// Returns the JSON names of all values of the argument's enum type, indexed by value.
 constexpr std::span<const std::string_view> enum_names(NodeState) { return kNodeStates; }
+/// Returns the JSON names of all WaitReason values, indexed by value.
 constexpr std::span<const std::string_view> enum_names(WaitReason) { return kWaitReasons; }
+/// Returns the JSON names of all MemberState values, indexed by value.
 constexpr std::span<const std::string_view> enum_names(MemberState) { return kMemberStates; }
 /// Returns the JSON name of an enum value, or "-" if it is out of range (from a newer node).
 template <typename State>
@@ -133,12 +135,13 @@ struct RunOverview {
   /// The number of features that occur in the training rows.
   std::optional<std::uint64_t> features;
   std::optional<std::uint64_t> rows;  ///< The number of training rows.
+  /// The run's random seed, as a string because JSON parsers may round large integers.
   std::optional<std::string> seed;
   /// With --shard, the number of training rows that are unavailable because their nodes are gone.
   std::optional<std::uint64_t> rows_missing;
   /// The id of the run whose checkpoint this run resumed.
   std::optional<std::string> resumed_from;
-  /// The number of updates in the resumed checkpoint.
+  /// The number of rows that the cluster had trained on in the resumed checkpoint.
   std::optional<std::uint64_t> resumed_updates;
   /// The start of the run, from which `t_seconds` in the history is measured.
   std::optional<WallTime> started_at;
@@ -179,6 +182,7 @@ struct TrainingInfo {
   std::optional<double> majority_accuracy;
   std::optional<double> test_rmse;  ///< Set only for regression.
   std::optional<double> test_r2;    ///< Set only for regression.
+  /// The lowest test loss of the run so far.
   std::optional<double> best_test_loss;
   std::optional<std::uint64_t> round;  ///< The current round of a synchronous run.
   std::optional<double> eta_seconds;   ///< The estimated time until the run reaches a limit.
@@ -193,15 +197,18 @@ BOOST_DESCRIBE_STRUCT(TrainingInfo, (),
                        test_rmse, test_r2, best_test_loss, round, eta_seconds, stop_reason,
                        sampling, waiting_ratio))
 
-/// The state of this node's replica of the model: the `replica` field of `GET /v1/status`.
+/// The state of this node's copy (replica) of the model: the `replica` field of `GET /v1/status`.
+/// Nodes keep their replicas in step by broadcasting deltas, which are batches of model updates.
 struct ReplicaInfo {
-  /// A checksum of the replica in hex. It is equal on nodes that have applied the same deltas.
+  /// A checksum of this node's copy of the model, in hex. It is equal on nodes that have applied
+  /// the same updates.
   std::optional<std::string> state_digest;
-  /// The number of rows that this node has trained on but not yet published in a delta.
+  /// The number of rows that this node has trained on, but whose updates it has not broadcast yet.
   std::optional<std::uint64_t> pending_updates;
-  /// The number of deltas that a live member has and this node has not applied yet.
+  /// The number of deltas (batches of model updates) that a live member has and this node has not
+  /// applied yet.
   std::optional<std::uint64_t> divergence;
-  /// The sequence number of the last delta that this node published.
+  /// The sequence number of the last delta (batch of model updates) that this node broadcast.
   std::optional<std::uint64_t> published_seq;
 };
 BOOST_DESCRIBE_STRUCT(ReplicaInfo, (), (state_digest, pending_updates, divergence, published_seq))
@@ -210,8 +217,11 @@ BOOST_DESCRIBE_STRUCT(ReplicaInfo, (), (state_digest, pending_updates, divergenc
 struct NetworkInfo {
   std::uint64_t sent_bytes_total = 0;
   std::uint64_t received_bytes_total = 0;
+  /// Datagrams with model updates that were detected as missing.
   std::uint64_t datagrams_lost_total = 0;
+  /// Missing datagrams that were recovered later.
   std::uint64_t datagrams_repaired_total = 0;
+  /// Received datagrams that were dropped as invalid or unauthenticated.
   std::uint64_t datagrams_rejected_total = 0;
 };
 BOOST_DESCRIBE_STRUCT(NetworkInfo, (),
@@ -220,12 +230,16 @@ BOOST_DESCRIBE_STRUCT(NetworkInfo, (),
 
 /// The rounds of a synchronous run as this node sees them: the `rounds` field of `GET /v1/status`.
 struct RoundsInfo {
-  std::uint64_t members = 0;       ///< The number of members in the roster of the round.
-  bool member = false;             ///< True if this node is in the roster.
+  /// The number of members that are expected to train in the round (its roster).
+  std::uint64_t members = 0;
+  /// True if this node is expected to train in the round.
+  bool member = false;
   std::uint64_t contributors = 0;  ///< The number of members whose work the last round included.
   double round_seconds = 0;        ///< The time for which members train in each round.
+  /// The number of elections of a coordinator, the member that runs the rounds.
   std::uint64_t elections_total = 0;
-  /// The number of contributions that arrived after their round while this node was coordinator.
+  /// The number of times that a member's work arrived too late for its round, while this node was
+  /// coordinator.
   std::uint64_t stragglers_total = 0;
   std::optional<std::string> waiting;  ///< The reason why rounds are paused, if they are.
 };
@@ -235,10 +249,11 @@ BOOST_DESCRIBE_STRUCT(RoundsInfo, (),
 
 /// Statistics on the checkpoints that this node writes to disk with `--state`.
 struct CheckpointInfo {
-  std::optional<std::uint64_t> updates;  ///< The cluster's update count in the latest checkpoint.
-  std::optional<double> age_seconds;     ///< The age of the latest checkpoint.
-  std::uint64_t bytes = 0;               ///< The size of the latest checkpoint.
-  double write_seconds = 0;              ///< The time taken to write the latest checkpoint.
+  /// The number of rows that the cluster had trained on in the latest checkpoint.
+  std::optional<std::uint64_t> updates;
+  std::optional<double> age_seconds;  ///< The age of the latest checkpoint.
+  std::uint64_t bytes = 0;            ///< The size of the latest checkpoint.
+  double write_seconds = 0;           ///< The time taken to write the latest checkpoint.
   std::uint64_t written_total = 0;
   std::uint64_t failed_total = 0;
 };
@@ -290,9 +305,11 @@ struct MemberStatus {
   std::string id;
   std::string name;
   MemberState state = MemberState::kAlive;
-  std::string gossip;                 ///< The HOST:PORT at which other nodes reach the member.
-  std::optional<std::string> http;    ///< The HOST:PORT of its HTTP server.
-  std::uint64_t incarnation = 0;      ///< Its SWIM incarnation number.
+  std::string gossip;               ///< The HOST:PORT at which other nodes reach the member.
+  std::optional<std::string> http;  ///< The HOST:PORT of its HTTP server.
+  /// The version of its state (SWIM incarnation), which it increments to refute a suspicion or to
+  /// announce a change.
+  std::uint64_t incarnation = 0;
   std::optional<double> rtt_seconds;  ///< The smoothed round-trip time from this node.
   std::optional<WallTime> since;      ///< The time at which this node saw it enter `state`.
   bool self = false;                  ///< True if the member is this node.
@@ -303,6 +320,7 @@ struct MemberStatus {
   std::optional<std::string> evidence{};    ///< The reason for its state, as in the log.
   std::vector<std::string> roles{};         ///< Its roles in the run: "coordinator", "evaluator".
   std::optional<std::string> change{};      ///< Its last change, such as "joined" or "suspect".
+  /// The number of rows that it trains on per second.
   std::optional<double> updates_per_second{};
 };
 BOOST_DESCRIBE_STRUCT(MemberStatus, (),
@@ -355,7 +373,8 @@ BOOST_DESCRIBE_STRUCT(History, (), (points))
 /// A list of (label, count) pairs, which is written as a JSON object.
 using LabeledCounts = std::vector<std::pair<std::string, std::uint64_t>>;
 
-/// Counters of the model deltas exchanged with one peer: an entry of `GET /v1/deltas`.
+/// Counters of the deltas (batches of model updates) exchanged with one peer: an entry of `GET
+/// /v1/deltas`.
 struct DeltaPeer {
   std::string id;
   std::string name;
@@ -363,8 +382,11 @@ struct DeltaPeer {
   std::uint64_t datagrams_received_total = 0;
   std::uint64_t bytes_sent_total = 0;
   std::uint64_t bytes_received_total = 0;
+  /// Deltas of the peer that were detected as missing.
   std::uint64_t lost_total = 0;
+  /// Missing deltas of the peer that were recovered later.
   std::uint64_t repaired_total = 0;
+  /// Deltas of the peer that arrived more than once.
   std::uint64_t duplicate_total = 0;
   LabeledCounts rejected_total;             ///< The number of rejected datagrams, by reason.
   std::optional<double> staleness_seconds;  ///< The time since the peer's last datagram.
@@ -374,7 +396,7 @@ BOOST_DESCRIBE_STRUCT(DeltaPeer, (),
                        bytes_received_total, lost_total, repaired_total, duplicate_total,
                        rejected_total, staleness_seconds))
 
-/// The response of `GET /v1/deltas`: the delta traffic with each peer.
+/// The response of `GET /v1/deltas`: the traffic of model updates (deltas) with each peer.
 struct Deltas {
   std::vector<DeltaPeer> peers;
 };
@@ -382,8 +404,9 @@ BOOST_DESCRIBE_STRUCT(Deltas, (), (peers))
 
 /// The response of `GET /v1/model`: key figures of the current model. All are unset without a run.
 struct ModelSummary {
-  std::optional<std::string> state_digest;  ///< A checksum of the replica, in hex.
-  std::optional<std::uint64_t> updates;     ///< The number of rows that the cluster has trained on.
+  /// A checksum of this node's copy of the model, in hex.
+  std::optional<std::string> state_digest;
+  std::optional<std::uint64_t> updates;  ///< The number of rows that the cluster has trained on.
   std::optional<std::uint64_t> features;
   std::optional<std::uint64_t> nonzero_weights;  ///< Unset for very large models, like `norm`.
   std::optional<double> norm;                    ///< The Euclidean norm of the weights.
@@ -468,7 +491,8 @@ BOOST_DESCRIBE_STRUCT(ReportStatus, (), (complete, directory, files, effects, up
 
 // Event data for /v1/events. The other events carry a NodeStatus, a MemberStatus or a HistoryRow.
 
-/// The data of the `coordinator` event, which is sent when the coordinator or the leader changes.
+/// The data of the `coordinator` event. It is sent when another member takes over running the
+/// synchronous rounds (coordinator), or evaluating the model and ending the run (evaluator).
 struct LeaderEvent {
   std::optional<CoordinatorInfo> coordinator;
   std::optional<EvaluatorInfo> evaluator;

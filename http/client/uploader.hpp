@@ -64,7 +64,9 @@ struct UploadOptions {
 };
 
 /// Returns the default upload options for `url`, with the proxy that the environment specifies.
-/// Returns an error message if the URL or the proxy setting is invalid.
+/// `ca_file` holds the CA certificates to trust, or is empty for the system's. `jitter_seed`
+/// randomizes the retry delays. Returns an error message if the URL or the proxy setting is
+/// invalid.
 [[nodiscard]] std::expected<UploadOptions, std::string> make_upload_options(
     const std::string& url, const std::filesystem::path& ca_file, std::uint64_t jitter_seed);
 
@@ -82,7 +84,8 @@ class Uploader {
   /// A callback that is called once, when every file has been stored, has failed or was skipped.
   using Completion = std::move_only_function<void(UploadOutcome)>;
 
-  /// Starts uploading `files`. `context` must outlive the uploader. `completion` may destroy it.
+  /// Starts uploading `files`, and calls `completion` once with the links and errors when it has
+  /// ended. `context` must outlive the uploader. `completion` may destroy it.
   Uploader(boost::asio::io_context& context, Clocks clocks, UploadOptions options,
            std::vector<Upload> files, Completion completion);
   Uploader(const Uploader&) = delete;

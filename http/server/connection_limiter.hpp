@@ -15,13 +15,15 @@ struct ClientSlot {
   Connection connection;
   /// Expires when an event stream should send the next status event.
   boost::asio::steady_timer status_timer{connection.socket().get_executor()};
-  /// The logical time at which the client last sent or received data.
+  /// The value of the limiter's activity counter when the client last sent or received data. Higher
+  /// is more recent.
   std::uint64_t last_activity = 0;
   /// The size of the request or response body that is held in memory for this client.
   std::size_t buffered_bytes = 0;
-  /// The logical time at which the event stream began. Unset for other connections.
+  /// The value of the limiter's activity counter when the client began to stream /v1/events. Unset
+  /// for other connections.
   std::optional<std::uint64_t> stream_start{};
-  /// True while a deferred handler computes the response. The client is then never evicted.
+  /// True while an asynchronous handler computes the response. The client is then never evicted.
   bool is_awaiting_handler = false;
   /// True if no request is in progress, so that a graceful shutdown may close the connection.
   bool is_idle = false;
@@ -57,8 +59,8 @@ class ConnectionLimiter {
   /// Sets the number of bytes buffered for `slot`, and evicts less recently active clients until
   /// the total is at most `max_bytes`. Returns false if it cannot free enough.
   [[nodiscard]] bool reserve_bytes(ClientSlot& slot, std::size_t bytes, std::size_t max_bytes);
-  /// Registers `slot` as an event stream. If `max_streams` streams are already open, closes the
-  /// oldest. REQUIRES: max_streams > 0.
+  /// Registers the client in `slot` as a subscriber of /v1/events. If `max_streams` streams are
+  /// already open, closes the oldest. REQUIRES: max_streams > 0.
   void start_stream(ClientSlot& slot, std::size_t max_streams);
 
  private:

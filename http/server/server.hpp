@@ -49,12 +49,13 @@ struct ServerOptions {
   /// The maximum number of clients of /v1/events. 0 disables that endpoint.
   std::size_t max_streams = 64;
 
-  Time idle_timeout{60'000};      ///< The time allowed between two requests on a connection.
-  Time read_timeout{10'000};      ///< The time allowed for each of TLS handshake, header and body.
-  Time response_timeout{30'000};  ///< The time allowed for a deferred handler.
-  Time write_timeout{20'000};     ///< The time allowed for sending each 64 KiB of a response.
-  Time linger_timeout{2'000};     ///< The time spent discarding input before closing a connection.
-  Time status_interval{1'000};    ///< The time between two status events of /v1/events.
+  Time idle_timeout{60'000};  ///< The time allowed between two requests on a connection.
+  Time read_timeout{10'000};  ///< The time allowed for each of TLS handshake, header and body.
+  /// The time allowed for a handler that responds asynchronously, such as a model export.
+  Time response_timeout{30'000};
+  Time write_timeout{20'000};   ///< The time allowed for sending each 64 KiB of a response.
+  Time linger_timeout{2'000};   ///< The time spent discarding input before closing a connection.
+  Time status_interval{1'000};  ///< The time between two status events of /v1/events.
 };
 
 /// The reason why Server::listen() failed.
@@ -83,7 +84,8 @@ struct ServerMetrics {
 /// files that are served, 64 KiB at a time.
 class Server {
  public:
-  /// Creates a server that is not listening yet. `context` and `backend` must outlive it.
+  /// Creates a server that is not listening yet. `backend` supplies the node's state and performs
+  /// the requested actions. `context` and `backend` must outlive the server.
   Server(boost::asio::io_context& context, Clocks clocks, ServerOptions options, Backend& backend);
   Server(const Server&) = delete;
   Server& operator=(const Server&) = delete;
@@ -97,7 +99,8 @@ class Server {
   void serve(int descriptor);
 
   [[nodiscard]] const ServerMetrics& metrics() const;
-  /// Sends an event to all clients of /v1/events. REQUIRES: `data` contains no newline.
+  /// Sends a Server-Sent Event with the name `type` and the payload `data` to all clients of
+  /// /v1/events. REQUIRES: `data` contains no newline.
   void publish(std::string_view type, std::string_view data);
   /// Replaces the bearer token and the allowed host names, for all later requests.
   void set_access(AccessPolicy access);

@@ -40,7 +40,8 @@ template <std::integral Number>
 /// "-" if it is unset or not finite.
 [[nodiscard]] std::string format_fixed(std::optional<double> number, int digits,
                                        std::string_view unit = "");
-/// Formats a fraction as a percentage: 0.9442 gives "94.42 %". Returns "-" if it is unknown.
+/// Formats a fraction as a percentage followed by `suffix`: 0.9442 gives "94.42 %". Returns "-" if
+/// it is unknown.
 [[nodiscard]] std::string format_percent(std::optional<double> fraction,
                                          std::string_view suffix = " %");
 /// Formats `number` with three digits and an SI prefix: "950", "12.3 k", or "1.20 MB" for unit "B".

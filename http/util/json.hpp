@@ -53,6 +53,7 @@ template <typename T>
 bool is_omitted(const T&) {
   return false;
 }
+/// Returns true if `member` is empty, and is therefore left out of its JSON object.
 template <typename T>
 bool is_omitted(const Omissible<T>& member) {
   return !member;

@@ -21,14 +21,16 @@ inline constexpr Duration kMaxProbeTimeout = std::chrono::milliseconds(300);
 /// Number of members that are asked to ping a target that did not ack a direct ping. More helpers
 /// tolerate more packet loss. Each helper costs four packets.
 inline constexpr std::uint32_t kIndirectProbeHelpers = 3;
-/// Time to wait for the helpers and for the TCP probe. A longer timeout causes fewer false
-/// suspicions under packet loss, but detects failures later.
+/// Time to wait, after direct pings have failed, for pings through other members and for a TCP
+/// probe. A longer timeout causes fewer false suspicions under packet loss, but detects failures
+/// later.
 inline constexpr Duration kIndirectProbeTimeout = std::chrono::milliseconds(500);
 /// Expected number of members that probe a new suspect at once, to confirm or clear the suspicion.
 inline constexpr std::uint32_t kSuspicionVerifiers = 5;
 
-/// The minimum suspicion timeout is kSuspicionBase + kSuspicionPerLog2 × log2(live members), scaled
-/// by the local health. Longer timeouts cause fewer false deaths, but detect failures later.
+/// Base of the time that a suspect has to respond before it is declared dead. The minimum of that
+/// time is kSuspicionBase + kSuspicionPerLog2 × log2(live members), and more if this node is slow.
+/// Longer timeouts cause fewer false deaths, but detect failures later.
 inline constexpr Duration kSuspicionBase = std::chrono::seconds(2);
 /// Increase of the minimum suspicion timeout for each doubling of the cluster size.
 inline constexpr Duration kSuspicionPerLog2 = std::chrono::milliseconds(250);
@@ -39,21 +41,23 @@ inline constexpr std::uint32_t kSuspicionConfirmations = 3;
 /// Remaining suspicion timeout once two members have found the suspect's TCP port closed.
 inline constexpr Duration kClosedPortSuspicionTimeout = std::chrono::milliseconds(300);
 
-/// Time between gossip rounds, which run only while rumors are queued. A shorter interval spreads
-/// updates faster, but batches fewer updates into a packet.
+/// Time between gossip rounds, which run only while member updates are queued. A shorter interval
+/// spreads updates faster, but batches fewer updates into a packet.
 inline constexpr Duration kGossipInterval = std::chrono::milliseconds(50);
 /// Number of random members that receive a packet in each gossip round.
 inline constexpr std::uint32_t kGossipFanout = 3;
-/// Each rumor is sent kRetransmitFactor × ceil(log2(live members + 1)) times. A larger factor costs
-/// more packets per change, but leaves fewer differences for a push-pull to repair.
+/// Each member update is gossiped kRetransmitFactor × ceil(log2(live members + 1)) times. A larger
+/// factor costs more packets per change, but leaves fewer differences for an exchange of full
+/// member lists to repair.
 inline constexpr std::uint32_t kRetransmitFactor = 3;
 
 /// Minimum time between two push-pulls (exchanges of the member list over TCP) that this node
-/// starts because of a digest mismatch.
+/// starts because a peer's hash of the list differs from its own.
 inline constexpr Duration kMinPushPullInterval = std::chrono::seconds(1);
-/// Timeout of each TCP request of a push-pull.
+/// Timeout of each TCP request of a push-pull (an exchange of member lists between two nodes).
 inline constexpr Duration kPushPullTimeout = std::chrono::seconds(3);
-/// Time for which view digests may differ, with no rumors queued, before a push-pull starts.
+/// Time for which a peer's hash of the member list may differ from this node's, with no gossip
+/// queued, before the two exchange their lists over TCP.
 inline constexpr Duration kDigestMismatchTimeout = std::chrono::milliseconds(200);
 
 /// Initial time between attempts to reconnect to dead members. The interval grows by half after
@@ -64,14 +68,15 @@ inline constexpr Duration kMaxReconnectInterval = std::chrono::seconds(10);
 /// Number of addresses that each reconnect attempt tries, in round-robin order.
 inline constexpr std::uint32_t kReconnectFanout = 4;
 
-/// Time for which the id of a reaped member is remembered, so that late rumors cannot revive it.
+/// Time for which the id of a member is remembered after its removal from the table, so that
+/// delayed gossip cannot revive it.
 inline constexpr Duration kTombstoneLifetime = std::chrono::hours(24);
 
 /// Maximum time that a leaving node waits for acks.
 inline constexpr Duration kLeaveTimeout = std::chrono::seconds(1);
 /// Time between leave packets to a member that has not acked yet.
 inline constexpr Duration kLeaveResendInterval = std::chrono::milliseconds(200);
-/// Number of acks that complete a leave before kLeaveTimeout.
+/// Number of members that must ack a node's leave for it to exit before kLeaveTimeout.
 inline constexpr std::uint32_t kRequiredLeaveAcks = 3;
 /// A leaving node notifies all other members directly if there are at most this many.
 inline constexpr std::uint32_t kMaxLeaveRecipients = 128;

@@ -34,8 +34,9 @@ struct RttHistogram {
 /// health_score only increase.
 struct SwimCounters {
   // Probes, by result.
-  std::uint64_t probes_acked_total = 0;    ///< Probes that the target acked directly.
-  std::uint64_t probes_relayed_total = 0;  ///< Probes that were acked through a helper.
+  std::uint64_t probes_acked_total = 0;  ///< Probes that the target acked directly.
+  /// Probes that the target acked only when another member pinged it on this node's behalf.
+  std::uint64_t probes_relayed_total = 0;
   std::uint64_t probes_tcp_total = 0;      ///< Probes that got a response over TCP.
   std::uint64_t probes_refused_total = 0;  ///< Probes that found the TCP port closed.
   std::uint64_t probes_failed_total = 0;   ///< Probes that timed out.
@@ -47,26 +48,34 @@ struct SwimCounters {
   std::uint64_t accusations_suppressed_total = 0;
   /// Received accusations that were not applied, because their sender was not trusted.
   std::uint64_t accusations_ignored_total = 0;
+  /// Members that were added to the table.
   std::uint64_t joined_total = 0;
+  /// Times that an alive member became suspect.
   std::uint64_t suspected_total = 0;
   std::uint64_t refuted_total = 0;  ///< Suspicions that other members refuted.
+  /// Times that a member was declared dead.
   std::uint64_t failed_total = 0;
+  /// Times that a dead member became alive again.
   std::uint64_t returned_total = 0;
+  /// Members that left, or that an operator removed.
   std::uint64_t left_total = 0;
 
   std::uint64_t packets_sent_total = 0;
   std::uint64_t packets_received_total = 0;
   std::uint64_t bytes_sent_total = 0;  ///< UDP and TCP payloads, without envelopes.
   std::uint64_t bytes_received_total = 0;
+  /// Member updates that were gossiped, counting each transmission.
   std::uint64_t rumors_sent_total = 0;
-  std::uint64_t push_pulls_total = 0;  ///< Push-pulls that this node started, including joins.
+  /// Exchanges of the member list over TCP that this node started, including joins.
+  std::uint64_t push_pulls_total = 0;
 
   /// Undecodable messages, indexed by DecodeError.
   std::array<std::uint64_t, kDecodeErrorCount> decode_errors_total{};
   /// New members that were rejected because the member table was full.
   std::uint64_t members_over_limit_total = 0;
 
-  std::uint32_t health_score = 0;  ///< The current LocalHealth score; 0 is healthy.
+  /// The current estimate of this node's own slowness, from 0 (healthy) to 8.
+  std::uint32_t health_score = 0;
   RttHistogram rtt;
 };
 

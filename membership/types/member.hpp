@@ -28,8 +28,9 @@
 
 namespace hogwild::membership {
 
-/// Identifies one daemon process by 128 random bits. A restarted daemon is a new member, so its
-/// incarnation numbers cannot conflict with the numbers of its previous process.
+/// Identifies one daemon process by 128 random bits. The low 64 bits are its short id, which
+/// packets carry. A restarted daemon is a new member, so gossip about its previous process does not
+/// apply to it.
 struct NodeId {
   std::uint64_t low = 0;
   std::uint64_t high = 0;
@@ -130,13 +131,15 @@ struct Member {
   Instant next_closed_port_check;
   /// Round-trip time, measured by direct probes only.
   RttEstimator rtt;
-  /// The accusations against the member, at most kMaxAccusations. Empty unless it is suspect.
+  /// The reports by members that failed to reach this member, at most kMaxAccusations. Empty unless
+  /// it is suspect.
   std::vector<Accusation> suspected_by;
   bool is_self = false;
   /// True if the member was declared dead only because it was silent. It may be alive behind a
   /// network partition.
   bool is_lost = false;
 
+  /// Returns the low 64 bits of the member's id, which identify it in packets. Never 0.
   [[nodiscard]] std::uint64_t short_id() const { return profile.id.short_id(); }
   /// Returns true if the member is alive or suspect.
   [[nodiscard]] bool is_live() const {
@@ -146,7 +149,8 @@ struct Member {
 
 /// Maximum number of accusers that are stored and gossiped for one suspect.
 inline constexpr std::size_t kMaxAccusations = 4;
-/// The largest incarnation that decoders accept. A node's own incarnation saturates here.
+/// The largest incarnation (version of a member's state) that decoders accept. A node's own
+/// incarnation saturates here.
 inline constexpr std::uint32_t kMaxIncarnation = 0x7fff'ffff;
 
 /// A gossiped statement that a member is alive, suspect or dead, or has left (SWIM's alive, suspect
@@ -158,6 +162,8 @@ inline constexpr std::uint32_t kMaxIncarnation = 0x7fff'ffff;
 struct MemberUpdate {
   MemberState state = MemberState::kAlive;
   std::uint64_t subject = 0;  ///< Short id of the member that the update is about.
+  /// The version of the subject's state that the statement applies to. Only the subject increments
+  /// it.
   std::uint32_t incarnation = 0;
   std::optional<Profile> profile{};       ///< Set only if the state is alive.
   std::vector<Accusation> accusations{};  ///< Nonempty only if the state is suspect.
@@ -168,19 +174,21 @@ struct MemberUpdate {
 };
 
 /// Returns a number that orders the updates about one member: an update overrides any update with a
-/// lower number. "Left" ranks highest. Otherwise the higher incarnation wins, and within an
-/// incarnation dead > suspect > alive (SWIM, section 4.2). So all nodes converge to the same view,
-/// regardless of the order of arrival.
+/// lower number. "Left" ranks highest. Otherwise the higher incarnation (the version that the
+/// member itself assigns) wins, and within an incarnation dead > suspect > alive (SWIM, section
+/// 4.2). So all nodes converge to the same view, regardless of the order of arrival.
 [[nodiscard]] constexpr std::uint64_t precedence(MemberState state, std::uint32_t incarnation) {
   if (state == MemberState::kLeft) return ~std::uint64_t{0};
   return std::uint64_t{incarnation} * 4 + static_cast<std::uint64_t>(state);
 }
 
-/// Returns the rank of an update. It overrides any state of its subject with a lower rank.
+/// Returns the rank that decides between conflicting updates about one member; the higher wins.
+/// "Left" ranks highest, then the higher incarnation, then dead > suspect > alive.
 [[nodiscard]] inline std::uint64_t precedence(const MemberUpdate& update) {
   return precedence(update.state, update.incarnation);
 }
-/// Returns the rank of a member's current state. Only an update with a higher rank changes it.
+/// Returns the rank of a member's current state, which an update must exceed to change it. "Left"
+/// ranks highest, then the higher incarnation, then dead > suspect > alive.
 [[nodiscard]] inline std::uint64_t precedence(const Member& member) {
   return precedence(member.state, member.incarnation);
 }

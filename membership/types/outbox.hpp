@@ -23,7 +23,8 @@ enum class TcpFailure {
   kClosed,   ///< Any other error, such as a reset, an early close or an unreachable host.
 };
 
-/// A UDP datagram that the caller must send. The caller adds the daemon's envelope.
+/// A UDP datagram of the membership protocol that the caller must send, after adding the daemon's
+/// message header (the envelope).
 struct Datagram {
   Endpoint to;
   std::uint64_t to_id = 0;  ///< Short id of the recipient. Other processes refuse the datagram.

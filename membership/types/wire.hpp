@@ -52,13 +52,21 @@ namespace hogwild::membership {
 
 /// The type of a membership UDP packet. The value is the first byte of the packet.
 enum class PacketType : std::uint8_t {
+  /// Asks the recipient to respond with an ack.
   kPing = 1,
+  /// Responds to a ping.
   kAck = 2,
+  /// Asks the recipient (a helper) to ping another member on the sender's behalf.
   kPingRequest = 3,
+  /// Reports that the member in a ping request did not respond to the helper.
   kNack = 4,
+  /// Reports that the member in a ping request responded to the helper.
   kRelayedAck = 5,
+  /// Carries only member updates, and gets no response.
   kGossip = 6,
+  /// Announces that the sender leaves the cluster.
   kLeave = 7,
+  /// Confirms the receipt of a leave.
   kLeaveAck = 8,
 };
 
@@ -66,9 +74,10 @@ enum class PacketType : std::uint8_t {
 struct Packet {
   PacketType type = PacketType::kGossip;
   std::uint32_t sequence = 0;  ///< Matches a response to its request. Unused in gossip packets.
-  std::uint64_t digest = 0;    ///< In pings and acks: the sender's MemberTable::view_digest().
-  std::uint64_t target = 0;    ///< In ping requests: the short id of the member to ping.
-  /// Only if carries_updates(type).
+  /// In pings and acks: a hash of the sender's live members, to detect that two views differ.
+  std::uint64_t digest = 0;
+  std::uint64_t target = 0;  ///< In ping requests: the short id of the member to ping.
+  /// Gossip about members. Only ping, ack, gossip and leave packets carry it.
   std::vector<MemberUpdate> updates{};
 
   friend bool operator==(const Packet&, const Packet&) = default;
@@ -99,13 +108,13 @@ struct TcpMessage {
   TcpMessageType type = TcpMessageType::kProbe;
   /// Short id of the target in a probe, or of the sender in either kind of response.
   std::uint64_t member = 0;
-  /// In a push-pull request: the sender's MemberTable::view_digest().
+  /// In a push-pull request: a hash of the sender's live members and their states.
   std::uint64_t digest = 0;
   /// In a push-pull request: all members that the sender knows.
   std::vector<MemberSummary> summaries{};
   /// In a push-pull response: the short ids of the members whose updates the sender wants.
   std::vector<std::uint64_t> wanted{};
-  /// Only in push-pull requests and responses.
+  /// The member states that the sender passes on. Only in push-pull requests and responses.
   std::vector<MemberUpdate> updates{};
 
   friend bool operator==(const TcpMessage&, const TcpMessage&) = default;

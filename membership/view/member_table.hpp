@@ -26,7 +26,8 @@ struct MemberCounts {
   [[nodiscard]] std::size_t live() const { return alive + suspect; }
 };
 
-/// Stores all members that this node knows, including itself, with their counts and a digest.
+/// Stores all members that this node knows, including itself, with their number in each state and a
+/// hash (digest) by which nodes compare their tables.
 ///
 /// Pointers and spans into the table are valid until the next add() or remove().
 /// Invariants: the counts and the digest match the rows; row 0 is this node; short ids are unique.
@@ -44,6 +45,7 @@ class MemberTable {
   /// Returns an alive or suspect member, other than this node, that has this gossip address.
   /// Returns null if there is none.
   [[nodiscard]] const Member* find_live_at(const Endpoint& gossip) const;
+  /// Returns the number of members in each state, including this node.
   [[nodiscard]] const MemberCounts& counts() const { return counts_; }
   [[nodiscard]] std::size_t size() const { return members_.size(); }
   /// Returns an order-independent hash of the id, incarnation and state of all live members. Nodes
@@ -58,6 +60,7 @@ class MemberTable {
   /// Returns the member with this short id, or null if it is unknown. Change its state and
   /// incarnation only through set_state(), which keeps the counts and the digest up to date.
   [[nodiscard]] Member* find(std::uint64_t short_id);
+  /// Returns the row of this node. Change its state and incarnation only through set_state().
   [[nodiscard]] Member& self() { return members_.front(); }
   /// Sets the state and the incarnation of a member of this table. Sets `member.since` to `now`
   /// only if the state changes.
@@ -73,12 +76,14 @@ class MemberTable {
   std::uint64_t digest_ = 0;
 };
 
-/// The record of a dead or left member that is no longer in the member table. It prevents late
-/// rumors from reviving the member.
+/// The record of a dead or left member that is no longer in the member table. It prevents delayed
+/// gossip from reviving the member.
 struct Tombstone {
   std::uint64_t short_id = 0;
   MemberState state = MemberState::kDead;  ///< kDead or kLeft.
+  /// The last known version of the member's state.
   std::uint32_t incarnation = 0;
+  /// The address at which the member was last reachable.
   Endpoint gossip{};
   Instant since{};  ///< Time at which the tombstone was created.
   /// True if this node declared the member dead because it announced this node's own address. If
@@ -86,9 +91,10 @@ struct Tombstone {
   bool had_address_conflict = false;
 };
 
-/// Stores the tombstones of reaped members, by short id. Their ids block late rumors, and their
-/// addresses let this node find the other side of a long partition again. Holds at most
-/// kMaxTombstones entries, and evicts the oldest first.
+/// Stores records (tombstones) of dead or left members that were removed from the member table, by
+/// short id. Their ids keep delayed gossip from reviving them, and their addresses let this node
+/// find the other side of a long partition again. Holds at most kMaxTombstones entries, and evicts
+/// the oldest first.
 class TombstoneSet {
  public:
   static constexpr std::size_t kMaxTombstones = 4096;

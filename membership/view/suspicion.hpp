@@ -21,16 +21,18 @@ class LocalHealth {
   }
   /// Lowers the score by one, down to 0, after a successful probe.
   void record_success() { score_ -= score_ > 0 ? 1 : 0; }
+  /// Returns the estimate of this node's slowness, from 0 (healthy) to kMaxScore.
   [[nodiscard]] std::uint32_t score() const { return score_; }
   /// Sets the time that a typical round trip spends in queues. All scaled timeouts grow with it.
   void set_queueing_delay(Duration delay) { queueing_delay_ = delay; }
   [[nodiscard]] Duration queueing_delay() const { return queueing_delay_; }
-  /// Returns the timeout for one round trip: `time` × (1 + score), plus twice the queueing delay.
+  /// Returns the timeout for one round trip, given the timeout `time` of a healthy node: `time` ×
+  /// (1 + slowness score), plus twice the queueing delay.
   [[nodiscard]] Duration scale_timeout(Duration time) const {
     return time * (1 + score_) + 2 * queueing_delay_;
   }
-  /// Returns the timeout for a wait of several round trips: `time` × (1 + score / 4), plus four
-  /// times the queueing delay. It grows less with the score than scale_timeout() does.
+  /// Returns the timeout for a wait of several round trips, given the timeout `time` of a healthy
+  /// node: `time` × (1 + slowness score / 4), plus four times the queueing delay.
   [[nodiscard]] Duration scale_long_timeout(Duration time) const {
     return time * (4 + score_) / 4 + 4 * queueing_delay_;
   }
@@ -44,14 +46,16 @@ class LocalHealth {
 /// sockets. The timeout is then extended instead of declaring the member dead.
 inline constexpr Duration kMaxTimerLateness = std::chrono::milliseconds(250);
 
-/// Computes the deadline by which a suspect must refute its suspicion, or be declared dead.
+/// Computes the deadline by which a suspect (a member that failed a probe) must announce that it is
+/// alive, or be declared dead.
 ///
 /// The timeout starts at a maximum, and falls to a minimum with the logarithm of the number of
 /// independent accusers. cap_deadline() can shorten it further, and postpone() overrides both.
 /// Source: Lifeguard, LHA-Suspicion.
 class Suspicion {
  public:
-  /// The range of a suspicion timeout, and the number of accusers that it takes to cross it.
+  /// The range of the time that a suspect has to respond, and the number of accusers that shortens
+  /// it from the maximum to the minimum.
   struct Limits {
     Duration min_timeout{0};
     Duration max_timeout{0};
@@ -66,10 +70,11 @@ class Suspicion {
   [[nodiscard]] Instant deadline() const;
   /// Returns the timeout that applies with a single accuser.
   [[nodiscard]] Duration max_timeout() const { return limits_.max_timeout; }
-  /// Lowers the number of confirmations that give the minimum timeout, for clusters with too few
-  /// alive members to provide more. Never raises it.
+  /// Lowers the number of additional accusers that shortens the timeout to its minimum, for
+  /// clusters with too few alive members to provide more. Never raises it.
   void limit_confirmations(std::uint32_t confirmations);
-  /// Raises the number of accusers, including the first, to `accusers`. Never lowers it.
+  /// Records that `accusers` members in total have failed to reach the suspect. More accusers
+  /// shorten the timeout. Never lowers the count.
   void set_accusers(std::uint32_t accusers);
   /// Makes the suspicion expire no later than `deadline`, unless postpone() extends it.
   void cap_deadline(Instant deadline);

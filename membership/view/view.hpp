@@ -35,18 +35,20 @@
 
 namespace hogwild::membership {
 
-/// Holds this node's knowledge of all members, and applies member updates to it. Owns the member
-/// table, the rumor queue, the suspicion timers and the tombstones.
+/// Holds this node's knowledge of all members, and applies gossiped updates to it. Owns the member
+/// table, the updates that are still to be gossiped (rumors), the timers of suspects, and the
+/// records of removed members (tombstones). A member's incarnation is the version of its state.
 ///
 /// Invariants: the precedence() of a member's state never decreases; only this node increments its
 /// own incarnation; "left" is final; a member is suspect if and only if it has a timer.
 /// Source: SWIM, section 4.2 (incarnations, suspicion); Lifeguard (timeouts).
 class View {
  public:
-  /// Time for which a member must have been alive in this view before its accusations count.
+  /// Time for which a member must have been alive in this view before this node believes its
+  /// reports that other members are unresponsive.
   static constexpr Duration kMinAccuserAge = std::chrono::seconds(2);
 
-  /// The effect that a member update had on the view.
+  /// The effect that a gossiped update about one member (the subject) had on this node's view.
   enum class ApplyResult {
     kIgnored,       ///< The update was stale or could not be applied.
     kApplied,       ///< The view changed.
@@ -59,33 +61,38 @@ class View {
   /// The time and the origin of a member update, and whether to pass the update on.
   struct ApplyContext {
     Instant now;
-    /// True if an update that changes the view is queued as a rumor.
+    /// True if an update that changes the view is queued for gossip to other members.
     bool should_gossip = true;
     /// True for an alive update that its subject sent itself, from the address that it announces.
     bool is_first_hand = false;
   };
 
-  /// Creates a view that contains only this node.
+  /// Creates a view that contains only this node, whose identity is `self`.
   View(const SwimConfig& config, Profile self, Instant now);
 
-  /// Applies an update if it overrides the subject's current state or adds an accuser, and appends
-  /// the resulting events to `out`. Refutes an accusation against this node.
+  /// Applies a gossiped update about a member if it overrides that member's current state or adds
+  /// an accuser, and appends the resulting MemberEvents to `out`. If the update calls this node
+  /// suspect or dead, queues an alive update that refutes it.
   /// REQUIRES: `update` satisfies the invariants of MemberUpdate.
   ApplyResult apply(const MemberUpdate& update, const ApplyContext& context, Outbox& out);
   /// Marks a live peer as suspect after a failed probe by this node, or adds this node to its
-  /// accusers. `refused` is true if its port was closed. `evidence` is the text for the event.
+  /// accusers. `refused` is true if its port was closed. For a new suspect, appends a kSuspected
+  /// event to `out`, with `evidence` as the human-readable cause.
   void accuse(std::uint64_t short_id, bool refused, std::string evidence, Instant now, Outbox& out);
-  /// Marks a live peer as dead at once, without a suspicion. `evidence` is the text for the event.
+  /// Marks an alive or suspect peer as dead at once, without waiting for a timeout. Appends a
+  /// kFailed event to `out`, with `evidence` as the human-readable cause.
   void declare_dead(std::uint64_t short_id, std::string evidence, Instant now, Outbox& out);
-  /// Marks a suspect or dead member as left, at an operator's request. Returns false, and changes
-  /// nothing, for any other member.
+  /// Marks a suspect or dead member as left, at an operator's request, and appends a kLeft event to
+  /// `out`. Returns false, and changes nothing, for any other member.
   bool remove(std::uint64_t short_id, Instant now, Outbox& out);
-  /// Returns true if an accusation of `subject` that `accuser` sent should be applied. The accuser
-  /// must have been alive for kMinAccuserAge, because a node that receives nothing accuses all
-  /// others before it becomes suspect itself. Accusations against this node always count, so that
-  /// it refutes them. All accusations count during this node's first kMinAccuserAge.
+  /// Returns true if this node should believe a report by the member `accuser` that the member
+  /// `subject` is suspect or dead. Both are short ids. The accuser must have been alive for
+  /// kMinAccuserAge, because a node that receives nothing accuses all others before it becomes
+  /// suspect itself. Accusations against this node always count, so that it refutes them. All
+  /// accusations count during this node's first kMinAccuserAge.
   [[nodiscard]] bool can_accuse(std::uint64_t accuser, std::uint64_t subject, Instant now) const;
-  /// Ensures that no current suspicion expires within the next two probe intervals.
+  /// Ensures that no current suspect is declared dead by timeout within the next two probe
+  /// intervals.
   void postpone_suspicions(Instant now);
   /// Records that a message from the member arrived at `now`. Ignores an unknown id.
   void record_contact(std::uint64_t short_id, Instant now);
@@ -99,24 +106,28 @@ class View {
   /// Returns the time to wait for an ack from `member`, at most `max_timeout`. Uses the
   /// cluster-wide RTT estimate if the member's RTT was never measured.
   [[nodiscard]] Duration ack_timeout(const Member& member, Duration max_timeout) const;
-  /// Replaces this node's profile, increments its incarnation, and queues the change as a rumor.
+  /// Replaces this node's profile, increments its incarnation (the version of its state), and
+  /// queues the change for gossip.
   /// Does nothing if the profile is unchanged or this node has left.
   /// REQUIRES: the id and the name are unchanged.
   void set_profile(Profile profile, Instant now);
-  /// Marks this node as left, which is final. Drops all suspicions, and all rumors but the leave.
+  /// Marks this node as left, which is final. Drops all suspicion timers, and all queued gossip
+  /// except the announcement of the leave.
   void leave(Instant now);
   /// Returns true if leave() has been called.
   [[nodiscard]] bool has_left() const { return table_.self().state == MemberState::kLeft; }
 
-  /// Declares suspects dead whose timeout has expired, and replaces members that have been dead or
-  /// left for SwimConfig::reap_after by tombstones.
+  /// Declares suspects dead whose timeout has expired, and removes members that have been dead or
+  /// left for SwimConfig::reap_after, keeping a Tombstone for each. Appends the kFailed and kReaped
+  /// events to `out`.
   void on_tick(Instant now, Outbox& out);
   /// Returns the time at which on_tick() next has work, or kNever.
   [[nodiscard]] Instant next_deadline() const;
 
   /// Returns an update that states the member's current state and incarnation in this view.
   [[nodiscard]] MemberUpdate make_update(const Member& member) const;
-  /// Returns the dead or left update that a tombstone stands for.
+  /// Returns an update that declares a member dead or left, from the record (tombstone) that
+  /// remains after its removal from the table.
   [[nodiscard]] MemberUpdate make_update(const Tombstone& tombstone) const;
   /// Returns an alive update with the member's profile, even if the member is suspect. A node needs
   /// it to add the member to its table.
@@ -127,19 +138,21 @@ class View {
     /// Short ids of members for which the peer has newer state.
     std::vector<std::uint64_t> wanted;
   };
-  /// Compares this view with the member list `remote` of the peer `from`, and returns what the two
-  /// nodes have to exchange. Leaves, deaths and accusations against this node need no profile, so
-  /// they are applied at once, subject to can_accuse().
+  /// Compares this view with the member list `remote` of the peer with the short id `from`, and
+  /// returns the updates that the two nodes have to exchange. Leaves, deaths and accusations
+  /// against this node need no profile, so they are applied at once, subject to can_accuse(). Their
+  /// MemberEvents are appended to `out`.
   ViewDiff reconcile(const std::vector<MemberSummary>& remote, std::uint64_t from, Instant now,
                      Outbox& out);
-  /// Returns the id, incarnation and state of each member, for a push-pull request.
+  /// Returns the id, incarnation and state of each member, for a peer to compare with its own view.
   [[nodiscard]] std::vector<MemberSummary> summaries() const;
   /// Returns all updates that a peer needs to learn a member's state: an alive update if the member
   /// is live, and a suspect, dead or left update if it is not alive. Returns no updates for an
   /// unknown id.
   [[nodiscard]] std::vector<MemberUpdate> make_full_updates(std::uint64_t short_id) const;
 
-  /// Returns how often each rumor is sent: kRetransmitFactor × ceil(log2(live members + 1)).
+  /// Returns how many times each queued update is gossiped before it is dropped: kRetransmitFactor
+  /// × ceil(log2(live members + 1)).
   [[nodiscard]] std::uint32_t retransmit_limit() const;
   /// Returns a live peer that has this node's name and started earlier, or null if there is none.
   [[nodiscard]] const Member* find_older_name_holder() const;
@@ -149,6 +162,7 @@ class View {
 
   [[nodiscard]] const SwimConfig& config() const { return config_; }
   [[nodiscard]] const MemberTable& table() const { return table_; }
+  /// Returns the records of dead or left members that were removed from the table.
   [[nodiscard]] const TombstoneSet& tombstones() const { return tombstones_; }
   /// Returns the queue of updates that still have to be gossiped.
   [[nodiscard]] BroadcastQueue& rumors() { return rumors_; }

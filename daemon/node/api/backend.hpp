@@ -57,7 +57,8 @@ struct CachedModel;
 /// Thread safety: network thread only.
 class NodeBackend final : public http::Backend {
  public:
-  /// All arguments must outlive the backend.
+  /// Creates a backend that is not listening yet. It reports the state of the given components, and
+  /// passes join requests to `seeds`. All arguments must outlive the backend.
   NodeBackend(NodeContext& context, const Transport& transport, SeedJoiner& seeds,
               const DataLoader& loader, const WaitMonitor& wait_monitor, const Trainer& trainer,
               const Checkpointer& checkpointer, const RunResults& results);
@@ -84,7 +85,8 @@ class NodeBackend final : public http::Backend {
   /// Sends the run's result to the clients of /v1/events: as an `uploading` event while files are
   /// outstanding, and as a `finished` event once all files are complete.
   void publish_result();
-  /// Sends a `coordinator` event to the clients of /v1/events if the leader or coordinator changed.
+  /// Sends a `coordinator` event to the clients of /v1/events if another member now evaluates the
+  /// model (the leader) or runs the synchronous rounds (the coordinator).
   void publish_leaders();
 
   /// Adds the duration of a synchronous round to its Prometheus histogram.
@@ -92,26 +94,47 @@ class NodeBackend final : public http::Backend {
   /// Adds the duration of an evaluation to its Prometheus histogram.
   void observe_evaluation_duration(double seconds) { evaluation_duration_.observe(seconds); }
 
-  // Implementation of http::Backend, which documents these functions.
+  // Implementation of http::Backend.
+
+  /// Returns the state of the node, the cluster and the run, for `GET /v1/status`.
   [[nodiscard]] http::NodeStatus status() const override;
+  /// Returns all known members, including dead ones, for `GET /v1/members`.
   [[nodiscard]] http::MemberList members() const override;
+  /// Returns all evaluations of the run, oldest first.
   [[nodiscard]] http::History history() const override;
+  /// Returns counters of the model updates (deltas) exchanged with each peer.
   [[nodiscard]] http::Deltas deltas() const override;
+  /// Returns the checksum, size and norm of the current model.
   [[nodiscard]] http::ModelSummary model_summary() const override;
+  /// Writes all Prometheus metrics of the node to `out`.
   void metrics(http::MetricsWriter& out) const override;
+  /// Returns the results of the liveness, readiness and startup checks.
   [[nodiscard]] http::Health health() const override;
+  /// Returns the recent log lines that match `query`, oldest first.
   [[nodiscard]] http::Logs logs(const http::LogQuery& query) const override;
+  /// Returns the effective settings and their sources.
   [[nodiscard]] http::Config config() const override;
+  /// Returns the output files of the run and the state of their upload.
   [[nodiscard]] http::ReportStatus report() const override;
+  /// Serializes the current model in `format`, and passes the bytes or an error to `completion`,
+  /// possibly on another thread.
   void export_model(http::ModelFormat format,
                     std::move_only_function<void(http::ExportResult)> completion) override;
+  /// Returns a string that changes whenever the model changes, or "" if there is no model yet.
   [[nodiscard]] std::string model_tag() const override;
+  /// Applies the current model to the rows of `query`, and passes the output or an error to
+  /// `completion`, possibly on another thread.
   void predict(http::PredictionQuery query,
                std::move_only_function<void(http::PredictResult)> completion) override;
+  /// Asks the whole cluster to stop the run. `reason` is reported as the run's `stop_reason`.
   http::ApiResult<void> request_stop(std::string_view reason) override;
+  /// Asks this node to leave the cluster and exit.
   http::ApiResult<void> request_leave() override;
+  /// Asks this node to join a cluster through the node at `peer`. Does not wait for the join.
   http::ApiResult<void> request_join(const http::HostPort& peer) override;
+  /// Changes the log level, from 0 (warnings and results) to 3 (every message).
   http::ApiResult<void> set_log_level(int level) override;
+  /// Marks a suspect or dead member as having left. `id` is its id, or a unique prefix of it.
   http::ApiResult<void> remove_member(std::string_view id) override;
 
  private:

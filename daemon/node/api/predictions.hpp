@@ -19,11 +19,13 @@ namespace hogwild::daemon {
 /// Thread safety: `tag` and `created_at` never change, so any thread may read them. Everything else
 /// belongs to the background thread.
 struct CachedModel {
-  std::string tag;  ///< Identifies the state that the model is built from; see model_tag().
+  /// A string that changes whenever the model changes, to detect that this cache is stale.
+  std::string tag;
   std::chrono::steady_clock::time_point created_at;
   std::function<sgd::LinearModel()> build;  ///< Builds the model. Cleared after the first call.
   std::optional<sgd::LinearModel> model{};
-  std::optional<sgd::Recipe> recipe{};  ///< Parsed for the first CSV or text request.
+  /// The conversion of CSV or text to features. Parsed for the first such request.
+  std::optional<sgd::Recipe> recipe{};
   /// The predictors, indexed by 2 × (the input is CSV or text) + (probabilities are requested).
   std::array<std::optional<sgd::Predictor>, 4> predictors{};
 

@@ -57,7 +57,8 @@ struct NodeContext {
   boost::asio::io_context io{1};   ///< The event loop of the network thread.
   std::unique_ptr<NodeCore> core;  ///< Null until the sockets are open.
   NodeOutbox outbox;               ///< Messages and events that the core has queued.
-  /// The run's update rule. Null before a run is joined.
+  /// The rule that computes the model's weights from the accumulated gradients. Null before a run
+  /// is joined.
   std::shared_ptr<const sgd::UpdateRule> rule;
   int exit_code = 0;        ///< The process's exit code, as known so far.
   bool has_failed = false;  ///< True after fail().
@@ -72,7 +73,7 @@ struct NodeContext {
   /// Returns true if this node knows no other alive or suspect member.
   [[nodiscard]] bool is_alone() const { return members().counts().live() < 2; }
 
-  /// Returns true if a synchronous run is stalled because it has no coordinator.
+  /// Returns true if a synchronous run is stalled because no member coordinates its rounds.
   [[nodiscard]] bool lacks_coordinator() const {
     return run().rounds() != nullptr && run().phase() <= sgd::Phase::kStopped &&
            run().rounds()->lacks_coordinator(Clock::now());

@@ -27,7 +27,8 @@ class SeedJoiner {
   /// Contacts the seeds from --join and --state. Retries them with backoff while the node is alone,
   /// and afterwards resolves the host names again every 10 s.
   void start();
-  /// Adds a seed and contacts it. Returns false if the list of seeds is full.
+  /// Adds `address` to the nodes through which this node tries to join (its seeds), and contacts
+  /// it. Returns false if the list of seeds is full.
   bool add(const HostPort& address);
   /// Writes the members' addresses to the file `peers` in --state, on the background thread, so
   /// that a restarted node can rejoin. Does nothing without --state.

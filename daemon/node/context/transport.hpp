@@ -24,7 +24,8 @@ struct PortInUse : std::runtime_error {
 /// Owns the sockets that connect this node to other nodes, and moves bytes between them and the
 /// protocol core. It also finds the address to advertise, and reloads the cluster keys.
 ///
-/// Gossip (UDP) and requests (TCP) share the --gossip port. Deltas use a separate UDP socket.
+/// Gossip (UDP) and requests (TCP) share the --gossip port. Model updates use a separate UDP
+/// socket.
 /// Thread safety: network thread only.
 class Transport {
  public:
@@ -49,11 +50,13 @@ class Transport {
 
   /// Returns the gossip address that open() chose to advertise. join() may advertise a better one.
   [[nodiscard]] const Endpoint& address() const { return address_; }
-  /// Returns this node's encoded MemberMeta: its data port, HTTP address, version and key ids.
+  /// Returns the encoded metadata that this node gossips: its UDP port for training traffic, its
+  /// HTTP address, its version and the ids of `keys`.
   [[nodiscard]] Bytes member_meta(const KeyRing& keys) const;
   /// Returns the UDP socket for membership gossip. REQUIRES: open() has succeeded.
   [[nodiscard]] const UdpSocket& gossip_socket() const { return *gossip_socket_; }
-  /// Returns the UDP socket for deltas and other run traffic. REQUIRES: open() has succeeded.
+  /// Returns the UDP socket for model updates and other traffic of the training run.
+  /// REQUIRES: open() has succeeded.
   [[nodiscard]] const UdpSocket& data_socket() const { return *data_socket_; }
 
  private:

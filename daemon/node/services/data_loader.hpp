@@ -22,7 +22,8 @@ namespace hogwild::daemon {
 /// Thread safety: network thread only. Loading runs on a dedicated thread.
 class DataLoader {
  public:
-  /// `initial_model` is the model from --init, or null.
+  /// Creates a loader without data. `initial_model` is the model from --init, from which training
+  /// continues, or null.
   DataLoader(NodeContext& context, std::shared_ptr<const WarmStartModel> initial_model)
       : context_(context), initial_model_(std::move(initial_model)) {}
 
@@ -44,8 +45,9 @@ class DataLoader {
   }
   /// Returns the data as they were loaded, or null if nothing is loaded yet.
   [[nodiscard]] const std::shared_ptr<const TrainingData>& loaded() const { return data_; }
-  /// Returns the data that the current run trains and evaluates on: the standardized copy if the
-  /// run uses one, and otherwise loaded(). May be null. REQUIRES: the node has joined a run.
+  /// Returns the data that the current run trains and evaluates on: the copy with centred and
+  /// scaled features if the run uses one, and otherwise the data as loaded. May be null.
+  /// REQUIRES: the node has joined a run.
   [[nodiscard]] std::shared_ptr<const TrainingData> run_data() const;
   /// Returns true while the loader thread is working.
   [[nodiscard]] bool is_loading() const { return loading_since_.has_value(); }

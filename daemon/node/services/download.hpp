@@ -29,7 +29,8 @@ struct DownloadFile {
 
   boost::beast::file_posix file;
   std::string final_path;  ///< The path of the completed file. Empty for an anonymous file.
-  /// The id in the header of the partial file that open() found, or 0 if there was no valid header.
+  /// The id of the data set in the incomplete file that open() found, or 0 if that file had no
+  /// valid header.
   std::uint64_t cache_id = 0;
   /// The size of the partial file that open() found, or 0 if it had no valid header.
   std::uint64_t existing_bytes = 0;

@@ -25,8 +25,9 @@ namespace hogwild::daemon {
 /// Thread safety: network thread only. The model is written on the background thread.
 class RunResults {
  public:
-  /// `on_result` is called when all output files are complete. With --upload, it is also called
-  /// earlier, as soon as the model is written.
+  /// Creates the service without touching the disk. It deletes the checkpoint through
+  /// `checkpointer` once the result is written. `on_result` is called when all output files are
+  /// complete. With --upload, it is also called earlier, as soon as the model is written.
   RunResults(NodeContext& context, Checkpointer& checkpointer, std::function<void()> on_result)
       : context_(context), checkpointer_(checkpointer), on_result_(std::move(on_result)) {}
 
@@ -37,7 +38,8 @@ class RunResults {
   void record_member_change(MemberChange change);
   /// Writes the final model and the statistics in the background. REQUIRES: the run has finished.
   void export_model();
-  /// Makes this node the uploader. step() starts the upload once the model is written.
+  /// Makes this node upload the run's output files to --upload. step() starts the upload once the
+  /// model is written.
   void request_upload() { should_upload_ = true; }
   /// Once the model is written, starts a requested upload, writes the reports and logs the result.
   /// Call it in every turn of the event loop. REQUIRES: the run has finished.

@@ -27,24 +27,27 @@
 namespace hogwild::daemon {
 
 /// Runs this node's worker threads. It feeds them the rows that the run selects, and passes their
-/// accumulated updates to the run, which publishes them as deltas.
+/// accumulated gradients to the run, which broadcasts (publishes) them to the other nodes.
 ///
 /// Thread safety: network thread only.
 class Trainer {
  public:
+  /// Creates a trainer without workers. It holds back updates while the sockets of `transport` have
+  /// a backlog. Both arguments must outlive it.
   Trainer(NodeContext& context, const Transport& transport);
 
   /// Starts the workers on `rows`, which must outlive them. REQUIRES: the node has joined a run.
   void start(const sgd::TrainingRows& rows);
-  /// Asks the workers to stop, without waiting. Their remaining updates are published on exit.
+  /// Asks the workers to stop, without waiting. Their remaining updates are broadcast when they
+  /// exit.
   void stop();
-  /// Stops and joins the workers immediately. Their unpublished updates are lost.
+  /// Stops and joins the workers immediately. Updates that were not broadcast yet are lost.
   void abort() {
     session_.reset();
     wake_.close();
   }
-  /// Refills the workers' queue and publishes their updates when due, or advances the synchronous
-  /// round. Call it in every turn of the event loop.
+  /// Refills the workers' queue of rows and broadcasts their updates when due, or advances the
+  /// synchronous round. Call it after every handler of the event loop.
   void step(Instant now);
   /// Returns the time at which step() is next due, or Instant::max() if no timer is needed.
   [[nodiscard]] Instant next_deadline() const;
@@ -53,7 +56,8 @@ class Trainer {
   [[nodiscard]] std::uint64_t nonzeros() const;
   /// Returns the number of rows that this process has trained on, counting repeats.
   [[nodiscard]] std::uint64_t updates() const;
-  /// Returns the number of rows that the workers have trained on but not yet published.
+  /// Returns the number of rows that the workers have trained on, but whose updates have not been
+  /// broadcast yet.
   [[nodiscard]] std::uint64_t pending_updates() const;
   /// Returns the fraction of time, from 0 to 1, that the workers have recently spent waiting for
   /// the network. It is an exponential moving average over about 3 s.

@@ -27,6 +27,8 @@ struct WaitStatus {
 /// Thread safety: network thread only.
 class WaitMonitor {
  public:
+  /// Creates a monitor that queries `seeds` for the progress of joining, and `loader` for the
+  /// progress of loading data. All arguments must outlive it.
   WaitMonitor(NodeContext& context, const SeedJoiner& seeds, const DataLoader& loader)
       : context_(context), seeds_(seeds), loader_(loader) {}
 
