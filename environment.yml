@@ -17,6 +17,8 @@ dependencies:
   - eigen
   - fmt
   - libboost-devel >=1.81
+  - liblzma-devel
+  - libutf8proc
   - openssl
   - spdlog >=1.15  # older versions do not compile with a current fmt
   - tomlplusplus

@@ -1,7 +1,7 @@
 # Each library is compiled as one unit in unity builds. tests/layers.txt says which folder may include which.
 
 data_args = meson.get_compiler('cpp').get_supported_arguments('-fvect-cost-model=cheap')  # also vectorize loops of unknown length
-data_deps = [threads, boost, fmt, zlib, bzip2, zstd]
+data_deps = [threads, boost, fmt, zlib, bzip2, zstd, lzma, utf8proc]
 sgd_rows_lib = static_library('hogwild_sgd_rows',
   files(
     'base/array.cpp', 'base/byte_io.cpp', 'base/decimal.cpp', 'base/strings.cpp', 'base/text_buffer.cpp',

@@ -106,8 +106,8 @@ list_missing_packages() {
   has_command ninja || say ninja-build
   has_command pkg-config || say pkg-config
   compiles bzlib.h || say libbz2-dev
-  for pair in eigen3:libeigen3-dev fmt:libfmt-dev libzstd:libzstd-dev openssl:libssl-dev spdlog:libspdlog-dev \
-    tomlplusplus:libtomlplusplus-dev zlib:zlib1g-dev; do
+  for pair in eigen3:libeigen3-dev fmt:libfmt-dev liblzma:liblzma-dev libutf8proc:libutf8proc-dev libzstd:libzstd-dev \
+    openssl:libssl-dev spdlog:libspdlog-dev tomlplusplus:libtomlplusplus-dev zlib:zlib1g-dev; do
     pkg-config --exists "${pair%:*}" 2>/dev/null || say "${pair#*:}"
   done
 }
@@ -184,7 +184,8 @@ hogwild needs g++ 12, Meson 1.0 and Boost 1.81, or newer ones. Do one of these, 
 # shellcheck disable=SC2046 # a list of flags
 can_link_statically() {
   [ "$toolchain" = system ] && echo 'int main() {}' |
-    ${CXX:-c++} -x c++ - -o /dev/null -static-pie $(pkg-config --static --libs openssl libzstd zlib) -lbz2 2>/dev/null
+    ${CXX:-c++} -x c++ - -o /dev/null -static-pie \
+      $(pkg-config --static --libs openssl liblzma libutf8proc libzstd zlib) -lbz2 2>/dev/null
 }
 
 # is_configured DIRECTORY: succeeds if the build directory is set up for the prepared toolchain.

@@ -11,7 +11,7 @@ from release_support import assert_trains, check_output, create_venv
 
 from support import REPOSITORY
 
-BUNDLED_PACKAGES = ["libc6-dev", "libssl-dev", "libeigen3-dev", "libjs-chart.js"]
+BUNDLED_PACKAGES = ["libc6-dev", "libssl-dev", "libeigen3-dev", "liblzma-dev", "libutf8proc-dev", "libjs-chart.js"]
 
 
 @pytest.fixture
