@@ -74,7 +74,7 @@ std::expected<void, std::string> parse_settings(std::string_view text, DataSourc
 DataSource file_source(const std::string& path, std::optional<InputFormat> format) {
   const std::string lower = to_lower(list_files(path).front());
   std::string_view name = lower;
-  for (const std::string_view suffix : {".gz", ".bz2", ".zst"}) {
+  for (const std::string_view suffix : {".gz", ".bz2", ".xz", ".zst"}) {
     if (name.ends_with(suffix)) name.remove_suffix(suffix.size());
   }
   if (!format && (name.ends_with(".csv") || name.ends_with(".tsv"))) format = InputFormat::kCsv;

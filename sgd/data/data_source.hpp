@@ -44,9 +44,9 @@ struct DataSource {
 /// `lyrl2004:DIR[?topic=T&part=train|test]`. An error message says what was expected.
 ///
 /// Files are read as `format` if it is given. Otherwise, names that end in `.csv` or `.tsv`
-/// (optionally followed by `.gz`, `.bz2` or `.zst`) are CSV; the first of several files decides.
-/// Caches and CSR files are recognized by their magic number or by `.hwd` and `.csr`. All other
-/// files are svmlight text. `default_split` applies if the argument has no `part=`.
+/// (optionally followed by `.gz`, `.bz2`, `.xz` or `.zst`) are CSV; the first of several files
+/// decides. Caches and CSR files are recognized by their magic number or by `.hwd` and `.csr`. All
+/// other files are svmlight text. `default_split` applies if the argument has no `part=`.
 [[nodiscard]] std::expected<DataSource, std::string> parse_data_source(
     std::string_view text, std::optional<InputFormat> format = {},
     DataSplit default_split = DataSplit::kTrain);

@@ -4,9 +4,9 @@
 //
 // list_files() expands a path, directory or glob pattern into file names. InputFile reads one file,
 // pipe or standard input sequentially, or maps a regular file into memory; the binary formats use
-// the mapping. LineReader sits on top of InputFile. It detects gzip, bzip2 and zstd by their magic
-// numbers, decompresses as it reads, and returns chunks of about 1 MiB that end at line boundaries,
-// so that the parsers in sgd/data/formats/ can work on several chunks in parallel:
+// the mapping. LineReader sits on top of InputFile. It detects gzip, bzip2, xz and zstd by their
+// magic numbers, decompresses as it reads, and returns chunks of about 1 MiB that end at line
+// boundaries, so that the parsers in sgd/data/formats/ can work on several chunks in parallel:
 //
 //   path -> list_files() -> InputFile -> (decompressor) -> LineReader -> TextBuffer chunks
 //

@@ -2,6 +2,7 @@
 
 #include <bzlib.h>
 #include <fmt/format.h>
+#include <lzma.h>
 #include <zlib.h>
 #include <zstd.h>
 
@@ -19,15 +20,24 @@ struct LineReader::Compression {
   /// The format's term for its members, for error messages.
   const char* members;
   Decompressor (*begin_member)();  ///< throws std::bad_alloc
+  /// True if zeros may separate members, in multiples of four bytes.
+  bool allows_inner_padding = false;
 };
 
 namespace {
 
-using StepResult = std::expected<LineReader::DecompressStep, std::string>;
+using StepResult = std::expected<LineReader::DecompressStep, LineReader::DecompressError>;
 
-/// Returns a zlib or bzip2 stream that is finalized with `end` before it is freed.
-template <class Stream>
-std::shared_ptr<Stream> new_stream(int (*end)(Stream*)) {
+/// The most memory that an xz stream may demand. The strongest preset, `xz -9`, needs 65 MiB.
+constexpr std::uint64_t kMaxXzMemoryMib = 256;
+
+StepResult corrupt(std::string detail) {
+  return std::unexpected(LineReader::DecompressError{std::move(detail)});
+}
+
+/// Returns a zlib, bzip2 or xz stream that is finalized with `end` before it is freed.
+template <class Stream, class Status>
+std::shared_ptr<Stream> new_stream(Status (*end)(Stream*)) {
   return {new Stream{}, [end](Stream* stream) {
             end(stream);
             delete stream;
@@ -60,7 +70,7 @@ LineReader::Decompressor begin_gzip() {
     if (result == Z_MEM_ERROR) throw std::bad_alloc();
     step.has_ended_member = result == Z_STREAM_END;
     if (result == Z_OK || result == Z_STREAM_END || result == Z_BUF_ERROR) return step;
-    return std::unexpected(stream->msg == nullptr ? "" : stream->msg);
+    return corrupt(stream->msg == nullptr ? "" : stream->msg);
   };
 }
 
@@ -72,7 +82,33 @@ LineReader::Decompressor begin_bzip2() {
     if (result == BZ_MEM_ERROR) throw std::bad_alloc();
     step.has_ended_member = result == BZ_STREAM_END;
     if (result == BZ_OK || result == BZ_STREAM_END) return step;
-    return std::unexpected(result == BZ_DATA_ERROR ? "checksum mismatch" : "");
+    return corrupt(result == BZ_DATA_ERROR ? "checksum mismatch" : "");
+  };
+}
+
+LineReader::Decompressor begin_xz() {
+  const auto stream = new_stream(lzma_end);
+  if (lzma_stream_decoder(stream.get(), kMaxXzMemoryMib << 20U, 0) != LZMA_OK)
+    throw std::bad_alloc();
+  return [stream](std::string_view compressed, std::span<char> buffer) -> StepResult {
+    stream->next_in = reinterpret_cast<const std::uint8_t*>(compressed.data());
+    stream->avail_in = compressed.size();
+    stream->next_out = reinterpret_cast<std::uint8_t*>(buffer.data());
+    stream->avail_out = buffer.size();
+    const lzma_ret result = lzma_code(stream.get(), LZMA_RUN);
+    if (result == LZMA_MEM_ERROR) throw std::bad_alloc();
+    if (result == LZMA_MEMLIMIT_ERROR) {
+      return std::unexpected(LineReader::DecompressError{
+          .detail = fmt::format("the xz data needs {} MiB of memory, but the limit is {} MiB; "
+                                "decompress it first: xz -dk FILE",
+                                (lzma_memusage(stream.get()) >> 20U) + 1, kMaxXzMemoryMib),
+          .is_corrupt = false});
+    }
+    if (result != LZMA_OK && result != LZMA_STREAM_END && result != LZMA_BUF_ERROR) {
+      return corrupt(result == LZMA_OPTIONS_ERROR ? "unsupported options" : "");
+    }
+    return LineReader::DecompressStep{compressed.size() - stream->avail_in,
+                                      buffer.size() - stream->avail_out, result == LZMA_STREAM_END};
   };
 }
 
@@ -83,7 +119,7 @@ LineReader::Decompressor begin_zstd() {
     ZSTD_inBuffer in{compressed.data(), compressed.size(), 0};
     ZSTD_outBuffer out{buffer.data(), buffer.size(), 0};
     const std::size_t result = ZSTD_decompressStream(context.get(), &out, &in);
-    if (ZSTD_isError(result) != 0U) return std::unexpected(ZSTD_getErrorName(result));
+    if (ZSTD_isError(result) != 0U) return corrupt(ZSTD_getErrorName(result));
     return LineReader::DecompressStep{in.pos, out.pos, result == 0};
   };
 }
@@ -92,10 +128,13 @@ LineReader::Decompressor begin_zstd() {
 const LineReader::Compression* detect_compression(std::string_view bytes) {
   static constexpr LineReader::Compression kGzip{"gzip", "gzip members", begin_gzip};
   static constexpr LineReader::Compression kBzip2{"bzip2", "bzip2 streams", begin_bzip2};
+  static constexpr LineReader::Compression kXz{"xz", "xz streams", begin_xz, true};
   static constexpr LineReader::Compression kZstd{"zstd", "zstd frames", begin_zstd};
   if (bytes.starts_with("\x1f\x8b")) return &kGzip;
   if (bytes.size() < 4) return nullptr;
   if (bytes.starts_with("BZh") && bytes[3] >= '1' && bytes[3] <= '9') return &kBzip2;
+  // No text starts with these four bytes. liblzma checks the other two of the magic number.
+  if (bytes.starts_with("\xfd\x37zX")) return &kXz;
   // Frames with magic 0x184D2A50 to 0x184D2A5F are skippable. pzstd starts its files with one.
   const bool is_skippable = (bytes[0] & 0xf0) == 0x50 && bytes.substr(1, 3) == "\x2a\x4d\x18";
   return bytes.starts_with("\x28\xb5\x2f\xfd") || is_skippable ? &kZstd : nullptr;
@@ -116,7 +155,6 @@ std::string describe_unsupported_format(std::string_view prefix) {
   if (has("PK\x03\x04") || has("\xd0\xcf\x11\xe0")) {
     return "the file is a workbook or a zip archive; save the sheet as \"CSV UTF-8\", or unzip it";
   }
-  if (has("\xfd\x37zX")) return "the file is compressed with xz; decompress it: xz -dk FILE";
   if (has("\x04\x22\x4d\x18")) return "the file is compressed with lz4; decompress it: lz4 -d FILE";
   if (has("PAR1\x15")) return "the file is Parquet; write the table as CSV";
   if (has("ustar\0"sv, 257) || has("ustar  \0"sv, 257)) {
@@ -193,7 +231,12 @@ std::size_t LineReader::decompress_into(std::span<char> buffer) {
     const std::string_view bytes = input_.peek(1);
     const auto step = decompressor_(bytes, buffer);
     if (!step) {
-      fail("is corrupt" + (step.error().empty() ? "" : " (" + step.error() + ")"));
+      const auto& [detail, is_corrupt] = step.error();
+      if (is_corrupt) {
+        fail("is corrupt" + (detail.empty() ? "" : " (" + detail + ")"));
+      } else {
+        input_.fail(detail);
+      }
       break;
     }
     input_.consume(step->consumed);
@@ -205,6 +248,10 @@ std::size_t LineReader::decompress_into(std::span<char> buffer) {
 }
 
 bool LineReader::begin_member() {
+  constexpr std::string_view kPadding("\0\0\0\0", 4);
+  while (compression_->allows_inner_padding && input_.peek(kPadding.size()).starts_with(kPadding)) {
+    input_.consume(kPadding.size());
+  }
   if (detect_compression(input_.peek(4)) == compression_) {
     decompressor_ = compression_->begin_member();
     return true;

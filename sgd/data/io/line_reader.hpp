@@ -24,11 +24,11 @@ struct TextSegment {
   std::uint64_t bytes = 0;
 };
 
-/// Returns true if `bytes` starts with the magic number of gzip, bzip2 or zstd. Needs 4 bytes.
+/// Returns true if `bytes` starts with the magic number of gzip, bzip2, xz or zstd. Needs 4 bytes.
 [[nodiscard]] bool looks_compressed(std::string_view bytes);
 
-/// Recognizes unsupported file formats (such as zip, xz, Parquet or UTF-16) from a file's first 512
-/// bytes. Returns a message that says how to convert the file, or "" if none is recognized.
+/// Recognizes unsupported file formats (such as zip, lz4, Parquet or UTF-16) from a file's first
+/// 512 bytes. Returns a message that says how to convert the file, or "" if none is recognized.
 [[nodiscard]] std::string describe_unsupported_format(std::string_view prefix);
 /// Checks that a file that starts with `prefix` may be plain text. Returns an error message if it
 /// is compressed, a binary cache, a CSR file, or in a recognized unsupported format.
@@ -36,10 +36,10 @@ struct TextSegment {
 
 /// Reads a file, a pipe or standard input as a sequence of chunks that consist of whole lines.
 ///
-/// It detects gzip, bzip2 and zstd from the first bytes and decompresses on the fly, holding only
-/// one chunk and one partial line in memory. Concatenated compressed members form one text, and
-/// zero padding may follow the last. The first chunk is normalized by TextBuffer::copy_of(). Chunk
-/// boundaries depend only on the text.
+/// It detects gzip, bzip2, xz and zstd from the first bytes and decompresses on the fly, holding
+/// only one chunk and one partial line in memory. Concatenated compressed members form one text,
+/// and zero padding may follow the last member, or any xz stream. The first chunk is normalized by
+/// TextBuffer::copy_of(). Chunk boundaries depend only on the text.
 /// Thread safety: calls must not overlap.
 class LineReader {
  public:
@@ -68,11 +68,16 @@ class LineReader {
     std::size_t produced;  ///< decompressed bytes written
     bool has_ended_member;
   };
-  /// Decompresses one member (a gzip member, bzip2 stream or zstd frame) incrementally. Each call
-  /// runs until the input is used up, the output is full or the member ends. For corrupt data, it
-  /// returns the library's message, which may be empty.
-  using Decompressor =
-      std::function<std::expected<DecompressStep, std::string>(std::string_view, std::span<char>)>;
+  /// The reason why a Decompressor call failed.
+  struct DecompressError {
+    /// For corrupt data, the library's message, which may be empty. Otherwise a complete message.
+    std::string detail;
+    bool is_corrupt = true;
+  };
+  /// Decompresses one member (a gzip member, bzip2 or xz stream, or zstd frame) incrementally. Each
+  /// call runs until the input is used up, the output is full or the member ends.
+  using Decompressor = std::function<std::expected<DecompressStep, DecompressError>(
+      std::string_view, std::span<char>)>;
   /// Describes one compression format.
   struct Compression;
 

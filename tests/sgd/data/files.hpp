@@ -1,6 +1,7 @@
 #pragma once
 
 #include <bzlib.h>
+#include <lzma.h>
 #include <sys/mman.h>
 #include <zlib.h>
 #include <zstd.h>
@@ -57,6 +58,18 @@ inline std::string bzip2(std::string_view text) {
   const int result = BZ2_bzBuffToBuffCompress(compressed.data(), &size, source.data(),
                                               static_cast<unsigned>(source.size()), 1, 0, 0);
   if (result != BZ_OK) throw std::runtime_error("BZ2_bzBuffToBuffCompress");
+  compressed.resize(size);
+  return compressed;
+}
+
+/// Compresses `text` into one xz stream.
+inline std::string xz(std::string_view text) {
+  std::string compressed(lzma_stream_buffer_bound(text.size()), '\0');
+  std::size_t size = 0;
+  const lzma_ret result = lzma_easy_buffer_encode(
+      0, LZMA_CHECK_CRC64, nullptr, reinterpret_cast<const std::uint8_t*>(text.data()), text.size(),
+      reinterpret_cast<std::uint8_t*>(compressed.data()), &size, compressed.size());
+  if (result != LZMA_OK) throw std::runtime_error("lzma_easy_buffer_encode");
   compressed.resize(size);
   return compressed;
 }

@@ -124,7 +124,10 @@ BOOST_AUTO_TEST_CASE(mutated_compressed_input_is_rejected_or_gives_valid_rows) {
   fuzz(1000, [this](FuzzRandom& random) -> std::string {
     const std::string text = make_text(random);
     const bool is_gzip = random.one_in(3);
-    std::string compressed = is_gzip ? gzip(text) : random.one_in(2) ? bzip2(text) : zstd(text);
+    std::string compressed = is_gzip            ? gzip(text)
+                             : random.one_in(3) ? bzip2(text)
+                             : random.one_in(2) ? xz(text)
+                                                : zstd(text);
     std::string changed = compressed;
     mutate(random, {"\x1f\x8b", "BZh9", "\x28\xb5\x2f\xfd", std::string_view("\0\0\0", 3)},
            changed);

@@ -33,8 +33,9 @@ struct Compressor {
   std::size_t header;  ///< leading bytes that no checksum covers
 };
 
-const std::array<Compressor, 3> kCompressors = {
-    Compressor{"gzip", gzip, 10}, Compressor{"bzip2", bzip2, 0}, Compressor{"zstd", zstd, 0}};
+const std::array<Compressor, 4> kCompressors = {
+    Compressor{"gzip", gzip, 10}, Compressor{"bzip2", bzip2, 0}, Compressor{"xz", xz, 0},
+    Compressor{"zstd", zstd, 0}};
 
 /// Writes `bytes` to a file and returns all chunks that LineReader reads from it.
 Result<std::vector<TextBuffer>> read_chunks(std::string_view bytes, std::size_t chunk_bytes) {
@@ -63,7 +64,7 @@ BOOST_AUTO_TEST_CASE(chunks_are_whole_lines_and_concatenate_to_the_text) {
     }
     if (round % 3 == 0) text += "no line end";
     for (const std::size_t chunk_bytes : {1U, 5U, 64U, 5000U}) {
-      for (const std::string& bytes : {text, gzip(text), bzip2(text), zstd(text)}) {
+      for (const std::string& bytes : {text, gzip(text), bzip2(text), xz(text), zstd(text)}) {
         const auto chunks = read_chunks(bytes, chunk_bytes);
         BOOST_TEST_REQUIRE(chunks.has_value());
         std::string joined;
@@ -107,6 +108,17 @@ BOOST_AUTO_TEST_CASE(skippable_frames_of_zstd_hold_no_text) {
   BOOST_TEST(*read_text(skippable + zstd("x\n") + skippable + zstd("y\n")) == "x\ny\n");
 }
 
+BOOST_AUTO_TEST_CASE(xz_stream_that_needs_too_much_memory_is_refused) {
+  // The headers that `xz --lzma2=dict=1GiB` writes.
+  const std::string headers(
+      "\xfd\x37\x7a\x58\x5a\x00\x00\x04\xe6\xd6\xb4\x46\x02\x00\x21\x01\x24\x00\x00\x00\x5e\x1f\xc7"
+      "\xf9",
+      24);
+  BOOST_TEST(read_text(headers).error().reason ==
+             "the xz data needs 1025 MiB of memory, but the limit is 256 MiB; decompress it first: "
+             "xz -dk FILE");
+}
+
 BOOST_AUTO_TEST_CASE(only_zero_padding_may_follow_the_last_member) {
   for (const Compressor& compressor : kCompressors) {
     const std::string compressed = compressor.compress("x\n");
@@ -121,7 +133,10 @@ BOOST_AUTO_TEST_CASE(only_zero_padding_may_follow_the_last_member) {
       BOOST_TEST(text.error().message().starts_with(place), text.error().message());
     }
     for (const std::size_t zeros : {3U, 4U, 300'000U}) {
-      BOOST_TEST(!read_text(compressed + std::string(zeros, '\0') + compressed), compressor.kind);
+      const bool is_valid = compressor.kind == std::string_view("xz") && zeros % 4 == 0;
+      BOOST_TEST(
+          read_text(compressed + std::string(zeros, '\0') + compressed).has_value() == is_valid,
+          compressor.kind);
       BOOST_TEST(!read_text(compressed + std::string(zeros, '\0') + "x"), compressor.kind);
     }
   }
@@ -164,7 +179,7 @@ BOOST_AUTO_TEST_CASE(corrupt_compressed_data_never_gives_different_text) {
 
 BOOST_AUTO_TEST_CASE(pipe_that_gives_a_byte_at_a_time_is_read_to_its_end) {
   const std::string text = "+1 1:0.5\n-1 2:0.25\n+1 3:1\n";
-  for (const std::string& bytes : {text, gzip(text), bzip2(text), zstd(text)}) {
+  for (const std::string& bytes : {text, gzip(text), bzip2(text), xz(text), zstd(text)}) {
     const std::string path = temp_path("pipe");
     BOOST_TEST_REQUIRE(mkfifo(path.c_str(), 0600) == 0);
     const std::jthread writer([&] {
@@ -204,8 +219,9 @@ BOOST_AUTO_TEST_CASE(decompression_error_takes_precedence_over_a_parse_error) {
 BOOST_AUTO_TEST_CASE(plain_and_compressed_files_give_the_same_dataset) {
   const std::string text = write_all(synthetic_rows(4000));  // several chunks of the default size
   const Dataset expected = parse_valid(text);
-  for (const std::string& path : {write_file("plain.gz", text), write_file("a", gzip(text)),
-                                  write_file("b", bzip2(text)), write_file("c", zstd(text))}) {
+  for (const std::string& path :
+       {write_file("plain.gz", text), write_file("a", gzip(text)), write_file("b", bzip2(text)),
+        write_file("c", zstd(text)), write_file("d", xz(text))}) {
     LoadProgress progress;
     const auto dataset = load_data(*parse_data_source(path), 2, {&progress});
     BOOST_TEST_REQUIRE(dataset.has_value(), path);

@@ -37,7 +37,8 @@ BOOST_AUTO_TEST_CASE(file_extension_selects_the_format_unless_overridden) {
   const auto detect = [](std::string_view text, std::optional<InputFormat> format = {}) {
     return parse_data_source(text, format)->format;
   };
-  for (const char* path : {"a.csv", "dir.x/a.tsv", "a.csv.gz", "a.tsv.bz2", "a.csv.zst"}) {
+  for (const char* path :
+       {"a.csv", "dir.x/a.tsv", "a.csv.gz", "a.tsv.bz2", "a.csv.xz", "a.csv.zst"}) {
     BOOST_TEST((detect(path) == InputFormat::kCsv), path);
   }
   for (const char* path : {"-", "a.svm", "a.txt", "a.csv/b", "csv", "a.gz"}) {
