@@ -204,8 +204,10 @@ struct OptionCollector {
     auto expected = command.positionals;
     for (const std::string& positional : positionals) {
       if (expected.empty()) {
-        errors.add_if(!has_unknown_flag, "'{}': unexpected argument",
-                      sanitize_for_message(positional));
+        // A URL may hold credentials.
+        const std::string shown =
+            positional.contains("://") ? "URL" : sanitize_for_message(positional);
+        errors.add_if(!has_unknown_flag, "'{}': unexpected argument", shown);
         continue;
       }
       raw_options.push_back(

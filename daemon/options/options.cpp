@@ -52,6 +52,41 @@ std::string describe_unknown_command(std::string_view word) {
                      distance(nearest) < 3 ? fmt::format(", did you mean {}?", nearest.name) : "");
 }
 
+/// Returns true if `data` is the URL of a web server or an object store.
+bool is_remote(std::string_view data) {
+  const http::UrlParts url(data);
+  const std::string scheme = sgd::to_lower(url.scheme);
+  return url.is_http() || scheme == "s3" || scheme == "gs";
+}
+
+bool has_remote_data(const RawOption& given) {
+  return given.option->value.kind == ValueKind::kData &&
+         std::ranges::any_of(given.values, is_remote);
+}
+
+/// Returns a message that shows how `command` can read the remote `data` of `option`. A URL that
+/// may hold credentials or a query, or that would need escaping, is replaced by a placeholder.
+std::string describe_remote_data(std::string_view data, const OptionSpec& option,
+                                 const CommandSpec& command) {
+  const http::UrlParts url(data);
+  const bool is_shown =
+      data.find_first_of("@?#'") == std::string_view::npos && sanitize_for_message(data) == data;
+  const auto file = sgd::parse_data_source(data.substr(0, data.find_first_of("?#")));
+  const std::string reader =
+      fmt::format("hogwild {} {}-{} ...", command.name,
+                  option.name.empty() ? "" : fmt::format("--{} ", option.name),
+                  file && file->format ? " --from csv" : "");
+  if (url.is_http()) {
+    return fmt::format("cannot read URLs; use a pipe: curl -fsSL '{}' | {}",
+                       is_shown ? data : "URL", reader);
+  }
+  return fmt::format(
+      "cannot read object stores; use a pipe: rclone cat ':{0},env_auth:{1}{2}' | {3}; or mount "
+      "the bucket: rclone mount ':{0},env_auth:{1}' DIR --read-only --daemon",
+      sgd::to_lower(url.scheme) == "s3" ? "s3" : "gcs", is_shown ? url.authority : "BUCKET",
+      is_shown ? url.rest : "/PATH", reader);
+}
+
 /// Formats a value for an error message. Redacts a URL's credentials and query.
 std::string format_value_for_error(const OptionSpec& option, std::string_view text) {
   std::string value(text);
@@ -156,7 +191,8 @@ void validate_recipe(const Options& options, const std::string& data, UsageError
   const LearnOptions& learn = options.learn;
   if (data.empty() || (is_csv_or_text(data, learn) && learn.recipe.empty())) return;
   // For an unsupported file format, the loader gives a more helpful error.
-  if (!sgd::describe_unsupported_format(sgd::read_file_prefix(data, 512)).empty()) return;
+  const std::string prefix = sgd::read_file_prefix(sgd::list_files(data).front(), 512);
+  if (!sgd::describe_unsupported_format(prefix).empty()) return;
   for (const auto* name : {"fit", "hash", "ngrams", "weight", "label", "columns", "delimiter"}) {
     // A variable may be meant for an earlier command, such as the one that converted this data.
     const std::string source = options.option_source(name);
@@ -321,6 +357,10 @@ std::expected<Options, std::string> parse_command(const CommandSpec& command,
   }
   for (const auto& [option, source, values] : raw_options) {
     for (const std::string& text : values) {
+      if (option->value.kind == ValueKind::kData && is_remote(text)) {
+        errors.add("{}: {}", source, describe_remote_data(text, *option, command));
+        continue;
+      }
       const NodeMode mode_before = options.mode;
       // An invalid value leaves the default in place, which must not cause further errors.
       if (const auto set = option->target.set(*option, text, options); !set) {
@@ -338,6 +378,8 @@ std::expected<Options, std::string> parse_command(const CommandSpec& command,
                   option.name, option.value.placeholder,
                   option.help.substr(0, option.help.find_first_of(":;.")));
   }
+  // The checks below would mistake a URL for a missing file, or print it.
+  if (std::ranges::any_of(given, has_remote_data)) return usage_error(errors, command.name);
   validate_files(raw_options, command.command, errors);
   apply_dependent_defaults(options);
   validate_combinations(options, errors);

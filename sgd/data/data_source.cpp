@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <set>
 
 #include "sgd/base/decimal.hpp"
@@ -10,7 +11,9 @@
 #include "sgd/data/formats/cache_file.hpp"
 #include "sgd/data/formats/csr_file.hpp"
 #include "sgd/data/formats/svmlight.hpp"
+#include "sgd/data/io/file_type.hpp"
 #include "sgd/data/io/input_file.hpp"
+#include "sgd/data/io/line_reader.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -122,6 +125,14 @@ std::expected<DataSource, std::string> parse_data_source(std::string_view text,
 bool is_cache_file(const std::string& path) { return file_source(path, {}).kind == Kind::kCache; }
 
 std::string explain_error(const DataError& error, const DataSource& source) {
+  if (looks_like_parquet(read_file_prefix(error.file, 5))) {
+    // The reader knows only one file, but the pipe must carry all of them.
+    std::filesystem::path pattern = source.path;
+    if (std::error_code ignored; is_directory(pattern, ignored)) {
+      pattern /= "*" + std::filesystem::path(error.file).extension().string();
+    }
+    return error.file + ": " + describe_parquet_pipe(pattern.string());
+  }
   if (source.kind != Kind::kSvmlight) return error.message();
   if (error.cause == DataError::Cause::kMissingLabel) return error.message() + kWeightHint;
   if (error.line != 1 || error.column != 1 || error.cause != DataError::Cause::kSvmlightSyntax) {

@@ -56,7 +56,7 @@ struct DataSource {
 
 /// Returns the message of an `error` from reading `source`, with a hint where one helps. If
 /// svmlight input is invalid from its first byte, the hint suggests --from. If a row lacks a label,
-/// it explains where row weights belong.
+/// it explains where row weights belong. For Parquet, it shows a pipe that reads all files.
 [[nodiscard]] std::string explain_error(const DataError& error, const DataSource& source);
 
 }  // namespace hogwild::sgd

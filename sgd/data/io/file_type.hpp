@@ -34,4 +34,9 @@ inline constexpr std::string_view kCsrMagic = "\x89HWR\r\n\x1a\n";
   return bytes.starts_with(kCsrMagic.substr(0, 4));
 }
 
+/// Returns true if a file that starts with `bytes` is a Parquet file. Needs 5 bytes.
+[[nodiscard]] inline bool looks_like_parquet(std::string_view bytes) {
+  return bytes.starts_with("PAR1\x15");
+}
+
 }  // namespace hogwild::sgd

@@ -144,6 +144,15 @@ const LineReader::Compression* detect_compression(std::string_view bytes) {
 
 bool looks_compressed(std::string_view bytes) { return detect_compression(bytes) != nullptr; }
 
+std::string describe_parquet_pipe(std::string_view pattern) {
+  const bool is_quotable =
+      !pattern.empty() && pattern.find_first_of("'\"$`\\!\n") == std::string_view::npos;
+  return fmt::format(
+      "the file is Parquet; pipe it in as CSV: duckdb -c \"copy (from read_parquet('{}')) to "
+      "'/dev/stdout' (format csv)\" | hogwild train --train - --from csv --label COLUMN",
+      is_quotable ? pattern : "FILE");
+}
+
 std::string describe_unsupported_format(std::string_view prefix) {
   using namespace std::string_view_literals;
   const auto has = [&](std::string_view bytes, std::size_t at = 0) {
@@ -156,7 +165,7 @@ std::string describe_unsupported_format(std::string_view prefix) {
     return "the file is a workbook or a zip archive; save the sheet as \"CSV UTF-8\", or unzip it";
   }
   if (has("\x04\x22\x4d\x18")) return "the file is compressed with lz4; decompress it: lz4 -d FILE";
-  if (has("PAR1\x15")) return "the file is Parquet; write the table as CSV";
+  if (looks_like_parquet(prefix)) return describe_parquet_pipe();
   if (has("ustar\0"sv, 257) || has("ustar  \0"sv, 257)) {
     return "the file is a tar archive; extract it: tar -xf FILE";
   }

@@ -38,6 +38,18 @@ $ train --train a --train b
 --train: given 2 times, expected once; to read several files: cat FILE... | hogwild ... --train -
 $ train a.csv b.csv
 'b.csv': unexpected argument
+$ train https://host/a.csv.gz --label y
+--train: cannot read URLs; use a pipe: curl -fsSL 'https://host/a.csv.gz' | hogwild train --train - --from csv ...
+$ data info https://user:secret@host/a.svm
+DATA: cannot read URLs; use a pipe: curl -fsSL 'URL' | hogwild data info - ...
+$ node --train a --test http://host/a.csv?token=secret
+--test: cannot read URLs; use a pipe: curl -fsSL 'URL' | hogwild node --test - --from csv ...
+$ train s3://logs/days
+--train: cannot read object stores; use a pipe: rclone cat ':s3,env_auth:logs/days' | hogwild train --train - ...; or mount the bucket: rclone mount ':s3,env_auth:logs' DIR
+$ train gs://key:se/cret@logs/days
+--train: cannot read object stores; use a pipe: rclone cat ':gcs,env_auth:BUCKET/PATH' |
+$ train a https://user:secret@host/a.svm
+'URL': unexpected argument
 $ node async
 'async': unexpected argument
 $ data info

@@ -39,6 +39,10 @@ NOT_RUN = {
     "podman load": "tests/release",
     "sudo systemctl": "needs systemd; tests/release runs the command of the service",
     "hogwild report hogwild-out/node-1 --upload": "test_upload.py has servers that take uploads",
+    "set -o pipefail": "belongs to the pipes below",
+    "duckdb": "needs DuckDB",
+    "curl -fsSL https://example.org": "needs a web server",
+    "rclone": "needs rclone and an object store",
 }
 TESTED_ELSEWHERE = {"kubernetes": "test_kubernetes.py"}
 THIRD_PARTY_OPTIONS = {
@@ -48,7 +52,11 @@ THIRD_PARTY_OPTIONS = {
     "--dry-run",
     "--from-file",
     "--now",
-}  # curl, kubectl, systemctl
+    "--read-only",
+    "--daemon",
+    "--buffer-size",
+    "--vfs-read-chunk-size",
+}  # curl, kubectl, systemctl, rclone
 
 ROW = r"(?m)^ +\d+\.\d+ +\d+\.\d\d +\d+ "  # a row of the evaluation table
 # Prefixes of long-running commands, with the output that shows that the next command can start.
