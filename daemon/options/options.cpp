@@ -164,9 +164,20 @@ void validate_files(const std::vector<RawOption>& raw_options, Command command,
         kind == ValueKind::kOutputFile || (option->name == "model" && command != kPredictCommand);
     const FileArgument file{source, option->name, values[0], is_written};
     const std::string extension = sgd::to_lower(file.path.extension().string());
-    errors.add_if(is_written && is_in(extension, {".xlsx", ".xls", ".ods", ".parquet"}),
-                  "{} '{}': cannot write this format; for a table, use .csv", source,
-                  sanitize_for_message(values[0]));
+    const bool is_foreign_table = is_in(extension, {".xlsx", ".xls", ".ods", ".parquet"});
+    if (is_written && option->name == "model") {
+      const bool is_foreign_model =
+          is_in(extension, {".onnx", ".json", ".pkl", ".pickle", ".joblib", ".pmml", ".npy", ".npz",
+                            ".pt", ".h5", ".safetensors", ".csv"});
+      errors.add_if(is_foreign_table || is_foreign_model,
+                    "{} '{}': cannot write this format; use .model for LIBLINEAR's text format, "
+                    ".bin for hogwild's binary format, or --weights-csv for a table of the weights",
+                    source, sanitize_for_message(values[0]));
+    } else {
+      errors.add_if(is_written && is_foreign_table,
+                    "{} '{}': cannot write this format; for a table, use .csv", source,
+                    sanitize_for_message(values[0]));
+    }
     for (const FileArgument& other : earlier) {
       errors.add_if(is_conflict(other, file),
                     "{} and {} name the same file, '{}'; expected two files", other.source, source,

@@ -326,7 +326,7 @@ BOOST_AUTO_TEST_CASE(usage_errors_say_what_was_expected) {
         usage_errors("stop --reason '" + reason + "'").at(0).ends_with("200 bytes in UTF-8"));
   }
   for (const std::string line :
-       {"train a --test a --model new", "train - --model -",
+       {"train a --test a --model new", "train - --model -", "predict a --model m.json",
         "train a --model /dev/null --report /dev/null", "predict - --model a --output -"}) {
     parse_or_fail(line);
   }

@@ -172,6 +172,12 @@ $ node --http 127.0.0.1:7420
 --http '127.0.0.1:7420': --gossip uses this port, too
 
 # An output that is an input or another output. "link" and "hard" refer to "a", and "dangling" to "new".
+$ train a --model m.onnx
+--model 'm.onnx': cannot write this format; use .model for LIBLINEAR's text format, .bin for
+$ node --train a --model m.JSON
+--model 'm.JSON': cannot write this format; use .model
+$ train a --model m.parquet
+--model 'm.parquet': cannot write this format; use .model
 $ train a --model a
 --model and --train name the same file, 'a'; expected two files
 $ train a --report link
