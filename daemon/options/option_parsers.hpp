@@ -376,6 +376,18 @@ inline ParseResult<std::pair<std::string, sgd::ColumnKind>> parse_column_kind(
       "expected NAME=KIND, where KIND is numeric, date, categorical, text, ignored or weight");
 }
 
+/// Returns the target of --columns. A name may contain commas: only a comma after `=KIND` ends a
+/// value.
+constexpr OptionTarget columns_target() {
+  OptionTarget target = hidden_target<parse_column_kind, &Options::learn, &LearnOptions::raw,
+                                      &sgd::RecipeOptions::columns>();
+  target.is_whole_value = [](std::string_view text) {
+    return text.contains('=') &&
+           std::ranges::count(sgd::kColumnKindNames, text.substr(text.rfind('=') + 1)) > 0;
+  };
+  return target;
+}
+
 /// Parses --delimiter: `tab`, or one printable ASCII character other than a double quote.
 inline ParseResult<char> parse_delimiter(const OptionSpec&, std::string_view text) {
   if (text == "tab") return '\t';

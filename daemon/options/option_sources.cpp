@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <filesystem>
 #include <fstream>
 #include <map>
 #include <optional>
@@ -18,10 +19,16 @@ namespace {
 
 /// Appends `text` to the values. For a repeatable option, splits it at commas first.
 void add_value(std::string_view text, RawOption& raw) {
-  const bool is_list = raw.option->target.repeatable;
+  const OptionTarget& target = raw.option->target;
   do {
-    raw.values.emplace_back(is_list ? http::take_until(text, ',') : text);
-  } while (is_list && !text.empty());
+    std::size_t end = target.repeatable ? text.find(',') : std::string_view::npos;
+    while (end != std::string_view::npos && target.is_whole_value != nullptr &&
+           !target.is_whole_value(text.substr(0, end))) {
+      end = text.find(',', end + 1);
+    }
+    raw.values.emplace_back(text.substr(0, end));
+    text.remove_prefix(end == std::string_view::npos ? text.size() : end + 1);
+  } while (!text.empty());
 }
 
 /// Converts a TOML value to its command-line form. Returns nullopt for values that have none, such
@@ -51,6 +58,16 @@ bool add_toml_value(const toml::node& node, RawOption& raw) {
   const auto text = toml_to_string(node);
   if (text) add_value(*text, raw);
   return text.has_value();
+}
+
+/// Returns true if the surplus `argument` is a file and DATA is given, as when the shell expands
+/// `--train *.csv`.
+bool is_from_unquoted_pattern(const std::string& argument, const std::vector<RawOption>& given) {
+  const auto is_data = [](const RawOption& each) {
+    return each.option->value.kind == ValueKind::kData;
+  };
+  std::error_code error;
+  return std::ranges::any_of(given, is_data) && std::filesystem::is_regular_file(argument, error);
 }
 
 /// Reads the sources from highest to lowest priority. The first source to set an option wins.
@@ -204,6 +221,13 @@ struct OptionCollector {
     auto expected = command.positionals;
     for (const std::string& positional : positionals) {
       if (expected.empty()) {
+        if (is_from_unquoted_pattern(positional, raw_options)) {
+          errors.add_if(!has_unknown_flag,
+                        "'{}': unexpected argument; to read several files, put the pattern in "
+                        "quotes, such as '*.csv', or name their directory",
+                        sanitize_for_message(positional));
+          break;
+        }
         // A URL may hold credentials.
         const std::string shown =
             positional.contains("://") ? "URL" : sanitize_for_message(positional);

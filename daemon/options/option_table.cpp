@@ -55,7 +55,7 @@ constexpr OptionSpec kOptions[] = {
      hidden_target<parse_value<std::string>, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::label_column>()},
     {"columns", "NAME=KIND,...", kRecipeFitting, {}, "inferred from the values",
      "Set the type of CSV columns: numeric, date, categorical, text, ignored, or weight (the "
-     "sample weight of each row).",
+     "sample weight of each row). A name may contain commas.",
      hidden_target<parse_column_kind, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::columns>()},
     {"fit", kOutputFileValue, kDataConvertCommand, {}, "not written",
      "Save the fitted recipe, which maps columns and words to features. Pass it to --recipe for "

@@ -53,6 +53,9 @@ struct OptionTarget {
   bool repeatable = false;  ///< True if the option may be given more than once.
   /// Returns the option's value for GET /v1/config. Null if that endpoint omits the option.
   boost::json::value (*to_json)(const OptionSpec&, const NodeOptions&) = nullptr;
+  /// Returns true if `text` is a whole value of a repeatable option, so that a comma after it
+  /// starts the next value. Null if every comma does.
+  bool (*is_whole_value)(std::string_view text) = nullptr;
 };
 
 /// Declares one option or positional argument: its help text, its valid values and its target.

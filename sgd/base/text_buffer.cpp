@@ -1,6 +1,7 @@
 #include "sgd/base/text_buffer.hpp"
 
 #include <fmt/format.h>
+#include <utf8proc.h>
 
 #include <cstdint>
 #include <cstring>
@@ -41,12 +42,21 @@ void TextBuffer::append(std::string_view bytes) {
 
 std::string quote_value(std::string_view text, bool escape_non_ascii, std::size_t max_length) {
   std::string quoted = "\"";
-  for (const char c : text.substr(0, max_length)) {
-    const auto byte = static_cast<unsigned char>(c);
-    const bool is_plain = byte >= ' ' && (byte < 0x7f || (byte > 0x7f && !escape_non_ascii));
-    quoted += is_plain ? std::string(1, c) : fmt::format("\\x{:02x}", byte);
+  std::size_t at = 0;
+  while (at < text.size()) {
+    utf8proc_int32_t code = 0;
+    const auto decoded =
+        utf8proc_iterate(reinterpret_cast<const utf8proc_uint8_t*>(text.data() + at),
+                         static_cast<utf8proc_ssize_t>(text.size() - at), &code);
+    const bool is_plain =
+        decoded > 0 && code >= ' ' && (code < 0x7f || (code >= 0xa0 && !escape_non_ascii));
+    const std::size_t length = is_plain ? static_cast<std::size_t>(decoded) : 1;
+    if (at + length > max_length) break;
+    quoted += is_plain ? std::string(text.substr(at, length))
+                       : fmt::format("\\x{:02x}", static_cast<unsigned char>(text[at]));
+    at += length;
   }
-  return quoted + (text.size() > max_length ? "…\"" : "\"");
+  return quoted + (at < text.size() ? "…\"" : "\"");
 }
 
 DataError error_at_offset(std::string file, std::string_view text, std::size_t offset,

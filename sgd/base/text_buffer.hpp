@@ -59,8 +59,9 @@ class TextBuffer {
   return line.substr(0, line.size() - (line.ends_with('\r') ? 1 : 0));
 }
 
-/// Returns `text` in double quotes for an error message, truncated to `max_length` bytes. Control
-/// characters are escaped as \xNN, and so are bytes above 127 if `escape_non_ascii` is set.
+/// Returns `text` in double quotes for an error message, truncated between characters to at most
+/// `max_length` bytes. Control characters and invalid UTF-8 are escaped as \xNN, and so are all
+/// bytes above 127 if `escape_non_ascii` is set.
 [[nodiscard]] std::string quote_value(std::string_view text, bool escape_non_ascii = false,
                                       std::size_t max_length = 32);
 

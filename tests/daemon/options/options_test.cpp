@@ -302,6 +302,19 @@ BOOST_AUTO_TEST_CASE(variables_of_other_commands_and_of_kubernetes_are_ignored) 
       "HOGWILD_HTTP_SERVICE_HOST=10.0.0.1 HOGWILD_HTTP_PORT_7421_TCP_ADDR=10.0.0.1 leave");
 }
 
+BOOST_AUTO_TEST_CASE(column_names_may_contain_commas) {
+  write("text.toml", "columns = 'Price, EUR=numeric,b=text'\n");
+  write("list.toml", "columns = ['Price, EUR=numeric', 'b=text']\n");
+  const decltype(sgd::RecipeOptions::columns) expected{{"Price, EUR", sgd::ColumnKind::kNumeric},
+                                                       {"b", sgd::ColumnKind::kText}};
+  for (const std::string line :
+       {"train t.csv --columns 'Price, EUR=numeric,b=text'",
+        "'HOGWILD_COLUMNS=Price, EUR=numeric,b=text' train t.csv", "train t.csv --config text.toml",
+        "train t.csv --config list.toml"}) {
+    BOOST_TEST((parse_or_fail(line).learn.raw.columns == expected), line);
+  }
+}
+
 // ── Usage errors ──
 
 /// Test cases: a line that begins with $ is a command, and the next line is a prefix of its error.

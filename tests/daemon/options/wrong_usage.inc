@@ -50,6 +50,8 @@ $ train gs://key:se/cret@logs/days
 --train: cannot read object stores; use a pipe: rclone cat ':gcs,env_auth:BUCKET/PATH' |
 $ train a https://user:secret@host/a.svm
 'URL': unexpected argument
+$ train --train a hard link
+'hard': unexpected argument; to read several files, put the pattern in quotes
 $ node async
 'async': unexpected argument
 $ data info
