@@ -14,11 +14,13 @@ sgd_rows_lib = static_library('hogwild_sgd_rows',
   include_directories: root_include, dependencies: data_deps, cpp_args: data_args, override_options: ['unity_size=30'])
 sgd_data_lib = static_library('hogwild_sgd_data',
   files(
-    'data/features/column_stats.cpp', 'data/features/csv_reader.cpp', 'data/features/feature_names.cpp', 'data/features/fit.cpp',
+    'data/features/column_inference.cpp', 'data/features/csv_reader.cpp', 'data/features/feature_names.cpp',
     'data/features/parse_date.cpp', 'data/features/parse_values.cpp', 'data/features/recipe_file.cpp',
-    'data/features/table_reader.cpp', 'data/features/transform.cpp',
+    'data/features/recipe_fitter.cpp', 'data/features/row_converter.cpp', 'data/features/table_file.cpp',
+    'data/features/table_loader.cpp', 'data/features/table_stats.cpp', 'data/features/table_stream.cpp',
+    'data/features/tokenizer.cpp',
     'data/data_source.cpp', 'data/load.cpp'),
-  include_directories: root_include, dependencies: data_deps, cpp_args: data_args)
+  include_directories: root_include, dependencies: data_deps, cpp_args: data_args, override_options: ['unity_size=8'])
 sgd_data_dep = declare_dependency(link_with: [sgd_data_lib, sgd_rows_lib], include_directories: root_include, dependencies: data_deps)
 
 # The model's bits must not depend on whether the compiler uses fused multiply-add.

@@ -128,6 +128,11 @@ std::expected<void, std::string> write_recipe(const sgd::RecipeContext& recipe_c
         "most rows have a unique label; for regression, the labels must be plain numbers such as "
         "1234.50\n");
   }
+  if (recipe_context.recipe && recipe_context.recipe->label_offset != 0.0) {
+    print_to(stderr,
+             "the recipe subtracts {} from the labels; train with --recipe to get it back\n",
+             recipe_context.recipe->label_offset);
+  }
   if (fit == nullptr) return {};
   if (auto written = fit->write(sgd::format_recipe(*recipe_context.recipe)); !written)
     return written;
@@ -177,7 +182,8 @@ int write_cache(const sgd::DataSource& source, const Options& options,
 }  // namespace
 
 int run_data(const Options& options) {
-  sgd::RecipeContext recipe_context{.options = options.learn.recipe_options};
+  sgd::RecipeContext recipe_context{.options = options.learn.recipe_options,
+                                    .use = sgd::TableUse::kTrainShare};
   std::optional<sgd::InputFormat> format = options.learn.from;
   if (!options.learn.recipe.empty()) {
     auto recipe = sgd::load_recipe(options.learn.recipe.string());

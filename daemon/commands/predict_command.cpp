@@ -78,10 +78,9 @@ PredictionResult to_prediction_failure(const sgd::DataError& error) {
   return std::unexpected(sgd::PredictionError{.is_data_error = true, .message = error.message()});
 }
 
-/// Predicts all rows of `source`. Streams svmlight files, and loads other sources first.
-PredictionResult predict(const sgd::DataSource& source, sgd::RecipeContext& recipe_context,
-                         bool is_table, const sgd::Predictor& predictor, unsigned threads,
-                         const sgd::ByteSink& write) {
+/// Predicts the numeric rows of `source`. Streams svmlight files, and loads other sources first.
+PredictionResult predict_rows(const sgd::DataSource& source, const sgd::Predictor& predictor,
+                              unsigned threads, const sgd::ByteSink& write) {
   if (source.kind == sgd::DataSource::Kind::kSvmlight) {
     sgd::PredictionStats sum;
     for (const std::string& path : sgd::list_files(source.path)) {
@@ -94,21 +93,35 @@ PredictionResult predict(const sgd::DataSource& source, sgd::RecipeContext& reci
   }
   auto spill = make_spill_policy(source);
   if (!spill) return std::unexpected(sgd::PredictionError{.message = std::move(spill.error())});
-  const auto dataset =
-      sgd::load_data(source, threads, {.recipe_context = &recipe_context, .spill = *spill});
+  const auto dataset = sgd::load_data(source, threads, {.spill = *spill});
   if (!dataset) return to_prediction_failure(dataset.error());
-  if (!is_table) return predictor.predict(*dataset, threads, write);
-  sgd::PredictionTable table(predictor, *recipe_context.recipe, *recipe_context.text);
-  return predictor.predict(*dataset, threads,
-                           [&](std::string_view lines) { return write(table.join(lines)); });
+  return predictor.predict(*dataset, threads, write);
 }
 
-/// Returns true if the output should be the input CSV table with prediction columns appended.
-bool should_write_table(const Options& options, const sgd::DataSource& data,
-                        const sgd::LinearModel& model, const sgd::Recipe& recipe) {
+/// Predicts the records of CSV or text input, and prints the warnings. If the input has exactly one
+/// label that the model does not know, appends its name to `classes`.
+PredictionResult predict_records(const Options& options, const sgd::DataSource& source,
+                                 const sgd::LinearModel& model, const sgd::Recipe& recipe,
+                                 const sgd::ByteSink& write, std::vector<std::string>& classes) {
+  if (const auto valid = sgd::validate_input_format(source.path, *source.format, recipe); !valid)
+    return to_prediction_failure(valid.error());
   const auto output = sgd::parse_data_source(options.output.string());
-  return recipe.format == sgd::InputFormat::kCsv && output && output->format &&
-         !model.is_multilabel && data.kind == sgd::DataSource::Kind::kCsvOrText;
+  const bool writes_table =
+      recipe.format == sgd::InputFormat::kCsv && output && output->format && !model.is_multilabel;
+  // Keep the input's byte order mark, which Excel needs to detect UTF-8.
+  if (writes_table && sgd::read_file_prefix(options.data, 3) == sgd::kByteOrderMark) {
+    static_cast<void>(write(sgd::kByteOrderMark));
+  }
+  auto result = sgd::predict_table(model, recipe, sgd::TableInput(source.path),
+                                   {.format = select_prediction_format(options),
+                                    .appends_to_table = writes_table,
+                                    .csv = options.learn.recipe_options.csv,
+                                    .threads = options.learn.threads},
+                                   write);
+  if (!result) return std::unexpected(result.error());
+  for (const std::string& warning : result->warnings) print_to(stderr, "{}\n", warning);
+  if (result->unknown_labels.size() == 1) classes.push_back(result->unknown_labels.front());
+  return std::move(result->stats);
 }
 
 }  // namespace
@@ -116,22 +129,22 @@ bool should_write_table(const Options& options, const sgd::DataSource& data,
 int run_predict(const Options& options) {
   const auto model = sgd::load_model(options.model.string());
   if (!model) return report_error("predict", model.error().message(), kBadData);
-  sgd::RecipeContext recipe_context;
+  std::optional<sgd::Recipe> recipe;
   if (!model->recipe.empty()) {
-    auto recipe = sgd::parse_recipe(model->recipe, options.model.string());
-    if (!recipe) return report_error("predict", recipe.error().message(), kBadData);
-    recipe_context.recipe = std::move(*recipe);
+    auto parsed = sgd::parse_recipe(model->recipe, options.model.string());
+    if (!parsed) return report_error("predict", parsed.error().message(), kBadData);
+    recipe = std::move(*parsed);
   }
   const std::string& label = options.learn.recipe_options.label_column;
   if (!label.empty()) {
-    if (!recipe_context.recipe || recipe_context.recipe->format != sgd::InputFormat::kCsv) {
+    if (!recipe || recipe->format != sgd::InputFormat::kCsv) {
       return report_error("predict", "--label: the model was not trained on CSV", kUsage);
     }
-    recipe_context.recipe->label_column = label;
+    recipe->label_column = label;
   }
   // Standard input has no file extension. If the model was trained on CSV, assume CSV.
-  const bool is_piped_table = options.data == "-" && recipe_context.recipe &&
-                              recipe_context.recipe->format == sgd::InputFormat::kCsv;
+  const bool is_piped_table =
+      options.data == "-" && recipe && recipe->format == sgd::InputFormat::kCsv;
   const auto source = sgd::parse_data_source(
       options.data,
       is_piped_table && !options.learn.from ? sgd::InputFormat::kCsv : options.learn.from,
@@ -145,11 +158,8 @@ int run_predict(const Options& options) {
   const auto report = OutputFile::open_optional(options.report);
   if (!report) return report_error("predict", report.error(), kFailed);
   std::vector<std::string> classes;
-  bool is_table = false;
-  if (source->format && recipe_context.recipe) {
-    classes = recipe_context.recipe->classes;
-    is_table = should_write_table(options, *source, *model, *recipe_context.recipe);
-    recipe_context.text.emplace();
+  if (source->format && recipe) {
+    classes = recipe->classes;
   } else if (source->format) {
     return report_error("predict",
                         options.model.string() +
@@ -157,19 +167,15 @@ int run_predict(const Options& options) {
                             "model trained on CSV, on text or with --recipe",
                         kBadData);
   }
-  const sgd::Predictor predictor(*model, select_prediction_format(options), classes,
-                                 is_table ? sgd::PredictionTable::kSeparator : '\0');
+  const sgd::Predictor predictor(*model, select_prediction_format(options), classes);
   const auto output = OutputFile::open(options.output, OutputFile::CompressionMode::kByExtension);
   if (!output) return report_error("predict", output.error(), kFailed);
   const sgd::ByteSink write = [&output](std::string_view lines) { return (*output)->write(lines); };
-  // Keep the input's byte order mark, which Excel needs to detect UTF-8.
-  if (is_table && sgd::read_file_prefix(options.data, 3) == sgd::kByteOrderMark) {
-    static_cast<void>(write(sgd::kByteOrderMark));
-  }
-  auto stats = predict(*source, recipe_context, is_table, predictor, options.learn.threads, write);
+  auto stats = source->kind == sgd::DataSource::Kind::kCsvOrText
+                   ? predict_records(options, *source, *model, *recipe, write, classes)
+                   : predict_rows(*source, predictor, options.learn.threads, write);
   if (!stats) {
-    const bool may_be_csv_or_text =
-        stats.error().is_data_error && !source->format && recipe_context.recipe;
+    const bool may_be_csv_or_text = stats.error().is_data_error && !source->format && recipe;
     return report_error(
         "predict",
         stats.error().message + (may_be_csv_or_text
@@ -179,12 +185,6 @@ int run_predict(const Options& options) {
   }
   if (const auto written = (*output)->commit(); !written) {
     return report_error("predict", written.error(), kFailed);
-  }
-  if (recipe_context.text) {
-    for (const auto& warning :
-         sgd::find_unknown_categories(*model, *recipe_context.recipe, *recipe_context.text)) {
-      print_to(stderr, "{}\n", warning);
-    }
   }
   boost::json::object summary = {{"version", std::string(version())},
                                  {"model", options.model.string()},

@@ -12,6 +12,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <ranges>
 #include <set>
 #include <system_error>
 #include <utility>
@@ -20,6 +21,7 @@
 #include "daemon/os/memory_limits.hpp"
 #include "sgd/base/parallel.hpp"
 #include "sgd/data/dataset/dataset_builder.hpp"
+#include "sgd/data/features/recipe_fitter.hpp"
 #include "sgd/data/formats/svmlight.hpp"
 #include "sgd/data/io/input_file.hpp"
 #include "sgd/data/load.hpp"
@@ -27,6 +29,78 @@
 
 namespace hogwild::daemon {
 namespace {
+
+/// Reads segments of the training files, whether they are svmlight text, CSV or plain text.
+/// Thread safety: all members may be called concurrently.
+class SegmentSource {
+ public:
+  /// Opens the files in `learn`. `recipe_text` is the recipe with which to read CSV or plain text.
+  static sgd::Result<SegmentSource> open(const LearnOptions& learn,
+                                         const std::string& recipe_text) {
+    SegmentSource source;
+    if (!sgd::parse_data_source(learn.train, learn.from).value().format) return source;
+    auto recipe = sgd::parse_recipe(recipe_text, "the recipe of the run");
+    if (!recipe) return std::unexpected(recipe.error());
+    source.table_ = std::make_shared<const sgd::TableSegmentReader>(learn.train, std::move(*recipe),
+                                                                    learn.recipe_options.csv);
+    return source;
+  }
+
+  /// Passes the rows of `segment` to `sink`. The statistics are empty for svmlight text.
+  sgd::Result<sgd::TableStats> feed(const sgd::TextSegment& segment, sgd::RowSink& sink,
+                                    const sgd::CancelCheck& is_cancelled = {}) const {
+    if (table_) return table_->feed(segment, sink, is_cancelled);
+    if (auto fed = sgd::feed_segment(segment, sink, is_cancelled); !fed)
+      return std::unexpected(fed.error());
+    return sgd::TableStats();
+  }
+
+  /// Returns a sample of the rows of all `segments`, which is the same on all nodes.
+  [[nodiscard]] sgd::Result<sgd::Dataset> sample(
+      const std::vector<sgd::TextSegment>& segments) const {
+    return table_ ? table_->convert_sample() : sgd::sample_segments(segments);
+  }
+
+  /// Returns the recipe of CSV or plain text, or null.
+  [[nodiscard]] const sgd::Recipe* recipe() const { return table_ ? &table_->recipe() : nullptr; }
+
+ private:
+  std::shared_ptr<const sgd::TableSegmentReader> table_;
+};
+
+/// Sets data.recipe for CSV or plain text. Unless a recipe is given, it is fitted on a sample of
+/// all files, so that every node gets the same one without reading them in full.
+sgd::Result<void> prepare_recipe(const LearnOptions& learn, TrainingData& data) {
+  const auto format = sgd::parse_data_source(learn.train, learn.from).value().format;
+  if (!format) return {};
+  if (!learn.recipe_text.empty()) {
+    auto recipe = sgd::parse_recipe(learn.recipe_text, "--recipe");
+    if (!recipe) return std::unexpected(recipe.error());
+    sgd::forget_ranges(*recipe);
+    data.recipe = sgd::format_recipe(*recipe);
+    return sgd::validate_input_format(learn.train, *format, *recipe);
+  }
+  sgd::RecipeOptions options = learn.fitting_options();
+  options.format = *format;
+  sgd::RecipeFitter fitter(options, learn.train);
+  const auto sample = sgd::sample_table(sgd::TableInput(learn.train), {*format, options.csv});
+  if (!sample) return std::unexpected(sample.error());
+  if (auto fitted = fitter.fit(*sample, learn.threads); !fitted) return fitted;
+  data.recipe = sgd::format_recipe(fitter.make_provisional_recipe());
+  for (const std::string& note : sample->chunks.front().file->notes)
+    data.notes.emplace_back(learn.train + ": " + note);
+  std::ranges::move(fitter.notes(), std::back_inserter(data.notes));
+  return {};
+}
+
+/// Returns true if the training rows are CSV with a column of weights.
+bool has_weight_column(const LearnOptions& learn) {
+  const auto recipe = sgd::parse_recipe(learn.recipe_text, {});
+  return std::ranges::count(learn.recipe_options.columns | std::views::values,
+                            sgd::ColumnKind::kWeight) > 0 ||
+         (recipe && std::ranges::count(recipe->columns, sgd::ColumnKind::kWeight,
+                                       &sgd::RecipeColumn::kind) > 0);
+}
 
 // ── The statistics pass ──
 
@@ -38,9 +112,10 @@ struct TextScaling {
 };
 
 /// Estimates the scaling from a fixed sample of the whole text, so all members get the same result.
-sgd::Result<TextScaling> estimate_scaling(const std::vector<sgd::TextSegment>& segments,
+sgd::Result<TextScaling> estimate_scaling(const SegmentSource& source,
+                                          const std::vector<sgd::TextSegment>& segments,
                                           const LearnOptions& learn, SensitiveText& warning) {
-  auto rows = sgd::sample_segments(segments);
+  auto rows = source.sample(segments);
   if (!rows) return std::unexpected(rows.error());
   rows->name = learn.train;
   // Ignore the labels here. The statistics pass checks them, and can report line numbers.
@@ -70,11 +145,15 @@ class StatsCollector : public sgd::RowSink {
   explicit StatsCollector(sgd::LabelKind kind) : kind_(kind) {}
 
   /// Reads `segment`, adds it to the statistics and returns its summary. Fails at the first
-  /// malformed line.
-  sgd::Result<sgd::SegmentSummary> read(const sgd::TextSegment& segment) {
+  /// malformed line. For CSV and plain text, also sets `table_stats`.
+  sgd::Result<sgd::SegmentSummary> read(const SegmentSource& source,
+                                        const sgd::TextSegment& segment,
+                                        sgd::TableStats& table_stats) {
     metadata_.emplace();
     nonzeros_ = 0;
-    if (auto fed = sgd::feed_segment(segment, *this); !fed) return std::unexpected(fed.error());
+    auto fed = source.feed(segment, *this);
+    if (!fed) return std::unexpected(fed.error());
+    table_stats = std::move(*fed);
     const sgd::Dataset label_rows = std::move(*metadata_).finish(segment.file);
     if (!label_rows.label.empty()) {
       if (auto added = add_labels(label_rows, segment); !added)
@@ -224,6 +303,7 @@ std::vector<std::size_t> shuffled_order(std::size_t rows) {
 /// Reads one segment, verifies it against its summary, and converts it to the run's feature order
 /// and scale. Thread-safe.
 struct SegmentReader {
+  SegmentSource source;
   std::vector<sgd::TextSegment> segments;
   std::vector<sgd::SegmentSummary> summaries;
   sgd::TrainingSet layout;  ///< Has no rows; defines feature order, labels and scale.
@@ -239,7 +319,7 @@ struct SegmentReader {
                     "same files, and the files must not change",
                     segment.first));
     sgd::DatasetBuilder builder(spill);
-    if (auto fed = sgd::feed_segment(segment, builder, is_cancelled); !fed)
+    if (auto fed = source.feed(segment, builder, is_cancelled); !fed)
       return std::unexpected(fed.error());
     sgd::Dataset rows = std::move(builder).finish(segment.file, 1);
     if (rows.fingerprint != summaries[index].fingerprint ||
@@ -258,8 +338,10 @@ struct SegmentReader {
 std::expected<void, std::string> validate_split(const LearnOptions& learn,
                                                 const sgd::RunSettings& settings) {
   const auto source = sgd::parse_data_source(learn.train, learn.from);
-  if (!source || source->kind != sgd::DataSource::Kind::kSvmlight)
-    return std::unexpected("the data are not svmlight text");
+  if (!source || (source->kind != sgd::DataSource::Kind::kSvmlight &&
+                  source->kind != sgd::DataSource::Kind::kCsvOrText))
+    return std::unexpected("the data are not in text files");
+  if (source->format && has_weight_column(learn)) return std::unexpected("the rows have weights");
   const std::vector<std::string> files = sgd::list_files(source->path);
   std::error_code ignored;
   for (const std::string& file : files) {
@@ -313,8 +395,12 @@ DataResult<TrainingData> list_text_segments(const LearnOptions& learn,
                     .segments = sgd::split_text_files(sgd::list_files(learn.train))};
   if (data.segments.empty()) return bad_data(sgd::no_rows_error(learn.train));
   if (const auto fits = check_disk_space(learn, 0); !fits) return std::unexpected(fits.error());
+  if (const auto prepared = prepare_recipe(learn, data); !prepared)
+    return bad_data(prepared.error());
   if (learn.test.empty()) return data;
-  const auto test = read_test_data(learn, progress);
+  LearnOptions with_recipe = learn;
+  with_recipe.recipe_text = data.recipe;
+  const auto test = read_test_data(with_recipe, progress);
   if (!test) return std::unexpected(test.error());
   data.test_fingerprint = test->fingerprint;
   data.test_source = test->shared_source;
@@ -324,7 +410,9 @@ DataResult<TrainingData> list_text_segments(const LearnOptions& learn,
 DataResult<TrainingData> run_statistics_pass(TrainingData listed, sgd::StatsAssignment assignment,
                                              const LearnOptions& learn,
                                              sgd::LoadProgress* progress) {
-  auto scaling = estimate_scaling(listed.segments, learn, listed.feature_warning);
+  const auto source = SegmentSource::open(learn, listed.recipe);
+  if (!source) return bad_data(source.error());
+  auto scaling = estimate_scaling(*source, listed.segments, learn, listed.feature_warning);
   if (!scaling) return bad_data(scaling.error());
   std::vector<sgd::TextSegment> assigned;
   for (std::size_t i = assignment.index; i < listed.segments.size(); i += assignment.count) {
@@ -333,11 +421,12 @@ DataResult<TrainingData> run_statistics_pass(TrainingData listed, sgd::StatsAssi
   // Each thread has fixed segments, so that floating-point sums are reproducible.
   std::vector<std::optional<StatsCollector>> collectors(learn.threads);
   std::vector<sgd::Result<sgd::SegmentSummary>> found(assigned.size());
+  std::vector<sgd::TableStats> table_stats(assigned.size());
   std::atomic<bool> has_failed{false};
   sgd::parallel_for(collectors.size(), learn.threads, [&](std::size_t thread) {
     StatsCollector& collector = collectors[thread].emplace(learn.label_kind());
     for (std::size_t i = thread; i < assigned.size() && !has_failed; i += collectors.size()) {
-      found[i] = collector.read(assigned[i]);
+      found[i] = collector.read(*source, assigned[i], table_stats[i]);
       if (!found[i]) has_failed = true;
       progress->bytes += assigned[i].bytes;
       progress->rows += found[i] ? found[i]->rows : 0;
@@ -349,6 +438,20 @@ DataResult<TrainingData> run_statistics_pass(TrainingData listed, sgd::StatsAssi
   for (const auto& segment : found) {
     if (!segment) return bad_data(segment.error());
     summary.rows += summary.segments.emplace_back(*segment).rows;
+  }
+  listed.notes.clear();  // They have been shown.
+  if (const sgd::Recipe* recipe = source->recipe()) {
+    sgd::TableStats all;
+    for (sgd::TableStats& stats : table_stats) all.merge(std::move(stats));
+    const auto valid = learn.recipe_text.empty()
+                           ? sgd::validate_column_kinds(*recipe, all, learn.recipe_options)
+                           : sgd::Result<void>();
+    if (!valid) return bad_data(valid.error());
+    for (const std::string& note : sgd::describe_invalid_values(*recipe, all))
+      listed.notes.emplace_back("in this node's share, " + note);
+    if (all.unlabeled.count > 0)
+      listed.notes.emplace_back(fmt::format(
+          "in this node's share, rows without a label are left out: {}", all.unlabeled.count));
   }
   for (std::size_t i = 1; i < collectors.size(); ++i) collectors[0]->merge(*collectors[i]);
   if (auto done = collectors[0]->summarize(*scaling, summary); !done) return bad_data(done.error());
@@ -381,7 +484,10 @@ DataResult<TrainingData> open_text_segments(const TrainingData& listed, const Le
   const std::uint64_t share_bytes = 8 * (constants.rows + nonzeros) / members;
   if (const auto fits = check_disk_space(learn, share_bytes); !fits)
     return std::unexpected(fits.error());
-  SegmentReader reader{.segments = listed.segments,
+  const auto source = SegmentSource::open(learn, learn.recipe_text);
+  if (!source) return bad_data(source.error());
+  SegmentReader reader{.source = *source,
+                       .segments = listed.segments,
                        .summaries = constants.segments,
                        .layout = make_empty_set(constants),
                        .standardization = make_standardization(constants),

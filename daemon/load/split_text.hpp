@@ -12,9 +12,11 @@
 #include "sgd/data/formats/svmlight_files.hpp"
 #include "sgd/job/data_summary.hpp"
 
-// With --split on svmlight text, no node reads all the data. Loading has three steps:
+// With --split on svmlight text, CSV or plain text, no node reads all the data. Loading has three
+// steps:
 //
-// 1. Each node lists the segments (byte ranges) of the files.
+// 1. Each node lists the segments (byte ranges) of the files. For CSV and plain text, it also fits
+//    the recipe on a sample, which is the same on all nodes.
 // 2. In a statistics pass before the run, each of the first nodes reads some of the segments. It
 //    counts rows, labels and features, but keeps no rows. The summaries are merged into the
 //    constants of the run.
@@ -25,7 +27,7 @@ namespace hogwild::daemon {
 
 /// Checks that the training files can be divided into byte ranges (segments) that nodes read
 /// separately, as --split does. The error says why they cannot, for example because they are not
-/// svmlight text or an option needs all rows.
+/// text files or an option needs all rows.
 [[nodiscard]] std::expected<void, std::string> validate_split(const LearnOptions& learn,
                                                               const sgd::RunSettings& settings);
 

@@ -20,6 +20,7 @@
 #include "daemon/os/messages.hpp"
 #include "sgd/data/data_source.hpp"
 #include "sgd/data/features/recipe.hpp"
+#include "sgd/data/features/recipe_fitter.hpp"
 #include "sgd/data/formats/cache_file.hpp"
 #include "sgd/data/load.hpp"
 #include "sgd/job/data_summary.hpp"
@@ -44,7 +45,12 @@ struct OpenedSource {
   sgd::LoadOptions options;
 
   [[nodiscard]] std::unexpected<DataFailure> failure(const sgd::DataError& error) const {
-    return data_failure(kBadData, sgd::explain_error(error, source));
+    std::string message = sgd::explain_error(error, source);
+    if (error.cause == sgd::DataError::Cause::kNoFeatures) {
+      // The notes say why each column of a table was ignored.
+      for (const std::string& note : options.recipe_context->notes) message += "; " + note;
+    }
+    return data_failure(kBadData, message);
   }
 };
 
@@ -58,7 +64,8 @@ DataResult<OpenedSource> open_data(const LearnOptions& learn, sgd::DataSplit spl
   const auto source =
       sgd::parse_data_source(is_train ? learn.train : learn.test, learn.from, split);
   if (!source) return data_failure(kUsage, source.error());
-  recipe_context.needs_labels = true;
+  recipe_context.options = learn.fitting_options();
+  recipe_context.use = is_train ? sgd::TableUse::kTrain : sgd::TableUse::kTest;
   if (!recipe_context.recipe && !learn.recipe_text.empty()) {
     auto recipe = sgd::parse_recipe(learn.recipe_text, "the recipe of the training data");
     if (!recipe) return bad_data(recipe.error());
@@ -81,17 +88,6 @@ DataResult<sgd::Dataset> read_test_with_recipe(const LearnOptions& learn,
   if (!test) return std::unexpected(test.error());
   auto rows = sgd::load_data(test->source, learn.threads, test->options);
   if (!rows) return test->failure(rows.error());
-  // Check this here, because later stages know only the numbers of the classes, not their names.
-  if (test->source.kind == sgd::DataSource::Kind::kCsvOrText &&
-      recipe_context.recipe->classes.size() == 2) {
-    const auto row =
-        static_cast<std::uint64_t>(std::ranges::find(rows->label, 3.0F) - rows->label.begin());
-    if (row < rows->row_count()) {
-      return bad_data({learn.test, rows->lines.line_number(row), 1,
-                       fmt::format("a third class; expected {}, the classes of the training data",
-                                   fmt::join(recipe_context.recipe->classes, " or "))});
-    }
-  }
   return std::move(*rows);
 }
 
@@ -171,6 +167,13 @@ DataResult<void> add_fetched_test(const std::string& path, const sgd::RunConstan
   return {};
 }
 
+/// Returns the name of the feature with `index` in quotes, or its one-based id if it has no name.
+std::string format_feature(const sgd::TrainingSet& train, std::uint32_t index) {
+  const std::vector<std::string_view> names = sgd::split_names(train.names);
+  if (index < names.size() && !names[index].empty()) return sgd::quote_value(names[index]);
+  return std::to_string(train.feature_index.to_feature(index) + 1);
+}
+
 /// Returns the standardization to apply to `data`, and sets data.feature_warning if needed.
 sgd::Standardization plan_standardization(const sgd::RunSettings& settings, TrainingData& data) {
   const sgd::TrainingSet& train = *data.train;
@@ -180,7 +183,7 @@ sgd::Standardization plan_standardization(const sgd::RunSettings& settings, Trai
       data.feature_warning = fmt::format(
           "one value of feature {} dwarfs all its others, so the feature hardly counts; correct or "
           "remove that value",
-          train.feature_index.to_feature(*feature) + 1);
+          format_feature(train, *feature));
     }
     return standardization;
   }
@@ -189,7 +192,7 @@ sgd::Standardization plan_standardization(const sgd::RunSettings& settings, Trai
         "feature {}{} is far from zero or on a different scale than the rest, so the model may be "
         "poor; "
         "centre and scale it yourself, since {}",
-        train.feature_index.to_feature(standardization.ill_scaled.front()) + 1,
+        format_feature(train, standardization.ill_scaled.front()),
         count > 1 ? fmt::format(" (and {} more)", count - 1) : "",
         settings.l1 > 0 ? "--l1 applies the same penalty to all weights"
                         : "with --shard, no node sees the other nodes' rows");
@@ -261,12 +264,10 @@ DataResult<sgd::Dataset> read_test_data(const LearnOptions& learn, sgd::LoadProg
 }
 
 DataResult<InputData> read_input_data(const LearnOptions& learn, sgd::LoadProgress* progress) {
-  sgd::RecipeContext recipe_context{.options = learn.recipe_options};
-  recipe_context.options->needs_labels = true;
-  recipe_context.options->is_regression = sgd::is_regression(learn.loss);
+  sgd::RecipeContext recipe_context;
   const auto train = open_data(learn, sgd::DataSplit::kTrain, progress, recipe_context);
   if (!train) return std::unexpected(train.error());
-  InputData input{.recipe = learn.recipe_text};
+  InputData input;
   if (const auto fraction = learn.holdout_fraction()) {
     auto splits = sgd::load_with_holdout(train->source, *fraction, learn.threads, train->options);
     if (!splits) return train->failure(splits.error());
@@ -277,13 +278,12 @@ DataResult<InputData> read_input_data(const LearnOptions& learn, sgd::LoadProgre
     input.train = std::move(*set);
   }
   if (!input.test && !learn.test.empty()) {
-    recipe_context.options.reset();  // The recipe is never fitted to test data.
     auto test = read_test_with_recipe(learn, progress, recipe_context);
     if (!test) return std::unexpected(test.error());
     input.test = std::move(*test);
   }
-  if (input.recipe.empty() && recipe_context.recipe)
-    input.recipe = sgd::format_recipe(*recipe_context.recipe);
+  if (learn.is_shard && recipe_context.recipe) sgd::forget_ranges(*recipe_context.recipe);
+  if (recipe_context.recipe) input.recipe = sgd::format_recipe(*recipe_context.recipe);
   input.notes.assign(recipe_context.notes.begin(), recipe_context.notes.end());
   return input;
 }

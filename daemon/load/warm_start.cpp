@@ -268,11 +268,22 @@ void import_training_state(const sgd::TrainingState& state, const OutputMap& map
 std::string_view find_conflicting_option(const std::string& text, const LearnOptions& learn) {
   const auto recipe = sgd::parse_recipe(text, "recipe");
   if (!recipe) return {};  // The error is reported when the rows are read.
-  if (!learn.recipe_text.empty()) return learn.recipe_text == text ? "" : "--recipe";
+  if (!learn.recipe_text.empty())
+    return sgd::strip_observations(learn.recipe_text) == sgd::strip_observations(text) ? ""
+                                                                                       : "--recipe";
   const sgd::RecipeOptions& recipe_options = learn.recipe_options;
   const sgd::RecipeOptions unset;
-  if (!recipe_options.label_column.empty() && recipe_options.label_column != recipe->label_column)
+  const bool is_last =
+      recipe_options.label_column == "last" && recipe->label_position == recipe->columns.size();
+  if (!recipe_options.label_column.empty() && recipe_options.label_column != recipe->label_column &&
+      !is_last)
     return "--label";
+  for (const std::string& cross : recipe_options.crosses) {
+    const auto is_it = [&](auto pair) {
+      return cross == recipe->columns[pair.first].name + ':' + recipe->columns[pair.second].name;
+    };
+    if (std::ranges::none_of(recipe->crosses, is_it)) return "--cross";
+  }
   if (recipe_options.hash_bits != unset.hash_bits && recipe_options.hash_bits != recipe->hash_bits)
     return "--hash";
   if (recipe_options.ngrams != unset.ngrams && recipe_options.ngrams != recipe->ngrams)
@@ -313,7 +324,7 @@ DataResult<std::shared_ptr<const WarmStartModel>> load_warm_start_model(LearnOpt
           kUsage, path,
           fmt::format("it was trained with another {0}; omit {0} to use the model's", option));
     }
-    learn.recipe_text = model->recipe;
+    if (learn.recipe_text.empty()) learn.recipe_text = model->recipe;
   }
   if (learn.schema.labels.empty()) {
     learn.schema.labels = model->labels;
@@ -363,7 +374,8 @@ DataResult<void> prepare_warm_start(const WarmStartModel& initial, const sgd::Ru
     }
   });
   for (std::size_t c = 0; c < outputs && !model.intercept.empty(); ++c) {
-    weights.bias[c] += map.sign * model.intercept[map.source[c]];
+    weights.bias[c] +=
+        map.sign * model.intercept[map.source[c]] - sgd::parse_label_offset(data.recipe);
   }
 
   if (is_worse_than_baseline(weights, rule, data.train->rows)) {

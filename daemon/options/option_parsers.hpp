@@ -50,6 +50,8 @@ inline constexpr std::array kEnumNames<sgd::InputFormat> = sgd::kInputFormatName
 template <>
 inline constexpr std::array kEnumNames<sgd::TermWeight> = sgd::kTermWeightNames;
 template <>
+inline constexpr std::array kEnumNames<sgd::Quoting> = sgd::kQuotingNames;
+template <>
 inline constexpr std::array kEnumNames<sgd::ColumnKind> = sgd::kColumnKindNames;
 
 /// Converts a value to the unit of ValueRange: the number itself, or seconds for a duration.
@@ -379,8 +381,9 @@ inline ParseResult<std::pair<std::string, sgd::ColumnKind>> parse_column_kind(
 /// Returns the target of --columns. A name may contain commas: only a comma after `=KIND` ends a
 /// value.
 constexpr OptionTarget columns_target() {
-  OptionTarget target = hidden_target<parse_column_kind, &Options::learn, &LearnOptions::raw,
-                                      &sgd::RecipeOptions::columns>();
+  OptionTarget target =
+      hidden_target<parse_column_kind, &Options::learn, &LearnOptions::recipe_options,
+                    &sgd::RecipeOptions::columns>();
   target.is_whole_value = [](std::string_view text) {
     return text.contains('=') &&
            std::ranges::count(sgd::kColumnKindNames, text.substr(text.rfind('=') + 1)) > 0;
@@ -393,6 +396,17 @@ inline ParseResult<char> parse_delimiter(const OptionSpec&, std::string_view tex
   if (text == "tab") return '\t';
   if (text.size() == 1 && text[0] >= ' ' && text[0] < 0x7f && text[0] != '"') return text[0];
   return std::unexpected("expected one character such as ; or |, or tab");
+}
+
+/// Parses --decimal: a point or a comma.
+inline ParseResult<char> parse_decimal_separator(const OptionSpec&, std::string_view text) {
+  if (text == "." || text == ",") return text[0];
+  return std::unexpected("expected . or ,");
+}
+
+/// Validates one value of --cross. The names are looked up when the header has been read.
+inline ParseResult<std::string> parse_cross(const OptionSpec&, std::string_view text) {
+  return accept_if(text.contains(':'), text, "two column names, such as carat:color");
 }
 
 /// Validates --reason: one line of at most 200 bytes of UTF-8.

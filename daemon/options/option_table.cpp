@@ -46,17 +46,20 @@ constexpr OptionSpec kOptions[] = {
      parsed_target<parse_test_data, &Options::learn, &LearnOptions::test>()},
     {"from", "FORMAT", kRecipeFitting | kPredictCommand,
      {}, "csv for .csv and .tsv files, otherwise svmlight",
-     "Input format. csv: a table with a header row. text: one LABEL<TAB>TEXT or TEXT per line. Not "
+     "Input format. csv: a table. text: one LABEL<TAB>TEXT or TEXT per line. Not "
      "needed for cache files.",
      member_target<&Options::learn, &LearnOptions::from>()},
     {"label", "COLUMN", kRecipeFitting | kPredictCommand,
      {}, "from the model or recipe, otherwise label",
-     "CSV column to predict. It may contain numbers or class names.",
+     "CSV column to predict: its name, or last. It may contain numbers or class names.",
      hidden_target<parse_value<std::string>, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::label_column>()},
     {"columns", "NAME=KIND,...", kRecipeFitting, {}, "inferred from the values",
      "Set the type of CSV columns: numeric, date, categorical, text, ignored, or weight (the "
      "sample weight of each row). A name may contain commas.",
-     hidden_target<parse_column_kind, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::columns>()},
+     columns_target()},
+    {"cross", "A:B", kRecipeFitting, {}, "none",
+     "Add the product of two CSV columns as features. Each may hold numbers or categories.",
+     hidden_target<parse_cross, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::crosses>()},
     {"fit", kOutputFileValue, kDataConvertCommand, {}, "not written",
      "Save the fitted recipe, which maps columns and words to features. Pass it to --recipe for "
      "test data and new data.",
@@ -77,9 +80,20 @@ constexpr OptionSpec kOptions[] = {
      "present. Each text is then normalized to unit length.",
      {set_option<parse_value<sgd::TermWeight>, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::weight>,
       sgd::kTermWeightNames}},
-    {"delimiter", "C", kRecipeFitting, {}, "detected from the first line: , or ; or | or tab",
+    {"delimiter", "C", kRecipeFitting | kPredictCommand, {}, "detected per file: , or ; or | or tab",
      "CSV field delimiter: a single character, or tab.",
-     hidden_target<parse_delimiter, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::delimiter>()},
+     hidden_target<parse_delimiter, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::csv, &sgd::CsvOptions::delimiter>()},
+    {"decimal", "C", kRecipeFitting | kPredictCommand, {}, "detected per file",
+     "Decimal separator of CSV numbers: . or ,",
+     hidden_target<parse_decimal_separator, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::csv, &sgd::CsvOptions::decimal_separator>()},
+    {"quoting", "STYLE", kRecipeFitting | kPredictCommand, {}, "detected per file",
+     "Meaning of quotes in CSV. standard: they enclose fields, and \"\" is a quote. backslash: \\\" is "
+     "a quote too. none: they are text.",
+     {set_option<parse_value<sgd::Quoting>, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::csv, &sgd::CsvOptions::quoting>,
+      sgd::kQuotingNames}},
+    {"header", {}, kRecipeFitting | kPredictCommand, {}, "as in the training data, otherwise on",
+     "The first line of a CSV file names the columns. With --header=false they are named 1, 2, ...",
+     hidden_target<parse_value<bool>, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::csv, &sgd::CsvOptions::has_header>()},
     // Learning.
     {"loss", "LOSS", kLearning, "hinge", {},
      "Loss function. hinge: linear SVM. squared-hinge: linear SVM, more sensitive to outliers. "
@@ -121,7 +135,7 @@ constexpr OptionSpec kOptions[] = {
      "or to get models of equal size. A larger feature id is an error.",
      member_target<&Options::learn, &LearnOptions::schema, &sgd::DeclaredSchema::features>(),
      ValueRange{1, sgd::DeclaredSchema::kMaxFeatures}},
-    {"labels", "A,B[,...]", kLearning, {}, "from the training data",
+    {"labels", "A,B[,...]", kLearning | kDataConvertCommand, {}, "from the training data",
      "Allowed labels. Set them if later data may have labels that the training data does not. Any "
      "other label is an error.",
      {set_labels}},

@@ -204,7 +204,7 @@ void validate_recipe(const Options& options, const std::string& data, UsageError
   // For an unsupported file format, the loader gives a more helpful error.
   const std::string prefix = sgd::read_file_prefix(sgd::list_files(data).front(), 512);
   if (!sgd::describe_unsupported_format(prefix).empty()) return;
-  for (const auto* name : {"fit", "hash", "ngrams", "weight", "label", "columns", "delimiter"}) {
+  for (const auto* name : {"fit", "hash", "ngrams", "weight", "label", "columns", "cross"}) {
     // A variable may be meant for an earlier command, such as the one that converted this data.
     const std::string source = options.option_source(name);
     errors.add_if(!source.empty() && source != environment_variable_name(name), "{}: {}", source,
@@ -390,7 +390,7 @@ std::expected<Options, std::string> parse_command(const CommandSpec& command,
                   option.help.substr(0, option.help.find_first_of(":;.")));
   }
   // The checks below would mistake a URL for a missing file, or print it.
-  if (std::ranges::any_of(given, has_remote_data)) return usage_error(errors, command.name);
+  if (std::ranges::any_of(raw_options, has_remote_data)) return usage_error(errors, command.name);
   validate_files(raw_options, command.command, errors);
   apply_dependent_defaults(options);
   validate_combinations(options, errors);

@@ -90,6 +90,14 @@ struct LearnOptions {
   std::string train;  ///< The source of the training data; empty if not given.
   /// The source of the test data, or a percentage of the training rows (`10%`); may be empty.
   std::string test;
+  /// Returns `recipe_options`, completed for training and test rows with this loss and intercept.
+  [[nodiscard]] sgd::RecipeOptions fitting_options() const {
+    sgd::RecipeOptions options = recipe_options;
+    options.needs_labels = true;
+    options.is_regression = sgd::is_regression(loss);
+    options.has_intercept = bias;
+    return options;
+  }
   /// Returns how labels are interpreted: as numbers for a regression loss, otherwise as classes.
   [[nodiscard]] sgd::LabelKind label_kind() const {
     return sgd::is_regression(loss) ? sgd::LabelKind::kRegression : sgd::LabelKind::kClasses;
@@ -124,6 +132,8 @@ struct LearnOptions {
   /// The serialized conversion of CSV or text to features, once it has been loaded from `recipe` or
   /// from the `init` model.
   std::string recipe_text{};
+  /// True if `train` is only this node's shard of the training data. It is set when loading starts.
+  bool is_shard = false;
   bool exits_with_parent = false;  ///< True to exit when the parent process exits.
   unsigned threads = 0;  ///< The maximum number of worker threads; at least 1 after parsing.
   Pinning pin = Pinning::kAuto;

@@ -33,7 +33,7 @@ namespace hogwild::sgd {
 /// Describes why a data or model file could not be loaded, and where in the file the problem is.
 struct DataError {
   /// Identifies the errors that callers treat specially, so that they need not inspect `reason`.
-  enum class Cause { kOther, kMissingLabel, kSvmlightSyntax };
+  enum class Cause { kOther, kMissingLabel, kSvmlightSyntax, kNoFeatures };
 
   std::string file{};
   std::uint64_t line = 0;    ///< 1-based; 0 if the error concerns the whole file

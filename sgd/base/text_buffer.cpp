@@ -59,6 +59,14 @@ std::string quote_value(std::string_view text, bool escape_non_ascii, std::size_
   return quoted + (at < text.size() ? "…\"" : "\"");
 }
 
+std::uint64_t count_newlines(std::string_view text) {
+  // memchr is several times as fast as std::count for lines of usual length.
+  std::uint64_t count = 0;
+  for (auto at = text.find('\n'); at != std::string_view::npos; at = text.find('\n', at + 1))
+    ++count;
+  return count;
+}
+
 DataError error_at_offset(std::string file, std::string_view text, std::size_t offset,
                           std::string reason) {
   const std::string_view before = text.substr(0, offset);

@@ -59,6 +59,9 @@ class TextBuffer {
   return line.substr(0, line.size() - (line.ends_with('\r') ? 1 : 0));
 }
 
+/// Returns the number of LF characters in `text`.
+[[nodiscard]] std::uint64_t count_newlines(std::string_view text);
+
 /// Returns `text` in double quotes for an error message, truncated between characters to at most
 /// `max_length` bytes. Control characters and invalid UTF-8 are escaped as \xNN, and so are all
 /// bytes above 127 if `escape_non_ascii` is set.

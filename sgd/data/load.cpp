@@ -7,10 +7,7 @@
 #include <filesystem>
 #include <set>
 
-#include "sgd/base/strings.hpp"
 #include "sgd/data/dataset/dataset_builder.hpp"
-#include "sgd/data/features/csv_reader.hpp"
-#include "sgd/data/features/recipe.hpp"
 #include "sgd/data/formats/cache_file.hpp"
 #include "sgd/data/formats/csr_file.hpp"
 #include "sgd/data/formats/rcv1.hpp"
@@ -24,42 +21,19 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Returns true if the first record of `table` has at least two column names of the table `first`,
-/// but differs from its header. A file without any header is fine: it may be a piece of a split
-/// file.
-bool has_different_header(std::string_view table, std::string_view first) {
-  const auto read_header_names = [](std::string_view text) {
-    TableRecord header;
-    if (!CsvReader(text, {}, detect_delimiter(text)).next(header)) header.fields.clear();
-    for (std::string& name : header.fields) name = std::string(trim(name));
-    while (!header.fields.empty() && header.fields.back().empty()) header.fields.pop_back();
-    return header.fields;
-  };
-  const std::vector<std::string> actual = read_header_names(table);
-  const std::vector<std::string> expected = read_header_names(first);
-  const auto is_name = [&](const std::string& field) {
-    return !field.empty() && !parse_formatted_number(field) &&
-           std::ranges::count(expected, to_lower(field), to_lower) > 0;
-  };
-  return actual != expected && std::ranges::count_if(actual, is_name) >= 2;
-}
-
 /// Dispatches a DataSource to the reader of its format, and then finishes the builder that it fed.
 class SourceLoader {
  public:
   SourceLoader(const DataSource& source, unsigned threads, const LoadOptions& options)
       : source_(source), threads_(threads), options_(options) {}
 
-  /// Passes all rows to `sink`. For CSV and text, `wants_names` also collects the feature names,
-  /// which takes another pass over the input.
-  Result<void> feed(RowSink& sink, bool wants_names) {
+  /// Passes all rows to a sink from `make_sink`. `table` applies only to CSV and text.
+  Result<void> feed(const SinkFactory& make_sink, TableFeedOptions table = {}) {
     using enum DataSource::Kind;
     if (source_.kind == kSvmlight || source_.kind == kCsvOrText) note_subdirectory();
+    if (source_.kind == kCsvOrText) return feed_csv_or_text(make_sink, std::move(table));
+    RowSink& sink = make_sink();
     if (source_.kind == kSvmlight) return feed_svmlight(sink);
-    if (source_.kind == kCsvOrText) {
-      const Result<void> fed = feed_table_files(sink, wants_names);
-      return fed ? fed : std::unexpected(locate_error(files_, fed.error()));
-    }
     if (source_.kind == kCsr) return feed_csr_file(source_.path, threads_, options_.progress, sink);
     if (source_.kind == kLyrl2004)
       return feed_lyrl2004(source_.path, source_.split, source_.topic, threads_, options_.progress,
@@ -84,7 +58,7 @@ class SourceLoader {
     auto set =
         std::move(builder).finish(source_.name(), threads_, options_.file, options_.progress);
     if (!set) return std::unexpected(locate_error(files_, set.error()));
-    if (!names_.empty()) set->names = join_names(names_, set->feature_index.features());
+    if (names_) set->names = names_->join(set->feature_index.features());
     return set;
   }
 
@@ -112,61 +86,24 @@ class SourceLoader {
     return {};
   }
 
-  /// Reads all files of the source and concatenates them.
-  Result<TextBuffer> read_table_files() {
-    TextBuffer all;
-    std::uint64_t lines = 0;
-    const std::vector<std::string> names = list_files(source_.path);
-    for (const std::string& name : names) {
-      auto text = read_decompressed(name);
-      if (!text || names.size() == 1) return text;
-      if (source_.format == InputFormat::kCsv && has_different_header(text->view(), all.view())) {
-        return file_error(name, "its columns differ from those of " + names.front() +
-                                    "; expected the same ones, in the same order");
-      }
-      if (text->size() > 0 && !text->view().ends_with('\n')) text->append("\n");
-      files_.push_back({name, lines});
-      lines += static_cast<std::uint64_t>(std::ranges::count(text->view(), '\n'));
-      all.append(text->view());
-    }
-    return all;
-  }
-
-  Result<void> feed_table_files(RowSink& sink, bool wants_names) {
-    RecipeContext* const context = options_.recipe_context;
-    const std::string& path = source_.path;
-    const std::string format = enum_name(kInputFormatNames, *source_.format);
-    if (context == nullptr || (!context->recipe && !context->options)) {
-      return file_error(
-          path, "the data is " + format +
-                    ", and the training data was not; expected svmlight text, or --recipe with the "
-                    "recipe that made the training data");
-    }
-    if (context->recipe && context->recipe->format != *source_.format) {
-      return file_error(
-          path, fmt::format("read as {0}, and the recipe is for {1}; expected --from {1}", format,
-                            enum_name(kInputFormatNames, context->recipe->format)));
-    }
-    auto text = read_table_files();
-    if (!text) return std::unexpected(text.error());
-    if (!context->recipe) {
-      context->options->format = *source_.format;
-      auto fitted = fit_recipe(*context->options, *text, path, context->notes);
-      if (!fitted) return std::unexpected(fitted.error());
-      context->recipe = std::move(*fitted);
-    }
-    const Result<void> fed = feed_table(*context->recipe, *text, path, threads_, sink,
-                                        context->needs_labels ? &context->notes : nullptr);
-    if (fed && wants_names) names_ = name_features(*context->recipe, *text);
-    if (fed && context->text) context->text = std::move(*text);
-    return fed;
+  Result<void> feed_csv_or_text(const SinkFactory& make_sink, TableFeedOptions table) {
+    table.threads = threads_;
+    table.progress = options_.progress;
+    table.create_file = options_.spill.create_file;
+    RecipeContext no_recipe{.use = TableUse::kTest};
+    RecipeContext& context = options_.recipe_context ? *options_.recipe_context : no_recipe;
+    auto fed = feed_table(source_.path, *source_.format, context, table, make_sink);
+    if (!fed) return std::unexpected(fed.error());
+    files_ = std::move(fed->files);
+    names_ = std::move(fed->names);
+    return {};
   }
 
   const DataSource& source_;
   unsigned threads_;
   const LoadOptions& options_;
   std::vector<SourceFile> files_;  ///< the text files that were read, to locate errors
-  FeatureNames names_;
+  std::optional<FeatureNames> names_;
 };
 
 }  // namespace
@@ -174,11 +111,14 @@ class SourceLoader {
 std::uint64_t estimate_row_bytes(const DataSource& source, std::uint64_t memory_bytes) {
   constexpr std::uint64_t kMaxSampleBytes = std::uint64_t{1} << 23U;
   constexpr std::uint64_t kMaxExpansion = 16;  // bytes of rows per byte of input
-  if (source.kind != DataSource::Kind::kSvmlight || source.path == "-") return 0;
+  const bool is_table = source.kind == DataSource::Kind::kCsvOrText;
+  if ((source.kind != DataSource::Kind::kSvmlight && !is_table) || source.path == "-") return 0;
   std::uint64_t bytes = 0;
   const std::vector<std::string> files = list_files(source.path);
   for (const std::string& file : files) bytes += regular_file_size(file);
   if (bytes == 0 || bytes < memory_bytes / kMaxExpansion) return 0;
+  // A field or a word takes about as many bytes as its entry, but nothing is known before fitting.
+  if (is_table) return bytes;
   LoadProgress read;
   LineReader reader(files.front(), &read);
   std::uint64_t row_bytes = 0;
@@ -208,9 +148,11 @@ Result<Dataset> load_data(const DataSource& source, unsigned threads, const Load
     return dataset;
   }
   SourceLoader loader(source, threads, options);
-  DatasetBuilder builder(options.spill, options.has_entries);
-  if (const auto fed = loader.feed(builder, false); !fed) return std::unexpected(fed.error());
-  Dataset dataset = loader.finish(builder);
+  std::optional<DatasetBuilder> builder;
+  const auto fed = loader.feed(
+      [&]() -> RowSink& { return builder.emplace(options.spill, options.has_entries); });
+  if (!fed) return std::unexpected(fed.error());
+  Dataset dataset = loader.finish(*builder);
   if (source.kind == DataSource::Kind::kSynthetic) dataset.shared_source = source.name();
   return dataset;
 }
@@ -232,9 +174,11 @@ Result<TrainingSet> load_training(const DataSource& source, unsigned threads,
     return set;
   }
   SourceLoader loader(source, threads, options);
-  TrainingSetBuilder builder(options.kind, options.spill);
-  if (const auto fed = loader.feed(builder, true); !fed) return std::unexpected(fed.error());
-  auto set = loader.finish(builder);
+  std::optional<TrainingSetBuilder> builder;
+  const auto make_sink = [&]() -> RowSink& { return builder.emplace(options.kind, options.spill); };
+  if (const auto fed = loader.feed(make_sink, {.finds_names = true}); !fed)
+    return std::unexpected(fed.error());
+  auto set = loader.finish(*builder);
   if (set && source.kind == DataSource::Kind::kSynthetic) set->shared_source = source.name();
   return set;
 }
@@ -250,20 +194,26 @@ Result<std::pair<TrainingSet, Dataset>> load_with_holdout(const DataSource& sour
     return spill;
   };
   SourceLoader loader(source, threads, options);
-  TrainingSetBuilder train(options.kind, scaled_policy(1 - test_fraction));
-  DatasetBuilder test(scaled_policy(test_fraction));
-  TrainTestSplitter splitter(test_fraction, train, test);
-  if (const auto fed = loader.feed(splitter, true); !fed) return std::unexpected(fed.error());
-  if (splitter.train_rows() == 0 || splitter.test_rows() == 0) {
+  std::optional<TrainingSetBuilder> train;
+  std::optional<DatasetBuilder> test;
+  std::optional<TrainTestSplitter> splitter;
+  const auto make_sink = [&]() -> RowSink& {
+    return splitter.emplace(test_fraction,
+                            train.emplace(options.kind, scaled_policy(1 - test_fraction)),
+                            test.emplace(scaled_policy(test_fraction)));
+  };
+  const auto fed = loader.feed(make_sink, {.finds_names = true, .hashes_records = true});
+  if (!fed) return std::unexpected(fed.error());
+  if (splitter->train_rows() == 0 || splitter->test_rows() == 0) {
     return file_error(
         source.name(),
         fmt::format(
             "{} of {} rows would be held out; use more rows, a different fraction, or --test DATA",
-            splitter.test_rows(), splitter.train_rows() + splitter.test_rows()));
+            splitter->test_rows(), splitter->train_rows() + splitter->test_rows()));
   }
-  auto set = loader.finish(train);
+  auto set = loader.finish(*train);
   if (!set) return std::unexpected(set.error());
-  Dataset held_out = loader.finish(test);
+  Dataset held_out = loader.finish(*test);
   // All rows of a rare class may have been held out, but the model still needs an output for it.
   std::set<float> labels =
       set->labels.is_regression() ? std::set<float>() : distinct_labels(held_out);

@@ -32,20 +32,10 @@
 #include "sgd/data/data_source.hpp"
 #include "sgd/data/dataset/dataset.hpp"
 #include "sgd/data/dataset/spill.hpp"
-#include "sgd/data/features/recipe.hpp"
+#include "sgd/data/features/table_loader.hpp"
 #include "sgd/data/training/training_rows.hpp"
 
 namespace hogwild::sgd {
-
-/// The state for converting CSV or text files into rows. Use one context for all data of a model,
-/// and load the training data first, so that the test data is converted by the same Recipe.
-struct RecipeContext {
-  std::optional<Recipe> recipe{};          ///< if unset, it is fitted on the first input
-  std::optional<RecipeOptions> options{};  ///< how to fit it; nullopt forbids fitting
-  bool needs_labels = false;               ///< if true, unlabeled rows are skipped
-  std::vector<std::string> notes{};        ///< output: notes for the user, one line each
-  std::optional<TextBuffer> text{};        ///< output: if engaged, it receives the input text
-};
 
 /// The options of load_data(), load_training() and load_with_holdout().
 struct LoadOptions {
@@ -63,7 +53,8 @@ struct LoadOptions {
 
 /// Estimates the in-memory size in bytes of the rows of an svmlight source, by parsing the first
 /// 8 MiB of text, which takes milliseconds. Returns 0 if the rows certainly fit in `memory_bytes`,
-/// or if no estimate is possible, as for other formats and standard input.
+/// or if no estimate is possible, as for binary formats and standard input. For CSV and text, the
+/// estimate is the size of the files.
 [[nodiscard]] std::uint64_t estimate_row_bytes(const DataSource& source,
                                                std::uint64_t memory_bytes);
 

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "sgd/base/parallel.hpp"
+#include "sgd/data/features/feature_names.hpp"
 #include "sgd/data/features/recipe.hpp"
 
 namespace hogwild::daemon {
@@ -44,6 +45,27 @@ sgd::TrainingState export_training_state(const sgd::Weights& weights, const sgd:
     }
   }
   return state;
+}
+
+/// Returns the recipe of `model` with the run's features that got no weight, so that prediction can
+/// tell them from unknown categories.
+std::string list_unweighted_features(const sgd::LinearModel& model,
+                                     const sgd::RunConstants& constants) {
+  auto recipe = sgd::parse_recipe(model.recipe, "recipe");
+  if (!recipe || std::ranges::count(recipe->columns, sgd::ColumnKind::kCategorical,
+                                    &sgd::RecipeColumn::kind) == 0) {
+    return model.recipe;
+  }
+  std::vector<std::uint32_t>& features = recipe->unweighted_features;
+  features.insert(features.end(), constants.feature_ids.begin(), constants.feature_ids.end());
+  std::vector<bool> is_weighted(model.feature_count);
+  for (const std::uint32_t feature : model.feature) is_weighted[feature] = true;
+  std::erase_if(features, [&](std::uint32_t feature) {
+    return feature < is_weighted.size() && is_weighted[feature];
+  });
+  std::ranges::sort(features);
+  features.erase(std::ranges::unique(features).begin(), features.end());
+  return sgd::format_recipe(*recipe);
 }
 
 }  // namespace
@@ -103,6 +125,12 @@ sgd::LinearModel to_linear_model(const sgd::Weights& weights, const sgd::RunSpec
   sgd::parallel_for_ranges_ordered(kChunks, 1, threads, add_chunk).value();
   model.sigmoids = sigmoids;
   model.recipe = spec.recipe;
+  if (!model.recipe.empty()) model.recipe = list_unweighted_features(model, constants);
+  if (const double offset = sgd::parse_label_offset(spec.recipe);
+      offset != 0.0 && model.is_regression()) {
+    model.intercept.resize(1);
+    model.intercept[0] += offset;
+  }
   model.rows = spec.rows_learned();
   if (spec.settings.keeps_state) model.state = export_training_state(weights, spec, features);
   return model;
@@ -114,6 +142,8 @@ sgd::FeatureInfo make_feature_info(const sgd::LinearModel& model, const sgd::Run
   sgd::FeatureInfo info{.classes = recipe->classes};
   if (spec.feature_names.empty()) return info;
   info.columns = recipe->columns;
+  for (std::size_t i = 0; i < recipe->crosses.size(); ++i)
+    info.columns.push_back({recipe->cross_name(i)});
   const sgd::RunConstants& constants = spec.constants;
   const auto order = sgd::FeatureIndex::from_features(constants.feature_ids);
   const std::vector<std::string_view> names = sgd::split_names(spec.feature_names);

@@ -115,7 +115,7 @@ std::expected<void, std::string> validate_run_spec(const RunSpec& spec) {
 }
 
 bool is_consistent(const RunSpec& spec) {
-  return spec.id != 0 && spec.settings.recipe == hash_text(spec.recipe) &&
+  return spec.id != 0 && spec.settings.recipe == hash_text(strip_observations(spec.recipe)) &&
          spec.constants.labels.is_regression() == is_regression(spec.settings.loss) &&
          validate_run_spec(spec).has_value();
 }

@@ -73,16 +73,27 @@ class EffectMatrix {
       }
       for (const Eigen::Index i : features) effects_.row(i) -= sum / std::max(1.0, rows);
     }
-    effects_.colwise() *= Eigen::ArrayXd::Map(info.spread.data(), effects_.rows());
+    variances_ = (effects_.colwise() * Eigen::ArrayXd::Map(info.spread.data(), effects_.rows()))
+                     .square()
+                     .rowwise()
+                     .sum();
+    effects_.colwise() *= cap_word_spreads();
+  }
+
+  /// Returns the numeric or date column whose standardized value is feature `i`, or null.
+  [[nodiscard]] const RecipeColumn* find_number_column(std::size_t i) const {
+    const RecipeColumn* const column = column_[i];
+    return column != nullptr && column->is_number() && info_.name[i] == column->name ? column
+                                                                                     : nullptr;
   }
 
   /// Returns the effects of feature `i`, one per output.
   [[nodiscard]] auto row(std::size_t i) const { return effects_.row(static_cast<Eigen::Index>(i)); }
 
   [[nodiscard]] std::string name(std::size_t i) const {
-    const RecipeColumn* const column = column_[i];
+    const RecipeColumn* const column = find_number_column(i);
     const std::string name = to_display_name(info_.name[i]);
-    if (column == nullptr || !column->is_number() || info_.name[i] != column->name) return name;
+    if (column == nullptr) return name;
     return (column->kind == ColumnKind::kDate ? "later " : "higher ") + name;
   }
 
@@ -97,8 +108,8 @@ class EffectMatrix {
     double total = 0.0;
     for (std::size_t i = 0; i < column_.size(); ++i) {
       if (column_[i] == nullptr) continue;
-      shares.begin()[column_[i] - info_.columns.data()].effect += row(i).square().sum();
-      total += row(i).square().sum();
+      shares.begin()[column_[i] - info_.columns.data()].effect += variances_.data()[i];
+      total += variances_.data()[i];
     }
     std::ranges::stable_sort(shares, std::ranges::greater{}, &FeatureImportance::effect);
     for (FeatureImportance& share : shares) share.effect /= total;
@@ -109,8 +120,29 @@ class EffectMatrix {
   }
 
  private:
+  /// Returns the spread of each feature, but for words at most that of the 200th most frequent word
+  /// of their text. "the" moves many scores a little, but a reader wants the words that say most.
+  [[nodiscard]] Eigen::ArrayXd cap_word_spreads() const {
+    constexpr std::size_t kCappedWords = 200;
+    Eigen::ArrayXd spreads = Eigen::ArrayXd::Map(info_.spread.data(), effects_.rows());
+    std::map<const RecipeColumn*, std::vector<double*>> words;
+    for (std::size_t i = 0; i < column_.size(); ++i) {
+      const bool is_word = column_[i] == nullptr || column_[i]->kind == ColumnKind::kText;
+      if (is_word) words[column_[i]].push_back(spreads.data() + i);
+    }
+    for (auto& [column, text] : words) {
+      const auto last =
+          text.begin() + static_cast<std::ptrdiff_t>(std::min(kCappedWords, text.size() / 20));
+      std::ranges::nth_element(text, last,
+                               [](const double* a, const double* b) { return *a > *b; });
+      for (auto word = text.begin(); word != last; ++word) **word = **last;
+    }
+    return spreads;
+  }
+
   const FeatureInfo& info_;
   Matrix effects_;
+  Eigen::ArrayXd variances_;  ///< How much each feature adds to the variance of the scores.
   std::vector<const RecipeColumn*> column_;  ///< The CSV column of each feature, or null.
 };
 
@@ -119,11 +151,11 @@ class EffectMatrix {
 std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info) {
   const std::size_t outputs = model.output_count();
   const bool is_named = !info.name.empty();
-  std::string out = is_named       ? "id,weight,name,label,effect\n"
+  std::string out = is_named       ? "id,weight,name,label,effect,mean,deviation\n"
                     : outputs == 1 ? "id,weight\n"
                                    : "id,weight,label\n";
   const auto append_lines = [&](std::uint32_t id, const double* weight, std::string_view name,
-                                const double* effect) {
+                                const double* effect, const RecipeColumn* number) {
     for (std::size_t c = 0; c < outputs; ++c) {
       if (weight[c] == 0.0) continue;
       append_number(id, out);
@@ -132,10 +164,14 @@ std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info) {
       if (is_named || outputs > 1) append_field(output_name(model, c, info), out += ',');
       if (is_named) out += ',';
       if (effect != nullptr) append_number(effect[c], out);
-      out += '\n';
+      if (number != nullptr) {
+        append_number(number->mean, out += ',');
+        append_number(number->deviation, out += ',');
+      }
+      out += is_named && number == nullptr ? ",,\n" : "\n";
     }
   };
-  if (!model.intercept.empty()) append_lines(0, model.intercept.data(), {}, nullptr);
+  if (!model.intercept.empty()) append_lines(0, model.intercept.data(), {}, nullptr, nullptr);
   std::vector<std::size_t> order(model.feature.size());
   std::iota(order.begin(), order.end(), std::size_t{0});
   const EffectMatrix effects(model, info);
@@ -143,7 +179,8 @@ std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info) {
   if (is_named) std::ranges::stable_sort(order, std::ranges::greater(), max_effect);
   for (const std::size_t i : order) {
     append_lines(model.feature[i] + 1, &model.weight[i * outputs], is_named ? info.name[i] : "",
-                 is_named ? effects.row(i).data() : nullptr);
+                 is_named ? effects.row(i).data() : nullptr,
+                 is_named ? effects.find_number_column(i) : nullptr);
   }
   return out;
 }

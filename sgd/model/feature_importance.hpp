@@ -17,15 +17,16 @@ struct FeatureInfo {
   /// The root mean square of each feature's values, taken about the mean if training centred them.
   std::vector<double> spread{};
   std::vector<double> frequency{};      ///< For a category, the fraction of rows that have it.
-  std::vector<RecipeColumn> columns{};  ///< The columns of the CSV input; empty for other input.
+  std::vector<RecipeColumn> columns{};  ///< The columns and crosses of CSV input.
   std::vector<std::string> classes{};   ///< The class names of the labels 1, 2, …
 };
 
 /// Formats the nonzero weights of `model` as CSV, one per line. Intercepts have the id 0.
 ///
 /// The columns are `id,weight`, or `id,weight,label` if the model has several outputs. If `info`
-/// has feature names, they are `id,weight,name,label,effect`, with the largest effects first. A
-/// positive weight favours the label, and the effect is the weight times the feature's spread.
+/// has feature names, they are `id,weight,name,label,effect,mean,deviation`, with the largest
+/// effects first. A positive weight favours the label; see FeatureImportance::effect. For a numeric
+/// or date column, the weight applies to (value − mean)/deviation.
 [[nodiscard]] std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info = {});
 
 /// The influence of one feature on one class, or of one whole CSV column on the predictions.
@@ -34,8 +35,9 @@ struct FeatureImportance {
   std::string name{};
   /// The favoured class, or "more" or "less" for regression. It is empty for a whole column.
   std::string label{};
-  /// For a feature, the magnitude of its weight times its spread. For a whole column, its fraction
-  /// of the variance of the scores, assuming that columns are independent.
+  /// For a feature, the magnitude of its weight times its spread. The spread of a very frequent
+  /// word is capped, so that it does not outrank the informative ones. For a whole column, its
+  /// fraction of the variance of the scores, assuming that columns are independent.
   double effect = 0.0;
 
   friend bool operator==(const FeatureImportance&, const FeatureImportance&) = default;

@@ -1,110 +1,141 @@
 #include "sgd/model/prediction_table.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
-#include <cstddef>
-#include <cstdint>
+#include <memory>
+#include <optional>
 #include <utility>
 
 #include "sgd/base/decimal.hpp"
-#include "sgd/data/features/csv_reader.hpp"
-#include "sgd/data/features/parse_values.hpp"
-#include "sgd/data/features/tokenizer.hpp"
+#include "sgd/base/parallel.hpp"
+#include "sgd/data/features/row_converter.hpp"
 
 namespace hogwild::sgd {
 namespace {
 
-/// Reformats `number` with the precision of a float, because further digits are meaningless.
-std::string format_as_float(std::string_view number, char decimal_separator) {
-  std::string text = format_number(parse_number<float>(number).value_or(0.0F));
-  std::ranges::replace(text, '.', decimal_separator);
-  return text;
+/// Separates the fields in the Predictor's lines. It is the ASCII unit separator.
+constexpr char kUnitSeparator = '\x1f';
+
+/// Appends the Predictor's lines to the records of CSV chunks, as new columns.
+/// Thread safety: join() may be called concurrently.
+class TableJoiner {
+ public:
+  /// Creates a joiner whose output has the columns and the syntax of `first`.
+  TableJoiner(const Predictor& predictor, const Recipe& recipe,
+              std::shared_ptr<const TableFile> first)
+      : predictor_(predictor), recipe_(recipe), first_(std::move(first)) {}
+
+  /// Returns the header line, or nothing if the input has none.
+  [[nodiscard]] std::string format_header() const {
+    if (!first_->has_header) return {};
+    std::vector<std::string> names = first_->header;
+    const auto add = [&names](std::string name) {
+      while (std::ranges::count(names, name) > 0) name += '_';  // avoids duplicate names
+      names.push_back(std::move(name));
+    };
+    add("predicted_" + (recipe_.label_column.empty() ? "label" : recipe_.label_column));
+    const LinearModel& model = predictor_.model();
+    const bool has_scores = predictor_.format() == PredictionFormat::kScores;
+    if (predictor_.format() != PredictionFormat::kLabels && !model.is_regression()) {
+      // Two classes have a single score, which belongs to the first class.
+      for (std::size_t i = 0; i < (has_scores ? model.output_count() : model.labels.size()); ++i) {
+        add((has_scores ? "score_" : "probability_") + predictor_.label_name(i));
+      }
+    }
+    std::string line;
+    for (const std::string& name : names) append(name, line);
+    line.back() = '\n';
+    return line;
+  }
+
+  /// Returns the records of `chunk`, each extended by one of the Predictor's output `lines`.
+  [[nodiscard]] std::string join(const TableChunk& chunk, std::string_view lines) const {
+    // Later files may have their columns in another order.
+    std::vector<std::size_t> fields;
+    for (const std::string& name : first_->names) {
+      fields.push_back(chunk.file->names == first_->names ? fields.size()
+                                                          : chunk.file->find_field(name));
+    }
+    std::string out;
+    for (RecordCursor records(chunk); records.next(); out.back() = '\n') {
+      for (const std::size_t field : fields)
+        append(field == kNoField ? "" : records.fields()[field], out);
+      std::string_view line = take_until(lines, '\n');
+      if (!predictor_.model().is_regression()) append(take_until(line, kUnitSeparator), out);
+      while (!line.empty()) append(format_score(take_until(line, kUnitSeparator)), out);
+    }
+    return out;
+  }
+
+ private:
+  void append(std::string_view field, std::string& out) const {
+    append_field(field, out, first_->dialect.delimiter);
+    out += first_->dialect.delimiter;
+  }
+
+  /// Reformats `number` with the precision of a float, unless the labels have more digits.
+  [[nodiscard]] std::string format_score(std::string_view number) const {
+    const auto rounded = recipe_.label_offset == 0.0 ? parse_number<float>(number) : std::nullopt;
+    std::string text = rounded ? format_number(*rounded) : std::string(number);
+    std::ranges::replace(text, '.', first_->decimal_separator);
+    return text;
+  }
+
+  const Predictor& predictor_;
+  const Recipe& recipe_;
+  std::shared_ptr<const TableFile> first_;
+};
+
+std::unexpected<PredictionError> to_prediction_error(const DataError& error) {
+  return std::unexpected(PredictionError{.is_data_error = true, .message = error.message()});
 }
 
 }  // namespace
 
-PredictionTable::PredictionTable(const Predictor& predictor, const Recipe& recipe,
-                                 const TextBuffer& text)
-    : delimiter_(detect_delimiter(text.view(), recipe.delimiter)),
-      decimal_separator_(recipe.decimal_separator),
-      is_regression_(predictor.model().is_regression()),
-      records_(recipe, text) {
-  std::vector<std::string> names = records_.header();
-  const auto add = [&names](std::string name) {
-    while (std::ranges::find(names, name) != names.end()) name += '_';  // avoids duplicate names
-    names.push_back(std::move(name));
+std::expected<TablePrediction, PredictionError> predict_table(const LinearModel& model,
+                                                              const Recipe& recipe,
+                                                              const TableInput& input,
+                                                              const TablePredictionOptions& options,
+                                                              const ByteSink& write) {
+  const Predictor predictor(model, options.format, recipe.classes,
+                            options.appends_to_table ? kUnitSeparator : '\0');
+  const RowConverter converter(recipe,
+                               {.use = TableUse::kPredict, .model_features = model.feature});
+  TableStream stream(input, {recipe.format, options.csv, &recipe});
+  std::optional<TableJoiner> joiner;
+  const auto next = [&] {
+    auto chunk = stream.next();
+    if (chunk && options.appends_to_table && !joiner)
+      joiner.emplace(predictor, recipe, chunk->file);
+    return chunk;
   };
-  add("predicted_" + (recipe.label_column.empty() ? "label" : recipe.label_column));
-  const bool has_scores = predictor.format() == PredictionFormat::kScores;
-  // Two classes have a single score, which belongs to the first class.
-  const std::size_t score_columns =
-      predictor.format() == PredictionFormat::kLabels || is_regression_ ? 0
-      : has_scores ? predictor.model().output_count()
-                   : predictor.model().labels.size();
-  for (std::size_t i = 0; i < score_columns; ++i) {
-    add((has_scores ? "score_" : "probability_") + predictor.label_name(i));
-  }
-  append_fields(names, header_);
-  header_ += '\n';
-}
-
-void PredictionTable::append_fields(const std::vector<std::string>& fields,
-                                    std::string& out) const {
-  for (std::size_t i = 0; i < fields.size(); ++i) {
-    if (i > 0) out += delimiter_;
-    append_field(fields[i], out);
-  }
-}
-
-void PredictionTable::append_predictions(std::string_view line, std::string& out) const {
-  for (bool is_label = !is_regression_; !line.empty(); is_label = false) {
-    const std::string_view field = take_until(line, kSeparator);
-    out += delimiter_;
-    append_field(is_label ? std::string(field) : format_as_float(field, decimal_separator_), out);
-  }
-}
-
-std::string PredictionTable::join(std::string_view lines) {
-  std::string out;
-  out.swap(header_);
-  while (!lines.empty() && records_.next(record_)) {
-    append_fields(record_.fields, out);
-    append_predictions(take_until(lines, '\n'), out);
-    out += '\n';
-  }
-  return out;
-}
-
-std::vector<std::string> find_unknown_categories(const LinearModel& model, const Recipe& recipe,
-                                                 const TextBuffer& text) {
-  struct UnknownValues {
-    FoundColumn found;
-    std::uint64_t count = 0;
-    std::string first{};
+  // Chunks access these three variables only in their turn, one chunk at a time.
+  TablePrediction result;
+  TableStats observed;
+  bool is_first = true;
+  const auto predict = [&](const TableChunk& chunk,
+                           OrderedTicket& turn) -> std::expected<void, PredictionError> {
+    auto converted = converter.convert(chunk);
+    if (!converted) return to_prediction_error(converted.error());
+    std::string lines;
+    PredictionStats stats = predictor.predict(converted->rows, 1, make_string_sink(lines)).value();
+    if (joiner) lines = joiner->join(chunk, lines);
+    if (!turn.wait()) return {};
+    if (std::exchange(is_first, false) && joiner) lines.insert(0, joiner->format_header());
+    result.stats += std::move(stats);
+    observed.merge(std::move(converted->stats));
+    const WriteResult written = write(lines);
+    if (!written) return std::unexpected(PredictionError{.message = written.error()});
+    return {};
   };
-  TableReader records(recipe, text);
-  std::vector<UnknownValues> columns;
-  for (const FoundColumn& found : records.columns()) {
-    if (found.column.kind == ColumnKind::kCategorical) columns.push_back({found});
-  }
-  std::uint64_t rows = 0;
-  for (TableRecord record; !columns.empty() && records.next(record); ++rows) {
-    for (auto& [found, count, first] : columns) {
-      const std::string& value = record.fields[found.field];
-      const auto feature = hashed_feature(found.column.name + '=' + value, recipe.hash_bits);
-      if (std::ranges::binary_search(model.feature, feature) || count++ > 0) continue;
-      first = quote_value(value) + " in line " + std::to_string(record.positions[found.field].line);
-    }
-  }
-  std::vector<std::string> warnings;
-  for (const auto& [found, count, first] : columns) {
-    if (count == 0) continue;
-    warnings.push_back(
-        fmt::format(R"(column "{}": the model has no weight for {} of {} values, such as {})",
-                    found.column.name, count, rows, first));
-  }
-  return warnings;
+  if (auto done = parallel_for_ordered(options.threads, next, predict); !done)
+    return std::unexpected(done.error());
+  if (!stream.status()) return to_prediction_error(stream.status().error());
+  if (observed.rows == 0) return to_prediction_error(stream.no_rows_error());
+  result.warnings = stream.notes();
+  std::ranges::move(describe_invalid_values(recipe, observed), std::back_inserter(result.warnings));
+  std::ranges::move(describe_novel_values(recipe, observed), std::back_inserter(result.warnings));
+  for (const auto& [label, occurrences] : observed.labels) result.unknown_labels.push_back(label);
+  return result;
 }
 
 }  // namespace hogwild::sgd

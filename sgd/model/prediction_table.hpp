@@ -1,51 +1,44 @@
 #pragma once
 
+#include <expected>
 #include <string>
-#include <string_view>
 #include <vector>
 
-#include "sgd/base/text_buffer.hpp"
+#include "sgd/base/error.hpp"
 #include "sgd/data/features/recipe.hpp"
-#include "sgd/data/features/table_reader.hpp"
+#include "sgd/data/features/table_stream.hpp"
+#include "sgd/model/model_file.hpp"
 #include "sgd/model/predictor.hpp"
 
 namespace hogwild::sgd {
 
-/// Appends predictions to the rows of a CSV input as new columns.
-///
-/// The first new column is `predicted_` plus the name of the label column. Columns for scores or
-/// probabilities follow if the predictor writes them. The output uses the delimiter and the decimal
-/// separator of the input. Not thread-safe.
-class PredictionTable {
- public:
-  /// The field separator that the Predictor must use (the ASCII unit separator).
-  static constexpr char kSeparator = '\x1f';
-
-  /// Prepares to copy the CSV input `text`. `recipe` and `text` must outlive the table.
-  /// REQUIRES: `recipe` is a CSV recipe that has parsed `text` without error. `predictor` uses
-  /// kSeparator, and its model is not multi-label.
-  PredictionTable(const Predictor& predictor, const Recipe& recipe, const TextBuffer& text);
-
-  /// Returns the next CSV rows, each extended by one of the Predictor's output `lines`. The first
-  /// call also returns the header.
-  [[nodiscard]] std::string join(std::string_view lines);
-
- private:
-  void append_fields(const std::vector<std::string>& fields, std::string& out) const;
-  void append_predictions(std::string_view line, std::string& out) const;
-
-  char delimiter_;
-  char decimal_separator_;
-  bool is_regression_;
-  TableReader records_;
-  TableRecord record_;
-  std::string header_;  ///< Empty after the first call to join().
+/// The settings of predict_table().
+struct TablePredictionOptions {
+  PredictionFormat format = PredictionFormat::kLabels;
+  /// If true, the output is the input table with more columns: `predicted_` plus the name of the
+  /// label column, and then any scores or probabilities. It has the delimiter and the decimal
+  /// separator of the first input file. REQUIRES: CSV input, and a model that is not multi-label.
+  bool appends_to_table = false;
+  CsvOptions csv{};
+  unsigned threads = 1;
 };
 
-/// Returns a warning for each categorical column of the CSV input `text` that has values for which
-/// `model` has no weight. Reads the input once. REQUIRES: `recipe` has parsed `text` without error.
-[[nodiscard]] std::vector<std::string> find_unknown_categories(const LinearModel& model,
-                                                               const Recipe& recipe,
-                                                               const TextBuffer& text);
+/// The result of predict_table().
+struct TablePrediction {
+  PredictionStats stats{};
+  /// Lines for the user about guesses, invalid values, and values that are unlike the training
+  /// data.
+  std::vector<std::string> warnings{};
+  std::vector<std::string> unknown_labels{};  ///< The sorted labels that the model does not know.
+};
+
+/// Predicts every record of the CSV or text `input`, and passes exactly one result per record to
+/// `write`, in input order. Each thread holds only one chunk of the input in memory.
+///
+/// `recipe` is the recipe of `model`. Returns an error if the input is invalid or has no records,
+/// or if `write` fails; the results of earlier chunks have then been written.
+[[nodiscard]] std::expected<TablePrediction, PredictionError> predict_table(
+    const LinearModel& model, const Recipe& recipe, const TableInput& input,
+    const TablePredictionOptions& options, const ByteSink& write);
 
 }  // namespace hogwild::sgd

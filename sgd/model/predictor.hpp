@@ -8,7 +8,7 @@
 //                       binary_model.hpp in a compact format with a checksum.
 //   Predictor           scores rows in parallel, and writes one line per row in input order. If the
 //                       rows have labels, it also returns PredictionStats.
-//   PredictionTable     appends the Predictor's lines to the CSV input as new columns.
+//   predict_table()     streams CSV or text through the model's recipe and a Predictor.
 //   FeatureImportance   describes the features and columns that affect predictions most.
 //
 // sgd/job/export_model.hpp converts the Weights of a run to a LinearModel. `hogwild predict` gets
@@ -112,11 +112,14 @@ class Predictor {
   const LinearModel& model_;
   PredictionFormat format_;
   char separator_;
-  Sigmoids sigmoids_;  ///< Empty if the model has no probabilities.
+  double label_offset_;  ///< Added to the rows' labels; see Recipe::label_offset.
+  Sigmoids sigmoids_;    ///< Empty if the model has no probabilities.
   std::size_t output_count_;
   /// Maps a feature to its index in model_.feature. It is empty if the ids are too sparse for a
   /// table, and binary search is then used.
   std::vector<std::uint32_t> feature_positions_;
+  /// Replaces that table if the model has one output: the weight of each feature, and then a 0.
+  std::vector<double> dense_weights_;
   std::vector<std::string> label_names_;     ///< The text of each label of the model.
   LabelEncoding ascending_;                  ///< The model's labels in ascending order.
   std::vector<std::uint32_t> sorted_index_;  ///< Maps indices of model_.labels to ascending_.

@@ -1,9 +1,11 @@
 sgd_data_test = executable('sgd_data_test', 'main.cpp',
   files(
     'base/array_test.cpp', 'base/decimal_test.cpp', 'base/parallel_test.cpp',
-    'data/cache_test.cpp', 'data/csv_test.cpp', 'data/labels_test.cpp', 'data/line_reader_test.cpp', 'data/load_test.cpp',
-    'data/parse_values_test.cpp', 'data/recipe_test.cpp', 'data/standardization_test.cpp', 'data/train_test_split_test.cpp',
-    'data/training_rows_test.cpp'),
+    'data/cache_test.cpp', 'data/column_inference_test.cpp', 'data/csv_test.cpp',
+    'data/labels_test.cpp', 'data/line_reader_test.cpp', 'data/load_test.cpp',
+    'data/parse_values_test.cpp', 'data/recipe_test.cpp', 'data/standardization_test.cpp',
+    'data/table_loader_test.cpp', 'data/table_stream_test.cpp', 'data/tokenizer_test.cpp',
+    'data/train_test_split_test.cpp', 'data/training_rows_test.cpp'),
   dependencies: [sgd_data_dep, boost_test, openssl], cpp_args: unoptimized)
 # Mutates valid input. HOGWILD_FUZZ_CASES sets the number of cases of each kind.
 sgd_data_fuzz_test = executable('sgd_data_fuzz_test', 'main.cpp',
@@ -19,7 +21,8 @@ sgd_learn_test = executable('sgd_learn_test', 'main.cpp',
   dependencies: [sgd_learn_dep, boost_test], cpp_args: unoptimized)
 sgd_model_test = executable('sgd_model_test', 'main.cpp',
   files(
-    'model/binary_model_test.cpp', 'model/feature_importance_test.cpp', 'model/model_file_test.cpp', 'model/predictor_test.cpp'),
+    'model/binary_model_test.cpp', 'model/feature_importance_test.cpp', 'model/model_file_test.cpp',
+    'model/prediction_table_test.cpp', 'model/predictor_test.cpp'),
   dependencies: [sgd_model_dep, boost_test], cpp_args: unoptimized)
 
 sgd_run_test = executable('sgd_run_test', 'main.cpp',

@@ -17,8 +17,21 @@ std::unexpected<http::ApiError> bad_request(std::string reason) {
   return std::unexpected(http::ApiError{http::ApiError::kInvalid, std::move(reason)});
 }
 
-/// Parses `rows` with `recipe`, or as svmlight text if `recipe` is null, and predicts each row.
-http::PredictResult predict_rows(const std::string& rows, const sgd::Recipe* recipe,
+/// Converts each record of the CSV or text `body` into a row.
+sgd::Result<sgd::Dataset> convert_body(sgd::TextBuffer body, const sgd::RowConverter& converter) {
+  const sgd::Recipe& recipe = converter.recipe();
+  const auto chunk =
+      sgd::make_table_chunk("body", std::move(body), {.format = recipe.format, .recipe = &recipe});
+  if (!chunk) return std::unexpected(chunk.error());
+  auto converted = converter.convert(*chunk);
+  if (!converted) return std::unexpected(converted.error());
+  if (converted->stats.rows == 0) return sgd::file_error("body", "no rows to predict");
+  return std::move(converted->rows);
+}
+
+/// Parses `rows` with `converter`, or as svmlight text if `converter` is null, and predicts each
+/// row.
+http::PredictResult predict_rows(const std::string& rows, const sgd::RowConverter* converter,
                                  const sgd::Predictor& predictor) {
   if (rows.starts_with("--") && rows.contains("\r\nContent-Disposition: form-data")) {
     return bad_request(
@@ -27,9 +40,9 @@ http::PredictResult predict_rows(const std::string& rows, const sgd::Recipe* rec
   if (const auto valid = sgd::validate_text_prefix(rows); !valid) {
     return bad_request("body: " + valid.error());
   }
-  const sgd::TextBuffer body = sgd::TextBuffer::copy_of(rows);
-  const auto dataset = recipe != nullptr ? sgd::apply_recipe(*recipe, body, "body", /*threads=*/1)
-                                         : sgd::parse_svmlight(body, "body");
+  sgd::TextBuffer body = sgd::TextBuffer::copy_of(rows);
+  const auto dataset = converter != nullptr ? convert_body(std::move(body), *converter)
+                                            : sgd::parse_svmlight(body, "body");
   if (!dataset) {
     std::string reason = dataset.error().message();
     if (!rows.contains('\n')) {
@@ -66,7 +79,8 @@ http::PredictResult CachedModel::predict(const http::PredictionQuery& query) {
     if (!recipe) {
       auto parsed = sgd::parse_recipe(model->recipe, "recipe");
       if (!parsed) return bad_request(parsed.error().message());
-      recipe = std::move(*parsed);
+      converter.emplace(recipe.emplace(std::move(*parsed)),
+                        sgd::ConversionOptions{.use = sgd::TableUse::kPredict});
     }
     const bool is_csv = recipe->format == sgd::InputFormat::kCsv;
     if (is_csv != (query.from == http::RowFormat::kCsv)) {
@@ -87,7 +101,7 @@ http::PredictResult CachedModel::predict(const http::PredictionQuery& query) {
                                                : sgd::PredictionFormat::kScores,
                       uses_recipe ? recipe->classes : std::vector<std::string>());
   }
-  auto predictions = predict_rows(query.rows, uses_recipe ? &*recipe : nullptr, *predictor);
+  auto predictions = predict_rows(query.rows, uses_recipe ? &*converter : nullptr, *predictor);
   if (!predictions && !uses_recipe && !model->recipe.empty()) {
     predictions.error().detail += "; for CSV add ?from=csv, for plain text ?from=text";
   }

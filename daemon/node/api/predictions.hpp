@@ -8,6 +8,7 @@
 
 #include "http/api/backend.hpp"
 #include "sgd/data/features/recipe.hpp"
+#include "sgd/data/features/row_converter.hpp"
 #include "sgd/model/model_file.hpp"
 #include "sgd/model/predictor.hpp"
 
@@ -26,6 +27,7 @@ struct CachedModel {
   std::optional<sgd::LinearModel> model{};
   /// The conversion of CSV or text to features. Parsed for the first such request.
   std::optional<sgd::Recipe> recipe{};
+  std::optional<sgd::RowConverter> converter{};  ///< Applies `recipe`.
   /// The predictors, indexed by 2 × (the input is CSV or text) + (probabilities are requested).
   std::array<std::optional<sgd::Predictor>, 4> predictors{};
 

@@ -81,6 +81,7 @@ void DataLoader::load(const sgd::RunSettings& settings) {
     // Test data without training data are loaded later, once the run's feature order is known.
     return context_.call_run(&sgd::Run::on_data_loaded, sgd::LocalData{});
   }
+  learn.is_shard = settings.is_sharded;
   start_loading([learn = std::move(learn), initial_model = initial_model_, settings](
                     sgd::LoadProgress* progress) -> std::expected<TrainingData, DataFailure> {
     const auto splittable =

@@ -299,6 +299,7 @@ std::string format_label(float label, std::span<const std::string> names) {
   if (label >= 1.0F && label <= static_cast<float>(names.size())) {
     return names[static_cast<std::size_t>(label) - 1];
   }
+  if (!names.empty()) return "(unknown)";
   const bool is_integer = label == std::nearbyint(label) && std::abs(label) < 0x1p31F;
   return is_integer ? format_number(static_cast<std::int64_t>(label)) : format_number(label);
 }

@@ -182,7 +182,8 @@ inline constexpr std::uint64_t kManyClasses = 20;
 }
 
 /// Formats a label for display. Integers are printed without a decimal point or exponent. A label
-/// k with 1 <= k <= names.size() is printed as the class name names[k − 1].
+/// k with 1 <= k <= names.size() is printed as the class name names[k − 1]. If there are names, any
+/// other label is printed as "(unknown)".
 [[nodiscard]] std::string format_label(float label, std::span<const std::string> names = {});
 
 /// Checks that a model of `features` × `outputs` weights is within kMaxCells and kMaxOutputs.

@@ -1,118 +1,304 @@
 #include "sgd/data/features/csv_reader.hpp"
 
 #include <algorithm>
-#include <array>
-#include <cassert>
-#include <utility>
+#include <bit>
+#include <tuple>
+
+#include "sgd/base/strings.hpp"
+#include "sgd/base/text_buffer.hpp"
 
 namespace hogwild::sgd {
+namespace {
 
-CsvReader::CsvReader(std::string_view text, std::string name, char delimiter)
-    : text_(text), name_(std::move(name)), delimiter_(delimiter) {
-  assert(delimiter != '"' && delimiter != '\n' && delimiter != '\r');
-  const std::string_view line = text_.substr(0, text_.find_first_of("\r\n"));
-  const bool is_quoted = line.starts_with('"') && line.ends_with('"') && line.size() > 1;
-  const std::string_view first = is_quoted ? line.substr(1, line.size() - 2) : line;
-  if (first.starts_with("sep=") && first.size() == 5 && first.back() != '"' && line != text_) {
-    delimiter_ = first.back();
-    at_ = line.size();
-    skip_line_end();
+constexpr std::size_t kNotFound = std::string_view::npos;
+
+bool is_line_end(char c) { return c == '\n' || c == '\r'; }
+
+constexpr std::size_t kBlockBytes = 64;
+
+/// Returns a mask whose bit i is set if block[i] is `delimiter`, LF or CR, for kBlockBytes bytes.
+std::uint64_t find_field_ends(const char* block, char delimiter) {
+  static_assert(std::endian::native == std::endian::little);
+  // The compiler vectorizes this loop. One multiplication then gathers eight flags into a byte.
+  std::array<std::uint8_t, kBlockBytes> flags;
+  for (std::size_t i = 0; i < kBlockBytes; ++i) {
+    flags[i] = static_cast<std::uint8_t>((block[i] == delimiter) | (block[i] == '\n') |
+                                         (block[i] == '\r'));
   }
-  // Spreadsheets may end a table with lines that contain only delimiters.
-  const char empty[] = {delimiter_, ' ', '\r', '\n'};
-  const std::size_t last = text_.find_last_not_of({empty, sizeof empty});
-  if (last == std::string_view::npos || last < at_) return;
-  text_ = text_.substr(0, text_.find_first_of("\r\n", last + 1));
+  std::uint64_t mask = 0;
+  for (const std::uint64_t word : std::bit_cast<std::array<std::uint64_t, 8>>(flags)) {
+    mask = mask >> 8U | ((word * 0x0102040810204080U) & 0xff00000000000000U);
+  }
+  return mask;
 }
 
-bool CsvReader::next(TableRecord& record) {
-  record.fields.clear();
-  record.positions.clear();
-  while (at_ < text_.size() && is_at_line_end()) skip_line_end();
-  if (at_ == text_.size()) return false;
-  for (;;) {
-    record.positions.push_back(position());
-    read_field(record.fields.emplace_back());
-    if (at_ == text_.size() || text_[at_] != delimiter_) break;
-    ++at_;
+/// Returns the offset of the first delimiter or line ending at or after `from`, or the end of
+/// `text`.
+std::size_t find_field_end(std::string_view text, std::size_t from, char delimiter) {
+  for (; from + kBlockBytes <= text.size(); from += kBlockBytes) {
+    const std::uint64_t ends = find_field_ends(text.data() + from, delimiter);
+    if (ends != 0) return from + static_cast<std::size_t>(std::countr_zero(ends));
   }
-  if (at_ < text_.size()) skip_line_end();
-  return status_.has_value();
+  while (from < text.size() && text[from] != delimiter && !is_line_end(text[from])) ++from;
+  return from;
 }
 
-/// Reads one field, and stops at a delimiter, a line ending or the end of the text.
-void CsvReader::read_field(std::string& field) {
+/// Trims `field`, with a shortcut for the usual field that needs no trimming.
+std::string_view trim_field(std::string_view field) {
+  // Bytes above 127, which may belong to a no-break space, are negative here.
+  const auto is_plain = [](char c) { return static_cast<signed char>(c) > ' '; };
+  return field.empty() || (is_plain(field.front()) && is_plain(field.back())) ? field : trim(field);
+}
+
+/// Returns the offset of the quote that closes the field opened at `opening`, or kNotFound.
+std::size_t find_closing_quote(std::string_view text, std::size_t opening, Quoting quoting) {
+  for (std::size_t at = opening + 1;; at += 2) {
+    at = quoting == Quoting::kBackslash ? text.find_first_of("\"\\", at) : text.find('"', at);
+    if (at == kNotFound) return kNotFound;
+    if (text[at] == '"' && !text.substr(at + 1).starts_with('"')) return at;
+  }
+}
+
+std::string unescape_field(std::string_view content, Quoting quoting) {
+  std::string field;
+  for (std::size_t i = 0; i < content.size(); ++i) {
+    const bool is_backslash = quoting == Quoting::kBackslash && content[i] == '\\';
+    const bool escapes_next = i + 1 < content.size() && (content[i] == '"' || is_backslash) &&
+                              (content[i + 1] == '"' || content[i + 1] == content[i]);
+    field += content[escapes_next ? ++i : i];
+  }
+  return field;
+}
+
+std::size_t count_fields(std::string_view line, char delimiter) {
+  return 1 + static_cast<std::size_t>(std::ranges::count(line, delimiter));
+}
+
+/// The outcome of reading the start of a file with one kind of quoting.
+struct QuotingTrial {
+  bool is_valid = true;  ///< There was no syntax error, and no line was swallowed.
+  bool has_equal_widths = true;
+  std::size_t records = 0;
+  std::size_t quoted_records = 0;
+};
+
+QuotingTrial try_quoting(std::string_view head, CsvDialect dialect, bool is_whole) {
+  const std::size_t whole = is_whole ? head.size() : find_whole_records(head, dialect);
+  CsvReader reader(head.substr(0, whole), dialect);
+  QuotingTrial trial;
+  std::size_t width = 0;
+  const auto joins_rows = [&](std::string_view record) {
+    return find_joined_rows(record, dialect.delimiter, width) == JoinedRows::kLikely;
+  };
+  while (reader.next()) {
+    if (reader.record().empty()) continue;
+    if (trial.records++ == 0) width = reader.fields().size();
+    std::vector<std::string_view>& fields = reader.fields();
+    while (fields.size() > width && fields.back().empty()) fields.pop_back();
+    trial.has_equal_widths &= fields.size() == width;
+    if (!reader.has_quoted_field()) continue;
+    ++trial.quoted_records;
+    trial.is_valid &= !joins_rows(reader.record());
+  }
+  trial.quoted_records += whole < head.size() ? 1U : 0U;
+  trial.is_valid &= reader.status() && !joins_rows(head.substr(whole));
+  return trial;
+}
+
+}  // namespace
+
+bool CsvReader::next() {
+  if (at_ >= text_.size() || !status_) return false;
+  fields_.clear();
+  starts_.clear();
+  if (has_quoted_field_) unescaped_.clear();
+  has_quoted_field_ = false;
+  line_ = next_line_++;
   const std::size_t first = at_;
-  skip_blanks();
-  if (at_ < text_.size() && text_[at_] == '"') return read_quoted(field);
-  while (at_ < text_.size() && text_[at_] != delimiter_ && !is_at_line_end()) ++at_;
-  field.assign(text_.substr(first, at_ - first));
-}
-
-void CsvReader::read_quoted(std::string& field) {
-  const TextPosition opening = position();
-  ++at_;
-  for (;;) {
-    if (at_ == text_.size()) {
-      return fail(opening, "unterminated quoted field; expected a closing quote");
+  for (;; ++at_) {
+    read_plain_fields();
+    starts_.push_back(at_);
+    const std::size_t content = skip_spaces(at_);
+    const bool starts_with_quote = content < text_.size() && text_[content] == '"';
+    if (starts_with_quote && dialect_.quoting != Quoting::kNone) {
+      if (!read_quoted(content)) return false;
+    } else {
+      at_ = find_field_end(text_, content, dialect_.delimiter);
+      std::string_view field = trim_field({text_.data() + content, at_ - content});
+      // Without quoting, "a" is still the same value as in a file with quoting.
+      if (starts_with_quote && field.find('"', 1) == field.size() - 1) {
+        field = trim_field(field.substr(1, field.size() - 2));
+      }
+      fields_.push_back(field);
     }
-    if (is_at_line_end()) {
-      const std::size_t first = at_;
-      skip_line_end();
-      field += text_.substr(first, at_ - first);
-      continue;
-    }
-    const char c = text_[at_++];
-    if (c == '"') {
-      if (at_ == text_.size() || text_[at_] != '"') break;
-      ++at_;
-    }
-    field += c;
+    if (at_ == text_.size() || text_[at_] != dialect_.delimiter) break;
   }
-  skip_blanks();
-  if (at_ == text_.size() || text_[at_] == delimiter_ || is_at_line_end()) return;
-  fail(position(), "text after the closing quote; expected a delimiter or the end of the line");
+  record_ = text_.substr(first, at_ - first);
+  if (at_ < text_.size()) at_ += text_.substr(at_).starts_with("\r\n") ? 2U : 1U;
+  return true;
 }
 
-void CsvReader::skip_blanks() {
-  while (at_ < text_.size() && text_[at_] == ' ' && delimiter_ != ' ') ++at_;
+// Reads fields for as long as they end in a delimiter and need neither trimming nor unquoting,
+// which is nearly every field. Finding the ends a block at a time avoids a mispredicted branch per
+// field.
+inline void CsvReader::read_plain_fields() {
+  const char* const text = text_.data();
+  const char delimiter = dialect_.delimiter;
+  const auto is_after = [](char c, char limit) { return static_cast<signed char>(c) > limit; };
+  std::size_t start = at_;
+  if (start < text_.size() && text[start] == '"') return;
+  for (std::size_t block = start; block + kBlockBytes <= text_.size(); block += kBlockBytes) {
+    for (std::uint64_t ends = find_field_ends(text + block, delimiter); ends != 0;
+         ends &= ends - 1) {
+      const std::size_t end = block + static_cast<std::size_t>(std::countr_zero(ends));
+      const bool is_empty = end == start;
+      const bool is_plain =
+          is_after(text[start], '"') & is_after(text[end - (is_empty ? 0 : 1)], ' ');
+      if (text[end] != delimiter || !(is_plain | is_empty)) {
+        at_ = start;
+        return;
+      }
+      starts_.emplace_back(std::size_t{start});
+      fields_.emplace_back(text + start, end - start);
+      start = end + 1;
+    }
+  }
+  at_ = start;
 }
 
-void CsvReader::skip_line_end() {
-  at_ += text_.substr(at_).starts_with("\r\n") ? 2 : 1;
-  ++line_;
-  line_start_ = at_;
+inline std::size_t CsvReader::skip_spaces(std::size_t from) const {
+  while (from < text_.size() && text_[from] == ' ' && dialect_.delimiter != ' ') ++from;
+  return from;
 }
 
-void CsvReader::fail(TextPosition position, std::string reason) {
-  if (status_) status_ = error_at(name_, position, std::move(reason));
-  at_ = text_.size();
+bool CsvReader::read_quoted(std::size_t opening) {
+  has_quoted_field_ = true;
+  const std::size_t closing = find_closing_quote(text_, opening, dialect_.quoting);
+  if (closing == kNotFound) {
+    status_ = error_at({}, position_at(opening),
+                       "unterminated quoted field; expected a closing quote, or --quoting none");
+    return false;
+  }
+  std::string_view field = text_.substr(opening + 1, closing - opening - 1);
+  if (field.contains('\n')) next_line_ += static_cast<std::size_t>(std::ranges::count(field, '\n'));
+  if (field.contains('"') || (dialect_.quoting == Quoting::kBackslash && field.contains('\\'))) {
+    field = unescaped_.emplace_back(unescape_field(field, dialect_.quoting));
+  }
+  fields_.push_back(trim_field(field));
+  at_ = skip_spaces(closing + 1);
+  if (at_ == text_.size() || text_[at_] == dialect_.delimiter || is_line_end(text_[at_])) {
+    return true;
+  }
+  status_ = error_at({}, position_at(at_),
+                     "text after the closing quote; expected a delimiter or the end of the line, "
+                     "or --quoting none or backslash");
+  return false;
 }
 
-void append_field(std::string_view field, std::string& out) {
-  if (field.find_first_of(",;|\"\r\n\t") == std::string_view::npos) {
+TextPosition CsvReader::position(std::size_t index) const {
+  return position_at(starts_[std::min(index, starts_.size() - 1)]);
+}
+
+TextPosition CsvReader::position_at(std::size_t offset) const {
+  const std::string_view before = text_.substr(starts_.front(), offset - starts_.front());
+  return {.line = line_ + static_cast<std::uint64_t>(std::ranges::count(before, '\n')),
+          .column = before.size() - (before.rfind('\n') + 1) + 1};  // npos + 1 is 0
+}
+
+bool CsvReader::has_bare_quote() const {
+  return std::ranges::any_of(starts_, [this](std::size_t start) {
+    const std::string_view field =
+        trim_field(text_.substr(start, find_field_end(text_, start, dialect_.delimiter) - start));
+    return !field.starts_with('"') && field.contains('"');
+  });
+}
+
+std::size_t find_whole_records(std::string_view text, CsvDialect dialect) {
+  if (dialect.quoting == Quoting::kNone) return text.size();
+  std::size_t record_start = 0;
+  std::size_t unquoted_from = 0;
+  for (std::size_t at = text.find('"'); at != kNotFound; at = text.find('"', at + 1)) {
+    std::size_t start = at;
+    while (start > 0 && text[start - 1] == ' ' && dialect.delimiter != ' ') --start;
+    if (start > 0 && text[start - 1] != dialect.delimiter && !is_line_end(text[start - 1]))
+      continue;
+    const std::size_t newline = text.substr(unquoted_from, at - unquoted_from).rfind('\n');
+    if (newline != kNotFound) record_start = unquoted_from + newline + 1;
+    at = unquoted_from = find_closing_quote(text, at, dialect.quoting);
+    if (at == kNotFound) return record_start;
+  }
+  return text.size();
+}
+
+JoinedRows find_joined_rows(std::string_view record, char delimiter, std::size_t field_count) {
+  if (!record.contains('\n')) return JoinedRows::kNo;
+  std::size_t lines = 0;
+  std::size_t rows = 0;
+  while (!record.empty()) {
+    const std::string_view line = take_line(record);
+    if (line.empty()) continue;
+    ++lines;
+    rows += count_fields(line, delimiter) == field_count ? 1U : 0U;
+  }
+  if (rows < 2 || 2 * rows <= lines) return JoinedRows::kNo;
+  // Prose has commas, so two lines can fit by chance. It has no tabs.
+  const bool is_likely =
+      field_count > 1 && 10 * rows >= 9 * lines && rows >= (delimiter == '\t' ? 2U : 3U);
+  return is_likely ? JoinedRows::kLikely : JoinedRows::kPossibly;
+}
+
+char detect_delimiter(std::string_view head, char preferred) {
+  constexpr std::size_t kComparedRecords = 20;
+  char best = preferred == '\0' ? ',' : preferred;
+  std::tuple<std::size_t, bool, std::size_t> best_score{};
+  for (const char delimiter : {preferred, '\t', ';', '|', ','}) {
+    if (delimiter == '\0') continue;
+    // Either quoting may be the wrong one, and fail early.
+    for (const Quoting quoting : {Quoting::kStandard, Quoting::kNone}) {
+      CsvReader reader(head, {delimiter, quoting});
+      std::size_t width = 0;
+      std::size_t equal_records = 0;
+      for (std::size_t i = 0; i < kComparedRecords && reader.next(); ++i) {
+        if (width == 0 && !reader.record().empty()) width = reader.fields().size();
+        equal_records += reader.fields().size() == width ? 1U : 0U;
+      }
+      const std::tuple score(equal_records, delimiter == preferred, width);
+      if (width > 1 && score > best_score) std::tie(best, best_score) = std::tie(delimiter, score);
+      if (reader.status()) break;
+    }
+  }
+  return best;
+}
+
+CsvDialect detect_quoting(std::string_view head, char delimiter, bool is_whole) {
+  const auto trial = [&](Quoting quoting) {
+    return try_quoting(head, {delimiter, quoting}, is_whole);
+  };
+  const QuotingTrial standard = trial(Quoting::kStandard);
+  if (standard.is_valid) {
+    // Most files with tabs have no quoting at all, whereas writers of CSV quote where they must.
+    if (delimiter == '\t' && standard.quoted_records == 0) return {delimiter, Quoting::kNone, true};
+    return {delimiter, Quoting::kStandard, standard.quoted_records <= 1 + standard.records / 10};
+  }
+  if (head.contains("\\\"") && trial(Quoting::kBackslash).is_valid) {
+    return {delimiter, Quoting::kBackslash};
+  }
+  if (trial(Quoting::kNone).has_equal_widths) return {delimiter, Quoting::kNone};
+  return {delimiter, Quoting::kStandard, true};  // Reading the records reports what is wrong.
+}
+
+void append_field(std::string_view field, std::string& out, char delimiter) {
+  const auto needs_quotes = [delimiter](char c) {
+    return c == delimiter || c == ',' || c == ';' || c == '|' || c == '\t' || c == '"' ||
+           is_line_end(c);
+  };
+  if (std::ranges::none_of(field, needs_quotes)) {
     out += field;
     return;
   }
   out += '"';
-  for (const char c : field) out += c == '"' ? "\"\"" : std::string(1, c);
+  for (const char c : field) out.append(c == '"' ? 2 : 1, c);
   out += '"';
-}
-
-char detect_delimiter(std::string_view text, char preferred) {
-  constexpr std::string_view kCandidates = ",;\t|";
-  std::array<std::size_t, kCandidates.size()> counts{};
-  bool is_quoted = false;
-  for (const char c : text) {
-    if (c == '"') is_quoted = !is_quoted;
-    if (is_quoted) continue;
-    if (c == preferred) return preferred;
-    if (c == '\n' || c == '\r') break;
-    if (const std::size_t at = kCandidates.find(c); at != std::string_view::npos) ++counts[at];
-  }
-  const auto max_count = std::ranges::max_element(counts);
-  const char most_frequent = kCandidates[static_cast<std::size_t>(max_count - counts.begin())];
-  return *max_count == 0 && preferred != '\0' ? preferred : most_frequent;
 }
 
 }  // namespace hogwild::sgd

@@ -1,7 +1,9 @@
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -10,59 +12,101 @@
 
 namespace hogwild::sgd {
 
-/// One record of CSV or text input: its fields, and the position in the text where each starts.
-struct TableRecord {
-  std::vector<std::string> fields{};
-  std::vector<TextPosition> positions{};
+/// Selects what a double quote at the start of a CSV field means.
+enum class Quoting : std::uint8_t {
+  kStandard,   ///< RFC 4180: it opens a field in which "" stands for a quote.
+  kBackslash,  ///< Like kStandard, but \" and \\ stand for a quote and a backslash too.
+  kNone,       ///< It protects neither delimiters nor line breaks.
+};
+/// The names of the Quoting values in options and messages.
+inline constexpr std::array<std::string_view, 3> kQuotingNames{"standard", "backslash", "none"};
+
+/// The syntax of one CSV file.
+struct CsvDialect {
+  char delimiter = ',';  ///< Never a quote, CR or LF.
+  Quoting quoting = Quoting::kStandard;
+  /// True if the file showed too few quoted fields to be sure of `quoting`.
+  bool is_quoting_uncertain = false;
 };
 
-/// Reads CSV (RFC 4180) one record at a time, and tolerates the quirks of spreadsheet exports.
+/// Splits CSV text into records and fields, without copying it.
 ///
-/// A quoted field may contain delimiters, line breaks and doubled quotes, and spaces around its
-/// quotes are ignored. In an unquoted field, a quote is an ordinary character, as in `5" pipe`.
-/// Records end in LF, CRLF or CR. Empty lines are skipped, and so are trailing lines that contain
-/// only delimiters. A first line such as `sep=;` overrides the delimiter.
+/// Records end in LF, CRLF or CR. An empty line is a record with one empty field. Fields are
+/// trimmed. A quote inside an unquoted field is an ordinary character, as in `5" pipe`.
 /// Thread safety: not thread-safe.
 class CsvReader {
  public:
-  /// Creates a reader for `text`, which must outlive it. `name` is the file name for error
-  /// messages.
-  /// REQUIRES: `delimiter` is not a quote, CR or LF.
-  CsvReader(std::string_view text, std::string name, char delimiter);
+  /// Creates a reader for `text`, which must outlive it and starts on line `first_line`.
+  CsvReader(std::string_view text, CsvDialect dialect, std::uint64_t first_line = 1)
+      : text_(text), dialect_(dialect), next_line_(first_line) {}
 
-  /// Reads the next record into `record`. Returns false at the end or on an error; see status().
-  [[nodiscard]] bool next(TableRecord& record);
-  /// Returns the first error, or success if there was none.
+  /// Advances to the next record. Returns false at the end or on a syntax error; see status().
+  [[nodiscard]] bool next();
+  /// Returns the syntax error that ended reading, without a file name, or success.
   [[nodiscard]] const Result<void>& status() const { return status_; }
-  /// Stops reading and records an error, unless one is already set. Line 0 means the whole file.
-  void fail(TextPosition position, std::string reason);
+
+  /// Returns the fields of the current record. They are valid until the next call of next().
+  [[nodiscard]] std::vector<std::string_view>& fields() { return fields_; }
+  /// Returns the text of the current record as it is in the input, without its line ending.
+  [[nodiscard]] std::string_view record() const { return record_; }
+  /// Returns the line on which the current record starts.
+  [[nodiscard]] std::uint64_t line() const { return line_; }
+  /// Returns where field `index` of the current record starts, or its last field if it has fewer.
+  [[nodiscard]] TextPosition position(std::size_t index) const;
+  /// Returns the number of bytes up to the start of the next record.
+  [[nodiscard]] std::size_t offset() const { return at_; }
+  /// Returns true if the current record has a quoted field.
+  [[nodiscard]] bool has_quoted_field() const { return has_quoted_field_; }
+  /// Returns true if the current record has a quote inside an unquoted field.
+  [[nodiscard]] bool has_bare_quote() const;
 
  private:
-  void read_field(std::string& field);
-  void read_quoted(std::string& field);
-  [[nodiscard]] bool is_at_line_end() const { return text_[at_] == '\n' || text_[at_] == '\r'; }
-  void skip_blanks();
-  void skip_line_end();
-  [[nodiscard]] TextPosition position() const { return {line_, at_ - line_start_ + 1}; }
+  void read_plain_fields();
+  [[nodiscard]] std::size_t skip_spaces(std::size_t from) const;
+  [[nodiscard]] bool read_quoted(std::size_t opening);
+  [[nodiscard]] TextPosition position_at(std::size_t offset) const;
 
-  // Fixed after construction.
-  std::string_view text_;  ///< without trailing lines of only delimiters
-  std::string name_;
-  char delimiter_;
-  // The current position.
+  std::string_view text_;
+  CsvDialect dialect_;
   std::size_t at_ = 0;
-  std::uint64_t line_ = 1;
-  std::size_t line_start_ = 0;
+  std::uint64_t next_line_;
   Result<void> status_;
+  // The current record.
+  std::string_view record_;
+  std::uint64_t line_ = 0;
+  bool has_quoted_field_ = false;
+  std::vector<std::string_view> fields_;
+  std::vector<std::size_t> starts_;    ///< The offset of each field in text_.
+  std::deque<std::string> unescaped_;  ///< Holds the fields that differ from their text.
 };
 
-/// Appends `field` to `out` as CSV. It is quoted if it contains a quote, a line break, or any
-/// common delimiter (comma, semicolon, tab or bar).
-void append_field(std::string_view field, std::string& out);
+/// Returns the length of the longest prefix of `text` that does not end inside a quoted field, and
+/// so consists of whole records. It is much faster than reading the records.
+/// REQUIRES: `text` starts with a record, and ends at the end of a line.
+[[nodiscard]] std::size_t find_whole_records(std::string_view text, CsvDialect dialect);
 
-/// Guesses the delimiter of CSV `text` from its first line. Returns `preferred` if that line has
-/// it, and otherwise the most frequent of comma, semicolon, tab and '|'. If the line has none of
-/// them, returns `preferred`, or a comma if that is '\0'.
-[[nodiscard]] char detect_delimiter(std::string_view text, char preferred = '\0');
+/// How strongly a record of several lines looks like separate rows that a stray quote has joined.
+enum class JoinedRows : std::uint8_t {
+  kNo,
+  kPossibly,  ///< Its lines look like rows, but they are too few or too narrow to rule out chance.
+  kLikely,
+};
+
+/// Compares the lines of `record` with rows of `field_count` fields.
+[[nodiscard]] JoinedRows find_joined_rows(std::string_view record, char delimiter,
+                                          std::size_t field_count);
+
+/// Guesses the delimiter from `head`, the start of a CSV file. The candidates are `preferred` (if
+/// not '\0'), tab, semicolon, bar and comma; the one that gives the first lines equal numbers of
+/// fields wins. If the first line has none of them, returns `preferred` or a comma.
+[[nodiscard]] char detect_delimiter(std::string_view head, char preferred = '\0');
+
+/// Guesses the quoting from `head`, some records of a CSV file, which ends there if `is_whole`.
+/// Standard quoting wins unless it fails or swallows lines, and another quoting fits.
+[[nodiscard]] CsvDialect detect_quoting(std::string_view head, char delimiter, bool is_whole);
+
+/// Appends `field` to `out` as CSV. It is quoted if it contains a quote, a line break, `delimiter`,
+/// or any common delimiter (comma, semicolon, tab or bar).
+void append_field(std::string_view field, std::string& out, char delimiter = ',');
 
 }  // namespace hogwild::sgd

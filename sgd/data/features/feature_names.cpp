@@ -1,111 +1,76 @@
-// Recovers readable names for hashed features; see name_features().
-#include <algorithm>
-#include <cstddef>
-#include <cstdint>
-#include <span>
-#include <string>
-#include <string_view>
-#include <vector>
+#include "sgd/data/features/feature_names.hpp"
 
-#include "sgd/data/features/parse_values.hpp"
-#include "sgd/data/features/recipe.hpp"
-#include "sgd/data/features/table_reader.hpp"
-#include "sgd/data/features/tokenizer.hpp"
+#include <algorithm>
+
+#include "sgd/base/text_buffer.hpp"
 
 namespace hogwild::sgd {
 namespace {
 
 constexpr std::size_t kMaxNames = std::size_t{1} << 20U;
 constexpr std::size_t kMaxNameBytes = 100;
+/// A vote ends early, so that later occurrences of a feature cost only a table lookup.
+constexpr std::uint8_t kWinningLead = 3;
+constexpr std::uint8_t kMaxVotes = 7;
 
-/// Truncates `name` at a UTF-8 character boundary, and replaces zero bytes by spaces.
-std::string truncate_name(std::string_view name) {
-  if (name.size() > kMaxNameBytes) {
-    std::size_t end = kMaxNameBytes;
-    while (end > 0 && (static_cast<unsigned char>(name[end]) & 0xc0U) == 0x80U) --end;
-    name = name.substr(0, end);
-  }
-  std::string text(name);
-  std::ranges::replace(text, '\0', ' ');
-  return text;
+/// Truncates `name` at a UTF-8 character boundary.
+std::string_view truncate_name(std::string_view name) {
+  if (name.size() <= kMaxNameBytes) return name;
+  std::size_t end = kMaxNameBytes;
+  while (end > 0 && (static_cast<unsigned char>(name[end]) & 0xc0U) == 0x80U) --end;
+  return name.substr(0, end);
 }
-
-/// Runs one Boyer-Moore majority vote per feature, among the names that hash to that feature.
-class MajorityVote {
- public:
-  explicit MajorityVote(unsigned hash_bits)
-      : hash_bits_(hash_bits), slots_(std::size_t{1} << hash_bits, kEmpty) {}
-
-  void vote(std::string_view name) {
-    const std::uint32_t feature = hashed_feature(name, hash_bits_);
-    std::uint32_t& slot = slots_[feature];
-    if (slot == kDecided) return;
-    if (slot == kEmpty) {
-      if (candidates_.size() == kMaxNames) return;
-      slot = static_cast<std::uint32_t>(candidates_.size());
-      candidates_.push_back({.feature = feature});
-    }
-    NameCandidate& candidate = candidates_[slot];
-    if (candidate.lead > 0 && candidate.name != name) {
-      --candidate.lead;
-      return;
-    }
-    if (candidate.lead == 0) candidate.name = name;
-    if (++candidate.lead == kWinningLead) slot = kDecided;
-  }
-
-  [[nodiscard]] FeatureNames result() const {
-    FeatureNames names;
-    for (const NameCandidate& candidate : candidates_)
-      names.emplace(candidate.feature, truncate_name(candidate.name));
-    return names;
-  }
-
- private:
-  static constexpr std::uint32_t kEmpty = 0xffffffffU;
-  static constexpr std::uint32_t kDecided = 0xfffffffeU;
-  /// A name with this lead wins early, so that frequent words cost only a table lookup.
-  static constexpr std::uint32_t kWinningLead = 16;
-
-  struct NameCandidate {
-    std::uint32_t feature = 0;
-    std::uint32_t lead = 0;
-    std::string name{};
-  };
-  unsigned hash_bits_;
-  std::vector<std::uint32_t> slots_;  ///< per feature: index into candidates_, kEmpty or kDecided
-  std::vector<NameCandidate> candidates_;
-};
 
 }  // namespace
 
-FeatureNames name_features(const Recipe& recipe, const TextBuffer& text) {
-  TableReader records(recipe, text);
-  const std::vector<FoundColumn> columns = records.columns();
-  MajorityVote votes(recipe.hash_bits);
-  Tokenizer tokenizer(recipe.ngrams);
-  std::string name;
-  for (TableRecord record; records.next(record);) {
-    for (const auto& [column, field] : columns) {
-      const std::string& value = record.fields[field];
-      if (column.kind == ColumnKind::kText) {
-        tokenizer.for_each(column.name, value, [&](std::string_view term) { votes.vote(term); });
-      } else if (column.kind == ColumnKind::kCategorical) {
-        votes.vote(name.assign(column.name).append(1, '=').append(value));
-      } else if (column.is_number()) {
-        const bool is_no_date =
-            column.kind == ColumnKind::kDate && !parse_date(value, column.date_order);
-        votes.vote(is_no_date ? name.assign(column.name).append(1, '=') : column.name);
-      }
+FeatureNames::FeatureNames(const Recipe& recipe)
+    : is_decided_(std::size_t{1} << recipe.hash_bits), election_(is_decided_.size()) {
+  const FeatureLayout layout(recipe);
+  unhashed_.resize(layout.first_hashed);
+  for (std::size_t i = 0; i < recipe.columns.size(); ++i) {
+    const RecipeColumn& column = recipe.columns[i];
+    if (!column.is_number()) continue;
+    unhashed_[layout.columns[i].value] = column.name;
+    unhashed_[layout.columns[i].missing] = column.name + '=';
+    for (unsigned value = 0; column.kind == ColumnKind::kDate && value < kCalendarValues; ++value) {
+      unhashed_[layout.columns[i].calendar + value] =
+          column.name + '=' + format_calendar_value(value);
     }
   }
-  return votes.result();
 }
 
-std::string join_names(const FeatureNames& names, std::span<const std::uint32_t> features) {
+void FeatureNames::add(const NameVotes& votes) {
+  std::size_t start = 0;
+  for (const auto& [bucket, end] : votes.ends) {
+    const std::string_view name = truncate_name({votes.text.data() + start, end - start});
+    start = end;
+    if (is_decided(bucket)) continue;
+    bool is_over = election_[bucket] == 0 && elections_.size() == kMaxNames;
+    if (!is_over) {
+      if (election_[bucket] == 0) {
+        elections_.emplace_back();
+        election_[bucket] = static_cast<std::uint32_t>(elections_.size());
+      }
+      Election& election = elections_[election_[bucket] - 1];
+      if (election.lead == 0) election.leader = name;
+      election.leader == name ? ++election.lead : --election.lead;
+      is_over = ++election.votes == kMaxVotes || election.lead == kWinningLead;
+    }
+    if (is_over) is_decided_[bucket].store(true, std::memory_order_relaxed);
+  }
+}
+
+std::string FeatureNames::join(std::span<const std::uint32_t> features) const {
   std::string joined;
   for (const std::uint32_t feature : features) {
-    if (const auto found = names.find(feature); found != names.end()) joined += found->second;
+    std::string_view name;
+    if (feature < unhashed_.size()) {
+      name = unhashed_[feature];
+    } else if (const std::uint32_t election = election_[feature - unhashed_.size()]) {
+      name = elections_[election - 1].leader;
+    }
+    joined += name;
+    std::replace(joined.end() - std::ssize(name), joined.end(), '\0', ' ');
     joined += '\0';
   }
   return joined;

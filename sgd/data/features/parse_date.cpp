@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <cmath>
 #include <cstddef>
 #include <optional>
 #include <string>
@@ -173,6 +174,26 @@ std::optional<double> parse_date(std::string_view text, DateOrder order) {
   if (!take(text, " T")) return std::nullopt;
   const auto time = parse_time_of_day(text);
   return time ? std::optional(*days + *time) : std::nullopt;
+}
+
+std::array<unsigned, kCalendarParts.size()> find_calendar_values(double days) {
+  namespace chrono = std::chrono;
+  // Rounding to milliseconds undoes the error of the fraction, which would turn 14:00 into 13:59.
+  const chrono::sys_time<chrono::milliseconds> time{
+      chrono::milliseconds(std::llround(days * 86'400'000.0))};
+  const auto day = chrono::floor<chrono::days>(time);
+  return {static_cast<unsigned>((time - day) / chrono::hours(1)),
+          kCalendarParts[1].first + chrono::weekday(day).iso_encoding() - 1,
+          kCalendarParts[2].first + static_cast<unsigned>(chrono::year_month_day(day).month()) - 1};
+}
+
+std::string format_calendar_value(unsigned value) {
+  constexpr std::array kNames{"Monday",    "Tuesday", "Wednesday", "Thursday", "Friday",
+                              "Saturday",  "Sunday",  "January",   "February", "March",
+                              "April",     "May",     "June",      "July",     "August",
+                              "September", "October", "November",  "December"};
+  const unsigned hours = kCalendarParts[0].count;
+  return value < hours ? "hour " + std::to_string(value) : kNames.at(value - hours);
 }
 
 }  // namespace hogwild::sgd

@@ -84,6 +84,29 @@ std::optional<double> parse_finite(std::string_view text) {
   return number && std::isfinite(*number) ? number : std::nullopt;
 }
 
+/// Parses the usual form of a number: an optional minus, and up to 15 digits with an optional
+/// decimal separator. The result is exact, because one division of exact doubles rounds correctly.
+std::optional<double> parse_short_decimal(std::string_view text, char decimal_separator) {
+  static constexpr std::array kPowers{1e0, 1e1, 1e2,  1e3,  1e4,  1e5,  1e6, 1e7,
+                                      1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14};
+  const bool is_negative = text.starts_with('-');
+  text.remove_prefix(is_negative ? 1 : 0);
+  if (text.empty() || text.size() > kPowers.size()) return std::nullopt;
+  std::int64_t digits = 0;
+  std::size_t decimals = 0;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    if (is_digit(text[i])) {
+      digits = 10 * digits + (text[i] - '0');
+    } else if (text[i] == decimal_separator && decimals == 0 && i + 1 < text.size()) {
+      decimals = text.size() - i - 1;
+    } else {
+      return std::nullopt;
+    }
+  }
+  const double number = static_cast<double>(digits) / kPowers[decimals];
+  return is_negative ? -number : number;
+}
+
 }  // namespace
 
 bool is_missing(std::string_view field) {
@@ -95,13 +118,17 @@ bool is_missing(std::string_view field) {
   if (std::ranges::none_of(field, is_alphanumeric))
     return field.empty() || !parse_formatted_number(field);
   constexpr std::size_t kMaxLength = 19;
-  if (field.size() > kMaxLength) return false;
+  // Every entry of kMissing has one of these bytes, which most values lack.
+  if (field.size() > kMaxLength || field.find_first_of("nN#-\xe2") == std::string_view::npos)
+    return false;
   return std::ranges::find(kMissing, to_lower(field)) != kMissing.end();
 }
 
-std::optional<double> parse_formatted_number(std::string_view text, char decimal_separator) {
+/// The slow path of parse_formatted_number(), which understands every format.
+[[gnu::noinline]] static std::optional<double> parse_any_number(std::string_view text,
+                                                                char decimal_separator) {
   if (decimal_separator == '.') {
-    if (const auto number = parse_finite(text)) return number;  // the common case
+    if (const auto number = parse_finite(text)) return number;
   }
   text = trim(text);
   const bool has_dash = text.starts_with('-') || text.ends_with('-');
@@ -137,6 +164,11 @@ std::optional<double> parse_formatted_number(std::string_view text, char decimal
     digits[digits.size() - text.size() + integer_length] = '.';
   const auto number = parse_finite(digits);
   return number ? std::optional(*number * unit) : std::nullopt;
+}
+
+std::optional<double> parse_formatted_number(std::string_view text, char decimal_separator) {
+  const auto number = parse_short_decimal(text, decimal_separator);
+  return number ? number : parse_any_number(text, decimal_separator);
 }
 
 std::string_view find_unit(std::string_view text) {

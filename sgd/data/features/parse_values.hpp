@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -42,5 +43,20 @@ enum class DateOrder : std::uint8_t { kMonthFirst, kDayFirst };
 /// day means the first of the month. Two-digit years are 1969 to 2068, as in POSIX. `order` applies
 /// to numeric dates with slashes or hyphens that do not start with the year.
 [[nodiscard]] std::optional<double> parse_date(std::string_view text, DateOrder order);
+
+/// A run of calendar values, of which each date has exactly one.
+struct CalendarPart {
+  unsigned first;
+  unsigned count;
+};
+/// The hours from 0, the weekdays from Monday, and the months from January.
+inline constexpr std::array<CalendarPart, 3> kCalendarParts{{{0, 24}, {24, 7}, {31, 12}}};
+/// The total number of calendar values.
+inline constexpr unsigned kCalendarValues = 43;
+
+/// Returns the calendar value of each of kCalendarParts for `days`, a result of parse_date().
+[[nodiscard]] std::array<unsigned, kCalendarParts.size()> find_calendar_values(double days);
+/// Returns the name of a calendar value, such as "hour 14", "Monday" or "March".
+[[nodiscard]] std::string format_calendar_value(unsigned value);
 
 }  // namespace hogwild::sgd

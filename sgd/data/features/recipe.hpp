@@ -3,20 +3,22 @@
 // sgd/data/features/ converts CSV tables and plain text into sparse numeric rows.
 //
 // A Recipe describes the conversion, like a fitted scikit-learn pipeline. It is fitted once on the
-// training data, stored in the model, and applied unchanged to all later data:
+// training data, stored in the model, and applied to all later data. Every use of a table, whether
+// for training, testing, --split or prediction, takes the same path, one chunk at a time:
 //
-//   text -> TableReader -> fit_recipe()  -> Recipe <-> format_recipe(), parse_recipe()
-//   text -> TableReader -> feed_table(recipe)      -> batches of rows -> RowSink
+//   files -> TableStream -> TableChunk -> RecordCursor -> RowConverter -> rows and TableStats
+//            finds the      about 1 MiB   fields, as      applies a
+//            syntax of      of whole      views           Recipe
+//            each file      records
 //
-// TableReader presents both input formats as records with fields, using CsvReader for CSV. During
-// fitting, ColumnStats tries each value as a number (parse_formatted_number()) and as a date
-// (parse_date()) to infer the kind of each column. During conversion, numbers and dates are
-// standardized, categories are one-hot encoded, and text is split by Tokenizer and weighted by
-// tf-idf.
+// A chunk's rows depend only on the chunk and the recipe. So threads convert chunks in parallel,
+// nodes can read different parts of a file, and memory does not grow with the input.
 //
-// Features are identified by hashing their names (hashed_feature()), so a recipe needs no
-// vocabulary, and unseen words and categories need no special case. name_features() recovers
-// readable names for reports.
+// That needs the recipe before the pass. RecipeFitter therefore fits it on a sample that is spread
+// over the files (sample_table()). The pass then collects statistics of all rows. If they
+// contradict the recipe, for example with a class that the sample lacked, the fitter corrects it
+// and feed_table() reads the input again. The alternative, a full pass for the statistics, would
+// double the time of every large job to help a rare one.
 
 #include <array>
 #include <cstddef>
@@ -25,18 +27,16 @@
 #include <span>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 #include <utility>
 #include <vector>
 
 #include "sgd/base/error.hpp"
-#include "sgd/base/text_buffer.hpp"
-#include "sgd/data/dataset/dataset.hpp"
+#include "sgd/data/features/csv_reader.hpp"
 #include "sgd/data/features/parse_values.hpp"
 
 namespace hogwild::sgd {
 
-/// The input formats that need a Recipe: `LABEL<TAB>TEXT` lines, or CSV with a header.
+/// The input formats that need a Recipe: `LABEL<TAB>TEXT` lines, or CSV.
 enum class InputFormat : std::uint8_t { kText, kCsv };
 
 /// Selects how the terms of a text are weighted, before the text is scaled to unit norm.
@@ -59,16 +59,32 @@ template <std::size_t N, typename Enum>
   return std::string(words[static_cast<std::size_t>(value)]);
 }
 
+/// The smallest and the largest value of a column.
+struct NumberRange {
+  double min = 0.0;
+  double max = 0.0;
+
+  friend bool operator==(const NumberRange&, const NumberRange&) = default;
+};
+
 /// Describes how the values of one CSV column are converted into features.
 struct RecipeColumn {
   std::string name{};
   ColumnKind kind = ColumnKind::kIgnored;
+  /// True if the column is ignored only because it had no values when the recipe was fitted.
+  bool is_empty = false;
   // The remaining fields apply only to numeric and date columns.
-  double mean = 0.0;        ///< mean in the training data
-  double deviation = 0.0;   ///< standard deviation in the training data
-  bool is_lenient = false;  ///< if true, unparsable values count as missing
-  std::string unit{};       ///< a suffix that numbers may have; see find_unit()
+  double mean = 0.0;        ///< Subtracted from each value.
+  double deviation = 0.0;   ///< Divides each value. If it is 0, the values give no feature.
+  bool is_lenient = false;  ///< If true, unparsable values count as missing instead of as errors.
+  std::string unit{};       ///< A suffix that numbers may have; see find_unit().
   DateOrder date_order = DateOrder::kMonthFirst;
+  bool is_date_order_guessed = false;  ///< True if all dates so far fit both orders.
+  /// For each entry of kCalendarParts, true if that part of the dates varies, and gives features.
+  std::array<bool, kCalendarParts.size()> calendar_parts{};
+  // What training has seen. Further training widens it; see strip_observations().
+  std::optional<NumberRange> range{};  ///< Unset if no process has seen all training rows.
+  std::uint64_t calendar = 0;          ///< Bit i is set if a date had the calendar value i.
 
   /// Returns true for numeric and date columns, whose values become one standardized feature.
   [[nodiscard]] bool is_number() const {
@@ -77,117 +93,122 @@ struct RecipeColumn {
   /// Parses `value` as a number, or for a date column as days since 1970. Returns nullopt if it is
   /// missing or invalid. `decimal_separator` is '.' or ','.
   [[nodiscard]] std::optional<double> parse_value(std::string_view value,
-                                                  char decimal_separator) const;
+                                                  char decimal_separator) const {
+    if (kind == ColumnKind::kDate) return parse_date(value, date_order);
+    return parse_formatted_number(unit.empty() ? value : strip_unit(value, unit),
+                                  decimal_separator);
+  }
 
   friend bool operator==(const RecipeColumn&, const RecipeColumn&) = default;
 };
 
-/// The user's settings for fit_recipe(). Whatever they leave open is inferred from the data.
-struct RecipeOptions {
-  InputFormat format = InputFormat::kText;
-  unsigned hash_bits = 18;  ///< features are hashed into 2^hash_bits buckets
-  unsigned ngrams = 1;      ///< the maximum number of consecutive words in a term
-  TermWeight weight = TermWeight::kTfIdf;
-  char delimiter = '\0';               ///< CSV only; '\0': use detect_delimiter()
-  std::string label_column{};          ///< CSV only; empty: the column "label", if it exists
-  bool needs_labels = false;           ///< if true, CSV must have a label column
-  bool is_regression = false;          ///< if true, labels are targets rather than classes
-  std::vector<std::string> classes{};  ///< all class names, sorted; empty: infer them
-  std::vector<std::pair<std::string, ColumnKind>> columns{};  ///< overrides inferred kinds
+/// The user's statements about the syntax of CSV files. Whatever is unset is detected per file.
+struct CsvOptions {
+  char delimiter = '\0';
+  std::optional<Quoting> quoting{};
+  char decimal_separator = '\0';     ///< '.' or ','
+  std::optional<bool> has_header{};  ///< If unset, as in the training data, or else true.
 };
 
-/// A fitted description of how CSV or text input is converted into rows. It is fitted once on the
-/// training data, stored in the model, and applied to all data that the model predicts.
+/// The user's settings for fitting a Recipe. Whatever they leave open is inferred from the data.
+struct RecipeOptions {
+  InputFormat format = InputFormat::kText;
+  unsigned hash_bits = 18;  ///< Words and categories are hashed into 2^hash_bits features.
+  unsigned ngrams = 1;      ///< The maximum number of consecutive words in a term.
+  TermWeight weight = TermWeight::kTfIdf;
+  CsvOptions csv{};
+  std::string label_column{};          ///< CSV only. If empty, the column "label", if it exists.
+  bool needs_labels = false;           ///< If true, rows without a label are left out.
+  bool is_regression = false;          ///< If true, labels are targets rather than classes.
+  bool has_intercept = false;          ///< If true, targets may be shifted; see label_offset.
+  std::vector<std::string> classes{};  ///< All class names, sorted; if empty, they are inferred.
+  std::vector<std::pair<std::string, ColumnKind>> columns{};  ///< Overrides inferred kinds.
+  std::vector<std::string> crosses{};                         ///< Pairs of columns, as `A:B`.
+};
+
+/// A fitted description of how CSV or text input is converted into rows.
 ///
-/// **Text.** A word is a run of two or more letters, digits, underscores or bytes above 127, with A
-/// to Z lower-cased. A term is up to `ngrams` consecutive words joined by spaces, and its feature
-/// is hashed_feature(term). Its tf-idf weight is tf·(ln((1 + N)/(1 + df)) + 1), where df of the N
-/// training documents have the feature. For ASCII text, this matches scikit-learn's
-/// HashingVectorizer(alternate_sign=False, norm=None) followed by TfidfTransformer().
+/// Numbers and dates have features of their own, and all other features are hashed; see
+/// FeatureLayout. Each column gives these features:
 ///
-/// **CSV.** Each column produces features by hashing these names; colliding features are added:
+///   numeric      (x − mean)/deviation, or an indicator if the value is missing
+///   date         the same in days, and indicators for the hour, the weekday and the month
+///   categorical  an indicator for the value
+///   text         the weights of its terms (see Tokenizer), scaled to unit norm
+///   a cross      the product of the features of two numeric, date or categorical columns
 ///
-///   numeric      `NAME` is (x − mean)/deviation; a missing value has no entry
-///   date         like numeric, in days; a missing date sets `NAME=` to 1, because it often means
-///                that an event has not happened
-///   categorical  `NAME=VALUE` is 1
-///   text         `NAME:TERM` is the weight of the term
+/// A term's tf-idf weight is tf·(ln((1 + N)/(1 + df)) + 1), where df of the N sampled texts have
+/// the term. Lines of text get the features of scikit-learn's HashingVectorizer(alternate_sign=
+/// False, norm=None) and TfidfTransformer(), apart from the exceptions that Tokenizer lists.
 ///
 /// A weight column sets the row's sample weight, and may be absent from later data. Unnamed columns
-/// are ignored. See parse_formatted_number(), parse_date() and is_missing() for the value syntax.
-///
-/// **Labels.** Numeric labels are used unchanged. Class names are sorted and numbered from 1.
+/// are ignored. Numeric labels are used as they are. Class names are sorted and numbered from 1.
 struct Recipe {
   InputFormat format = InputFormat::kText;
-  unsigned hash_bits = 18;  ///< 1 to 24; there are 2^hash_bits features
-  unsigned ngrams = 1;      ///< 1 to 5; the maximum number of words in a term
+  unsigned hash_bits = 18;  ///< 1 to 24.
+  unsigned ngrams = 1;      ///< 1 to 5; the maximum number of words in a term.
   TermWeight weight = TermWeight::kTfIdf;
+  // The syntax of the training data, which decides if that of a later file is ambiguous.
   char delimiter = ',';
-  char decimal_separator = '.';         ///< CSV only: '.' or ','
-  std::string label_column{};           ///< CSV only; empty if there was none
-  std::string label_unit{};             ///< a suffix that regression targets may have
-  std::vector<RecipeColumn> columns{};  ///< CSV only; excludes the label column
-  std::vector<std::string> classes{};   ///< names of labels 1, 2, …; empty if numeric
-  std::uint64_t document_count = 0;     ///< N, the number of training records
-  /// The (feature, df) pairs, sorted by feature. Features that are not listed have df = 0.
+  char decimal_separator = '.';
+  bool has_header = true;  ///< If false, the columns are named 1, 2, ….
+
+  std::string label_column{};      ///< CSV only; empty if there was none.
+  std::size_t label_position = 0;  ///< How many of `columns` came before the label column.
+  std::string label_unit{};        ///< A suffix that regression targets may have.
+  /// Subtracted from regression targets that a float could not tell apart, such as Unix times. The
+  /// intercept of an exported model includes it again.
+  double label_offset = 0.0;
+  std::vector<std::string> classes{};   ///< The names of the labels 1, 2, …; empty if numeric.
+  std::vector<RecipeColumn> columns{};  ///< CSV only; excludes the label column.
+  std::vector<std::pair<std::size_t, std::size_t>> crosses{};  ///< Pairs of indices of `columns`.
+
+  std::uint64_t document_count = 0;  ///< N, the number of sampled records.
+  /// The (hash bucket, df) pairs, sorted by bucket. Buckets that are not listed have df = 0.
   std::vector<std::pair<std::uint32_t, std::uint32_t>> document_frequency{};
+  /// In a model, the ascending features that occurred in training but have no weight. It tells a
+  /// useless category from an unknown one.
+  std::vector<std::uint32_t> unweighted_features{};
+
+  /// Returns the name of crosses[index], `A*B`.
+  [[nodiscard]] std::string cross_name(std::size_t index) const {
+    return columns[crosses[index].first].name + '*' + columns[crosses[index].second].name;
+  }
 
   friend bool operator==(const Recipe&, const Recipe&) = default;
 };
 
-/// Fits a Recipe to the CSV or text input `text`. `name` is the file name for error messages.
-///
-/// The kind of each undeclared CSV column is inferred. It is numeric if every value is a number or
-/// missing, a date likewise, text if it averages more than three words, and otherwise categorical.
-/// Row numbers and unique ids are ignored. In a column that is declared numeric, invalid values
-/// count as missing. The decimal separator is the one that makes more columns numeric. One line per
-/// decision is appended to `notes`, for the user.
-/// Errors: malformed input; no rows; a missing label or column; a numeric column without numbers.
-[[nodiscard]] Result<Recipe> fit_recipe(const RecipeOptions& options, const TextBuffer& text,
-                                        const std::string& name, std::vector<std::string>& notes);
+/// Assigns the zero-based features of a recipe. With k numeric and date columns, the first k
+/// features are their values, and the next k their indicators of a missing value. Then each date
+/// column has kCalendarValues indicators. The 2^hash_bits hashed features come last.
+struct FeatureLayout {
+  /// The first feature of each kind that belongs to one numeric or date column.
+  struct ColumnFeatures {
+    std::uint32_t value = 0;
+    std::uint32_t missing = 0;
+    std::uint32_t calendar = 0;
+  };
 
-/// Converts CSV or text input with `recipe` and passes the rows to `sink`. `name` is for messages.
-///
-/// CSV columns are matched by name, in any order. Unknown columns are ignored, and the label column
-/// is optional. An unknown class name gets the label classes.size() + 1. If `notes` is not null,
-/// unlabeled rows are skipped, and a note reports their number.
-/// Errors: malformed input; no rows; a missing column; an invalid number or date.
-[[nodiscard]] Result<void> feed_table(const Recipe& recipe, const TextBuffer& text,
-                                      const std::string& name, unsigned threads, RowSink& sink,
-                                      std::vector<std::string>* notes = nullptr);
-/// Converts CSV or text input with `recipe` and returns all rows. See feed_table() for details.
-[[nodiscard]] Result<Dataset> apply_recipe(const Recipe& recipe, const TextBuffer& text,
-                                           const std::string& name, unsigned threads);
+  explicit FeatureLayout(const Recipe& recipe);
+
+  std::vector<ColumnFeatures> columns;  ///< Parallel to Recipe::columns.
+  std::uint32_t first_hashed = 0;       ///< The feature of hash bucket 0.
+};
 
 /// Serializes `recipe` as text for recipe files and models. Equal recipes give equal bytes.
 [[nodiscard]] std::string format_recipe(const Recipe& recipe);
-/// Returns the class names (for labels 1, 2, …) from a serialized recipe, without parsing the rest.
-/// Returns an empty list if `recipe_text` is empty or the labels are numeric.
-[[nodiscard]] std::vector<std::string> parse_class_names(std::string_view recipe_text);
 /// Parses the output of format_recipe(). An error names the first invalid line of the file `name`.
 [[nodiscard]] Result<Recipe> parse_recipe(std::string_view text, const std::string& name);
 /// Reads and parses a recipe file. Fails if the file is unreadable or not a valid recipe.
 [[nodiscard]] Result<Recipe> load_recipe(const std::string& path);
 
-/// Maps hashed features to readable names: `COLUMN`, `COLUMN=VALUE`, `COLUMN:term` or `term`.
-///
-/// Names reveal the contents of the data. Training sets keep them, but models and logs, which are
-/// passed on to others, do not.
-using FeatureNames = std::unordered_map<std::uint32_t, std::string>;
-
-/// Recovers readable names for the hashed features that `recipe` produces from `text`.
-///
-/// If several names hash to one feature, a majority vote (Boyer and Moore) picks one in a single
-/// pass. Only the first 2^20 features get names, and names are truncated to 100 bytes.
-/// REQUIRES: feed_table() has accepted `text`.
-[[nodiscard]] FeatureNames name_features(const Recipe& recipe, const TextBuffer& text);
-
-/// Concatenates the names of `features`, each terminated by a zero byte, for TrainingSet::names.
-/// A feature without a name gets an empty one.
-[[nodiscard]] std::string join_names(const FeatureNames& names,
-                                     std::span<const std::uint32_t> features);
-/// Splits the result of join_names() into one view per feature index. Indices that were added to
-/// the training set later have no element.
-[[nodiscard]] std::vector<std::string_view> split_names(std::string_view joined);
+/// Returns a serialized recipe without its last lines, which record what training has seen. Two
+/// recipes define the same features if the results are equal.
+[[nodiscard]] std::string_view strip_observations(std::string_view recipe_text);
+/// Returns the class names (for labels 1, 2, …) from a serialized recipe, without parsing the rest.
+/// Returns an empty list if `recipe_text` is empty or the labels are numeric.
+[[nodiscard]] std::vector<std::string> parse_class_names(std::string_view recipe_text);
+/// Returns Recipe::label_offset from a serialized recipe, or 0 if `recipe_text` is empty.
+[[nodiscard]] double parse_label_offset(std::string_view recipe_text);
 
 }  // namespace hogwild::sgd

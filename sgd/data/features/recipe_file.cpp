@@ -22,7 +22,11 @@
 namespace hogwild::sgd {
 namespace {
 
-constexpr std::string_view kFirstLine = "hogwild recipe 1";
+constexpr std::string_view kFirstLine = "hogwild recipe 2";
+/// The line after which a recipe records what training has seen.
+constexpr std::string_view kObservations = "\nobserved\n";
+constexpr std::array<std::string_view, kCalendarParts.size()> kCalendarPartNames{"hour", "weekday",
+                                                                                 "month"};
 
 /// Encodes `name` as a single word, by escaping spaces, control characters and '%' as %NN.
 std::string escape_name(std::string_view name) {
@@ -60,7 +64,8 @@ class RecipeReader {
       return error_at(name, {number, 1}, fmt::format("invalid recipe: {}", reason));
     };
     if (take_until(text, '\n') != kFirstLine)
-      return fail(fmt::format("expected \"{}\"", kFirstLine));
+      return fail(fmt::format(
+          R"(expected "{}"; if another version wrote it, train or fit it again)", kFirstLine));
     while (!text.empty()) {
       ++number;
       line_ = take_until(text, '\n');
@@ -75,6 +80,8 @@ class RecipeReader {
     }
     if (names_.contains(recipe_.label_column))
       return fail("the label column is also listed as a feature column");
+    if (recipe_.label_position > recipe_.columns.size())
+      return fail("the label position is beyond the columns");
     return std::move(recipe_);
   }
 
@@ -90,6 +97,16 @@ class RecipeReader {
     if (key == "label") return take_name(recipe_.label_column);
     if (key == "label-unit") return take_name(recipe_.label_unit);
     if (key == "column") return take_column(recipe_.columns.emplace_back());
+    if (key == "cross") return take_cross();
+    if (key == "label-position") return take(recipe_.label_position);
+    if (key == "label-offset") return take(recipe_.label_offset);
+    if (key == "header") {
+      recipe_.has_header = false;
+      return take_word() == "false";
+    }
+    if (key == "observed") return true;
+    if (key == "range") return take_range();
+    if (key == "unweighted") return take_unweighted();
     if (key == "texts") return take(recipe_.document_count);
     if (char& code = recipe_.delimiter; key == "delimiter") {
       return take(code) && code > 0 && (code & 0x80) == 0 &&
@@ -131,12 +148,21 @@ class RecipeReader {
     if (!choose(kColumnKindNames, column.kind)) return false;
     if (column.is_number() && !(take(column.mean) && take(column.deviation))) return false;
     if (column.deviation < 0.0 || !take_name(column.name)) return false;
+    if (column.kind == ColumnKind::kIgnored && !line_.empty()) {
+      column.is_empty = take_word() == "empty";
+      if (!column.is_empty) return false;
+    }
     while (column.is_number() && !line_.empty()) {
       std::string_view note = take_word();
-      if (note == "lenient") {
+      if (const auto part = std::ranges::find(kCalendarPartNames, note);
+          part != kCalendarPartNames.end()) {
+        column.calendar_parts[static_cast<std::size_t>(part - kCalendarPartNames.begin())] = true;
+      } else if (note == "lenient") {
         column.is_lenient = true;
       } else if (note == "day-first") {
         column.date_order = DateOrder::kDayFirst;
+      } else if (note == "order-guessed") {
+        column.is_date_order_guessed = true;
       } else if (take_until(note, '=') == "unit") {
         column.unit = unescape_name(note);
         if (column.unit.empty()) return false;
@@ -147,6 +173,43 @@ class RecipeReader {
     return names_.insert(column.name).second;
   }
 
+  /// Reads the index of an earlier column, and returns that column, or null.
+  RecipeColumn* take_column_index(std::size_t& index) {
+    return take(index) && index < recipe_.columns.size() ? &recipe_.columns[index] : nullptr;
+  }
+
+  bool take_cross() {
+    expected_ = "the indices of two numeric, date or categorical columns";
+    auto& [first, second] = recipe_.crosses.emplace_back();
+    const auto can_cross = [](const RecipeColumn* column) {
+      return column != nullptr && (column->is_number() || column->kind == ColumnKind::kCategorical);
+    };
+    return can_cross(take_column_index(first)) && can_cross(take_column_index(second));
+  }
+
+  bool take_range() {
+    constexpr double kMaxDays = 4e6;  // beyond the year 9999
+    expected_ = "the index of a numeric or date column, its range and its calendar values";
+    std::size_t index = 0;
+    RecipeColumn* const column = take_column_index(index);
+    if (column == nullptr || !column->is_number()) return false;
+    auto& [min, max] = column->range.emplace();
+    return take(min) && take(max) && take(column->calendar) && min <= max &&
+           (column->kind != ColumnKind::kDate || std::max(-min, max) < kMaxDays);
+  }
+
+  bool take_unweighted() {
+    expected_ = "the gaps between ascending features";
+    std::vector<std::uint32_t>& features = recipe_.unweighted_features;
+    while (!line_.empty()) {
+      const std::uint32_t next = features.empty() ? 0 : features.back() + 1;
+      std::uint32_t gap = 0;
+      if (!take(gap) || gap >= kMaxGap || next >= kMaxGap) return false;
+      features.push_back(next + gap);
+    }
+    return true;
+  }
+
   bool take_frequency() {
     expected_ = "ascending features below 2^hash, each with its document frequency";
     const std::uint32_t min_feature =
@@ -155,6 +218,8 @@ class RecipeReader {
     return take(feature) && take(count) && count > 0 && count <= recipe_.document_count &&
            feature >= min_feature && feature >> recipe_.hash_bits == 0;
   }
+
+  static constexpr std::uint32_t kMaxGap = 1U << 31U;
 
   std::string_view line_;  ///< the unparsed rest of the current line
   std::string expected_;   ///< the expected input, for an error message
@@ -171,21 +236,57 @@ std::string format_recipe(const Recipe& recipe) {
                   enum_name(kTermWeightNames, recipe.weight), int{recipe.delimiter});
   if (recipe.decimal_separator == ',') text += "\ndecimal ,";
   if (!recipe.label_column.empty()) text += "\nlabel " + escape_name(recipe.label_column);
+  if (!recipe.has_header) text += "\nheader false";
+  if (recipe.label_position != 0) text += fmt::format("\nlabel-position {}", recipe.label_position);
+  if (recipe.label_offset != 0.0) text += "\nlabel-offset " + format_number(recipe.label_offset);
   if (!recipe.label_unit.empty()) text += "\nlabel-unit " + escape_name(recipe.label_unit);
   for (const RecipeColumn& column : recipe.columns) {
     text += "\ncolumn " + enum_name(kColumnKindNames, column.kind) + ' ';
     if (column.is_number())
       text += format_number(column.mean) + ' ' + format_number(column.deviation) + ' ';
     text += escape_name(column.name);
+    if (column.is_empty) text += " empty";
+    for (std::size_t part = 0; part < kCalendarParts.size(); ++part) {
+      if (column.calendar_parts[part]) (text += ' ') += kCalendarPartNames[part];
+    }
     if (column.is_lenient) text += " lenient";
     if (column.date_order == DateOrder::kDayFirst) text += " day-first";
+    if (column.is_date_order_guessed) text += " order-guessed";
     if (!column.unit.empty()) text += " unit=" + escape_name(column.unit);
   }
+  for (const auto& [first, second] : recipe.crosses)
+    text += fmt::format("\ncross {} {}", first, second);
   for (const std::string& name : recipe.classes) text += "\nclass " + escape_name(name);
-  text += fmt::format("\ntexts {}\n", recipe.document_count);
-  for (const auto& [feature, count] : recipe.document_frequency)
-    text += fmt::format("df {} {}\n", feature, count);
-  return text;
+  text += fmt::format("\ntexts {}", recipe.document_count);
+  for (const auto& [bucket, count] : recipe.document_frequency) {
+    append_number(bucket, text += "\ndf ");
+    append_number(count, text += ' ');
+  }
+  text += kObservations;
+  for (std::size_t i = 0; i < recipe.columns.size(); ++i) {
+    const auto& range = recipe.columns[i].range;
+    if (!range) continue;
+    text += fmt::format("range {} {} {} {}\n", i, format_number(range->min),
+                        format_number(range->max), recipe.columns[i].calendar);
+  }
+  if (recipe.unweighted_features.empty()) return text;
+  text += "unweighted";
+  for (std::uint32_t next = 0; const std::uint32_t feature : recipe.unweighted_features) {
+    append_number(feature - std::exchange(next, feature + 1), text += ' ');
+  }
+  return text + '\n';
+}
+
+std::string_view strip_observations(std::string_view recipe_text) {
+  return recipe_text.substr(0, recipe_text.rfind(kObservations));
+}
+
+double parse_label_offset(std::string_view recipe_text) {
+  while (!recipe_text.empty() && !recipe_text.starts_with("texts ")) {
+    std::string_view line = take_until(recipe_text, '\n');
+    if (take_until(line, ' ') == "label-offset") return parse_number<double>(line).value_or(0.0);
+  }
+  return 0.0;
 }
 
 std::vector<std::string> parse_class_names(std::string_view recipe_text) {

@@ -22,8 +22,6 @@
 namespace hogwild::sgd {
 namespace {
 
-bool is_compressed(const std::string& file) { return looks_compressed(read_file_prefix(file, 4)); }
-
 /// Reads a possibly compressed file with one row weight per line. The svmlight format has no field
 /// for weights, so they are in PATH.weight, as in XGBoost. Fails at the first invalid line.
 Result<std::vector<float>> load_row_weights(const std::string& path) {
@@ -136,7 +134,7 @@ Result<std::vector<SourceFile>> feed_text_files(const std::string& path, unsigne
     if (progress != nullptr) progress->total_bytes += regular_file_size(name);
   }
   const auto concurrent_files = static_cast<unsigned>(
-      is_compressed(names.front()) ? std::min<std::size_t>(threads, names.size()) : 1);
+      is_compressed_file(names.front()) ? std::min<std::size_t>(threads, names.size()) : 1);
   // Give each file at least two threads, so that parsing overlaps decompression while others wait.
   const unsigned threads_per_file = std::max(threads / concurrent_files, std::min(threads, 2U));
   std::vector<SourceFile> files;
@@ -170,7 +168,7 @@ std::vector<TextSegment> split_text_files(const std::vector<std::string>& files)
   std::vector<TextSegment> segments;
   for (const std::string& file : files) {
     const std::uint64_t size = regular_file_size(file);
-    const std::uint64_t step = is_compressed(file) ? size : max_bytes;
+    const std::uint64_t step = is_compressed_file(file) ? size : max_bytes;
     for (std::uint64_t first = 0; first < size; first += step) {
       segments.push_back({file, first, std::min(step, size - first)});
     }
@@ -207,18 +205,6 @@ Result<Dataset> sample_segments(const std::vector<TextSegment>& segments) {
     sample.take(std::move(*batch), first_row);
   }
   return std::move(sample).finish({}, 1);
-}
-
-DataError locate_error(const TextSegment& segment, DataError error) {
-  InputFile before(segment.file);
-  before.restrict_to_lines(0, segment.first);
-  while (error.line != 0) {
-    const std::string_view bytes = before.peek(1);
-    if (bytes.empty()) break;
-    error.line += static_cast<std::uint64_t>(std::ranges::count(bytes, '\n'));
-    before.consume(bytes.size());
-  }
-  return error;
 }
 
 }  // namespace hogwild::sgd

@@ -58,8 +58,4 @@ struct TextExtent {
 /// text in total. The sample's line numbers are meaningless. Fails if the sampled text is invalid.
 [[nodiscard]] Result<Dataset> sample_segments(const std::vector<TextSegment>& segments);
 
-/// Converts the line number of `error` from relative to `segment` to relative to its file. This
-/// reads the file up to the start of the segment.
-[[nodiscard]] DataError locate_error(const TextSegment& segment, DataError error);
-
 }  // namespace hogwild::sgd

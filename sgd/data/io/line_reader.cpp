@@ -153,6 +153,10 @@ std::string describe_parquet_pipe(std::string_view pattern) {
       is_quotable ? pattern : "FILE");
 }
 
+bool is_compressed_file(const std::string& path) {
+  return looks_compressed(read_file_prefix(path, 4));
+}
+
 std::string describe_unsupported_format(std::string_view prefix) {
   using namespace std::string_view_literals;
   const auto has = [&](std::string_view bytes, std::size_t at = 0) {
@@ -194,13 +198,13 @@ LineReader::LineReader(std::string path, LoadProgress* progress)
     : input_(std::move(path), progress) {}
 
 LineReader::LineReader(const TextSegment& segment, std::size_t chunk_bytes)
-    : input_(segment.file), chunk_bytes_(chunk_bytes) {
+    : input_(segment.file), chunk_bytes_(chunk_bytes), starts_file_(segment.first == 0) {
   input_.restrict_to_lines(segment.first, segment.first + segment.bytes);
 }
 
 std::optional<TextBuffer> LineReader::next() {
   if (at_end_) return std::nullopt;
-  const bool is_first = text_bytes_ == 0;
+  const bool is_first = starts_file_ && text_bytes_ == 0;
   if (is_first) compression_ = detect_compression(input_.peek(4));
   TextBuffer text;
   text.append(std::exchange(partial_line_, {}));
@@ -286,6 +290,18 @@ Result<TextBuffer> read_decompressed(const std::string& path) {
   while (const auto chunk = reader.next()) text.append(chunk->view());
   if (!reader.status()) return std::unexpected(reader.status().error());
   return text;
+}
+
+DataError locate_error(const TextSegment& segment, DataError error) {
+  InputFile before(segment.file);
+  before.restrict_to_lines(0, segment.first);
+  while (error.line != 0) {
+    const std::string_view bytes = before.peek(1);
+    if (bytes.empty()) break;
+    error.line += static_cast<std::uint64_t>(std::ranges::count(bytes, '\n'));
+    before.consume(bytes.size());
+  }
+  return error;
 }
 
 }  // namespace hogwild::sgd

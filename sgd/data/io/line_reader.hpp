@@ -16,7 +16,7 @@
 
 namespace hogwild::sgd {
 
-/// A section of svmlight input that can be read independently: either a whole compressed file, or
+/// A section of a text file that can be read independently: either a whole compressed file, or
 /// the lines of an uncompressed file that start in the byte range [first, first + bytes).
 struct TextSegment {
   std::string file;
@@ -26,6 +26,9 @@ struct TextSegment {
 
 /// Returns true if `bytes` starts with the magic number of gzip, bzip2, xz or zstd. Needs 4 bytes.
 [[nodiscard]] bool looks_compressed(std::string_view bytes);
+
+/// Returns true if `path` is a regular file that starts with such a magic number.
+[[nodiscard]] bool is_compressed_file(const std::string& path);
 
 /// Recognizes unsupported file formats (such as zip, lz4, Parquet or UTF-16) from a file's first
 /// 512 bytes. Returns a message that says how to convert the file, or "" if none is recognized.
@@ -62,6 +65,8 @@ class LineReader {
   [[nodiscard]] const Result<void>& status() const { return input_.status(); }
 
   [[nodiscard]] const std::string& name() const { return input_.name(); }
+  /// Returns true if the chunks so far hold all of the input.
+  [[nodiscard]] bool is_at_end() const { return at_end_; }
   /// Returns true if the input is compressed. Valid after the first call to next().
   [[nodiscard]] bool is_compressed() const { return compression_ != nullptr; }
 
@@ -96,6 +101,7 @@ class LineReader {
   std::size_t chunk_bytes_ = kChunkBytes;
   const Compression* compression_ = nullptr;  ///< null for plain text
   Decompressor decompressor_;                 ///< empty between members
+  bool starts_file_ = true;                   ///< false for a segment from the middle of a file
   bool at_end_ = false;
   std::string partial_line_;      ///< the start of the next chunk
   std::uint64_t text_bytes_ = 0;  ///< decompressed bytes read so far
@@ -104,5 +110,9 @@ class LineReader {
 /// Reads a whole file, or standard input for "-", into memory, and decompresses it if necessary.
 /// Fails if the file is unreadable or its compressed data is corrupt.
 [[nodiscard]] Result<TextBuffer> read_decompressed(const std::string& path);
+
+/// Converts the line number of `error` from relative to `segment` to relative to its file. This
+/// reads the file up to the start of the segment.
+[[nodiscard]] DataError locate_error(const TextSegment& segment, DataError error);
 
 }  // namespace hogwild::sgd

@@ -223,7 +223,9 @@ Result<TrainingSet> TrainingSetBuilder::finish(std::string name, unsigned thread
     bucket.first_entry = std::exchange(entries, entries + bucket.feature.size());
   }
   if (entries == 0) {
-    return file_error(metadata.name, "no row has a feature; expected some to learn from");
+    return std::unexpected(DataError{.file = metadata.name,
+                                     .reason = "no row has a feature; expected some to learn from",
+                                     .cause = DataError::Cause::kNoFeatures});
   }
   TrainingSet set{.labels = std::move(*labels),
                   .scale = find_scale(),

@@ -5,6 +5,8 @@
 #include <numeric>
 #include <utility>
 
+#include "sgd/data/features/recipe.hpp"
+
 namespace hogwild::sgd {
 namespace {
 
@@ -303,7 +305,7 @@ std::expected<RunSpec, std::string> Bootstrap::build_spec(SettingsMerger::Merged
   spec.settings = std::move(merged.settings);
   spec.recipe = data.recipe;
   spec.feature_names = data.names;
-  spec.settings.recipe = hash_text(spec.recipe);
+  spec.settings.recipe = hash_text(strip_observations(spec.recipe));
   spec.settings.test_source = data.test_source;
   std::uint64_t nonzeros = data.nonzeros;
   if (data.summary) {

@@ -194,7 +194,7 @@ BOOST_AUTO_TEST_CASE(file_commands_parse_their_options) {
       "y.svm.gz");
   BOOST_TEST((got.data == "-" && got.output == "y.svm.gz"));
   BOOST_TEST(
-      (got.learn.from == sgd::InputFormat::kCsv && got.learn.recipe_options.delimiter == '\t'));
+      (got.learn.from == sgd::InputFormat::kCsv && got.learn.recipe_options.csv.delimiter == '\t'));
   using enum sgd::ColumnKind;
   BOOST_TEST(
       (got.learn.recipe_options.columns == decltype(got.learn.recipe_options.columns){
@@ -311,7 +311,7 @@ BOOST_AUTO_TEST_CASE(column_names_may_contain_commas) {
        {"train t.csv --columns 'Price, EUR=numeric,b=text'",
         "'HOGWILD_COLUMNS=Price, EUR=numeric,b=text' train t.csv", "train t.csv --config text.toml",
         "train t.csv --config list.toml"}) {
-    BOOST_TEST((parse_or_fail(line).learn.raw.columns == expected), line);
+    BOOST_TEST((parse_or_fail(line).learn.recipe_options.columns == expected), line);
   }
 }
 

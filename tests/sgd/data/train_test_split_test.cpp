@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "sgd/data/dataset/dataset_builder.hpp"
-#include "sgd/data/features/recipe.hpp"
+#include "sgd/data/features/table_loader.hpp"
 #include "tests/sgd/data/datasets.hpp"
 
 namespace hogwild::sgd {
@@ -69,20 +69,16 @@ BOOST_AUTO_TEST_CASE(split_of_a_row_does_not_depend_on_its_position) {
   }
 }
 
-BOOST_AUTO_TEST_CASE(column_kinds_do_not_change_which_csv_rows_are_held_out) {
+BOOST_FIXTURE_TEST_CASE(column_kinds_do_not_change_which_csv_rows_are_held_out, Files) {
   std::string text = "label,a,b\n";
   for (int i = 0; i < 500; ++i) {
     text +=
         std::to_string(i % 2) + "," + std::to_string(i * i) + "," + std::to_string(i % 7) + "\n";
   }
-  const auto test_labels = [&text](const RecipeOptions& options) {
-    std::vector<std::string> notes;
-    const auto fitted = fit_recipe(options, TextBuffer::copy_of(text), "f", notes);
-    DatasetBuilder train;
-    DatasetBuilder test;
-    TrainTestSplitter splitter(0.2, train, test);
-    BOOST_TEST(feed_table(*fitted, TextBuffer::copy_of(text), "f", 2, splitter).has_value());
-    return std::move(test).finish("f", 1).label;
+  const DataSource source = parse_data_source(write_file("f.csv", text)).value();
+  const auto test_labels = [&source](const RecipeOptions& options) {
+    RecipeContext context{.options = options};
+    return valid(load_with_holdout(source, 0.2, 2, {.recipe_context = &context})).second.label;
   };
   const auto usual = test_labels({.format = InputFormat::kCsv});
   BOOST_TEST(usual.size() > 60U);

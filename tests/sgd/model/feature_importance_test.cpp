@@ -57,6 +57,20 @@ BOOST_AUTO_TEST_CASE(categories_are_compared_with_the_average_of_their_column) {
       "what predicts \"leaves\" (weight times spread):\n   3.0000  higher age\n"));
 }
 
+BOOST_AUTO_TEST_CASE(frequent_words_do_not_head_the_list) {
+  // By weight times spread, "the" would have 4 and "superb" 2.
+  FeatureInfo info{.name = {"the", "that", "superb"}, .spread = {8.0, 4.0, 0.5}};
+  std::vector<double> weight{0.5, 0.75, 4.0};
+  info.name.resize(40, "rare");
+  info.spread.resize(40, 0.25);
+  weight.resize(40, 0.125);
+  const auto effects = rank_features(dense({.weight = weight}), info);
+  BOOST_TEST_REQUIRE(effects.size() == 10U);
+  BOOST_TEST((effects[0] == FeatureImportance{"superb", "1", 2.0}));
+  BOOST_TEST((effects[1] == FeatureImportance{"that", "1", 0.375}));
+  BOOST_TEST((effects[2] == FeatureImportance{"the", "1", 0.25}));
+}
+
 BOOST_AUTO_TEST_CASE(a_column_that_leaks_the_label_is_reported) {
   const std::vector<FeatureImportance> effects{{"end date", "", 0.95},
                                                {"end date=(empty)", "stays", 2.0}};

@@ -1,0 +1,39 @@
+#pragma once
+
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "sgd/base/error.hpp"
+#include "sgd/data/features/recipe.hpp"
+
+namespace hogwild::sgd {
+
+/// One sampled field of a CSV column.
+struct SampledValue {
+  std::string_view text{};
+  char decimal_separator = '.';  ///< The one of the value's file.
+  std::uint64_t line = 0;        ///< 0 if the line is unknown.
+};
+
+/// The result of infer_column().
+struct InferredColumn {
+  RecipeColumn column{};  ///< Has its name, kind, unit and date order, but no statistics.
+  std::string note{};     ///< Explains a guess that the user may want to override, or is empty.
+};
+
+/// Infers how to read the column `name` from a sample of its `values`, in input order. If the user
+/// has declared its kind, only the unit and the date order are inferred. The first rule that
+/// applies decides:
+///
+///   ignored      it has no values, or numbers the rows
+///   categorical  it has codes of equal length with leading zeros, such as 02134
+///   numeric      99 % of its values are numbers, or 90 % if they hardly repeat; likewise date
+///   text         its values are long, or their words repeat while the values do not
+///   ignored      no value repeats
+///   categorical  in all other cases
+[[nodiscard]] InferredColumn infer_column(std::string name, std::span<const SampledValue> values,
+                                          std::optional<ColumnKind> declared = std::nullopt);
+
+}  // namespace hogwild::sgd

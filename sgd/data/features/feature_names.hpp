@@ -1,0 +1,68 @@
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <initializer_list>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "sgd/data/features/recipe.hpp"
+
+namespace hogwild::sgd {
+
+/// The names that one chunk proposes for hashed features, in the order of its records.
+struct NameVotes {
+  std::string text{};                                         ///< All names, concatenated.
+  std::vector<std::pair<std::uint32_t, std::size_t>> ends{};  ///< The bucket and end of each name.
+
+  /// Proposes the concatenation of `parts` as the name of the hash bucket `bucket`.
+  void add(std::uint32_t bucket, std::initializer_list<std::string_view> parts) {
+    for (const std::string_view part : parts) text += part;
+    ends.emplace_back(bucket, text.size());
+  }
+};
+
+/// Finds readable names for the features of a recipe while the training rows are converted:
+/// `COLUMN`, `COLUMN=VALUE`, `COLUMN:term`, `term`, or `A*B=VALUE` for a cross.
+///
+/// If several names hash to one feature, a majority vote (Boyer and Moore) over its first few
+/// occurrences picks one. Only the first 2^20 hashed features get names, of at most 100 bytes.
+/// Names reveal the data, so training sets keep them, but models and logs do not.
+/// Thread safety: any thread may call is_decided(). Calls of the other members must not overlap.
+class FeatureNames {
+ public:
+  explicit FeatureNames(const Recipe& recipe);
+
+  /// Returns true if votes for the hash bucket `bucket` would be ignored. It may lag behind add().
+  [[nodiscard]] bool is_decided(std::uint32_t bucket) const {
+    // Relaxed: a stale value only causes a vote that add() then ignores.
+    return is_decided_[bucket].load(std::memory_order_relaxed);
+  }
+  /// Counts the votes of the next chunk. The result depends only on the order of the chunks.
+  void add(const NameVotes& votes);
+  /// Concatenates the names of `features`, each terminated by a zero byte, for TrainingSet::names.
+  /// A feature without a name gets an empty one.
+  [[nodiscard]] std::string join(std::span<const std::uint32_t> features) const;
+
+ private:
+  struct Election {
+    std::string leader{};
+    std::uint8_t lead = 0;
+    std::uint8_t votes = 0;
+  };
+
+  std::vector<std::string> unhashed_;  ///< The names of the features before the hashed ones.
+  std::vector<std::atomic<bool>> is_decided_;  ///< One per hash bucket.
+  std::vector<std::uint32_t> election_;        ///< Per bucket: 1 + its index in elections_, or 0.
+  std::vector<Election> elections_;
+};
+
+/// Splits the result of FeatureNames::join() into one view per feature index. Indices that were
+/// added to the training set later have no element.
+[[nodiscard]] std::vector<std::string_view> split_names(std::string_view joined);
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,614 @@
+#include "sgd/data/features/recipe_fitter.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <bit>
+#include <cassert>
+#include <cmath>
+#include <deque>
+#include <map>
+#include <utility>
+
+#include "sgd/base/mix64.hpp"
+#include "sgd/base/parallel.hpp"
+#include "sgd/base/strings.hpp"
+#include "sgd/data/dataset/labels.hpp"
+#include "sgd/data/features/column_inference.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// The kinds of the columns are inferred from this many rows, or from fewer if the table is wide.
+constexpr std::size_t kMaxInferenceRows = 10'000;
+constexpr std::size_t kMinInferenceRows = 256;
+constexpr std::size_t kMaxInferenceValues = 400'000;
+/// A sample may misjudge the scale of a column by this factor. The learner corrects the rest.
+constexpr double kMaxScaleError = 16.0;
+/// The largest rounding error of regression targets that is accepted, relative to their deviation.
+constexpr double kMaxTargetRounding = 1e-4;
+
+/// Returns true if the label `text` is a plain number. "5 %" and "$5" are class names instead. So
+/// is "02134", which would lose its leading zero as a number.
+bool is_plain_number(std::string_view text, char decimal_separator) {
+  if (text.find_first_not_of("+-0123456789.,eE") != std::string_view::npos) return false;
+  if (text.size() > 1 && text[0] == '0' && text[1] >= '0' && text[1] <= '9') return false;
+  return std::abs(parse_formatted_number(text, decimal_separator).value_or(1e39)) < 1e38;
+}
+
+/// Returns true if storing `targets` − `offset` as floats would blur them.
+bool is_rounding_visible(const NumberStats& targets, double offset) {
+  const double largest = std::max(targets.range.max - offset, offset - targets.range.min);
+  return targets.deviation() > 0.0 && largest * 0x1p-24 > kMaxTargetRounding * targets.deviation();
+}
+
+/// Returns true if the target with the largest magnitude causes over a quarter of the variance, and
+/// lies more than ten standard deviations from the others.
+bool has_extreme_target(const NumberStats& targets) {
+  constexpr std::uint64_t kMinTargets = 20;
+  if (targets.count < kMinTargets) return false;
+  const double extreme =
+      -targets.range.min > targets.range.max ? targets.range.min : targets.range.max;
+  const auto others = static_cast<double>(targets.count - 1);
+  const double share = std::pow(extreme - targets.mean, 2) * (others + 1) / others;
+  return share > targets.squares / 4 && share > 10 * 10 * (targets.squares - share) / others;
+}
+
+/// Returns true if the first invalid value of a date column is a date in the other order.
+bool has_other_date_order(const RecipeColumn& column, const UnexpectedValues& unexpected) {
+  const DateOrder other =
+      column.date_order == DateOrder::kDayFirst ? DateOrder::kMonthFirst : DateOrder::kDayFirst;
+  return column.kind == ColumnKind::kDate && column.is_date_order_guessed &&
+         parse_date(unexpected.invalid.value, other);
+}
+
+/// Returns true if `stats` shows that the inferred kind of recipe.columns[index] is wrong: it has
+/// values although it seemed empty, dates in another order, or over a fifth of invalid values.
+bool is_kind_contradicted(const Recipe& recipe, const TableStats& stats, std::size_t index) {
+  const RecipeColumn& column = recipe.columns[index];
+  const UnexpectedValues& unexpected = stats.unexpected.at(index);
+  const std::uint64_t invalid = unexpected.invalid.count;
+  return invalid > 0 && (column.is_empty || has_other_date_order(column, unexpected) ||
+                         4 * invalid > stats.numbers[index].count);
+}
+
+/// Returns, for each of kCalendarParts, whether it has more than one value in the mask `calendar`.
+auto find_varying_parts(std::uint64_t calendar) {
+  std::array<bool, kCalendarParts.size()> varies{};
+  for (std::size_t part = 0; part < varies.size(); ++part) {
+    const auto [first, count] = kCalendarParts[part];
+    varies[part] = std::popcount(calendar >> first & ((std::uint64_t{1} << count) - 1)) > 1;
+  }
+  return varies;
+}
+
+}  // namespace
+
+/// Records from all over a sample, arranged by the columns of the first file. They come in short
+/// runs, which show if a column counts up. A hash selects the runs, because equal steps could miss
+/// the repeats in periodic data.
+class RecipeFitter::SampledColumns {
+ public:
+  /// Reads the values. They are views into `sample`, which must outlive this object.
+  Result<void> read(const TableSample& sample) {
+    const TableFile& first = *sample.chunks.front().file;
+    columns_.resize(first.names.size());
+    const std::size_t rows =
+        std::clamp(kMaxInferenceValues / columns_.size(), kMinInferenceRows, kMaxInferenceRows);
+    constexpr std::uint64_t kRunRecords = 32;
+    const std::uint64_t total = count_records(sample);
+    std::uint64_t index = 0;
+    for (const TableChunk& chunk : sample.chunks) {
+      std::vector<std::size_t> fields;
+      for (const std::string& name : first.names) fields.push_back(chunk.file->find_field(name));
+      RecordCursor records(chunk);
+      for (; records.next(); ++index) {
+        if (index >= kRunRecords && mix64(index / kRunRecords) % total >= rows) continue;
+        for (std::size_t i = 0; i < fields.size(); ++i) {
+          if (fields[i] != kNoField) add(i, records.fields()[fields[i]], chunk, records.line());
+        }
+      }
+      if (!records.status() && chunk.has_true_lines) return records.status();
+    }
+    return {};
+  }
+
+  [[nodiscard]] std::span<const SampledValue> values(std::size_t column) const {
+    return columns_[column];
+  }
+
+  /// Returns true if each name in the header of `file` could be a value of its column. Names that
+  /// count up, such as 0, 1, 2 or 2024, 2025, are real names.
+  [[nodiscard]] bool is_header_data(const TableFile& file,
+                                    std::span<const InferredColumn> kinds) const {
+    std::vector<double> numbers;
+    std::size_t fitting = 0;
+    for (std::size_t i = 0; i < columns_.size(); ++i) {
+      const std::string& name = file.header[i];
+      const RecipeColumn& column = kinds[i].column;
+      if (is_missing(name)) continue;
+      if (column.is_number()) {
+        const auto number = column.parse_value(name, file.decimal_separator);
+        if (!number) return false;
+        numbers.push_back(*number);
+      } else if (std::ranges::count(columns_[i], name, &SampledValue::text) > 0) {
+        ++fitting;
+      } else if (column.kind == ColumnKind::kCategorical && has_few_values(i)) {
+        return false;
+      }
+    }
+    const auto breaks_count = [](double a, double b) { return b != a + 1; };
+    const bool counts_up =
+        numbers.size() > 1 && std::ranges::adjacent_find(numbers, breaks_count) == numbers.end();
+    return !counts_up && numbers.size() + fitting > 0;
+  }
+
+ private:
+  static std::uint64_t count_records(const TableSample& sample) {
+    std::uint64_t count = 0;
+    for (const TableChunk& chunk : sample.chunks) {
+      for (RecordCursor records(chunk); records.next();) ++count;
+    }
+    return count;
+  }
+
+  void add(std::size_t column, std::string_view text, const TableChunk& chunk, std::uint64_t line) {
+    if (text.empty()) return;
+    const std::string_view all = chunk.text.view();
+    const bool is_view =
+        !std::less()(text.data(), all.data()) && std::less()(text.data(), all.data() + all.size());
+    columns_[column].push_back({is_view ? text : std::string_view(unescaped_.emplace_back(text)),
+                                chunk.file->decimal_separator, chunk.has_true_lines ? line : 0});
+  }
+
+  /// Returns true if the values of `column` repeat so often that one more row would repeat one too.
+  [[nodiscard]] bool has_few_values(std::size_t column) const {
+    std::map<std::string_view, std::size_t> counts;
+    for (const SampledValue& value : columns_[column]) ++counts[value.text];
+    return std::ranges::none_of(counts, [](const auto& entry) { return entry.second == 1; });
+  }
+
+  std::vector<std::vector<SampledValue>> columns_;
+  std::deque<std::string> unescaped_;  ///< Copies of the values that are not views of a chunk.
+};
+
+RecipeFitter::RecipeFitter(RecipeOptions options, std::string name)
+    : options_(std::move(options)),
+      name_(std::move(name)),
+      recipe_{options_.format, options_.hash_bits, options_.ngrams, options_.weight} {
+  assert(options_.hash_bits >= 1 && options_.hash_bits <= 24 && options_.ngrams >= 1);
+}
+
+ConversionOptions RecipeFitter::conversion_options() const {
+  return {.use = TableUse::kFit,
+          .skips_unlabeled = options_.needs_labels,
+          .is_regression = options_.is_regression};
+}
+
+Result<void> RecipeFitter::fit(const TableSample& sample, unsigned threads) {
+  is_sample_complete_ = sample.is_complete;
+  is_sample_spread_ = sample.is_spread;
+  if (recipe_.format == InputFormat::kCsv) {
+    if (auto inferred = infer_columns(sample, threads); !inferred) return inferred;
+  } else if (!options_.crosses.empty()) {
+    return file_error(name_, "--cross needs the columns of a table, but this is plain text");
+  }
+  // The classes decide which records are rows, so new classes may need a second look.
+  for (bool is_first = true;; is_first = false) {
+    auto stats = observe_sample(sample, threads);
+    if (!stats) return std::unexpected(stats.error());
+    stats_ = std::move(*stats);
+    const bool has_new_kinds = reinfer_columns(stats_);
+    if (auto found = find_crosses(); !found) return found;
+    const auto has_new_labels = update_labels(stats_, sample.is_complete);
+    if (!has_new_labels) return std::unexpected(has_new_labels.error());
+    const bool has_new_rows = *has_new_labels && stats_.unlabeled.count > 0;
+    if (!is_first || (!has_new_kinds && !has_new_rows)) break;
+  }
+  if (auto scaled = update_scales(stats_, /*is_first=*/true); !scaled)
+    return std::unexpected(scaled.error());
+  return {};
+}
+
+Result<void> RecipeFitter::find_label(const TableFile& file) {
+  const std::string& given = options_.label_column;
+  std::string wanted = given.empty() ? "label" : given;
+  if (wanted == "last" && file.find_field(wanted) == kNoField) wanted = file.names.back();
+  if (file.find_field(wanted) != kNoField) {
+    recipe_.label_column = wanted;
+    return {};
+  }
+  if (given.empty() && !options_.needs_labels) return {};
+  if (!recipe_.has_header) {
+    return error_at(file.name, {},
+                    fmt::format("the table has no header; expected --label last, or --label with a "
+                                "column number from 1 to {}",
+                                file.names.size()));
+  }
+  return error_at(file.name, {},
+                  given.empty() ? R"(no column is called "label"; expected --label with one of )" +
+                                      format_column_names(file.names)
+                                : fmt::format(R"(no column "{}"; the header has {})", given,
+                                              format_column_names(file.names, given)));
+}
+
+std::optional<ColumnKind> RecipeFitter::find_declared_kind(const std::string& column) const {
+  const auto found =
+      std::ranges::find(options_.columns, column, &std::pair<std::string, ColumnKind>::first);
+  return found == options_.columns.end() ? std::nullopt : std::optional(found->second);
+}
+
+Result<void> RecipeFitter::infer_columns(const TableSample& sample, unsigned threads) {
+  const TableFile& file = *sample.chunks.front().file;
+  recipe_.delimiter = file.dialect.delimiter;
+  recipe_.decimal_separator = file.decimal_separator;
+  recipe_.has_header = file.has_header;
+  SampledColumns sampled;
+  const Result<void> read = sampled.read(sample);
+  std::vector<InferredColumn> inferred(file.names.size());
+  parallel_for(inferred.size(), threads, [&](std::size_t i) {
+    inferred[i] = infer_column(file.names[i], sampled.values(i), find_declared_kind(file.names[i]));
+  });
+  const Result<void> has_label = find_label(file);
+  const bool is_label_named = !recipe_.label_column.empty() && options_.label_column != "last" &&
+                              !parse_formatted_number(recipe_.label_column);
+  if (!options_.csv.has_header && !is_label_named && sampled.is_header_data(file, inferred)) {
+    return error_at(file.name, {},
+                    "the first line looks like data, not like column names; if the table has no "
+                    "header, use --header=false with --label last or --label NUMBER, and otherwise "
+                    "--header=true");
+  }
+  if (!has_label) return has_label;
+  if (!read) return read;
+  for (const auto& [name, kind] : options_.columns) {
+    if (file.find_field(name) != kNoField) continue;
+    return error_at(file.name, {},
+                    fmt::format(R"(no column "{}"; the header has {})", name,
+                                format_column_names(file.names, name)));
+  }
+  for (std::size_t i = 0; i < inferred.size(); ++i) {
+    if (file.names[i].empty()) {
+      unnamed_columns_.push_back(std::to_string(i + 1));
+    } else if (file.names[i] == recipe_.label_column) {
+      recipe_.label_position = recipe_.columns.size();
+      if (options_.is_regression)
+        recipe_.label_unit = infer_column({}, sampled.values(i), ColumnKind::kNumeric).column.unit;
+    } else {
+      RecipeColumn& column = recipe_.columns.emplace_back(std::move(inferred[i].column));
+      column.is_lenient = column.is_number() && find_declared_kind(column.name);
+      column_notes_.push_back(std::move(inferred[i].note));
+    }
+  }
+  return {};
+}
+
+Result<void> RecipeFitter::find_crosses() {
+  const std::vector<RecipeColumn>& columns = recipe_.columns;
+  const auto find = [&](std::string_view name) {
+    return static_cast<std::size_t>(std::ranges::find(columns, name, &RecipeColumn::name) -
+                                    columns.begin());
+  };
+  recipe_.crosses.clear();
+  for (const std::string& cross : options_.crosses) {
+    std::pair<std::size_t, std::size_t> pair{columns.size(), columns.size()};
+    // A name may itself contain a colon.
+    for (std::size_t colon = cross.find(':');
+         colon != std::string::npos && std::max(pair.first, pair.second) == columns.size();
+         colon = cross.find(':', colon + 1)) {
+      pair = {find(cross.substr(0, colon)), find(cross.substr(colon + 1))};
+    }
+    if (std::max(pair.first, pair.second) == columns.size()) {
+      std::vector<std::string> names;
+      for (const RecipeColumn& column : columns) names.push_back(column.name);
+      return file_error(name_, fmt::format("--cross {}: expected A:B, where A and B are among {}",
+                                           cross, format_name_list(names)));
+    }
+    for (const RecipeColumn* column : {&columns[pair.first], &columns[pair.second]}) {
+      if (column->is_number() || column->kind == ColumnKind::kCategorical) continue;
+      return file_error(
+          name_,
+          fmt::format(
+              R"(--cross {}: the kind of column "{}" is {}; expected numeric, date or categorical, which --columns can set)",
+              cross, column->name, enum_name(kColumnKindNames, column->kind)));
+    }
+    if (std::ranges::count(recipe_.crosses, pair) == 0) recipe_.crosses.push_back(pair);
+  }
+  return {};
+}
+
+// Also sets the document frequencies. They stay those of the sample, which estimates them well.
+Result<TableStats> RecipeFitter::observe_sample(const TableSample& sample, unsigned threads) {
+  ConversionOptions options = conversion_options();
+  options.lists_terms = recipe_.weight == TermWeight::kTfIdf;
+  const RowConverter converter(recipe_, options);
+  TableStats stats;
+  std::vector<std::uint32_t> frequency;
+  const auto observe = [&](std::size_t index, std::size_t, OrderedTicket& ticket) -> Result<void> {
+    auto converted = converter.convert(sample.chunks[index]);
+    // The pass over all rows reports errors in the middle of a file, with their true lines.
+    if (!converted && sample.chunks[index].has_true_lines)
+      return std::unexpected(converted.error());
+    if (!converted || !ticket.wait()) return {};
+    stats.merge(std::move(converted->stats));
+    if (!converted->terms.empty()) frequency.resize(std::size_t{1} << recipe_.hash_bits);
+    for (const std::uint32_t bucket : converted->terms) ++frequency[bucket];
+    return {};
+  };
+  const Result<void> observed =
+      parallel_for_ranges_ordered(sample.chunks.size(), 1, threads, observe);
+  if (!observed) return std::unexpected(observed.error());
+  recipe_.document_count = std::max<std::uint64_t>(1, stats.rows);
+  recipe_.document_frequency.clear();
+  for (std::uint32_t bucket = 0; bucket < frequency.size(); ++bucket) {
+    if (frequency[bucket] == 0) continue;
+    // Terms of two columns may share a bucket.
+    recipe_.document_frequency.emplace_back(bucket,
+                                            std::min<std::uint64_t>(frequency[bucket], stats.rows));
+  }
+  return stats;
+}
+
+// Returns true if the kind of a column has changed.
+bool RecipeFitter::reinfer_columns(const TableStats& stats) {
+  bool has_changed = false;
+  for (const auto& [index, unexpected] : stats.unexpected) {
+    RecipeColumn& column = recipe_.columns[index];
+    // Dates such as 3/4/2026 fit both orders, until one such as 13/4/2026 comes.
+    if (has_other_date_order(column, unexpected)) {
+      const bool was_day_first = column.date_order == DateOrder::kDayFirst;
+      column.date_order = was_day_first ? DateOrder::kMonthFirst : DateOrder::kDayFirst;
+      column.is_date_order_guessed = false;
+      column_notes_[index].clear();
+      has_changed = true;
+      continue;
+    }
+    if (find_declared_kind(column.name) || !is_kind_contradicted(recipe_, stats, index)) continue;
+    std::vector<SampledValue> values;
+    for (const std::string& text : unexpected.examples)
+      values.push_back({text, recipe_.decimal_separator});
+    InferredColumn inferred = infer_column(column.name, values);
+    if (!column.is_empty) {
+      const bool is_text = inferred.column.kind == ColumnKind::kText;
+      inferred.note = fmt::format(
+          R"(column "{0}" is not {1}: {2} of {3} values do not fit, such as {4} in {5}; --columns '{0}={1}' treats them as missing)",
+          column.name, enum_name(kColumnKindNames, column.kind), unexpected.invalid.count,
+          stats.rows, quote_value(unexpected.invalid.value), unexpected.invalid.format_place());
+      inferred.column = {.name = column.name,
+                         .kind = is_text ? ColumnKind::kText : ColumnKind::kCategorical};
+    }
+    column = std::move(inferred.column);
+    column_notes_[index] = std::move(inferred.note);
+    has_changed = true;
+  }
+  return has_changed;
+}
+
+// Sets the means, deviations and calendar parts if `is_first`, or if one of them is far off.
+// Returns true if it has set them.
+Result<bool> RecipeFitter::update_scales(const TableStats& stats, bool is_first) {
+  bool is_off = is_first;
+  for (std::size_t i = 0; i < stats.numbers.size(); ++i) {
+    const RecipeColumn& column = recipe_.columns[i];
+    const NumberStats& numbers = stats.numbers[i];
+    if (!column.is_number() || numbers.count == 0) continue;
+    const double error = std::hypot(numbers.deviation(), numbers.mean - column.mean);
+    if (!std::isfinite(error)) {
+      return error_at(
+          name_, {},
+          fmt::format(
+              R"(column "{}" has numbers too large to scale; use --columns to make it categorical, text or ignored)",
+              column.name));
+    }
+    is_off |= error > kMaxScaleError * column.deviation ||
+              find_varying_parts(numbers.calendar) != column.calendar_parts;
+  }
+  for (std::size_t i = 0; is_off && i < stats.numbers.size(); ++i) {
+    RecipeColumn& column = recipe_.columns[i];
+    if (!column.is_number()) continue;
+    column.mean = stats.numbers[i].mean;
+    column.deviation = stats.numbers[i].deviation();
+    column.calendar_parts = find_varying_parts(stats.numbers[i].calendar);
+  }
+  return is_off;
+}
+
+// Labels are class names, unless all of them are numbers or missing values. Among numbers, a
+// missing value means that the row has no label. Returns true if the meaning of the labels has
+// changed.
+Result<bool> RecipeFitter::update_labels(const TableStats& stats, bool is_complete) {
+  if (options_.is_regression) {
+    if (!options_.has_intercept || recipe_.label_offset != 0.0 ||
+        !is_rounding_visible(stats.targets, 0.0))
+      return false;
+    recipe_.label_offset = stats.targets.mean;
+    return true;
+  }
+  const std::vector<std::string>& allowed = options_.classes;
+  std::vector<std::string> names;
+  std::size_t numbers = 0;
+  bool has_name = false;
+  for (const auto& [label, occurrences] : stats.labels) {
+    if (!allowed.empty() && !std::ranges::binary_search(allowed, label)) {
+      return occurrences.error(fmt::format("found the label {}; expected one of --labels: {}",
+                                           quote_value(label), format_name_list(allowed)));
+    }
+    // For training, a class must be exact as a float. A conversion keeps all numbers as numbers.
+    const auto is_number = [&](char separator) {
+      return is_plain_number(label, separator) &&
+             (!options_.needs_labels ||
+              std::abs(*parse_formatted_number(label, separator)) < 0x1p24);
+    };
+    numbers += is_number(recipe_.decimal_separator) ? 1U : 0U;
+    has_name |= !is_number(recipe_.decimal_separator) && !is_missing(label);
+    names.push_back(label);
+  }
+  const bool are_numbers = numbers > 0 && !has_name;
+  const bool is_too_many = names.size() > kMaxOutputs
+                               ? options_.needs_labels || !are_numbers
+                               : options_.needs_labels && is_complete && allowed.empty() &&
+                                     recipe_.format == InputFormat::kCsv &&
+                                     has_too_many_classes(names.size(), stats.rows);
+  if (is_too_many) {
+    const auto is_amount = [&](const std::string& name) {
+      return is_missing(name) || parse_formatted_number(name, recipe_.decimal_separator);
+    };
+    return error_at(
+        name_, {},
+        fmt::format(
+            R"(column "{}" has {}{} different {})",
+            recipe_.format == InputFormat::kCsv ? recipe_.label_column : "LABEL",
+            names.size() > kMaxOutputs ? "more than " : "",
+            std::min<std::size_t>(names.size(), kMaxOutputs),
+            std::ranges::all_of(names, is_amount)
+                ? "numbers; expected --loss squared to predict numbers"
+                : fmt::format("values in {} rows; expected --label with a column of a few classes",
+                              stats.rows)));
+  }
+  if (are_numbers) names.clear();
+  if (!allowed.empty()) names = allowed;
+  return std::exchange(recipe_.classes, names) != names;
+}
+
+Result<bool> RecipeFitter::confirm(const TableStats& stats) {
+  stats_ = stats;
+  for (const auto& [index, unexpected] : stats.unexpected) {
+    const RecipeColumn& column = recipe_.columns[index];
+    if (!column.is_lenient || stats.numbers[index].count > 0) continue;
+    return unexpected.invalid.error(format_invalid_value(unexpected.invalid.value, column));
+  }
+  const auto has_new_scales = update_scales(stats, /*is_first=*/false);
+  if (!has_new_scales) return has_new_scales;
+  const auto has_new_labels = update_labels(stats, /*is_complete=*/true);
+  if (!has_new_labels) return has_new_labels;
+  const bool has_new_kinds = reinfer_columns(stats);
+  if (auto found = find_crosses(); !found) return std::unexpected(found.error());
+  if (has_new_kinds || *has_new_scales || *has_new_labels) return false;
+  for (std::size_t i = 0; i < stats.numbers.size(); ++i) {
+    RecipeColumn& column = recipe_.columns[i];
+    if (!column.is_number()) continue;
+    column.is_lenient |= stats.unexpected.contains(i);
+    if (stats.numbers[i].count > 0) column.range = stats.numbers[i].range;
+    column.calendar = stats.numbers[i].calendar;
+  }
+  return true;
+}
+
+Recipe RecipeFitter::make_provisional_recipe() const {
+  Recipe recipe = recipe_;
+  for (std::size_t i = 0; i < stats_.numbers.size(); ++i) {
+    RecipeColumn& column = recipe.columns[i];
+    if (!column.is_number()) continue;
+    column.is_lenient |= !is_sample_complete_ || stats_.unexpected.contains(i);
+    // Dates usually ascend, so a sample that includes both ends of the input shows their range.
+    const bool is_range_known =
+        column.kind == ColumnKind::kDate ? is_sample_spread_ : is_sample_complete_;
+    if (is_range_known && stats_.numbers[i].count > 0) column.range = stats_.numbers[i].range;
+    column.calendar = stats_.numbers[i].calendar;
+  }
+  return recipe;
+}
+
+std::vector<std::string> RecipeFitter::notes() const {
+  std::vector<std::string> notes;
+  if (recipe_.format == InputFormat::kCsv && recipe_.label_column.empty()) {
+    notes.emplace_back(
+        R"(no column is called "label", so the rows have no labels; --label names another one)");
+  }
+  using enum ColumnKind;
+  for (const ColumnKind kind : {kNumeric, kDate, kCategorical, kText, kIgnored, kWeight}) {
+    std::vector<std::string> names;
+    for (const RecipeColumn& column : recipe_.columns) {
+      if (column.kind == kind) names.push_back(column.name);
+    }
+    if (names.empty()) continue;
+    notes.push_back(
+        fmt::format("{} columns: {}", enum_name(kColumnKindNames, kind), format_name_list(names)));
+  }
+  if (!unnamed_columns_.empty())
+    notes.push_back("ignored columns without a name: " + format_name_list(unnamed_columns_));
+  if (recipe_.decimal_separator == ',') notes.emplace_back("numbers have a decimal comma");
+  std::ranges::remove_copy(column_notes_, std::back_inserter(notes), std::string());
+  add_label_notes(notes);
+  return notes;
+}
+
+void RecipeFitter::add_label_notes(std::vector<std::string>& notes) const {
+  const std::vector<std::string>& classes = recipe_.classes;
+  std::map<std::string, std::vector<std::string>> spellings;
+  for (const std::string& name : classes) spellings[to_lower(name)].push_back(name);
+  for (const auto& [lower, names] : spellings) {
+    if (names.size() < 2) continue;
+    notes.push_back(fmt::format("{} are {} classes; if they mean the same, use one spelling",
+                                format_name_list(names), names.size()));
+  }
+  std::uint64_t numeric_rows = 0;
+  const Occurrences* stray = nullptr;
+  for (const auto& [label, occurrences] : stats_.labels) {
+    if (classes.empty()) break;
+    if (is_missing(label)) {
+      notes.push_back(
+          fmt::format("the label {} is a class of {} rows; if it means that the label is missing, "
+                      "leave the field empty",
+                      quote_value(label), occurrences.count));
+    } else if (parse_formatted_number(strip_unit(label, find_unit(label)),
+                                      recipe_.decimal_separator)) {
+      numeric_rows += occurrences.count;
+    } else if (stray == nullptr) {
+      stray = &occurrences;
+    }
+  }
+  // This covers labels such as "$5" and "5 kg". Training has its own note for plain numbers.
+  if (classes.size() > kManyClasses && numeric_rows > stats_.rows / 2) {
+    notes.push_back(fmt::format(
+        R"(column "{}" has {} different numbers, each treated as a class; --loss squared predicts numbers)",
+        recipe_.label_column, classes.size()));
+  } else if (stray != nullptr && 100 * numeric_rows >= 99 * stats_.rows) {
+    notes.push_back(fmt::format(
+        "the labels are numbers, but {} in {} is a class too; delete that row if it is a mistake",
+        quote_value(stray->value), stray->format_place()));
+  }
+  if (options_.is_regression && has_extreme_target(stats_.targets)) {
+    notes.push_back(fmt::format(
+        R"(column "{}" has an extreme value in {}, which can distort the model; if it is a total or a mistake, delete that row)",
+        recipe_.label_column, stats_.extreme_target.format_place()));
+  }
+  if (classes.empty() && stats_.rounded_targets.count > 0 &&
+      is_rounding_visible(stats_.targets, recipe_.label_offset)) {
+    notes.push_back(
+        fmt::format("labels such as {} are rounded to 7 digits, which blurs them; training on the "
+                    "table itself, with an intercept, keeps all digits",
+                    quote_value(stats_.rounded_targets.value)));
+  }
+}
+
+void widen_ranges(const TableStats& stats, Recipe& recipe) {
+  for (std::size_t i = 0; i < stats.numbers.size(); ++i) {
+    RecipeColumn& column = recipe.columns[i];
+    const NumberStats& numbers = stats.numbers[i];
+    if (!column.range || numbers.count == 0) continue;
+    column.range = {std::min(column.range->min, numbers.range.min),
+                    std::max(column.range->max, numbers.range.max)};
+    column.calendar |= numbers.calendar;
+  }
+}
+
+void forget_ranges(Recipe& recipe) {
+  for (RecipeColumn& column : recipe.columns) column.range.reset();
+}
+
+Result<void> validate_column_kinds(const Recipe& recipe, const TableStats& stats,
+                                   const RecipeOptions& options) {
+  for (const auto& [index, unexpected] : stats.unexpected) {
+    const RecipeColumn& column = recipe.columns[index];
+    const bool is_declared = std::ranges::count(options.columns, column.name,
+                                                &std::pair<std::string, ColumnKind>::first) > 0;
+    if (is_declared || !is_kind_contradicted(recipe, stats, index)) continue;
+    return unexpected.invalid.error(fmt::format(
+        R"(column "{0}" was {1} in a sample of the rows, but has {2} values such as {3}; set its kind with --columns '{0}=KIND')",
+        column.name, column.is_empty ? "empty" : enum_name(kColumnKindNames, column.kind),
+        unexpected.invalid.count, quote_value(unexpected.invalid.value)));
+  }
+  return {};
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,595 @@
+#include "sgd/data/features/row_converter.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <bit>
+#include <boost/unordered/unordered_flat_map.hpp>
+#include <cmath>
+#include <limits>
+#include <utility>
+
+#include "sgd/base/block_hash.hpp"
+#include "sgd/base/mix64.hpp"
+#include "sgd/data/features/tokenizer.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// A larger standardized value is an error, so that sums and products still fit in a float.
+constexpr double kMaxStandardized = 1e18;
+/// A number is novel if it lies this many widths of the training range outside that range.
+constexpr double kNovelRangeWidths = 3.0;
+
+/// One nonzero of a row among the hashed features.
+struct HashedEntry {
+  std::uint32_t bucket;
+  float value;
+};
+
+/// Sorts the hashed entries of one row, and adds up those in the same bucket.
+///
+/// A comparison sort would mispredict a branch per comparison. So short rows are sorted by counting
+/// smaller keys, and longer ones by their top bits, which for uniform hashes leaves little to do.
+class EntrySorter {
+ public:
+  explicit EntrySorter(unsigned hash_bits) : hash_bits_(hash_bits) {}
+
+  void sort_and_sum(std::vector<HashedEntry>& entries) {
+    constexpr std::size_t kMaxCountingSort = 4096;  // bounds the time if buckets cluster
+    if (entries.size() < 2) return;
+    if (entries.size() <= kMaxRankSort) {
+      sort_by_rank(entries);
+    } else if (entries.size() > kMaxCountingSort) {
+      std::ranges::stable_sort(entries, {}, &HashedEntry::bucket);
+    } else {
+      sort_by_top_bits(entries);
+      insertion_sort(entries);
+    }
+    auto last = entries.begin();
+    for (auto entry = last + 1; entry != entries.end(); ++entry) {
+      const bool is_repeat = entry->bucket == last->bucket;
+      const float sum = entry->value + (is_repeat ? last->value : 0.0F);
+      last += is_repeat ? 0 : 1;
+      *last = {entry->bucket, sum};
+    }
+    entries.erase(last + 1, entries.end());
+  }
+
+ private:
+  static constexpr std::size_t kMaxRankSort = 64;
+
+  void sort_by_rank(std::vector<HashedEntry>& entries) {
+    // The index makes the keys distinct. Padding them lets the compiler vectorize the inner loop.
+    constexpr std::size_t kLanes = 16;
+    std::array<std::int32_t, kMaxRankSort> keys;
+    keys.fill(std::numeric_limits<std::int32_t>::max());
+    const std::size_t count = entries.size();
+    for (std::size_t i = 0; i < count; ++i)
+      keys[i] = static_cast<std::int32_t>(entries[i].bucket * kMaxRankSort + i);
+    sorted_.resize(count);
+    for (std::size_t first = 0; first < count; first += kLanes) {
+      std::array<std::int32_t, kLanes> ranks{};
+      for (std::size_t other = 0; other < count; ++other) {
+#pragma GCC unroll 4
+        for (std::size_t lane = 0; lane < kLanes; ++lane)
+          ranks[lane] += keys[other] < keys[first + lane] ? 1 : 0;
+      }
+      for (std::size_t i = first; i < std::min(first + kLanes, count); ++i) {
+        sorted_[static_cast<std::size_t>(ranks[i - first])] = entries[i];
+      }
+    }
+    entries.swap(sorted_);
+  }
+
+  void sort_by_top_bits(std::vector<HashedEntry>& entries) {
+    const auto bits =
+        std::min(hash_bits_, static_cast<unsigned>(std::bit_width(entries.size())) + 1);
+    const unsigned shift = hash_bits_ - bits;
+    starts_.assign(std::size_t{1} << bits, 0);
+    for (const HashedEntry entry : entries) ++starts_[entry.bucket >> shift];
+    std::uint16_t total = 0;
+    for (std::uint16_t& start : starts_) {
+      total = static_cast<std::uint16_t>(total + std::exchange(start, total));
+    }
+    sorted_.resize(entries.size());
+    for (const HashedEntry entry : entries) sorted_[starts_[entry.bucket >> shift]++] = entry;
+    entries.swap(sorted_);
+  }
+
+  static void insertion_sort(std::span<HashedEntry> entries) {
+    for (std::size_t i = 1; i < entries.size(); ++i) {
+      if (entries[i - 1].bucket <= entries[i].bucket) continue;
+      const HashedEntry entry = entries[i];
+      std::size_t to = i;
+      for (; to > 0 && entries[to - 1].bucket > entry.bucket; --to) entries[to] = entries[to - 1];
+      entries[to] = entry;
+    }
+  }
+
+  unsigned hash_bits_;
+  std::vector<std::uint16_t> starts_;
+  std::vector<HashedEntry> sorted_;
+};
+
+/// A column of the recipe, paired with its field in the records of one file.
+struct BoundColumn {
+  const RecipeColumn* column;
+  std::size_t index;  ///< In Recipe::columns.
+  std::size_t field;
+  std::uint32_t seed;  ///< Separates the hashes of this column from those of the others.
+};
+
+/// The value of one column in the current row, as a factor of a cross.
+struct CrossFactor {
+  float number = 0.0F;  ///< Standardized; 0 if missing; 1 for a category.
+  std::string_view category{};
+};
+
+/// The meaning of one distinct label text, so that it is looked up or parsed only once per chunk.
+struct KnownLabel {
+  float label = kNoLabel;
+  std::optional<double> number{};
+  Occurrences* occurrences = nullptr;  ///< Where to count it, or null.
+};
+
+/// Lets a map with string keys be searched with a view.
+struct TextHash : std::hash<std::string_view> {
+  using is_transparent = void;
+};
+
+bool has_column(const Recipe& recipe, ColumnKind kind) {
+  return std::ranges::count(recipe.columns, kind, &RecipeColumn::kind) > 0;
+}
+
+/// Returns the inverse document frequency of each hash bucket, or nothing if it is not needed.
+std::vector<float> compute_idf(const Recipe& recipe) {
+  const bool has_text =
+      recipe.format == InputFormat::kText || has_column(recipe, ColumnKind::kText);
+  if (!has_text || recipe.weight != TermWeight::kTfIdf) return {};
+  const auto idf = [texts = static_cast<double>(recipe.document_count)](double frequency) {
+    return static_cast<float>(std::log((1.0 + texts) / (1.0 + frequency)) + 1.0);
+  };
+  std::vector<float> table(std::size_t{1} << recipe.hash_bits, idf(0.0));
+  for (const auto& [bucket, frequency] : recipe.document_frequency) table[bucket] = idf(frequency);
+  return table;
+}
+
+std::uint64_t hash_record(std::span<const std::string_view> fields) {
+  std::uint64_t hash = 0;
+  for (const std::string_view field : fields) {
+    hash = mix64(hash ^ hash_chunk(std::as_bytes(std::span(field))));
+  }
+  return hash;
+}
+
+bool is_far_outside(double value, NumberRange range) {
+  const double margin = kNovelRangeWidths * (range.max - range.min);
+  return value < range.min - margin || value > range.max + margin;
+}
+
+}  // namespace
+
+/// Converts one chunk on one thread.
+class RowConverter::ChunkConversion {
+ public:
+  ChunkConversion(const RowConverter& converter, const TableChunk& chunk, const FeatureNames* names)
+      : converter_(converter), chunk_(chunk), names_(names) {}
+
+  Result<ConvertedChunk> run() && {
+    if (auto bound = bind_columns(); !bound) return std::unexpected(bound.error());
+    Dataset& rows = out_.rows;
+    constexpr std::size_t kUsualBytesPerEntry = 4;
+    features_.reserve(chunk_.text.size() / kUsualBytesPerEntry);
+    values_.reserve(features_.capacity());
+    std::uint64_t next_line = chunk_.first_line;
+    while (status_ && records_.next()) {
+      if (records_.may_join_rows()) count(out_.stats.joined, 0);
+      if (!add_label()) continue;
+      rows.lines.skip(rows.label.size() - 1, records_.line() - next_line);
+      next_line = records_.line() + 1;
+      if (options_.hashes_records) rows.record_hash.push_back(hash_record(records_.fields()));
+      add_features();
+    }
+    if (status_) status_ = records_.status();
+    if (!status_) return std::unexpected(status_.error());
+    const std::uint64_t end_line = chunk_.first_line + chunk_.line_count;
+    rows.lines.skip(rows.label.size(), end_line - std::min(end_line, next_line));
+    rows.rows = {Array<std::uint64_t>::copy_of(starts_), Array<std::uint32_t>::copy_of(features_),
+                 Array<float>::copy_of(values_)};
+    out_.stats.rows = rows.label.size();
+    return std::move(out_);
+  }
+
+ private:
+  // ── Columns ──
+
+  Result<void> bind_columns() {
+    static const RecipeColumn kLineOfText{.kind = ColumnKind::kText};
+    if (file_.format == InputFormat::kText) {
+      label_field_ = 0;
+      columns_.push_back({&kLineOfText, 0, 1, 0});
+      return {};
+    }
+    label_field_ = file_.find_field(recipe_.label_column);
+    for (std::size_t i = 0; i < recipe_.columns.size(); ++i) {
+      const RecipeColumn& column = recipe_.columns[i];
+      const std::size_t field = file_.find_field(column.name);
+      const bool is_ignored = column.kind == ColumnKind::kIgnored;
+      if (field != kNoField) {
+        if (is_ignored && !column.is_empty) continue;
+        columns_.push_back({&column, i, field, murmur3(column.name)});
+        has_weight_ |= column.kind == ColumnKind::kWeight;
+      } else if (!is_ignored && (column.kind != ColumnKind::kWeight || is_fitting())) {
+        return missing_column_error(column.name);
+      }
+    }
+    if (is_fitting() && !recipe_.label_column.empty() && label_field_ == kNoField) {
+      return missing_column_error(recipe_.label_column);
+    }
+    for (std::size_t i = 0; i < recipe_.crosses.size(); ++i) {
+      cross_names_.push_back(recipe_.cross_name(i));
+      cross_seeds_.push_back(murmur3(cross_names_.back()));
+    }
+    factors_.resize(recipe_.columns.size());
+    out_.stats.numbers.resize(recipe_.columns.size());
+    return {};
+  }
+
+  [[nodiscard]] Result<void> missing_column_error(const std::string& name) const {
+    const std::string names = format_column_names(file_.names, name);
+    return error_at(
+        file_.name, {},
+        is_fitting()
+            ? fmt::format(R"(no column "{}", which the first file has; the header has {})", name,
+                          names)
+            : fmt::format(
+                  "no column \"{0}\", which the model was trained with; the header has {1}; "
+                  "add it, even empty, or train a new model with --columns '{0}=ignored'",
+                  name, names));
+  }
+
+  [[nodiscard]] bool is_fitting() const { return options_.use == TableUse::kFit; }
+  [[nodiscard]] bool is_training() const {
+    return options_.use != TableUse::kTest && options_.use != TableUse::kPredict;
+  }
+  void fail(std::size_t field, std::string reason) {
+    if (status_) status_ = error_at(file_.name, records_.position(field), std::move(reason));
+  }
+  void count(Occurrences& occurrences, std::size_t field) const {
+    occurrences.add(chunk_, records_, field);
+  }
+
+  // ── Labels ──
+
+  /// Appends the label of the current record. Returns false if the record gives no row.
+  bool add_label() {
+    const std::string_view text = label_field_ == kNoField ? "" : records_.fields()[label_field_];
+    const bool is_labeled = !text.empty() && (!recipe_.classes.empty() || !is_missing_label(text));
+    if (is_labeled) {
+      out_.rows.label.push_back(convert_label(text));
+      return true;
+    }
+    // Spreadsheets and editors leave empty records, which say nothing about any label.
+    const bool has_labels =
+        file_.format == InputFormat::kCsv ? label_field_ != kNoField : file_.has_labeled_lines;
+    if (options_.use != TableUse::kPredict && has_labels &&
+        std::ranges::all_of(records_.fields(), &std::string_view::empty)) {
+      return false;
+    }
+    if (is_fitting() && !options_.is_regression && !text.empty()) count_label(text);
+    count(out_.stats.unlabeled, label_field_ == kNoField ? 0 : label_field_);
+    if (!options_.skips_unlabeled) out_.rows.label.push_back(kNoLabel);
+    return !options_.skips_unlabeled;
+  }
+
+  static bool is_missing_label(std::string_view text) {
+    return !(text.size() == 1 && text[0] >= '0' && text[0] <= '9') && is_missing(text);
+  }
+
+  void count_label(std::string_view text) {
+    count(out_.stats.labels[std::string(text)], label_field_);
+  }
+
+  float convert_label(std::string_view text) {
+    constexpr std::size_t kMaxCachedLabels = 4096;
+    const auto cached = labels_.find(text);
+    const KnownLabel known = cached != labels_.end() ? cached->second : look_up_label(text);
+    if (cached == labels_.end() && labels_.size() < kMaxCachedLabels) labels_.emplace(text, known);
+    if (known.occurrences != nullptr) count(*known.occurrences, label_field_);
+    if (known.number) observe_target(*known.number, known.label);
+    return known.label;
+  }
+
+  KnownLabel look_up_label(std::string_view text) {
+    const std::vector<std::string>& classes = recipe_.classes;
+    const auto found = std::ranges::equal_range(classes, text, std::less());
+    KnownLabel known;
+    const bool is_unknown_class = !classes.empty() && found.empty();
+    if (is_fitting() ? !options_.is_regression : is_unknown_class) {
+      known.occurrences = &out_.stats.labels[std::string(text)];
+    }
+    if (is_unknown_class && is_training() && !is_fitting()) {
+      fail(label_field_, fmt::format("found the label {}; expected one of {}, the classes of the "
+                                     "recipe, the --init model or the sample of --split; to allow "
+                                     "more, list all in --labels when you first train or fit",
+                                     quote_value(text), format_name_list(classes)));
+    }
+    if (!classes.empty()) {
+      known.label =
+          static_cast<float>((found ? found.begin() : classes.end()) - classes.begin() + 1);
+      return known;
+    }
+    known.number =
+        parse_formatted_number(strip_unit(text, recipe_.label_unit), file_.decimal_separator);
+    if (known.number && std::abs(*known.number) > std::numeric_limits<float>::max())
+      known.number.reset();
+    if (known.number) {
+      known.label = static_cast<float>(*known.number - recipe_.label_offset);
+    } else if (known.occurrences == nullptr) {
+      fail(label_field_,
+           fmt::format(
+               "found the label {}; expected a number{}", quote_value(text),
+               is_fitting() ? " to predict" : ", because the recipe was fitted on numeric labels"));
+    }
+    return known;
+  }
+
+  void observe_target(double number, float label) {
+    TableStats& stats = out_.stats;
+    if (std::abs(number) > largest_target_) {
+      largest_target_ = std::abs(number);
+      count(stats.extreme_target = {}, label_field_);
+    }
+    stats.targets.add(number);
+    if (static_cast<double>(label) != number - recipe_.label_offset)
+      count(stats.rounded_targets, label_field_);
+  }
+
+  // ── Features ──
+
+  void add_features() {
+    const std::span<const std::string_view> fields = records_.fields();
+    indicators_.clear();
+    hashed_.clear();
+    is_sorted_ = true;
+    if (has_weight_) out_.rows.weight.push_back(1.0F);
+    for (const BoundColumn& bound : columns_) {
+      const std::string_view value = fields[bound.field];
+      switch (bound.column->kind) {
+        case ColumnKind::kNumeric:
+        case ColumnKind::kDate:
+          add_number(bound, value);
+          break;
+        case ColumnKind::kCategorical:
+          add_category(bound, value);
+          break;
+        case ColumnKind::kText:
+          add_text(bound, value);
+          break;
+        case ColumnKind::kWeight:
+          add_weight(bound, value);
+          break;
+        case ColumnKind::kIgnored:
+          if (!value.empty() && !is_missing(value)) record_invalid(bound, value);
+          break;
+      }
+    }
+    for (std::size_t i = 0; i < recipe_.crosses.size(); ++i) add_cross(i);
+    finish_row();
+  }
+
+  /// Appends the indicators and the hashed entries after the numbers, so that features ascend.
+  void finish_row() {
+    std::ranges::sort(indicators_);
+    for (const std::uint32_t feature : indicators_) append(feature, 1.0F);
+    if (!is_sorted_) sorter_.sort_and_sum(hashed_);
+    std::size_t end = features_.size();
+    features_.resize(end + hashed_.size());
+    values_.resize(end + hashed_.size());
+    for (const auto [bucket, value] : hashed_) {
+      features_[end] = layout_.first_hashed + bucket;
+      values_[end] = value;
+      end += value != 0.0F ? 1 : 0;
+    }
+    features_.resize(end);
+    values_.resize(end);
+    if (features_.size() > starts_.back()) {
+      out_.rows.feature_count = std::max(out_.rows.feature_count, features_.back() + 1);
+    }
+    starts_.push_back(features_.size());
+  }
+
+  void append(std::uint32_t feature, float value) {
+    if (value == 0.0F) return;
+    features_.push_back(feature);
+    values_.push_back(value);
+  }
+
+  void record_invalid(const BoundColumn& bound, std::string_view value) {
+    UnexpectedValues& unexpected = out_.stats.unexpected[bound.index];
+    count(unexpected.invalid, bound.field);
+    if (is_fitting() && unexpected.examples.size() < UnexpectedValues::kMaxExamples) {
+      unexpected.examples.emplace_back(value);
+    }
+  }
+
+  void add_number(const BoundColumn& bound, std::string_view value) {
+    const RecipeColumn& column = *bound.column;
+    const FeatureLayout::ColumnFeatures features = layout_.columns[bound.index];
+    auto number = value.empty() ? std::nullopt : column.parse_value(value, file_.decimal_separator);
+    factors_[bound.index].number = 0.0F;
+    if (!number) {
+      indicators_.push_back(features.missing);
+      if (value.empty() || is_missing(value)) return;
+      if (column.is_lenient || is_fitting()) return record_invalid(bound, value);
+      return fail(bound.field, format_invalid_value(value, column));
+    }
+    if (is_training()) out_.stats.numbers[bound.index].add(*number);
+    if (column.kind == ColumnKind::kDate) {
+      number = add_calendar(bound, *number);
+    } else if (options_.use == TableUse::kPredict && column.range && column.deviation > 0.0 &&
+               is_far_outside(*number, *column.range)) {
+      count(out_.stats.unexpected[bound.index].novel, bound.field);
+    }
+    if (column.deviation == 0.0) return;
+    const double standardized = (*number - column.mean) / column.deviation;
+    if (!(std::abs(standardized) <= kMaxStandardized)) {
+      if (!is_fitting()) fail(bound.field, format_invalid_value(value, column));
+      return;  // Fitting corrects the deviation, and converts the table again.
+    }
+    append(features.value, factors_[bound.index].number = static_cast<float>(standardized));
+  }
+
+  /// Adds the hour, weekday and month of the date `days`, and returns the date to use for the
+  /// trend.
+  double add_calendar(const BoundColumn& bound, double days) {
+    const RecipeColumn& column = *bound.column;
+    const bool widens = options_.use == TableUse::kFit || options_.use == TableUse::kTrain;
+    const double clamped =
+        widens || !column.range ? days : std::clamp(days, column.range->min, column.range->max);
+    auto values = find_calendar_values(days);
+    for (std::size_t part = 0; part < values.size(); ++part) {
+      out_.stats.numbers[bound.index].calendar |= std::uint64_t{1} << values[part];
+      if (!column.calendar_parts[part]) continue;
+      // The model knows nothing about a month after its training data, so use the nearest date.
+      if (clamped != days && (column.calendar >> values[part] & 1U) == 0) {
+        values[part] = find_calendar_values(clamped)[part];
+      }
+      indicators_.push_back(layout_.columns[bound.index].calendar + values[part]);
+    }
+    return clamped;
+  }
+
+  [[nodiscard]] bool needs_name(std::uint32_t bucket) const {
+    return names_ != nullptr && !names_->is_decided(bucket);
+  }
+
+  void add_category(const BoundColumn& bound, std::string_view value) {
+    const std::uint32_t bucket = hash_to_bucket(value, recipe_.hash_bits, bound.seed);
+    hashed_.push_back({bucket, 1.0F});
+    is_sorted_ = false;
+    factors_[bound.index] = {1.0F, value};
+    if (needs_name(bucket)) out_.names.add(bucket, {bound.column->name, "=", value});
+    if (!converter_.is_known_.empty() && !converter_.is_known_[bucket]) {
+      count(out_.stats.unexpected[bound.index].novel, bound.field);
+    }
+  }
+
+  /// Adds the weighted terms of `text`, scaled to unit norm.
+  void add_text(const BoundColumn& bound, std::string_view text) {
+    const std::string& name = bound.column->name;
+    terms_.clear();
+    tokenizer_.for_each(text,
+                        [&, bits = recipe_.hash_bits, seed = bound.seed](std::string_view term) {
+                          const std::uint32_t bucket = hash_to_bucket(term, bits, seed);
+                          terms_.push_back({bucket, 1.0F});
+                          if (needs_name(bucket))
+                            out_.names.add(bucket, {name, name.empty() ? "" : ":", term});
+                        });
+    sorter_.sort_and_sum(terms_);
+    const std::vector<float>& idf = converter_.idf_;
+    double squares = 0.0;
+    for (auto& [bucket, weight] : terms_) {
+      if (recipe_.weight == TermWeight::kBinary) weight = 1.0F;
+      if (!idf.empty()) weight *= idf[bucket];
+      squares += static_cast<double>(weight * weight);
+    }
+    const auto scale = static_cast<float>(1.0 / std::sqrt(squares));
+    for (HashedEntry& term : terms_) term.value *= scale;
+    is_sorted_ &= hashed_.empty();
+    hashed_.insert(hashed_.end(), terms_.begin(), terms_.end());
+    if (!options_.lists_terms) return;
+    for (const HashedEntry term : terms_) out_.terms.push_back(term.bucket);
+  }
+
+  void add_weight(const BoundColumn& bound, std::string_view value) {
+    const auto number = parse_formatted_number(value, file_.decimal_separator);
+    if (!number)
+      return fail(bound.field, "found the weight " + quote_value(value) + "; expected a number");
+    constexpr auto kMax = static_cast<double>(std::numeric_limits<float>::max());
+    float& weight = out_.rows.weight.back();
+    weight *= static_cast<float>(std::clamp(*number, -kMax, kMax));
+  }
+
+  void add_cross(std::size_t index) {
+    const auto [first, second] = recipe_.crosses[index];
+    const CrossFactor a = factors_[first];
+    const CrossFactor b = factors_[second];
+    if (a.number == 0.0F || b.number == 0.0F) return;
+    const std::uint32_t bucket =
+        hash_to_bucket(b.category, recipe_.hash_bits, murmur3(a.category, cross_seeds_[index]));
+    hashed_.push_back({bucket, a.number * b.number});
+    is_sorted_ = false;
+    if (!needs_name(bucket)) return;
+    const int categories =
+        int{!recipe_.columns[first].is_number()} + int{!recipe_.columns[second].is_number()};
+    out_.names.add(bucket, {cross_names_[index], categories > 0 ? "=" : "", a.category,
+                            categories > 1 ? "*" : "", b.category});
+  }
+
+  // Fixed after construction.
+  const RowConverter& converter_;
+  const Recipe& recipe_ = converter_.recipe_;
+  const ConversionOptions& options_ = converter_.options_;
+  const FeatureLayout& layout_ = converter_.layout_;
+  const TableChunk& chunk_;
+  const TableFile& file_ = *chunk_.file;
+  const FeatureNames* names_;
+  // Fixed after bind_columns().
+  std::vector<BoundColumn> columns_;
+  std::size_t label_field_ = kNoField;
+  bool has_weight_ = false;
+  std::vector<std::string> cross_names_;
+  std::vector<std::uint32_t> cross_seeds_;
+  // The current row.
+  RecordCursor records_{chunk_};
+  Tokenizer tokenizer_{recipe_.ngrams};
+  EntrySorter sorter_{recipe_.hash_bits};
+  std::vector<std::uint32_t> indicators_;
+  std::vector<HashedEntry> hashed_;
+  bool is_sorted_ = true;  ///< True if the buckets in hashed_ are strictly ascending.
+  std::vector<HashedEntry> terms_;
+  std::vector<CrossFactor> factors_;  ///< Parallel to Recipe::columns.
+  // The chunk so far.
+  boost::unordered_flat_map<std::string, KnownLabel, TextHash, std::equal_to<>> labels_;
+  double largest_target_ = -1.0;
+  std::vector<std::uint64_t> starts_{0};
+  std::vector<std::uint32_t> features_;
+  std::vector<float> values_;
+  ConvertedChunk out_;
+  Result<void> status_;
+};
+
+FeatureLayout::FeatureLayout(const Recipe& recipe) : columns(recipe.columns.size()) {
+  const auto numbers =
+      static_cast<std::uint32_t>(std::ranges::count_if(recipe.columns, &RecipeColumn::is_number));
+  first_hashed = 2 * numbers;
+  std::uint32_t next = 0;
+  for (std::size_t i = 0; i < columns.size(); ++i) {
+    if (!recipe.columns[i].is_number()) continue;
+    columns[i] = {.value = next, .missing = numbers + next, .calendar = first_hashed};
+    ++next;
+    if (recipe.columns[i].kind == ColumnKind::kDate) first_hashed += kCalendarValues;
+  }
+}
+
+RowConverter::RowConverter(const Recipe& recipe, const ConversionOptions& options)
+    : recipe_(recipe), options_(options), layout_(recipe), idf_(compute_idf(recipe)) {
+  if (!options.model_features || !has_column(recipe, ColumnKind::kCategorical)) return;
+  is_known_.resize(std::size_t{1} << recipe.hash_bits);
+  for (const auto features : {*options.model_features, std::span(recipe.unweighted_features)}) {
+    for (const std::uint32_t feature : features) {
+      const std::uint32_t bucket = feature - layout_.first_hashed;  // wraps around if not hashed
+      if (bucket < is_known_.size()) is_known_[bucket] = true;
+    }
+  }
+}
+
+Result<ConvertedChunk> RowConverter::convert(const TableChunk& chunk,
+                                             const FeatureNames* names) const {
+  return ChunkConversion(*this, chunk, names).run();
+}
+
+}  // namespace hogwild::sgd

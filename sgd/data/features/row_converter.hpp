@@ -1,0 +1,83 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "sgd/base/error.hpp"
+#include "sgd/data/dataset/dataset.hpp"
+#include "sgd/data/features/feature_names.hpp"
+#include "sgd/data/features/recipe.hpp"
+#include "sgd/data/features/table_file.hpp"
+#include "sgd/data/features/table_stats.hpp"
+
+namespace hogwild::sgd {
+
+/// The purpose for which a table is converted. It decides how to treat what the recipe lacks.
+///
+///                an unknown class          an invalid number     a date outside the range
+///   kFit         is recorded               is recorded           is used as it is
+///   kTrain       is an error               is an error (1)       is used as it is
+///   kTrainShare  is an error               is an error (1)       is clamped
+///   kTest        is classes.size() + 1     is an error (1)       is clamped
+///   kPredict     is classes.size() + 1     is an error (1)       is clamped
+///
+/// (1) In a column with RecipeColumn::is_lenient, it counts as missing and is recorded.
+enum class TableUse : std::uint8_t {
+  kFit,         ///< Training rows on which the recipe is being fitted.
+  kTrain,       ///< All training rows, for a given recipe whose ranges are then widened.
+  kTrainShare,  ///< Some training rows, for a recipe that must stay as it is, as with --split.
+  kTest,        ///< Rows on which a model is evaluated.
+  kPredict,     ///< Rows to predict. Every record gives a row, even an empty one.
+};
+
+/// The settings of a RowConverter.
+struct ConversionOptions {
+  TableUse use = TableUse::kPredict;
+  bool skips_unlabeled = false;  ///< If true, records without a label are counted but give no row.
+  bool is_regression = false;    ///< For kFit: if true, a label that is not a number is an error.
+  bool hashes_records = false;   ///< If true, Dataset::record_hash is filled in.
+  bool lists_terms = false;      ///< If true, ConvertedChunk::terms is filled in.
+  /// For kPredict, the ascending features of the model. If they are given, categories that are
+  /// neither among them nor in Recipe::unweighted_features are recorded as novel.
+  std::optional<std::span<const std::uint32_t>> model_features{};
+};
+
+/// The rows of one TableChunk, and what was observed while converting it.
+struct ConvertedChunk {
+  Dataset rows{};  ///< A batch for a RowSink.
+  TableStats stats{};
+  NameVotes names{};
+  std::vector<std::uint32_t> terms{};  ///< For each text, the hash buckets of its distinct terms.
+};
+
+/// Applies a Recipe to chunks of CSV or text. Create it once per recipe: it precomputes tables.
+///
+/// Columns are matched by name, in any order, and unknown columns are ignored. The label column and
+/// weight columns are optional.
+/// Thread safety: all members are const, and may be called concurrently.
+class RowConverter {
+ public:
+  /// Creates a converter for `recipe`, which must outlive it and must not change.
+  RowConverter(const Recipe& recipe, const ConversionOptions& options);
+
+  /// Converts all records of `chunk`. If `names` is not null, also proposes names for the hashed
+  /// features that it has not decided. Takes O(bytes) time.
+  /// Errors: malformed CSV; a missing column; an invalid number, date, weight or label.
+  [[nodiscard]] Result<ConvertedChunk> convert(const TableChunk& chunk,
+                                               const FeatureNames* names = nullptr) const;
+
+  [[nodiscard]] const Recipe& recipe() const { return recipe_; }
+
+ private:
+  class ChunkConversion;
+
+  const Recipe& recipe_;
+  ConversionOptions options_;
+  FeatureLayout layout_;
+  std::vector<float> idf_;      ///< Per hash bucket. Empty unless texts are weighted by tf-idf.
+  std::vector<bool> is_known_;  ///< Per hash bucket. Empty unless categories are checked.
+};
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,140 @@
+#include "sgd/data/features/table_stats.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <utility>
+
+#include "sgd/data/dataset/labels.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+double largest_magnitude(const NumberStats& numbers) {
+  return numbers.count == 0 ? -1.0 : std::max(-numbers.range.min, numbers.range.max);
+}
+
+std::string format_example(const Occurrences& values) {
+  return fmt::format("such as {} in {}", quote_value(values.value), values.format_place());
+}
+
+}  // namespace
+
+void Occurrences::add(const TableChunk& chunk, const RecordCursor& records, std::size_t field) {
+  if (count++ > 0) return;
+  value = records.fields()[field];
+  file = chunk.file->name;
+  position = chunk.has_true_lines ? records.position(field) : TextPosition{0, 0};
+  is_file_named = chunk.file->is_one_of_several;
+}
+
+void Occurrences::merge(const Occurrences& later) {
+  const std::uint64_t total = count + later.count;
+  if (count == 0) *this = later;
+  count = total;
+}
+
+std::string Occurrences::format_place() const {
+  if (position.line == 0) return file;
+  return fmt::format("line {}{}", position.line, is_file_named ? " of " + file : "");
+}
+
+void NumberStats::merge(const NumberStats& other) {
+  if (other.count == 0) return;
+  const double share = static_cast<double>(other.count) / static_cast<double>(count + other.count);
+  const double step = other.mean - mean;
+  squares += other.squares + static_cast<double>(count) * share * step * step;
+  mean += step * share;
+  count += other.count;
+  range = {std::min(range.min, other.range.min), std::max(range.max, other.range.max)};
+  calendar |= other.calendar;
+}
+
+void TableStats::merge(TableStats later) {
+  rows += later.rows;
+  numbers.resize(std::max(numbers.size(), later.numbers.size()));
+  for (std::size_t i = 0; i < later.numbers.size(); ++i) numbers[i].merge(later.numbers[i]);
+  for (auto& [column, values] : later.unexpected) {
+    UnexpectedValues& all = unexpected[column];
+    all.invalid.merge(values.invalid);
+    all.novel.merge(values.novel);
+    for (std::string& example : values.examples) {
+      if (all.examples.size() < UnexpectedValues::kMaxExamples) {
+        all.examples.push_back(std::move(example));
+      }
+    }
+  }
+  joined.merge(later.joined);
+  unlabeled.merge(later.unlabeled);
+  for (const auto& [label, occurrences] : later.labels) {
+    // A name among any amount of numbers still decides what the labels are.
+    const std::size_t limit = parse_formatted_number(label) ? kMaxOutputs : 2 * kMaxOutputs;
+    if (labels.size() <= limit || labels.contains(label)) labels[label].merge(occurrences);
+  }
+  if (largest_magnitude(later.targets) > largest_magnitude(targets)) {
+    extreme_target = later.extreme_target;
+  }
+  targets.merge(later.targets);
+  rounded_targets.merge(later.rounded_targets);
+}
+
+std::vector<std::string> describe_invalid_values(const Recipe& recipe, const TableStats& stats) {
+  std::vector<std::string> notes;
+  for (const auto& [index, values] : stats.unexpected) {
+    const RecipeColumn& column = recipe.columns[index];
+    const Occurrences& invalid = values.invalid;
+    if (invalid.count == 0) continue;
+    const std::string problem =
+        column.is_empty ? "are ignored, because the column was empty in the training data"
+                        : fmt::format("are not {}s and count as missing",
+                                      column.kind == ColumnKind::kDate ? "date" : "number");
+    notes.push_back(fmt::format(R"(column "{}": {} of {} values {}, {})", column.name,
+                                invalid.count, stats.rows, problem, format_example(invalid)));
+  }
+  if (stats.joined.count > 0) {
+    notes.push_back(
+        fmt::format("quoted fields whose lines look like rows: {}, the first is in {}; use "
+                    "--quoting none if they are rows, or else --quoting standard",
+                    stats.joined.count, stats.joined.format_place()));
+  }
+  return notes;
+}
+
+std::vector<std::string> describe_novel_values(const Recipe& recipe, const TableStats& stats) {
+  std::vector<std::string> notes;
+  for (const auto& [index, values] : stats.unexpected) {
+    const RecipeColumn& column = recipe.columns[index];
+    if (values.novel.count == 0) continue;
+    const std::string problem =
+        column.kind == ColumnKind::kNumeric
+            ? fmt::format("are far outside the training range of {:.7g} to {:.7g}",
+                          column.range->min, column.range->max)
+            : "did not occur in training";
+    notes.push_back(fmt::format(R"(column "{}": {} of {} values {}, {})", column.name,
+                                values.novel.count, stats.rows, problem,
+                                format_example(values.novel)));
+  }
+  if (stats.labels.empty()) return notes;
+  std::uint64_t count = 0;
+  for (const auto& [label, occurrences] : stats.labels) count += occurrences.count;
+  notes.push_back(fmt::format("{} of {} labels did not occur in training, {}; the classes are {}",
+                              count, stats.rows, format_example(stats.labels.begin()->second),
+                              format_name_list(recipe.classes)));
+  return notes;
+}
+
+std::string format_invalid_value(std::string_view value, const RecipeColumn& column) {
+  const bool is_date = column.kind == ColumnKind::kDate;
+  return fmt::format(R"(found {} in the {} column "{}"; expected a {} or an empty field)",
+                     quote_value(value), is_date ? "date" : "numeric", column.name,
+                     is_date ? "date" : "number");
+}
+
+std::string format_name_list(std::span<const std::string> names) {
+  const std::size_t count = std::min<std::size_t>(names.size(), 20);
+  const std::string more =
+      count < names.size() ? fmt::format(" and {} more", names.size() - count) : "";
+  return fmt::format("{}{}", fmt::join(names.first(count), ", "), more);
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,324 @@
+#include "sgd/data/features/table_stream.hpp"
+
+#include <fmt/format.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <filesystem>
+#include <system_error>
+#include <utility>
+
+namespace hogwild::sgd {
+namespace {
+
+constexpr std::uint64_t kMiB = std::uint64_t{1} << 20U;
+/// A longer record almost certainly comes from a quote that is never closed.
+constexpr std::size_t kMaxQuotedBytes = 64 * kMiB;
+/// An input of at most this size is its own sample.
+constexpr std::uint64_t kMaxCompleteBytes = 16 * kMiB;
+constexpr std::size_t kSamplePlaces = 64;
+constexpr std::size_t kBytesPerPlace = kMiB / 8;
+
+int open_memory_file() {
+  const int file = memfd_create("hogwild-input", MFD_CLOEXEC);
+  if (file < 0) throw std::system_error(errno, std::generic_category(), "cannot buffer the input");
+  return file;
+}
+
+/// Returns the offset of the first line at or after `offset` from which `text` reads as records.
+std::size_t find_record_start(std::string_view text, std::size_t offset, const TableFile& file) {
+  constexpr std::size_t kVerifiedRecords = 16;
+  const auto starts_records = [&file](std::string_view rest) {
+    CsvReader reader(rest, file.dialect);
+    for (std::size_t i = 0; i < kVerifiedRecords && reader.next(); ++i) {
+      if (reader.record().empty()) continue;
+      // The last line of a quoted field can have the right width, but then it has a bare quote.
+      if (reader.fields().size() != file.names.size()) return false;
+      if (!file.has_bare_quotes && reader.has_bare_quote()) return false;
+    }
+    return reader.status().has_value();
+  };
+  if (offset == 0) return 0;
+  offset = std::max(offset, file.header_bytes + kByteOrderMark.size());
+  for (--offset; (offset = text.find('\n', offset)) != std::string_view::npos;) {
+    ++offset;
+    if (file.dialect.quoting == Quoting::kNone || starts_records(text.substr(offset)))
+      return offset;
+  }
+  return text.size();
+}
+
+/// Appends to `sample` the parts of the file at `path` that start near `offsets`. A compressed file
+/// gives as much text from its start.
+Result<void> sample_file(const std::string& path, const std::shared_ptr<const TableFile>& file,
+                         const std::vector<std::uint64_t>& offsets, TableSample& sample) {
+  const std::uint64_t size = regular_file_size(path);
+  const bool is_compressed = is_compressed_file(path);
+  sample.is_spread &= !is_compressed;
+  for (const std::uint64_t offset : offsets) {
+    const bool is_prefix = is_compressed || offset == 0;
+    Result<TextSegment> segment = TextSegment{path, 0, size};
+    if (!is_compressed) segment = align_to_records({path, offset, size - offset}, *file);
+    if (!segment) return std::unexpected(segment.error());
+    TableFileReader reader(file, *segment, kBytesPerPlace);
+    for (std::size_t i = 0; i < (is_compressed ? offsets.size() : 1); ++i) {
+      if (auto chunk = reader.next()) sample.chunks.push_back(std::move(*chunk));
+    }
+    // The pass over all rows reports errors in the middle of a file, with their true lines.
+    if (is_prefix && !reader.status()) return reader.status();
+    if (is_compressed) break;
+  }
+  return {};
+}
+
+/// Reads all of `input` into `sample`. Returns false if it is too large for that.
+Result<bool> sample_everything(const TableInput& input, const TableHints& hints,
+                               TableSample& sample) {
+  TableStream stream(input, hints);
+  std::uint64_t bytes = 0;
+  while (auto chunk = stream.next()) {
+    bytes += sample.chunks.emplace_back(std::move(*chunk)).text.size();
+    if (bytes > kMaxCompleteBytes) return false;
+  }
+  if (!stream.status()) return std::unexpected(stream.status().error());
+  if (sample.chunks.empty()) return std::unexpected(stream.no_rows_error());
+  return true;
+}
+
+/// Fills `sample` from evenly spaced places of the concatenated files, which have `total` bytes.
+Result<void> sample_places(const TableInput& input, const TableHints& hints, std::uint64_t total,
+                           TableSample& sample) {
+  const std::uint64_t span = total - std::min<std::uint64_t>(total - 1, kBytesPerPlace);
+  std::shared_ptr<const TableFile> first;
+  std::uint64_t before = 0;
+  std::size_t place = 0;
+  for (const TableInput::File& file : input.files) {
+    const std::uint64_t size = regular_file_size(file.path);
+    std::vector<std::uint64_t> offsets;
+    for (; place < kSamplePlaces; ++place) {
+      const std::uint64_t offset = (span - 1) / (kSamplePlaces - 1) * place;
+      if (offset >= before + size) break;
+      offsets.push_back(offsets.empty() ? 0 : offset - before);
+    }
+    before += size;
+    if (offsets.empty() && !first) offsets.push_back(0);
+    if (offsets.empty()) continue;
+    const TableFileReader head(file, hints, first.get(), input.files.size() > 1);
+    if (!head.status()) return head.status();
+    if (head.file()->names.empty()) continue;
+    if (!first) first = head.file();
+    if (auto sampled = sample_file(file.path, head.file(), offsets, sample); !sampled)
+      return sampled;
+  }
+  if (sample.chunks.empty()) return file_error(input.name, "no rows");
+  return {};
+}
+
+/// Detects each file's decimal separator again, now from all of its sampled chunks.
+void revise_decimal_separators(const TableHints& hints, TableSample& sample) {
+  for (auto first = sample.chunks.begin(); first != sample.chunks.end();) {
+    const auto last = std::find_if(first, sample.chunks.end(), [&](const TableChunk& chunk) {
+      return chunk.file->name != first->file->name;
+    });
+    if (last - first > 1) {
+      std::vector<const TableChunk*> chunks;
+      for (auto chunk = first; chunk != last; ++chunk) chunks.push_back(&*chunk);
+      const auto file = std::make_shared<TableFile>(*first->file);
+      detect_decimal_separator(chunks, hints, *file);
+      for (auto chunk = first; chunk != last; ++chunk) {
+        const auto revised = std::make_shared<TableFile>(*file);
+        revised->dialect = chunk->file->dialect;  // It changes at the first quote of the file.
+        chunk->file = revised;
+      }
+    }
+    first = last;
+  }
+}
+
+}  // namespace
+
+TableInput::TableInput(std::string path) : name(std::move(path)) {
+  for (const std::string& file : list_files(name)) files.push_back({file, file});
+}
+
+Result<void> TableInput::make_seekable(const TempFileFactory& create_file) {
+  for (File& file : files) {
+    std::error_code ignored;
+    if (file.path != "-" && std::filesystem::is_regular_file(file.path, ignored)) continue;
+    InputFile pipe(file.path);
+    TextBuffer buffer;
+    const auto fill = [&] {
+      buffer.resize(kMaxCompleteBytes / 4);
+      std::size_t filled = 0;
+      for (std::size_t got = 1; got > 0 && filled < buffer.size(); filled += got) {
+        got = pipe.read({buffer.data() + filled, buffer.size() - filled});
+      }
+      return std::as_bytes(std::span(buffer.data(), filled));
+    };
+    std::span<const std::byte> bytes = fill();
+    const int copy =
+        bytes.size() == buffer.size() && create_file ? create_file() : open_memory_file();
+    copies_.emplace_back(nullptr, [copy](const void*) { close(copy); });
+    for (std::uint64_t offset = 0; !bytes.empty(); bytes = fill()) {
+      write_at(copy, std::exchange(offset, offset + bytes.size()), bytes);
+    }
+    if (!pipe.status()) return pipe.status();
+    file.path = fmt::format("/proc/self/fd/{}", copy);
+  }
+  return {};
+}
+
+TableFileReader::TableFileReader(const TableInput::File& file, const TableHints& hints,
+                                 const TableFile* first, bool is_one_of_several,
+                                 LoadProgress* progress)
+    : name_(file.name), lines_(file.path, progress) {
+  if (!read_more() && !status_) return;
+  auto inspected = inspect_table(name_, pending_.view(), lines_.is_at_end(), hints, first);
+  if (!inspected) {
+    status_ = std::unexpected(inspected.error());
+    return;
+  }
+  const auto table = std::make_shared<TableFile>(std::move(*inspected));
+  table->is_one_of_several = is_one_of_several;
+  file_ = table;
+  head_ = read_chunk();
+  if (head_) detect_decimal_separator(std::array{&std::as_const(*head_)}, hints, *table);
+}
+
+TableFileReader::TableFileReader(std::shared_ptr<const TableFile> file, const TextSegment& segment,
+                                 std::size_t chunk_bytes)
+    : name_(file->name),
+      lines_(segment, chunk_bytes),
+      file_(std::move(file)),
+      starts_at_header_(segment.first == 0) {}
+
+std::optional<TableChunk> TableFileReader::next() {
+  return head_ ? std::exchange(head_, std::nullopt) : read_chunk();
+}
+
+bool TableFileReader::read_more() {
+  std::optional<TextBuffer> text = lines_.next();
+  if (!lines_.status()) status_ = file_error(name_, lines_.status().error().reason);
+  if (!text) return false;
+  if (pending_.size() == 0) {
+    pending_ = std::move(*text);
+  } else {
+    pending_.append(text->view());
+  }
+  return true;
+}
+
+std::optional<TableChunk> TableFileReader::read_chunk() {
+  const std::size_t header_bytes = starts_at_header_ && line_count_ == 0 ? file_->header_bytes : 0;
+  std::size_t length = 0;
+  // Only the first chunk has been read already. Otherwise, pending_ holds an unfinished record.
+  for (bool has_text = line_count_ == 0 && pending_.size() > 0; length == 0; has_text = false) {
+    // If the text ends inside quotes, the reader of the chunk reports where they were opened.
+    if ((!has_text && !read_more()) || pending_.size() > kMaxQuotedBytes) {
+      length = pending_.size();
+      break;
+    }
+    if (file_->is_quoting_pending && pending_.view().contains('"')) {
+      const auto settled = std::make_shared<TableFile>(*file_);
+      settle_quoting(pending_.view(), lines_.is_at_end(), *settled);
+      file_ = settled;
+    }
+    if (pending_.size() >= header_bytes)
+      length = find_whole_records(pending_.view(), file_->dialect);
+  }
+  if (!status_ || length == 0) return std::nullopt;
+  TableChunk chunk{.file = file_,
+                   .text = std::exchange(pending_, {}),
+                   .header_bytes = std::min(header_bytes, length),
+                   .first_line = line_count_ + 1,
+                   .has_true_lines = starts_at_header_};
+  pending_.append(chunk.text.view().substr(length));
+  chunk.text.resize(length);
+  const std::string_view text = chunk.text.view();
+  chunk.line_count = count_newlines(text) + (text.ends_with('\n') ? 0 : 1);
+  line_count_ += chunk.line_count;
+  return chunk;
+}
+
+TableStream::TableStream(const TableInput& input, const TableHints& hints, LoadProgress* progress)
+    : input_(input), hints_(hints), progress_(progress) {
+  if (progress == nullptr) return;
+  for (const auto& file : input.files) progress->total_bytes += regular_file_size(file.path);
+}
+
+std::optional<TableChunk> TableStream::next() {
+  while (status_) {
+    if (reader_) {
+      auto chunk = reader_->next();
+      if (chunk && !chunk->file->names.empty()) {
+        for (const std::string& note : chunk->file->notes) add_note(note);
+        return chunk;
+      }
+      status_ = reader_->status();
+      if (chunk) continue;  // The file has only blank lines.
+    }
+    if (!status_ || files_.size() == input_.files.size()) break;
+    open_next_file();
+  }
+  return std::nullopt;
+}
+
+void TableStream::open_next_file() {
+  const TableInput::File& file = input_.files[files_.size()];
+  files_.push_back({file.name, reader_ ? files_.back().lines_before + reader_->line_count() : 0});
+  // Opening the file adds its size again.
+  if (progress_ != nullptr) progress_->total_bytes -= regular_file_size(file.path);
+  reader_.emplace(file, hints_, first_.get(), input_.files.size() > 1, progress_);
+  status_ = reader_->status();
+  if (!status_ || reader_->file()->names.empty()) return;
+  if (!first_) first_ = reader_->file();
+  const auto& names = reader_->file()->names;
+  const auto extra = std::ranges::find_if(names, [this](const std::string& name) {
+    return !name.empty() && first_->find_field(name) == kNoField;
+  });
+  if (extra == names.end()) return;
+  add_note(
+      fmt::format("column \"{}\" is ignored, because {} does not have it", *extra, first_->name));
+}
+
+void TableStream::add_note(const std::string& note) {
+  if (std::ranges::count(seen_notes_, note) > 0) return;
+  notes_.push_back(files_.back().name + ": " + note);
+  seen_notes_.push_back(note);
+}
+
+DataError TableStream::no_rows_error() const {
+  const char* reason = "no rows; expected lines of LABEL<TAB>TEXT, or of TEXT";
+  if (hints_.format == InputFormat::kCsv) {
+    reason = first_ ? "no rows; expected records after the header"
+                    : "the file is empty; expected a header and rows";
+  }
+  return {.file = input_.name, .reason = reason};
+}
+
+Result<TextSegment> align_to_records(const TextSegment& segment, const TableFile& file) {
+  const auto mapped = InputFile(segment.file).map();
+  if (!mapped) return file_error(file.name, mapped.error().reason);
+  const std::size_t first = find_record_start(**mapped, segment.first, file);
+  const std::size_t last = find_record_start(**mapped, segment.first + segment.bytes, file);
+  return TextSegment{segment.file, first, last - first};
+}
+
+Result<TableSample> sample_table(const TableInput& input, const TableHints& hints) {
+  std::uint64_t total = 0;
+  for (const TableInput::File& file : input.files) total += regular_file_size(file.path);
+  TableSample sample;
+  if (total <= kMaxCompleteBytes) {
+    const auto is_complete = sample_everything(input, hints, sample);
+    if (!is_complete) return std::unexpected(is_complete.error());
+    sample.is_complete = sample.is_spread = *is_complete;
+  } else if (const auto sampled = sample_places(input, hints, total, sample); !sampled) {
+    return std::unexpected(sampled.error());
+  }
+  revise_decimal_separators(hints, sample);
+  return sample;
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,131 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "sgd/base/error.hpp"
+#include "sgd/data/dataset/dataset.hpp"
+#include "sgd/data/dataset/spill.hpp"
+#include "sgd/data/features/table_file.hpp"
+#include "sgd/data/io/line_reader.hpp"
+
+namespace hogwild::sgd {
+
+/// The files of one CSV or text input, in order.
+struct TableInput {
+  /// One file: its name for messages, and the path from which to read it.
+  struct File {
+    std::string name;
+    std::string path;
+  };
+
+  /// Lists the files that `path` expands to; see list_files().
+  explicit TableInput(std::string path);
+
+  /// Copies standard input and pipes to anonymous files, so that they can be sampled and read more
+  /// than once. Large ones go to `create_file`, if it is set, and others stay in memory.
+  /// Throws std::system_error if the disk is full.
+  [[nodiscard]] Result<void> make_seekable(const TempFileFactory& create_file);
+
+  std::string name;  ///< The path or pattern as the user gave it.
+  std::vector<File> files;
+
+ private:
+  std::vector<std::shared_ptr<const void>> copies_;  ///< Keeps the anonymous files open.
+};
+
+/// Reads one file of CSV or text, or a part of one, as chunks of whole records.
+/// Thread safety: calls must not overlap.
+class TableFileReader {
+ public:
+  /// Opens `file` and inspects its first chunk. `first` and `progress` may be null; see
+  /// inspect_table() for `first`.
+  TableFileReader(const TableInput::File& file, const TableHints& hints, const TableFile* first,
+                  bool is_one_of_several, LoadProgress* progress = nullptr);
+  /// Opens `segment` of the file that `file` describes, to be read in chunks of about
+  /// `chunk_bytes`. REQUIRES: the segment starts and ends at records; see align_to_records().
+  TableFileReader(std::shared_ptr<const TableFile> file, const TextSegment& segment,
+                  std::size_t chunk_bytes = LineReader::kChunkBytes);
+
+  /// Returns the next chunk, or nullopt at the end of the file or after an error.
+  [[nodiscard]] std::optional<TableChunk> next();
+  /// Returns the first error of reading, decompressing or inspecting the file, or success.
+  [[nodiscard]] const Result<void>& status() const { return status_; }
+  /// Returns the description of the file. It is null if opening failed.
+  [[nodiscard]] const std::shared_ptr<const TableFile>& file() const { return file_; }
+  /// Returns the number of lines in the chunks so far.
+  [[nodiscard]] std::uint64_t line_count() const { return line_count_; }
+
+ private:
+  [[nodiscard]] bool read_more();
+  [[nodiscard]] std::optional<TableChunk> read_chunk();
+
+  std::string name_;
+  LineReader lines_;
+  std::shared_ptr<const TableFile> file_;
+  bool starts_at_header_ = true;
+  TextBuffer pending_;              ///< Text that has been read but is in no chunk yet.
+  std::optional<TableChunk> head_;  ///< The first chunk, until next() returns it.
+  std::uint64_t line_count_ = 0;
+  Result<void> status_;
+};
+
+/// Reads all files of a TableInput, one after the other, as chunks of whole records.
+/// Thread safety: calls must not overlap.
+class TableStream {
+ public:
+  /// Creates a stream of `input`. `input` and the recipe in `hints` must outlive it.
+  TableStream(const TableInput& input, const TableHints& hints, LoadProgress* progress = nullptr);
+
+  /// Returns the next chunk, or nullopt at the end of the last file or after an error.
+  [[nodiscard]] std::optional<TableChunk> next();
+  /// Returns the error that ended the stream, or success.
+  [[nodiscard]] const Result<void>& status() const { return status_; }
+  /// Returns the files that have been opened, with their line offsets.
+  [[nodiscard]] const std::vector<SourceFile>& files() const { return files_; }
+  /// Returns the notes on the syntax of these files. A note that several files share appears once.
+  [[nodiscard]] const std::vector<std::string>& notes() const { return notes_; }
+  /// Returns the error for an input that has turned out to have no rows.
+  [[nodiscard]] DataError no_rows_error() const;
+
+ private:
+  void open_next_file();
+  void add_note(const std::string& note);
+
+  const TableInput& input_;
+  TableHints hints_;
+  LoadProgress* progress_;
+  std::optional<TableFileReader> reader_;
+  std::shared_ptr<const TableFile> first_;  ///< The first file that has columns.
+  std::vector<SourceFile> files_;
+  std::vector<std::string> seen_notes_;
+  std::vector<std::string> notes_;
+  Result<void> status_;
+};
+
+/// Moves both ends of a byte range of an uncompressed file forward to the next start of a record.
+/// Adjacent ranges stay adjacent, so each record belongs to exactly one of them.
+///
+/// A line inside a quoted field can look like a record, so the next records must all be well
+/// formed. If that test is deceived, the range before ends inside quotes, and reading it fails.
+[[nodiscard]] Result<TextSegment> align_to_records(const TextSegment& segment,
+                                                   const TableFile& file);
+
+/// Some or all records of a table, on which a recipe can be fitted.
+struct TableSample {
+  std::vector<TableChunk> chunks;  ///< In input order. The first one starts the input.
+  bool is_complete = false;        ///< True if the chunks hold all records.
+  bool is_spread = true;           ///< False if the chunks of some file come only from its start.
+};
+
+/// Reads a sample that depends only on the files: all of a small input, or else about 8 MiB from 64
+/// evenly spaced places, including the start and the end. A compressed file can contribute only its
+/// start. Fails if a sampled file is unreadable, or if there is no text at all.
+/// REQUIRES: all files of `input` are regular files.
+[[nodiscard]] Result<TableSample> sample_table(const TableInput& input, const TableHints& hints);
+
+}  // namespace hogwild::sgd

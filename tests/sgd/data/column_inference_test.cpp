@@ -1,0 +1,91 @@
+#include "sgd/data/features/column_inference.hpp"
+
+#include <fmt/format.h>
+
+#include <boost/test/unit_test.hpp>
+#include <functional>
+#include <string>
+#include <vector>
+
+namespace hogwild::sgd {
+
+BOOST_AUTO_TEST_SUITE(column_inference)
+
+namespace {
+
+using ValueMaker = std::function<std::string(int)>;
+
+/// Infers the column "c" from the values make(0) to make(199), which start on line 2.
+InferredColumn infer(const ValueMaker& make, std::optional<ColumnKind> declared = std::nullopt) {
+  std::vector<std::string> texts;
+  for (int i = 0; i < 200; ++i) texts.push_back(make(i));
+  std::vector<SampledValue> values;
+  for (const std::string& text : texts) values.push_back({text, '.', values.size() + 2});
+  return infer_column("c", values, declared);
+}
+
+std::string infer_kind(const ValueMaker& make) {
+  return enum_name(kColumnKindNames, infer(make).column.kind);
+}
+
+/// Returns a maker of `invalid` words, followed by numbers with `distinct` different values.
+ValueMaker words_then_numbers(int invalid, int distinct) {
+  return [=](int i) { return i < invalid ? "many" : fmt::format("{}.5", i % distinct); };
+}
+
+}  // namespace
+
+BOOST_AUTO_TEST_CASE(column_of_99_percent_numbers_is_numeric) {
+  BOOST_TEST(infer_kind(words_then_numbers(2, 5)) == "numeric");
+  BOOST_TEST(infer_kind(words_then_numbers(3, 5)) == "categorical");
+  BOOST_TEST(infer(words_then_numbers(3, 5)).note ==
+             "column \"c\" is not numeric: line 2 has \"many\", 197 of 200 values are numbers; "
+             "--columns 'c=numeric' treats the others as missing");
+}
+
+BOOST_AUTO_TEST_CASE(ninety_percent_are_enough_if_the_numbers_hardly_repeat) {
+  BOOST_TEST(infer_kind(words_then_numbers(20, 200)) == "numeric");
+  BOOST_TEST(infer_kind(words_then_numbers(21, 200)) == "categorical");
+}
+
+BOOST_AUTO_TEST_CASE(missing_values_do_not_count) {
+  BOOST_TEST(infer_kind([](int i) { return i % 50 == 0 ? "7" : "NA"; }) == "numeric");
+  BOOST_TEST((infer([](int) { return "?"; }).column ==
+              RecipeColumn{.name = "c", .kind = ColumnKind::kIgnored, .is_empty = true}));
+}
+
+BOOST_AUTO_TEST_CASE(codes_with_leading_zeros_are_categories) {
+  BOOST_TEST(infer_kind([](int i) { return i % 2 == 0 ? "02134" : "10115"; }) == "categorical");
+  BOOST_TEST(infer_kind([](int i) { return fmt::format("{:02}", i % 12 + 1); }) == "numeric");
+}
+
+BOOST_AUTO_TEST_CASE(row_numbers_and_ids_are_ignored_unless_declared) {
+  const auto row_number = [](int i) { return std::to_string(i + 1); };
+  BOOST_TEST(infer_kind(row_number) == "ignored");
+  BOOST_TEST((infer(row_number, ColumnKind::kNumeric).column.kind == ColumnKind::kNumeric));
+  BOOST_TEST(infer_kind([](int i) { return fmt::format("id_{}", i * 7); }) == "ignored");
+  BOOST_TEST(infer_kind([](int i) { return std::to_string(1800 + i); }) == "numeric");
+}
+
+BOOST_AUTO_TEST_CASE(short_titles_are_text_but_repeated_phrases_are_categories) {
+  BOOST_TEST(infer_kind([](int i) { return fmt::format("red{} shoe{}", i % 10, i % 11); }) ==
+             "text");
+  BOOST_TEST(infer_kind([](int i) { return i % 2 == 0 ? "New York" : "San Jose"; }) ==
+             "categorical");
+  BOOST_TEST(infer_kind([](int) { return "这家餐厅的菜非常好吃服务也很好"; }) == "text");
+}
+
+BOOST_AUTO_TEST_CASE(ambiguous_dates_are_month_first_with_a_note) {
+  const InferredColumn ambiguous = infer([](int) { return "3/4/2026"; });
+  BOOST_TEST((ambiguous.column == RecipeColumn{.name = "c", .kind = ColumnKind::kDate}));
+  BOOST_TEST(ambiguous.note ==
+             "column \"c\" has dates such as \"3/4/2026\", read as month/day; the format "
+             "2026-12-31 is unambiguous");
+  const InferredColumn clear = infer([](int i) { return i == 199 ? "13/4/2026" : "3/4/2026"; });
+  BOOST_TEST((clear.column.date_order == DateOrder::kDayFirst));
+  BOOST_TEST(clear.note == "");
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace hogwild::sgd

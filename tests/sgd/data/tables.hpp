@@ -1,0 +1,125 @@
+#pragma once
+
+#include <algorithm>
+#include <boost/test/unit_test.hpp>
+#include <cstdint>
+#include <numeric>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "sgd/data/dataset/dataset_builder.hpp"
+#include "sgd/data/features/row_converter.hpp"
+#include "sgd/data/features/table_loader.hpp"
+#include "sgd/data/features/tokenizer.hpp"
+#include "tests/sgd/data/datasets.hpp"
+#include "tests/sgd/data/files.hpp"
+
+namespace hogwild::sgd {
+
+using Strings = std::vector<std::string>;
+
+/// The outcome of feed_table().
+struct LoadedTable {
+  Recipe recipe{};
+  Dataset dataset{};
+  Strings notes{};
+  Strings names{};  ///< One per feature, up to the last feature of `dataset`.
+  int passes = 0;
+};
+
+/// Loads the table at `path`, and fits a recipe on it unless `context` has one.
+inline Result<LoadedTable> load_table(const std::string& path, RecipeContext context,
+                                      unsigned threads = 1) {
+  LoadedTable table;
+  std::optional<DatasetBuilder> builder;
+  const auto make_sink = [&]() -> RowSink& {
+    ++table.passes;
+    return builder.emplace(SpillPolicy{});
+  };
+  const InputFormat format = context.recipe ? context.recipe->format : context.options.format;
+  const auto fed =
+      feed_table(path, format, context, {.threads = threads, .finds_names = true}, make_sink);
+  if (!fed) return std::unexpected(fed.error());
+  table.recipe = std::move(*context.recipe);
+  table.notes = std::move(context.notes);
+  table.dataset = std::move(*builder).finish(path, threads);
+  std::vector<std::uint32_t> features(table.dataset.feature_count);
+  std::iota(features.begin(), features.end(), 0U);
+  const std::string joined = fed->names->join(features);
+  for (const std::string_view name : split_names(joined)) table.names.emplace_back(name);
+  return table;
+}
+
+/// A fixture for tests that fit recipes.
+struct Tables : Files {
+  /// Fits a recipe on `text` and converts it. Errors call the file "f".
+  Result<LoadedTable> try_fit(RecipeOptions options, std::string_view text) const {
+    auto table = load_table(write_file("f", text), {.options = std::move(options)});
+    if (!table) table.error().file = "f";
+    return table;
+  }
+  LoadedTable fit_text(std::string_view text, RecipeOptions options = {}) const {
+    return valid(try_fit(std::move(options), text));
+  }
+  LoadedTable fit_csv(std::string_view text, RecipeOptions options = {}) const {
+    options.format = InputFormat::kCsv;
+    return valid(try_fit(std::move(options), text));
+  }
+};
+
+/// Converts `text` with `recipe`, as if it were the file "f".
+inline Result<ConvertedChunk> convert_text(const Recipe& recipe, std::string_view text,
+                                           const ConversionOptions& options = {}) {
+  const auto chunk = make_table_chunk("f", TextBuffer::copy_of(text), {recipe.format, {}, &recipe});
+  if (!chunk) return std::unexpected(chunk.error());
+  return RowConverter(recipe, options).convert(*chunk);
+}
+
+/// Returns the feature of a category or a word of the CSV column `column`.
+inline std::uint32_t find_hashed(const Recipe& recipe, std::string_view column,
+                                 std::string_view value) {
+  return FeatureLayout(recipe).first_hashed +
+         hash_to_bucket(value, recipe.hash_bits, murmur3(column));
+}
+
+/// The zero-based features of a row, with their values.
+using ExpectedRow = std::vector<std::pair<std::uint32_t, double>>;
+
+/// Checks that `row` has exactly the entries `expected`, which may be in any order.
+inline void check_entries(const Dataset& dataset, std::size_t row, ExpectedRow expected) {
+  BOOST_TEST_INFO_SCOPE("row " << row);
+  std::ranges::sort(expected);
+  BOOST_TEST_REQUIRE(row < dataset.row_count());
+  const auto features = dataset.rows.features(row);
+  BOOST_TEST_REQUIRE(features.size() == expected.size());
+  for (std::size_t i = 0; i < expected.size(); ++i) {
+    BOOST_TEST(features[i] == expected[i].first);
+    BOOST_TEST(static_cast<double>(dataset.rows.values(row)[i]) == expected[i].second,
+               boost::test_tools::tolerance(1e-6));
+  }
+}
+
+/// Reads the file at `path` in segments that end at the ascending offsets `cuts`, and returns the
+/// labels of all rows in order.
+inline Result<std::vector<float>> read_labels_in_segments(const TableSegmentReader& reader,
+                                                          const std::string& path,
+                                                          const std::vector<std::uint64_t>& cuts) {
+  struct LabelSink : RowSink {
+    void take(Dataset batch, std::uint64_t /*first_row*/) override {
+      labels.insert(labels.end(), batch.label.begin(), batch.label.end());
+    }
+    std::vector<float> labels;
+  } sink;
+  std::uint64_t first = 0;
+  for (const std::uint64_t cut : cuts) {
+    const auto fed = reader.feed({path, first, cut - first}, sink);
+    if (!fed) return std::unexpected(fed.error());
+    first = cut;
+  }
+  return std::move(sink.labels);
+}
+
+}  // namespace hogwild::sgd
