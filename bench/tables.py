@@ -33,9 +33,9 @@ from pathlib import Path
 import numpy as np
 import polars as pl
 from large import control_group
-from nodes import Failure, Swarm, results
+from nodes import RunError, Swarm, wait_for_results
 from sklearn.metrics import roc_auc_score
-from start_to_model import peak_of, run
+from start_to_model import measure_peak_memory, run
 
 CLICK_ROWS = 1_000_000
 REVIEW_ROWS = 200_000
@@ -245,7 +245,7 @@ class Bench:
     def compare(self, job: str, test: Path, ours: Program, peer: Program) -> None:
         """Time both programs in turns, and print a row for each."""
         programs = ours, peer
-        peaks = [peak_of(program.timed) for program in programs]  # These runs also fill the page cache.
+        peaks = [measure_peak_memory(program.timed) for program in programs]  # These runs also fill the page cache.
         turns = [[run(program.timed)[0] - program.startup_s for program in programs] for _ in range(self.runs)]
         medians = [statistics.median(times) for times in zip(*turns)]
         # On tiny data, the noise of the subtracted start can exceed the time itself.
@@ -304,7 +304,7 @@ class Bench:
             begin = time.monotonic()
             try:
                 model = train_limited(data)
-            except Failure as failure:
+            except RunError as failure:
                 print_row(job, name, f"failed: {failure}", limit, "", "")
                 continue
             seconds = time.monotonic() - begin
@@ -312,24 +312,24 @@ class Bench:
             print_row(job, name, f"{seconds:.2f}", limit, f"{auc:.2f}", "")
 
     def train_one_node(self, data: Path) -> Path:
-        """Run `hogwild train` under the memory limit, and return the model's path. Raise Failure if it fails."""
+        """Run `hogwild train` under the memory limit, and return the model's path. Raise RunError if it fails."""
         with limit_memory() as prefix:
             command = [*prefix, *map(str, self.train_command(data))]
             process = subprocess.run(command, capture_output=True, text=True, check=False)
         if process.returncode != 0:
-            raise Failure(f"exit code {process.returncode} {' '.join(process.stderr.splitlines()[-1:])}")
+            raise RunError(f"exit code {process.returncode} {' '.join(process.stderr.splitlines()[-1:])}")
         return Path("model.bin")
 
     def train_two_nodes(self, data: Path) -> Path:
-        """Run two nodes, each under the memory limit, and return the model's path. Raise Failure if one fails."""
+        """Run two nodes, each under the memory limit, and return the model's path. Raise RunError if one fails."""
         directory = Path("nodes")
         shutil.rmtree(directory, ignore_errors=True)
         flags = [*self.training_flags(data, threads=1), "--split"]
         with contextlib.ExitStack() as stack:
             nodes = Swarm(
-                self.hogwild, directory, 2, *flags, where=lambda _: {"host": stack.enter_context(limit_memory())}
+                self.hogwild, directory, 2, *flags, node_options=lambda _: {"host": stack.enter_context(limit_memory())}
             )
-            results(stack.enter_context(nodes), 3600)
+            wait_for_results(stack.enter_context(nodes), 3600)
         return nodes[0].out / "model.bin"
 
 
