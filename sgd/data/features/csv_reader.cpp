@@ -250,7 +250,7 @@ JoinedRows find_joined_rows(std::string_view record, char delimiter, std::size_t
 char detect_delimiter(std::string_view head, char preferred) {
   constexpr std::size_t kComparedRecords = 20;
   char best = preferred == '\0' ? ',' : preferred;
-  std::tuple<std::size_t, bool, std::size_t> best_score{};
+  std::tuple<std::size_t, bool, bool, std::size_t> best_score{};
   for (const char delimiter : {preferred, '\t', ';', '|', ','}) {
     if (delimiter == '\0') continue;
     // Either quoting may be the wrong one, and fail early.
@@ -262,7 +262,8 @@ char detect_delimiter(std::string_view head, char preferred) {
         if (width == 0 && !reader.record().empty()) width = reader.fields().size();
         equal_records += reader.fields().size() == width ? 1U : 0U;
       }
-      const std::tuple score(equal_records, delimiter == preferred, width);
+      const std::tuple score(equal_records, delimiter == preferred, quoting == Quoting::kStandard,
+                             width);
       if (width > 1 && score > best_score) std::tie(best, best_score) = std::tie(delimiter, score);
       if (reader.status()) break;
     }
