@@ -78,6 +78,8 @@ class RecipeReader {
         recipe_.document_frequency.back().first >> recipe_.hash_bits != 0) {
       return fail("a feature is not below 2^hash");
     }
+    if (recipe_.format == InputFormat::kText && !recipe_.columns.empty())
+      return fail("it is for plain text, but has columns");
     if (names_.contains(recipe_.label_column))
       return fail("the label column is also listed as a feature column");
     if (recipe_.label_position > recipe_.columns.size())
