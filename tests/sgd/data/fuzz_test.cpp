@@ -17,13 +17,16 @@
 #include <vector>
 
 #include "sgd/base/decimal.hpp"
+#include "sgd/base/strings.hpp"
 #include "sgd/data/features/csv_reader.hpp"
 #include "sgd/data/features/recipe.hpp"
+#include "sgd/data/features/tokenizer.hpp"
 #include "sgd/data/formats/cache_file.hpp"
 #include "sgd/data/formats/svmlight.hpp"
 #include "tests/sgd/data/caches.hpp"
 #include "tests/sgd/data/datasets.hpp"
 #include "tests/sgd/data/files.hpp"
+#include "tests/sgd/data/tables.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -291,85 +294,217 @@ BOOST_AUTO_TEST_CASE(forged_caches_are_rejected_or_safe_to_use) {
 
 // ── CSV and text input ──
 
+// clang-format off
 const std::initializer_list<std::string_view> kCsvTokens = {
-    ",",  "\"",  "\"\"", "\n",    "\r\n",         "\t", ";",  "1e308",
-    "-1", "nan", "a,b",  "label", "\xef\xbb\xbf", " ",  "%0a"};
+    ",", "\"", "\"\"", "\\\"", "\n", "\r\n", "\r", "\t", ";", " ", "1e308", "1e-320", "-1", "nan",
+    "NA", "2,5", "a,b", "label", "sep=;\n", "9999-12-31", "\xef\xbb\xbf", "%0a", "猫"};
+const std::initializer_list<std::string_view> kRecipeTokens = {
+    " ", "\n", "0", "9", "-", "e300", "e-300", "%", "%0a", " lenient", " empty", " hour"};
+const std::initializer_list<std::string_view> kRecipeLines = {
+    "", "form text\n", "hash 1\n", "header false\n", "label-position 4\n", "cross 1 1\n",
+    "cross 0 2\n", "column weight 0 0 w\n", "column date 0 1e-300 e month\n", "weight counts\n",
+    "range 0 -1e308 1e308 0\n", "range 1 -3e6 3e6 0\n", "unweighted 2147483647\n"};
+// clang-format on
 
-std::string in_quotes(const std::string& field) {
-  std::string text = "\"";
-  for (const char c : field) text += c == '"' ? std::string("\"\"") : std::string(1, c);
-  return text + "\"";
-}
+constexpr std::string_view kValidTable =
+    "label,a,d,c,t\n"
+    "1,2.5,2026-03-02 06:00,x,some words that are many\n"
+    "-1,3,2026-04-05,y,\"other words,\nthat are few\"\n"
+    "1,,2026-04-06,x,and so on and on\n";
 
-std::string random_field(FuzzRandom& random) {
+std::string make_field(FuzzRandom& random) {
   std::string field;
   for (auto n = random.below(6); n > 0; --n) {
-    field +=
-        random.one_of<const char*>({"a", "bc", ",", "\"", "\n", "\r", "7", ".5", " ", "\xc3\xa4"});
+    field += random.one_of({"a", "bcdefgh", ",", ";", "\"", "\\", "\n", "\r", "7", ".5", " ", "ä"});
   }
   return field;
 }
 
-/// Checks that quoted random fields are read back unchanged.
-std::string check_round_trip(FuzzRandom& random) {
-  std::vector<std::vector<std::string>> rows(random.below(5) + 1);
-  const std::size_t width = random.below(4) + 1;
+/// Returns `field` as CSV, with quotes at least where they are needed.
+std::string encode_field(FuzzRandom& random, const std::string& field, CsvDialect dialect) {
   std::string text;
-  for (auto& row : rows) {
-    for (std::size_t i = 0; i < width; ++i) {
-      row.push_back(random_field(random));
-      text += (i > 0 ? "," : "") + in_quotes(row.back());
+  if (dialect.quoting == Quoting::kStandard && random.one_in(2)) {
+    append_field(field, text, dialect.delimiter);
+    return text;
+  }
+  for (const char c : field) {
+    if (dialect.quoting == Quoting::kBackslash && (c == '"' || c == '\\')) text += '\\';
+    if (dialect.quoting == Quoting::kStandard && c == '"') text += '"';
+    text += c;
+  }
+  return '"' + text + '"';
+}
+
+/// Checks that `error` has a reason, and a position within `text`. Returns the violation, or "".
+std::string find_violation(const DataError& error, std::string_view text) {
+  const auto breaks = std::ranges::count(text, '\n') + std::ranges::count(text, '\r');
+  if (std::cmp_greater(error.line, breaks + 1) || (error.line > 0 && error.column == 0))
+    return "no such position: " + error.message();
+  return error.reason.empty() || error.file.empty() ? "an error without a reason or a file" : "";
+}
+
+BOOST_AUTO_TEST_CASE(quoted_csv_round_trips) {
+  fuzz(3000, [](FuzzRandom& random) -> std::string {
+    const CsvDialect dialect{random.one_of({',', ';', '\t'}),
+                             random.one_of({Quoting::kStandard, Quoting::kBackslash})};
+    std::vector<Strings> rows(random.below(5) + 1);
+    std::string text;
+    for (Strings& row : rows) {
+      for (auto width = random.below(4) + 1; width > 0; --width) {
+        if (!row.empty()) text += dialect.delimiter;
+        const std::string field = make_field(random);
+        text += encode_field(random, field, dialect);
+        row.emplace_back(trim(field));
+      }
+      text += random.one_of({"\n", "\r\n"});
     }
-    text += random.one_of<const char*>({"\n", "\r\n", "\n\n"});
-  }
-  CsvReader reader(text, "f", ',');
-  TableRecord record;
-  for (const auto& row : rows) {
-    if (!reader.next(record) || record.fields != row) return "a record did not come back";
-  }
-  return !reader.next(record) && reader.status() ? "" : "more than was written";
+    CsvReader reader(text, dialect);
+    for (const Strings& row : rows) {
+      if (!reader.next() || !std::ranges::equal(reader.fields(), row)) return "a record changed";
+    }
+    return !reader.next() && reader.status() ? "" : "more records than were written";
+  });
 }
 
-/// Checks that mutated CSV gives valid rows or a well-formed error.
-std::string check_mutated_csv(FuzzRandom& random) {
-  std::string text =
-      "label,a,b,c\n1,2.5,x,some words that are many\n-1,3,y,other words that are few\n";
-  mutate(random, kCsvTokens, text);
-  const RecipeOptions options{.format = random.one_in(4) ? InputFormat::kText : InputFormat::kCsv,
-                              .hash_bits = 6,
-                              .ngrams = static_cast<unsigned>(random.below(3)) + 1};
-  const TextBuffer raw = TextBuffer::copy_of(text);
-  std::vector<std::string> notes;
-  const auto recipe = fit_recipe(options, raw, "f", notes);
-  if (!recipe) return recipe.error().reason.empty() ? "an error without a reason" : "";
-  const auto parsed = parse_recipe(format_recipe(*recipe), "r");
-  if (!parsed) return "a recipe does not read back: " + parsed.error().message();
-  if (*parsed != *recipe) return "a recipe reads back as another";
-  const auto dataset = apply_recipe(*recipe, raw, "f", 2);
-  if (!dataset) return dataset.error().line > 0 ? "" : "an error without a place";
-  return dataset->feature_count > 64 ? "more features than the hash has" : find_violation(*dataset);
+BOOST_AUTO_TEST_CASE(find_whole_records_agrees_with_the_reader) {
+  fuzz(10'000, [](FuzzRandom& random) -> std::string {
+    const CsvDialect dialect{
+        random.one_of({',', '\t', ' '}),
+        random.one_of({Quoting::kStandard, Quoting::kBackslash, Quoting::kNone})};
+    std::string text;
+    for (auto n = random.below(20); n > 0; --n) {
+      text += random.one_of({"a", ",", "\t", " ", "\"", "\"", ",\"", "\",", "\\", "\n", "\r"});
+    }
+    text += '\n';
+    const std::size_t whole = find_whole_records(text, dialect);
+    CsvReader reader(text, dialect);
+    std::size_t expected = 0;  // Chunks end only in LF.
+    while (reader.next()) {
+      if (text[reader.offset() - 1] == '\n') expected = reader.offset();
+    }
+    if (whole == expected) return "";
+    if (reader.status() || reader.status().error().reason.starts_with("unterminated"))
+      return fmt::format("{} bytes; expected {}", whole, expected);
+    // The prefix may include another syntax error, if reading it reports that error.
+    CsvReader prefix(std::string_view(text).substr(0, whole), dialect);
+    while (prefix.next()) {
+    }
+    return prefix.status() == reader.status() ? "" : "the prefix hides a syntax error";
+  });
 }
 
-/// Checks that a mutated recipe is either rejected or safe to apply.
-std::string validate_recipe(FuzzRandom& random) {
-  const Recipe recipe{.format = InputFormat::kCsv,
-                      .hash_bits = 5,
-                      .columns = {{"a", ColumnKind::kNumeric, 1, 2}, {"c", ColumnKind::kText}},
-                      .classes = {"x", "y"},
-                      .document_count = 9,
-                      .document_frequency = {{1, 2}, {7, 9}, {31, 1}}};
-  std::string text = format_recipe(recipe);
-  mutate(random, kCsvTokens, text);
-  const auto parsed = parse_recipe(text, "r");
-  if (!parsed) return "";
-  const auto dataset =
-      apply_recipe(*parsed, TextBuffer::copy_of("a,c\n1,some text here\n"), "f", 1);
-  return dataset && dataset->row_count() != 1 ? "rows from nowhere" : "";
+BOOST_FIXTURE_TEST_CASE(mutated_csv_gives_valid_rows_or_a_well_formed_error, Tables) {
+  fuzz(1000, [this](FuzzRandom& random) -> std::string {
+    std::string text(kValidTable);
+    mutate(random, kCsvTokens, text);
+    RecipeOptions options{.format = random.one_in(6) ? InputFormat::kText : InputFormat::kCsv,
+                          .hash_bits = 6,
+                          .ngrams = static_cast<unsigned>(random.below(3)) + 1,
+                          .needs_labels = random.one_in(2),
+                          .is_regression = random.one_in(3),
+                          .has_intercept = random.one_in(2)};
+    if (random.one_in(4)) options.crosses = {"a:c", "a:d"};
+    if (random.one_in(4)) options.columns = {{"a", ColumnKind::kNumeric}, {"d", ColumnKind::kDate}};
+    if (random.one_in(8)) {
+      options.csv.has_header = false;
+      options.label_column = "last";
+    }
+    const auto table = try_fit(options, text);
+    if (!table) {
+      if (table.error().reason.starts_with("the rows differ")) return "fitting does not converge";
+      return find_violation(table.error(), text);
+    }
+    const Recipe& recipe = table->recipe;
+    const auto parsed = parse_recipe(format_recipe(recipe), "r");
+    if (!parsed) return "a recipe does not read back: " + parsed.error().message();
+    if (*parsed != recipe) return "a recipe reads back as another";
+    if (table->dataset.feature_count > FeatureLayout(recipe).first_hashed + 64)
+      return "more features than the layout has";
+    if (std::string violation = find_violation(table->dataset); !violation.empty())
+      return violation;
+    mutate(random, kCsvTokens, text);
+    const auto later = convert_text(recipe, text);
+    return later ? find_violation(later->rows) : find_violation(later.error(), text);
+  });
 }
 
-BOOST_AUTO_TEST_CASE(quoted_csv_round_trips) { fuzz(3000, check_round_trip); }
-BOOST_AUTO_TEST_CASE(mutated_csv_gives_rows_or_an_error) { fuzz(3000, check_mutated_csv); }
-BOOST_AUTO_TEST_CASE(mutated_recipes_are_usable_or_rejected) { fuzz(3000, validate_recipe); }
+BOOST_AUTO_TEST_CASE(segments_of_valid_csv_cover_each_record_once_or_fail) {
+  const Recipe recipe{
+      .format = InputFormat::kCsv, .hash_bits = 4, .label_column = "label", .document_count = 1};
+  fuzz(500, [&](FuzzRandom& random) -> std::string {
+    const std::size_t width = random.below(3) + 1;
+    const std::size_t label_field = random.below(width);
+    bool is_deceptive = false;
+    std::vector<float> expected;
+    std::string text = random.one_of({"", "", "\xef\xbb\xbf"});
+    for (std::size_t row = 0, rows = random.below(30) + 2; row < rows; ++row) {
+      for (std::size_t i = 0; i < width; ++i) {
+        std::string field = row == 0 ? "c" + std::to_string(i) : make_field(random);
+        // The lines of this field look like records.
+        if (row > 0 && random.one_in(20)) field += width == 2 ? "\n9,9\n9,9\n" : "\n9,9,9\n";
+        if (i == label_field) field = row == 0 ? "label" : std::to_string(row);
+        is_deceptive |= field.contains('\n');
+        text += (i > 0 ? "," : "") + encode_field(random, field, {});
+      }
+      text += random.one_of({"\n", "\r\n", "\n\n"});
+      if (row > 0) expected.push_back(static_cast<float>(row));
+    }
+    std::vector<std::uint64_t> cuts{text.size()};
+    for (auto n = random.below(5); n > 0; --n) cuts.push_back(random.below(text.size()));
+    std::ranges::sort(cuts);
+    const std::string path = write_file("f.csv", text);
+    const TableSegmentReader reader(path, recipe,
+                                    {.delimiter = ',', .quoting = Quoting::kStandard});
+    const auto labels = read_labels_in_segments(reader, path, cuts);
+    if (labels) return *labels == expected ? "" : "records were lost, repeated or invented";
+    return is_deceptive ? find_violation(labels.error(), text) : labels.error().message();
+  });
+}
+
+BOOST_FIXTURE_TEST_CASE(mutated_recipes_are_rejected_or_safe_to_use, Tables) {
+  Recipe original = fit_csv(kValidTable, {.hash_bits = 3, .crosses = {"a:c", "d:a"}}).recipe;
+  original.unweighted_features = {1, 50};
+  fuzz(3000, [&original](FuzzRandom& random) -> std::string {
+    std::string text = format_recipe(original) + std::string(random.one_of(kRecipeLines));
+    if (!random.one_in(8)) mutate(random, kRecipeTokens, text);
+    const auto recipe = parse_recipe(text, "r");
+    if (!recipe) return find_violation(recipe.error(), text);
+    const std::vector<std::uint32_t> weighted{0, 48};
+    const auto converted = convert_text(*recipe, kValidTable, {.model_features = weighted});
+    if (!converted) return find_violation(converted.error(), kValidTable);
+    if (converted->rows.row_count() > 5) return "more rows than lines";
+    static_cast<void>(describe_novel_values(*recipe, converted->stats));
+    static_cast<void>(describe_invalid_values(*recipe, converted->stats));
+    return find_violation(converted->rows);
+  });
+}
+
+BOOST_AUTO_TEST_CASE(any_bytes_give_lower_case_words_that_do_not_depend_on_their_neighbours) {
+  const auto split = [](std::string_view text) {
+    // A copy without a terminator lets a sanitizer see a read past the end.
+    const std::vector<char> bytes(text.begin(), text.end());
+    Strings words;
+    Tokenizer(1).for_each({bytes.data(), bytes.size()},
+                          [&words](std::string_view word) { words.emplace_back(word); });
+    return words;
+  };
+  fuzz(3000, [&split](FuzzRandom& random) -> std::string {
+    std::string text;
+    for (auto n = random.below(16); n > 0; --n) {
+      if (random.one_in(3)) text += static_cast<char>(random.bits());
+      // The lower case of U+023A is longer than the letter itself.
+      text += random.one_of({"", "a", "Quite_Long", " ", "\u023a", "İ", "猫", "ก", "\U00020000",
+                             "\u0301", "😀", "\xe7\x8c"});
+    }
+    const Strings words = split(text);
+    for (const std::string& word : words) {
+      if (word.size() < 2 || word.contains(' ') || word != to_lower(word)) return "a bad word";
+    }
+    Strings twice = words;
+    twice.insert(twice.end(), words.begin(), words.end());
+    return split(text + ' ' + text) == twice ? "" : "words depend on their neighbours";
+  });
+}
 
 BOOST_AUTO_TEST_SUITE_END()
 
