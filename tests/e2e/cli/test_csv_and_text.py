@@ -1,4 +1,4 @@
-"""Raw text and CSV: converted, trained on, and predicted with the recipe that the model keeps."""
+"""Conversion, training and prediction on CSV and plain text, with the recipe that is stored in the model."""
 
 import csv
 import gzip
@@ -15,30 +15,30 @@ WORDS = {
 }
 
 
-def made_mails(count, seed):
-    """(label, text) of two kinds."""
-    draw = random.Random(seed)
+def generate_mails(count, seed):
+    """Returns `count` pairs of a label, ham or spam, and a text."""
+    rng = random.Random(seed)
     mails = []
     for _ in range(count):
-        label = draw.choice(["ham", "spam"])
-        words = [draw.choice(WORDS[label]) for _ in range(3)] + [f"word{draw.randrange(50)}" for _ in range(4)]
-        mails.append((label, " ".join(draw.sample(words, len(words)))))
+        label = rng.choice(["ham", "spam"])
+        words = [rng.choice(WORDS[label]) for _ in range(3)] + [f"word{rng.randrange(50)}" for _ in range(4)]
+        mails.append((label, " ".join(rng.sample(words, len(words)))))
     return mails
 
 
-class Raw(SwarmTest):
-    def test_texts_are_learned_and_raw_ones_predicted(self):
+class CsvAndText(SwarmTest):
+    def test_a_model_trained_on_converted_text_predicts_plain_text(self):
         train, test = (
-            self.write(name, [f"{label}\t{text}\n" for label, text in made_mails(count, seed)])
+            self.write(name, [f"{label}\t{text}\n" for label, text in generate_mails(count, seed)])
             for name, count, seed in [("train.txt", 1000, 1), ("test.txt", 300, 2)]
         )
-        recipe, rows, test_rows, said = (
-            self.directory / name for name in ["recipe", "train.hwd", "test.svm.gz", "said.json"]
+        recipe, rows, test_rows, report = (
+            self.directory / name for name in ["recipe", "train.hwd", "test.svm.gz", "report.json"]
         )
         hogwild("data", "convert", "--from", "text", "--hash", 16, "--fit", recipe, train, rows)
         hogwild("data", "convert", "--recipe", recipe, test, test_rows)
         for model in [self.directory / "m", self.directory / "m.bin"]:
-            facts = trained(
+            result = trained(
                 rows,
                 "--test",
                 test_rows,
@@ -52,21 +52,21 @@ class Raw(SwarmTest):
                 model,
                 "--probabilities",
             )
-            hogwild("predict", "--model", model, "--from", "text", "--data", test, "--report", said)
-            self.assertEqual(json.loads(said.read_text())["measures"], facts["measures"])
-            self.assertGreater(facts["test_accuracy"], 0.97)
+            hogwild("predict", "--model", model, "--from", "text", "--data", test, "--report", report)
+            self.assertEqual(json.loads(report.read_text())["measures"], result["measures"])
+            self.assertGreater(result["test_accuracy"], 0.97)
 
-        # Lines without a label, packed.
-        packed = self.write(
+        # The input is compressed and has no labels. The empty line gets a prediction too.
+        compressed = self.write(
             "new.txt.gz", gzip.compress(b"Free pills, winner: CLICK HERE\nthe report of the meeting\n\n")
         )
-        ended = hogwild("predict", "--model", model, "--from", "text", "--data", packed, "--probabilities")
+        completed = hogwild("predict", "--model", model, "--from", "text", "--data", compressed, "--probabilities")
         self.assertRegex(
-            ended.stderr + ended.stdout,
-            r"^spam spam:0\.[6-9]\d* ham:0\.[0-3]\d*\nham spam:0\.[0-3]\d* ham:0\.[6-9]\d*\n$",
+            completed.stderr + completed.stdout,
+            r"^spam spam:0\.[6-9]\d* ham:0\.[0-3]\d*\nham spam:0\.[0-3]\d* ham:0\.[6-9]\d*\n\w+ spam:\S+ ham:\S+\n$",
         )
 
-        # A node that joins without a recipe gets the run's, and one with another recipe is refused.
+        # A node that joins without a recipe receives the run's recipe. A node with a different recipe is refused.
         data = ["--train", rows, "--epochs", 3, "--on-finish", "serve"]
         for node in self.start_together([*data, "--recipe", recipe], data):
             node.await_finished()
@@ -74,30 +74,30 @@ class Raw(SwarmTest):
         other = self.write("other", recipe.read_text().replace("ngrams 1", "ngrams 2"))
         self.launch("wrong", "--train", rows, "--recipe", other, "--join", node.gossip).assert_ends(4, "recipe")
 
-    def test_words_that_every_text_has_do_not_hide_the_others(self):
-        """What is left of them when they are centred is no measure for the rest."""
+    def test_words_that_occur_in_every_text_do_not_reduce_the_accuracy(self):
+        """Centering leaves these words with tiny values, which must not set the scale of the other features."""
         rows = "".join(
             f"{label},please note that this is what we have found for you today {text}\n"
-            for label, text in made_mails(600, 3)
+            for label, text in generate_mails(600, 3)
         )
         mails = self.write("mails.csv", "kind,text\n" + rows)
         self.assertGreater(
             trained(mails, "--label", "kind", "--columns", "text=text", "--test", "20%")["test_accuracy"], 0.98
         )
 
-    def reviews(self, rows):
-        """The options for CSV as a spreadsheet writes it: gaps, dates, quotes."""
-        draw = random.Random(5)
+    def write_reviews(self, rows):
+        """Writes a spreadsheet export with missing values, dates and quotes. Returns the options to train on it."""
+        rng = random.Random(5)
         lines = ["date;review;price;sentiment"]
         for _ in range(rows):
-            sentiment = draw.choice(["positive", "negative"])
+            sentiment = rng.choice(["positive", "negative"])
             words = [
-                draw.choice(["good", "fast"] if sentiment == "positive" else ["bad", "slow"]),
-                *(f"word{draw.randrange(90)}" for _ in range(4)),
+                rng.choice(["good", "fast"] if sentiment == "positive" else ["bad", "slow"]),
+                *(f"word{rng.randrange(90)}" for _ in range(4)),
             ]
-            price = f"{draw.gauss(80, 9):.2f}".replace(".", ",") if draw.random() < 0.9 else ""
+            price = f"{rng.gauss(80, 9):.2f}".replace(".", ",") if rng.random() < 0.9 else ""
             lines.append(
-                f'{draw.randrange(1, 29)}.11.2026;"{" ".join(words)}; ""{draw.randrange(9)}""";{price};{sentiment}'
+                f'{rng.randrange(1, 29)}.11.2026;"{" ".join(words)}; ""{rng.randrange(9)}""";{price};{sentiment}'
             )
         return [
             "--train",
@@ -108,24 +108,24 @@ class Raw(SwarmTest):
             "date=ignored",
         ]
 
-    def test_nodes_learn_a_table_and_answer_with_names(self):
-        data = [*self.reviews(600), "--test", "20%"]
+    def test_nodes_train_on_a_table_and_respond_with_class_names(self):
+        data = [*self.write_reviews(600), "--test", "20%"]
         nodes = self.start_swarm(2, "--epochs", 5, "--on-finish", "serve", data=data)
         nodes[0].await_finished()
-        # A node without data gets the rows, also those that are held out, and the recipe.
+        # A node without data downloads the training rows, the held-out rows and the recipe.
         nodes.append(self.start("node-3", "--join", nodes[0].gossip, "--on-finish", "serve"))
-        seen = [node.await_finished() for node in nodes]
-        self.assertEqual(len({status["replica"]["state_digest"] for status in seen}), 1)
-        self.assertGreater(seen[0]["training"]["test_accuracy"], 0.9)
-        self.assertTrue(380 < seen[0]["run"]["rows"] < 560, seen[0]["run"])
+        statuses = [node.await_finished() for node in nodes]
+        self.assertEqual(len({status["replica"]["state_digest"] for status in statuses}), 1)
+        self.assertGreater(statuses[0]["training"]["test_accuracy"], 0.9)
+        self.assertTrue(380 < statuses[0]["run"]["rows"] < 560, statuses[0]["run"])
         for node in nodes:
             self.assertRegex(
                 node.text("/v1/predict?from=csv", "POST", "price,review\n80,a good one\n,slow and bad\n"), BOTH_CLASSES
             )
         self.assertEqual(nodes[0].request("/v1/predict?from=text", "POST", body="a good one\n")[0], 400)
-        # The table of weights names columns and words, on all nodes; what may travel has no word.
+        # On all nodes, weights.csv names the columns and words. No other file contains a word of the data.
         (table,) = {(node.out / "weights.csv").read_text() for node in nodes}
-        self.assertTrue(table.startswith("id,weight,name,label,effect\n"), table[:100])
+        self.assertTrue(table.startswith("id,weight,name,label,effect,mean,deviation\n"), table[:100])
         self.assertRegex(table, r"\n\d+,\d\S+,review:good,positive,\d")
         self.assertRegex(table, r"\n\d+,-\S+,review:slow,positive,-\d")
         self.assertLessEqual(
@@ -135,28 +135,33 @@ class Raw(SwarmTest):
         for file in nodes[0].out.iterdir():
             if file.name != "weights.csv":
                 self.assertNotIn(b"slow", file.read_bytes(), file.name)
-        self.assertEqual(trained(*data)["rows"], seen[0]["run"]["rows"], "`train` holds out other rows")
+        self.assertEqual(trained(*data)["rows"], statuses[0]["run"]["rows"], "`train` holds out different rows")
 
     def test_local_nodes_read_a_table_once(self):
         out = self.directory / "out"
-        ended = hogwild("local", "async", "2", *self.reviews(300), "--test", "20%", "--epochs", "5", "--out", out)
-        self.assertIn("text columns: review", ended.stdout)
-        self.assertRegex(
-            ended.stdout, r'(?s)what predicts "positive".*  review:good\n.*what predicts "negative".*  review:slow\n'
+        completed = hogwild(
+            "local", "async", "2", *self.write_reviews(300), "--test", "20%", "--epochs", "5", "--out", out
         )
-        ended = hogwild(
+        self.assertIn("text columns: review", completed.stdout)
+        self.assertRegex(
+            completed.stdout,
+            r'(?s)what predicts "positive".*  review:good\n.*what predicts "negative".*  review:slow\n',
+        )
+        completed = hogwild(
             "predict",
             "--model",
             out / "node-2" / "model.liblinear",
             "--data",
             self.write("new.csv", "review,price\na good one,80\nslow and bad,\n"),
         )
-        self.assertEqual(ended.stdout, "positive\nnegative\n")
+        self.assertEqual(completed.stdout, "positive\nnegative\n")
 
-    def test_a_model_of_before_is_served_with_its_names(self):
+    def test_an_idle_node_serves_a_saved_model_with_its_class_names(self):
         model = self.directory / "m"
-        ended = hogwild("train", *self.reviews(300), "--model", model, "--weights-csv", self.directory / "w.csv")
-        self.assertIn("  review:good\n", ended.stdout)
+        completed = hogwild(
+            "train", *self.write_reviews(300), "--model", model, "--weights-csv", self.directory / "w.csv"
+        )
+        self.assertIn("  review:good\n", completed.stdout)
         self.assertIn(",review:good,positive,", (self.directory / "w.csv").read_text())
         self.assertNotIn("slow", model.read_text())
         node = self.start("node-1", "--mode", "idle", "--init", model)
@@ -167,10 +172,10 @@ class Raw(SwarmTest):
         self.assertIn("--data-binary", node.request("/v1/predict?from=csv", "POST", body=form)[2])
         self.assertEqual(node.request("/v1/model.liblinear")[2], model.read_text())
 
-    def test_predictions_stand_beside_their_rows(self):
-        """Also where cells have line breaks, and the decimal mark is a comma."""
+    def test_table_output_appends_the_predictions_to_each_row(self):
+        """The input has a line break in a field, and decimal commas."""
         model, result = self.directory / "m", self.directory / "result.csv"
-        hogwild("train", *self.reviews(300), "--loss", "logistic", "--model", model)
+        hogwild("train", *self.write_reviews(300), "--loss", "logistic", "--model", model)
         rows = '\ufeffreview;price;sentiment\r\n"a good\r\none";80,5;positive\r\nslow and bad;;\r\n'
         new = self.write("new.csv", rows)
         hogwild("predict", "--model", model, "--data", new, "--output", result, "--probabilities")
@@ -187,5 +192,5 @@ class Raw(SwarmTest):
         )
         for line in lines[1:]:
             self.assertAlmostEqual(sum(float(field.replace(",", ".")) for field in line[4:]), 1, 5)
-        # A pipe has no name: the model knows that it reads tables.
+        # Standard input has no file extension, so the format comes from the model's recipe.
         self.assertEqual(hogwild("predict", "--model", model, "--data", "-", input=rows).stdout, "positive\nnegative\n")
