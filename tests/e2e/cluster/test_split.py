@@ -3,7 +3,9 @@
 tests/sim/split_sim_test.cpp covers more failures.
 """
 
+import csv
 import gzip
+import io
 import pathlib
 import random
 import re
@@ -26,6 +28,17 @@ def generate_table(rows, to_label, seed):
         lines.append(
             f"{to_label(a + b - c + rng.gauss(0, 0.3))} 1:{2000 + 5 * a:.3f} 2:{b:.3f} 3:{1e5 * c:.0f}{huge}\n"
         )
+    return lines
+
+
+def generate_csv(rows, seed):
+    """Returns the lines of a CSV file. Each record has a quoted field whose second line looks almost like a record."""
+    rng = random.Random(seed)
+    lines = ["x,color,note,label\n"]
+    for _ in range(rows):
+        x, color, word = rng.gauss(0, 1), rng.choice(["red", "blue"]), rng.choice(["good", "bad"])
+        label = "yes" if x + (color == "red") - (word == "bad") > 0 else "no"
+        lines.append(f'{x:.3f},{color},"a {word} day for item{rng.randrange(50)}\n1,red,""so"" it goes",{label}\n')
     return lines
 
 
@@ -82,6 +95,34 @@ class Split(SwarmTest):
                     nodes = self.start_split(2, train, "--loss", loss, "--epochs", 10, *REPEATABLE, test=test)
                     self.assertEqual([node.end() for node in nodes], [0, 0], nodes[0].log)
                     self.assertLess(nodes[0].report()["result"]["test_loss"], 1.05 * expected["test_loss"])
+
+    def test_each_csv_record_is_read_once_and_the_model_predicts_the_table(self):
+        header, *records = generate_csv(30_000, 1)
+        table, test = self.write("table.csv", [header, *records]), self.write("test.csv", generate_csv(500, 2))
+        for index in range(6):
+            self.write(f"plain-{index}.csv", [header, *records[index::6]])
+            self.write(f"compressed-{index}.csv.gz", [header, *records[index::6]])
+        labels = [row["label"] for row in csv.DictReader(io.StringIO(table.read_text()))]
+        for train in ["table.csv", "plain-*.csv", "compressed-*.csv.gz"]:
+            with self.subTest(train):
+                nodes = self.start_split(3, self.directory / train, "--epochs", 3, *REPEATABLE, test=test)
+                report = self.assert_same_result(nodes, accuracy=0.95)
+                self.assertEqual((report["run"]["rows"], report["result"]["updates"]), (30_000, 90_000))
+                for node in nodes:
+                    self.assertNotIn("each node reads all rows", node.log)
+                predicted = hogwild("predict", table, "--model", nodes[-1].out / "model.bin").stdout.split()
+                self.assertEqual(len(predicted), len(labels))
+                self.assertGreater(sum(a == b for a, b in zip(predicted, labels)), 0.95 * len(labels))
+
+    def test_a_class_that_is_not_in_the_sample_must_be_listed_in_labels(self):
+        # The sample takes only the start of a compressed file with more than 16 MiB of text.
+        lines = [f"{row % 2},{'-' * 500},{['no', 'yes'][row % 2]}\n" for row in range(40_000)]
+        table = self.write("table.csv.gz", ["x,padding,label\n", *lines, "2,-,maybe\n"])
+        arguments = ["--split", "--train", table, "--epochs", 1]
+        self.launch("one", *arguments).assert_ends(3, r"table.csv.gz:40002:5: found the label \S+maybe.*--labels")
+        node = self.launch("two", *arguments, "--labels", "no,yes,maybe")
+        node.assert_ends()
+        self.assertEqual(node.report()["run"]["rows"], 40_001)
 
     def test_a_bad_row_is_reported_with_its_line_number_in_the_file(self):
         for bad, reason in [("1 5:x\n", "15001:5: found"), ("5:1\n", "15001:1: no label")]:

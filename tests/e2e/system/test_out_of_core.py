@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import random
 import tempfile
 
 from support import SwarmTest, clean_environment, hogwild, memory_limit, run, scaled, shell
@@ -69,6 +70,22 @@ class OutOfCore(SwarmTest):
                 completed = self.run_with_memory_limit(*arguments)
                 self.assertEqual(completed.stdout, expected.stdout)
                 self.assertEqual(os.listdir(self.directory), [])
+
+    def test_a_csv_file_gives_the_same_model_and_predictions_as_with_enough_memory(self):
+        rng = random.Random(1)
+        records = []
+        for _ in range(1000):
+            numbers = [rng.gauss(0, 1) for _ in range(30)]
+            fields = [*(f"{x:.6f}" for x in numbers), *(f"shop{rng.randrange(20)}" for _ in range(10))]
+            records.append(",".join(fields) + (",yes\n" if numbers[0] > numbers[1] else ",no\n"))
+        header = "".join(f"c{column}," for column in range(40)) + "label\n"
+        table = self.write("table.csv", [header, *records * 200])  # 67 MiB of text, and 63 MiB of rows
+        train = ["train", table, "--threads", 1, "--seed", 1, "--epochs", 1, "--model", "-"]
+        expected = hogwild(*train).stdout
+        self.assertEqual(self.run_with_memory_limit(*train).stdout, expected)
+        predict = ["predict", table, "--model", self.write("model", expected)]
+        self.assertTrue(self.run_with_memory_limit(*predict).stdout == hogwild(*predict).stdout)
+        self.assertEqual(sorted(os.listdir(self.directory)), ["model", "table.csv"])
 
     def test_info_streams_both_text_and_caches(self):
         cache = self.directory / "t.hwd"
