@@ -296,7 +296,53 @@ class Features(TableTest):
             self.assertAlmostEqual(score, float(prediction.split()[1]), delta=1e-4)
 
 
+class OrderedFiles(TableTest):
+    """Files whose first rows are unlike the later ones."""
+
+    def test_three_decimals_in_a_file_like_the_training_data_are_not_thousands(self):
+        weights = sorted(self.rng.uniform(0, 1500) for _ in range(70_000))
+        table = self.write_lines("t.csv", "kg,price", *(f"{x:.3f},{2 * x:.3f}" for x in weights))
+        self.train(table, "--label", "price", "--loss", "squared", "--epochs", 5)
+        for weight in ["2.125", "100.5"]:
+            [price] = self.predict_numbers(self.write_lines("new.csv", "kg", weight))
+            self.assertAlmostEqual(price, 2 * float(weight), delta=5)
+
+    def test_kinds_come_from_all_over_the_file(self):
+        rows = [f"{i % 2},{i % 12_000 + 1},no comment" for i in range(12_000)]
+        rows += [f"{label},{i + 1},{text} {i}" for i, (label, text) in enumerate(self.reviews(12_000))]
+        output, _ = self.train(self.write_lines("t.csv", "label,day,note", *rows), "--epochs", 1)
+        self.assertIn("numeric columns: day", output)
+        self.assertIn("text columns: note", output)
+
+    def test_a_single_late_date_decides_the_order_of_day_and_month(self):
+        days = [1 + i * 12 // 60_000 for i in range(60_000)] + [13]
+        table = self.write_lines("t.csv", "on,y", *(f"{day:02}/03/2026,{day}" for day in days))
+        output, _ = self.train(table, "--label", "y", "--loss", "squared", "--epochs", 5)
+        self.assertNotIn("not dates", output)
+        self.assertAlmostEqual(self.predict_numbers(self.write_lines("new.csv", "on", "2026-03-05"))[0], 5, delta=0.2)
+
+    def test_the_first_quote_may_come_after_a_mebibyte(self):
+        rows = [f"{label}\t{text}" for label, text in self.reviews(50_000)]
+        for last, count in [('1\t"great\nall day"', 50_001), ('1\t"Dune" was great\n0\tawful', 50_002)]:
+            _, report = self.train(
+                self.write_lines("t.tsv", "label\ttext", *rows, last), "--from", "csv", "--epochs", 1
+            )
+            self.assertEqual(report["rows"], count)
+
+    def test_a_later_file_with_renamed_columns_is_not_read_as_rows(self):
+        self.write_lines("part-1.csv", "color,shape,label", "red,box,1", "blue,ball,0")
+        self.write_lines("part-2.csv", "Form,Colour,label", "box,red,1")
+        completed = hogwild("train", self.directory / "part-*.csv", code=3)
+        self.assertIn('no column "color"', completed.stderr)
+
+
 class OneResultPerRow(TableTest):
+    def test_lines_that_two_quotes_may_have_joined_are_named(self):
+        self.train(self.write_lines("t.csv", "text,label", *(f"{text},{label}" for label, text in self.reviews(100))))
+        new = self.write_lines("new.csv", "text,id", "great,1", '",2', '",3', "awful,4")
+        self.assertIn("lines look like rows: 1, the first is in line 3", self.predict(new).stderr)
+        self.assertEqual(len(self.predict(new, "--quoting", "none").stdout.splitlines()), 4)
+
     def assert_predicts(self, input_format, text, expected):
         """Checks the labels for `text` from a file, an xz file, standard input and HTTP. None matches any label."""
         node = self.start("node-1", "--mode", "idle", "--init", self.model)
