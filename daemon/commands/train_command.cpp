@@ -278,8 +278,8 @@ TrainResult make_result(const TrainJob& job, const TrainingOutcome& trained) {
         sgd::resolve_sigmoids(job.learn.loss, sigmoids, weights.output_count()), job.learn.threads);
   }
   result.model =
-      to_linear_model(weights, job.spec, sigmoids, &train.feature_index, job.learn.threads);
-  result.feature_info = make_feature_info(result.model, job.spec);
+      sgd::to_linear_model(weights, job.spec, sigmoids, &train.feature_index, job.learn.threads);
+  result.feature_info = sgd::make_feature_info(result.model, job.spec);
   return result;
 }
 

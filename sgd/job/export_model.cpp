@@ -11,12 +11,12 @@
 #include "sgd/data/features/feature_names.hpp"
 #include "sgd/data/features/recipe.hpp"
 
-namespace hogwild::daemon {
+namespace hogwild::sgd {
 namespace {
 
 /// Returns the intercepts for the original data, by undoing the centring of the features.
-std::vector<double> unstandardize_intercepts(const sgd::Weights& weights,
-                                             const sgd::RunConstants& constants) {
+std::vector<double> unstandardize_intercepts(const Weights& weights,
+                                             const RunConstants& constants) {
   std::vector<double> intercept = weights.bias;
   const std::size_t outputs = intercept.size();
   for (std::size_t index = 0; index < constants.feature_mean.size(); ++index) {
@@ -30,16 +30,16 @@ std::vector<double> unstandardize_intercepts(const sgd::Weights& weights,
 }
 
 /// Returns the state that --keep-state stores in a model, in the ids and units of the input data.
-sgd::TrainingState export_training_state(const sgd::Weights& weights, const sgd::RunSpec& spec,
-                                         const sgd::FeatureIndex& features) {
+TrainingState export_training_state(const Weights& weights, const RunSpec& spec,
+                                    const FeatureIndex& features) {
   const std::vector<double> squares = spec.mean_squares();
   const std::size_t outputs = weights.subgradient.empty() ? 0 : weights.output_count();
-  sgd::TrainingState state;
+  TrainingState state;
   for (const auto& [feature, index] : features.list_partition(0, 1)) {
     if (squares[index] == 0.0) continue;
     state.feature.push_back(feature);
-    state.scale.push_back(sgd::TrainingState::to_scale(std::sqrt(squares[index]) /
-                                                       spec.constants.total_scale(index)));
+    state.scale.push_back(
+        TrainingState::to_scale(std::sqrt(squares[index]) / spec.constants.total_scale(index)));
     for (std::size_t c = 0; c < outputs; ++c) {
       state.subgradient.push_back(weights.subgradient[index * outputs + c]);
     }
@@ -49,11 +49,10 @@ sgd::TrainingState export_training_state(const sgd::Weights& weights, const sgd:
 
 /// Returns the recipe of `model` with the run's features that got no weight, so that prediction can
 /// tell them from unknown categories.
-std::string list_unweighted_features(const sgd::LinearModel& model,
-                                     const sgd::RunConstants& constants) {
-  auto recipe = sgd::parse_recipe(model.recipe, "recipe");
-  if (!recipe || std::ranges::count(recipe->columns, sgd::ColumnKind::kCategorical,
-                                    &sgd::RecipeColumn::kind) == 0) {
+std::string list_unweighted_features(const LinearModel& model, const RunConstants& constants) {
+  auto recipe = parse_recipe(model.recipe, "recipe");
+  if (!recipe ||
+      std::ranges::count(recipe->columns, ColumnKind::kCategorical, &RecipeColumn::kind) == 0) {
     return model.recipe;
   }
   std::vector<std::uint32_t>& features = recipe->unweighted_features;
@@ -65,24 +64,22 @@ std::string list_unweighted_features(const sgd::LinearModel& model,
   });
   std::ranges::sort(features);
   features.erase(std::ranges::unique(features).begin(), features.end());
-  return sgd::format_recipe(*recipe);
+  return format_recipe(*recipe);
 }
 
 }  // namespace
 
-sgd::LinearModel to_linear_model(const sgd::Weights& weights, const sgd::RunSpec& spec,
-                                 const sgd::Sigmoids& sigmoids, const sgd::FeatureIndex* order,
-                                 unsigned threads) {
-  const sgd::RunConstants& constants = spec.constants;
-  sgd::LinearModel model = sgd::make_empty_model(constants.labels);
+LinearModel to_linear_model(const Weights& weights, const RunSpec& spec, const Sigmoids& sigmoids,
+                            const FeatureIndex* order, unsigned threads) {
+  const RunConstants& constants = spec.constants;
+  LinearModel model = make_empty_model(constants.labels);
   model.loss = spec.settings.loss;
   if (spec.settings.bias) model.intercept = unstandardize_intercepts(weights, constants);
 
   const std::size_t outputs = model.output_count();
-  const sgd::FeatureIndex computed = order == nullptr
-                                         ? sgd::FeatureIndex::from_features(constants.feature_ids)
-                                         : sgd::FeatureIndex{};
-  const sgd::FeatureIndex& features = order == nullptr ? computed : *order;
+  const FeatureIndex computed =
+      order == nullptr ? FeatureIndex::from_features(constants.feature_ids) : FeatureIndex{};
+  const FeatureIndex& features = order == nullptr ? computed : *order;
   model.feature_count = features.id_count();
   constexpr std::size_t kChunks = 256;
   // The rare features at the end all have the same scale, which saves millions of lookups.
@@ -92,11 +89,10 @@ sgd::LinearModel to_linear_model(const sgd::Weights& weights, const sgd::RunSpec
   const double unit = constants.total_scale(first_uniform);
   model.feature.reserve(features.size());  // untouched pages cost no memory
   model.weight.reserve(features.size() * outputs);
-  const auto add_chunk = [&](std::size_t chunk_index, std::size_t /*last*/,
-                             sgd::OrderedTicket& turn) {
+  const auto add_chunk = [&](std::size_t chunk_index, std::size_t /*last*/, OrderedTicket& turn) {
     constexpr std::size_t kPrefetchDistance = 32;  // in features
     const auto indices = features.list_partition(chunk_index, kChunks);
-    sgd::LinearModel chunk;
+    LinearModel chunk;
     chunk.feature.resize(indices.size());
     chunk.weight.resize(indices.size() * outputs);
     std::size_t count = 0;
@@ -120,13 +116,13 @@ sgd::LinearModel to_linear_model(const sgd::Weights& weights, const sgd::RunSpec
       model.feature.insert(model.feature.end(), chunk.feature.begin(), chunk.feature.end());
       model.weight.insert(model.weight.end(), chunk.weight.begin(), chunk.weight.end());
     }
-    return sgd::Result<void>();
+    return Result<void>();
   };
-  sgd::parallel_for_ranges_ordered(kChunks, 1, threads, add_chunk).value();
+  parallel_for_ranges_ordered(kChunks, 1, threads, add_chunk).value();
   model.sigmoids = sigmoids;
   model.recipe = spec.recipe;
   if (!model.recipe.empty()) model.recipe = list_unweighted_features(model, constants);
-  if (const double offset = sgd::parse_label_offset(spec.recipe);
+  if (const double offset = parse_label_offset(spec.recipe);
       offset != 0.0 && model.is_regression()) {
     model.intercept.resize(1);
     model.intercept[0] += offset;
@@ -136,17 +132,17 @@ sgd::LinearModel to_linear_model(const sgd::Weights& weights, const sgd::RunSpec
   return model;
 }
 
-sgd::FeatureInfo make_feature_info(const sgd::LinearModel& model, const sgd::RunSpec& spec) {
-  const auto recipe = sgd::parse_recipe(model.recipe, "recipe");
+FeatureInfo make_feature_info(const LinearModel& model, const RunSpec& spec) {
+  const auto recipe = parse_recipe(model.recipe, "recipe");
   if (!recipe) return {};
-  sgd::FeatureInfo info{.classes = recipe->classes};
+  FeatureInfo info{.classes = recipe->classes};
   if (spec.feature_names.empty()) return info;
   info.columns = recipe->columns;
   for (std::size_t i = 0; i < recipe->crosses.size(); ++i)
     info.columns.push_back({recipe->cross_name(i)});
-  const sgd::RunConstants& constants = spec.constants;
-  const auto order = sgd::FeatureIndex::from_features(constants.feature_ids);
-  const std::vector<std::string_view> names = sgd::split_names(spec.feature_names);
+  const RunConstants& constants = spec.constants;
+  const auto order = FeatureIndex::from_features(constants.feature_ids);
+  const std::vector<std::string_view> names = split_names(spec.feature_names);
   for (const std::uint32_t feature : model.feature) {
     const std::uint32_t index = order.to_index(feature);
     info.name.push_back(index < names.size() ? names[index] : std::string_view());
@@ -159,4 +155,4 @@ sgd::FeatureInfo make_feature_info(const sgd::LinearModel& model, const sgd::Run
   return info;
 }
 
-}  // namespace hogwild::daemon
+}  // namespace hogwild::sgd

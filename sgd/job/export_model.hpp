@@ -7,24 +7,22 @@
 #include "sgd/model/feature_importance.hpp"
 #include "sgd/model/model_file.hpp"
 
-namespace hogwild::daemon {
+namespace hogwild::sgd {
 
 /// Converts the trained `weights` of a run to a model that can be saved, and omits features whose
 /// weights are all zero. `spec` describes the run, and supplies the scaling and feature numbering
 /// that are undone to restore the ids and units of the input data. `sigmoids` is the probability
 /// calibration, if one was fitted. `order` is optional; passing the run's feature order avoids
 /// rebuilding it.
-[[nodiscard]] sgd::LinearModel to_linear_model(const sgd::Weights& weights,
-                                               const sgd::RunSpec& spec,
-                                               const sgd::Sigmoids& sigmoids = {},
-                                               const sgd::FeatureIndex* order = nullptr,
-                                               unsigned threads = 1);
+[[nodiscard]] LinearModel to_linear_model(const Weights& weights, const RunSpec& spec,
+                                          const Sigmoids& sigmoids = {},
+                                          const FeatureIndex* order = nullptr,
+                                          unsigned threads = 1);
 
 /// Returns what is needed to explain the weights of `model` to a user. `model` supplies the
 /// features to describe, and the class and column names. `spec`, the run that trained it, supplies
 /// each feature's name and spread (root mean square), and must outlive the result. The result is
 /// empty unless the model was trained on CSV or text input.
-[[nodiscard]] sgd::FeatureInfo make_feature_info(const sgd::LinearModel& model,
-                                                 const sgd::RunSpec& spec);
+[[nodiscard]] FeatureInfo make_feature_info(const LinearModel& model, const RunSpec& spec);
 
-}  // namespace hogwild::daemon
+}  // namespace hogwild::sgd

@@ -140,7 +140,7 @@ std::function<sgd::LinearModel()> NodeBackend::model_builder() const {
   if (run.spec() != nullptr && context_.rule) {
     return [snapshot = run.model_snapshot(), spec = *run.spec(), rule = context_.rule,
             sigmoids = final_sigmoids(run)] {
-      return to_linear_model(sgd::compute_weights(snapshot, *rule), spec, sigmoids);
+      return sgd::to_linear_model(sgd::compute_weights(snapshot, *rule), spec, sigmoids);
     };
   }
   if (loader_.initial_model() == nullptr) return nullptr;
@@ -168,7 +168,7 @@ void NodeBackend::export_model(http::ModelFormat format,
         std::string bytes = format == kLiblinear ? sgd::to_liblinear(model)
                             : format == kBinary
                                 ? sgd::to_binary(model)
-                                : sgd::to_weights_csv(model, make_feature_info(model, spec));
+                                : sgd::to_weights_csv(model, sgd::make_feature_info(model, spec));
         // The token lives as long as the response body, so slow clients cannot make models pile up
         // in memory.
         const auto held =

@@ -129,8 +129,8 @@ void RunResults::export_model() {
        rule = context_.rule, sigmoids = run.final_record()->result.sigmoids,
        options = context_.options] {
         const sgd::LinearModel model =
-            to_linear_model(sgd::compute_weights(snapshot, *rule), spec, sigmoids);
-        const sgd::FeatureInfo feature_info = make_feature_info(model, spec);
+            sgd::to_linear_model(sgd::compute_weights(snapshot, *rule), spec, sigmoids);
+        const sgd::FeatureInfo feature_info = sgd::make_feature_info(model, spec);
         const auto errors = write_result_files(options, model, feature_info, history);
         return std::tuple(errors, model.nonzero_weights(), sgd::rank_features(model, feature_info));
       },
