@@ -152,8 +152,9 @@ inline void CsvReader::read_plain_fields() {
          ends &= ends - 1) {
       const std::size_t end = block + static_cast<std::size_t>(std::countr_zero(ends));
       const bool is_empty = end == start;
-      const bool is_plain =
-          is_after(text[start], '"') & is_after(text[end - (is_empty ? 0 : 1)], ' ');
+      const bool has_plain_start = is_after(text[start], '"');
+      const bool has_plain_end = is_after(text[end - (is_empty ? 0 : 1)], ' ');
+      const bool is_plain = has_plain_start & has_plain_end;
       if (text[end] != delimiter || !(is_plain | is_empty)) {
         at_ = start;
         return;
