@@ -164,7 +164,7 @@ b     alive    -                             -  g:1     -     -        -        
 
 2 members: 1 alive, 1 suspect, 0 dead, 0 left
 
-These nodes expect_rejection messages from this one:
+These nodes refuse messages from this one:
 gossip  reason     detail              last
 h:9     other_key  it has another key  1970-01-01T00:00:00.000Z
 
