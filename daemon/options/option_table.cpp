@@ -84,7 +84,7 @@ constexpr OptionSpec kOptions[] = {
      "CSV field delimiter: a single character, or tab.",
      hidden_target<parse_delimiter, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::csv, &sgd::CsvOptions::delimiter>()},
     {"decimal", "C", kRecipeFitting | kPredictCommand, {}, "detected per file",
-     "Decimal separator of CSV numbers: . or ,",
+     "Decimal separator of CSV numbers: a point (.) or a comma (,).",
      hidden_target<parse_decimal_separator, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::csv, &sgd::CsvOptions::decimal_separator>()},
     {"quoting", "STYLE", kRecipeFitting | kPredictCommand, {}, "detected per file",
      "Meaning of quotes in CSV. standard: they enclose fields, and \"\" is a quote. backslash: \\\" is "

@@ -77,7 +77,8 @@ BOOST_AUTO_TEST_CASE(short_titles_are_text_but_repeated_phrases_are_categories) 
 
 BOOST_AUTO_TEST_CASE(ambiguous_dates_are_month_first_with_a_note) {
   const InferredColumn ambiguous = infer([](int) { return "3/4/2026"; });
-  BOOST_TEST((ambiguous.column == RecipeColumn{.name = "c", .kind = ColumnKind::kDate}));
+  BOOST_TEST((ambiguous.column ==
+              RecipeColumn{.name = "c", .kind = ColumnKind::kDate, .is_date_order_guessed = true}));
   BOOST_TEST(ambiguous.note ==
              "column \"c\" has dates such as \"3/4/2026\", read as month/day; the format "
              "2026-12-31 is unambiguous");
