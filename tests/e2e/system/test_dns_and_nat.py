@@ -275,6 +275,6 @@ class DefaultPorts(PrivateNetworkTestBase):
         with Terminal(
             [HOGWILD, "node", "--name", "b", "--train", TRAIN, "--expect", 2, "--out", self.directory / "b"]
         ) as terminal:
-            terminal.await_text(r"(?s)(?=.*Port 7420 is taken).*--join 127\.0\.0\.1:7422\n")
+            terminal.await_text(r"(?s)(?=.*Port 7420 is in use).*--join 127\.0\.0\.1:7422\n")
             terminal.process.send_signal(SIGINT)
             self.assertEqual(terminal.end(), 130)
