@@ -7,7 +7,7 @@ sgd_rows_lib = static_library('hogwild_sgd_rows',
     'base/array.cpp', 'base/byte_io.cpp', 'base/decimal.cpp', 'base/strings.cpp', 'base/text_buffer.cpp',
     'data/io/input_file.cpp', 'data/io/line_reader.cpp',
     'data/dataset/dataset.cpp', 'data/dataset/dataset_builder.cpp', 'data/dataset/labels.cpp', 'data/dataset/spill.cpp',
-    'data/training/declared_schema.cpp', 'data/training/feature_index.cpp', 'data/training/standardization.cpp',
+    'data/training/column_scale.cpp', 'data/training/declared_schema.cpp', 'data/training/feature_index.cpp', 'data/training/standardization.cpp',
     'data/training/training_rows.cpp', 'data/training/training_set_builder.cpp',
     'data/formats/cache_file.cpp', 'data/formats/csr_file.cpp', 'data/formats/rcv1.cpp', 'data/formats/svmlight.cpp',
     'data/formats/svmlight_files.cpp', 'data/formats/synthetic.cpp'),
@@ -39,7 +39,12 @@ sgd_learn_lib = static_library('hogwild_sgd_learn',
     'learn/workers/row_queue.cpp', 'learn/workers/worker.cpp',
     'learn/metrics/calibration.cpp', 'learn/metrics/evaluate.cpp', 'learn/metrics/history.cpp', 'learn/metrics/metrics.cpp'),
   include_directories: root_include, dependencies: [eigen, sgd_data_dep], cpp_args: learn_args)
-sgd_learn_dep = declare_dependency(link_with: [sgd_learn_lib, sgd_kernels_lib, sgd_weights_lib], dependencies: sgd_data_dep)
+sgd_solver_lib = static_library('hogwild_sgd_solver',
+  files(
+    'learn/solver/mean_loss.cpp', 'learn/solver/problem_size.cpp', 'learn/solver/quadratic_model.cpp',
+    'learn/solver/row_loss.cpp', 'learn/solver/solver.cpp'),
+  include_directories: root_include, dependencies: [eigen, sgd_data_dep], cpp_args: data_args)
+sgd_learn_dep = declare_dependency(link_with: [sgd_solver_lib, sgd_learn_lib, sgd_kernels_lib, sgd_weights_lib], dependencies: sgd_data_dep)
 
 sgd_model_lib = static_library('hogwild_sgd_model',
   files(
@@ -52,7 +57,8 @@ sgd_model_dep = declare_dependency(link_with: sgd_model_lib, dependencies: sgd_l
 sgd_job_lib = static_library('hogwild_sgd_job',
   files(
     'sampling/block_counts.cpp', 'sampling/block_sampler.cpp', 'sampling/segment_sampler.cpp',
-    'job/data_summary.cpp', 'job/export_model.cpp', 'job/hyperparameters.cpp', 'job/run_spec.cpp', 'job/settings.cpp'),
+    'job/data_summary.cpp', 'job/defaults.cpp', 'job/exact_finish.cpp', 'job/export_model.cpp',
+    'job/hyperparameters.cpp', 'job/run_spec.cpp', 'job/settings.cpp'),
   dependencies: sgd_model_dep)
 sgd_job_dep = declare_dependency(link_with: sgd_job_lib, dependencies: sgd_model_dep)
 

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <chrono>
 #include <csignal>
 #include <expected>
 #include <limits>
@@ -24,9 +25,12 @@
 #include "daemon/os/process.hpp"
 #include "daemon/report/run_files.hpp"
 #include "daemon/training/divergence.hpp"
+#include "daemon/training/folds.hpp"
 #include "daemon/training/grid_search.hpp"
 #include "daemon/training/worker_pool.hpp"
 #include "http/util/json.hpp"
+#include "sgd/job/defaults.hpp"
+#include "sgd/job/exact_finish.hpp"
 #include "sgd/job/export_model.hpp"
 #include "sgd/learn/metrics/history.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
@@ -95,6 +99,7 @@ StageResult load_data(TrainJob& job) {
   auto data = load_full_training_data(learn, display.progress());
   if (!data) return std::unexpected(data.error());
   job.data = std::move(*data);
+  job.spec.settings.loss = *job.data.loss;
   standardize_in_place(settings, learn.threads, job.data);
   return job.initial ? prepare_warm_start(*job.initial, settings, job.data) : StageResult();
 }
@@ -112,7 +117,9 @@ StageResult prepare_run(TrainJob& job) {
   const auto model_fits = validate_model_path(job.options.model, train.feature_index.id_count(),
                                               train.labels.output_count());
   if (!model_fits) return data_failure(kBadData, model_fits.error());
-  if (const auto valid = validate_calibration_rows(job.learn, train.rows.row_count()); !valid) {
+  if (const auto valid =
+          validate_calibration_rows(job.learn, job.spec.settings.loss, train.rows.row_count());
+      !valid) {
     return data_failure(kBadData, job.learn.train + ": " + valid.error());
   }
   job.spec.constants = compute_run_constants(data);
@@ -121,18 +128,19 @@ StageResult prepare_run(TrainJob& job) {
   job.spec.feature_names = std::move(train.names);
   sgd::RunSettings& settings = job.spec.settings;
   const std::uint64_t nonzeros = std::max<std::uint64_t>(1, train.rows.nonzero_count());
-  settings.apply_defaults(job.explicit_settings, job.spec.extrapolate_nonzeros(nonzeros),
-                          train.rows.output_count());
+  sgd::apply_defaults(job.explicit_settings, nonzeros, job.spec);
   job.limits = {settings.epochs, settings.updates, settings.max_time_s};
   return {};
 }
 
 /// Runs the grid search or cross-validation, if requested, prints it, and selects the best lambda.
 StageResult search_lambda(TrainJob& job) {
-  const GridSearchPlan plan{.lambdas = job.options.learn.lambda,
-                            .folds = job.options.folds,
-                            .limits = job.limits,
-                            .threads = job.learn.threads};
+  const std::vector<double>& given = job.options.learn.lambda;
+  const GridSearchPlan plan{
+      .lambdas = given.empty() ? std::vector{job.spec.settings.lambda} : given,
+      .folds = job.options.folds,
+      .limits = job.limits,
+      .threads = job.learn.threads};
   if (plan.folds == 0 && plan.lambdas.size() == 1) return {};
   const sgd::TrainingRows& rows = job.data.train->rows;
   if (rows.row_count() < plan.folds) {
@@ -183,7 +191,7 @@ DataResult<TrainingOutcome> train_and_evaluate(const TrainJob& job, LocalTrainer
     trained.progress = trainer.train_to_next_evaluation();
     trained.weights = sgd::compute_weights(trainer.snapshot(), trainer.rule());
     if (job.data.test) {
-      trained.test = sgd::evaluate(trained.weights, *job.data.test, job.learn.loss,
+      trained.test = sgd::evaluate(trained.weights, *job.data.test, job.spec.settings.loss,
                                    job.learn.threads, trainer.rule().class_weight);
     }
     trained.losses.add(trained.progress.train_loss, trained.test_loss());
@@ -198,19 +206,37 @@ DataResult<TrainingOutcome> train_and_evaluate(const TrainJob& job, LocalTrainer
     if (patience == 0) continue;
     history.push_back({.updates = trained.progress.updates, .test_loss = trained.test_loss()});
     improvement = sgd::compute_early_stopping_state(history, rows);
-    if (improvement.best_row == history.size() - 1)
-      best = {std::move(trained.weights), trained.test};
+    if (improvement.best_row == history.size() - 1) best = {trained.weights, trained.test};
     if (improvement.epochs_since_best >= patience) break;
   } while (!trained.progress.is_done);
   if (trained.progress.updates == 0 && Interruption::is_requested()) {
     return data_failure(kInterrupted, "interrupted: nothing was saved");
   }
-  if (improvement.best_row) std::tie(trained.weights, trained.test) = std::move(best);
-  if (job.progress_format == ProgressFormat::kText && improvement.epochs_since_best > 0) {
-    print_to(stdout, "keeping the model of epoch {}, which has the best test loss\n",
+  if (!improvement.best_row || !sgd::is_clearly_better(best.second->mean_loss, trained.test_loss(),
+                                                       trained.test->loss_error)) {
+    return trained;
+  }
+  std::tie(trained.weights, trained.test) = std::move(best);
+  if (job.progress_format == ProgressFormat::kText) {
+    print_to(stdout, "keeping the model of epoch {}, whose test loss is clearly lower\n",
              history[*improvement.best_row].updates / rows);
   }
   return trained;
+}
+
+/// Replaces the weights of SGD by the result of the exact finish.
+void finish(const TrainJob& job, TrainingOutcome& trained) {
+  const auto start = std::chrono::steady_clock::now();
+  trained.solution =
+      sgd::finish_exactly(job.spec, job.data.train->rows, calibration_rows(job.spec),
+                          trained.weights, job.learn.threads, Interruption::is_requested);
+  trained.progress.train_s +=
+      std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
+  trained.weights = trained.solution->weights;
+  trained.losses = {};  // They describe SGD, whose model is gone.
+  if (!job.data.test) return;
+  trained.test = sgd::evaluate(trained.weights, *job.data.test, job.spec.settings.loss,
+                               job.learn.threads, job.spec.class_weights());
 }
 
 /// Evaluates the final weights on the training rows, and checks them for divergence.
@@ -256,7 +282,15 @@ DataResult<TrainingOutcome> train(TrainJob& job) {
                        choose_worker_count(rows, learn.threads), learn.pin,
                        start ? &*start : nullptr);
   auto trained = train_and_evaluate(job, trainer);
-  if (trained) evaluate_final_model(job, trainer.rule(), *trained);
+  if (!trained) return trained;
+  sgd::UpdateRule rule = trainer.rule();
+  if (job.spec.settings.finish != sgd::Finish::kNone && !Interruption::is_requested()) {
+    finish(job, *trained);
+    rule.lambda *= trained->solution->lambda_ratio;
+  } else if (job.progress_format != ProgressFormat::kNone || job.report) {
+    trained->excess = sgd::estimate_excess(job.spec, rows, trained->weights);
+  }
+  evaluate_final_model(job, rule, *trained);
   return trained;
 }
 
@@ -265,20 +299,20 @@ DataResult<TrainingOutcome> train(TrainJob& job) {
 TrainResult make_result(const TrainJob& job, const TrainingOutcome& trained) {
   const sgd::TrainingSet& train = *job.data.train;
   const sgd::Weights& weights = trained.weights;
-  sgd::Sigmoids sigmoids;
-  if (const sgd::RowSpan rows = calibration_rows(job.spec); rows.count() > 0) {
-    sigmoids = sgd::fit_sigmoids(weights, train.rows, rows);
-  }
+  const sgd::Sigmoids sigmoids = calibrate(job.data, job.spec, weights, job.learn.threads);
   TrainResult result;
   if (trained.test && trained.test->regression) {
     result.metrics = {.rows = trained.test->rows, .regression = *trained.test->regression};
   } else if (trained.test) {
     result.metrics = sgd::compute_metrics(
         weights, *job.data.test,
-        sgd::resolve_sigmoids(job.learn.loss, sigmoids, weights.output_count()), job.learn.threads);
+        sgd::resolve_sigmoids(job.spec.settings.loss, sigmoids, weights.output_count()),
+        job.learn.threads);
   }
   result.model =
       sgd::to_linear_model(weights, job.spec, sigmoids, &train.feature_index, job.learn.threads);
+  result.model.settings->lambda =
+      job.spec.final_lambda(trained.solution ? &*trained.solution : nullptr);
   result.feature_info = sgd::make_feature_info(result.model, job.spec);
   return result;
 }

@@ -52,6 +52,8 @@ struct TrainingOutcome {
   /// The mean training loss plus the regularization term.
   double objective = 0;
   bool has_diverged = false;
+  std::optional<sgd::Solution> solution{};  ///< The result of the exact finish, if there was one.
+  double excess = sgd::kUnknown;            ///< See sgd::estimate_excess().
 
   /// Returns the mean test loss, or sgd::kUnknown without test rows.
   [[nodiscard]] double test_loss() const { return test ? test->mean_loss : sgd::kUnknown; }

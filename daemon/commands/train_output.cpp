@@ -12,6 +12,7 @@
 #include "daemon/report/metrics_report.hpp"
 #include "daemon/training/worker_pool.hpp"
 #include "http/util/json.hpp"
+#include "sgd/job/exact_finish.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -21,6 +22,25 @@ LogField primary_metric_field(const TrainingOutcome& trained) {
   if (trained.test && trained.test->regression)
     return {"test_rmse", trained.test->regression->rmse};
   return {"test_accuracy", trained.test_accuracy()};
+}
+
+/// Returns the proven bound on the relative distance from the minimum, or sgd::kUnknown.
+double optimality_gap(const TrainingOutcome& trained) {
+  return trained.solution ? trained.solution->gap.value_or(sgd::kUnknown) : sgd::kUnknown;
+}
+
+/// Returns the loss and the regularization that the run starts with, for the user.
+std::string describe_objective(const TrainJob& job) {
+  const sgd::RunSettings& settings = job.spec.settings;
+  std::string text = fmt::format("{} loss, lambda ", sgd::to_string(settings.loss));
+  text += settings.finish == sgd::Finish::kExactWithLambda
+              ? "from the data"
+              : fmt::format("{:.6g}{}", settings.lambda,
+                            job.learn.lambda.empty() ? " (automatic)" : "");
+  if (settings.l1 > 0) text += fmt::format(", l1 {}", settings.l1);
+  if (!settings.class_weight.empty())
+    text += ", class weights " + settings.class_weight.to_string();
+  return text;
 }
 
 }  // namespace
@@ -40,6 +60,7 @@ void print_start(const TrainJob& job) {
            train.rows.row_count(), train.rows.nonzero_count(), train.rows.feature_count(),
            job.data.load_s, job.spec.settings.seed,
            format_count(choose_worker_count(train.rows, job.learn.threads), "thread"));
+  print_to(stdout, "{}\n", describe_objective(job));
   if (const auto rows = calibration_rows(job.spec).count(); rows > 0) {
     print_to(stdout, "{} rows are used to calibrate the probabilities\n", rows);
   }
@@ -83,21 +104,25 @@ void print_evaluation(const TrainJob& job, const TrainingOutcome& trained, bool 
   const auto f1 =
       trained.test && trained.test->f1 ? std::optional(trained.test->f1->micro) : std::nullopt;
   print_to(stdout, "{}",
-           format_evaluation_row(row, sgd::is_regression(job.learn.loss), is_first, f1));
+           format_evaluation_row(row, sgd::is_regression(job.spec.settings.loss), is_first, f1));
   std::fflush(stdout);
 }
 
 void print_result(const TrainJob& job, const TrainingOutcome& trained, const TrainResult& result) {
-  const auto& [progress, weights, test, losses, train_evaluation, objective, diverged] = trained;
+  const auto& [progress, weights, test, losses, train_evaluation, objective, diverged, solution,
+               excess] = trained;
   if (job.progress_format == ProgressFormat::kJson) {
     print_json_event(stdout, LogLevel::kEvaluations, "result",
                      {{"objective", objective},
+                      {"lambda", result.model.settings->lambda},
+                      {"optimality_gap", optimality_gap(trained)},
                       {"diverged", diverged},
                       {"train_accuracy", train_evaluation.accuracy()},
                       primary_metric_field(trained),
                       {"t_seconds", progress.train_s}});
   }
   if (job.progress_format != ProgressFormat::kText) return;
+  if (solution) print_to(stdout, "{}\n", sgd::describe_finish(job.spec, *solution));
   if (train_evaluation.regression) {
     print_to(stdout, "objective {}, train RMSE {}", http::format_rounded(objective),
              http::format_rounded(train_evaluation.regression->rmse));
@@ -111,7 +136,7 @@ void print_result(const TrainJob& job, const TrainingOutcome& trained, const Tra
   if (test && test->f1) {
     print_to(stdout, ", micro-F1 {:.4f}, macro-F1 {:.4f}", test->f1->micro, test->f1->macro);
   }
-  if (job.learn.l1 > 0) {
+  if (job.spec.settings.l1 > 0) {
     print_to(stdout, ", {} of {} weights are nonzero", result.model.nonzero_weights(),
              weights.w.size());
   }
@@ -121,7 +146,8 @@ void print_result(const TrainJob& job, const TrainingOutcome& trained, const Tra
              train_evaluation.regression ? "the error" : "the accuracy");
   }
   const std::string search = job.search.is_null() ? "--cv 5 --lambda 1e-4,1e-3,1e-2,1e-1" : "";
-  const std::string advice = sgd::diagnose_model(losses, result.metrics, search);
+  std::string advice = sgd::describe_excess(job.spec, excess);
+  if (advice.empty()) advice = sgd::diagnose_model(losses, result.metrics, search);
   if (!advice.empty() && !diverged) print_to(stdout, "{}\n", advice);
   const auto& labels = job.data.train->labels.labels;
   if (test)
@@ -140,9 +166,9 @@ boost::json::object make_report(const TrainJob& job, const TrainingOutcome& trai
       {"version", std::string(version())},
       {"train", learn.train},
       {"test", learn.test},
-      {"loss", sgd::to_string(learn.loss)},
-      {"lambda", job.spec.settings.lambda},
-      {"l1", learn.l1},
+      {"loss", sgd::to_string(job.spec.settings.loss)},
+      {"lambda", result.model.settings->lambda},
+      {"l1", job.spec.settings.l1},
       {"class_weight", learn.class_weight.to_string()},
       {"init", learn.init.string()},
       {"bias", learn.bias},
@@ -164,6 +190,9 @@ boost::json::object make_report(const TrainJob& job, const TrainingOutcome& trai
       {"test_accuracy", trained.test_accuracy()},
       {"test_loss", trained.test_loss()},
       {"objective", trained.objective},
+      {"exact_passes", trained.solution ? trained.solution->passes : 0},
+      {"optimality_gap", optimality_gap(trained)},
+      {"warning", sgd::describe_excess(job.spec, trained.excess)},
       {"diverged", trained.has_diverged},
       {"nonzero_weights", result.model.nonzero_weights()},
       {"search", job.search},

@@ -9,9 +9,9 @@ sgd::RunSettings make_run_settings(const NodeOptions& options, const std::string
   const LearnOptions& learn = options.learn;
   sgd::RunSettings settings;
   if (options.mode == NodeMode::kSync) settings.mode = "sync";
-  settings.loss = learn.loss;
-  settings.lambda = learn.lambda.front();
-  settings.l1 = learn.l1;
+  settings.loss = learn.loss.value_or(sgd::Loss::kHinge);  // until the data are known
+  settings.lambda = learn.lambda.empty() ? sgd::kAutomaticLambda : learn.lambda.front();
+  settings.l1 = learn.l1.value_or(0);
   settings.class_weight = learn.class_weight;
   settings.schema = learn.schema;
   settings.init = init_fingerprint;
@@ -41,7 +41,8 @@ sgd::SettingValues find_explicit_settings(const NodeOptions& options,
   for (const auto& [name, value] : settings.items()) {
     // `--mode idle` describes only this node, so it cannot conflict with the mode of a run.
     const bool is_role = name == "mode" && options.mode == NodeMode::kIdle;
-    if (options.explicit_options.contains(name) && !is_role) values[name] = value;
+    const bool is_automatic = name == "lambda" && settings.lambda == sgd::kAutomaticLambda;
+    if (options.explicit_options.contains(name) && !is_role && !is_automatic) values[name] = value;
   }
   return values;
 }

@@ -90,7 +90,22 @@ sgd::Result<void> prepare_recipe(const LearnOptions& learn, TrainingData& data) 
   for (const std::string& note : sample->chunks.front().file->notes)
     data.notes.emplace_back(learn.train + ": " + note);
   std::ranges::move(fitter.notes(), std::back_inserter(data.notes));
+  choose_loss(learn, fitter.label_kind() == sgd::LabelKind::kRegression, data);
   return {};
+}
+
+/// Returns true if the labels are numbers to predict. A guess comes from a sample of all files.
+sgd::Result<bool> has_regression_labels(const LearnOptions& learn, const TrainingData& data) {
+  if (learn.label_kind() != sgd::LabelKind::kGuess ||
+      !sgd::parse_class_names(data.recipe).empty()) {
+    return learn.label_kind() == sgd::LabelKind::kRegression;
+  }
+  const auto source = SegmentSource::open(learn, data.recipe);
+  if (!source) return std::unexpected(source.error());
+  const auto rows = source->sample(data.segments);
+  if (!rows) return false;  // The statistics pass reports the error, with its line.
+  const auto labels = sgd::infer_label_encoding(*rows, sgd::LabelKind::kGuess);
+  return labels && labels->is_regression();
 }
 
 /// Returns true if the training rows are CSV with a column of weights.
@@ -108,7 +123,6 @@ bool has_weight_column(const LearnOptions& learn) {
 struct TextScaling {
   std::int32_t exponent = 0;  ///< See sgd::RunConstants::scale_exponent.
   std::map<std::uint32_t, sgd::FeatureScaling> scalings{};  ///< Keyed by feature id.
-  bool can_rescale_features = false;
 };
 
 /// Estimates the scaling from a fixed sample of the whole text, so all members get the same result.
@@ -124,13 +138,13 @@ sgd::Result<TextScaling> estimate_scaling(const SegmentSource& source,
   auto set = sgd::prepare_training(*rows, learn.threads);
   if (!set) return std::unexpected(set.error());
   TrainingData sample{.train = std::move(*set)};
+  if (source.recipe() != nullptr) sample.recipe = sgd::format_recipe(*source.recipe());
   sgd::RunSettings settings;
-  settings.l1 = learn.l1;
   settings.bias = learn.bias;
   standardize_in_place(settings, learn.threads, sample);
   warning = sample.feature_warning;
   const sgd::RunConstants constants = compute_run_constants(sample);
-  TextScaling scaling{.exponent = constants.scale_exponent, .can_rescale_features = learn.l1 == 0};
+  TextScaling scaling{.exponent = constants.scale_exponent};
   for (std::size_t index = 0; index < constants.feature_scale.size(); ++index) {
     const sgd::FeatureScaling entry{constants.feature_ids[index], constants.feature_scale[index],
                                     constants.feature_mean[index]};
@@ -252,7 +266,7 @@ class StatsCollector : public sgd::RowSink {
     // A feature may have huge values in rows that were not in the sample.
     const double entries = mean != 0.0 ? rows : std::max(1.0, static_cast<double>(sums.rows));
     const double rms = std::ldexp(std::sqrt(squares / entries), scaling.exponent);
-    if (scaling.can_rescale_features && rms * static_cast<double>(entry.factor) > kMaxScaledRms) {
+    if (rms * static_cast<double>(entry.factor) > kMaxScaledRms) {
       entry.factor =
           std::max(std::ldexp(1.0F, -std::ilogb(rms)), std::numeric_limits<float>::min());
     }
@@ -397,6 +411,11 @@ DataResult<TrainingData> list_text_segments(const LearnOptions& learn,
   if (const auto fits = check_disk_space(learn, 0); !fits) return std::unexpected(fits.error());
   if (const auto prepared = prepare_recipe(learn, data); !prepared)
     return bad_data(prepared.error());
+  if (!data.loss) {
+    const auto is_regression = has_regression_labels(learn, data);
+    if (!is_regression) return bad_data(is_regression.error());
+    choose_loss(learn, *is_regression, data);
+  }
   if (learn.test.empty()) return data;
   LearnOptions with_recipe = learn;
   with_recipe.recipe_text = data.recipe;
@@ -424,7 +443,8 @@ DataResult<TrainingData> run_statistics_pass(TrainingData listed, sgd::StatsAssi
   std::vector<sgd::TableStats> table_stats(assigned.size());
   std::atomic<bool> has_failed{false};
   sgd::parallel_for(collectors.size(), learn.threads, [&](std::size_t thread) {
-    StatsCollector& collector = collectors[thread].emplace(learn.label_kind());
+    StatsCollector& collector = collectors[thread].emplace(
+        sgd::is_regression(*listed.loss) ? sgd::LabelKind::kRegression : sgd::LabelKind::kClasses);
     for (std::size_t i = thread; i < assigned.size() && !has_failed; i += collectors.size()) {
       found[i] = collector.read(*source, assigned[i], table_stats[i]);
       if (!found[i]) has_failed = true;

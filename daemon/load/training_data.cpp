@@ -24,6 +24,7 @@
 #include "sgd/data/formats/cache_file.hpp"
 #include "sgd/data/load.hpp"
 #include "sgd/job/data_summary.hpp"
+#include "sgd/job/defaults.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
 
 namespace hogwild::daemon {
@@ -91,14 +92,12 @@ DataResult<sgd::Dataset> read_test_with_recipe(const LearnOptions& learn,
   return std::move(*rows);
 }
 
-/// Returns true if the class labels look like measurements: they are not integers, or are many
-/// integers with large gaps.
-bool look_like_regression_targets(const sgd::LabelEncoding& labels) {
+/// Returns true if the classes of `rows` rows may have been meant as numbers to predict.
+bool may_be_measurements(const sgd::LabelEncoding& labels, std::uint64_t rows) {
   if (labels.is_multilabel || labels.labels.size() <= 2) return false;
   const auto is_integer = [](float label) { return label == std::nearbyint(label); };
-  const float span = labels.labels.back() - labels.labels.front();
   return !std::ranges::all_of(labels.labels, is_integer) ||
-         (labels.labels.size() > 20 && span > 2.0F * static_cast<float>(labels.labels.size()));
+         sgd::look_like_targets(labels.labels, rows);
 }
 
 /// Converts the `test` rows to the feature order, scale and labels of `reference`, and stores them
@@ -122,12 +121,6 @@ DataResult<void> load_and_add_test(const LearnOptions& learn, sgd::LoadProgress*
                                    TrainingData& data) {
   if (learn.test.empty()) return {};
   return add_test(read_test_data(learn, progress), *data.train, learn.threads, data);
-}
-
-/// Returns a vector of the same size in which every element is the mean of `values`.
-std::vector<double> replace_by_mean(const std::vector<double>& values) {
-  const double sum = std::accumulate(values.begin(), values.end(), 0.0);
-  return std::vector<double>(values.size(), sum / static_cast<double>(values.size()));
 }
 
 std::unexpected<DataFailure> mismatched_data(std::string_view what) {
@@ -177,8 +170,13 @@ std::string format_feature(const sgd::TrainingSet& train, std::uint32_t index) {
 /// Returns the standardization to apply to `data`, and sets data.feature_warning if needed.
 sgd::Standardization plan_standardization(const sgd::RunSettings& settings, TrainingData& data) {
   const sgd::TrainingSet& train = *data.train;
-  auto standardization = sgd::fit_standardization(train, settings.bias, !settings.init.empty());
-  if (settings.l1 <= 0 && !settings.is_sharded) {
+  sgd::StandardizationOptions options{settings.bias, !settings.init.empty()};
+  if (const auto recipe = sgd::parse_recipe(data.recipe, "recipe")) {
+    options.numeric_ids = static_cast<std::uint32_t>(
+        std::ranges::count_if(recipe->columns, &sgd::RecipeColumn::is_number));
+  }
+  auto standardization = sgd::fit_standardization(train, options);
+  if (!settings.is_sharded) {
     if (const auto feature = sgd::find_outlier_feature(train.rows)) {
       data.feature_warning = fmt::format(
           "one value of feature {} dwarfs all its others, so the feature hardly counts; correct or "
@@ -190,12 +188,10 @@ sgd::Standardization plan_standardization(const sgd::RunSettings& settings, Trai
   if (const std::size_t count = standardization.ill_scaled.size(); count > 0) {
     data.feature_warning = fmt::format(
         "feature {}{} is far from zero or on a different scale than the rest, so the model may be "
-        "poor; "
-        "centre and scale it yourself, since {}",
+        "poor; centre and scale it yourself, since with --shard, no node sees the other nodes' "
+        "rows",
         format_feature(train, standardization.ill_scaled.front()),
-        count > 1 ? fmt::format(" (and {} more)", count - 1) : "",
-        settings.l1 > 0 ? "--l1 applies the same penalty to all weights"
-                        : "with --shard, no node sees the other nodes' rows");
+        count > 1 ? fmt::format(" (and {} more)", count - 1) : "");
   }
   return {};
 }
@@ -235,6 +231,16 @@ DataResult<void> check_memory(const std::string& data_name, const sgd::TrainingS
                                      available_memory_bytes());
   if (valid) return {};
   return data_failure(kFailed, valid.error() + "; use fewer threads or features");
+}
+
+void choose_loss(const LearnOptions& learn, bool is_regression, TrainingData& data) {
+  data.loss = learn.loss.value_or(sgd::default_loss(is_regression, !data.recipe.empty()));
+  if (learn.loss || data.loss == sgd::Loss::kHinge) return;
+  data.notes.emplace_back(
+      is_regression ? "the labels are many different numbers, so this is a regression with the "
+                      "squared loss; --loss logistic treats them as classes"
+                    : "the labels are classes, so this is a logistic regression; --loss chooses "
+                      "another model");
 }
 
 sgd::TrainingSet make_empty_set(const sgd::RunConstants& constants) {
@@ -311,7 +317,8 @@ DataResult<TrainingData> load_training_data(const LearnOptions& learn,
       sgd::has_too_many_classes(labels, train.rows.row_count())) {
     return too_many_classes(learn.train, labels, train.rows.row_count());
   }
-  if (look_like_regression_targets(train.labels)) {
+  choose_loss(learn, train.labels.is_regression(), data);
+  if (may_be_measurements(train.labels, train.rows.row_count())) {
     data.notes.push_back(
         fmt::format("the labels are {} different numbers, each taken for a class; --loss squared "
                     "predicts numbers",
@@ -373,6 +380,7 @@ DataResult<TrainingData> load_fetched_data(const FetchedData& fetched, const Lea
                   ? load_and_add_test(learn, progress, data)
                   : add_fetched_test(fetched.test_cache, constants, learn.threads, progress, data);
   if (done && constants.is_standardized()) {
+    data.recipe = spec.recipe;
     auto standardized = standardize_copy(data, spec.settings, learn.threads);
     if (standardized)
       data.standardized = std::make_shared<const TrainingData>(std::move(*standardized));
@@ -424,16 +432,13 @@ sgd::RunConstants compute_run_constants(const TrainingData& data) {
   constants.test_fingerprint = data.test_fingerprint;
   constants.labels = train.labels;
   if (train.labels.is_regression()) {
-    constants.positives = {0};
+    constants.positive_shares = {0};
     constants.target_stats = sgd::compute_target_stats(train.rows);
   } else {
-    constants.positives = sgd::count_positives(train.rows.labels());
+    constants.positive_shares = sgd::compute_positive_shares(train.rows.labels());
   }
   constants.mean_weight = train.rows.labels().mean_weight();
-  constants.preconditioner =
-      sgd::is_wide_table(train.rows)
-          ? sgd::compute_preconditioner(replace_by_mean(train.mean_square), constants.rows)
-          : sgd::compute_preconditioner(train.mean_square, constants.rows);
+  constants.preconditioner = sgd::compute_preconditioner(train.mean_square, constants.rows);
   constants.feature_ids.assign(train.feature_index.features().begin(),
                                train.feature_index.features().end());
   if (const sgd::Standardization& standardization = data.standardization;
@@ -452,12 +457,12 @@ sgd::RowSpan calibration_rows(const sgd::RunSpec& spec) {
 }
 
 std::expected<void, std::string> validate_calibration_rows(const LearnOptions& learn,
-                                                           std::uint64_t rows) {
-  const bool wants = learn.probabilities && learn.loss != sgd::Loss::kLogistic;
-  if (!wants || sgd::calibration_row_count(learn.loss, true, rows) > 0) return {};
-  return std::unexpected(
-      "--probabilities: " + std::to_string(rows) +
-      " rows are too few to reserve a tenth for calibration; use 10 or more, or --loss logistic");
+                                                           sgd::Loss loss, std::uint64_t rows) {
+  constexpr std::uint64_t kMinRows = 10;
+  if (!learn.probabilities || loss == sgd::Loss::kLogistic || rows >= kMinRows) return {};
+  return std::unexpected(fmt::format(
+      "--probabilities: {} rows are too few for calibration; use {} or more, or --loss logistic",
+      rows, kMinRows));
 }
 
 }  // namespace hogwild::daemon

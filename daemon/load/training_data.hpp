@@ -121,7 +121,13 @@ struct TrainingData {
   /// The counts of rows, labels and features in this node's share of the data (--shard or --split).
   /// Null if it has all the data.
   std::shared_ptr<const sgd::DataSummary> summary{};
+  /// The loss that the training rows were loaded for: as given, or chosen from them.
+  std::optional<sgd::Loss> loss{};
 };
+
+/// Sets data.loss to the loss in `learn`, or else to the default for `data`, which is a regression
+/// problem if `is_regression`. A note explains any default but the hinge loss.
+void choose_loss(const LearnOptions& learn, bool is_regression, TrainingData& data);
 
 /// Loads and validates the training and test data named in `learn`, and converts the test rows to
 /// the feature order of the training rows. Blocks until it is done. `progress` may be null.
@@ -137,9 +143,9 @@ struct TrainingData {
 [[nodiscard]] DataResult<TrainingData> load_full_training_data(const LearnOptions& learn,
                                                                sgd::LoadProgress* progress);
 
-/// Returns a copy of `data` in which the features that would train slowly are centred and scaled:
-/// those far from zero, or much larger or smaller than the rest. Returns nullopt if no feature
-/// needs it, or if --l1 or --shard rules it out. May set data.feature_warning.
+/// Returns a copy of `data` whose features are centred and scaled; see sgd::Standardization.
+/// Returns nullopt if no feature needs it, or if --shard rules it out. May set
+/// data.feature_warning.
 ///
 /// The transformation depends only on the rows and settings, so all members compute the same one.
 /// to_linear_model() undoes it, so the saved model applies to the original data.
@@ -194,9 +200,10 @@ struct FetchedData {
 /// Returns the rows at the end of the training set that are reserved for calibrating probabilities,
 /// and so are not trained on. The range may be empty.
 [[nodiscard]] sgd::RowSpan calibration_rows(const sgd::RunSpec& spec);
-/// Checks that a training set of `rows` rows is large enough to reserve calibration rows, if
-/// --probabilities needs them. The error is a message for the user.
+/// Checks that a training set of `rows` rows is large enough to calibrate the probabilities of a
+/// model with `loss`, if `learn` asks for that. The error is a message for the user.
 [[nodiscard]] std::expected<void, std::string> validate_calibration_rows(const LearnOptions& learn,
+                                                                         sgd::Loss loss,
                                                                          std::uint64_t rows);
 
 }  // namespace hogwild::daemon

@@ -18,6 +18,7 @@
 #include "daemon/os/exit_code.hpp"
 #include "sgd/base/block_hash.hpp"
 #include "sgd/data/features/recipe.hpp"
+#include "sgd/job/defaults.hpp"
 #include "sgd/learn/metrics/evaluate.hpp"
 #include "sgd/learn/rule/loss.hpp"
 #include "sgd/learn/workers/worker.hpp"
@@ -298,6 +299,20 @@ std::string_view find_conflicting_option(const std::string& text, const LearnOpt
   return {};
 }
 
+/// Gives `learn` the settings of `model` that the user has not given.
+std::expected<void, std::string> keep_settings(const sgd::LinearModel& model, LearnOptions& learn) {
+  if (!learn.loss) learn.loss = model.loss.value_or(sgd::Loss::kHinge);
+  learn.probabilities |= !model.sigmoids.empty() && !learn.is_probabilities_explicit;
+  if (!model.settings) return {};
+  if (learn.lambda.empty()) learn.lambda = {model.settings->lambda};
+  if (!learn.l1) learn.l1 = model.settings->l1;
+  if (!learn.class_weight.empty()) return {};
+  auto weights = sgd::ClassWeightSetting::parse(model.settings->class_weight);
+  if (!weights) return std::unexpected(weights.error());
+  learn.class_weight = std::move(*weights);
+  return {};
+}
+
 }  // namespace
 
 DataResult<std::shared_ptr<const WarmStartModel>> load_warm_start_model(LearnOptions& learn) {
@@ -310,13 +325,16 @@ DataResult<std::shared_ptr<const WarmStartModel>> load_warm_start_model(LearnOpt
   const std::string path = learn.init.string();
   auto model = sgd::load_model(path);
   if (!model) return data_failure(kBadData, "--init: " + model.error().message());
-  if (!learn.train.empty() && model->is_regression() != sgd::is_regression(learn.loss)) {
+  if (!learn.train.empty() && learn.label_kind() != sgd::LabelKind::kGuess &&
+      model->is_regression() != (learn.label_kind() == sgd::LabelKind::kRegression)) {
     return init_failure(kBadData, path,
                         model->is_regression()
                             ? "it predicts numbers; use --loss squared or --loss huber"
                             : "it predicts classes; use a classification --loss, such as hinge");
   }
-  if (!learn.is_loss_explicit && model->loss && !model->is_regression()) learn.loss = *model->loss;
+  if (const auto kept = keep_settings(*model, learn); !kept) {
+    return init_failure(kBadData, path, kept.error());
+  }
   // The weights are valid only for features that are scaled and numbered by the same recipe.
   if (!model->recipe.empty()) {
     if (const auto option = find_conflicting_option(model->recipe, learn); !option.empty()) {
@@ -349,6 +367,7 @@ DataResult<void> prepare_warm_start(const WarmStartModel& initial, const sgd::Ru
   spec.settings = settings;
   spec.constants = compute_run_constants(data);
   spec.recipe = data.recipe;
+  if (settings.lambda == sgd::kAutomaticLambda) spec.settings.lambda = sgd::default_lambda(spec);
   const sgd::RunConstants& constants = spec.constants;
   const sgd::UpdateRule rule = spec.rule();
   const OutputMap map(model, constants.labels);

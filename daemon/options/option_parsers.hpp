@@ -263,11 +263,12 @@ inline ParseResult<std::string> parse_test_data(const OptionSpec& option, std::s
   return parse_value<std::string>(option, text);
 }
 
-/// Parses --lambda: one value, or a comma-separated list of distinct values to search.
+/// Parses --lambda: `auto`, one value, or a comma-separated list of distinct values to search.
 inline ParseResult<std::vector<double>> parse_lambdas(const OptionSpec& option,
                                                       std::string_view text) {
   constexpr std::size_t kMaxLambdas = 1000;
   std::vector<double> lambdas;
+  if (text == "auto") return lambdas;
   for (bool has_more = true; has_more;) {
     has_more = text.find(',') != std::string_view::npos;
     const auto lambda = parse_value<double>(option, http::take_until(text, ','));

@@ -95,23 +95,24 @@ constexpr OptionSpec kOptions[] = {
      "The first line of a CSV file names the columns. With --header=false they are named 1, 2, ...",
      hidden_target<parse_value<bool>, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::csv, &sgd::CsvOptions::has_header>()},
     // Learning.
-    {"loss", "LOSS", kLearning, "hinge", {},
+    {"loss", "LOSS", kLearning, {},
+     "squared if the labels are many different numbers, else logistic for CSV and text, else hinge",
      "Loss function. hinge: linear SVM. squared-hinge: linear SVM, more sensitive to outliers. "
      "logistic: logistic regression; gives probabilities, but is slower. squared: least-squares "
      "regression. huber: regression that is robust to outliers.",
      member_target<&Options::learn, &LearnOptions::loss>()},
-    {"lambda", "L[,L...]", kLearning, "1e-4", {},
-     "L2 regularization strength: the objective is L/2*|w|^2 + mean loss. Increase it if the "
-     "model overfits. Smaller values fit the training data more closely, but need more epochs. It "
+    {"lambda", "L[,L...]", kLearning, {}, "auto: chosen from the data, or about 1/rows",
+     "L2 regularization strength: the objective is L/2*|w|^2 + mean loss, where numeric columns "
+     "count as standardized. Increase it if the model overfits. It "
      "equals scikit-learn's alpha, and 1/(C*rows) for LIBLINEAR's C. `train` accepts several "
      "values, and uses the one with the smallest loss on the test rows, or with --cv.",
      parsed_target<parse_lambdas, &Options::learn, &LearnOptions::lambda>(), ValueRange{0, 1e6}},
     {"bias", {}, kLearning, {}, "on",
      "Fit an unregularized intercept. Disable it with --bias=false.",
      member_target<&Options::learn, &LearnOptions::bias>()},
-    {"l1", "X", kLearning, "0", {},
+    {"l1", "X", kLearning, {}, "0",
      "L1 regularization strength: adds X*|w|_1 to the objective. Increase it for a sparser model. "
-     "For pure L1, also set --lambda 0.",
+     "For the elastic net, also set --lambda.",
      member_target<&Options::learn, &LearnOptions::l1>(), ValueRange{0, 1e6}},
     {"class-weight", "L=W", kLearning, {}, "1 for each class",
      "Multiply the loss of rows with label L by W (1=5, or no=1,yes=5). Increase W if the recall "
@@ -119,8 +120,8 @@ constexpr OptionSpec kOptions[] = {
      OptionTarget{add_class_weight, {}, true}},
     {"init", {"MODEL", ValueKind::kFile}, kLearning, {}, "zeros",
      "Continue training this model on new data (warm start). It is weighted by the rows it was "
-     "trained on; a LIBLINEAR model counts as two epochs. A classifier keeps its loss unless "
-     "--loss is given. In a cluster, all nodes with --train need the same --init.",
+     "trained on; a LIBLINEAR model counts as two epochs. It keeps its loss, regularization, class "
+     "weights and calibration unless they are given. In a cluster, all nodes with --train need the same --init.",
      member_target<&Options::learn, &LearnOptions::init>()},
     {"keep-state", {}, kLearning, {}, "off",
      "Store the optimizer state in the model file, so that --init can continue where this run "

@@ -231,10 +231,10 @@ void validate_learning(const Options& options, UsageErrors& errors) {
   for (const auto& [name, is_set] : {std::pair("probabilities", learn.probabilities),
                                      {"class-weight", !learn.class_weight.empty()},
                                      {"labels", !learn.schema.labels.empty()}}) {
-    errors.add_if(is_set && sgd::is_regression(learn.loss),
+    errors.add_if(is_set && learn.label_kind() == sgd::LabelKind::kRegression,
                   "--{} and --loss {}: this loss is for regression, which has no classes; use only "
                   "one of them",
-                  name, sgd::to_string(learn.loss));
+                  name, sgd::to_string(learn.loss.value_or(sgd::Loss::kSquared)));
   }
   errors.add_if(!learn.recipe_options.classes.empty() && !is_csv_or_text(learn.train, learn),
                 "--labels: class names need CSV or text input; use numbers such as -1,1");
@@ -334,7 +334,7 @@ void validate_combinations(const Options& options, UsageErrors& errors) {
 
 /// Sets the defaults that depend on the command or on other options.
 void apply_dependent_defaults(Options& options) {
-  options.learn.is_loss_explicit = options.explicit_options.contains("loss");
+  options.learn.is_probabilities_explicit = options.explicit_options.contains("probabilities");
   if (options.command == kLocalCommand || options.command == kDemoCommand) {
     options.gossip.host = "127.0.0.1";
     if (options.learn.train.empty() && options.learn.test.empty())

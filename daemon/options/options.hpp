@@ -94,13 +94,16 @@ struct LearnOptions {
   [[nodiscard]] sgd::RecipeOptions fitting_options() const {
     sgd::RecipeOptions options = recipe_options;
     options.needs_labels = true;
-    options.is_regression = sgd::is_regression(loss);
+    options.label_kind = label_kind();
     options.has_intercept = bias;
     return options;
   }
-  /// Returns how labels are interpreted: as numbers for a regression loss, otherwise as classes.
+  /// Returns how labels are interpreted. Without a loss or an option for classes, that is guessed.
   [[nodiscard]] sgd::LabelKind label_kind() const {
-    return sgd::is_regression(loss) ? sgd::LabelKind::kRegression : sgd::LabelKind::kClasses;
+    if (loss && sgd::is_regression(*loss)) return sgd::LabelKind::kRegression;
+    const bool has_classes = loss || probabilities || !class_weight.empty() ||
+                             !schema.labels.empty() || !recipe_options.classes.empty();
+    return has_classes ? sgd::LabelKind::kClasses : sgd::LabelKind::kGuess;
   }
   /// Returns the fraction of the training rows, in (0, 1), to hold out for testing. Returns nullopt
   /// unless `test` is a percentage.
@@ -109,11 +112,10 @@ struct LearnOptions {
   std::optional<sgd::InputFormat> from{};
   /// The options for turning CSV or text input into features. The fitted conversion is a recipe.
   sgd::RecipeOptions recipe_options{};
-  sgd::Loss loss = sgd::Loss::kHinge;
-  bool is_loss_explicit = false;  ///< True if the user set --loss.
-  /// The L2 regularization strength. Never empty after parsing; `train` searches several values.
+  std::optional<sgd::Loss> loss{};  ///< If unset, the data decide; see sgd::default_loss().
+  /// The L2 regularization strength, or none to choose it automatically. `train` searches several.
   std::vector<double> lambda{};
-  double l1 = 0;  ///< The L1 regularization strength.
+  std::optional<double> l1{};  ///< The L1 regularization strength.
   sgd::ClassWeightSetting class_weight;
   sgd::DeclaredSchema schema{};  ///< The values of --features and --labels.
   std::filesystem::path init;    ///< The model to warm-start from; may be empty.
@@ -124,8 +126,9 @@ struct LearnOptions {
   bool keep_state = false;
   /// Feature ids to include even if no training row has them. Set when the `init` model is loaded.
   std::vector<std::uint32_t> extra_features{};
-  bool bias = true;            ///< True to learn an intercept.
-  bool probabilities = false;  ///< True to calibrate or to predict probabilities.
+  bool bias = true;                        ///< True to learn an intercept.
+  bool probabilities = false;              ///< True to calibrate or to predict probabilities.
+  bool is_probabilities_explicit = false;  ///< True if the user set --probabilities, on or off.
   /// The file with the recipe (the conversion of CSV or text to features) to apply to the input, or
   /// that produced it (--recipe); may be empty.
   std::filesystem::path recipe{};

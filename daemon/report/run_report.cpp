@@ -9,6 +9,7 @@
 
 #include "daemon/os/version.hpp"
 #include "sgd/data/features/recipe.hpp"
+#include "sgd/job/exact_finish.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -84,7 +85,10 @@ std::optional<std::string> diagnose_final_model(const sgd::RunSpec& run,
   }
   sgd::RecentLosses losses;
   const std::string& reason = record.stop.reason;
-  if (reason == "epochs" || reason == "updates" || reason == "max_time") {
+  if (!record.result.solution &&
+      (reason == "epochs" || reason == "updates" || reason == "max_time")) {
+    if (auto warning = sgd::describe_excess(run, record.result.excess); !warning.empty())
+      return warning;
     for (const auto& point : record.history) losses.add(point.train_loss, point.test_loss);
   }
   std::string advice = sgd::diagnose_model(losses, record.result.metrics);
@@ -146,6 +150,7 @@ NodeReport make_node_report(const sgd::Run& run) {
   sgd::RunSettings settings = spec.settings;
   settings.class_weight =
       settings.class_weight.with_numeric_labels(sgd::parse_class_names(spec.recipe));
+  settings.lambda = spec.final_lambda(run.solution());
   report.settings = settings_to_json(settings);
   report.result = make_result(run);
   return report;

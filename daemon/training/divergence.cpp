@@ -73,7 +73,7 @@ TrainingLoss measure_training_loss(const sgd::Weights& weights, const sgd::RunSp
 
 bool has_diverged(const FinalModel& model, const sgd::RunSpec& spec, const sgd::UpdateRule& rule,
                   const TrainingData* data, unsigned threads) {
-  const double penalty = sgd::training_penalty(model.weights, rule);
+  const double penalty = sgd::penalty(model.weights, rule);
   const auto is_finite = [](double value) { return std::isfinite(value); };
   if (!is_finite(penalty) || !std::ranges::all_of(model.weights.bias, is_finite)) return true;
   if (model.loss.rows == 0) return false;
@@ -100,8 +100,8 @@ bool has_diverged(const FinalModel& model, const sgd::RunSpec& spec, const sgd::
 
   sgd::Weights start = data->initial->weights;
   start.unit = rule.target.unit;  // The width of the Huber loss depends on it.
-  const double start_objective = sgd::training_penalty(start, rule) +
-                                 measure_training_loss(start, spec, rule, rows, threads).mean;
+  const double start_objective =
+      sgd::penalty(start, rule) + measure_training_loss(start, spec, rule, rows, threads).mean;
   return objective > kMaxObjectiveRatio * start_objective;
 }
 

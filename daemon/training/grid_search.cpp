@@ -11,6 +11,7 @@
 #include <limits>
 #include <utility>
 
+#include "daemon/training/folds.hpp"
 #include "http/util/format.hpp"
 #include "http/util/strings.hpp"
 #include "sgd/base/parallel.hpp"
@@ -51,10 +52,6 @@ struct FoldMetrics {
   FoldScores r2{result, [](const auto& fold) { return fold.regression ? fold.regression->r2 : 0; }};
 };
 
-sgd::RowSpan fold_rows(std::uint64_t rows, unsigned folds, unsigned index) {
-  return {rows * index / folds, rows * (index + 1) / folds};
-}
-
 }  // namespace
 
 std::vector<GridSearchResult> run_grid_search(const TrainingData& data, const sgd::RunSpec& spec,
@@ -73,19 +70,15 @@ std::vector<GridSearchResult> run_grid_search(const TrainingData& data, const sg
                                                   : fold_rows(rows.row_count(), plan.folds, index);
     sgd::RunSpec trial = spec;
     trial.settings.lambda = result.lambda;
-    LocalTrainer trainer(rows, excluded, trial.rule(), plan.limits, spec.settings.seed, kernels, 1,
-                         Pinning::kOff);
-    LocalProgress progress;
-    do {
-      progress = trainer.train_to_next_evaluation();
-    } while (!progress.is_done);
-    const sgd::Weights weights = sgd::compute_weights(trainer.snapshot(), trainer.rule());
-    const auto& class_weight = trainer.rule().class_weight;
+    const auto trained = train_without(data, trial, excluded, plan.limits, kernels);
+    const sgd::Weights weights = trained.value_or(sgd::Weights{
+        std::vector<double>(spec.layout().sum_count()), std::vector<double>(rows.output_count())});
+    const auto class_weight = spec.class_weights();
     sgd::Evaluation& measured = result.folds[index];
     measured = plan.folds == 0
                    ? sgd::evaluate(weights, *data.test, spec.settings.loss, 1, class_weight)
                    : sgd::evaluate(weights, rows, excluded, spec.settings.loss, 1, class_weight);
-    if (progress.has_overflowed) measured.mean_loss = sgd::kUnknown;
+    if (!trained) measured.mean_loss = sgd::kUnknown;
   });
   return results;
 }

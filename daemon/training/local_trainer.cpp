@@ -9,6 +9,7 @@
 #include <limits>
 #include <utility>
 
+#include "sgd/job/defaults.hpp"
 #include "sgd/job/run_spec.hpp"
 #include "sgd/learn/metrics/history.hpp"
 

@@ -5,7 +5,7 @@
 //   WorkerPool        one thread per sgd::Worker; used both by nodes and by LocalTrainer
 //   TrainingSession   a node's pool for one run, with the state it shares with the network thread
 //   LocalTrainer      the training loop of `hogwild train`
-//   run_grid_search   cross-validation over values of lambda, with one LocalTrainer per model
+//   train_without     trains one fold, for run_grid_search() over lambda and for calibrate()
 //   evaluate_state    computes the metrics of a state for a node, off the network thread
 //   has_diverged      the final check that keeps a diverged model from being reported as a success
 //

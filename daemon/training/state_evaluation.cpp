@@ -1,6 +1,8 @@
 #include "daemon/training/state_evaluation.hpp"
 
 #include "daemon/training/divergence.hpp"
+#include "daemon/training/folds.hpp"
+#include "sgd/job/exact_finish.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
 
 namespace hogwild::daemon {
@@ -13,6 +15,7 @@ void evaluate_test_rows(const sgd::Weights& weights, const sgd::UpdateRule& rule
   const sgd::Evaluation result =
       sgd::evaluate(weights, test, rule.loss, threads, rule.class_weight);
   report.test_loss = result.mean_loss;
+  report.test_loss_error = result.loss_error;
   report.test_accuracy = result.accuracy();
   if (result.regression) {
     report.test_rmse = result.regression->rmse;
@@ -33,21 +36,28 @@ sgd::EvaluationReport evaluate_state(const sgd::EvaluationRequest& request,
   sgd::EvaluationReport report{.number = request.number};
   const bool has_test = data != nullptr && data->test;
   if (!has_test && !request.is_final) return report;
-  const sgd::Weights weights = sgd::compute_weights(request.sums, rule);
+  sgd::Weights weights = sgd::compute_weights(request.sums, rule);
+  const bool has_train = data != nullptr && data->train;
+  if (request.is_final && has_train && spec.settings.finish != sgd::Finish::kNone) {
+    report.solution = std::make_shared<const sgd::Solution>(
+        sgd::finish_exactly(spec, data->train->rows, calibration_rows(spec), weights, threads));
+    weights = report.solution->weights;
+  }
   if (has_test) evaluate_test_rows(weights, rule, *data->test, threads, report);
   if (!request.is_final) return report;
+  sgd::UpdateRule final_rule = rule;
+  if (report.solution) final_rule.lambda *= report.solution->lambda_ratio;
   FinalModel model{weights, request.sums.updates()};
-  if (data != nullptr && data->train) {
+  if (has_train) {
     model.loss = measure_training_loss(weights, spec, rule, data->train->rows, threads);
   }
-  report.has_diverged = has_diverged(model, spec, rule, data, threads);
+  report.has_diverged = has_diverged(model, spec, final_rule, data, threads);
   if (data == nullptr) return report;
   // With --shard, no node has all rows, so the objective is unknown.
   if (data->train && !spec.settings.is_sharded) {
-    report.objective = sgd::objective(weights, rule, model.loss.mean);
-    if (const sgd::RowSpan calibrating = calibration_rows(spec); calibrating.count() > 0) {
-      report.sigmoids = sgd::fit_sigmoids(weights, data->train->rows, calibrating);
-    }
+    report.objective = sgd::objective(weights, final_rule, model.loss.mean);
+    report.sigmoids = calibrate(*data, spec, weights, threads);
+    if (!report.solution) report.excess = sgd::estimate_excess(spec, data->train->rows, weights);
   }
   if (data->test && !sgd::is_regression(rule.loss)) {
     const auto sigmoids = sgd::resolve_sigmoids(rule.loss, report.sigmoids, weights.output_count());

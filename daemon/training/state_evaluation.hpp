@@ -9,8 +9,9 @@
 namespace hogwild::daemon {
 
 /// Evaluates a model on the test rows. `request` holds the training state, from which `rule`
-/// computes the weights, and `spec` describes the run. For the final evaluation, also computes the
-/// training objective, checks for divergence and calibrates probabilities.
+/// computes the weights, and `spec` describes the run. The final evaluation first runs the exact
+/// finish, if `spec` has one. It also computes the training objective, checks for divergence and
+/// calibrates probabilities.
 ///
 /// `data` has this node's rows, and may be null. Metrics that need missing rows are left unknown.
 /// Makes passes over the rows with `threads` threads, so do not call it on the network thread.

@@ -1,6 +1,9 @@
 #include "sgd/base/strings.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
+#include <charconv>
 #include <numeric>
 #include <set>
 #include <utility>
@@ -55,6 +58,30 @@ std::vector<std::string> find_similar_names(std::string_view wanted,
     if (nearest.size() < max_count) nearest.emplace_back(name);
   }
   return nearest;
+}
+
+std::string escape_name(std::string_view name) {
+  std::string text;
+  for (const char c : name) {
+    const auto byte = static_cast<unsigned char>(c);
+    text +=
+        byte > ' ' && c != '%' && byte != 0x7f ? std::string(1, c) : fmt::format("%{:02x}", byte);
+  }
+  return text;
+}
+
+std::string unescape_name(std::string_view text) {
+  std::string name;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    auto byte = static_cast<unsigned char>(text[i]);
+    if (byte == '%') {
+      i += 2;
+      if (i >= text.size() || std::from_chars(&text[i - 1], &text[i] + 1, byte, 16).ptr <= &text[i])
+        return {};
+    }
+    name += static_cast<char>(byte);
+  }
+  return name;
 }
 
 }  // namespace hogwild::sgd

@@ -48,6 +48,13 @@ class SourceLoader {
     return {};
   }
 
+  /// Returns how to read the labels. For a table, call it once the recipe has been fitted.
+  [[nodiscard]] std::optional<LabelKind> label_kind() const {
+    const RecipeContext* const context = options_.recipe_context;
+    return options_.kind == LabelKind::kGuess && context != nullptr ? context->options.label_kind
+                                                                    : options_.kind;
+  }
+
   Dataset finish(DatasetBuilder& builder) const {
     Dataset dataset = std::move(builder).finish(source_.name(), threads_);
     dataset.files = files_;
@@ -161,8 +168,14 @@ Result<TrainingSet> load_training(const DataSource& source, unsigned threads,
                                   const LoadOptions& options) {
   if (source.kind == DataSource::Kind::kCache) {
     auto set = open_cache(source.path, threads, options.progress, options.spill.on_corruption);
-    const bool wants_regression = options.kind == LabelKind::kRegression;
-    if (!set || !options.kind || set->labels.is_regression() == wants_regression) return set;
+    if (!set || !options.kind) return set;
+    const LabelEncoding& labels = set->labels;
+    const bool wants_regression =
+        options.kind != LabelKind::kGuess
+            ? options.kind == LabelKind::kRegression
+            : labels.is_regression() || (!labels.is_multilabel &&
+                                         look_like_targets(labels.labels, set->rows.row_count()));
+    if (labels.is_regression() == wants_regression) return set;
     if (!wants_regression || set->labels.is_multilabel) {
       return file_error(
           source.text,
@@ -175,7 +188,9 @@ Result<TrainingSet> load_training(const DataSource& source, unsigned threads,
   }
   SourceLoader loader(source, threads, options);
   std::optional<TrainingSetBuilder> builder;
-  const auto make_sink = [&]() -> RowSink& { return builder.emplace(options.kind, options.spill); };
+  const auto make_sink = [&]() -> RowSink& {
+    return builder.emplace(loader.label_kind(), options.spill);
+  };
   if (const auto fed = loader.feed(make_sink, {.finds_names = true}); !fed)
     return std::unexpected(fed.error());
   auto set = loader.finish(*builder);
@@ -199,7 +214,7 @@ Result<std::pair<TrainingSet, Dataset>> load_with_holdout(const DataSource& sour
   std::optional<TrainTestSplitter> splitter;
   const auto make_sink = [&]() -> RowSink& {
     return splitter.emplace(test_fraction,
-                            train.emplace(options.kind, scaled_policy(1 - test_fraction)),
+                            train.emplace(loader.label_kind(), scaled_policy(1 - test_fraction)),
                             test.emplace(scaled_policy(test_fraction)));
   };
   const auto fed = loader.feed(make_sink, {.finds_names = true, .hashes_records = true});

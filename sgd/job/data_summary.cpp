@@ -246,7 +246,7 @@ std::expected<RunConstants, std::string> merge_summaries(std::span<const DataSum
     return std::unexpected(
         "the data summaries of the members have impossible row counts or values");
   }
-  constants.positives.assign(constants.labels.output_count(), 0);  // not in the summaries
+  constants.positive_shares.assign(constants.labels.output_count(), 0);  // not in the summaries
   return constants;
 }
 

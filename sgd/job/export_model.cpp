@@ -128,7 +128,14 @@ LinearModel to_linear_model(const Weights& weights, const RunSpec& spec, const S
     model.intercept[0] += offset;
   }
   model.rows = spec.rows_learned();
+  model.settings = {spec.settings.lambda, spec.settings.l1, spec.settings.class_weight.to_string()};
   if (spec.settings.keeps_state) model.state = export_training_state(weights, spec, features);
+  return model;
+}
+
+LinearModel to_linear_model(const ModelState& state, const RunSpec& spec, const UpdateRule& rule) {
+  LinearModel model = to_linear_model(state.weights(rule), spec, state.sigmoids);
+  model.settings->lambda = spec.final_lambda(state.solution.get());
   return model;
 }
 

@@ -1,8 +1,11 @@
 #pragma once
 
+#include <memory>
+
 #include "sgd/data/training/feature_index.hpp"
 #include "sgd/job/run_spec.hpp"
 #include "sgd/learn/metrics/calibration.hpp"
+#include "sgd/learn/rule/solution.hpp"
 #include "sgd/learn/rule/weights.hpp"
 #include "sgd/model/feature_importance.hpp"
 #include "sgd/model/model_file.hpp"
@@ -18,6 +21,23 @@ namespace hogwild::sgd {
                                           const Sigmoids& sigmoids = {},
                                           const FeatureIndex* order = nullptr,
                                           unsigned threads = 1);
+
+/// A copy of a node's model, which is cheap to take on the network thread and can be exported on
+/// another one.
+struct ModelState {
+  SumsSnapshot sums{};                         ///< Empty if there is a solution.
+  std::shared_ptr<const Solution> solution{};  ///< The result of the exact finish, or null.
+  Sigmoids sigmoids{};
+
+  /// Returns the weights of the model. `rule` is that of its run.
+  [[nodiscard]] Weights weights(const UpdateRule& rule) const {
+    return solution ? solution->weights : compute_weights(sums, rule);
+  }
+};
+
+/// Converts the model `state` of the run `spec`, whose update rule is `rule`, like the above.
+[[nodiscard]] LinearModel to_linear_model(const ModelState& state, const RunSpec& spec,
+                                          const UpdateRule& rule);
 
 /// Returns what is needed to explain the weights of `model` to a user. `model` supplies the
 /// features to describe, and the class and column names. `spec`, the run that trained it, supplies

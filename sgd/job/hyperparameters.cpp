@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "sgd/data/features/recipe.hpp"
+#include "sgd/job/defaults.hpp"
 #include "sgd/job/run_spec.hpp"
 
 namespace hogwild::sgd {
@@ -21,18 +22,6 @@ constexpr double kMaxInitialUpdates = 1e8;
 constexpr double kAnchorFactor = 0.0075;
 constexpr double kSquareAnchorFactor = 0.15;
 
-/// Returns a factor from 1 to 16 that flattens the step-size schedule: steps start smaller and
-/// decay more slowly. It exceeds 1 for small data with many epochs. Large late steps learn what
-/// depends on small differences between features, and the last tenth of the run averages out their
-/// noise. That averaging does not work with --init or --shard, so the factor is 1 there.
-double compute_step_flatness(const RunSpec& spec) {
-  if (!spec.settings.init.empty() || spec.settings.is_sharded) return 1.0;
-  const auto rows = static_cast<double>(spec.constants.rows);
-  const double cells = rows * static_cast<double>(spec.constants.preconditioner.size()) *
-                       spec.constants.labels.output_count();
-  return std::clamp(std::min(spec.max_updates() / rows / 60, 800'000 / cells), 1.0, 16.0);
-}
-
 }  // namespace
 
 double RunSpec::loss_scale() const {
@@ -46,7 +35,7 @@ double RunSpec::loss_scale() const {
 }
 
 std::vector<ClassWeight> RunSpec::class_weights() const {
-  return compute_class_weights(settings.class_weight, constants.labels, constants.positives,
+  return compute_class_weights(settings.class_weight, constants.labels, constants.positive_shares,
                                constants.rows, parse_class_names(recipe));
 }
 
@@ -104,8 +93,6 @@ UpdateRule RunSpec::rule() const {
   const double prior_updates = initial_updates();
   const double lambda =
       std::ldexp(settings.lambda, 2 * constants.scale_exponent) * target.unit * target.unit / scale;
-  std::vector<double> square_unit(constants.feature_scale.begin(), constants.feature_scale.end());
-  for (double& factor : square_unit) factor *= factor;
   double squared_gradient_sum = prior_updates;
   std::vector<float> preconditioner =
       prior_preconditioner.empty()
@@ -126,30 +113,20 @@ UpdateRule RunSpec::rule() const {
                           std::sqrt(squared_gradient_sum + max_updates());
     for (float& sv : preconditioner) sv = std::fma(static_cast<float>(factor) * sv, sv, sv);
   }
-  double flatness = compute_step_flatness(*this);
-  if (settings.loss == Loss::kSquared || settings.loss == Loss::kSquaredHinge) {
-    // With squared losses, larger steps would overshoot on rows with a large norm, so only the
-    // first steps change. Making them smaller gives the integer sums a finer resolution, which
-    // matters if the residuals are small.
-    flatness = std::min(flatness, constants.target_stats.huber_halvings >= 3 ? 4.0 : 1.0);
-  } else {
-    for (float& sv : preconditioner) sv /= static_cast<float>(flatness);
-  }
-  return {.loss = settings.loss,
-          .has_bias = settings.bias,
-          .lambda = lambda,
-          .delta = flatness * initial_denominator(settings.loss,
-                                                  std::min(initial_members.size(), max_trainers())),
-          .preconditioner = std::move(preconditioner),
-          .penalty_factor = std::move(square_unit),
-          .l1 = std::ldexp(settings.l1, constants.scale_exponent) * target.unit / scale,
-          .class_weight = class_weights(),
-          .loss_scale = scale,
-          .target = target,
-          .initial_updates = prior_updates,
-          .initial_gradient_count = squared_gradient_sum,
-          // With --init, the last updates keep their full weight, because further runs may follow.
-          .total_updates = settings.init.empty() ? max_updates() : 0.0};
+  return {
+      .loss = settings.loss,
+      .has_bias = settings.bias,
+      .lambda = lambda,
+      .delta = initial_denominator(settings.loss, std::min(initial_members.size(), max_trainers())),
+      .preconditioner = std::move(preconditioner),
+      .l1 = std::ldexp(settings.l1, constants.scale_exponent) * target.unit / scale,
+      .class_weight = class_weights(),
+      .loss_scale = scale,
+      .target = target,
+      .initial_updates = prior_updates,
+      .initial_gradient_count = squared_gradient_sum,
+      // With --init, the last updates keep their full weight, because further runs may follow.
+      .total_updates = settings.init.empty() ? max_updates() : 0.0};
 }
 
 }  // namespace hogwild::sgd

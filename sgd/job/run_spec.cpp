@@ -11,6 +11,7 @@
 #include "sgd/base/mix64.hpp"
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/data/training/training_rows.hpp"
+#include "sgd/learn/solver/problem_size.hpp"
 #include "sgd/sampling/block_sampler.hpp"
 #include "sgd/sampling/segment_sampler.hpp"
 
@@ -79,6 +80,16 @@ bool are_valid_labels(const std::vector<float>& labels) {
          std::isfinite(labels.front()) && std::isfinite(labels.back());
 }
 
+/// Returns true if `spec` meets the requirements of the solver for its finish.
+bool is_finish_possible(const RunSpec& spec) {
+  const RunSettings& settings = spec.settings;
+  if (settings.finish == Finish::kNone) return true;
+  const ProblemSize size{.features = spec.layout().features(), .outputs = spec.layout().outputs()};
+  if (settings.is_sharded || settings.is_split) return false;
+  return settings.finish == Finish::kExact ? size.is_small() || settings.l1 == 0
+                                           : size.is_small() && settings.lambda > 0;
+}
+
 bool is_valid(const RunConstants& constants) {
   const auto is_factor = [](float factor) { return std::isnormal(factor) && factor > 0; };
   const auto is_finite = [](float mean) { return std::isfinite(mean); };
@@ -89,7 +100,8 @@ bool is_valid(const RunConstants& constants) {
          are_valid_labels(constants.labels.labels) && !constants.preconditioner.empty() &&
          std::ranges::all_of(constants.preconditioner, is_valid_entry) &&
          are_valid_feature_ids(constants.feature_ids) &&
-         std::ranges::all_of(constants.positives, [&](auto n) { return n <= constants.rows; }) &&
+         std::ranges::all_of(constants.positive_shares,
+                             [](double share) { return share >= 0 && share <= 1; }) &&
          std::ranges::all_of(constants.feature_scale, is_factor) &&
          std::ranges::all_of(constants.feature_mean, is_finite) &&
          count_segment_rows(constants.segments) == (constants.text_id == 0 ? 0 : constants.rows);
@@ -100,6 +112,7 @@ bool is_valid(const RunConstants& constants) {
 bool is_valid_duration(double seconds) { return seconds >= 0 && seconds < kMaxRunSeconds; }
 
 std::expected<void, std::string> validate_run_spec(const RunSpec& spec) {
+  if (!is_finish_possible(spec)) return std::unexpected("the finish does not match the run");
   if (spec.settings.is_split ? spec.settings.is_sharded : spec.constants.text_id != 0) {
     return std::unexpected("the --split setting does not match the run's data");
   }
@@ -143,7 +156,7 @@ static void code(Codec& codec, RunConstants& constants) {
   codec.fixed(constants.train_fingerprint, constants.test_fingerprint);
   codec.flags(constants.labels.is_multilabel);
   codec.array(constants.labels.labels, kMaxOutputs);
-  codec.raw(constants.positives, constants.labels.output_count());
+  codec.raw(constants.positive_shares, constants.labels.output_count());
   code(codec, constants.target_stats);
   codec.fixed(constants.mean_weight);
   codec.array(constants.preconditioner, DeclaredSchema::kMaxFeatures);

@@ -10,7 +10,7 @@
 //   DataSummary   the statistics of one member's shard or segments, if no member reads all data
 //
 // The creator of a run computes the constants from its rows, or with merge_summaries() from the
-// summaries of all members. It then fills in default settings, and sends the RunSpec to every
+// summaries of all members. It then calls apply_defaults(), and sends the RunSpec to every
 // member that joins. Each member derives the same hyperparameters from it with RunSpec::rule(), so
 // equal gradient sums give equal weights everywhere. At the end, to_linear_model()
 // (export_model.hpp) converts the weights back to the feature ids and units of the input data.
@@ -30,6 +30,7 @@
 #include "sgd/data/dataset/labels.hpp"
 #include "sgd/job/settings.hpp"
 #include "sgd/learn/metrics/calibration.hpp"
+#include "sgd/learn/rule/solution.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
 
@@ -51,20 +52,21 @@ struct SegmentSummary {
 /// The properties of a run that are derived from its training data: size, labels, and the order and
 /// scaling of the features. They are fixed when the run is created, and equal on all members.
 struct RunConstants {
-  std::uint64_t rows = 0;                ///< training rows, including calibration rows
-  std::int32_t scale_exponent = 0;       ///< all values are multiplied by 2 to this power
-  std::uint64_t train_fingerprint = 0;   ///< a hash of the training data
-  std::uint64_t test_fingerprint = 0;    ///< a hash of the test data, or 0 if there are none
-  LabelEncoding labels{};                ///< maps labels to the outputs of the model
-  std::vector<std::uint64_t> positives;  ///< the number of positive rows for each output
-  TargetStats target_stats{};            ///< location and spread of regression targets
-  double mean_weight = 1.0;              ///< the mean sample weight of the rows
+  std::uint64_t rows = 0;               ///< training rows, including calibration rows
+  std::int32_t scale_exponent = 0;      ///< all values are multiplied by 2 to this power
+  std::uint64_t train_fingerprint = 0;  ///< a hash of the training data
+  std::uint64_t test_fingerprint = 0;   ///< a hash of the test data, or 0 if there are none
+  LabelEncoding labels{};               ///< maps labels to the outputs of the model
+  /// For each output, the share of the total sample weight that its positive rows have.
+  std::vector<double> positive_shares;
+  TargetStats target_stats{};  ///< location and spread of regression targets
+  double mean_weight = 1.0;    ///< the mean sample weight of the rows
   /// The root mean square of each feature's scaled values, by feature index. A feature's step size
   /// shrinks as this value grows. It is called sv in docs/algorithm.md.
   std::vector<float> preconditioner;
   /// Maps each feature index (the run's order) to its 0-based feature id in the input data.
   std::vector<std::uint32_t> feature_ids;
-  /// The power of two by which standardization multiplies each feature, in addition to
+  /// The factor by which standardization multiplies each feature, in addition to
   /// 2^scale_exponent, by feature index. Empty if the data are not standardized.
   std::vector<float> feature_scale{};
   /// The value subtracted from each feature before scaling, in the units of the input data, by
@@ -121,9 +123,15 @@ struct RunSpec {
   /// Returns the number of rows in one epoch: the training rows minus those reserved for
   /// calibrating probabilities.
   [[nodiscard]] std::uint64_t trained_rows() const {
-    const bool reserves_calibration_rows = settings.probabilities && !is_built_from_summaries();
-    return constants.rows -
-           calibration_row_count(settings.loss, reserves_calibration_rows, constants.rows);
+    return constants.rows - (is_calibrated() ? calibration_row_count(constants.rows) : 0);
+  }
+  /// Returns true if the final model gets sigmoids that turn its scores into probabilities.
+  [[nodiscard]] bool is_calibrated() const {
+    return settings.probabilities && settings.loss != Loss::kLogistic && !is_built_from_summaries();
+  }
+  /// Returns the λ of the final model, given the result of the exact finish or null.
+  [[nodiscard]] double final_lambda(const Solution* solution) const {
+    return settings.lambda * (solution != nullptr ? solution->lambda_ratio : 1.0);
   }
   /// Converts a number of updates (trained rows) to a fractional number of epochs.
   [[nodiscard]] double to_epochs(std::uint64_t updates) const {

@@ -15,7 +15,6 @@ using Items = std::vector<std::pair<std::string, std::string>>;
 
 constexpr std::size_t kMaxSettingBytes = 4096;
 constexpr std::size_t kMaxSettingCount = 64;
-constexpr Interval kDefaultRoundLength{false, 20};  // for sync mode
 constexpr double kMaxPenalty = 1e6;  // the command line's limit for --lambda and --l1
 
 template <typename Number>
@@ -38,6 +37,9 @@ bool parse_setting(std::string_view text, double& value) {
 std::string format_setting(const std::string& text) { return text; }
 std::string format_setting(bool flag) { return flag ? "true" : "false"; }
 std::string format_setting(Loss loss) { return std::string(to_string(loss)); }
+std::string format_setting(Finish finish) {
+  return std::string(kFinishNames[static_cast<std::size_t>(finish)]);
+}
 std::string format_setting(const Interval& interval) { return interval.text(); }
 std::string format_setting(const ClassWeightSetting& weights) { return weights.to_string(); }
 std::string format_setting(const DeclaredSchema& schema) { return schema.format_labels(); }
@@ -55,6 +57,11 @@ bool parse_setting(std::string_view text, bool& flag) {
 }
 bool parse_setting(std::string_view text, Loss& loss) {
   return assign_if_parsed(parse_loss(text), loss);
+}
+bool parse_setting(std::string_view text, Finish& finish) {
+  const auto found = std::ranges::find(kFinishNames, text);
+  finish = static_cast<Finish>(found - kFinishNames.begin());
+  return found != kFinishNames.end();
 }
 bool parse_setting(std::string_view text, Interval& value) {
   return assign_if_parsed(Interval::parse(text), value);
@@ -85,6 +92,7 @@ void for_each_setting(auto& settings, const auto& visit) {
   visit("updates", settings.updates);
   visit("min-loss", settings.min_loss);
   visit("early-stopping", settings.early_stopping);
+  visit("finish", settings.finish);
   visit("loss-interval", settings.loss_interval);
   visit("broadcast-interval", settings.broadcast_interval);
   visit("expect", settings.expect);
@@ -145,29 +153,6 @@ std::string_view RunSettings::option_requiring_all_rows() const {
   if (!init.empty()) return "--init";
   if (class_weight.to_string() == "balanced") return "--class-weight balanced";
   return probabilities && loss != Loss::kLogistic ? "--probabilities" : "";
-}
-
-void RunSettings::apply_defaults(const SettingValues& explicit_settings, std::uint64_t nonzeros,
-                                 std::uint32_t outputs) {
-  if (is_sync() && !explicit_settings.contains("broadcast-interval"))
-    broadcast_interval = kDefaultRoundLength;
-  const bool is_unlimited = !has_limit() && nonzeros > 0;
-  if (is_unlimited) epochs = default_epochs(nonzeros, outputs);
-  if (const auto prior_rows = static_cast<double>(init_rows().value_or(0));
-      is_unlimited && prior_rows > 0) {
-    // More epochs would outweigh the rows of the --init model, whose anchoring is capped.
-    epochs = std::clamp(std::floor(kMaxAnchorUpdates / prior_rows), kMinDefaultEpochs, epochs);
-  }
-  if (explicit_settings.contains("early-stopping")) return;
-  // One short epoch shows little progress, so early stopping waits for 60 % of the run's epochs.
-  early_stopping = is_unlimited ? static_cast<std::uint64_t>(0.6 * epochs) : 0;
-  if (!is_unlimited && epochs == 0 && updates == 0 && max_time_s == 0) early_stopping = 3;
-}
-
-double default_epochs(std::uint64_t nonzeros, std::uint32_t outputs) {
-  constexpr double kWorkBudget = 5e7;  // multiplications
-  const double work_per_epoch = std::max(static_cast<double>(nonzeros) * outputs, 1.0);
-  return std::clamp(std::round(kWorkBudget / work_per_epoch), kMinDefaultEpochs, 1000.0);
 }
 
 std::string hash_text(std::string_view text) {

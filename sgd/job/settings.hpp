@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -30,15 +31,27 @@ struct Interval {
 /// Maps the names of command-line options (without dashes) to their values as text.
 using SettingValues = std::map<std::string, std::string>;
 
+/// Selects what follows the epochs of SGD. It is not an option: apply_defaults() chooses it.
+enum class Finish : std::uint8_t {
+  kNone,
+  kExact,            ///< Passes of a second-order method take the model to the minimum.
+  kExactWithLambda,  ///< These passes also choose λ from the data.
+};
+/// The names of the Finish values in settings and reports.
+inline constexpr std::array<std::string_view, 3> kFinishNames{"none", "exact", "exact-with-lambda"};
+
+/// The value of RunSettings::lambda that leaves the choice to apply_defaults().
+inline constexpr double kAutomaticLambda = -1.0;
+
 /// The user's settings for a training run. They are fixed when the run is created, and sent to
 /// every member that joins. A stopping limit of 0 is disabled.
 struct RunSettings {
   std::string mode = "async";  ///< "async" or "sync"
   Loss loss = Loss::kHinge;
-  double lambda = 1e-4;        ///< the L2 strength, for the unscaled input data
-  double l1 = 0;               ///< the L1 strength, for the unscaled input data
+  double lambda = 1e-4;        ///< the L2 strength, for the standardized features
+  double l1 = 0;               ///< the L1 strength, for the standardized features
   bool bias = false;           ///< true to fit an intercept
-  bool probabilities = false;  ///< true to reserve rows for calibrating probabilities
+  bool probabilities = false;  ///< true to calibrate probabilities
   ClassWeightSetting class_weight{};
   DeclaredSchema schema{};  ///< the feature count and labels that the user declared
   /// Identifies the --init model as `FINGERPRINT:ROWS`, or as `FINGERPRINT` if its row count is
@@ -50,6 +63,7 @@ struct RunSettings {
   std::uint64_t updates = 0;         ///< stop after this many updates on all nodes together
   double min_loss = 0;               ///< stop when the test loss falls below this value
   std::uint64_t early_stopping = 0;  ///< stop after this many epochs without improvement
+  Finish finish = Finish::kNone;
   /// The period between evaluations.
   Interval loss_interval{false, 1000};
   /// The period between deltas, or a round's length.
@@ -87,22 +101,12 @@ struct RunSettings {
   /// Returns a copy in which the settings named in `values` are replaced. Ignores unknown names.
   /// Returns nullopt if a value is malformed.
   [[nodiscard]] std::optional<RunSettings> with_overrides(const SettingValues& values) const;
-  /// Sets the default epochs, early stopping and round length, unless the user chose them.
-  /// `explicit_settings` has the options that the user set. The defaults depend on the number of
-  /// nonzeros in the training data and on the number of model outputs.
-  void apply_defaults(const SettingValues& explicit_settings, std::uint64_t nonzeros,
-                      std::uint32_t outputs);
   friend bool operator==(const RunSettings&, const RunSettings&) = default;
 };
 
 /// Encodes or decodes `settings`, depending on the direction of `codec`. Decoding validates them.
 void code(Codec& codec, RunSettings& settings);
 
-/// The default number of epochs for large data. Small data get more; see default_epochs().
-inline constexpr double kMinDefaultEpochs = 5;
-/// Returns the number of epochs for a run without a stopping limit: as many as take about 0.1 s for
-/// this many nonzeros and model outputs, but between kMinDefaultEpochs and 1,000.
-[[nodiscard]] double default_epochs(std::uint64_t nonzeros, std::uint32_t outputs);
 /// The maximum number of updates that the rows of an --init model count as when they reduce the
 /// step sizes of frequent features; see RunSpec::rule(). More could overflow the integer sums.
 inline constexpr double kMaxAnchorUpdates = 3e6;

@@ -26,7 +26,8 @@ constexpr std::uint32_t kInterceptFlag = 2;
 constexpr std::uint32_t kSigmoidFlag = 4;
 constexpr std::uint32_t kRecipeFlag = 8;
 constexpr std::uint32_t kRowsFlag = 16;
-constexpr std::uint32_t kStateFlag = 32;  // the highest flag
+constexpr std::uint32_t kStateFlag = 32;
+constexpr std::uint32_t kSettingsFlag = 64;  // the highest flag
 constexpr std::uint32_t kNoLoss = 255;
 constexpr std::uint32_t kMaxFeatureId = 0x7fffffff;
 
@@ -64,7 +65,8 @@ BinaryHeader make_binary_header(const LinearModel& model) {
                    (model.intercept.empty() ? 0U : kInterceptFlag) |
                    (model.sigmoids.empty() ? 0U : kSigmoidFlag) |
                    (model.recipe.empty() ? 0U : kRecipeFlag) | (model.rows == 0 ? 0U : kRowsFlag) |
-                   (model.state.feature.empty() ? 0U : kStateFlag),
+                   (model.state.feature.empty() ? 0U : kStateFlag) |
+                   (model.settings ? kSettingsFlag : 0U),
           .loss = model.loss ? static_cast<std::uint32_t>(*model.loss) : kNoLoss,
           .labels = static_cast<std::uint32_t>(model.labels.size()),
           .outputs = model.output_count(),
@@ -142,7 +144,7 @@ static void code(Codec& codec, LinearModel& model) {
   BinaryHeader header = make_binary_header(model);
   codec.fixed(header);
   codec.check([&] {
-    return header.flags < 2 * kStateFlag &&
+    return header.flags < 2 * kSettingsFlag &&
            (header.loss == kNoLoss || header.loss < kLossNames.size()) &&
            header.labels <= kMaxOutputs && header.max_feature_id <= kMaxFeatureId;
   });
@@ -166,6 +168,13 @@ static void code(Codec& codec, LinearModel& model) {
     codec.check([&] { return model.recipe.ends_with('\n'); });
   }
   if (header.has(kRowsFlag)) codec.fixed(model.rows);
+  if (header.has(kSettingsFlag)) {
+    ObjectiveSettings& settings = codec.is_reading() ? model.settings.emplace() : *model.settings;
+    std::uint64_t size = settings.class_weight.size();
+    codec.fixed(settings.lambda, settings.l1, size);
+    codec.raw(settings.class_weight, size);
+    codec.check([&] { return settings.is_valid(); });
+  }
   code_features(codec, header, model.feature);
   code_weights(codec, header, model.weight);
   if (header.has(kStateFlag)) code_state(codec, header, model.state);

@@ -81,6 +81,16 @@ SumsSnapshot Run::model_snapshot() const {
   return run_->replica.sums().snapshot();
 }
 
+const Solution* Run::solution() const {
+  return phase() >= Phase::kConfirmed ? run_->final_record->result.solution.get() : nullptr;
+}
+
+ModelState Run::model_state() const {
+  if (run_->phase < Phase::kConfirmed) return {.sums = model_snapshot()};
+  const RunResult& result = run_->final_record->result;
+  return {result.solution ? SumsSnapshot() : model_snapshot(), result.solution, result.sigmoids};
+}
+
 StateSnapshot Run::state(Instant now, bool with_best_model) const {
   return {.elapsed_s = run_->elapsed_s(now),
           .replica = run_->replica.snapshot(),

@@ -34,7 +34,7 @@
 //       kStartTraining:     start the workers;
 //       kStopTraining:      stop them, then run.on_workers_stopped(&pending, now, out);
 //       kEvaluate:          compute the metrics, then run.on_evaluated(report, now, out);
-//       kDone:              export run.model_snapshot();
+//       kDone:              export run.model_state();
 //       kUpload:            upload the files, then run.set_links(links, now, out);
 //   }
 
@@ -45,6 +45,7 @@
 #include <string>
 #include <vector>
 
+#include "sgd/job/export_model.hpp"
 #include "sgd/run/messages/bootstrap_message.hpp"
 #include "sgd/run/state/transfer.hpp"
 #include "sgd/run/steps/bootstrap.hpp"
@@ -204,6 +205,11 @@ class Run {
   /// current state, unless the members have agreed on an earlier, better model as the result.
   /// REQUIRES: joined().
   [[nodiscard]] SumsSnapshot model_snapshot() const;
+  /// Returns the result of the exact finish once the final record is confirmed, and otherwise null.
+  [[nodiscard]] const Solution* solution() const;
+  /// Returns the model to export or to serve: solution() if there is one, or else model_snapshot().
+  /// REQUIRES: this member is in a run.
+  [[nodiscard]] ModelState model_state() const;
   /// Returns a copy of the run's current state for a checkpoint, without the agreed outcome and the
   /// list of lost members. If `with_best_model` is true, it includes the saved model with the
   /// lowest test loss.

@@ -36,12 +36,6 @@ std::unexpected<ApiError> api_error(ApiError::Code status, std::string reason) {
   return std::unexpected(ApiError{status, std::move(reason)});
 }
 
-/// Returns the probability calibration of the final model. Empty until that model is confirmed.
-sgd::Sigmoids final_sigmoids(const sgd::Run& run) {
-  return run.phase() >= sgd::Phase::kConfirmed ? run.final_record()->result.sigmoids
-                                               : sgd::Sigmoids();
-}
-
 /// The minimum length of the id prefix that identifies a member in a request.
 constexpr std::size_t kMinIdDigits = 8;
 
@@ -138,9 +132,8 @@ http::ReportStatus NodeBackend::report() const {
 std::function<sgd::LinearModel()> NodeBackend::model_builder() const {
   const sgd::Run& run = context_.run();
   if (run.spec() != nullptr && context_.rule) {
-    return [snapshot = run.model_snapshot(), spec = *run.spec(), rule = context_.rule,
-            sigmoids = final_sigmoids(run)] {
-      return sgd::to_linear_model(sgd::compute_weights(snapshot, *rule), spec, sigmoids);
+    return [state = run.model_state(), spec = *run.spec(), rule = context_.rule] {
+      return sgd::to_linear_model(state, spec, *rule);
     };
   }
   if (loader_.initial_model() == nullptr) return nullptr;
@@ -182,11 +175,13 @@ std::string NodeBackend::model_tag() const {
   if (run.spec() == nullptr || !context_.rule) {
     return loader_.initial_model() == nullptr ? "" : loader_.initial_model()->id;
   }
-  const bool uses_best_model =
-      run.phase() >= sgd::Phase::kConfirmed && run.final_record()->best_row;
-  // The final model gains its calibration without a change of the digest, so the tag marks it.
-  return hex(uses_best_model ? run.final_record()->best_digest : run.replica()->digest()) +
-         (final_sigmoids(run).empty() ? "" : "-p");
+  if (run.phase() < sgd::Phase::kConfirmed) return hex(run.replica()->digest());
+  const sgd::FinalRecord& record = *run.final_record();
+  // The exact finish and the calibration change the model but not the digest, so the tag marks
+  // them.
+  return hex(record.best_row ? record.best_digest : record.digest) +
+         (record.result.solution ? "-" + hex(record.id()) : "") +
+         (record.result.sigmoids.empty() ? "" : "-p");
 }
 
 void NodeBackend::predict(http::PredictionQuery query,

@@ -218,7 +218,7 @@ http::RunOverview NodeBackend::run_overview() const {
   http::RunOverview overview;
   overview.id = hex(spec.id);
   overview.loss = std::string(sgd::to_string(spec.settings.loss));
-  overview.lambda = spec.settings.lambda;
+  overview.lambda = spec.final_lambda(run.solution());
   overview.features = spec.constants.preconditioner.size();
   overview.rows = spec.constants.rows;
   overview.seed = std::to_string(spec.settings.seed);
@@ -405,7 +405,7 @@ http::ModelSummary NodeBackend::model_summary() const {
   summary.updates = replica.sums().updates();
   summary.features = run.spec()->constants.preconditioner.size();
   if (run.spec()->layout().sum_count() > kMaxSummaryWeights) return summary;
-  const sgd::Weights weights = sgd::compute_weights(run.model_snapshot(), *context_.rule);
+  const sgd::Weights weights = run.model_state().weights(*context_.rule);
   const sgd::RunConstants& constants = run.spec()->constants;
   double squared_norm = 0;
   std::uint64_t nonzero = 0;

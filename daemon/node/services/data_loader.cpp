@@ -167,7 +167,8 @@ void DataLoader::on_loaded(std::expected<TrainingData, DataFailure> loaded) {
                         {"features", rows.feature_count()},
                         {"fingerprint", sgd::hex(loaded->train->fingerprint)},
                         {"seconds", loaded->load_s}});
-    const auto valid = validate_calibration_rows(context_.options.learn, rows.row_count());
+    const auto valid = validate_calibration_rows(
+        context_.options.learn, loaded->loss.value_or(sgd::Loss::kLogistic), rows.row_count());
     if (!valid) return reject_data(valid.error(), kBadData);
     const auto model_fits = validate_model_path(
         context_.options.model, loaded->train->feature_index.id_count(), rows.output_count());
@@ -212,7 +213,8 @@ sgd::LocalData DataLoader::to_local_data(const TrainingData& loaded) {
                       .summary = loaded.summary,
                       .indexed_for_run = laid_out_for_run_,
                       .test_source = loaded.test_source,
-                      .recipe = loaded.recipe};
+                      .recipe = loaded.recipe,
+                      .loss = loaded.loss};
   if (loaded.train && laid_out_for_run_ == 0) {
     const TrainingData& trained = loaded.standardized ? *loaded.standardized : loaded;
     data.constants = compute_run_constants(loaded);
@@ -254,6 +256,7 @@ bool DataLoader::is_fetching() const {
 LearnOptions DataLoader::merged_learn_options(const sgd::RunSpec& spec) const {
   LearnOptions learn = context_.options.learn;
   if (learn.test.empty()) learn.test = spec.settings.test_source;
+  learn.loss = spec.settings.loss;
   learn.schema = spec.settings.schema;
   learn.recipe_text = spec.recipe;
   return learn;

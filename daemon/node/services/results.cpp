@@ -125,11 +125,9 @@ void RunResults::export_model() {
   }
   is_exporting_ = true;
   context_.run_in_background(
-      [snapshot = run.model_snapshot(), spec = *run.spec(), history = run.history(),
-       rule = context_.rule, sigmoids = run.final_record()->result.sigmoids,
+      [state = run.model_state(), spec = *run.spec(), history = run.history(), rule = context_.rule,
        options = context_.options] {
-        const sgd::LinearModel model =
-            sgd::to_linear_model(sgd::compute_weights(snapshot, *rule), spec, sigmoids);
+        const sgd::LinearModel model = sgd::to_linear_model(state, spec, *rule);
         const sgd::FeatureInfo feature_info = sgd::make_feature_info(model, spec);
         const auto errors = write_result_files(options, model, feature_info, history);
         return std::tuple(errors, model.nonzero_weights(), sgd::rank_features(model, feature_info));
@@ -291,6 +289,13 @@ void RunResults::print_result() {
   const bool is_regression = sgd::is_regression(run.spec()->settings.loss);
   const double rmse = metrics.rows > 0 ? metrics.regression.rmse : sgd::kUnknown;
   const std::string_view metric_name = is_regression ? "test_rmse" : "test_accuracy";
+  if (const sgd::Solution* solution = run.solution()) {
+    context_.log.event(LogLevel::kEvaluations, "exact_finish",
+                       {{"passes", solution->passes},
+                        {"optimality_gap", solution->gap.value_or(sgd::kUnknown)},
+                        {"converged", solution->has_converged},
+                        {"lambda", run.spec()->final_lambda(solution)}});
+  }
   context_.log.event(LogLevel::kMinimal, "result",
                      {{metric_name, is_regression ? rmse : record.result.test_accuracy},
                       {"test_loss", record.result.test_loss},

@@ -244,8 +244,23 @@ Result<LabelEncoding> infer_label_encoding(const Dataset& dataset, std::optional
     return LabelEncoding::regression();
   }
   auto classes = find_classes(dataset);
-  return classes || kind || !validate_single_labels(dataset, "") ? classes
-                                                                 : LabelEncoding::regression();
+  if (kind == LabelKind::kClasses || !validate_single_labels(dataset, "")) return classes;
+  const bool is_regression = !classes || (kind == LabelKind::kGuess &&
+                                          look_like_targets(classes->labels, dataset.label.size()));
+  return is_regression ? LabelEncoding::regression() : classes;
+}
+
+bool look_like_targets(std::span<const float> labels, std::uint64_t rows) {
+  constexpr std::size_t kMaxFractionalClasses = 8;
+  constexpr float kMaxFirstClass = 10;
+  const std::size_t count = labels.size();
+  if (!std::ranges::all_of(labels, [](float label) { return label == std::nearbyint(label); })) {
+    return count > kMaxFractionalClasses || (count > 2 && count > rows / 2);
+  }
+  if (count <= kManyClasses) return false;
+  return has_too_many_classes(count, rows) || labels.front() < -1 ||
+         labels.front() > kMaxFirstClass ||
+         labels.back() - labels.front() > 2 * static_cast<float>(count);
 }
 
 Result<RowLabels> encode_labels(const Dataset& dataset, const LabelEncoding& encoding) {

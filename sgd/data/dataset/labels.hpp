@@ -21,7 +21,11 @@ inline constexpr std::uint32_t kMaxOutputs = 65'536;
 inline constexpr std::uint64_t kMaxCells = std::uint64_t{1} << 31U;
 
 /// Selects whether labels are interpreted as classes or as regression targets.
-enum class LabelKind : std::uint8_t { kClasses, kRegression };
+enum class LabelKind : std::uint8_t {
+  kClasses,
+  kRegression,
+  kGuess,  ///< Regression if look_like_targets() says so, and otherwise classes.
+};
 
 /// Describes the learning problem that a data set's labels define, and the outputs of its model.
 ///
@@ -180,6 +184,11 @@ inline constexpr std::uint64_t kManyClasses = 20;
 [[nodiscard]] constexpr bool has_too_many_classes(std::uint64_t labels, std::uint64_t rows) {
   return labels > kManyClasses && labels > rows / 2;
 }
+
+/// Returns true if the ascending, distinct `labels` of `rows` rows are more likely numbers to
+/// predict than classes: they are many, and are not the nearly consecutive integers that number
+/// classes.
+[[nodiscard]] bool look_like_targets(std::span<const float> labels, std::uint64_t rows);
 
 /// Formats a label for display. Integers are printed without a decimal point or exponent. A label
 /// k with 1 <= k <= names.size() is printed as the class name names[k − 1]. If there are names, any

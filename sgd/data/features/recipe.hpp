@@ -31,6 +31,7 @@
 #include <vector>
 
 #include "sgd/base/error.hpp"
+#include "sgd/data/dataset/labels.hpp"
 #include "sgd/data/features/csv_reader.hpp"
 #include "sgd/data/features/parse_values.hpp"
 
@@ -117,9 +118,9 @@ struct RecipeOptions {
   unsigned ngrams = 1;      ///< The maximum number of consecutive words in a term.
   TermWeight weight = TermWeight::kTfIdf;
   CsvOptions csv{};
-  std::string label_column{};          ///< CSV only. If empty, the column "label", if it exists.
-  bool needs_labels = false;           ///< If true, rows without a label are left out.
-  bool is_regression = false;          ///< If true, labels are targets rather than classes.
+  std::string label_column{};  ///< CSV only. If empty, the column "label", if it exists.
+  bool needs_labels = false;   ///< If true, rows without a label are left out.
+  LabelKind label_kind = LabelKind::kClasses;  ///< Fitting replaces kGuess by its guess.
   bool has_intercept = false;          ///< If true, targets may be shifted; see label_offset.
   std::vector<std::string> classes{};  ///< All class names, sorted; if empty, they are inferred.
   std::vector<std::pair<std::string, ColumnKind>> columns{};  ///< Overrides inferred kinds.

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "sgd/base/decimal.hpp"
+#include "sgd/base/strings.hpp"
 #include "sgd/data/dataset/labels.hpp"
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/data/io/line_reader.hpp"
@@ -27,32 +28,6 @@ constexpr std::string_view kFirstLine = "hogwild recipe 2";
 constexpr std::string_view kObservations = "\nobserved\n";
 constexpr std::array<std::string_view, kCalendarParts.size()> kCalendarPartNames{"hour", "weekday",
                                                                                  "month"};
-
-/// Encodes `name` as a single word, by escaping spaces, control characters and '%' as %NN.
-std::string escape_name(std::string_view name) {
-  std::string text;
-  for (const char c : name) {
-    const auto byte = static_cast<unsigned char>(c);
-    text +=
-        byte > ' ' && c != '%' && byte != 0x7f ? std::string(1, c) : fmt::format("%{:02x}", byte);
-  }
-  return text;
-}
-
-/// Reverses escape_name(). Returns an empty string if `text` is malformed.
-std::string unescape_name(std::string_view text) {
-  std::string name;
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    auto byte = static_cast<unsigned char>(text[i]);
-    if (byte == '%') {
-      i += 2;
-      if (i >= text.size() || std::from_chars(&text[i - 1], &text[i] + 1, byte, 16).ptr <= &text[i])
-        return {};
-    }
-    name += static_cast<char>(byte);
-  }
-  return name;
-}
 
 /// Parses a serialized recipe. Each helper consumes words of the line, and returns false if
 /// invalid.

@@ -8,8 +8,10 @@
 #include <cmath>
 #include <deque>
 #include <map>
+#include <set>
 #include <utility>
 
+#include "sgd/base/decimal.hpp"
 #include "sgd/base/mix64.hpp"
 #include "sgd/base/parallel.hpp"
 #include "sgd/base/strings.hpp"
@@ -182,7 +184,7 @@ RecipeFitter::RecipeFitter(RecipeOptions options, std::string name)
 ConversionOptions RecipeFitter::conversion_options() const {
   return {.use = TableUse::kFit,
           .skips_unlabeled = options_.needs_labels,
-          .is_regression = options_.is_regression};
+          .is_regression = is_regression()};
 }
 
 Result<void> RecipeFitter::fit(const TableSample& sample, unsigned threads) {
@@ -200,9 +202,11 @@ Result<void> RecipeFitter::fit(const TableSample& sample, unsigned threads) {
     stats_ = std::move(*stats);
     const bool has_new_kinds = reinfer_columns(stats_);
     if (auto found = find_crosses(); !found) return found;
+    const bool was_regression = is_regression();
     const auto has_new_labels = update_labels(stats_, sample.is_complete);
     if (!has_new_labels) return std::unexpected(has_new_labels.error());
-    const bool has_new_rows = *has_new_labels && stats_.unlabeled.count > 0;
+    const bool has_new_rows =
+        *has_new_labels && (stats_.unlabeled.count > 0 || is_regression() != was_regression);
     if (!is_first || (!has_new_kinds && !has_new_rows)) break;
   }
   if (auto scaled = update_scales(stats_, /*is_first=*/true); !scaled)
@@ -271,8 +275,8 @@ Result<void> RecipeFitter::infer_columns(const TableSample& sample, unsigned thr
       unnamed_columns_.push_back(std::to_string(i + 1));
     } else if (file.names[i] == recipe_.label_column) {
       recipe_.label_position = recipe_.columns.size();
-      if (options_.is_regression)
-        recipe_.label_unit = infer_column({}, sampled.values(i), ColumnKind::kNumeric).column.unit;
+      label_unit_ = infer_column({}, sampled.values(i), ColumnKind::kNumeric).column.unit;
+      if (is_regression()) recipe_.label_unit = label_unit_;
     } else {
       RecipeColumn& column = recipe_.columns.emplace_back(std::move(inferred[i].column));
       column.is_lenient = column.is_number() && find_declared_kind(column.name);
@@ -412,11 +416,47 @@ Result<bool> RecipeFitter::update_scales(const TableStats& stats, bool is_first)
   return is_off;
 }
 
+// Tables rarely number their classes, so they need less evidence for regression than other formats.
+bool RecipeFitter::has_numbers_to_predict(const TableStats& stats) const {
+  constexpr std::size_t kMaxNumberedClasses = 100;
+  std::set<double> numbers;
+  std::uint64_t other_rows = 0;
+  std::uint64_t rarest = stats.rows;
+  for (const auto& [label, occurrences] : stats.labels) {
+    const bool is_code = label.size() > 1 && label[0] == '0' && is_digit(label[1]);
+    const auto number =
+        parse_formatted_number(strip_unit(label, label_unit_), recipe_.decimal_separator);
+    if (is_code) return false;
+    if (number) {
+      numbers.insert(*number);
+      rarest = std::min(rarest, occurrences.count);
+    } else if (!is_missing(label)) {
+      other_rows += occurrences.count;
+    }
+  }
+  // A few typos do not make prices classes. Converting the rows then reports the first of them.
+  if (100 * other_rows > stats.rows) return false;
+  std::vector<float> labels;
+  for (const double number : numbers) {
+    labels.push_back(static_cast<float>(std::clamp(number, -1e38, 1e38)));
+  }
+  // Counts have a tail of rare values.
+  return look_like_targets(labels, stats.rows) ||
+         (recipe_.format == InputFormat::kCsv && labels.size() > kManyClasses &&
+          (labels.size() > kMaxNumberedClasses || rarest == 1));
+}
+
 // Labels are class names, unless all of them are numbers or missing values. Among numbers, a
 // missing value means that the row has no label. Returns true if the meaning of the labels has
 // changed.
 Result<bool> RecipeFitter::update_labels(const TableStats& stats, bool is_complete) {
-  if (options_.is_regression) {
+  if (options_.label_kind == LabelKind::kGuess && has_numbers_to_predict(stats)) {
+    options_.label_kind = LabelKind::kRegression;
+    recipe_.label_unit = label_unit_;
+    recipe_.classes.clear();
+    return true;
+  }
+  if (is_regression()) {
     if (!options_.has_intercept || recipe_.label_offset != 0.0 ||
         !is_rounding_visible(stats.targets, 0.0))
       return false;
@@ -567,7 +607,7 @@ void RecipeFitter::add_label_notes(std::vector<std::string>& notes) const {
         "the labels are numbers, but {} in {} is a class too; delete that row if it is a mistake",
         quote_value(stray->value), stray->format_place()));
   }
-  if (options_.is_regression && has_extreme_target(stats_.targets)) {
+  if (is_regression() && has_extreme_target(stats_.targets)) {
     notes.push_back(fmt::format(
         R"(column "{}" has an extreme value in {}, which can distort the model; if it is a total or a mistake, delete that row)",
         recipe_.label_column, stats_.extreme_target.format_place()));

@@ -38,6 +38,10 @@ class RecipeFitter {
   [[nodiscard]] Recipe make_provisional_recipe() const;
 
   [[nodiscard]] const Recipe& recipe() const { return recipe_; }
+  /// Returns how the labels are read, as given or as guessed so far. Never LabelKind::kGuess.
+  [[nodiscard]] LabelKind label_kind() const {
+    return is_regression() ? LabelKind::kRegression : LabelKind::kClasses;
+  }
   /// Returns the options with which to convert rows for confirm().
   [[nodiscard]] ConversionOptions conversion_options() const;
   /// Returns one line per decision, for the user.
@@ -54,11 +58,14 @@ class RecipeFitter {
   [[nodiscard]] Result<bool> update_scales(const TableStats& stats, bool is_first);
   [[nodiscard]] Result<bool> update_labels(const TableStats& stats, bool is_complete);
   [[nodiscard]] std::optional<ColumnKind> find_declared_kind(const std::string& column) const;
+  [[nodiscard]] bool is_regression() const { return options_.label_kind == LabelKind::kRegression; }
+  [[nodiscard]] bool has_numbers_to_predict(const TableStats& stats) const;
   void add_label_notes(std::vector<std::string>& notes) const;
 
   RecipeOptions options_;
   std::string name_;
   Recipe recipe_;
+  std::string label_unit_;  ///< Recipe::label_unit, in case the labels are numbers to predict.
   bool is_sample_complete_ = false;
   bool is_sample_spread_ = false;
   TableStats stats_;  ///< The latest statistics: of the sample, or of all rows.

@@ -81,6 +81,7 @@ Result<TablePass> fit_and_convert(TableInput& input, RecipeContext& context,
     return std::unexpected(fitted.error());
   }
   for (int passes = 1; passes <= kMaxPasses; ++passes) {
+    context.options.label_kind = fitter.label_kind();
     auto pass = convert_table(input, fitter.recipe(), csv, fitter.conversion_options(), options,
                               make_sink());
     if (!pass) return pass;
@@ -120,6 +121,15 @@ void add_pass_notes(const TablePass& pass, const std::string& name, RecipeContex
     for (const std::string& note : describe_novel_values(recipe, pass.stats))
       notes.push_back(name + ": " + note);
   }
+  for (std::size_t i = 0; !is_test && i < pass.stats.numbers.size(); ++i) {
+    const RecipeColumn& column = recipe.columns[i];
+    const NumberStats& numbers = pass.stats.numbers[i];
+    if (!column.is_number() || column.deviation > 0.0 || numbers.count == 0) continue;
+    if (numbers.range == NumberRange{column.mean, column.mean}) continue;
+    notes.push_back(fmt::format(
+        R"(column "{}" is not used, because it was constant when the model was first trained; train a new model on all files to use it)",
+        column.name));
+  }
   const Occurrences& unlabeled = pass.stats.unlabeled;
   const bool has_no_labels = !context.options.needs_labels && unlabeled.count == pass.stats.rows;
   if (unlabeled.count == 0 || has_no_labels) return;
@@ -152,6 +162,8 @@ Result<FedTable> feed_table(const std::string& path, InputFormat format, RecipeC
   context.options.format = format;
   TableInput input(path);
   const bool is_given = context.recipe.has_value();
+  if (is_given && !context.recipe->classes.empty())
+    context.options.label_kind = LabelKind::kClasses;
   auto pass = is_given ? convert_table(
                              input, *context.recipe, context.options.csv,
                              {.use = context.use, .skips_unlabeled = context.options.needs_labels},

@@ -23,7 +23,8 @@ namespace hogwild::sgd {
 struct RecipeContext {
   /// If unset, it is fitted on the next input, unless `use` is TableUse::kTest.
   std::optional<Recipe> recipe{};
-  RecipeOptions options{};           ///< With a given recipe, only `csv` and `needs_labels` apply.
+  RecipeOptions
+      options{};  ///< With a given recipe, only `csv`, `needs_labels` and `label_kind` apply.
   TableUse use = TableUse::kTrain;   ///< The purpose of the next input. Never kFit or kPredict.
   std::vector<std::string> notes{};  ///< Output: notes for the user, one line each.
 };

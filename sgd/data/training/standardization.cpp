@@ -9,23 +9,22 @@
 #include <utility>
 
 #include "sgd/base/parallel.hpp"
+#include "sgd/data/training/column_scale.hpp"
 
 namespace hogwild::sgd {
 namespace {
 
-/// A column is rescaled if its magnitude differs from the typical one by more than this factor.
+/// A feature of text is rescaled if its magnitude differs from the typical one by more than this
+/// factor.
 constexpr double kMaxScaleRatio = 8.0;
-/// The stricter limit for dense tables, whose columns have arbitrary units.
-constexpr double kMaxScaleRatioInTable = 3.0;
+/// A column is far from zero if its mean exceeds this many standard deviations.
+constexpr double kMaxOffset = 3.0;
 /// A column that occurs in a smaller fraction of the rows is rare. It is rescaled only if a value
 /// far exceeds the typical row norm, because the values of rare words vary naturally.
 constexpr double kRareFraction = 0.01;
 /// In sparse data, a column is centred only if more than this fraction of the rows has it. Centring
 /// adds an entry to all other rows, and one frequent word among many does not slow training down.
 constexpr double kMinCentredFraction = 0.999;
-/// If the typical row norm of a dense table is below this, its columns are scaled up to magnitude
-/// 1. Otherwise regularization would keep their effect near zero.
-constexpr double kMinTableNorm = 0.5;
 /// Row norms up to this value (about √2) count as unit norm.
 constexpr double kMaxUnitNorm = 1.42;
 constexpr std::size_t kRowsPerTask = 2048;
@@ -173,6 +172,133 @@ float compute_common_factor(const TrainingRows& rows) {
   return std::ldexp(0.5F, -std::ilogb(*median / kMaxUnitNorm));
 }
 
+/// Chooses the offset and the factor of each feature.
+class StandardizationFitter {
+ public:
+  StandardizationFitter(const TrainingSet& set, const StandardizationOptions& options)
+      : set_(set), options_(options) {}
+
+  Standardization fit() && {
+    for (std::uint32_t j = 0; j < columns_.size(); ++j) {
+      if (!is_rare(j) && columns_[j].mean != 0.0) means_[j] = columns_[j].mean;
+    }
+    if (options_.numeric_ids || typical_.is_table) {
+      scale_numeric_columns();
+      typical_ = {.magnitude = one_, .norm = one_ * typical_.norm / typical_.magnitude};
+    } else {
+      scale_unusual_features();
+    }
+    if (!options_.numeric_ids) scale_rare_huge_features();
+    if (factors_.empty() && means_.empty()) return {};
+    result_.mean.assign(rows_.feature_count(), 0.0F);
+    result_.factor.assign(rows_.feature_count(), 1.0F);
+    for (const auto& [j, mean] : means_) result_.mean[j] = static_cast<float>(mean);
+    for (const auto& [j, factor] : factors_) result_.factor[j] = static_cast<float>(factor);
+    result_.common_factor = compute_common_factor(standardize_sample(rows_, result_));
+    for (float& factor : result_.factor) factor *= result_.common_factor;
+    return std::move(result_);
+  }
+
+ private:
+  [[nodiscard]] bool is_rare(std::uint32_t j) const {
+    return j >= columns_.size() ||
+           columns_[j].rows < kRareFraction * static_cast<double>(sample_size(rows_));
+  }
+  [[nodiscard]] bool is_numeric(std::uint32_t j) const {
+    return !options_.numeric_ids || set_.feature_index.to_feature(j) < *options_.numeric_ids;
+  }
+
+  void scale_numeric_columns() {
+    constexpr std::uint64_t kMaxMeasuredValues = 4'000'000;
+    const std::uint64_t sample =
+        std::clamp(kMaxMeasuredValues / (rows_.nonzero_count() / rows_.row_count() + 1),
+                   sample_size(rows_), rows_.row_count());
+    // A change within the error of the measurement is not worth a copy of the rows.
+    const double tolerance = options_.is_warm_start       ? 3.0
+                             : sample < rows_.row_count() ? 1.25
+                                                          : 1.001;
+    auto count = static_cast<std::uint32_t>(columns_.size());
+    while (count > 0 && !is_numeric(count - 1)) --count;
+    const std::vector<ColumnScale> scales =
+        measure_column_scales(rows_, count > 0 ? sample : 0, count);
+    for (std::uint32_t j = 0; j < count; ++j) {
+      if (!is_numeric(j)) continue;
+      const ColumnScale& scale = scales[j];
+      const bool has_outliers = scale.deviation > scale.unit;
+      if (has_outliers && options_.has_intercept &&
+          2 * columns_[j].rows > static_cast<double>(sample_size(rows_))) {
+        means_[j] = scale.centre;
+      }
+      const double factor = std::clamp(one_ / find_unit(scale), 0x1p-100, 0x1p100);
+      if (factor > tolerance || factor < 1.0 / tolerance) factors_[j] = factor;
+      if (has_outliers && options_.has_intercept)
+        result_.outliers.emplace_back(j, scale.deviation / scale.unit);
+      if (factor > kMaxScaleRatio || factor < 1.0 / kMaxScaleRatio ||
+          (means_.contains(j) && scale.unit > 0.0 &&
+           std::abs(scale.centre) > kMaxOffset * scale.unit)) {
+        result_.ill_scaled.push_back(j);
+      }
+    }
+  }
+
+  /// Returns the value of a numeric column that becomes 1.
+  [[nodiscard]] double find_unit(const ColumnScale& scale) const {
+    const double offset = std::abs(scale.centre);
+    if (scale.unit == 0.0) return std::max(one_, offset);
+    // Without an intercept, the offset stays in the values.
+    return options_.has_intercept ? scale.unit
+                                  : std::max(scale.unit, std::hypot(scale.deviation, offset));
+  }
+
+  void scale_unusual_features() {
+    for (std::uint32_t j = 0; j < columns_.size(); ++j) {
+      if (is_rare(j) || columns_[j].magnitude == 0.0) continue;
+      const double ratio = typical_.magnitude / columns_[j].magnitude;
+      if (ratio < 1.0 / kMaxScaleRatio) result_.ill_scaled.push_back(j);
+      if (ratio > kMaxScaleRatio || ratio < 1.0 / kMaxScaleRatio) {
+        factors_[j] = nearest_power_of_two(ratio);
+      }
+    }
+  }
+
+  // A rare feature with huge values may be missing from the sample, but it shows in the maximum
+  // norm.
+  void scale_rare_huge_features() {
+    const double limit = kMaxScaleRatio * typical_.norm;
+    // Scan a very large set only if the feature also stands out by its mean square.
+    const auto stands_out = [this](std::uint32_t j) {
+      return is_rare(j) && set_.mean_square[j] > kRareFraction * typical_.norm * typical_.norm;
+    };
+    const bool reads_all =
+        set_.scale.max_norm * one_ > limit &&
+        (rows_.row_count() <= kMaxFullScanRows ||
+         std::ranges::any_of(std::views::iota(0U, rows_.feature_count()), stands_out));
+    std::map<std::uint32_t, double> largest;
+    for_each_value(rows_, reads_all ? rows_.row_count() : sample_size(rows_),
+                   [&](std::uint32_t j, double value) {
+                     if (std::abs(value) <= limit || !is_rare(j)) return;
+                     largest[j] = std::max(largest[j], std::abs(value));
+                   });
+    for (const auto& [j, value] : largest) {
+      const double factor = nearest_power_of_two(typical_.norm / value);
+      if (factors_.try_emplace(j, factor).second) result_.ill_scaled.push_back(j);
+    }
+  }
+
+  // Fixed after construction.
+  const TrainingSet& set_;
+  const StandardizationOptions& options_;
+  const TrainingRows& rows_ = set_.rows;
+  double one_ = set_.scale.factor;  ///< What the input value 1 has become in the rows.
+  std::vector<FeatureMoments> columns_ =
+      compute_moments(rows_, options_.has_intercept, options_.is_warm_start);
+  // The choices so far.
+  TypicalScale typical_ = compute_typical_scale(columns_, sample_size(rows_));
+  std::map<std::uint32_t, double> factors_;  ///< Only factors other than 1.
+  std::map<std::uint32_t, double> means_;    ///< Only means other than 0.
+  Standardization result_;
+};
+
 /// Applies a Standardization to single values. The long tail of rare features shares one transform,
 /// so all of them use the same table entry, which stays in the CPU cache.
 class ValueTransform {
@@ -226,13 +352,6 @@ bool standardize_in_place(TrainingRows& rows, const ValueTransform& transform_va
 
 }  // namespace
 
-bool is_wide_table(const TrainingRows& rows) {
-  const double cells =
-      static_cast<double>(rows.row_count()) * static_cast<double>(rows.feature_count());
-  return rows.row_count() < rows.feature_count() &&
-         static_cast<double>(rows.nonzero_count()) > cells / 2.0;
-}
-
 std::optional<std::uint32_t> find_outlier_feature(const TrainingRows& rows) {
   const auto columns = compute_moments(rows);
   for (std::uint32_t j = 0; j < columns.size(); ++j) {
@@ -244,65 +363,8 @@ std::optional<std::uint32_t> find_outlier_feature(const TrainingRows& rows) {
   return std::nullopt;
 }
 
-Standardization fit_standardization(const TrainingSet& set, bool may_centre, bool is_warm_start) {
-  const TrainingRows& rows = set.rows;
-  const std::uint64_t sample = sample_size(rows);
-  const std::vector<FeatureMoments> columns = compute_moments(rows, may_centre, is_warm_start);
-  TypicalScale typical = compute_typical_scale(columns, sample);
-  // The default lambda assumes values of about 1, or rows of about unit norm.
-  if (const auto one = static_cast<double>(set.scale.factor);
-      typical.is_table && typical.norm < kMinTableNorm * one) {
-    typical = {.magnitude = one, .norm = one * typical.norm / typical.magnitude, .is_table = true};
-  }
-  std::map<std::uint32_t, double> factors;  // only factors other than 1
-  std::map<std::uint32_t, double> means;    // only means other than 0
-  std::vector<std::uint32_t> ill_scaled;
-  const auto is_rare = [&](std::uint32_t j) {
-    return j >= columns.size() || columns[j].rows < kRareFraction * static_cast<double>(sample);
-  };
-  const double max_ratio =
-      typical.is_table && !is_wide_table(rows) ? kMaxScaleRatioInTable : kMaxScaleRatio;
-  for (std::uint32_t j = 0; j < columns.size(); ++j) {
-    const FeatureMoments& column = columns[j];
-    if (is_rare(j) || column.magnitude == 0.0) continue;
-    if (column.mean != 0.0) means[j] = column.mean;
-    const double ratio = typical.magnitude / column.magnitude;
-    const bool is_far = std::abs(column.mean) > kMaxScaleRatioInTable * column.magnitude;
-    if (ratio < 1.0 / kMaxScaleRatio || (typical.is_table && (is_far || ratio > kMaxScaleRatio)))
-      ill_scaled.push_back(j);
-    if (ratio > max_ratio || ratio < 1.0 / max_ratio) factors[j] = nearest_power_of_two(ratio);
-  }
-  // A rare column with huge values may be missing from the sample, but it shows in the maximum
-  // norm.
-  const double max_norm = set.scale.max_norm * static_cast<double>(set.scale.factor);
-  // Scan a very large set only if the column also stands out by its mean square.
-  const auto stands_out = [&](std::uint32_t j) {
-    return is_rare(j) && set.mean_square[j] > kRareFraction * typical.norm * typical.norm;
-  };
-  const bool reads_all =
-      max_norm > kMaxScaleRatio * typical.norm &&
-      (rows.row_count() <= kMaxFullScanRows ||
-       std::ranges::any_of(std::views::iota(0U, rows.feature_count()), stands_out));
-  const std::uint64_t rows_read = reads_all ? rows.row_count() : sample;
-  for_each_value(rows, rows_read, [&](std::uint32_t feature, double value) {
-    if (std::abs(value) <= kMaxScaleRatio * typical.norm || !is_rare(feature)) return;
-    const auto [at, is_new] = factors.try_emplace(feature, 1.0);
-    if (is_new) ill_scaled.push_back(feature);
-    double& factor = at->second;
-    factor = std::min(factor, nearest_power_of_two(typical.norm / std::abs(value)));
-  });
-  if (factors.empty() && means.empty()) return {};
-
-  Standardization standardization{.mean = std::vector<float>(rows.feature_count()),
-                                  .factor = std::vector<float>(rows.feature_count(), 1.0F),
-                                  .ill_scaled = std::move(ill_scaled)};
-  for (const auto& [feature, mean] : means)
-    standardization.mean[feature] = static_cast<float>(mean);
-  for (const auto& [feature, factor] : factors)
-    standardization.factor[feature] = static_cast<float>(factor);
-  standardization.common_factor = compute_common_factor(standardize_sample(rows, standardization));
-  for (float& factor : standardization.factor) factor *= standardization.common_factor;
-  return standardization;
+Standardization fit_standardization(const TrainingSet& set, const StandardizationOptions& options) {
+  return StandardizationFitter(set, options).fit();
 }
 
 TrainingRows copy_standardized(const TrainingRows& rows, std::span<const std::size_t> selected,
@@ -376,6 +438,10 @@ void standardize(TrainingSet& set, const Standardization& standardization, unsig
         is_centred ? changed[j].squares / sample : set.mean_square[j] * (factor * factor);
   }
   set.scale.factor *= standardization.common_factor;
+  // An outlier is many units long, so its feature needs steps that are shorter by as much again.
+  for (const auto& [j, deviation] : standardization.outliers) {
+    set.mean_square[j] = std::pow(deviation * deviation * static_cast<double>(set.scale.factor), 2);
+  }
   standardize(set.rows, standardization, threads, spill);
 }
 

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "sgd/data/dataset/spill.hpp"
@@ -13,41 +14,49 @@ namespace hogwild::sgd {
 
 /// A per-feature affine transform: training sees (x − mean[j])·factor[j] for value x of feature j.
 ///
-/// SGD converges very slowly on a column that is far from zero or on a different scale from the
-/// others. Only such columns are centred or rescaled, so sparse text data stays unchanged. The
-/// reported objective is still that of the original data (see UpdateRule::penalty_factor).
+/// The numeric columns of a table are divided by their spread (see ColumnScale), and regularization
+/// applies to the weights of the result. Text stays unchanged, except for features whose scale is
+/// far from that of the others. Centring only speeds up SGD: the intercept absorbs it.
 struct Standardization {
   /// The offset of each feature index, in the units of the incoming rows; 0 if it is not centred. A
   /// centred feature gets an explicit entry in every row.
   std::vector<float> mean;
-  /// The scale of each feature index, a power of two. Empty if the rows are left unchanged.
+  /// The scale of each feature index. Empty if the rows are left unchanged.
   std::vector<float> factor;
   /// The scale of all features that are not rescaled individually, a power of two.
   float common_factor = 1.0F;
   /// The feature indices that would slow training down badly without the transform, because they
   /// are far from zero, or much larger or smaller than the others.
   std::vector<std::uint32_t> ill_scaled{};
+  /// The feature indices with outliers, each with the ratio of its standard deviation to its unit.
+  std::vector<std::pair<std::uint32_t, double>> outliers{};
 
   /// Returns false if this is the identity transform.
   [[nodiscard]] bool changes_rows() const { return !factor.empty(); }
 };
-
-/// Returns true if `rows` has fewer rows than features and is more than half dense. Such data is
-/// rescaled less eagerly: with so few rows, a column's scale is the only hint at its importance.
-[[nodiscard]] bool is_wide_table(const TrainingRows& rows);
 
 /// Returns the index of a feature with an extreme outlier, such as 99999 for "unknown", or nullopt.
 /// A feature qualifies if it has at least 100 values in the first 8,192 rows, and one of them makes
 /// up over 99% of the sum of squares. That value dominates the feature's scale and step size.
 [[nodiscard]] std::optional<std::uint32_t> find_outlier_feature(const TrainingRows& rows);
 
-/// Chooses the columns of `set` to centre or rescale, from its first 8,192 rows (a random sample).
-///
-/// Set `may_centre` only if the model has an intercept to absorb the means. With `is_warm_start`,
-/// constant columns are not centred, because they may distinguish these rows from earlier ones.
-/// If some row is much longer than usual, it may scan all rows for rare features with huge values.
-[[nodiscard]] Standardization fit_standardization(const TrainingSet& set, bool may_centre,
-                                                  bool is_warm_start = false);
+/// What fit_standardization() needs to know besides the rows.
+struct StandardizationOptions {
+  bool has_intercept =
+      true;  ///< If false, nothing is centred, and columns are divided by their RMS.
+  /// If true, constant columns are not centred, because they may distinguish these rows from
+  /// earlier ones. Columns near the right scale keep it, because few rows measure it poorly.
+  bool is_warm_start = false;
+  /// If set, exactly the feature ids below it are numeric columns. Otherwise all features are if
+  /// most entries lie in columns that over half of the rows have, and none is if not.
+  std::optional<std::uint32_t> numeric_ids{};
+};
+
+/// Chooses the columns of `set` to centre or rescale. It reads all rows of a table of up to four
+/// million values, and a random sample of larger data. If some row is much longer than usual, it
+/// may scan all rows for rare features with huge values.
+[[nodiscard]] Standardization fit_standardization(const TrainingSet& set,
+                                                  const StandardizationOptions& options);
 
 /// Returns a centred and rescaled copy of those `rows` whose indices are in `selected`, in the
 /// given order. The copy is on the heap, or in a temporary file if `create_file` is set. It grows

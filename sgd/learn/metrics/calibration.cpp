@@ -51,6 +51,29 @@ Sigmoid fit_sigmoid(std::span<const double> scores, std::span<const bool> is_pos
   return {.slope = point[0], .offset = point[1]};
 }
 
+double fit_inverse_temperature(std::span<const double> scores,
+                               std::span<const std::uint32_t> classes) {
+  const Eigen::Index rows = std::ssize(classes);
+  const auto matrix = Eigen::ArrayXXd::Map(scores.data(), std::ssize(scores) / rows, rows);
+  const double smoothing = 1.0 / (static_cast<double>(rows) + 2.0);
+  // The cross-entropy is convex in the factor, so bisection finds the zero of its derivative.
+  double low = 1e-3;
+  double high = 1e3;
+  Eigen::ArrayXd odds;
+  while (high > 1.001 * low) {
+    const double factor = std::sqrt(low * high);
+    double derivative = 0.0;
+    for (Eigen::Index i = 0; i < rows; ++i) {
+      const auto row = matrix.col(i);
+      odds = (factor * (row - row.maxCoeff())).exp();
+      derivative += (odds * row).sum() / odds.sum() - smoothing * row.mean() -
+                    (1.0 - smoothing) * row[classes[static_cast<std::size_t>(i)]];
+    }
+    (derivative < 0.0 ? low : high) = factor;
+  }
+  return low;
+}
+
 Sigmoids resolve_sigmoids(std::optional<Loss> loss, const Sigmoids& fitted, std::size_t outputs) {
   if (!fitted.empty()) return fitted;
   return loss == Loss::kLogistic ? Sigmoids(outputs) : Sigmoids();

@@ -51,14 +51,19 @@ using Sigmoids = std::vector<Sigmoid>;
 [[nodiscard]] Sigmoid fit_sigmoid(std::span<const double> scores,
                                   std::span<const bool> is_positive);
 
+/// Fits the factor t for which softmax(t·scores) best predicts the classes (temperature scaling;
+/// Guo et al. 2017). `scores` has one row per element of `classes`. The targets are smoothed as in
+/// fit_sigmoid(), so the result is finite, and between 0.001 and 1,000.
+[[nodiscard]] double fit_inverse_temperature(std::span<const double> scores,
+                                             std::span<const std::uint32_t> classes);
+
 /// Returns how many of `rows` training rows are held out to calibrate probabilities: a tenth, but
-/// at most 20,000. Returns 0 if probabilities are not wanted, or for the logistic loss, which needs
-/// no calibration. Callers hold out the last rows, which are a random sample after the shuffle.
-[[nodiscard]] constexpr std::uint64_t calibration_row_count(Loss loss, bool wants_probabilities,
-                                                            std::uint64_t rows) {
-  constexpr std::uint64_t kMaxCalibrationRows = 20'000;
-  if (!wants_probabilities || loss == Loss::kLogistic) return 0;
-  return rows / 10 < kMaxCalibrationRows ? rows / 10 : kMaxCalibrationRows;
+/// at most 20,000. They are the last rows, a random sample after the shuffle. Returns 0 if a tenth
+/// would be too few for a good fit; cross-validation then provides the scores.
+[[nodiscard]] constexpr std::uint64_t calibration_row_count(std::uint64_t rows) {
+  constexpr std::uint64_t kMinRows = 2'000;
+  constexpr std::uint64_t kMaxRows = 20'000;
+  return rows / 10 < kMinRows ? 0 : std::min(rows / 10, kMaxRows);
 }
 
 /// Returns the sigmoids that map a model's scores to probabilities: `fitted` if it is not empty, or

@@ -17,7 +17,15 @@ struct ScoreSums {
   std::uint64_t correct = 0;
   double loss = 0.0;
   double weight = 0.0;  ///< The total sample weight of the rows.
+  // The sums of weight² times 1, the loss and the squared loss, for the standard error.
+  Eigen::Array3d spread = Eigen::Array3d::Zero();
   RegressionAccumulator regression{};
+
+  void add_loss(double row_loss, double row_weight) {
+    loss += row_weight * row_loss;
+    weight += row_weight;
+    spread += row_weight * row_weight * Eigen::Array3d(1.0, row_loss, row_loss * row_loss);
+  }
 };
 
 /// Evaluates chunks of rows, and treats two classes as a single label. Not thread-safe.
@@ -39,17 +47,16 @@ class RowEvaluator {
       compute_scores(weights_, rows_, row, score_);
       const auto weight =
           static_cast<double>(rows_.weights().empty() ? 1.0F : rows_.weights()[row]);
-      chunk.weight += weight;
       if (is_regression(loss_)) {
         const auto target = static_cast<double>(rows_.target(row));
         const double unit = weights_.unit;
-        chunk.loss += weight * unit * unit * residual_loss(loss_, (target - score_[0]) / unit);
+        chunk.add_loss(unit * unit * residual_loss(loss_, (target - score_[0]) / unit), weight);
         chunk.regression.add(target, score_[0]);
         continue;
       }
       const auto positives = positive_outputs(rows_, row);
-      chunk.loss +=
-          weight * (is_multiclass_ ? multiclass_loss(positives) : binary_losses(positives));
+      chunk.add_loss(is_multiclass_ ? multiclass_loss(positives) : binary_losses(positives),
+                     weight);
       chunk.correct +=
           (is_multiclass_ ? is_best_class(positives) : count_predictions(positives)) ? 1U : 0U;
     }
@@ -134,20 +141,6 @@ class RowEvaluator {
   // Accumulated over all rows.
   std::vector<LabelCounts> counts_;
 };
-
-/// Returns λ/2·‖W‖² + λ₁·‖W‖₁ in the units of the loss. See UpdateRule::penalty_factor.
-double penalty(const Weights& weights, const UpdateRule& rule,
-               std::span<const double> penalty_factor) {
-  const Eigen::Map<const Eigen::VectorXd> w(weights.w.data(),
-                                            static_cast<Eigen::Index>(weights.w.size()));
-  const double unit = rule.target.unit;  // training divides the targets by this unit
-  double squares = w.squaredNorm();
-  for (std::size_t i = 0; i < weights.w.size() && !penalty_factor.empty(); ++i) {
-    squares += (penalty_factor[i / weights.output_count()] - 1.0) * weights.w[i] * weights.w[i];
-  }
-  const double l1 = rule.l1 > 0.0 ? rule.l1 * w.lpNorm<1>() : 0.0;
-  return rule.loss_scale * (rule.lambda / 2.0 * squares / (unit * unit) + l1 / unit);
-}
 
 }  // namespace
 
@@ -239,24 +232,28 @@ Evaluation evaluate(const Weights& weights, const TrainingRows& rows, RowSpan sp
     all.correct += chunk.correct;
     all.loss += chunk.loss;
     all.weight += chunk.weight;
+    all.spread += chunk.spread;
     all.regression += chunk.regression;
     for (std::size_t c = 0; c < evaluator.counts().size(); ++c) counts[c] += evaluator.counts()[c];
     return Result<void>();
   };
   parallel_for_ranges_ordered(span.count(), step, threads, add).value();
   Evaluation total{.rows = span.count(), .correct = all.correct};
-  if (all.weight > 0.0) total.mean_loss = all.loss / all.weight;
+  if (all.weight > 0.0) {
+    const double mean = total.mean_loss = all.loss / all.weight;
+    const double squares = (all.spread * Eigen::Array3d(mean * mean, -2.0 * mean, 1.0)).sum();
+    total.loss_error = std::sqrt(std::max(0.0, squares)) / all.weight;
+  }
   if (is_regression(loss)) total.regression = all.regression.scores();
   if (rows.labels().is_multilabel()) total.f1 = compute_f1(counts);
   return total;
 }
 
-double objective(const Weights& weights, const UpdateRule& rule, double mean_loss) {
-  return penalty(weights, rule, rule.penalty_factor) + mean_loss;
-}
-
-double training_penalty(const Weights& weights, const UpdateRule& rule) {
-  return penalty(weights, rule, {});
+double penalty(const Weights& weights, const UpdateRule& rule) {
+  const auto w = Eigen::VectorXd::Map(weights.w.data(), std::ssize(weights.w));
+  const double unit = rule.target.unit;  // training divides the targets by this unit
+  const double l1 = rule.l1 > 0.0 ? rule.l1 * w.lpNorm<1>() : 0.0;
+  return rule.loss_scale * (rule.lambda / 2.0 * w.squaredNorm() / (unit * unit) + l1 / unit);
 }
 
 double zero_model_loss(const TrainingRows& rows, RowSpan span, const UpdateRule& rule) {

@@ -123,6 +123,7 @@ struct Evaluation {
   /// The mean loss per row, summed over the outputs and weighted by class and sample weights. It
   /// excludes the regularization penalty.
   double mean_loss = 0.0;
+  double loss_error = 0.0;                       ///< The standard error of `mean_loss`.
   std::optional<F1Scores> f1{};                  ///< Set only for multilabel data.
   std::optional<RegressionScores> regression{};  ///< Set only for regression.
 
@@ -155,15 +156,14 @@ struct RowSpan {
                                   Loss loss, unsigned threads,
                                   std::span<const ClassWeight> class_weight = {});
 
-/// Returns the regularized objective λ/2·‖W‖² + λ₁·‖W‖₁ + mean_loss, in the units of the user's
-/// original data. W is all of `weights`, `rule` supplies the L2 and L1 strengths λ and λ₁, and
-/// `mean_loss` comes from evaluate().
-[[nodiscard]] double objective(const Weights& weights, const UpdateRule& rule, double mean_loss);
+/// Returns λ/2·‖W‖² + λ₁·‖W‖₁ for the weights of the standardized features, in units of the loss.
+[[nodiscard]] double penalty(const Weights& weights, const UpdateRule& rule);
 
-/// Returns the L2 and L1 penalty of `weights` that training minimizes, with the strengths in
-/// `rule`, in the units of the loss. It differs from the term in objective() if features were
-/// standardized, because training penalizes the weights of the rescaled features.
-[[nodiscard]] double training_penalty(const Weights& weights, const UpdateRule& rule);
+/// Returns the objective that training minimizes. `mean_loss` comes from evaluate().
+[[nodiscard]] inline double objective(const Weights& weights, const UpdateRule& rule,
+                                      double mean_loss) {
+  return penalty(weights, rule) + mean_loss;
+}
 
 /// Returns the mean loss of the model that a run without --init starts from: all weights are 0, and
 /// the intercept is rule.target.centre. Reads only the labels and weights of the rows.

@@ -1,10 +1,12 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 
 #include "sgd/learn/metrics/history.hpp"
 #include "sgd/learn/metrics/metrics.hpp"
 #include "sgd/learn/rule/shared_sums.hpp"
+#include "sgd/learn/rule/solution.hpp"
 
 namespace hogwild::sgd {
 
@@ -33,6 +35,12 @@ struct EvaluationReport {
   double elapsed_s = 0.0;  ///< The duration of the run until it stopped. Only in a final record.
   /// True if a final evaluation found that training diverged. The run then fails.
   bool has_diverged = false;
+  double test_loss_error = 0.0;  ///< The standard error of `test_loss`.
+  /// The result of the exact finish, or null. If it is set, it is the model that was evaluated, in
+  /// place of the state in the request. Only in a final evaluation.
+  std::shared_ptr<const Solution> solution{};
+  /// How far SGD alone has stayed from the optimum; see estimate_excess(). Only in a final one.
+  double excess = kUnknown;
 };
 
 }  // namespace hogwild::sgd

@@ -242,23 +242,24 @@ Metrics compute_metrics(const Weights& weights, const TrainingRows& rows, const 
   return std::move(all).finish();
 }
 
-Sigmoids fit_sigmoids(const Weights& weights, const TrainingRows& rows, RowSpan calibration_rows) {
-  assert(calibration_rows.first < calibration_rows.last &&
-         calibration_rows.last <= rows.row_count());
+Sigmoids fit_sigmoids(std::span<const double> scores, const TrainingRows& rows, RowSpan span) {
   const std::size_t outputs = rows.output_count();
-  const std::size_t count = calibration_rows.count();
-  std::vector<double> score(outputs);
-  std::vector<double> scores(count * outputs);  // grouped by output
-  const auto is_positive = std::make_unique<bool[]>(count * outputs);
-  for (std::size_t i = 0; i < count; ++i) {
-    const std::uint64_t row = calibration_rows.first + i;
-    compute_scores(weights, rows, row, score);
-    for (std::size_t c = 0; c < outputs; ++c) scores[c * count + i] = score[c];
-    for (const std::uint32_t c : positive_outputs(rows, row)) is_positive[c * count + i] = true;
+  const std::size_t count = span.count();
+  assert(count > 0 && span.last <= rows.row_count() && scores.size() == count * outputs);
+  if (outputs > 1 && !rows.labels().is_multilabel()) {
+    std::vector<std::uint32_t> classes;
+    for (std::size_t i = 0; i < count; ++i) classes.push_back(rows.positives(span.first + i)[0]);
+    return Sigmoids(outputs, {.slope = -fit_inverse_temperature(scores, classes)});
   }
+  std::vector<double> column(count);
+  const auto is_positive = std::make_unique<bool[]>(count);
   Sigmoids sigmoids;
-  for (std::size_t c = 0; c < outputs; ++c) {
-    sigmoids.push_back(fit_sigmoid({&scores[c * count], count}, {&is_positive[c * count], count}));
+  for (std::uint32_t c = 0; c < outputs; ++c) {
+    for (std::size_t i = 0; i < count; ++i) {
+      column[i] = scores[i * outputs + c];
+      is_positive[i] = std::ranges::binary_search(positive_outputs(rows, span.first + i), c);
+    }
+    sigmoids.push_back(fit_sigmoid(column, {is_positive.get(), count}));
   }
   return sigmoids;
 }

@@ -139,11 +139,11 @@ class MetricsAccumulator {
 [[nodiscard]] Metrics compute_metrics(const Weights& weights, const TrainingRows& rows,
                                       const Sigmoids& sigmoids, unsigned threads);
 
-/// Fits one sigmoid per output that maps the scores of `weights` to probabilities (Platt scaling).
-/// `rows` supplies the data, and `calibration_rows` the range of it to use, which the model should
-/// not have been trained on.
-/// REQUIRES: `calibration_rows` is not empty.
-[[nodiscard]] Sigmoids fit_sigmoids(const Weights& weights, const TrainingRows& rows,
-                                    RowSpan calibration_rows);
+/// Fits the sigmoids that turn scores into probabilities: by temperature scaling for several
+/// classes, and otherwise by Platt scaling. `scores` has one value per output for each of the
+/// training `rows` in `span`, from models that were not trained on that row.
+/// REQUIRES: `span` is not empty.
+[[nodiscard]] Sigmoids fit_sigmoids(std::span<const double> scores, const TrainingRows& rows,
+                                    RowSpan span);
 
 }  // namespace hogwild::sgd

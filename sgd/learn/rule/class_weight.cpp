@@ -17,10 +17,9 @@ bool parse_finite_float(std::string_view text, float& value) {
   return error == std::errc() && end == text.data() + text.size() && std::isfinite(value);
 }
 
-float balanced_weight(std::uint64_t rows, std::uint64_t classes, std::uint64_t class_rows) {
-  return static_cast<float>(
-      static_cast<double>(rows) /
-      (static_cast<double>(classes) * static_cast<double>(std::max<std::uint64_t>(1, class_rows))));
+float balanced_weight(std::uint64_t rows, std::uint64_t classes, double share) {
+  if (share <= 0.0) share = 1.0 / static_cast<double>(rows);
+  return static_cast<float>(std::min(1.0 / (static_cast<double>(classes) * share), 1e30));
 }
 
 }  // namespace
@@ -115,11 +114,11 @@ std::expected<void, std::string> validate_class_weights(const ClassWeightSetting
 
 std::vector<ClassWeight> compute_class_weights(const ClassWeightSetting& setting,
                                                const LabelEncoding& labels,
-                                               std::span<const std::uint64_t> positives,
+                                               std::span<const double> positive_shares,
                                                std::uint64_t rows,
                                                std::span<const std::string> names) {
   if (setting.empty()) return {};
-  assert(positives.size() == labels.output_count());
+  assert(positive_shares.size() == labels.output_count());
   const auto find_weight = [&](float label) {
     const auto found = setting.by_label.find(format_label(label, names));
     return found == setting.by_label.end() ? 1.0F : found->second;
@@ -129,8 +128,9 @@ std::vector<ClassWeight> compute_class_weights(const ClassWeightSetting& setting
     ClassWeight& weight = weights[c];
     const bool is_pair = labels.is_binary() || labels.is_multilabel;
     if (setting.is_balanced) {
-      weight.positive = balanced_weight(rows, is_pair ? 2 : labels.labels.size(), positives[c]);
-      if (is_pair) weight.negative = balanced_weight(rows, 2, rows - positives[c]);
+      weight.positive =
+          balanced_weight(rows, is_pair ? 2 : labels.labels.size(), positive_shares[c]);
+      if (is_pair) weight.negative = balanced_weight(rows, 2, 1.0 - positive_shares[c]);
     } else if (labels.is_binary()) {
       weight = {find_weight(labels.positive()), find_weight(labels.negative())};
     } else {
@@ -140,11 +140,21 @@ std::vector<ClassWeight> compute_class_weights(const ClassWeightSetting& setting
   return weights;
 }
 
-std::vector<std::uint64_t> count_positives(const RowLabels& labels) {
-  std::vector<std::uint64_t> counts(labels.output_count());
-  for (const float target : labels.targets()) counts[0] += target > 0 ? 1U : 0U;
-  for (const std::uint32_t output : labels.all_positives()) ++counts[output];
-  return counts;
+std::vector<double> compute_positive_shares(const RowLabels& labels) {
+  std::vector<double> shares(labels.output_count());
+  double total = 0.0;
+  for (std::size_t row = 0; row < labels.row_count(); ++row) {
+    const double weight =
+        labels.weights().empty() ? 1.0 : static_cast<double>(labels.weights()[row]);
+    total += weight;
+    if (shares.size() == 1) {
+      shares[0] += labels.target(row) > 0 ? weight : 0.0;
+    } else {
+      for (const std::uint32_t output : labels.positives(row)) shares[output] += weight;
+    }
+  }
+  for (double& share : shares) share = total > 0.0 ? share / total : 0.0;
+  return shares;
 }
 
 }  // namespace hogwild::sgd

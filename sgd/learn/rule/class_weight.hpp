@@ -61,16 +61,17 @@ struct ClassWeightSetting {
 /// `balanced` gives a class with n_c of n rows the weight n/(k·n_c), for k classes. In multilabel
 /// data, each output is balanced as a separate binary problem.
 ///
-/// `setting` is the user's --class-weight, and `labels` has the data's classes. `positives` holds
-/// the number of positive rows of each output, and `rows` is n. `names` holds the class names of
-/// the labels 1, 2, …, if they have any.
-/// REQUIRES: validate_class_weights() succeeds.
+/// `setting` is the user's --class-weight, and `labels` has the data's classes. `positive_shares`
+/// holds n_c/n for each output, where rows count by their sample weights, and `rows` is n. `names`
+/// holds the class names of the labels 1, 2, …, if they have any. REQUIRES:
+/// validate_class_weights() succeeds.
 [[nodiscard]] std::vector<ClassWeight> compute_class_weights(
     const ClassWeightSetting& setting, const LabelEncoding& labels,
-    std::span<const std::uint64_t> positives, std::uint64_t rows,
+    std::span<const double> positive_shares, std::uint64_t rows,
     std::span<const std::string> names = {});
 
-/// Returns the number of positive rows of each output (score) of the model.
-[[nodiscard]] std::vector<std::uint64_t> count_positives(const RowLabels& labels);
+/// Returns, for each output (score) of the model, the share of the total sample weight that its
+/// positive rows have.
+[[nodiscard]] std::vector<double> compute_positive_shares(const RowLabels& labels);
 
 }  // namespace hogwild::sgd

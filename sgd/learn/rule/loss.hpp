@@ -26,6 +26,12 @@ enum class Loss : std::uint8_t {
   return loss == Loss::kSquared || loss == Loss::kHuber;
 }
 
+/// Returns true if `loss` has a continuous gradient. The hinge loss has none, and neither has the
+/// multiclass squared hinge loss, which takes a maximum over the classes.
+[[nodiscard]] constexpr bool is_smooth(Loss loss, bool is_multiclass) {
+  return loss != Loss::kHinge && !(loss == Loss::kSquaredHinge && is_multiclass);
+}
+
 /// The values of --loss, indexed by the enumerator.
 inline constexpr std::array<std::string_view, 5> kLossNames{"hinge", "logistic", "squared-hinge",
                                                             "squared", "huber"};

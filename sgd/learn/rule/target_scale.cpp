@@ -19,11 +19,6 @@ double select_median(std::vector<float>& values) {
   return static_cast<double>(*middle);
 }
 
-/// The ratio of the standard deviation to the median absolute deviation of a normal distribution.
-constexpr double kMadToStddev = 1.4826;
-/// The Huber width, in standard deviations, that keeps 95 % of the efficiency of least squares.
-constexpr double kHuberTuningConstant = 1.345;
-
 /// Returns the spread of the residuals of a Huber fit (iteratively reweighted least squares).
 /// REQUIRES: `x` has more rows than columns.
 double estimate_residual_spread(const Eigen::MatrixXd& x, const Eigen::VectorXd& y) {

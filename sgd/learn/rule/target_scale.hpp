@@ -8,6 +8,11 @@
 
 namespace hogwild::sgd {
 
+/// The ratio of the standard deviation to the median absolute deviation of a normal distribution.
+inline constexpr double kMadToStddev = 1.4826;
+/// The Huber width, in standard deviations, that keeps 95 % of the efficiency of least squares.
+inline constexpr double kHuberTuningConstant = 1.345;
+
 /// The location and spread of the targets of a regression. All fields are 0 for classification.
 struct TargetStats {
   double mean = 0.0;

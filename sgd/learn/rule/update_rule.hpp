@@ -54,10 +54,6 @@ struct UpdateRule {
   double delta = 1.0;  ///< The divisor of all weights before the first update.
   /// The preconditioner sv: each feature's root mean square. Larger values give shorter steps.
   std::vector<float> preconditioner;
-  /// For each feature that standardization scaled, the factor that converts its squared weight to
-  /// the units of the original data. Empty means 1 for all features. Only the reported objective
-  /// uses it, because training regularizes all features equally.
-  std::vector<double> penalty_factor{};
   double l1 = 0.0;  ///< The L1 strength λ₁, converted to the scaled training rows.
   /// The class weights of each output. Empty means that all weights are 1.
   std::vector<ClassWeight> class_weight{};

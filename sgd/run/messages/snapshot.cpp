@@ -6,6 +6,7 @@
 #include "sgd/base/mix64.hpp"
 #include "sgd/data/dataset/labels.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
+#include "sgd/model/model_file.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -56,10 +57,35 @@ static void code(Codec& codec, Metrics& metrics, const RunSpec& spec) {
   codec.check([&] { return matches_labels(metrics, spec); });
 }
 
+static void code(Codec& codec, Solution& solution, const RunSpec& spec) {
+  Weights& weights = solution.weights;
+  codec.raw(weights.w, spec.layout().sum_count());
+  codec.raw(weights.bias, spec.layout().outputs());
+  codec.raw(weights.subgradient, spec.settings.l1 > 0 ? spec.layout().sum_count() : 0);
+  codec.fixed(weights.unit, solution.lambda_ratio);
+  codec.counter(solution.passes);
+  codec.flags(solution.gap, solution.has_converged);
+  if (solution.gap) codec.fixed(*solution.gap);
+  codec.check([&] {
+    const auto is_finite = [](double value) { return std::isfinite(value); };
+    const auto is_subgradient = [](float value) { return std::abs(value) <= 1; };
+    return std::ranges::all_of(weights.w, is_finite) &&
+           std::ranges::all_of(weights.bias, is_finite) &&
+           std::ranges::all_of(weights.subgradient, is_subgradient) && weights.unit > 0 &&
+           ObjectiveSettings{.lambda = spec.final_lambda(&solution)}.is_valid();
+  });
+}
+
 static void code(Codec& codec, RunResult& result, const RunSpec& spec) {
   codec.fixed(result.test_loss, result.test_accuracy, result.objective, result.micro_f1,
-              result.macro_f1, result.elapsed_s);
-  codec.flags(result.has_diverged);
+              result.macro_f1, result.elapsed_s, result.excess);
+  bool has_solution = result.solution != nullptr;
+  codec.flags(result.has_diverged, has_solution);
+  if (has_solution) {
+    Solution solution = codec.is_reading() ? Solution() : *result.solution;
+    code(codec, solution, spec);
+    if (codec.is_reading()) result.solution = std::make_shared<const Solution>(std::move(solution));
+  }
   code(codec, result.metrics, spec);
   codec.list(result.sigmoids, kMaxOutputs);
   codec.check([&] {

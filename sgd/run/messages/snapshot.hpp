@@ -25,8 +25,8 @@ struct BestModel {
   SumsSnapshot sums;
 };
 
-/// The evaluation of a run's final model. `test_rmse` and `test_r2` are not encoded, so members
-/// other than the leader find these values only in `metrics`.
+/// The evaluation of a run's final model. `test_loss_error`, `test_rmse` and `test_r2` are not
+/// encoded, so members other than the leader find the last two only in `metrics`.
 using RunResult = EvaluationReport;
 
 /// The agreed outcome of a run. It identifies the final state and holds the metrics of the final

@@ -81,6 +81,8 @@ struct LocalData {
   std::string test_source{};
   std::string recipe{};  ///< RunSpec::recipe for a run that this member creates.
   std::string names{};   ///< RunSpec::feature_names for a run that this member creates.
+  /// The loss that suits the training rows, if the user has not given one.
+  std::optional<Loss> loss{};
 
   /// Returns true if this member can enter a new run from the creator's announcement (a
   /// BootstrapMessage) alone, without downloading a snapshot. An initial model, merged statistics,

@@ -43,6 +43,8 @@ class SettingsMerger {
   /// `explicit_settings` holds the settings that its user gave.
   SettingsMerger(Seniority self, RunSettings local, const SettingValues& explicit_settings);
 
+  /// Sets the loss that applies if no member's user has given one.
+  void set_default_loss(Loss loss) { local_.loss = loss; }
   /// Stores the explicit settings of another member. Returns an error message if that member
   /// started earlier and gave a different value than this member. Only the first non-empty settings
   /// of each member are stored and checked.

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "sgd/data/features/recipe.hpp"
+#include "sgd/job/defaults.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -81,7 +82,7 @@ bool Bootstrap::consider_run(const Peer& peer, const RunContext* current, Instan
 // ── Settings ──
 
 // Settings that affected loading cannot change. The rows were built for one schema, and the
-// features were centred for one combination of --bias and --l1.
+// features were centred for one value of --bias.
 std::optional<SettingsMerger::Merged> Bootstrap::merge_settings() const {
   const auto find_role = [this](PeerId id) {
     const Peer* peer = local_.peers.find(id);
@@ -93,10 +94,10 @@ std::optional<SettingsMerger::Merged> Bootstrap::merge_settings() const {
   return settings_merger_.merge(find_role, [this](const RunSettings& settings) {
     const RunSettings& local = local_.options.settings;
     const bool is_text = local_.data->text_id != 0;
-    const bool has_columns = !(local_.data->standardized || is_text) ||
-                             (settings.bias == local.bias && settings.l1 == local.l1);
+    const bool has_columns = !(local_.data->standardized || is_text) || settings.bias == local.bias;
     if (is_text && !settings.option_requiring_all_rows().empty()) return false;
-    return has_columns && is_regression(settings.loss) == is_regression(local.loss) &&
+    return has_columns &&
+           is_regression(settings.loss) == is_regression(local_.data->loss.value_or(local.loss)) &&
            settings.schema == local.schema && settings.init == local.init &&
            settings.recipe == local.recipe && settings.is_sharded == local.is_sharded;
   });
@@ -323,8 +324,7 @@ std::expected<RunSpec, std::string> Bootstrap::build_spec(SettingsMerger::Merged
     spec.settings.train_source = data.train_source;
     spec.constants = data.standardized ? *data.standardized : *data.constants;
   }
-  spec.settings.apply_defaults(merged.explicit_settings, spec.extrapolate_nonzeros(nonzeros),
-                               spec.constants.labels.output_count());
+  apply_defaults(merged.explicit_settings, nonzeros, spec);
   if (auto valid = validate_run_spec(spec); !valid) {
     return std::unexpected(std::move(valid.error()));
   }

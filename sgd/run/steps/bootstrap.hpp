@@ -47,7 +47,10 @@ class Bootstrap {
   [[nodiscard]] std::expected<void, std::string> add_member_settings(
       PeerId from, const SettingValues& explicit_settings);
   /// Records the time at which loading finished. The waits for other members count from it.
-  void on_data_loaded(Instant now) { loaded_at_ = now; }
+  void on_data_loaded(Instant now) {
+    loaded_at_ = now;
+    if (local_.data->loss) settings_merger_.set_default_loss(*local_.data->loss);
+  }
 
   /// Returns the spec of a new run if this member should create it now, or nothing if it must wait
   /// for members, statistics or an older member. Returns an error message if its data or settings

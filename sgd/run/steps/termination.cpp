@@ -89,13 +89,16 @@ void Termination::on_evaluated(const EvaluationReport& report, const Evaluator::
   const std::optional<BestModel>& best_model = evaluator.best_model();
   const bool is_best_model = outcome.kind == EvaluationKind::kBestModel;
   if (!is_best_model) {
-    // A state that was already evaluated just before the stop gets no second history row.
+    // A state that was already evaluated just before the stop gets no second history row, unless
+    // the exact finish has changed its model.
     const auto& history = evaluator.history();
-    if (history.empty() || history.back().updates != outcome.point.updates) {
+    if (history.empty() || history.back().updates != outcome.point.updates || report.solution) {
       evaluator.append(outcome.point, outcome.sums.scalars, out);
     }
-    if (best_model && evaluator.matches_history(*best_model) &&
-        is_improvement(history[best_model->row].test_loss, outcome.point.test_loss)) {
+    if (run_.spec.settings.finish == Finish::kNone && best_model &&
+        evaluator.matches_history(*best_model) &&
+        is_clearly_better(history[best_model->row].test_loss, report.test_loss,
+                          report.test_loss_error)) {
       return run_.begin_evaluation(EvaluationKind::kBestModel, best_model->sums, now, out);
     }
   }

@@ -13,8 +13,9 @@ namespace hogwild::sgd {
 /// Ends a run after the stop order, so that all members export the same model.
 ///
 /// It waits until all live members have stopped with the same deltas. The leader then evaluates
-/// that state and creates the FinalRecord, and every member confirms that it holds the recorded
-/// state. Finally one member uploads the results. Every wait has a timeout.
+/// that state, which includes the exact finish if the run has one, and creates the FinalRecord, and
+/// every member confirms that it holds the recorded state. Finally one member uploads the results.
+/// Every wait has a timeout.
 ///
 /// Thread safety: network thread only.
 class Termination {
@@ -29,9 +30,9 @@ class Termination {
   /// (such as kEvaluate, kConfirmed, kDone and kUpload) to `out`.
   void on_tick(bool is_fetching, Instant now, RunOutbox& out);
   /// Handles the result of the final evaluation. `report` has the metrics that the caller computed,
-  /// and `outcome` has the evaluated state and its history row. If an earlier model had a lower
-  /// test loss, adds a kEvaluate event for that model to `out`. Otherwise creates the final record
-  /// (the run's agreed outcome), adopts it, and adds the resulting events to `out`.
+  /// and `outcome` has the evaluated state and its history row. If an earlier model had a clearly
+  /// lower test loss, adds a kEvaluate event for that model to `out`. Otherwise creates the final
+  /// record (the run's agreed outcome), adopts it, and adds the resulting events to `out`.
   void on_evaluated(const EvaluationReport& report, const Evaluator::Outcome& outcome, Instant now,
                     RunOutbox& out);
   /// Adopts `record` as the run's agreed outcome, unless the current record wins over it or the

@@ -1,0 +1,130 @@
+#include "sgd/data/training/column_scale.hpp"
+
+#include <algorithm>
+#include <cmath>
+#include <limits>
+
+namespace hogwild::sgd {
+namespace {
+
+/// A column is nearly constant if a smaller share of the rows differs from its usual value.
+constexpr double kMinVaryingShare = 0.05;
+/// A value is an outlier if it lies this many standard deviations from the mean.
+constexpr double kOutlierDeviations = 5.0;
+/// Outliers are left out if they make the standard deviation this many times as large. Skewed
+/// columns such as incomes stay below it.
+constexpr double kMaxOutlierInflation = 4.0;
+/// The largest standardized value for which the gradient sums stay in range.
+constexpr double kMaxStandardizedValue = 32'768;
+
+/// The weighted mean and variance of some values. They are summed relative to the first one.
+class Moments {
+ public:
+  void add(double value, double weight) {
+    if (weight_ == 0.0) origin_ = value;
+    weight_ += weight;
+    sum_ += weight * (value - origin_);
+    squares_ += weight * (value - origin_) * (value - origin_);
+  }
+  [[nodiscard]] double weight() const { return weight_; }
+  [[nodiscard]] double mean() const { return origin_ + sum_ / weight_; }
+  [[nodiscard]] double deviation() const {
+    return std::sqrt(std::max(0.0, squares_ / weight_ - (sum_ / weight_) * (sum_ / weight_)));
+  }
+
+ private:
+  double origin_ = 0.0;
+  double weight_ = 0.0;
+  double sum_ = 0.0;
+  double squares_ = 0.0;
+};
+
+/// Collects what the scale of one column depends on. Every value is added in both passes.
+class ColumnSurvey {
+ public:
+  void add_to_first_pass(double value, double weight) {
+    all_.add(value, weight);
+    min_ = std::min(min_, value);
+    max_ = std::max(max_, value);
+    // The majority vote of Boyer and Moore (1991).
+    votes_ += value == usual_ ? weight : -weight;
+    if (votes_ < 0.0) usual_ = value;
+    votes_ = std::abs(votes_);
+  }
+
+  void start_second_pass() {
+    mean_ = all_.mean();
+    reach_ = kOutlierDeviations * all_.deviation();
+  }
+
+  void add_to_second_pass(double value, double weight) {
+    has_third_value_ |= value != min_ && value != max_;
+    varying_weight_ += value != usual_ ? weight : 0.0;
+    if (std::abs(value - mean_) > reach_) return;
+    inliers_.add(value, weight);
+  }
+
+  [[nodiscard]] ColumnScale scale() const {
+    const double deviation = all_.deviation();
+    if (!has_third_value_) return {mean_, max_ - min_, deviation};
+    if (const double share = varying_weight_ / all_.weight(); share < kMinVaryingShare) {
+      return {mean_, deviation * std::sqrt(kMinVaryingShare / share), deviation};
+    }
+    if (deviation <= kMaxOutlierInflation * inliers_.deviation()) {
+      return {mean_, deviation, deviation};
+    }
+    const double min_unit = std::min(deviation, (max_ - min_) / kMaxStandardizedValue);
+    return {inliers_.mean(), std::max(inliers_.deviation(), min_unit), deviation};
+  }
+
+ private:
+  // The first pass.
+  Moments all_;
+  double min_ = std::numeric_limits<double>::infinity();
+  double max_ = -std::numeric_limits<double>::infinity();
+  double usual_ = 0.0;  ///< The value of more than half of the rows, if there is one.
+  double votes_ = 0.0;
+  // The second pass.
+  double mean_ = 0.0;
+  double reach_ = 0.0;
+  bool has_third_value_ = false;
+  double varying_weight_ = 0.0;
+  Moments inliers_;
+};
+
+}  // namespace
+
+std::vector<ColumnScale> measure_column_scales(const TrainingRows& rows, std::uint64_t sample,
+                                               std::uint32_t columns) {
+  std::vector<ColumnSurvey> surveys(columns);
+  const auto make_pass = [&](const auto& add) {
+    double total = 0.0;
+    std::vector<double> present(columns);
+    for (std::uint64_t row = 0; row < sample; ++row) {
+      const double weight = rows.weights().empty() ? 1.0 : static_cast<double>(rows.weights()[row]);
+      if (weight == 0.0) continue;
+      total += weight;
+      const auto features = rows.features(row);
+      const auto values = rows.values(row);
+      for (std::size_t i = 0; i < features.size(); ++i) {
+        if (features[i] >= columns) continue;
+        present[features[i]] += weight;
+        add(surveys[features[i]], static_cast<double>(values[i]), weight);
+      }
+    }
+    for (std::uint32_t j = 0; j < columns; ++j) {
+      if (total == 0.0 || present[j] < total)
+        add(surveys[j], 0.0, total == 0.0 ? 1.0 : total - present[j]);
+    }
+  };
+  make_pass(
+      [](ColumnSurvey& survey, double x, double weight) { survey.add_to_first_pass(x, weight); });
+  for (ColumnSurvey& survey : surveys) survey.start_second_pass();
+  make_pass(
+      [](ColumnSurvey& survey, double x, double weight) { survey.add_to_second_pass(x, weight); });
+  std::vector<ColumnScale> scales;
+  for (const ColumnSurvey& survey : surveys) scales.push_back(survey.scale());
+  return scales;
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,27 @@
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "sgd/data/training/training_rows.hpp"
+
+namespace hogwild::sgd {
+
+/// The location and the spread of one numeric column. Rows without an entry have the value 0.
+struct ColumnScale {
+  double centre = 0.0;  ///< The mean, without outliers.
+  /// The unit in which the column counts in the objective: its standard deviation, except that
+  ///  * a column of two values has their distance, so an indicator stays 0 or 1;
+  ///  * a column in which under 5 % of the rows differ from the rest is scaled as if 5 % did;
+  ///  * a column whose deviation comes mostly from a few outliers has that of its other values.
+  /// It is 0 for a constant column.
+  double unit = 0.0;
+  double deviation = 0.0;  ///< The plain standard deviation.
+};
+
+/// Measures the first `columns` features on the first `sample` rows, in two passes over them.
+[[nodiscard]] std::vector<ColumnScale> measure_column_scales(const TrainingRows& rows,
+                                                             std::uint64_t sample,
+                                                             std::uint32_t columns);
+
+}  // namespace hogwild::sgd

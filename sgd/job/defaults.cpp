@@ -1,0 +1,126 @@
+#include "sgd/job/defaults.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cmath>
+
+#include "sgd/base/decimal.hpp"
+#include "sgd/data/features/recipe.hpp"
+#include "sgd/job/exact_finish.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+constexpr Interval kDefaultRoundLength{false, 20};
+
+/// The kinds of features that a run has. A table may have both.
+struct FeatureKinds {
+  bool has_words = false;
+  bool has_columns = false;  ///< Numbers, dates or categories.
+};
+
+/// Returns the mean squared norm of the standardized rows. No feature counts as more than 1.
+double mean_squared_norm(const RunSpec& spec) {
+  double sum = 0.0;
+  for (const double square : spec.mean_squares()) {
+    sum += std::min(1.0, std::ldexp(square, -2 * spec.constants.scale_exponent));
+  }
+  return sum;
+}
+
+FeatureKinds find_feature_kinds(const RunSpec& spec) {
+  const auto recipe = parse_recipe(spec.recipe, "recipe");
+  if (!recipe) {  // Text is usually scaled to unit norm, and is not standardized.
+    constexpr double kMaxTextSquaredNorm = 1.5;
+    const bool is_text = mean_squared_norm(spec) <= kMaxTextSquaredNorm;
+    return {.has_words = is_text, .has_columns = !is_text && spec.constants.is_standardized()};
+  }
+  FeatureKinds kinds{.has_words = recipe->format == InputFormat::kText};
+  for (const RecipeColumn& column : recipe->columns) {
+    kinds.has_words |= column.kind == ColumnKind::kText;
+    kinds.has_columns |= column.is_number() || column.kind == ColumnKind::kCategorical;
+  }
+  return kinds;
+}
+
+Finish choose_finish(const RunSpec& spec, const SettingValues& explicit_settings,
+                     std::uint64_t nonzeros) {
+  const RunSettings& settings = spec.settings;
+  if (settings.has_limit() || explicit_settings.contains("early-stopping") || nonzeros == 0 ||
+      !settings.init.empty() || settings.is_split || settings.is_sharded) {
+    return Finish::kNone;
+  }
+  const LabelEncoding& labels = spec.constants.labels;
+  const ProblemSize size{spec.trained_rows(), nonzeros, spec.layout().features(),
+                         labels.output_count()};
+  const bool has_smooth_loss = is_smooth(settings.loss, size.outputs > 1 && !labels.is_multilabel);
+  // The passes that each kind of problem typically needs.
+  constexpr std::uint64_t kRoundedHingePasses = 100;
+  constexpr std::uint64_t kLbfgsPasses = 30;
+  constexpr std::uint64_t kMaxLbfgsOutputs = 128;
+  const std::uint64_t passes = max_finish_passes(size);
+  if (!size.is_small()) {  // On text, SGD gets as close as matters.
+    const bool is_useful = has_smooth_loss && settings.l1 == 0 && passes >= kLbfgsPasses &&
+                           size.outputs <= kMaxLbfgsOutputs && find_feature_kinds(spec).has_columns;
+    return is_useful ? Finish::kExact : Finish::kNone;
+  }
+  if (!has_smooth_loss) return passes >= kRoundedHingePasses ? Finish::kExact : Finish::kNone;
+  const bool has_likelihood = settings.loss != Loss::kSquaredHinge;
+  return settings.lambda == kAutomaticLambda && settings.l1 == 0 && has_likelihood
+             ? Finish::kExactWithLambda
+             : Finish::kExact;
+}
+
+double choose_epochs(const RunSpec& spec, std::uint64_t nonzeros) {
+  if (spec.settings.finish != Finish::kNone) return kMinDefaultEpochs;
+  const double epochs =
+      default_epochs(spec.extrapolate_nonzeros(nonzeros), spec.constants.labels.output_count());
+  const auto prior_rows = static_cast<double>(spec.settings.init_rows().value_or(0));
+  if (prior_rows == 0) return epochs;
+  // More epochs would outweigh the rows of the --init model, whose anchoring is capped.
+  return std::clamp(std::floor(kMaxAnchorUpdates / prior_rows), kMinDefaultEpochs, epochs);
+}
+
+}  // namespace
+
+double default_lambda(const RunSpec& spec) {
+  if (spec.settings.l1 > 0) return 0.0;
+  const double rows = (static_cast<double>(spec.trained_rows()) + spec.prior_rows()) *
+                      std::max(1.0, spec.constants.mean_weight);
+  double strength = 1.0;
+  if (spec.settings.loss == Loss::kLogistic && find_feature_kinds(spec).has_words) strength = 0.1;
+  // Short rows need larger weights for the same scores.
+  constexpr double kMinUsualSquaredNorm = 0.25;
+  if (const double norm = mean_squared_norm(spec); spec.recipe.empty() && norm > 0.0) {
+    strength *= std::min(1.0, norm / kMinUsualSquaredNorm);
+  }
+  return parse_number<double>(fmt::format("{:.3g}", strength / rows)).value_or(0.0);
+}
+
+double default_epochs(std::uint64_t nonzeros, std::uint32_t outputs) {
+  constexpr double kWorkBudget = 5e7;  // multiplications
+  const double work_per_epoch = std::max(static_cast<double>(nonzeros) * outputs, 1.0);
+  return std::clamp(std::round(kWorkBudget / work_per_epoch), kMinDefaultEpochs, 1000.0);
+}
+
+void apply_defaults(const SettingValues& explicit_settings, std::uint64_t nonzeros, RunSpec& spec) {
+  RunSettings& settings = spec.settings;
+  if (settings.is_sync() && !explicit_settings.contains("broadcast-interval")) {
+    settings.broadcast_interval = kDefaultRoundLength;
+  }
+  settings.finish = choose_finish(spec, explicit_settings, nonzeros);
+  if (settings.lambda == kAutomaticLambda) settings.lambda = default_lambda(spec);
+  const bool is_unlimited = !settings.has_limit() && nonzeros > 0;
+  if (is_unlimited) settings.epochs = choose_epochs(spec, nonzeros);
+  if (explicit_settings.contains("early-stopping") || settings.finish != Finish::kNone) return;
+  if (is_unlimited) {
+    // One short epoch shows little progress, so early stopping waits for 60 % of the epochs.
+    settings.early_stopping = static_cast<std::uint64_t>(0.6 * settings.epochs);
+  } else {
+    const bool has_length = settings.epochs > 0 || settings.updates > 0 || settings.max_time_s > 0;
+    settings.early_stopping = has_length ? 0 : 3;
+  }
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,32 @@
+#pragma once
+
+#include <cstdint>
+
+#include "sgd/job/run_spec.hpp"
+
+// What a run does where the user has not chosen: its loss, its λ, its length, and whether exact
+// passes finish it. See docs/algorithm.md, "Defaults".
+namespace hogwild::sgd {
+
+/// Returns the loss for data whose labels are numbers to predict if `is_regression`, and which come
+/// from a table or from plain text if `has_recipe`.
+[[nodiscard]] constexpr Loss default_loss(bool is_regression, bool has_recipe) {
+  return is_regression ? Loss::kSquared : has_recipe ? Loss::kLogistic : Loss::kHinge;
+}
+
+/// Returns the λ of the rule in the number of rows n: 1/n, which is C = 1 in LIBLINEAR and
+/// scikit-learn, or 0.1/n for the logistic loss on text. Returns 0 with L1 regularization.
+[[nodiscard]] double default_lambda(const RunSpec& spec);
+
+/// The default number of epochs for large data, and before an exact finish.
+inline constexpr double kMinDefaultEpochs = 5;
+/// Returns the number of epochs for a run of SGD alone: as many as take about 0.1 s for this many
+/// nonzeros and model outputs, but between kMinDefaultEpochs and 1,000.
+[[nodiscard]] double default_epochs(std::uint64_t nonzeros, std::uint32_t outputs);
+
+/// Completes spec.settings: λ, the finish, the epochs, early stopping and the length of a round.
+/// `explicit_settings` has the options that the user set, and `nonzeros` counts the values in the
+/// training rows. REQUIRES: the constants and the recipe of `spec` are set.
+void apply_defaults(const SettingValues& explicit_settings, std::uint64_t nonzeros, RunSpec& spec);
+
+}  // namespace hogwild::sgd

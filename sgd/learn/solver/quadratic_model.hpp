@@ -1,0 +1,55 @@
+#pragma once
+
+#include <Eigen/Cholesky>
+#include <Eigen/Core>
+#include <deque>
+
+#include "sgd/learn/solver/mean_loss.hpp"
+
+namespace hogwild::sgd {
+
+/// The second-order model of the mean loss plus l2/2·‖w‖², from which the solver takes its steps.
+///
+/// It starts from a measured LossHessian, and corrects that with the steps since, as L-BFGS does
+/// (Nocedal 1980). With a full Hessian and no steps, it gives the steps of Newton's method.
+class QuadraticModel {
+ public:
+  /// Creates a model without a Hessian. The first `intercepts` parameters are not regularized.
+  QuadraticModel(Eigen::Index intercepts, double l2) : intercepts_(intercepts), l2_(l2) {}
+
+  /// Replaces the Hessian. If `is_exact`, it supersedes all steps so far.
+  void set_hessian(LossHessian hessian, bool is_exact);
+  /// Changes the regularization. The Hessian and the steps stay valid.
+  void set_l2(double l2);
+  /// Records how the gradient of the loss changed from `before` to `after`.
+  void add_step(const LossPoint& before, const LossPoint& after);
+  /// Forgets all steps, because the loss function has changed.
+  void clear_steps() { steps_.clear(); }
+
+  /// Returns the step to the minimum of the model, for the regularized `gradient`.
+  [[nodiscard]] Eigen::VectorXd find_step(const Eigen::VectorXd& gradient) const;
+  /// Returns the step from `parameters` to the minimum of the model plus l1·‖w‖₁. It ignores the
+  /// recorded steps. REQUIRES: the head of the Hessian covers all parameters.
+  [[nodiscard]] Eigen::VectorXd find_sparse_step(const Eigen::VectorXd& parameters,
+                                                 const Eigen::VectorXd& gradient, double l1) const;
+  /// Returns the number of weights that the rows, and not the regularization, determine: the sum of
+  /// 1 − l2·(H⁻¹)_jj (MacKay 1992). REQUIRES: the head of the Hessian covers all parameters.
+  [[nodiscard]] double count_effective_weights() const;
+
+ private:
+  struct Step {
+    Eigen::VectorXd parameters;  ///< The change of the parameters.
+    Eigen::VectorXd gradient;    ///< The change of the regularized gradient.
+  };
+
+  [[nodiscard]] Eigen::MatrixXd regularized_head() const;
+  [[nodiscard]] Eigen::VectorXd precondition(const Eigen::VectorXd& vector) const;
+
+  Eigen::Index intercepts_;
+  double l2_;
+  LossHessian hessian_;
+  Eigen::LLT<Eigen::MatrixXd> factors_;  ///< Of regularized_head().
+  std::deque<Step> steps_;               ///< The newest one is last.
+};
+
+}  // namespace hogwild::sgd
