@@ -362,6 +362,7 @@ class LocalCluster {
     if (!options_.state.empty()) node.state = options_.state / node.name;
     node.learn.threads = thread_count(index);
     node.log.is_watched = node.log.has_viewer = true;
+    node.log.prints_notes = index == 0;
     node.log.prefix = node.name + " | ";
     node.gossip.port = static_cast<std::uint16_t>(kDefaultGossipPort + 2 * index);
     node.http.port = static_cast<std::uint16_t>(kDefaultHttpPort + 2 * index);

@@ -79,6 +79,7 @@ void print_run_result(const HostPort& from, const http::FinishedEvent& end,
   print_to(stdout, "updates    {} = {} epochs in {} s, stop reason: {}\n",
            to_display(training.updates_total), format_fixed(training.epoch, 2),
            format_fixed(seconds, 3), to_display(training.stop_reason));
+  if (result.finish) print_to(stdout, "finish     {}\n", http::to_printable(*result.finish));
   // Before a run ends, the members confirm that their models are bit-identical.
   const bool has_reached_all = result.unreached.empty();
   print_to(stdout, "digest     {}, model {} {}{}{}\n", to_display(status.replica.state_digest),

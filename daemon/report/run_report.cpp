@@ -51,6 +51,7 @@ void add_final_record(const sgd::RunSpec& run, const sgd::FinalRecord& record,
   if (result.macro_f1) result.macro_f1 = final_result.macro_f1;
   result.measures = make_metrics_report(final_result.metrics, run.constants.labels.labels);
   result.objective = final_result.objective;
+  if (final_result.solution) result.optimality_gap = final_result.solution->gap;
   result.elapsed_seconds = final_result.elapsed_s;
   result.stop_reason = record.stop.reason;
   if (!record.history.empty()) result.best_row = record.model_row();

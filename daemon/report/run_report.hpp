@@ -98,6 +98,8 @@ struct ReportedResult {
   http::Omissible<double> micro_f1, macro_f1;  ///< Present only for multi-label data.
   std::optional<MetricsReport> measures;       ///< Detailed test metrics. Empty without test data.
   double objective = sgd::kUnknown;  ///< The mean training loss plus the regularization term.
+  /// A proven bound on (objective − minimum)/objective, if exact passes finished the run.
+  std::optional<double> optimality_gap;
   std::optional<std::uint64_t> nonzero_weights;  ///< Empty if no model was written.
   std::optional<double> elapsed_seconds;         ///< Empty if the node left before the end.
   std::optional<std::string> stop_reason;
@@ -112,8 +114,8 @@ struct ReportedResult {
 };
 BOOST_DESCRIBE_STRUCT(ReportedResult, (),
                       (state_digest, updates, epochs, test_accuracy, test_loss, micro_f1, macro_f1,
-                       measures, objective, nonzero_weights, elapsed_seconds, stop_reason, best_row,
-                       advice, diverged, sampling, partial, unreached))
+                       measures, objective, optimality_gap, nonzero_weights, elapsed_seconds,
+                       stop_reason, best_row, advice, diverged, sampling, partial, unreached))
 
 /// Identifies the node that wrote a report. This is the `node` object of report.json.
 struct ReportingNode {

@@ -266,6 +266,9 @@ struct ResultInfo {
   std::vector<std::string> unreached;  ///< The members that did not confirm the model, by name.
   std::uint64_t nodes = 0;  ///< The number of nodes with the final model, including this node.
   std::optional<double> objective;  ///< The regularized loss of the model on all training rows.
+  /// A proven bound on (objective − minimum)/objective, if exact passes finished the run.
+  std::optional<double> optimality_gap;
+  std::optional<std::string> finish;  ///< A sentence on how those passes ended, if there were any.
   // The following metrics are those of the exported model on the test data.
   /// The accuracy of a baseline that always predicts the most frequent class.
   std::optional<double> majority_accuracy;
@@ -282,8 +285,9 @@ struct ResultInfo {
   bool diverged = false;              ///< True if training diverged, so that the model is unusable.
 };
 BOOST_DESCRIBE_STRUCT(ResultInfo, (),
-                      (partial, unreached, nodes, objective, majority_accuracy, balanced_accuracy,
-                       f1, positive, roc_auc, log_loss, rmse, mae, r2, mean_rmse, advice, diverged))
+                      (partial, unreached, nodes, objective, optimality_gap, finish,
+                       majority_accuracy, balanced_accuracy, f1, positive, roc_auc, log_loss, rmse,
+                       mae, r2, mean_rmse, advice, diverged))
 
 /// The response of `GET /v1/status`: the state of the node, its cluster and its run.
 struct NodeStatus {

@@ -88,13 +88,20 @@ double default_lambda(const RunSpec& spec) {
   if (spec.settings.l1 > 0) return 0.0;
   const double rows = (static_cast<double>(spec.trained_rows()) + spec.prior_rows()) *
                       std::max(1.0, spec.constants.mean_weight);
-  double strength = 1.0;
-  if (spec.settings.loss == Loss::kLogistic && find_feature_kinds(spec).has_words) strength = 0.1;
-  // Short rows need larger weights for the same scores.
+  // The rule for text is stated for rows of unit norm. Longer rows reach the same scores with
+  // smaller weights, so they need a larger λ, and shorter rows a smaller one.
+  constexpr double kLogisticStrength = 0.1;
   constexpr double kMinUsualSquaredNorm = 0.25;
-  if (const double norm = mean_squared_norm(spec); spec.recipe.empty() && norm > 0.0) {
-    strength *= std::min(1.0, norm / kMinUsualSquaredNorm);
+  constexpr double kMaxSparseDensity = 0.1;
+  const double norm = mean_squared_norm(spec);
+  double strength = 1.0;
+  if (spec.settings.loss == Loss::kLogistic) {
+    if (find_feature_kinds(spec).has_words) strength = kLogisticStrength;
+    if (norm < kMaxSparseDensity * spec.layout().features() && norm > 1.0 / kLogisticStrength) {
+      strength = kLogisticStrength * norm;
+    }
   }
+  if (spec.recipe.empty() && norm > 0.0) strength *= std::min(1.0, norm / kMinUsualSquaredNorm);
   return parse_number<double>(fmt::format("{:.3g}", strength / rows)).value_or(0.0);
 }
 

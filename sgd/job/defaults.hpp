@@ -15,7 +15,8 @@ namespace hogwild::sgd {
 }
 
 /// Returns the λ of the rule in the number of rows n: 1/n, which is C = 1 in LIBLINEAR and
-/// scikit-learn, or 0.1/n for the logistic loss on text. Returns 0 with L1 regularization.
+/// scikit-learn, or 0.1/n for the logistic loss on text. Sparse rows with k > 10 columns get
+/// 0.1·k/n with that loss. Returns 0 with L1 regularization.
 [[nodiscard]] double default_lambda(const RunSpec& spec);
 
 /// The default number of epochs for large data, and before an exact finish.

@@ -11,6 +11,7 @@
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/version.hpp"
 #include "daemon/report/run_report.hpp"
+#include "sgd/job/exact_finish.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -279,6 +280,10 @@ http::NodeStatus NodeBackend::status() const {
     status.result->nodes = run.confirmed_count();
     if (run.final_record()) {
       status.result->objective = if_finite(run.final_record()->result.objective);
+      if (const auto& solution = run.final_record()->result.solution) {
+        status.result->optimality_gap = solution->gap;
+        status.result->finish = sgd::describe_finish(*run.spec(), *solution);
+      }
       fill_result_metrics(run.final_record()->result.metrics, *run.spec(), *status.result);
       status.result->advice = diagnose_final_model(*run.spec(), *run.final_record());
       status.result->diverged = run.final_record()->result.has_diverged;

@@ -1,6 +1,7 @@
 #include "daemon/node/services/data_loader.hpp"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <filesystem>
@@ -153,10 +154,11 @@ void DataLoader::on_loaded(std::expected<TrainingData, DataFailure> loaded) {
     if (!valid) return reject_data(valid.error(), kRefused);
   }
   for (const SensitiveText& note : loaded->notes) {
-    if (context_.options.log.is_watched) {
-      print_to(stdout, "\r\x1b[K{}\n", note.text);  // Overwrites the live status line.
-    } else {
+    if (!context_.options.log.is_watched) {
       context_.log.log_sensitive(LogLevel::kEvaluations, "raw_data", "note", note);
+    } else if (context_.options.log.prints_notes) {
+      // On a terminal, the note overwrites the live status line.
+      print_to(stdout, "{}{}\n", ::isatty(STDOUT_FILENO) != 0 ? "\r\x1b[K" : "", note.text);
     }
   }
   if (loaded->train) {
