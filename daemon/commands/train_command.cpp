@@ -166,6 +166,9 @@ StageResult search_lambda(TrainJob& job) {
         stdout, "{} models, measured on {}\n{}", models,
         plan.folds > 0 ? fmt::format("{} folds of the training rows", plan.folds) : "the test rows",
         format_search_results(results, best));
+    if (job.spec.settings.finish == sgd::Finish::kExactWithLambda) {
+      print_to(stdout, "each of these models chose its lambda, starting from this value\n");
+    }
   }
   if (best == nullptr) {
     return data_failure(

@@ -445,6 +445,7 @@ sgd::RunConstants compute_run_constants(const TrainingData& data) {
       standardization.changes_rows()) {
     constants.feature_scale = standardization.factor;
     for (float& factor : constants.feature_scale) factor /= standardization.common_factor;
+    constants.outliers = standardization.outliers;
     constants.feature_mean = standardization.mean;
     for (float& mean : constants.feature_mean)
       mean *= standardization.common_factor / train.scale.factor;

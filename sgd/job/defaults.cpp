@@ -60,16 +60,18 @@ Finish choose_finish(const RunSpec& spec, const SettingValues& explicit_settings
   constexpr std::uint64_t kLbfgsPasses = 30;
   constexpr std::uint64_t kMaxLbfgsOutputs = 128;
   const std::uint64_t passes = max_finish_passes(size);
-  if (!size.is_small()) {  // On text, SGD gets as close as matters.
-    const bool is_useful = has_smooth_loss && settings.l1 == 0 && passes >= kLbfgsPasses &&
-                           size.outputs <= kMaxLbfgsOutputs && find_feature_kinds(spec).has_columns;
-    return is_useful ? Finish::kExact : Finish::kNone;
+  const bool may_choose_lambda = settings.lambda == kAutomaticLambda && settings.l1 == 0 &&
+                                 settings.loss != Loss::kSquaredHinge;
+  if (size.is_small()) {
+    if (!has_smooth_loss) return passes >= kRoundedHingePasses ? Finish::kExact : Finish::kNone;
+    return may_choose_lambda ? Finish::kExactWithLambda : Finish::kExact;
   }
-  if (!has_smooth_loss) return passes >= kRoundedHingePasses ? Finish::kExact : Finish::kNone;
-  const bool has_likelihood = settings.loss != Loss::kSquaredHinge;
-  return settings.lambda == kAutomaticLambda && settings.l1 == 0 && has_likelihood
-             ? Finish::kExactWithLambda
-             : Finish::kExact;
+  // On text, SGD gets as close as matters.
+  if (!has_smooth_loss || settings.l1 > 0 || passes < kLbfgsPasses ||
+      size.outputs > kMaxLbfgsOutputs || !find_feature_kinds(spec).has_columns) {
+    return Finish::kNone;
+  }
+  return may_choose_lambda && passes >= kPassesPerFold ? Finish::kExactWithLambda : Finish::kExact;
 }
 
 double choose_epochs(const RunSpec& spec, std::uint64_t nonzeros) {

@@ -4,7 +4,11 @@
 
 #include <algorithm>
 #include <cassert>
+#include <limits>
+#include <numeric>
+#include <vector>
 
+#include "sgd/base/parallel.hpp"
 #include "sgd/learn/metrics/history.hpp"
 
 namespace hogwild::sgd {
@@ -28,6 +32,55 @@ LocalRows find_local_rows(const RunSpec& spec, const TrainingRows& rows) {
   return {};
 }
 
+/// Returns the factor for the λ of `rule` that gives the lowest loss in cross-validation. It is for
+/// models too large for the evidence rule. Each fold descends from a large λ, where the solver
+/// needs few passes, until the loss rises (Friedman, Hastie and Tibshirani 2010).
+double cross_validate_lambda(const TrainingRows& rows, UpdateRule rule,
+                             const SolverOptions& options) {
+  constexpr std::uint64_t kFolds = 5;
+  constexpr double kStep = 4.0;
+  constexpr double kMaxFactor = 4096.0;
+  constexpr double kMinFactor = 1.0 / 64;
+  constexpr double kMaxFlatFactor = 16.0;  // Above it, the loss may be flat, and rise by chance.
+  constexpr double kClearRise = 0.05;
+  constexpr double kMinGain = 1e-3;
+  constexpr std::uint64_t kMaxPassesPerLambda = 25;
+  const std::uint64_t count = rows.row_count();
+  if (count < kFolds) return 1.0;
+  // Large data can afford only some of the folds, and need no more.
+  const std::size_t folds =
+      std::clamp<std::uint64_t>(options.max_passes / kPassesPerFold, 1, kFolds);
+  const std::size_t outputs = rows.output_count();
+  std::vector<Weights> models(folds, {.w = std::vector<double>(rows.feature_count() * outputs),
+                                      .bias = std::vector<double>(outputs, rule.target.centre)});
+  const double lambda = rule.lambda;
+  double best_factor = 1.0;
+  double best_loss = std::numeric_limits<double>::infinity();
+  for (double factor = kMaxFactor; factor >= kMinFactor; factor /= kStep) {
+    rule.lambda = factor * lambda;
+    std::vector<double> losses(folds);
+    parallel_for(folds, options.threads, [&](std::size_t i) {
+      const RowSpan fold{count * i / kFolds, count * (i + 1) / kFolds};
+      models[i] = solve(rows, {count, fold}, rule, models[i],
+                        {.max_passes = kMaxPassesPerLambda,
+                         .is_rough = true,
+                         .threads = folds == 1 ? options.threads : 1,
+                         .is_cancelled = options.is_cancelled})
+                      .weights;
+      models[i].unit = rule.target.unit;  // All must be measured with the same Huber width.
+      losses[i] = evaluate(models[i], rows, fold, rule.loss, 1, rule.class_weight).mean_loss;
+    });
+    const double loss = std::accumulate(losses.begin(), losses.end(), 0.0);
+    if (loss < (1.0 - kMinGain) * best_loss) {
+      best_loss = loss;
+      best_factor = factor;
+    } else if (factor < kMaxFlatFactor || loss > (1.0 + kClearRise) * best_loss) {
+      break;
+    }
+  }
+  return best_factor;
+}
+
 }  // namespace
 
 std::uint64_t max_finish_passes(const ProblemSize& size) {
@@ -40,11 +93,18 @@ Solution finish_exactly(const RunSpec& spec, const TrainingRows& rows, RowSpan e
   assert(spec.settings.finish != Finish::kNone);
   const ProblemSize size{rows.row_count(), rows.nonzero_count(), rows.feature_count(),
                          rows.output_count()};
-  return solve(rows, {rows.row_count(), excluded}, spec.rule(), start,
-               {.max_passes = max_finish_passes(size),
-                .chooses_lambda = spec.settings.finish == Finish::kExactWithLambda,
-                .threads = threads,
-                .is_cancelled = is_cancelled});
+  const bool chooses_lambda = spec.settings.finish == Finish::kExactWithLambda;
+  const SolverOptions options{.max_passes = max_finish_passes(size),
+                              .chooses_lambda = chooses_lambda && size.is_small(),
+                              .threads = threads,
+                              .is_cancelled = is_cancelled};
+  UpdateRule rule = spec.rule();
+  const double factor =
+      chooses_lambda && !size.is_small() ? cross_validate_lambda(rows, rule, options) : 1.0;
+  rule.lambda *= factor;
+  Solution solution = solve(rows, {rows.row_count(), excluded}, rule, start, options);
+  solution.lambda_ratio *= factor;
+  return solution;
 }
 
 std::string describe_finish(const RunSpec& spec, const Solution& solution) {

@@ -13,6 +13,9 @@ namespace hogwild::sgd {
 /// least six for a small model, which is about the cost of loading its rows.
 [[nodiscard]] std::uint64_t max_finish_passes(const ProblemSize& size);
 
+/// The passes that one fold typically needs to cross-validate λ for a model that is not small.
+inline constexpr std::uint64_t kPassesPerFold = 100;
+
 /// Takes `start`, the result of SGD, to the minimum of the objective of `spec` on the training
 /// `rows` without those in `excluded`. The result does not depend on `threads`.
 /// REQUIRES: spec.settings.finish is not Finish::kNone.

@@ -86,8 +86,8 @@ bool is_finish_possible(const RunSpec& spec) {
   if (settings.finish == Finish::kNone) return true;
   const ProblemSize size{.features = spec.layout().features(), .outputs = spec.layout().outputs()};
   if (settings.is_sharded || settings.is_split) return false;
-  return settings.finish == Finish::kExact ? size.is_small() || settings.l1 == 0
-                                           : size.is_small() && settings.lambda > 0;
+  if (settings.finish == Finish::kExactWithLambda) return settings.lambda > 0 && settings.l1 == 0;
+  return size.is_small() || settings.l1 == 0;
 }
 
 bool is_valid(const RunConstants& constants) {
@@ -96,7 +96,11 @@ bool is_valid(const RunConstants& constants) {
   const auto is_valid_entry = [](float preconditioner) {
     return preconditioner > 0 && std::isfinite(preconditioner);
   };
-  return constants.rows > 0 && constants.mean_weight > 0 && std::isfinite(constants.mean_weight) &&
+  const auto is_valid_outlier = [&](OutlierFeature feature) {
+    return feature.index < constants.preconditioner.size() && is_factor(feature.ratio);
+  };
+  return std::ranges::all_of(constants.outliers, is_valid_outlier) && constants.rows > 0 &&
+         constants.mean_weight > 0 && std::isfinite(constants.mean_weight) &&
          are_valid_labels(constants.labels.labels) && !constants.preconditioner.empty() &&
          std::ranges::all_of(constants.preconditioner, is_valid_entry) &&
          are_valid_feature_ids(constants.feature_ids) &&
@@ -166,6 +170,7 @@ static void code(Codec& codec, RunConstants& constants) {
   codec.flags(is_standardized);
   codec.raw(constants.feature_scale, is_standardized ? features : 0);
   codec.raw(constants.feature_mean, is_standardized ? features : 0);
+  codec.array(constants.outliers, features);
   codec.counter(constants.text_id);
   codec.list(constants.segments, kMaxTextSegments);
   codec.check([&] { return is_valid(constants); });

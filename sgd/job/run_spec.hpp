@@ -28,6 +28,7 @@
 #include "sgd/base/codec.hpp"
 #include "sgd/base/ids.hpp"
 #include "sgd/data/dataset/labels.hpp"
+#include "sgd/data/training/standardization.hpp"
 #include "sgd/job/settings.hpp"
 #include "sgd/learn/metrics/calibration.hpp"
 #include "sgd/learn/rule/solution.hpp"
@@ -72,6 +73,7 @@ struct RunConstants {
   /// The value subtracted from each feature before scaling, in the units of the input data, by
   /// feature index. Empty if the data are not standardized.
   std::vector<float> feature_mean{};
+  std::vector<OutlierFeature> outliers{};  ///< the features that need shorter steps
   /// Identifies the text files that are read with --split, by a hash of their segment sizes. It is
   /// 0 for other data.
   std::uint64_t text_id = 0;

@@ -11,9 +11,9 @@ namespace {
 constexpr double kMinVaryingShare = 0.05;
 /// A value is an outlier if it lies this many standard deviations from the mean.
 constexpr double kOutlierDeviations = 5.0;
-/// Outliers are left out if they make the standard deviation this many times as large. Skewed
+/// Outliers may make the unit this many times the standard deviation of the other values. Skewed
 /// columns such as incomes stay below it.
-constexpr double kMaxOutlierInflation = 4.0;
+constexpr double kMaxOutlierInflation = 8.0;
 /// The largest standardized value for which the gradient sums stay in range.
 constexpr double kMaxStandardizedValue = 32'768;
 
@@ -74,7 +74,8 @@ class ColumnSurvey {
       return {mean_, deviation, deviation};
     }
     const double min_unit = std::min(deviation, (max_ - min_) / kMaxStandardizedValue);
-    return {inliers_.mean(), std::max(inliers_.deviation(), min_unit), deviation};
+    return {inliers_.mean(), std::max(kMaxOutlierInflation * inliers_.deviation(), min_unit),
+            deviation};
   }
 
  private:

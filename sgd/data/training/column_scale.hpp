@@ -13,7 +13,7 @@ struct ColumnScale {
   /// The unit in which the column counts in the objective: its standard deviation, except that
   ///  * a column of two values has their distance, so an indicator stays 0 or 1;
   ///  * a column in which under 5 % of the rows differ from the rest is scaled as if 5 % did;
-  ///  * a column whose deviation comes mostly from a few outliers has that of its other values.
+  ///  * a column with a few outliers has at most 8 times the deviation of its other values.
   /// It is 0 for a constant column.
   double unit = 0.0;
   double deviation = 0.0;  ///< The plain standard deviation.

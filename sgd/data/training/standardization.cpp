@@ -232,7 +232,7 @@ class StandardizationFitter {
       const double factor = std::clamp(one_ / find_unit(scale), 0x1p-100, 0x1p100);
       if (factor > tolerance || factor < 1.0 / tolerance) factors_[j] = factor;
       if (has_outliers && options_.has_intercept)
-        result_.outliers.emplace_back(j, scale.deviation / scale.unit);
+        result_.outliers.push_back({j, static_cast<float>(scale.deviation / scale.unit)});
       if (factor > kMaxScaleRatio || factor < 1.0 / kMaxScaleRatio ||
           (means_.contains(j) && scale.unit > 0.0 &&
            std::abs(scale.centre) > kMaxOffset * scale.unit)) {
@@ -438,10 +438,6 @@ void standardize(TrainingSet& set, const Standardization& standardization, unsig
         is_centred ? changed[j].squares / sample : set.mean_square[j] * (factor * factor);
   }
   set.scale.factor *= standardization.common_factor;
-  // An outlier is many units long, so its feature needs steps that are shorter by as much again.
-  for (const auto& [j, deviation] : standardization.outliers) {
-    set.mean_square[j] = std::pow(deviation * deviation * static_cast<double>(set.scale.factor), 2);
-  }
   standardize(set.rows, standardization, threads, spill);
 }
 

@@ -4,13 +4,20 @@
 #include <cstdint>
 #include <optional>
 #include <span>
-#include <utility>
 #include <vector>
 
 #include "sgd/data/dataset/spill.hpp"
 #include "sgd/data/training/training_rows.hpp"
 
 namespace hogwild::sgd {
+
+/// A feature whose outliers make its standard deviation larger than its unit; see ColumnScale.
+struct OutlierFeature {
+  std::uint32_t index = 0;
+  float ratio = 1.0F;  ///< The standard deviation divided by the unit.
+
+  friend bool operator==(const OutlierFeature&, const OutlierFeature&) = default;
+};
 
 /// A per-feature affine transform: training sees (x − mean[j])·factor[j] for value x of feature j.
 ///
@@ -28,8 +35,7 @@ struct Standardization {
   /// The feature indices that would slow training down badly without the transform, because they
   /// are far from zero, or much larger or smaller than the others.
   std::vector<std::uint32_t> ill_scaled{};
-  /// The feature indices with outliers, each with the ratio of its standard deviation to its unit.
-  std::vector<std::pair<std::uint32_t, double>> outliers{};
+  std::vector<OutlierFeature> outliers{};
 
   /// Returns false if this is the identity transform.
   [[nodiscard]] bool changes_rows() const { return !factor.empty(); }

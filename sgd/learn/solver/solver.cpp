@@ -72,7 +72,7 @@ class Solver {
       const Eigen::VectorXd step = find_step();
       const double promised = -linear_change(step) / std::max(objective(point_), kNegligibleLoss);
       // Without a bound, the promise of the model is all there is.
-      const double tolerance = !is_final     ? kRevisionTolerance
+      const double tolerance = !is_final || options_.is_rough ? kRevisionTolerance
                                : has_bound() ? std::numeric_limits<double>::epsilon()
                                : is_smooth() ? kGapTolerance / 1000
                                              : kGapTolerance;
