@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "sgd/base/decimal.hpp"
+#include "sgd/base/strings.hpp"
 #include "sgd/base/text_buffer.hpp"
 #include "sgd/data/features/tokenizer.hpp"
 
@@ -132,6 +133,16 @@ class ColumnInference {
     return std::ranges::all_of(values_, is_code) && std::ranges::any_of(values_, has_zero);
   }
 
+  /// Returns true if the last word of the name is "id", as in user_id, userId or "User ID".
+  [[nodiscard]] bool is_named_id() const {
+    std::string_view name = column_.name;
+    if (!to_lower(name).ends_with("id")) return false;
+    const bool is_capitalized = name[name.size() - 2] == 'I';
+    name.remove_suffix(2);
+    if (name.empty() || std::string_view("_-. ").contains(name.back())) return true;
+    return is_capitalized && name.back() >= 'a' && name.back() <= 'z';
+  }
+
   bool is_text() {
     constexpr std::size_t kMaxCategoryWords = 3;
     constexpr std::size_t kMaxCategoryTerms =
@@ -160,10 +171,16 @@ class ColumnInference {
 
   InferredColumn finish_numbers() {
     const std::vector<double>& numbers = numbers_.parsed;
-    const bool is_ascending =
+    const bool are_integers =
         numbers.size() >= kMinValuesForPatterns &&
-        std::ranges::all_of(numbers, [](double x) { return x == std::floor(x); }) &&
-        std::ranges::adjacent_find(numbers, std::greater_equal()) == numbers.end();
+        std::ranges::all_of(numbers, [](double x) { return x == std::floor(x); });
+    if (are_integers && is_named_id() && 2 * distinct().size() <= values_.size()) {
+      return finish(ColumnKind::kCategorical,
+                    "is named like an id, so its numbers are read as categories; " +
+                        option("numeric") + " reads them as numbers");
+    }
+    const bool is_ascending =
+        are_integers && std::ranges::adjacent_find(numbers, std::greater_equal()) == numbers.end();
     if (!is_ascending) return finish(ColumnKind::kNumeric, {});
     // In a file that is sorted by label, row numbers would leak the label. The sample has gaps.
     std::size_t gaps = 0;

@@ -28,7 +28,8 @@ struct InferredColumn {
 /// applies decides:
 ///
 ///   ignored      it has no values, or numbers the rows
-///   categorical  it has codes of equal length with leading zeros, such as 02134
+///   categorical  it has codes of equal length with leading zeros, such as 02134, or repeating
+///                integers and a name such as user_id
 ///   numeric      99 % of its values are numbers, or 90 % if they hardly repeat; likewise date
 ///   text         its values are long, or their words repeat while the values do not
 ///   ignored      no value repeats

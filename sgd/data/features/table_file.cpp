@@ -108,6 +108,8 @@ struct SeparatorEvidence {
   double comma_advantage = 0.0;
 
   void add(std::string_view value, const RecipeColumn* column) {
+    constexpr std::size_t kDecisiveValues = 50;
+    if (point_only + comma_only > kDecisiveValues + neither) return;
     if (!value.contains('.') && !value.contains(',')) return;
     const std::string_view number = strip_unit(value, column ? column->unit : find_unit(value));
     const auto point = parse_formatted_number(number, '.');
