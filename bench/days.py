@@ -51,7 +51,8 @@ def train_hogwild(X, y, days, l2, program, flags):
                 check=True,
             )
             start = ["--init", model]
-        return np.append(*read_model(model.read_bytes(), X.shape[1])[2:])
+        parsed = read_model(model.read_bytes(), X.shape[1])
+        return np.append(parsed.coef, parsed.intercept)
 
 
 def train_exactly(X, y, days, l2, keeps_matrix):

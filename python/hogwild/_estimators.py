@@ -1,9 +1,10 @@
 """The scikit-learn estimators. The program does the training (see _program.py), and NumPy does the prediction."""
 
 import os
+import warnings
 from collections.abc import Sequence
 from dataclasses import KW_ONLY, dataclass
-from numbers import Integral
+from numbers import Integral, Real
 from typing import TypeAlias
 
 import numpy as np
@@ -12,6 +13,7 @@ from numpy.typing import ArrayLike
 from scipy import sparse
 from scipy.special import expit, softmax
 from sklearn.base import BaseEstimator, ClassifierMixin, RegressorMixin
+from sklearn.exceptions import ConvergenceWarning
 from sklearn.model_selection import GridSearchCV
 from sklearn.utils import check_random_state, compute_class_weight
 from sklearn.utils.metaestimators import available_if
@@ -35,6 +37,8 @@ _MAX_AUTO_EPOCHS = 1000
 _SEARCH_BUDGET = 5_000_000
 # Replaces a class weight of 0, which the program rejects.
 _MIN_CLASS_WEIGHT = 1e-12
+# The value of alpha="auto" if the penalty has an L1 term, for which the program has no rule. It is SGDClassifier's default.
+_DEFAULT_L1_ALPHA = 1e-4
 
 # Generates __init__ from the annotated attributes. repr() and comparison remain those of BaseEstimator.
 _generate_init = dataclass(repr=False, eq=False)
@@ -67,6 +71,16 @@ def _encode_classes(classes):
     if classes.dtype.kind in "iuf" and np.all((np.abs(classes) < 2**24) & (classes.astype(np.float32) == classes)):
         return classes.astype(np.float32)
     return np.arange(len(classes), dtype=np.float32)
+
+
+def _warn_if_unconverged(report):
+    """Issue a ConvergenceWarning if the report of `hogwild train` says that training ended far from the optimum."""
+    if report.get("warning"):
+        warnings.warn(
+            f"training ended far from the optimum after {report['epochs']:.0f} epochs; increase max_iter or alpha",
+            ConvergenceWarning,
+            stacklevel=3,
+        )
 
 
 @_generate_init
@@ -106,23 +120,28 @@ class _LinearModel(BaseEstimator):
             else self.max_iter
         )
 
-    def _run_training(self, X, labels, weights, alphas, epochs, initial_model=None, options=(), folds=None):
-        """Train on validated rows with numeric labels, set the fitted attributes and return the program's report.
-
-        If `epochs` is None, the program chooses the number of epochs. If `folds` is given, it cross-validates `alphas`
-        and trains the final model with the best alpha. Otherwise `alphas` has one element.
-        """
+    def _resolve_l1_ratio(self):
+        """Validate `loss` and `penalty`, and return the fraction of alpha that goes to the L1 term."""
         l1_ratios = {"l2": 0, "l1": 1, "elasticnet": self.l1_ratio, None: 0}
         for name, allowed in ("loss", self._losses), ("penalty", l1_ratios):
             if getattr(self, name) not in allowed:
                 raise ValueError(f"{name}={getattr(self, name)!r}; expected one of {', '.join(map(repr, allowed))}")
-        l1_ratio = l1_ratios[self.penalty]
-        alphas = alphas if self.penalty else [0]
+        return l1_ratios[self.penalty]
+
+    def _run_training(self, X, labels, weights, alphas, epochs, initial_model=None, options=(), folds=None):
+        """Train on validated rows with numeric labels, set the fitted attributes and return the program's report.
+
+        If `epochs` is None, the program chooses the number of epochs. If `folds` is given, it cross-validates `alphas`
+        and trains the final model with the best alpha. Otherwise `alphas` has one element. If `alphas` is None, the
+        program chooses the L2 strength, or keeps that of `initial_model`.
+        """
+        l1_ratio = self._resolve_l1_ratio()
+        lambdas = "auto" if alphas is None else ",".join(repr(float(alpha * (1 - l1_ratio))) for alpha in alphas)
         options = [
             *options,
             f"--loss={self._losses[self.loss]}",
-            f"--lambda={','.join(repr(float(alpha * (1 - l1_ratio))) for alpha in alphas)}",
-            f"--l1={float(alphas[0] * l1_ratio)!r}",
+            f"--lambda={lambdas}",
+            f"--l1={0.0 if alphas is None else float(alphas[0] * l1_ratio)!r}",
             f"--bias={'true' if self.fit_intercept else 'false'}",
             f"--threads={effective_n_jobs(self.n_jobs)}",
             f"--seed={check_random_state(self.random_state).randint(2**31)}",
@@ -136,7 +155,8 @@ class _LinearModel(BaseEstimator):
         if folds is not None:
             options.append(f"--cv={min(folds, X.shape[0])}")
         model, report = train(X, labels, weights, options, initial_model, self.join, self.key_file, bool(self.verbose))
-        _, _, self.coef_, self.intercept_ = read_model(model, X.shape[1])
+        parsed = read_model(model, X.shape[1])
+        self.coef_, self.intercept_, self.alpha_ = parsed.coef, parsed.intercept, parsed.alpha
         self._model, self.n_features_in_ = model, X.shape[1]
         self.n_iter_ = max(1, round(report.get("result", report)["epochs"]))
         return report
@@ -170,14 +190,35 @@ class _LinearModel(BaseEstimator):
 
 @_generate_init
 class _SingleAlphaModel(_LinearModel):
-    """Base class of the estimators that train one model with a given `alpha`."""
+    """Base class of the estimators that train one model, with a given or an automatic `alpha`."""
 
     _: KW_ONLY
     penalty: str | None = "l2"
-    alpha: float = 1e-4
+    alpha: float | str = "auto"
     l1_ratio: float = 0.15
     join: str | None = None
     key_file: str | None = None
+
+    def _resolve_alphas(self, initial_model=None, added_weight=0):
+        """Return a list with the alpha to train with, or None if the program chooses it.
+
+        `added_weight` is the total sample weight of the rows that `initial_model` has not seen.
+        """
+        if not isinstance(self.alpha, Real) and self.alpha != "auto":
+            raise ValueError(f"alpha={self.alpha!r}; expected 'auto' or a number")
+        if self.penalty is None:
+            return [0]
+        if self.alpha != "auto":
+            return [self.alpha]
+        if self._resolve_l1_ratio() > 0:
+            return [_DEFAULT_L1_ALPHA]
+        if initial_model is None:
+            return None
+        # The program would keep the alpha of the first batch, which is far too strong for all batches together.
+        previous = read_model(initial_model)
+        if not previous.alpha or not previous.n_rows:
+            return [1 / max(1, previous.n_rows + added_weight)]
+        return [previous.alpha * (previous.n_rows / (previous.n_rows + added_weight))]
 
 
 @_generate_init
@@ -196,13 +237,22 @@ class _LinearClassifier(ClassifierMixin, _LinearModel):
         if len(self.classes_) < 2:
             raise ValueError(f"training needs at least two classes, but got only 1 class: {self.classes_}")
 
+    def _compute_class_weights(self, y, weights):
+        """Return the weight of each class in `classes_`. "balanced" counts each row by its sample weight."""
+        if self.class_weight != "balanced":
+            return compute_class_weight(self.class_weight, classes=self.classes_, y=y)
+        # compute_class_weight() accepts sample weights only in recent versions of scikit-learn.
+        totals = np.bincount(np.searchsorted(self.classes_, y), weights, len(self.classes_))
+        return np.divide(totals.sum(), np.count_nonzero(totals) * totals, out=np.ones(len(totals)), where=totals > 0)
+
     def _train(self, X, y, weights, alphas, epochs, initial_model=None, options=(), folds=None):
         """Encode the classes and their weights, train on validated rows and return the program's report."""
         labels, present, options = _encode_classes(self.classes_), np.unique(y), [*options]
-        if self.class_weight is not None:
-            classes = present if self.class_weight == "balanced" else self.classes_
-            class_weights = compute_class_weight(self.class_weight, classes=classes, y=y).tolist()
-            for label, weight in zip(labels[np.isin(self.classes_, classes)], class_weights):
+        # The program keeps the class weights and the calibration of an initial model, unless options replace them.
+        if initial_model is not None:
+            options.append("--probabilities=false")
+        if self.class_weight is not None or (initial_model is not None and read_model(initial_model).has_class_weights):
+            for label, weight in zip(labels, self._compute_class_weights(y, weights).tolist()):
                 options.append(f"--class-weight={label}={weight or _MIN_CLASS_WEIGHT}")
         if initial_model is None and len(present) < len(labels):
             options.append(f"--labels={','.join(map(str, labels))}")
@@ -289,14 +339,17 @@ class HogwildClassifier(_LinearClassifier, _SingleAlphaModel):
         Loss function. The hinge losses give an SVM. "log_loss" gives logistic regression and enables `predict_proba`.
     penalty : {"l2", "l1", "elasticnet", None}, default="l2"
         Regularisation term. "l1" and "elasticnet" can set weights to exactly zero.
-    alpha : float, default=1e-4
-        Strength of the penalty.
+    alpha : float or "auto", default="auto"
+        Strength of the penalty. "auto" chooses an L2 penalty from the data or from the number of samples, and means
+        1e-4 if the penalty has an L1 term. `alpha_` holds the value that was used.
     l1_ratio : float, default=0.15
         Fraction of `alpha` that goes to the L1 term, from 0 to 1. Used only with ``penalty="elasticnet"``.
     class_weight : dict or "balanced", default=None
-        Weight of each class, as ``{class: weight}``. "balanced" weights classes by their inverse frequency in y.
+        Weight of each class, as ``{class: weight}``. "balanced" weights classes by their inverse frequency in y,
+        where each sample counts by its weight.
     max_iter : int, default=None
-        Number of epochs in `fit`. None lets the program choose: 5, or more for small data sets.
+        Number of epochs in `fit`. None lets the program choose, and lets it finish small models with an exact solver.
+        A number means stochastic gradient descent alone, with a ConvergenceWarning if it ends far from the optimum.
     tol : float, default=None
         Exists for compatibility with scikit-learn, and its value is ignored. If it is not None, a `max_iter` of 1000
         or more acts like ``max_iter=None``.
@@ -309,7 +362,8 @@ class HogwildClassifier(_LinearClassifier, _SingleAlphaModel):
     verbose : int, default=0
         If nonzero, the program's progress is printed.
     warm_start : bool, default=False
-        Whether `fit` continues from the previous model. The classes must be the same.
+        Whether `fit` continues from the previous model. The classes must be the same. An automatic
+        `alpha` keeps its value.
     join : str, default=None
         ``HOST:PORT`` of a node that is waiting for a run. All nodes of its cluster then receive the data and train.
     key_file : str, default=None
@@ -317,6 +371,8 @@ class HogwildClassifier(_LinearClassifier, _SingleAlphaModel):
 
     Attributes
     ----------
+    alpha_ : float
+        Strength of the penalty in the last training run.
     classes_ : ndarray of shape (n_classes,)
         Class labels, sorted.
     coef_ : ndarray of shape (1, n_features) or (n_classes, n_features)
@@ -324,7 +380,7 @@ class HogwildClassifier(_LinearClassifier, _SingleAlphaModel):
     intercept_ : ndarray of shape (1,) or (n_classes,)
         Intercepts.
     n_iter_ : int
-        Number of epochs of the last training run.
+        Number of epochs of the last training run, without the passes of the exact solver.
     n_features_in_ : int
         Number of features seen in training.
     feature_names_in_ : ndarray of shape (n_features_in_,)
@@ -358,8 +414,8 @@ class HogwildClassifier(_LinearClassifier, _SingleAlphaModel):
         Returns
         -------
         classifier : HogwildClassifier
-            Classifier with the file's loss, weights and numeric classes. Its other parameters have their defaults.
-            It ignores columns of X beyond the last feature seen in training.
+            Classifier with the file's loss, weights, numeric classes and `alpha_`. Its other parameters have their
+            defaults. It ignores columns of X beyond the last feature seen in training.
 
         Raises
         ------
@@ -369,12 +425,12 @@ class HogwildClassifier(_LinearClassifier, _SingleAlphaModel):
         with open(path, "rb") as file:
             model = file.read()
         validate_model_file(path)
-        loss, labels, coef, intercept = read_model(model)
+        loss, labels, coef, intercept, alpha, *_ = read_model(model)
         classes = labels[::-1] if len(coef) == 1 else labels  # the file lists the positive class first
         if len(classes) == 0 or np.any(np.diff(classes) < 0):
             raise ValueError(f"{path}: expected a classifier trained by hogwild, but the model's labels are {labels}")
         loaded = cls(list(cls._losses)[loss])
-        loaded._model, loaded.coef_, loaded.intercept_ = model, coef, intercept
+        loaded._model, loaded.coef_, loaded.intercept_, loaded.alpha_ = model, coef, intercept, alpha
         loaded.classes_ = classes.astype(int) if np.all(classes % 1 == 0) else classes
         return loaded
 
@@ -412,7 +468,8 @@ class HogwildClassifier(_LinearClassifier, _SingleAlphaModel):
             )
         # X may repeat the rows of the previous fit, so the old model gets only a tenth of the weight of X.
         options = [f"--forget={1 + X.shape[0] // 10}"] if initial_model is not None else []
-        self._train(X, y, weights, [self.alpha], self._resolve_epochs(), initial_model, options)
+        alphas = self._resolve_alphas(initial_model)
+        _warn_if_unconverged(self._train(X, y, weights, alphas, self._resolve_epochs(), initial_model, options))
         return self
 
     def partial_fit(
@@ -421,6 +478,7 @@ class HogwildClassifier(_LinearClassifier, _SingleAlphaModel):
         """Update the model with one epoch over new samples.
 
         Each call starts the program, and tiny batches learn poorly, so pass hundreds of samples at a time.
+        An automatic `alpha` falls in inverse proportion to the number of samples so far.
 
         Parameters
         ----------
@@ -453,7 +511,8 @@ class HogwildClassifier(_LinearClassifier, _SingleAlphaModel):
             raise ValueError(
                 f"y has classes that the first call did not name; pass all in `classes` (known: {self.classes_})"
             )
-        self._train(X, y, weights, [self.alpha], 1, initial_model, ["--keep-state"])
+        alphas = self._resolve_alphas(initial_model, float(weights.sum()))
+        self._train(X, y, weights, alphas, 1, initial_model, ["--keep-state"])
         return self
 
 
@@ -474,7 +533,8 @@ class HogwildClassifierCV(_LinearClassifier):
         train at a time. Any other `cv` is passed to :class:`~sklearn.model_selection.GridSearchCV`. That is slower,
         because it starts the program once per model.
     class_weight : dict or "balanced", default=None
-        Weight of each class, as ``{class: weight}``. "balanced" weights classes by their inverse frequency in y.
+        Weight of each class, as ``{class: weight}``. "balanced" weights classes by their inverse frequency in y,
+        where each sample counts by its weight.
     max_iter : int, default=None
         Number of epochs for each model, including the final one. None uses 5 to 20, depending on the size of the data.
     tol : float, default=None
@@ -510,7 +570,7 @@ class HogwildClassifierCV(_LinearClassifier):
 
     See Also
     --------
-    HogwildClassifier : Trains with a given `alpha`.
+    HogwildClassifier : Trains one model, with a given or an automatic `alpha`.
 
     Examples
     --------
@@ -555,7 +615,8 @@ class HogwildClassifierCV(_LinearClassifier):
         self._set_classes(labels)
         epochs = self._resolve_epochs(np.clip(_SEARCH_BUDGET // (1 + rows.nnz * len(self.classes_)), 5, 20))
         if isinstance(self.cv, Integral):
-            search = self._train(rows, labels, weights, self.alphas, epochs, folds=self.cv)["search"]
+            report = self._train(rows, labels, weights, self.alphas, epochs, folds=self.cv)
+            search = report["search"]
             self.scores_ = np.array([setting["accuracies"] for setting in search["settings"]])
         else:  # the program cannot use a splitter's folds
             shared = {
@@ -568,7 +629,8 @@ class HogwildClassifierCV(_LinearClassifier):
         self.alpha_ = self.alphas[self.scores_.mean(axis=1).argmax()]
         # The program's final model has the alpha with the lowest loss. Train again if another alpha is more accurate.
         if not isinstance(self.cv, Integral) or self.alpha_ != search["best_lambda"]:
-            self._train(rows, labels, weights, [self.alpha_], epochs)
+            report = self._train(rows, labels, weights, [self.alpha_], epochs)
+        _warn_if_unconverged(report)
         return self
 
 
@@ -585,12 +647,14 @@ class HogwildRegressor(RegressorMixin, _SingleAlphaModel):
         Loss function. "huber" is less sensitive to outliers in y.
     penalty : {"l2", "l1", "elasticnet", None}, default="l2"
         Regularisation term. "l1" and "elasticnet" can set weights to exactly zero.
-    alpha : float, default=1e-4
-        Strength of the penalty.
+    alpha : float or "auto", default="auto"
+        Strength of the penalty. "auto" chooses an L2 penalty from the data or from the number of samples, and means
+        1e-4 if the penalty has an L1 term. `alpha_` holds the value that was used.
     l1_ratio : float, default=0.15
         Fraction of `alpha` that goes to the L1 term, from 0 to 1. Used only with ``penalty="elasticnet"``.
     max_iter : int, default=None
-        Number of epochs in `fit`. None lets the program choose: 5, or more for small data sets.
+        Number of epochs in `fit`. None lets the program choose, and lets it finish small models with an exact solver.
+        A number means stochastic gradient descent alone, with a ConvergenceWarning if it ends far from the optimum.
     tol : float, default=None
         Exists for compatibility with scikit-learn, and its value is ignored. If it is not None, a `max_iter` of 1000
         or more acts like ``max_iter=None``.
@@ -609,12 +673,14 @@ class HogwildRegressor(RegressorMixin, _SingleAlphaModel):
 
     Attributes
     ----------
+    alpha_ : float
+        Strength of the penalty in the last training run.
     coef_ : ndarray of shape (n_features,)
         Feature weights.
     intercept_ : ndarray of shape (1,)
         Intercept.
     n_iter_ : int
-        Number of epochs of the last training run.
+        Number of epochs of the last training run, without the passes of the exact solver.
     n_features_in_ : int
         Number of features seen in training.
     feature_names_in_ : ndarray of shape (n_features_in_,)
@@ -637,11 +703,12 @@ class HogwildRegressor(RegressorMixin, _SingleAlphaModel):
     _losses = {"squared_error": "squared", "huber": "huber"}
 
     def _train(self, X, y, sample_weight, epochs, initial_model=None, options=()):
-        """Validate the rows, train on them and return self."""
+        """Validate the rows, train on them and return the program's report."""
         X, y, weights = self._validate_rows(X, y, sample_weight, reset=initial_model is None)
-        self._run_training(X, y.astype(np.float32), weights, [self.alpha], epochs, initial_model, options)
+        alphas = self._resolve_alphas(initial_model, float(weights.sum()))
+        report = self._run_training(X, y.astype(np.float32), weights, alphas, epochs, initial_model, options)
         self.coef_ = self.coef_.ravel()
-        return self
+        return report
 
     def fit(self, X: _MatrixLike, y: ArrayLike, sample_weight: ArrayLike | None = None) -> "HogwildRegressor":
         """Train a new model.
@@ -667,12 +734,14 @@ class HogwildRegressor(RegressorMixin, _SingleAlphaModel):
         RuntimeError
             If training diverges or the program fails.
         """
-        return self._train(X, y, sample_weight, self._resolve_epochs())
+        _warn_if_unconverged(self._train(X, y, sample_weight, self._resolve_epochs()))
+        return self
 
     def partial_fit(self, X: _MatrixLike, y: ArrayLike, sample_weight: ArrayLike | None = None) -> "HogwildRegressor":
         """Update the model with one epoch over new samples.
 
         Each call starts the program, and tiny batches learn poorly, so pass hundreds of samples at a time.
+        An automatic `alpha` falls in inverse proportion to the number of samples so far.
 
         Parameters
         ----------
@@ -695,7 +764,8 @@ class HogwildRegressor(RegressorMixin, _SingleAlphaModel):
         RuntimeError
             If training diverges or the program fails.
         """
-        return self._train(X, y, sample_weight, 1, getattr(self, "_model", None), ["--keep-state"])
+        self._train(X, y, sample_weight, 1, getattr(self, "_model", None), ["--keep-state"])
+        return self
 
     def predict(self, X: _MatrixLike) -> np.ndarray:
         """Predict the target of each sample.

@@ -14,7 +14,7 @@ import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 from subprocess import PIPE, STDOUT, Popen
-from typing import Any, BinaryIO
+from typing import Any, BinaryIO, NamedTuple
 
 import numpy as np
 from scipy import sparse
@@ -53,7 +53,37 @@ def write_rows(file: BinaryIO, rows: sparse.csr_matrix, labels: np.ndarray, weig
     file.flush()
 
 
-def read_model(model: bytes, n_features: int | None = None) -> tuple[int, np.ndarray, np.ndarray, np.ndarray]:
+class ParsedModel(NamedTuple):
+    """The parts of a model file that the estimators use.
+
+    Attributes
+    ----------
+    loss : int
+        0 for hinge, 1 for logistic, 2 for squared hinge, 3 for squared, 4 for Huber and 255 for an unknown loss.
+    labels : ndarray of shape (n_labels,)
+        Class labels, in the order of the file. Empty for a regression model.
+    coef : ndarray of shape (n_outputs, n_features)
+        Feature weights. Binary classifiers and regression models have one output.
+    intercept : ndarray of shape (n_outputs,)
+        Intercepts. They are zero if the model has none.
+    alpha : float or None
+        Sum of the L2 and L1 strengths that the model was trained with. None if the file does not record them.
+    n_rows : int
+        Number of rows that the model was trained on, counted by their sample weights. 0 if it is unknown.
+    has_class_weights : bool
+        Whether the model was trained with class weights.
+    """
+
+    loss: int
+    labels: np.ndarray
+    coef: np.ndarray
+    intercept: np.ndarray
+    alpha: float | None
+    n_rows: int
+    has_class_weights: bool
+
+
+def read_model(model: bytes, n_features: int | None = None) -> ParsedModel:
     """Parse a model in the binary model format.
 
     The checksum is not verified. Call `validate_model_file` first if the file may be corrupt.
@@ -67,14 +97,8 @@ def read_model(model: bytes, n_features: int | None = None) -> tuple[int, np.nda
 
     Returns
     -------
-    loss : int
-        0 for hinge, 1 for logistic, 2 for squared hinge, 3 for squared, 4 for Huber and 255 for an unknown loss.
-    labels : ndarray of shape (n_labels,)
-        Class labels, in the order of the file. Empty for a regression model.
-    coef : ndarray of shape (n_outputs, n_features)
-        Feature weights. Binary classifiers and regression models have one output.
-    intercept : ndarray of shape (n_outputs,)
-        Intercepts. They are zero if the model has none.
+    model : ParsedModel
+        Weights and settings of the model.
 
     Raises
     ------
@@ -93,7 +117,11 @@ def read_model(model: bytes, n_features: int | None = None) -> tuple[int, np.nda
     intercept = read_array("<f8", n_outputs).copy() if flags & 2 else np.zeros(n_outputs)
     read_array("<f8", 2 * n_outputs if flags & 4 else 0)  # skip the calibration sigmoids
     read_array("u1", int(read_array("<u8", 1)[0]) if flags & 8 else 0)  # skip the recipe
-    read_array("<u8", 1 if flags & 16 else 0)  # skip the training row count
+    n_rows = int(read_array("<u8", 1)[0]) if flags & 16 else 0
+    alpha, class_weights = None, b""
+    if flags & 64:
+        alpha = float(read_array("<f8", 2).sum())
+        class_weights = file.read(int(read_array("<u8", 1)[0]))
     coef = np.zeros((n_outputs, max_feature_id if n_features is None else n_features))
     if coef.shape[1] < max_feature_id:
         raise ValueError(f"X has {n_features} features, but the model has {max_feature_id}")
@@ -109,7 +137,7 @@ def read_model(model: bytes, n_features: int | None = None) -> tuple[int, np.nda
         weights = np.zeros(n_used * n_outputs)
         weights[has_weight] = read_array("<f8", np.count_nonzero(has_weight))
         coef[:, features] = weights.reshape(n_used, n_outputs).T
-    return loss, labels, coef, intercept
+    return ParsedModel(loss, labels, coef, intercept, alpha, n_rows, bool(class_weights))
 
 
 def _run_program(arguments, verbose=False, **options):

@@ -7,6 +7,7 @@ import pickle
 import subprocess
 import sys
 import unittest
+import warnings
 from unittest import mock
 
 import pytest
@@ -106,6 +107,73 @@ class Estimator(SwarmTest):
         theirs = SGDClassifier(alpha=1e-3, random_state=0).fit(self.X, self.y)
         self.assertGreater(ours.score(self.X, self.y), theirs.score(self.X, self.y) - 0.01)
 
+    def test_a_default_fit_is_the_ridge_solution_for_the_alpha_that_it_reports(self):
+        from sklearn.linear_model import BayesianRidge, Ridge
+
+        rng = np.random.default_rng(0)
+        X = rng.normal(size=(200, 30)) + rng.normal(size=(200, 1))
+        X = (X - X.mean(axis=0)) / X.std(axis=0)
+        y = X @ rng.normal(size=30) + rng.normal(0, 8, 200)
+        model, bayesian = HogwildRegressor(random_state=0).fit(X, y), BayesianRidge().fit(X, y)
+        self.assertAlmostEqual(200 * model.alpha_ / (bayesian.lambda_ / bayesian.alpha_), 1, delta=0.15)
+        np.testing.assert_allclose(model.coef_, Ridge(200 * model.alpha_).fit(X, y).coef_, atol=1e-3)
+
+    def test_alpha_follows_the_documented_rules(self):
+        for parameters, expected in [
+            ({}, 1 / 2000),
+            ({"alpha": 0.02}, 0.02),
+            ({"penalty": None}, 0),
+            ({"penalty": "l1"}, 1e-4),
+            ({"penalty": "elasticnet"}, 1e-4),
+            ({"penalty": "elasticnet", "alpha": 0.02}, 0.02),
+            ({"penalty": "elasticnet", "l1_ratio": 0}, 1 / 2000),
+        ]:
+            with self.subTest(**parameters):
+                model = HogwildClassifier(random_state=0, **parameters).fit(self.X, self.y)
+                self.assertAlmostEqual(model.alpha_, expected, places=12)
+                model.save(self.directory / "model.bin")
+                self.assertEqual(HogwildClassifier.load(self.directory / "model.bin").alpha_, model.alpha_)
+
+    def test_an_automatic_alpha_falls_with_the_rows_of_partial_fit(self):
+        for model, y in (HogwildClassifier(), self.y), (HogwildRegressor(), self.X[:, 0]):
+            self.assertAlmostEqual(model.partial_fit(self.X[:100], y[:100]).alpha_, 1 / 100)
+            self.assertAlmostEqual(model.partial_fit(self.X[100:400], y[100:400]).alpha_, 1 / 400)
+            model.partial_fit(self.X[400:600], y[400:600], sample_weight=np.full(200, 3))
+            self.assertAlmostEqual(model.alpha_, 1 / 1000)
+            self.assertEqual(model.set_params(alpha=0.5).partial_fit(self.X[:100], y[:100]).alpha_, 0.5)
+
+    def test_a_warm_start_on_the_same_rows_keeps_the_automatic_alpha_and_the_model(self):
+        model = HogwildClassifier("log_loss", warm_start=True, random_state=0).fit(self.X, self.y)
+        alpha, before = model.alpha_, model.predict(self.X)
+        self.assertEqual(model.fit(self.X, self.y).alpha_, alpha)
+        self.assertGreater(np.mean(model.predict(self.X) == before), 0.97)
+
+    def test_a_warm_start_drops_class_weights_that_were_unset(self):
+        model = HogwildClassifier("log_loss", class_weight={"a": 0.05}, warm_start=True, random_state=0)
+        self.assertLess(np.mean(model.fit(self.X, self.y).predict(self.X) == "a"), 0.1)
+        self.assertGreater(
+            np.mean(model.set_params(class_weight=None).fit(self.X, self.y).predict(self.X) == "a"), 0.25
+        )
+
+    def test_balanced_class_weights_count_sample_weights(self):
+        y, weights = np.arange(100) < 50, np.repeat([4.5, 0.5], 50)
+        model = HogwildClassifier("log_loss", class_weight="balanced").fit(np.zeros((100, 1)), y, weights)
+        np.testing.assert_allclose(model.predict_proba([[0]]), [[0.5, 0.5]], atol=1e-3)
+
+    def test_only_a_fit_that_ends_far_from_the_optimum_warns(self):
+        from sklearn.exceptions import ConvergenceWarning
+
+        rng = np.random.default_rng(0)
+        X = rng.normal(size=(2000, 1)) + rng.normal(0, 0.01, (2000, 2))  # two nearly equal columns
+        y = X[:, 0] - X[:, 1] + rng.normal(0, 0.001, 2000)
+        for model, target in (HogwildRegressor(alpha=1e-8), y), (HogwildClassifier("log_loss", alpha=1e-8), y > 0):
+            with warnings.catch_warnings():
+                warnings.simplefilter("error", ConvergenceWarning)
+                model.partial_fit(X, target)
+                self.assertGreater(model.fit(X, target).score(X, target), 0.95)
+            with self.assertWarnsRegex(ConvergenceWarning, "after 2 epochs; increase max_iter"):
+                model.set_params(max_iter=2).fit(X, target)
+
     def test_chooses_the_alpha_with_the_best_accuracy(self):
         from sklearn.model_selection import KFold
 
@@ -161,20 +229,25 @@ class Estimator(SwarmTest):
         self.assertEqual(HogwildClassifier(penalty=None, max_iter=5, tol=None).fit(self.X, self.y).n_iter_, 5)
         self.assertLess(HogwildClassifier(max_iter=1000, tol=1e-3).fit(self.X, self.y).n_iter_, 1000)
 
-    def test_the_weighted_objective_matches_scikit_learn(self):
+    def test_the_weighted_objective_on_standardized_columns_matches_scikit_learn(self):
         from sklearn.linear_model import LogisticRegression
 
         X, y = make_classification(10000, 50, n_informative=20, n_classes=3, random_state=0)
         X, y = X * (np.abs(X) > 0.5), y == 0
         weights = np.random.default_rng(0).uniform(0, 2, len(y))
+        deviations = np.sqrt(np.cov(X.T, aweights=weights, ddof=0).diagonal())
 
-        def objective(model):
-            losses = np.logaddexp(0, -np.where(y, 1, -1) * model.decision_function(X))
-            return 0.005 * np.sum(model.coef_**2) + np.average(losses, weights=weights)
+        def objective(coef, intercept):
+            losses = np.logaddexp(0, -np.where(y, 1, -1) * (X @ coef[0] + intercept))
+            return 0.005 * np.sum((coef * deviations) ** 2) + np.average(losses, weights=weights)
 
-        theirs = objective(LogisticRegression(C=1 / (0.01 * weights.sum()), tol=1e-8, max_iter=1000).fit(X, y, weights))
-        ours = objective(HogwildClassifier("log_loss", alpha=0.01, random_state=0).fit(X, y, weights))
-        self.assertLess(ours, 1.001 * theirs)
+        theirs = LogisticRegression(C=1 / (0.01 * weights.sum()), tol=1e-8, max_iter=1000).fit(
+            X / deviations, y, weights
+        )
+        ours = HogwildClassifier("log_loss", alpha=0.01, random_state=0).fit(X, y, weights)
+        self.assertLess(
+            objective(ours.coef_, ours.intercept_), 1.00001 * objective(theirs.coef_ / deviations, theirs.intercept_)
+        )
 
     def test_large_sample_weights_converge_to_the_weighted_optimum(self):
         from sklearn.linear_model import LogisticRegression, Ridge
@@ -198,7 +271,7 @@ class Estimator(SwarmTest):
         table = (rng.random((20000, 100)) < rng.random(100) ** 4).astype(float)  # frequent and rare categories
         self.assertLess(
             relative_gap(
-                HogwildClassifier("log_loss", random_state=0),
+                HogwildClassifier("log_loss", alpha=1e-4, random_state=0),
                 lambda alpha: LogisticRegression(C=1 / alpha, tol=1e-8, max_iter=1000),
                 table,
                 make_labels(table),
@@ -209,7 +282,7 @@ class Estimator(SwarmTest):
         text = sparse.csr_matrix((np.full(240000, 20**-0.5), rng.integers(0, 20000, 240000), np.arange(0, 240001, 20)))
         self.assertLess(
             relative_gap(
-                HogwildRegressor(max_iter=5, random_state=0),
+                HogwildRegressor(alpha=1e-4, max_iter=5, random_state=0),
                 lambda alpha: Ridge(alpha, tol=1e-8),
                 text,
                 make_labels(text),
@@ -301,6 +374,8 @@ class Estimator(SwarmTest):
     def test_an_invalid_parameter_raises_with_the_reason(self):
         with self.assertRaisesRegex(ValueError, "--lambda"):
             HogwildClassifier(alpha=-1).fit(self.X, self.y)
+        with self.assertRaisesRegex(ValueError, "alpha='best'; expected 'auto' or a number"):
+            HogwildClassifier(alpha="best").fit(self.X, self.y)
         with self.assertRaisesRegex(ValueError, "loss='log'; expected one of 'hinge'"):
             HogwildClassifier("log").fit(self.X, self.y)
 
