@@ -22,6 +22,7 @@ import time
 
 from nodes import Node, RunError, Swarm, make_cache, wait_for_results
 
+OBJECTIVE = "--loss", "hinge", "--lambda", 1e-4
 COMMON_FLAGS = "--threads", 1, "--log-level", 2  # used with --rate, so that the nodes do not compete for CPUs
 
 
@@ -208,7 +209,7 @@ def main():
         train = make_cache(options.hogwild, "synth:rcv1", directory / "train.hwd")
 
         def start_swarm(count, *flags, folder=""):
-            return Swarm(options.hogwild, directory / folder, count, "--train", train, *flags)
+            return Swarm(options.hogwild, directory / folder, count, "--train", train, *OBJECTIVE, *flags)
 
         for _ in range(options.runs):
             experiments[options.experiment](start_swarm, directory)

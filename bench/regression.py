@@ -23,7 +23,7 @@ def main():
     options = parser.parse_args()
 
     def train(data, mode, count, seed):
-        flags = ["--train", data, "--loss", "squared", "--epochs", options.epochs, "--seed", str(seed)]
+        flags = ["--train", data, "--loss", "squared", "--lambda=1e-4", "--epochs", options.epochs, "--seed", str(seed)]
         if mode == "threads":
             return json.loads(
                 subprocess.check_output([options.hogwild, "train", *flags, f"--threads={count}", "--report=-"])

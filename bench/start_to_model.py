@@ -132,6 +132,8 @@ def prepare_trainers(options, train, test):
             threads,
             "--seed",
             1,
+            "--loss",
+            "hinge",
             "--lambda",
             LAMBDA,
             "--log-level",

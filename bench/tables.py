@@ -46,6 +46,7 @@ LARGE_BYTES = 2 * 10**9
 MEMORY_LIMIT_BYTES = 400 * 10**6
 THREADS = 2
 
+PEER_SETTINGS = ["--lambda", 1e-4, "--epochs", 5]  # as in tables_peer.py
 PEER = [sys.executable, Path(__file__).resolve().with_name("tables_peer.py")]
 VOWPAL_WABBIT = [sys.executable, "-m", "vowpalwabbit"]
 SCORES = "scores.txt"
@@ -263,7 +264,7 @@ class Bench:
     def clicks(self) -> None:
         """Compare training on the clicks with polars + Snap ML."""
         train, test = self.click_files()
-        ours = Program("hogwild", self.train_command(train), self.predict_command(test))
+        ours = Program("hogwild", [*self.train_command(train), *PEER_SETTINGS], self.predict_command(test))
         peer = Program(
             "polars + Snap ML", [*PEER, "train", train, "peer.npz"], [*PEER, "predict", test, "peer.npz", SCORES]
         )
@@ -285,7 +286,7 @@ class Bench:
     def predict(self) -> None:
         """Compare prediction on the training file of the clicks with polars + SciPy."""
         train, test = self.click_files()
-        run(self.train_command(train))
+        run([*self.train_command(train), *PEER_SETTINGS])
         run([*PEER, "train", train, "peer.npz"])
         ours = Program("hogwild", self.predict_command(train), self.predict_command(test))
         peer = Program("polars + SciPy", *([*PEER, "predict", data, "peer.npz", SCORES] for data in (train, test)))
