@@ -6,9 +6,17 @@ import unittest
 from .process import REPOSITORY
 
 INSTALLED_WORDNET = pathlib.Path("/usr/share/wordnet/data.noun")
+UNPACKED_WORDNET = REPOSITORY / "build/wordnet" / INSTALLED_WORDNET.relative_to("/")
 NOUNS = REPOSITORY / "build/wordnet-nouns.txt"
 
 needs_wordnet = unittest.skipUnless(
     INSTALLED_WORDNET.exists() or NOUNS.exists() or (REPOSITORY / "build/wordnet").exists(),
     "Debian's package wordnet-base is neither installed nor unpacked into build/wordnet",
 )
+
+
+def read_noun_topics():
+    """Returns (topic, definition) for each of the 82,115 nouns. Lines that begin with a blank hold the licence."""
+    path = INSTALLED_WORDNET if INSTALLED_WORDNET.exists() else UNPACKED_WORDNET
+    lines = [line for line in path.read_text().splitlines() if not line.startswith(" ")]
+    return [(f"topic-{line.split()[1]}", line.partition(" | ")[2].strip()) for line in lines]
