@@ -5,6 +5,7 @@ import gzip
 import io
 import json
 import random
+import re
 
 from support import SwarmTest, hogwild, trained
 
@@ -63,8 +64,11 @@ class CsvAndText(SwarmTest):
         completed = hogwild("predict", "--model", model, "--from", "text", "--data", compressed, "--probabilities")
         self.assertRegex(
             completed.stderr + completed.stdout,
-            r"^spam spam:0\.[6-9]\d* ham:0\.[0-3]\d*\nham spam:0\.[0-3]\d* ham:0\.[6-9]\d*\n\w+ spam:\S+ ham:\S+\n$",
+            r"^spam spam:\S+ ham:\S+\nham spam:\S+ ham:\S+\n\w+ spam:\S+ ham:\S+\n$",
         )
+        spam, ham = ([float(p) for p in re.findall(rf"{name}:(\S+)", completed.stdout)] for name in ["spam", "ham"])
+        self.assertGreaterEqual(min(spam[0], ham[1]), 0.6)
+        self.assertLess(max(ham[0], spam[1]), 0.4)
 
         # A node that joins without a recipe receives the run's recipe. A node with a different recipe is refused.
         data = ["--train", rows, "--epochs", 3, "--on-finish", "serve"]

@@ -75,18 +75,27 @@ class Metrics(SwarmTest):
         ]:
             self.assertAlmostEqual(reported[name], value, places=7, msg=name)
 
-    def test_a_hinge_model_is_calibrated_on_held_out_rows(self):
+    def test_a_hinge_model_is_calibrated_by_cross_validation(self):
         self.assertIsNone(self.fit()["measures"]["log_loss"])
         for model in ["m", "m.bin"]:
             report = self.fit("--probabilities", model=model)
         self.assertEqual(
-            (report["rows"], report["calibration_rows"], report["updates"]), (8000, 800, round(report["epochs"]) * 7200)
+            (report["rows"], report["calibration_rows"], report["updates"]), (8000, 0, round(report["epochs"]) * 8000)
         )
         _, probabilities, reported = self.predict("--probabilities")
         self.assertEqual(self.predict("--probabilities", "m.bin")[1:], (probabilities, report["measures"]))
         self.assertAlmostEqual(reported["log_loss"], self.log_loss(probabilities), places=6)
         positive_rate = self.labels.count(1) / 2000
         # The uncalibrated probability 1 / (1 + e^-score) would exceed this bound.
+        self.assertLess(reported["log_loss"], 0.8 * self.log_loss([positive_rate] * 2000))
+        self.assertAlmostEqual(statistics.mean(probabilities), positive_rate, delta=0.02)
+
+    def test_a_hinge_model_of_many_rows_is_calibrated_on_held_out_rows(self):
+        self.data[1] = self.write("many.svm", generate_rows(30000, 1, 0.05))
+        report = self.fit("--probabilities", "--epochs", 5)
+        self.assertEqual((report["rows"], report["calibration_rows"], report["updates"]), (30000, 3000, 5 * 27000))
+        _, probabilities, reported = self.predict("--probabilities")
+        positive_rate = self.labels.count(1) / 2000
         self.assertLess(reported["log_loss"], 0.8 * self.log_loss([positive_rate] * 2000))
         self.assertAlmostEqual(statistics.mean(probabilities), positive_rate, delta=0.02)
 

@@ -32,7 +32,7 @@ class WithoutFailures(SwarmTest):
         self.assertEqual(report["result"]["stop_reason"], "epochs")
         self.assertEqual({node["name"] for node in report["nodes"]}, {node.name for node in nodes})
         self.assertEqual(
-            [report["settings"][name] for name in ["epochs", "max-time", "bias", "lambda"]], [5, None, True, 1e-4]
+            [report["settings"][name] for name in ["epochs", "max-time", "bias", "lambda"]], [5, None, True, 1 / 20000]
         )
         for node in nodes:
             self.assertEqual(sorted(os.listdir(node.out)), FILES)
@@ -147,7 +147,7 @@ class WithFailures(SwarmTest):
         self.assert_same_result(nodes[:2])
 
     def test_a_joiner_with_conflicting_options_a_duplicate_name_or_another_cluster_name_is_refused(self):
-        first = self.start("first", *DATA, *ENDLESS)
+        first = self.start("first", *DATA, *ENDLESS, "--lambda", 1e-4)
         first.await_training()
         self.launch("other", "--join", first.gossip, "--lambda", 0.25).assert_ends(4, "0.25 here and 1e-04")
         self.launch("first", "--join", first.gossip).assert_ends(4)

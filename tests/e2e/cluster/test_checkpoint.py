@@ -145,7 +145,7 @@ class Checkpoint(SwarmTest):
         assert_refused(4, "belongs to cluster tests-", *SLOW, "--cluster", "other")
         assert_refused(
             4,
-            "cannot resume the checkpoint in --state: --lambda is 0.001 here and 1e-04 in the run",
+            "cannot resume the checkpoint in --state: --lambda is 0.001 here and 0.000125 in the run",
             *SLOW,
             "--lambda",
             "1e-3",

@@ -9,7 +9,7 @@ import random
 from support import ANY_PORTS, FILES, SIGTERM, SwarmTest, hogwild, trained
 
 MESSAGE = "training diverged"
-# On rows with outliers, steps of the squared loss overshoot. After one epoch, the objective is about 100 times that of
+# On rows with outliers, steps of the squared loss overshoot. After one epoch, the objective is about 15 times that of
 # the zero model.
 DIVERGING = ("--loss", "squared", "--epochs", 1, "--seed", 1)
 
@@ -28,7 +28,7 @@ def random_target(rng):
 
 
 def outlier_scale(row, column):
-    return 300 if row % 301 == 0 and (row + column) % 3 == 0 else 1
+    return 1000 if row % 301 == 0 and (row + column) % 3 == 0 else 1
 
 
 class DivergedRun(SwarmTest):
@@ -50,6 +50,10 @@ class DivergedRun(SwarmTest):
         hogwild("train", self.rows, *DIVERGING, "--model", model, code=1)
         report = trained(self.rows, "--init", model, "--loss", "huber", "--epochs", 1)
         self.assertFalse(report["diverged"])
+
+    def test_training_stops_if_the_sums_overflow(self):
+        rows = self.write("huge.svm", random_rows(12000, random_target, lambda row, _: 1 if row % 301 else 3000))
+        self.assertIn("values are too large", hogwild("train", rows, *DIVERGING, "--bias=false", code=1).stderr)
 
     def test_all_nodes_and_watch_report_it(self):
         serve = ("--on-finish", "serve")

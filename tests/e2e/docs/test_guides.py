@@ -5,7 +5,9 @@ import csv
 import gzip
 import os
 import re
+import sys
 import unittest
+from unittest import mock
 
 from support import (
     HAS_SKLEARN,
@@ -351,6 +353,7 @@ class Guides(SwarmTest):
     @unittest.skipUnless(HAS_SKLEARN, "scikit-learn is not installed")
     def test_python(self):
         self.environment["HOGWILD_SEED"] = ""  # the estimator chooses the seed
+        self.enterContext(mock.patch.object(sys, "path", [str(REPOSITORY / "python"), *sys.path]))
 
         def fit_on_all_machines():
             rows, labels = self.python_globals["rows"], self.python_globals["labels"]

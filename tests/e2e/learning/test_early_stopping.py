@@ -5,9 +5,11 @@ import json
 
 from support import SwarmTest, cache, hogwild, run
 
+TRAIN = cache("synth:rcv1?n=2000&part=train", "few.hwd")
 TEST = cache("synth:rcv1?n=1000&part=test", "few-test.hwd")
 # With so few rows and so little regularisation, the test loss soon rises.
-OVERFITS = ["--train", cache("synth:rcv1?n=2000&part=train", "few.hwd"), "--test", TEST, "--lambda", "1e-7"]
+WEAK_LAMBDA = ["--lambda", "1e-7"]
+OVERFITS = ["--train", TRAIN, "--test", TEST, *WEAK_LAMBDA]
 
 
 class BestModel(SwarmTest):
@@ -27,12 +29,15 @@ class BestModel(SwarmTest):
         predicted = hogwild("predict", "--model", node.out / "model.liblinear", "--data", TEST)
         self.assertIn(f"accuracy {100 * report['result']['test_accuracy']:.4f}%", predicted.stderr)
 
-    def test_train_keeps_the_best_model_unless_it_has_a_limit(self):
-        for limit in [[], ["--epochs", "40"]]:
+    def test_train_keeps_a_clearly_better_model_unless_it_has_a_limit(self):
+        # With 1,000 test rows, the rise of the test loss is within its standard error.
+        many = cache("synth:rcv1?n=10000&part=test", "many-test.hwd")
+        for test, limit, keeps_best in [(many, [], True), (many, ["--epochs", "329"], False), (TEST, [], False)]:
             report = self.directory / "report.json"
-            table = run("train", *OVERFITS, "--loss", "logistic", "--seed", "1", "--report", report, *limit).stdout
+            arguments = ["--train", TRAIN, "--test", test, *WEAK_LAMBDA, "--loss", "logistic", "--seed", "1", *limit]
+            table = run("train", *arguments, "--report", report).stdout
             losses = [float(line.split()[-2]) for line in table.splitlines() if line.endswith("%")]
             self.assertLess(min(losses), losses[-1])
             self.assertAlmostEqual(
-                json.loads(report.read_text())["test_loss"], losses[-1] if limit else min(losses), places=4
+                json.loads(report.read_text())["test_loss"], min(losses) if keeps_best else losses[-1], places=4
             )

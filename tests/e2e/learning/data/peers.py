@@ -3,8 +3,8 @@
 
     python3 tests/e2e/learning/data/peers.py
 
-Classification uses LinearSVC (hinge loss) and LogisticRegression, both with C = 1/(lambda*rows) for hogwild's default
-lambda. Each is trained with and without a StandardScaler. A score is the test accuracy of one split.
+Classification uses LinearSVC (hinge loss) and LogisticRegression, both with C = 1/(lambda*rows) for a lambda of
+1e-4. Each is trained with and without a StandardScaler. A score is the test accuracy of one split.
 
 Regression uses LinearRegression after a StandardScaler, without which it drops tiny columns. A score is the test RMSE.
 """
