@@ -194,9 +194,10 @@ class IncrementalTraining(TrainingTestBase):
     def test_fifty_increments_are_as_good_as_one_pass(self):
         lines = synthetic_rows(50000)
         all_rows = self.write("all.svm", lines)
-        self.train(all_rows, "--epochs", 1)
+        options = ["--epochs", 1, "--lambda", 1e-4]
+        self.train(all_rows, *options)
         expected = self.objective(all_rows)
-        self.train_days([lines[first : first + 1000] for first in range(0, 50000, 1000)], "--epochs", 1)
+        self.train_days([lines[first : first + 1000] for first in range(0, 50000, 1000)], *options)
         self.assertLess(self.objective(all_rows), 1.005 * expected)
 
     def test_keep_state_makes_small_increments_as_good_as_one_pass_with_weak_regularisation(self):
