@@ -4,7 +4,7 @@
     python3 bench/tables_peer.py train TRAIN.csv MODEL.npz
     python3 bench/tables_peer.py predict DATA.csv MODEL.npz OUTPUT
 
-hogwild gets the same settings: standardised numbers, categories hashed to 2^18 features, lambda 1e-4, five epochs.
+It uses standardised numbers and categories hashed to 2^18 features, as hogwild does, with lambda 1e-4 and five epochs.
 Each command imports only the packages that it needs, because the imports are part of the measured time.
 """
 
