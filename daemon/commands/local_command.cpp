@@ -270,7 +270,7 @@ class LocalCluster {
     const auto watchdog = start_memory_watchdog();
     LoadDisplay display;
     LearnOptions loaded = learn;
-    const auto initial = load_warm_start_model(loaded);
+    const auto initial = load_warm_start_model(loaded, options_.explicit_options);
     if (!initial) return report_error("local", initial.error().message, initial.error().exit_code);
     const auto data = read_input_data(loaded, display.progress());
     if (!data) return report_error("local", data.error().message, data.error().exit_code);

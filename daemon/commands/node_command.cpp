@@ -179,7 +179,7 @@ int run_node(Options options) {
   if (!options.key_file.empty() || !options.http_token_file.empty() || !options.http_key.empty()) {
     static_cast<void>(::prctl(PR_SET_DUMPABLE, 0, 0, 0, 0));
   }
-  auto initial = load_warm_start_model(options.learn);
+  auto initial = load_warm_start_model(options.learn, options.explicit_options);
   if (!initial) return report_error("node", initial.error().message, initial.error().exit_code);
   auto checkpoint = load_checkpoint(options);
   if (!checkpoint) {

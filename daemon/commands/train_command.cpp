@@ -87,7 +87,7 @@ StageResult open_outputs(TrainJob& job) {
 
 StageResult load_data(TrainJob& job) {
   LearnOptions& learn = job.learn;
-  auto initial = load_warm_start_model(learn);
+  auto initial = load_warm_start_model(learn, job.options.explicit_options);
   if (!initial) return std::unexpected(initial.error());
   job.initial = std::move(*initial);
   NodeOptions completed = job.options;

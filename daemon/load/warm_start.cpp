@@ -300,11 +300,12 @@ std::string_view find_conflicting_option(const std::string& text, const LearnOpt
 }
 
 /// Gives `learn` the settings of `model` that the user has not given.
-std::expected<void, std::string> keep_settings(const sgd::LinearModel& model, LearnOptions& learn) {
+std::expected<void, std::string> keep_settings(const sgd::LinearModel& model,
+                                               const ExplicitOptions& given, LearnOptions& learn) {
   if (!learn.loss) learn.loss = model.loss.value_or(sgd::Loss::kHinge);
-  learn.probabilities |= !model.sigmoids.empty() && !learn.is_probabilities_explicit;
+  if (!given.contains("probabilities")) learn.probabilities = !model.sigmoids.empty();
   if (!model.settings) return {};
-  if (learn.lambda.empty()) learn.lambda = {model.settings->lambda};
+  if (!given.contains("lambda")) learn.lambda = {model.settings->lambda};
   if (!learn.l1) learn.l1 = model.settings->l1;
   if (!learn.class_weight.empty()) return {};
   auto weights = sgd::ClassWeightSetting::parse(model.settings->class_weight);
@@ -315,7 +316,8 @@ std::expected<void, std::string> keep_settings(const sgd::LinearModel& model, Le
 
 }  // namespace
 
-DataResult<std::shared_ptr<const WarmStartModel>> load_warm_start_model(LearnOptions& learn) {
+DataResult<std::shared_ptr<const WarmStartModel>> load_warm_start_model(
+    LearnOptions& learn, const ExplicitOptions& given) {
   if (!learn.recipe.empty()) {
     const auto recipe = sgd::load_recipe(learn.recipe.string());
     if (!recipe) return bad_data(recipe.error());
@@ -332,7 +334,7 @@ DataResult<std::shared_ptr<const WarmStartModel>> load_warm_start_model(LearnOpt
                             ? "it predicts numbers; use --loss squared or --loss huber"
                             : "it predicts classes; use a classification --loss, such as hinge");
   }
-  if (const auto kept = keep_settings(*model, learn); !kept) {
+  if (const auto kept = keep_settings(*model, given, learn); !kept) {
     return init_failure(kBadData, path, kept.error());
   }
   // The weights are valid only for features that are scaled and numbered by the same recipe.

@@ -27,8 +27,10 @@ struct WarmStartModel {
 ///
 /// Fails with exit code 3 if a file is unusable or the model does not match --loss, and with exit
 /// code 2 if an option contradicts the model's recipe.
+/// `learn` gets the model's loss, regularization, class weights and calibration, unless `given`,
+/// the options that the user set, has them.
 [[nodiscard]] DataResult<std::shared_ptr<const WarmStartModel>> load_warm_start_model(
-    LearnOptions& learn);
+    LearnOptions& learn, const ExplicitOptions& given);
 
 /// Sets data.initial, the starting point of a run that continues from the model `initial`. It
 /// consists of the weights in the run's order and units, and of the size of the gradients at these

@@ -176,10 +176,10 @@ constexpr OptionSpec kOptions[] = {
      "Stop when the validation loss falls below X. For --loss squared and huber, X is the RMSE. A "
      "lower X gives a better model, but takes longer.",
      member_target<&Options::stop, &StopOptions::min_loss>(), ValueRange{0, 1e6}},
-    {"early-stopping", "K", kLearning, {}, "3, or 0 with --epochs, --updates or --max-time",
-     "Stop after K epochs without a relative improvement of 1e-4 in the validation loss, and keep "
-     "the best weights. 0 disables early stopping. If a small data set gets more than 5 epochs, "
-     "the default scales by the same factor.",
+    {"early-stopping", "K", kLearning, {},
+     "60% of the default epochs; 0 with an exact finish, --epochs, --updates or --max-time",
+     "Stop after K epochs without a relative improvement of 1e-4 in the validation loss. An earlier "
+     "model is kept if its loss is lower by more than a standard error. 0 disables early stopping.",
      member_target<&Options::stop, &StopOptions::early_stopping>(), ValueRange{0, 1e9}},
     // Cluster.
     {"name", "NAME", kNodeCommand, {}, "the host name, plus -PORT unless the port is 7420",
@@ -428,7 +428,7 @@ constexpr CommandSpec kCommands[] = {
      {},
      "hogwild train customers.csv --label churned --test 10% --model my.model\n"
      "hogwild train train.svm --cv 5 --lambda 1e-5,1e-4,1e-3 --model my.model\n"
-     "hogwild train houses.csv --label price --loss squared --test 10% --model my.model\n",
+     "hogwild train houses.csv --label price --test 10% --model my.model\n",
      "train"},
     {kPredictCommand,
      "predict",

@@ -334,7 +334,6 @@ void validate_combinations(const Options& options, UsageErrors& errors) {
 
 /// Sets the defaults that depend on the command or on other options.
 void apply_dependent_defaults(Options& options) {
-  options.learn.is_probabilities_explicit = options.explicit_options.contains("probabilities");
   if (options.command == kLocalCommand || options.command == kDemoCommand) {
     options.gossip.host = "127.0.0.1";
     if (options.learn.train.empty() && options.learn.test.empty())

@@ -126,9 +126,8 @@ struct LearnOptions {
   bool keep_state = false;
   /// Feature ids to include even if no training row has them. Set when the `init` model is loaded.
   std::vector<std::uint32_t> extra_features{};
-  bool bias = true;                        ///< True to learn an intercept.
-  bool probabilities = false;              ///< True to calibrate or to predict probabilities.
-  bool is_probabilities_explicit = false;  ///< True if the user set --probabilities, on or off.
+  bool bias = true;            ///< True to learn an intercept.
+  bool probabilities = false;  ///< True to calibrate or to predict probabilities.
   /// The file with the recipe (the conversion of CSV or text to features) to apply to the input, or
   /// that produced it (--recipe); may be empty.
   std::filesystem::path recipe{};

@@ -60,10 +60,9 @@ Finish choose_finish(const RunSpec& spec, const SettingValues& explicit_settings
   constexpr std::uint64_t kLbfgsPasses = 30;
   constexpr std::uint64_t kMaxLbfgsOutputs = 128;
   const std::uint64_t passes = max_finish_passes(size);
-  const bool may_choose_lambda = settings.lambda == kAutomaticLambda && settings.l1 == 0 &&
-                                 settings.loss != Loss::kSquaredHinge;
+  const bool may_choose_lambda = settings.lambda == kAutomaticLambda && settings.l1 == 0;
   if (size.is_small()) {
-    if (!has_smooth_loss) return passes >= kRoundedHingePasses ? Finish::kExact : Finish::kNone;
+    if (!has_smooth_loss && passes < kRoundedHingePasses) return Finish::kNone;
     return may_choose_lambda ? Finish::kExactWithLambda : Finish::kExact;
   }
   // On text, SGD gets as close as matters.

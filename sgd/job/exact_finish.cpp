@@ -81,6 +81,15 @@ double cross_validate_lambda(const TrainingRows& rows, UpdateRule rule,
   return best_factor;
 }
 
+/// Returns the factor for the λ of `spec` that the evidence rule chooses for the logistic loss. A
+/// hinge loss has no likelihood, and so no evidence, but its best weights are of similar size.
+double borrow_logistic_lambda(RunSpec spec, const TrainingRows& rows, RowSelection selected,
+                              const Weights& start, SolverOptions options) {
+  spec.settings.loss = Loss::kLogistic;
+  options.chooses_lambda = options.is_rough = true;
+  return solve(rows, selected, spec.rule(), start, options).lambda_ratio;
+}
+
 }  // namespace
 
 std::uint64_t max_finish_passes(const ProblemSize& size) {
@@ -94,15 +103,21 @@ Solution finish_exactly(const RunSpec& spec, const TrainingRows& rows, RowSpan e
   const ProblemSize size{rows.row_count(), rows.nonzero_count(), rows.feature_count(),
                          rows.output_count()};
   const bool chooses_lambda = spec.settings.finish == Finish::kExactWithLambda;
+  const bool has_likelihood =
+      spec.settings.loss == Loss::kLogistic || is_regression(spec.settings.loss);
+  const RowSelection selected{rows.row_count(), excluded};
   const SolverOptions options{.max_passes = max_finish_passes(size),
-                              .chooses_lambda = chooses_lambda && size.is_small(),
+                              .chooses_lambda = chooses_lambda && size.is_small() && has_likelihood,
                               .threads = threads,
                               .is_cancelled = is_cancelled};
   UpdateRule rule = spec.rule();
-  const double factor =
-      chooses_lambda && !size.is_small() ? cross_validate_lambda(rows, rule, options) : 1.0;
+  double factor = 1.0;
+  if (chooses_lambda && !options.chooses_lambda) {
+    factor = size.is_small() ? borrow_logistic_lambda(spec, rows, selected, start, options)
+                             : cross_validate_lambda(rows, rule, options);
+  }
   rule.lambda *= factor;
-  Solution solution = solve(rows, {rows.row_count(), excluded}, rule, start, options);
+  Solution solution = solve(rows, selected, rule, start, options);
   solution.lambda_ratio *= factor;
   return solution;
 }
@@ -157,7 +172,7 @@ double estimate_excess(const RunSpec& spec, const TrainingRows& rows, const Weig
 }
 
 std::string describe_excess(const RunSpec& spec, double excess) {
-  constexpr double kMinReportedExcess = 0.2;
+  constexpr double kMinReportedExcess = 0.1;
   if (!(excess > kMinReportedExcess)) return {};
   return fmt::format(
       "training ended far from the optimum: the objective can still fall by {:.0f}%; {}",

@@ -182,7 +182,10 @@ class StandardizationFitter {
     for (std::uint32_t j = 0; j < columns_.size(); ++j) {
       if (!is_rare(j) && columns_[j].mean != 0.0) means_[j] = columns_[j].mean;
     }
-    if (options_.numeric_ids || typical_.is_table) {
+    // With fewer rows than columns, the scale of a column is the best hint at its importance.
+    const bool is_wide = rows_.row_count() < rows_.feature_count() &&
+                         2 * rows_.nonzero_count() > rows_.row_count() * rows_.feature_count();
+    if (options_.numeric_ids || (typical_.is_table && !is_wide)) {
       scale_numeric_columns();
       typical_ = {.magnitude = one_, .norm = one_ * typical_.norm / typical_.magnitude};
     } else {

@@ -54,7 +54,8 @@ struct StandardizationOptions {
   /// earlier ones. Columns near the right scale keep it, because few rows measure it poorly.
   bool is_warm_start = false;
   /// If set, exactly the feature ids below it are numeric columns. Otherwise all features are if
-  /// most entries lie in columns that over half of the rows have, and none is if not.
+  /// most entries lie in columns that over half of the rows have, and none is if not. A
+  /// dense matrix with fewer rows than columns has none either.
   std::optional<std::uint32_t> numeric_ids{};
 };
 

@@ -45,6 +45,7 @@ class RowLoss {
     return (static_cast<double>(rows_.target(row)) - target_.centre) / target_.unit;
   }
   [[nodiscard]] bool is_smooth() const { return sgd::is_smooth(loss_, is_multiclass_); }
+  [[nodiscard]] bool is_softmax() const { return loss_ == Loss::kLogistic && is_multiclass_; }
 
   /// For the Huber loss, the residual at which it becomes linear. For a loss that is not smooth,
   /// the range of margins over which its corners are rounded.

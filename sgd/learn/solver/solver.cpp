@@ -79,7 +79,7 @@ class Solver {
       if (promised > tolerance && objective(point_) > kNegligibleLoss && search_line(step)) {
         // The last third of the passes is reserved for reaching the minimum.
         is_final |= 3 * passes_ > 2 * options_.max_passes && is_smooth();
-      } else if (is_final) {
+      } else if (is_final || !can_continue()) {
         return can_continue();
       } else {
         is_final = !revise() || ++revisions == kMaxRevisions;
@@ -242,6 +242,13 @@ class Solver {
     Eigen::VectorXd parameters(outputs_ + weights_);
     parameters << Eigen::ArrayXd::Map(weights.bias.data(), outputs_) - rule_.target.centre,
         Eigen::ArrayXd::Map(weights.w.data(), weights_);
+    // A softmax ignores a common shift of the scores, so no step would remove one from the start.
+    if (loss_.row_loss().is_softmax()) {
+      auto by_feature = parameters.reshaped(outputs_, parameters.size() / outputs_);
+      for (Eigen::Index j = 0; j < (l1_ > 0.0 ? 1 : by_feature.cols()); ++j) {
+        by_feature.col(j).array() -= by_feature.col(j).mean();
+      }
+    }
     return parameters / rule_.target.unit;
   }
 
@@ -250,7 +257,8 @@ class Solver {
     Weights weights{.w = {scaled.begin() + outputs_, scaled.end()},
                     .bias = {scaled.begin(), scaled.begin() + outputs_},
                     .unit = rule_.target.unit};
-    for (double& bias : weights.bias) bias += rule_.target.centre;
+    const double shift = loss_.row_loss().is_softmax() ? scaled.head(outputs_).mean() : 0.0;
+    for (double& bias : weights.bias) bias += rule_.target.centre - shift;
     if (rule_.loss == Loss::kHuber) {
       weights.unit *= loss_.row_loss().width / static_cast<double>(kHuberWidth);
     }
