@@ -166,8 +166,9 @@ BOOST_AUTO_TEST_CASE(a_large_state_is_transferred_despite_a_link_failure) {
   const std::uint64_t mebibytes = read_env_integer("HOGWILD_STATE_MIB", 16);
   sgd::Snapshot saved;
   saved.spec.id = 5;
-  saved.spec.constants = {.rows = 9, .positives = {}, .preconditioner = {}, .feature_ids = {}};
-  saved.spec.constants.positives.assign(mebibytes / 4, 4);
+  saved.spec.constants = {
+      .rows = 9, .positive_shares = {}, .preconditioner = {}, .feature_ids = {}};
+  saved.spec.constants.positive_shares.assign(mebibytes / 4, 0.5);
   saved.spec.constants.labels = {std::vector<float>(mebibytes / 4), /*is_multilabel=*/true};
   std::vector<float>& labels = saved.spec.constants.labels.labels;
   std::iota(labels.begin(), labels.end(), 1.0F);

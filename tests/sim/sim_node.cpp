@@ -108,7 +108,7 @@ sgd::LocalData SimNode::data(sgd::StatsAssignment share) const {
   }
   sgd::RunConstants& constants = data.constants.emplace();
   constants.rows = options_.rows;
-  constants.positives = {options_.rows / 2};
+  constants.positive_shares = {0.5};
   if (options_.is_regression) constants.labels = sgd::LabelEncoding::regression();
   constants.train_fingerprint = 77;
   constants.test_fingerprint = 78;

@@ -43,9 +43,8 @@ BOOST_AUTO_TEST_CASE(the_limit_is_twice_the_objective_of_the_zero_model) {
   BOOST_TEST(diverges_at(-1.01));
 }
 
-BOOST_AUTO_TEST_CASE(the_penalty_is_that_of_the_standardized_features) {
+BOOST_AUTO_TEST_CASE(the_objective_includes_both_penalties) {
   rule.lambda = 1.0;
-  rule.penalty_factor = {1e6};
   BOOST_TEST(!diverges_at(1.99));
   BOOST_TEST(diverges_at(2.01));
   rule.lambda = 0.0;

@@ -401,7 +401,7 @@ BOOST_FIXTURE_TEST_CASE(mutated_csv_gives_valid_rows_or_a_well_formed_error, Tab
                           .hash_bits = 6,
                           .ngrams = static_cast<unsigned>(random.below(3)) + 1,
                           .needs_labels = random.one_in(2),
-                          .is_regression = random.one_in(3),
+                          .label_kind = static_cast<LabelKind>(random.below(3)),
                           .has_intercept = random.one_in(2)};
     if (random.one_in(4)) options.crosses = {"a:c", "a:d"};
     if (random.one_in(4)) options.columns = {{"a", ColumnKind::kNumeric}, {"d", ColumnKind::kDate}};

@@ -119,13 +119,13 @@ BOOST_AUTO_TEST_CASE(large_scores_keep_their_order_as_probabilities) {
 BOOST_AUTO_TEST_CASE(sigmoids_are_fitted_to_the_calibration_rows_only) {
   const TrainingRows rows = toy_rows(2000, 100, 0.1);
   const Weights weights = toy_weights(100);
-  const Sigmoid tail = fit_sigmoids(weights, rows, {1500, 2000})[0];
   std::vector<double> scores;
   std::vector<int> positive;
   for (std::uint64_t row = 1500; row < 2000; ++row) {
     scores.push_back(naive_score(weights, rows, row));
     positive.push_back(rows.target(row) > 0 ? 1 : 0);
   }
+  const Sigmoid tail = fit_sigmoids(scores, rows, {1500, 2000})[0];
   BOOST_TEST(tail.slope == fit(scores, positive).slope, boost::test_tools::tolerance(1e-9));
   BOOST_TEST(tail.offset == fit(scores, positive).offset, boost::test_tools::tolerance(1e-9));
 }

@@ -32,7 +32,7 @@ Snapshot full_snapshot() {
   snapshot.spec.constants.feature_scale = {1.0F, 0.125F, 4.0F};
   snapshot.spec.constants.feature_mean = {0.0F, -293.0F, 0.5F};
   snapshot.spec.constants.labels = {{3.0F, 4.0F, 17.0F}, /*is_multilabel=*/true};
-  snapshot.spec.constants.positives = {10, 0, 100};
+  snapshot.spec.constants.positive_shares = {0.1, 0.0, 1.0};
   snapshot.spec.settings.class_weight.by_label = {{"4", 2.5F}};
   snapshot.spec.settings.l1 = 1e-6;
   snapshot.spec.settings.init = "0123456789abcdef";
@@ -199,8 +199,7 @@ BOOST_AUTO_TEST_CASE(an_impossible_run_spec_is_rejected) {
   BOOST_TEST(is_refused([](Snapshot& s) {
     s.spec.settings.class_weight.by_label = {{"5", 2.5F}};
   }));  // a label that the run does not have
-  // More positive rows than the run's 100 rows.
-  BOOST_TEST(is_refused([](Snapshot& s) { s.spec.constants.positives[1] = 101; }));
+  BOOST_TEST(is_refused([](Snapshot& s) { s.spec.constants.positive_shares[1] = 1.01; }));
   BOOST_TEST(is_refused([](Snapshot& s) { s.spec.constants.feature_scale[1] = 0.0F; }));
   BOOST_TEST(is_refused([](Snapshot& s) {
     s.spec.constants.feature_mean[1] = std::numeric_limits<float>::infinity();
@@ -223,7 +222,7 @@ BOOST_AUTO_TEST_CASE(an_impossible_run_spec_is_rejected) {
       std::iota(snapshot.spec.constants.labels.labels.begin(),
                 snapshot.spec.constants.labels.labels.end(), 0.0F);
     }
-    snapshot.spec.constants.positives.resize(labels.size());
+    snapshot.spec.constants.positive_shares.resize(labels.size());
     snapshot.spec.settings.class_weight = {};
     snapshot.state.replica.sums.sums.resize(3 * labels.size());
     snapshot.state.replica.sums.scalars.resize(1 + 4 * labels.size());

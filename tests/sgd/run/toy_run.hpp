@@ -12,8 +12,10 @@ namespace hogwild::sgd {
 
 /// Returns the constants of a data set with 1,000 rows and two features.
 inline RunConstants toy_constants() {
-  RunConstants constants{
-      .rows = 1'000, .positives = {500}, .preconditioner = {1.0F, 1.0F}, .feature_ids = {0, 1}};
+  RunConstants constants{.rows = 1'000,
+                         .positive_shares = {0.5},
+                         .preconditioner = {1.0F, 1.0F},
+                         .feature_ids = {0, 1}};
   constants.train_fingerprint = 77;
   return constants;
 }
