@@ -1,7 +1,7 @@
 sgd_data_test = executable('sgd_data_test', 'main.cpp',
   files(
     'base/array_test.cpp', 'base/decimal_test.cpp', 'base/parallel_test.cpp',
-    'data/cache_test.cpp', 'data/column_inference_test.cpp', 'data/csv_test.cpp',
+    'data/cache_test.cpp', 'data/column_inference_test.cpp', 'data/column_scale_test.cpp', 'data/csv_test.cpp',
     'data/labels_test.cpp', 'data/line_reader_test.cpp', 'data/load_test.cpp',
     'data/parse_values_test.cpp', 'data/recipe_test.cpp', 'data/standardization_test.cpp',
     'data/table_loader_test.cpp', 'data/table_stream_test.cpp', 'data/tokenizer_test.cpp',
@@ -15,9 +15,9 @@ sgd_data_fuzz_test = executable('sgd_data_fuzz_test', 'main.cpp',
 sgd_learn_test = executable('sgd_learn_test', 'main.cpp',
   files(
     'learn/calibration_test.cpp', 'learn/class_weight_test.cpp', 'learn/convergence_test.cpp', 'learn/kernels_test.cpp',
-    'learn/local_model_test.cpp', 'learn/metrics_test.cpp', 'learn/pending_delta_test.cpp', 'learn/round_barrier_test.cpp',
-    'learn/row_queue_test.cpp', 'learn/shared_sums_test.cpp', 'learn/target_scale_test.cpp', 'learn/tsan_timed_lock.cpp',
-    'learn/weights_test.cpp', 'learn/worker_test.cpp'),
+    'learn/local_model_test.cpp', 'learn/mean_loss_test.cpp', 'learn/metrics_test.cpp', 'learn/pending_delta_test.cpp',
+    'learn/round_barrier_test.cpp', 'learn/row_queue_test.cpp', 'learn/shared_sums_test.cpp', 'learn/solver_test.cpp',
+    'learn/target_scale_test.cpp', 'learn/tsan_timed_lock.cpp', 'learn/weights_test.cpp', 'learn/worker_test.cpp'),
   dependencies: [sgd_learn_dep, boost_test], cpp_args: unoptimized)
 sgd_model_test = executable('sgd_model_test', 'main.cpp',
   files(
@@ -28,7 +28,7 @@ sgd_model_test = executable('sgd_model_test', 'main.cpp',
 sgd_run_test = executable('sgd_run_test', 'main.cpp',
   files(
     'sampling/block_counts_test.cpp', 'sampling/block_sampler_test.cpp', 'sampling/sampling_test.cpp',
-    'job/data_summary_test.cpp',
+    'job/data_summary_test.cpp', 'job/defaults_test.cpp',
     'replica/delta_log_test.cpp', 'replica/delta_test.cpp', 'replica/replica_test.cpp', 'replica/seq_window_test.cpp',
     'run/bootstrap_test.cpp', 'run/evaluator_test.cpp', 'run/heartbeat_test.cpp', 'run/leader_test.cpp', 'run/rounds_test.cpp',
     'run/run_test.cpp', 'run/send_window_test.cpp', 'run/settings_merge_test.cpp', 'run/snapshot_test.cpp', 'run/steps_test.cpp',

@@ -130,6 +130,33 @@ BOOST_AUTO_TEST_CASE(sigmoids_are_fitted_to_the_calibration_rows_only) {
   BOOST_TEST(tail.offset == fit(scores, positive).offset, boost::test_tools::tolerance(1e-9));
 }
 
+BOOST_AUTO_TEST_CASE(the_temperature_matches_the_smoothed_frequency_of_the_best_class) {
+  // All rows score the first of three classes highest, and `correct` of the 98 rows have it.
+  const auto fit_temperature = [](std::size_t correct, double margin) {
+    std::vector<double> scores;
+    for (int row = 0; row < 98; ++row)
+      scores.insert(scores.end(), {margin + row, 0.0 + row, 0.0 + row});
+    std::vector<std::uint32_t> classes(correct, 0);
+    classes.resize(98, 2);
+    return fit_inverse_temperature(scores, classes);
+  };
+  for (const std::size_t correct : {49U, 98U}) {
+    const double probability = 0.99 * static_cast<double>(correct) / 98 + 0.01 / 3;
+    for (const double margin : {0.1, 200.0}) {
+      BOOST_TEST(fit_temperature(correct, margin) ==
+                     std::log(2 * probability / (1 - probability)) / margin,
+                 boost::test_tools::tolerance(0.002));
+    }
+  }
+  BOOST_TEST(fit_temperature(0, 1.0) == 1e-3);  // The order of the classes is never reversed.
+}
+
+BOOST_AUTO_TEST_CASE(rows_are_held_out_only_if_a_tenth_is_enough) {
+  BOOST_TEST(calibration_row_count(19'999) == 0U);
+  BOOST_TEST(calibration_row_count(20'000) == 2'000U);
+  BOOST_TEST(calibration_row_count(1'000'000) == 20'000U);
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace

@@ -1,0 +1,133 @@
+#include "sgd/job/defaults.hpp"
+
+#include <boost/test/unit_test.hpp>
+#include <cmath>
+#include <cstdint>
+#include <functional>
+#include <vector>
+
+#include "sgd/data/features/recipe.hpp"
+
+namespace hogwild::sgd {
+
+BOOST_AUTO_TEST_SUITE(defaults)
+
+namespace {
+
+constexpr std::uint64_t kNonzeros = 100'000;
+
+/// Returns a logistic run without settings on 1,000 standardized rows with this squared norm.
+RunSpec make_spec(std::uint32_t features, double squared_norm) {
+  RunSpec spec;
+  spec.settings.loss = Loss::kLogistic;
+  spec.settings.lambda = kAutomaticLambda;
+  spec.constants.rows = 1'000;
+  spec.constants.preconditioner.assign(features,
+                                       static_cast<float>(std::sqrt(squared_norm / features)));
+  spec.constants.feature_scale.assign(features, 1.0F);
+  return spec;
+}
+RunSpec make_table(std::uint32_t features = 10) { return make_spec(features, features); }
+RunSpec make_text() { return make_spec(5'000, 1.0); }
+
+RunSettings complete(RunSpec spec, const SettingValues& explicit_settings = {},
+                     std::uint64_t nonzeros = kNonzeros) {
+  apply_defaults(explicit_settings, nonzeros, spec);
+  return spec.settings;
+}
+
+std::string_view find_finish(RunSpec spec, const std::function<void(RunSettings&)>& change = {}) {
+  if (change) change(spec.settings);
+  return kFinishNames[static_cast<std::size_t>(complete(spec).finish)];
+}
+
+}  // namespace
+
+BOOST_AUTO_TEST_CASE(lambda_is_one_over_the_total_weight_of_the_rows) {
+  RunSpec spec = make_table();
+  BOOST_TEST(default_lambda(spec) == 1e-3);
+  spec.constants.mean_weight = 3.0;
+  BOOST_TEST(default_lambda(spec) == 3.33e-4);
+  spec.constants.mean_weight = 0.001;  // Weights that sum to 1 do not make the rows fewer.
+  BOOST_TEST(default_lambda(spec) == 1e-3);
+  spec = make_table();
+  spec.settings.init = "0123456789abcdef:4000";
+  BOOST_TEST(default_lambda(spec) == 2e-4);
+  spec.settings.l1 = 1e-5;
+  BOOST_TEST(default_lambda(spec) == 0.0);
+}
+
+BOOST_AUTO_TEST_CASE(lambda_is_smaller_for_the_logistic_loss_on_text_and_for_short_rows) {
+  RunSpec spec = make_text();
+  BOOST_TEST(default_lambda(spec) == 1e-4);
+  spec.settings.loss = Loss::kHinge;
+  BOOST_TEST(default_lambda(spec) == 1e-3);
+  spec.constants.scale_exponent = 3;  // The input rows have the norm 1/8.
+  BOOST_TEST(default_lambda(spec) == 6.25e-5);
+}
+
+BOOST_AUTO_TEST_CASE(a_recipe_decides_whether_the_rows_are_text) {
+  RunSpec spec = make_table(1'000);
+  spec.recipe = format_recipe({.format = InputFormat::kText, .document_count = 3});
+  BOOST_TEST(default_lambda(spec) == 1e-4);
+  BOOST_TEST(find_finish(spec) == "none");
+  spec = make_text();
+  spec.recipe = format_recipe({.format = InputFormat::kCsv,
+                               .columns = {{.name = "town", .kind = ColumnKind::kCategorical}},
+                               .document_count = 3});
+  BOOST_TEST(default_lambda(spec) == 1e-3);
+  BOOST_TEST(find_finish(spec) == "exact");
+}
+
+BOOST_AUTO_TEST_CASE(a_small_model_gets_five_epochs_and_an_exact_finish) {
+  const RunSettings settings = complete(make_table());
+  BOOST_CHECK(settings.finish == Finish::kExactWithLambda);
+  BOOST_TEST(settings.lambda == 1e-3);
+  BOOST_TEST(settings.epochs == 5.0);
+  BOOST_TEST(settings.early_stopping == 0U);
+}
+
+BOOST_AUTO_TEST_CASE(the_finish_chooses_lambda_only_for_a_small_model_with_a_likelihood_and_no_l1) {
+  BOOST_TEST(find_finish(make_table(511)) == "exact-with-lambda");
+  BOOST_TEST(find_finish(make_table(512)) == "exact");
+  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.lambda = 0; }) == "exact");
+  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.l1 = 0.1; }) == "exact");
+  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.loss = Loss::kHinge; }) == "exact");
+  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.loss = Loss::kSquaredHinge; }) == "exact");
+}
+
+BOOST_AUTO_TEST_CASE(a_wide_model_gets_no_finish_for_text_l1_or_the_hinge_loss) {
+  BOOST_TEST(find_finish(make_text()) == "none");
+  BOOST_TEST(find_finish(make_table(512), [](auto& s) { s.l1 = 0.1; }) == "none");
+  BOOST_TEST(find_finish(make_table(512), [](auto& s) { s.loss = Loss::kHinge; }) == "none");
+  BOOST_CHECK(complete(make_table(512), {}, 1'000'000'000).finish == Finish::kNone);
+}
+
+BOOST_AUTO_TEST_CASE(a_limit_a_warm_start_or_divided_data_turn_the_finish_off) {
+  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.epochs = 5; }) == "none");
+  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.updates = 5; }) == "none");
+  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.max_time_s = 5; }) == "none");
+  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.min_loss = 0.1; }) == "none");
+  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.init = "0123456789abcdef"; }) == "none");
+  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.is_split = true; }) == "none");
+  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.is_sharded = true; }) == "none");
+  BOOST_CHECK(complete(make_table(), {{"early-stopping", "0"}}).finish == Finish::kNone);
+}
+
+BOOST_AUTO_TEST_CASE(without_a_finish_smaller_data_get_more_epochs) {
+  BOOST_TEST(complete(make_text()).epochs == 500.0);
+  BOOST_TEST(complete(make_text()).early_stopping == 300U);
+  BOOST_TEST(complete(make_text(), {}, 1'000).epochs == 1'000.0);
+  BOOST_TEST(complete(make_text(), {}, 1'000'000'000).epochs == 5.0);
+}
+
+BOOST_AUTO_TEST_CASE(the_choices_of_the_user_are_kept) {
+  RunSpec spec = make_table();
+  spec.settings.lambda = 0.5;
+  spec.settings.epochs = 2;
+  BOOST_CHECK(complete(spec) == spec.settings);
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace hogwild::sgd

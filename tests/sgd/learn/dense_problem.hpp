@@ -1,0 +1,55 @@
+#pragma once
+
+#include <Eigen/Core>
+#include <cmath>
+#include <cstdint>
+#include <random>
+#include <vector>
+
+#include "tests/sgd/learn/toy_rows.hpp"
+
+namespace hogwild::sgd {
+
+enum class Task : std::uint8_t { kRegression, kBinary, kMulticlass, kMultilabel };
+
+/// Returns a deterministic matrix of multiples of 2^-10 in [−1, 1], which floats hold exactly.
+inline Eigen::MatrixXd random_matrix(Eigen::Index rows, Eigen::Index columns, unsigned seed = 1) {
+  std::mt19937 engine(seed);
+  Eigen::MatrixXd matrix(rows, columns);
+  for (Eigen::Index i = 0; i < matrix.size(); ++i) {
+    matrix.data()[i] = static_cast<double>(engine() % 2'049) / 1'024 - 1.0;
+  }
+  return matrix;
+}
+
+/// Returns the rows of `x`, labeled by a noisy linear function of the first three columns. Tasks
+/// with several outputs have three. With `is_weighted`, the sample weights cycle through 0 to 3.
+inline TrainingRows make_dense_rows(const Eigen::MatrixXd& x, Task task, bool is_weighted = false) {
+  const Eigen::MatrixXd noise = random_matrix(x.rows(), 3, 2);
+  std::vector<Entries> entries;
+  std::vector<float> targets;
+  std::vector<float> weights;
+  std::vector<std::uint64_t> starts{0};
+  std::vector<std::uint32_t> positives;
+  for (Eigen::Index i = 0; i < x.rows(); ++i) {
+    Entries& row = entries.emplace_back();
+    for (std::uint32_t j = 0; j < x.cols(); ++j) row.emplace_back(j, static_cast<float>(x(i, j)));
+    const auto target = static_cast<float>(2 * x(i, 0) - x(i, 1) + 0.5 + noise(i, 0));
+    targets.push_back(task == Task::kRegression ? target : std::copysign(1.0F, target));
+    std::uint32_t best = 0;
+    for (std::uint32_t c = 0; c < 3; ++c) {
+      if (x(i, c) + noise(i, c) > x(i, best) + noise(i, best)) best = c;
+      if (task == Task::kMultilabel && x(i, c) + noise(i, c) > 0) positives.push_back(c);
+    }
+    if (task == Task::kMulticlass) positives.push_back(best);
+    starts.push_back(positives.size());
+    if (is_weighted) weights.push_back(static_cast<float>(i % 4));
+  }
+  RowLabels labels = task == Task::kRegression || task == Task::kBinary
+                         ? RowLabels(targets)
+                         : RowLabels(3, task == Task::kMultilabel, starts, positives);
+  labels.set_weights(weights);
+  return make_rows(entries, std::move(labels), static_cast<std::uint32_t>(x.cols()));
+}
+
+}  // namespace hogwild::sgd

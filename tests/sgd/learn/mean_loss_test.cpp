@@ -1,0 +1,96 @@
+#include "sgd/learn/solver/mean_loss.hpp"
+
+#include <algorithm>
+#include <boost/test/unit_test.hpp>
+#include <cmath>
+#include <functional>
+
+#include "tests/sgd/learn/dense_problem.hpp"
+
+namespace hogwild::sgd {
+
+BOOST_AUTO_TEST_SUITE(mean_loss)
+
+namespace {
+
+using LossCheck =
+    std::function<void(const TrainingRows&, const UpdateRule&, const Eigen::VectorXd& parameters)>;
+
+/// Runs `check` for each loss with each task that it supports, with and without weights.
+void for_each_objective(const LossCheck& check) {
+  for (const Task task : {Task::kRegression, Task::kBinary, Task::kMulticlass, Task::kMultilabel}) {
+    for (const Loss loss :
+         {Loss::kHinge, Loss::kLogistic, Loss::kSquaredHinge, Loss::kSquared, Loss::kHuber}) {
+      if (is_regression(loss) != (task == Task::kRegression)) continue;
+      for (const bool is_weighted : {false, true}) {
+        const TrainingRows rows = make_dense_rows(random_matrix(40, 4), task, is_weighted);
+        UpdateRule rule{.loss = loss, .has_bias = true, .preconditioner = {}};
+        if (is_weighted && task != Task::kRegression) {
+          rule.class_weight = {{2.0F, 0.5F}, {1.0F, 1.0F}, {0.25F, 3.0F}};
+          rule.class_weight.resize(rows.output_count());
+        }
+        BOOST_TEST_CONTEXT(to_string(loss)
+                           << ", task " << static_cast<int>(task) << ", weighted " << is_weighted) {
+          // The irrational factor keeps the margins off the corners of the losses.
+          check(rows, rule, std::sqrt(2.0) * random_matrix(5 * rows.output_count(), 1, 3));
+        }
+      }
+    }
+  }
+}
+
+}  // namespace
+
+BOOST_AUTO_TEST_CASE(the_gradient_and_the_hessian_match_finite_differences) {
+  for_each_objective(
+      [](const TrainingRows& rows, const UpdateRule& rule, const Eigen::VectorXd& parameters) {
+        constexpr double kStep = 1e-6;
+        const MeanLoss loss(rows, {rows.row_count()}, rule, 1);
+        const LossPoint point = loss.evaluate(parameters);
+        const LossHessian hessian = loss.compute_hessian(parameters);
+        BOOST_TEST_REQUIRE(hessian.head.rows() == parameters.size());
+        for (Eigen::Index i = 0; i < parameters.size(); ++i) {
+          const Eigen::VectorXd step = kStep * Eigen::VectorXd::Unit(parameters.size(), i);
+          const LossPoint above = loss.evaluate(parameters + step);
+          const LossPoint below = loss.evaluate(parameters - step);
+          BOOST_TEST(std::abs((above.loss - below.loss) / (2 * kStep) - point.gradient[i]) < 1e-7);
+          const Eigen::VectorXd column = (above.gradient - below.gradient) / (2 * kStep);
+          BOOST_TEST((column - hessian.head.col(i)).norm() < 1e-7);
+          BOOST_TEST(std::abs(column[i] - hessian.diagonal[i]) < 1e-7);
+        }
+      });
+}
+
+BOOST_AUTO_TEST_CASE(the_loss_is_that_of_evaluate_apart_from_rounded_corners) {
+  for_each_objective(
+      [](const TrainingRows& rows, const UpdateRule& rule, const Eigen::VectorXd& parameters) {
+        MeanLoss loss(rows, {rows.row_count()}, rule, 1);
+        if (!loss.row_loss().is_smooth()) loss.row_loss().width = 1e-9;
+        const auto first_weight = parameters.begin() + rows.output_count();
+        const Weights weights{.w = {first_weight, parameters.end()},
+                              .bias = {parameters.begin(), first_weight}};
+        const double expected = evaluate(weights, rows, rule.loss, 1, rule.class_weight).mean_loss;
+        BOOST_TEST(loss.evaluate(parameters).loss == expected, boost::test_tools::tolerance(1e-9));
+      });
+}
+
+BOOST_AUTO_TEST_CASE(excluded_rows_count_like_rows_of_weight_zero) {
+  const TrainingRows rows =
+      make_dense_rows(random_matrix(40, 4), Task::kBinary, /*is_weighted=*/true);
+  RowLabels labels = rows.labels();
+  std::vector weights(rows.weights().begin(), rows.weights().end());
+  std::fill(weights.begin() + 9, weights.begin() + 22, 0.0F);
+  labels.set_weights(weights);
+  TrainingRows masked = rows;
+  masked.reshape(labels, 4);
+  const UpdateRule rule{.loss = Loss::kLogistic, .has_bias = true, .preconditioner = {}};
+  const Eigen::VectorXd parameters = random_matrix(5, 1);
+  const LossPoint got = MeanLoss(rows, {40, {9, 22}}, rule, 1).evaluate(parameters);
+  const LossPoint expected = MeanLoss(masked, {40}, rule, 1).evaluate(parameters);
+  BOOST_TEST(got.loss == expected.loss);
+  BOOST_CHECK(got.gradient == expected.gradient);
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,242 @@
+#include "sgd/learn/solver/solver.hpp"
+
+#include <Eigen/Cholesky>
+#include <algorithm>
+#include <boost/test/unit_test.hpp>
+#include <cmath>
+#include <utility>
+#include <vector>
+
+#include "tests/sgd/learn/dense_problem.hpp"
+
+namespace hogwild::sgd {
+
+BOOST_AUTO_TEST_SUITE(solver)
+
+namespace {
+
+UpdateRule make_rule(Loss loss, double lambda, double l1 = 0.0) {
+  return {.loss = loss, .has_bias = true, .lambda = lambda, .preconditioner = {}, .l1 = l1};
+}
+
+Solution solve_from_zero(const TrainingRows& rows, const UpdateRule& rule,
+                         const SolverOptions& options = {}) {
+  const Weights zero{
+      .w = std::vector<double>(std::size_t{rows.feature_count()} * rows.output_count()),
+      .bias = std::vector<double>(rows.output_count())};
+  return solve(rows, {rows.row_count()}, rule, zero, options);
+}
+
+double compute_objective(const Weights& weights, const TrainingRows& rows, const UpdateRule& rule) {
+  return objective(weights, rule, evaluate(weights, rows, rule.loss, 1).mean_loss);
+}
+
+/// Solves the normal equations of a weighted ridge regression on `x`. The intercept is last.
+Eigen::VectorXd solve_ridge(const Eigen::MatrixXd& x, const TrainingRows& rows, double lambda) {
+  const Eigen::Index size = x.cols() + 1;
+  Eigen::MatrixXd matrix = Eigen::MatrixXd::Zero(size, size);
+  Eigen::VectorXd right = Eigen::VectorXd::Zero(size);
+  for (std::uint32_t i = 0; i < x.rows(); ++i) {
+    const double weight = rows.weights().empty() ? 1.0 : static_cast<double>(rows.weights()[i]);
+    const auto value = [&](Eigen::Index j) { return j < x.cols() ? x(i, j) : 1.0; };
+    for (Eigen::Index a = 0; a < size; ++a) {
+      for (Eigen::Index b = 0; b < size; ++b) matrix(a, b) += weight * value(a) * value(b);
+      if (a < x.cols()) matrix(a, a) += weight * lambda;
+      right[a] += weight * value(a) * static_cast<double>(rows.target(i));
+    }
+  }
+  return matrix.llt().solve(right);
+}
+
+/// Returns the derivative of the mean squared or binary logistic loss by each weight, and last by
+/// the intercept.
+std::vector<double> compute_gradient(const Weights& weights, const TrainingRows& rows, Loss loss) {
+  std::vector<double> gradient(weights.w.size() + 1);
+  for (std::uint64_t row = 0; row < rows.row_count(); ++row) {
+    const double score = naive_score(weights, rows, row);
+    const auto y = static_cast<double>(rows.target(row));
+    const double slope = (loss == Loss::kSquared ? score - y : -y / (1 + std::exp(y * score))) /
+                         static_cast<double>(rows.row_count());
+    for (std::size_t i = 0; i < rows.features(row).size(); ++i) {
+      gradient[rows.features(row)[i]] += slope * static_cast<double>(rows.values(row)[i]);
+    }
+    gradient.back() += slope;
+  }
+  return gradient;
+}
+
+}  // namespace
+
+BOOST_AUTO_TEST_CASE(ridge_regression_has_the_solution_of_the_normal_equations) {
+  const Eigen::MatrixXd x = random_matrix(100, 6);
+  for (const bool is_weighted : {false, true}) {
+    const TrainingRows rows = make_dense_rows(x, Task::kRegression, is_weighted);
+    const Eigen::VectorXd expected = solve_ridge(x, rows, 0.1);
+    for (const TargetScale target : {TargetScale{}, TargetScale{.centre = 3.0, .unit = 5.0}}) {
+      UpdateRule rule = make_rule(Loss::kSquared, 0.1);
+      rule.target = target;
+      rule.loss_scale = target.unit * target.unit;
+      const Solution solution = solve_from_zero(rows, rule);
+      for (std::uint32_t j = 0; j < 6; ++j) {
+        BOOST_TEST(std::abs(solution.weights.w[j] - expected[j]) < 1e-9);
+      }
+      BOOST_TEST(std::abs(solution.weights.bias[0] - expected[6]) < 1e-9);
+      BOOST_TEST(solution.has_converged);
+      BOOST_TEST(solution.passes == 2U);  // One Newton step solves a quadratic problem.
+      BOOST_TEST(solution.lambda_ratio == 1.0);
+    }
+  }
+}
+
+BOOST_AUTO_TEST_CASE(lasso_and_elastic_net_meet_their_optimality_conditions) {
+  constexpr double kL1 = 0.03;
+  for (const auto& [task, loss] :
+       {std::pair{Task::kRegression, Loss::kSquared}, {Task::kBinary, Loss::kLogistic}}) {
+    const TrainingRows rows = make_dense_rows(random_matrix(200, 10), task);
+    for (const double lambda : {0.0, 0.05}) {
+      const Solution solution = solve_from_zero(rows, make_rule(loss, lambda, kL1));
+      const std::vector<double>& w = solution.weights.w;
+      const std::vector<double> gradient = compute_gradient(solution.weights, rows, loss);
+      for (std::size_t j = 0; j < w.size(); ++j) {
+        if (w[j] == 0.0) {
+          BOOST_TEST(std::abs(gradient[j]) <= kL1);
+        } else {
+          BOOST_TEST(std::abs(gradient[j] + lambda * w[j] + std::copysign(kL1, w[j])) < 1e-4);
+        }
+      }
+      BOOST_TEST(std::abs(gradient.back()) < 1e-6);
+      BOOST_TEST((w[0] > 0.0 && w[1] < 0.0 && std::ranges::count(w, 0.0) >= 4));
+      BOOST_TEST(solution.gap.value() <= kGapTolerance);
+    }
+  }
+}
+
+BOOST_AUTO_TEST_CASE(the_gap_bounds_the_distance_to_the_minimum_after_any_number_of_passes) {
+  const TrainingRows binary =
+      make_dense_rows(random_matrix(200, 6), Task::kBinary, /*is_weighted=*/true);
+  const TrainingRows classes = make_dense_rows(random_matrix(200, 6), Task::kMulticlass);
+  const TrainingRows wide = toy_rows(1'000, 800, 0.1);
+  for (const auto& [rows, rule] : {std::pair{binary, make_rule(Loss::kLogistic, 0.01)},
+                                   {binary, make_rule(Loss::kLogistic, 0.0, 0.01)},
+                                   {binary, make_rule(Loss::kSquaredHinge, 0.05, 0.01)},
+                                   {classes, make_rule(Loss::kLogistic, 0.05)},
+                                   {wide, make_rule(Loss::kLogistic, 1e-4)}}) {
+    const Solution best = solve_from_zero(rows, rule);
+    BOOST_TEST_REQUIRE(best.has_converged);
+    const double minimum = compute_objective(best.weights, rows, rule);
+    int bounds = 0;
+    for (std::uint64_t passes = 1; passes < best.passes; ++passes) {
+      const Solution early = solve_from_zero(rows, rule, {.max_passes = passes});
+      BOOST_TEST((early.passes == passes && !early.has_converged));
+      if (!early.gap) continue;
+      ++bounds;
+      BOOST_TEST(1.0 - minimum / compute_objective(early.weights, rows, rule) <= *early.gap);
+    }
+    BOOST_TEST(bounds > 0);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(there_is_no_gap_for_the_hinge_loss_or_without_regularization) {
+  const TrainingRows rows = make_dense_rows(random_matrix(200, 4), Task::kBinary);
+  for (const UpdateRule& rule : {make_rule(Loss::kHinge, 0.01), make_rule(Loss::kLogistic, 0.0)}) {
+    const Solution solution = solve_from_zero(rows, rule);
+    BOOST_TEST(!solution.gap);
+    BOOST_TEST(solution.has_converged);
+    const double value = compute_objective(solution.weights, rows, rule);
+    for (std::size_t j = 0; j < 4; ++j) {
+      for (const double step : {-0.1, 0.1}) {
+        Weights moved = solution.weights;
+        moved.w[j] += step;
+        BOOST_TEST(compute_objective(moved, rows, rule) > value);
+      }
+    }
+  }
+}
+
+// A pass is divided among threads only if it is as long as these are.
+BOOST_AUTO_TEST_CASE(the_solution_has_the_same_bits_for_any_number_of_threads) {
+  for (const std::uint32_t features : {64U, 800U}) {
+    const TrainingRows rows = toy_rows(24'000, features, 0.1);
+    const UpdateRule rule = make_rule(Loss::kLogistic, 1e-4);
+    const Solution one = solve_from_zero(rows, rule, {.max_passes = 4, .threads = 1});
+    const Solution three = solve_from_zero(rows, rule, {.max_passes = 4, .threads = 3});
+    BOOST_TEST(one.weights.w == three.weights.w);
+    BOOST_TEST(one.weights.bias == three.weights.bias);
+    BOOST_CHECK(one.gap == three.gap);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_model_too_wide_for_a_full_hessian_reaches_the_minimum) {
+  constexpr double kLambda = 1e-4;
+  const TrainingRows rows = toy_rows(3'000, 4 * kMaxNewtonParameters, 0.1);
+  const UpdateRule rule = make_rule(Loss::kLogistic, kLambda);
+  const Solution solution = solve_from_zero(rows, rule, {.max_passes = 30});
+  BOOST_TEST(solution.has_converged);
+  const std::vector<double> gradient = compute_gradient(solution.weights, rows, rule.loss);
+  double squares = 0.0;
+  for (std::size_t j = 0; j < rows.feature_count(); ++j) {
+    squares += std::pow(gradient[j] + kLambda * solution.weights.w[j], 2);
+  }
+  // The objective is λ-strongly convex in the weights.
+  BOOST_TEST(squares / (2 * kLambda) <=
+             kGapTolerance * compute_objective(solution.weights, rows, rule));
+  BOOST_TEST(std::abs(gradient.back()) < 1e-6);
+}
+
+BOOST_AUTO_TEST_CASE(equal_columns_share_the_weight_of_a_single_one) {
+  const Eigen::MatrixXd x = random_matrix(100, 3);
+  Eigen::MatrixXd repeated = x;
+  repeated.conservativeResize(Eigen::NoChange, 4);
+  repeated.col(3) = x.col(0);
+  const TrainingRows rows = make_dense_rows(repeated, Task::kRegression);
+  const double expected = solve_ridge(x, rows, 0.0)[0];
+  for (const auto& [lambda, l1] : {std::pair{0.0, 0.0}, {1e-8, 0.0}, {0.0, 1e-8}}) {
+    const Solution solution = solve_from_zero(rows, make_rule(Loss::kSquared, lambda, l1));
+    const std::vector<double>& w = solution.weights.w;
+    BOOST_TEST(solution.has_converged);
+    BOOST_TEST(std::abs(w[0]) + std::abs(w[3]) == expected, boost::test_tools::tolerance(1e-6));
+    if (lambda > 0) BOOST_TEST(w[0] == w[3], boost::test_tools::tolerance(1e-6));
+  }
+}
+
+BOOST_AUTO_TEST_CASE(the_weights_are_optimal_for_the_chosen_lambda_which_ignores_the_first_guess) {
+  const Eigen::MatrixXd x = random_matrix(60, 12);
+  const TrainingRows rows = make_dense_rows(x, Task::kRegression);
+  std::vector<double> chosen;
+  for (const double guess : {1e-3, 1.0}) {
+    const Solution solution =
+        solve_from_zero(rows, make_rule(Loss::kSquared, guess), {.chooses_lambda = true});
+    chosen.push_back(guess * solution.lambda_ratio);
+    BOOST_TEST(solution.weights.w[0] == solve_ridge(x, rows, chosen.back())[0],
+               boost::test_tools::tolerance(1e-6));
+  }
+  // The noise has the variance 1/3, and the true weights have the mean square 5/12.
+  BOOST_TEST(chosen[0] == (1.0 / 3) / (5.0 / 12) / 60, boost::test_tools::tolerance(0.5));
+  BOOST_TEST(chosen[0] == chosen[1], boost::test_tools::tolerance(0.2));
+}
+
+BOOST_AUTO_TEST_CASE(a_diverged_start_is_replaced_by_the_zero_model) {
+  const TrainingRows rows = make_dense_rows(random_matrix(100, 3), Task::kBinary);
+  const UpdateRule rule = make_rule(Loss::kLogistic, 0.01);
+  const Solution solution = solve(rows, {100}, rule, {.w = {1.0, std::nan(""), 1.0}}, {});
+  BOOST_TEST(solution.weights.w == solve_from_zero(rows, rule).weights.w);
+}
+
+BOOST_AUTO_TEST_CASE(cancellation_returns_the_best_model_so_far_without_another_pass) {
+  const TrainingRows rows = toy_rows(1'000, 800, 0.1);
+  const UpdateRule rule = make_rule(Loss::kLogistic, 1e-4);
+  const Solution at_once = solve_from_zero(rows, rule, {.is_cancelled = [] { return true; }});
+  BOOST_TEST((at_once.passes == 1 && !at_once.has_converged));
+  BOOST_TEST(at_once.weights.w == std::vector<double>(800));
+  for (const int allowed : {3, 4}) {
+    int checks = 0;
+    const Solution later =
+        solve_from_zero(rows, rule, {.is_cancelled = [&] { return ++checks > allowed; }});
+    BOOST_TEST((std::cmp_less_equal(later.passes, allowed + 1) && !later.has_converged));
+    BOOST_TEST(compute_objective(later.weights, rows, rule) < std::log(2.0));
+  }
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace hogwild::sgd
