@@ -68,7 +68,11 @@ daemon::NodeCoreOptions make_core_options(const SimOptions& options, std::size_t
   settings.is_split = options.is_split;
   if (options.is_regression) settings.loss = sgd::Loss::kSquared;
   core.run.explicit_settings = options.explicit_settings;
-  core.run.explicit_settings.emplace("early-stopping", std::to_string(options.early_stopping));
+  if (options.has_exact_finish) {
+    settings.epochs = 0;
+  } else {
+    core.run.explicit_settings.emplace("early-stopping", std::to_string(options.early_stopping));
+  }
   if (options.is_sync) {
     settings.mode = "sync";
     settings.broadcast_interval = options.round_updates > 0
@@ -100,6 +104,7 @@ sgd::LocalData SimNode::data(sgd::StatsAssignment share) const {
   sgd::LocalData data{.has_train = true,
                       .has_test = index_ < options_.nodes_with_test_data,
                       .test_fingerprint = 78};
+  if (options_.has_exact_finish) data.nonzeros = 10 * options_.rows;
   if (options_.is_sharded) data.summary = make_shard_summary(options_, index_);
   if (share.count > 0) data.summary = make_split_summary(options_, share);
   if (options_.text_segments > 0) {

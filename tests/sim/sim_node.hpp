@@ -50,6 +50,9 @@ struct SimOptions {
   bool is_sharded = false;          ///< `--shard`; `rows` is then the size of each shard.
   bool is_split = false;            ///< `--split`
   bool is_regression = false;       ///< `--loss squared`
+  /// True to leave the length of the run to apply_defaults(), which chooses an exact finish.
+  /// Overrides `epochs` and `early_stopping`. Each node computes a different, made-up solution.
+  bool has_exact_finish = false;
   /// The segments of text under `--split`, or 0 for a cache file.
   std::uint32_t text_segments = 0;
   /// The flags that the user set, by name.

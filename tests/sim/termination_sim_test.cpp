@@ -139,6 +139,41 @@ BOOST_AUTO_TEST_CASE(a_member_that_wakes_up_during_the_final_evaluation_waits_fo
   }
 }
 
+// An earlier model has a lower test loss here, but must not replace the solution.
+BOOST_AUTO_TEST_CASE(survivors_share_one_solution_if_the_leader_crashes_during_the_exact_finish) {
+  for (std::uint64_t seed = 1; seed <= 3; ++seed) {
+    const SimOptions options{.seed = seed,
+                             .drop = 0.1,
+                             .expect = 4,
+                             .best_epoch = 2,
+                             .has_exact_finish = true,
+                             .final_evaluation_time = 5s};
+    in_both_modes(options, [](SimCluster& cluster) {
+      const auto is_evaluating = [&](std::size_t i) {
+        return cluster.run(i).spec() && cluster.run(i).replica()->is_frozen();
+      };
+      require_within(cluster, 60s, [&] { return cluster.find(is_evaluating).has_value(); });
+      const std::size_t leader = *cluster.find(is_evaluating);
+      cluster.run_for(2s);
+      BOOST_TEST_REQUIRE(cluster.run(leader).solution() == nullptr);
+      cluster.crash(leader);
+      require_consistent_result(cluster, 120s);
+      const sgd::FinalRecord& record = *cluster.run(cluster.up_nodes().front()).final_record();
+      const auto successor =
+          cluster.find([&](std::size_t i) { return cluster.peer_id(i) == record.leader; });
+      BOOST_TEST_REQUIRE((successor && *successor != leader));
+      BOOST_TEST(!record.best_row);
+      const std::vector expected(cluster.options().features, static_cast<double>(*successor));
+      for (const std::size_t node : cluster.up_nodes()) {
+        const sgd::Solution* solution = cluster.run(node).solution();
+        BOOST_TEST_REQUIRE(solution != nullptr);
+        BOOST_TEST(solution->weights.w == expected);
+        BOOST_TEST(solution->passes == 7U);
+      }
+    });
+  }
+}
+
 BOOST_AUTO_TEST_CASE(the_leader_may_crash_in_any_phase_of_termination) {
   for (const sgd::Phase phase : {sgd::Phase::kStopped, sgd::Phase::kConfirmed, sgd::Phase::kDone}) {
     for (int delay_ms = 0; delay_ms < 60; delay_ms += 10) {

@@ -114,8 +114,7 @@ BOOST_AUTO_TEST_CASE(help_and_version_take_precedence_over_usage_errors) {
 // ── Values ──
 
 BOOST_AUTO_TEST_CASE(a_node_without_flags_has_the_documented_defaults) {
-  const auto defaults =
-      http::parse_json(R"({"train":null,"loss":"hinge","lambda":[0.0001],"bias":true,
+  const auto defaults = http::parse_json(R"({"train":null,"loss":null,"lambda":[],"bias":true,
       "threads":3,"seed":null,"epochs":null,"http":"127.0.0.1:7421","cluster":"hogwild","mode":"async",
       "loss-interval":"1000ms","broadcast-interval":"5ms","expect":1,"bandwidth":"1Gbit","pin":"auto",
       "on-finish":"exit","upload":"none","log-level":1,"log-format":"text"})");

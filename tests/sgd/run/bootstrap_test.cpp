@@ -114,12 +114,14 @@ BOOST_AUTO_TEST_CASE(data_sets_are_compared_by_content_and_not_by_file_name) {
                  .starts_with("the training data has fingerprint"));
 }
 
-BOOST_AUTO_TEST_CASE(a_run_without_a_limit_gets_the_default_number_of_epochs) {
+BOOST_AUTO_TEST_CASE(a_run_without_a_limit_gets_the_default_epochs_and_finish) {
   for (const bool has_limit : {false, true}) {
     NewMember member({.updates = has_limit ? 500U : 0U});
     member.create();
-    BOOST_TEST(member.created.value().settings.epochs == (has_limit ? 0.0 : 100.0));
-    BOOST_TEST(member.created.value().settings.early_stopping == (has_limit ? 0U : 60U));
+    const RunSettings& settings = member.created.value().settings;
+    BOOST_TEST(settings.epochs == (has_limit ? 0.0 : 5.0));
+    BOOST_CHECK(settings.finish == (has_limit ? Finish::kNone : Finish::kExact));
+    BOOST_TEST(settings.early_stopping == 0U);
   }
 }
 

@@ -224,6 +224,15 @@ BOOST_AUTO_TEST_CASE(the_history_has_capacity_until_the_end_of_a_very_long_run) 
   BOOST_TEST(updates - points.back().updates <= updates / 5000 + kInterval);
 }
 
+BOOST_AUTO_TEST_CASE(an_earlier_model_must_be_better_by_a_standard_error) {
+  BOOST_TEST(is_clearly_better(0.89, 1.0, 0.1));
+  BOOST_TEST(!is_clearly_better(0.91, 1.0, 0.1));
+  BOOST_TEST(!is_clearly_better(1.0, 1.0, 0.0));
+  BOOST_TEST(is_clearly_better(5.0, kUnknown, kUnknown));  // The last model has diverged.
+  BOOST_TEST(!is_clearly_better(kUnknown, 1.0, 0.1));
+  BOOST_TEST(!is_clearly_better(kUnknown, kUnknown, 0.0));
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace hogwild::sgd

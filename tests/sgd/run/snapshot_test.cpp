@@ -2,6 +2,7 @@
 
 #include <boost/test/unit_test.hpp>
 #include <limits>
+#include <memory>
 #include <numeric>
 #include <vector>
 
@@ -75,6 +76,25 @@ bool is_refused(auto&& change) {
   Snapshot snapshot = full_snapshot();
   change(snapshot);
   return !decode<Snapshot>(encoded(snapshot)).has_value();
+}
+
+Solution make_solution() {
+  return {.weights = {.w = {0.1, -2, 0, 3, 1e-300, 5, 6, 7, 8},
+                      .bias = {1.0 / 3, 0, -1},
+                      .unit = 0.5,
+                      .subgradient = {1, -1, 0.25F, 1, 1, 1, 1, 1, 1}},
+          .lambda_ratio = 12.5,
+          .passes = 300,
+          .gap = 1e-7,
+          .has_converged = true};
+}
+
+/// Returns `solution` as a member receives it in a final record, or null if that is rejected.
+std::shared_ptr<const Solution> transfer_solution(const Solution& solution) {
+  Snapshot snapshot = full_snapshot();
+  snapshot.state.final_record->result.solution = std::make_shared<const Solution>(solution);
+  const auto got = decode<Snapshot>(encoded(snapshot));
+  return got ? got->state.final_record->result.solution : nullptr;
 }
 
 }  // namespace
@@ -151,6 +171,57 @@ BOOST_AUTO_TEST_CASE(a_snapshot_round_trips) {
   BOOST_TEST(got.state.final_record->best_row.value() == 0U);
   BOOST_TEST(compute_digest(got.state.best_model->sums) == sent.state.final_record->best_digest);
   BOOST_TEST(got.spec.layout().outputs() == 3U);
+}
+
+BOOST_AUTO_TEST_CASE(the_solution_of_a_final_record_round_trips) {
+  for (const bool has_gap : {true, false}) {
+    Solution sent = make_solution();
+    sent.has_converged = !has_gap;
+    if (!has_gap) sent.gap.reset();
+    const auto got = transfer_solution(sent);
+    BOOST_TEST_REQUIRE(got != nullptr);
+    BOOST_TEST(got->weights.w == sent.weights.w);
+    BOOST_TEST(got->weights.bias == sent.weights.bias);
+    BOOST_TEST(got->weights.subgradient == sent.weights.subgradient);
+    BOOST_TEST(got->weights.unit == 0.5);
+    BOOST_TEST(got->lambda_ratio == 12.5);
+    BOOST_TEST(got->passes == 300U);
+    BOOST_CHECK(got->gap == sent.gap);
+    BOOST_TEST(got->has_converged == sent.has_converged);
+  }
+  BOOST_TEST(
+      !checked_decode<Snapshot>(encoded(full_snapshot())).state.final_record->result.solution);
+}
+
+BOOST_AUTO_TEST_CASE(an_invalid_solution_is_rejected) {
+  constexpr double kInfinity = std::numeric_limits<double>::infinity();
+  const auto refuses = [](auto&& change) {
+    Solution solution = make_solution();
+    change(solution);
+    return transfer_solution(solution) == nullptr;
+  };
+  BOOST_TEST(!refuses([](Solution&) {}));
+  BOOST_TEST(refuses([](Solution& s) { s.weights.w[8] = kUnknown; }));
+  BOOST_TEST(refuses([](Solution& s) { s.weights.bias[2] = kInfinity; }));
+  BOOST_TEST(refuses([](Solution& s) { s.weights.subgradient[0] = -1.5F; }));
+  BOOST_TEST(refuses([](Solution& s) { s.weights.unit = 0; }));
+  BOOST_TEST(refuses([](Solution& s) { s.lambda_ratio = -1; }));
+  BOOST_TEST(refuses([](Solution& s) { s.lambda_ratio = 1e300; }));
+  BOOST_TEST(refuses([](Solution& s) { s.lambda_ratio = kUnknown; }));
+}
+
+BOOST_AUTO_TEST_CASE(a_finish_that_the_solver_cannot_run_is_rejected) {
+  RunSpec spec = full_snapshot().spec;
+  spec.settings.finish = Finish::kExactWithLambda;
+  spec.settings.l1 = 0;
+  BOOST_TEST(validate_run_spec(spec).has_value());
+  spec.settings.lambda = 0;
+  BOOST_TEST(!validate_run_spec(spec).has_value());
+  spec.settings.finish = Finish::kExact;
+  spec.constants.preconditioner.resize(1'000, 1.0F);
+  BOOST_TEST(validate_run_spec(spec).has_value());
+  spec.settings.l1 = 0.1;
+  BOOST_TEST(!validate_run_spec(spec).has_value());
 }
 
 BOOST_AUTO_TEST_CASE(a_run_report_round_trips) {
@@ -262,6 +333,7 @@ BOOST_AUTO_TEST_CASE(settings_round_trip_as_text) {
   settings.class_weight.is_balanced = true;
   settings.init = "0123456789abcdef";
   settings.max_time_s = 1.25;
+  settings.finish = Finish::kExactWithLambda;
   settings.loss_interval = {true, 5'000};
   const auto back = RunSettings::from_items(settings.items());
   BOOST_TEST_REQUIRE(back.has_value());
