@@ -106,6 +106,7 @@ std::optional<http::SamplingInfo> to_sampling_info(const sgd::Replica& replica) 
 json::object settings_to_json(const sgd::RunSettings& settings) {
   json::object result;
   for (const auto& [name, text] : settings.items()) result[name] = setting_to_json(name, text);
+  if (settings.lambda == sgd::kAutomaticLambda) result["lambda"] = nullptr;  // not chosen yet
   return result;
 }
 
