@@ -72,6 +72,8 @@ static void code(Codec& codec, Solution& solution, const RunSpec& spec) {
     return std::ranges::all_of(weights.w, is_finite) &&
            std::ranges::all_of(weights.bias, is_finite) &&
            std::ranges::all_of(weights.subgradient, is_subgradient) && weights.unit > 0 &&
+           is_finite(weights.unit) && solution.gap.value_or(0) >= 0 &&
+           solution.gap.value_or(0) < 1 &&
            ObjectiveSettings{.lambda = spec.final_lambda(&solution)}.is_valid();
   });
 }
