@@ -426,7 +426,9 @@ RoundCommit Rounds::build_next_commit() const {
 void Rounds::advance(Instant now, RunOutbox& out) {
   if (inputs_.is_paused || replica_.is_frozen()) return;
   const bool is_training = commit_.has_started && !inputs_.is_stopping;
-  if (!is_training && now - timing_.broadcast_at < min_commit_interval()) return;
+  // Repeating a commit must not restart this wait, which on a slow network would then never end.
+  const Instant committed_at = std::min(timing_.opened_at, timing_.broadcast_at);
+  if (!is_training && now - committed_at < min_commit_interval()) return;
   // This function runs for every arriving contribution, so check before the costly
   // build_next_commit().
   const auto is_missing = [this](const RosterEntry& entry) { return is_awaited(entry); };
