@@ -128,7 +128,7 @@ StageResult prepare_run(TrainJob& job) {
   job.spec.feature_names = std::move(train.names);
   sgd::RunSettings& settings = job.spec.settings;
   const std::uint64_t nonzeros = std::max<std::uint64_t>(1, train.rows.nonzero_count());
-  sgd::apply_defaults(job.explicit_settings, nonzeros, job.spec);
+  sgd::apply_defaults(job.explicit_settings, nonzeros, job.spec, data.initial.get());
   job.limits = {settings.epochs, settings.updates, settings.max_time_s};
   return {};
 }

@@ -177,11 +177,13 @@ sgd::Standardization plan_standardization(const sgd::RunSettings& settings, Trai
   }
   auto standardization = sgd::fit_standardization(train, options);
   if (!settings.is_sharded) {
-    if (const auto feature = sgd::find_outlier_feature(train.rows)) {
+    constexpr float kMinReportedRatio = 2;
+    for (const auto [index, ratio] : standardization.outliers) {
+      if (ratio < kMinReportedRatio || !data.feature_warning.text.empty()) continue;
       data.feature_warning = fmt::format(
-          "one value of feature {} dwarfs all its others, so the feature hardly counts; correct or "
-          "remove that value",
-          format_feature(train, *feature));
+          "a few values of feature {} dwarf all its others, which can distort the model; if they "
+          "are mistakes or stand for missing values, remove them",
+          format_feature(train, index));
     }
     return standardization;
   }

@@ -305,7 +305,9 @@ std::expected<void, std::string> keep_settings(const sgd::LinearModel& model,
   if (!learn.loss) learn.loss = model.loss.value_or(sgd::Loss::kHinge);
   if (!given.contains("probabilities")) learn.probabilities = !model.sigmoids.empty();
   if (!model.settings) return {};
-  if (!given.contains("lambda")) learn.lambda = {model.settings->lambda};
+  if (!given.contains("lambda") && !model.settings->is_lambda_automatic) {
+    learn.lambda = {model.settings->lambda};
+  }
   if (!learn.l1) learn.l1 = model.settings->l1;
   if (!learn.class_weight.empty()) return {};
   auto weights = sgd::ClassWeightSetting::parse(model.settings->class_weight);
@@ -405,6 +407,7 @@ DataResult<void> prepare_warm_start(const WarmStartModel& initial, const sgd::Ru
         "changed, train on all files again, or use --forget");
   }
   sgd::InitialWeights start{std::move(weights), {}};
+  if (model.settings && model.settings->is_lambda_automatic) start.lambda = model.settings->lambda;
   import_training_state(model.state, map, constants, start);
   spec.prior_preconditioner = start.preconditioner;
   start.mean_squared_gradient = compute_squared_slopes(start.weights, spec, data.train->rows);

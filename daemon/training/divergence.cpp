@@ -81,8 +81,10 @@ bool has_diverged(const FinalModel& model, const sgd::RunSpec& spec, const sgd::
   if (is_short_run(model.updates, spec)) return false;
 
   const sgd::TrainingRows& rows = data->train->rows;
+  sgd::UpdateRule zero_rule = rule;
+  zero_rule.target.unit = model.weights.unit;  // The exact finish changes the Huber width.
   const auto zero_loss = [&](const sgd::TrainingRows& segment, sgd::RowSpan span) {
-    return sgd::zero_model_loss(segment, span, rule);
+    return sgd::zero_model_loss(segment, span, zero_rule);
   };
   double baseline = std::max(average_over_local_rows(spec, rows, zero_loss).mean,
                              kNegligibleObjective * rule.loss_scale);
@@ -99,7 +101,7 @@ bool has_diverged(const FinalModel& model, const sgd::RunSpec& spec, const sgd::
   if (!data->initial) return true;
 
   sgd::Weights start = data->initial->weights;
-  start.unit = rule.target.unit;  // The width of the Huber loss depends on it.
+  start.unit = model.weights.unit;  // The width of the Huber loss depends on it.
   const double start_objective =
       sgd::penalty(start, rule) + measure_training_loss(start, spec, rule, rows, threads).mean;
   return objective > kMaxObjectiveRatio * start_objective;

@@ -85,7 +85,7 @@ double choose_epochs(const RunSpec& spec, std::uint64_t nonzeros) {
 
 }  // namespace
 
-double default_lambda(const RunSpec& spec) {
+double default_lambda(const RunSpec& spec, const InitialWeights* initial) {
   if (spec.settings.l1 > 0) return 0.0;
   const double rows = (static_cast<double>(spec.trained_rows()) + spec.prior_rows()) *
                       std::max(1.0, spec.constants.mean_weight);
@@ -103,7 +103,8 @@ double default_lambda(const RunSpec& spec) {
     }
   }
   if (spec.recipe.empty() && norm > 0.0) strength *= std::min(1.0, norm / kMinUsualSquaredNorm);
-  return parse_number<double>(fmt::format("{:.3g}", strength / rows)).value_or(0.0);
+  const double lambda = parse_number<double>(fmt::format("{:.3g}", strength / rows)).value_or(0.0);
+  return initial != nullptr ? std::min(lambda, initial->lambda.value_or(lambda)) : lambda;
 }
 
 double default_epochs(std::uint64_t nonzeros, std::uint32_t outputs) {
@@ -112,13 +113,15 @@ double default_epochs(std::uint64_t nonzeros, std::uint32_t outputs) {
   return std::clamp(std::round(kWorkBudget / work_per_epoch), kMinDefaultEpochs, 1000.0);
 }
 
-void apply_defaults(const SettingValues& explicit_settings, std::uint64_t nonzeros, RunSpec& spec) {
+void apply_defaults(const SettingValues& explicit_settings, std::uint64_t nonzeros, RunSpec& spec,
+                    const InitialWeights* initial) {
   RunSettings& settings = spec.settings;
   if (settings.is_sync() && !explicit_settings.contains("broadcast-interval")) {
     settings.broadcast_interval = kDefaultRoundLength;
   }
   settings.finish = choose_finish(spec, explicit_settings, nonzeros);
-  if (settings.lambda == kAutomaticLambda) settings.lambda = default_lambda(spec);
+  settings.is_lambda_automatic = settings.lambda == kAutomaticLambda;
+  if (settings.is_lambda_automatic) settings.lambda = default_lambda(spec, initial);
   const bool is_unlimited = !settings.has_limit() && nonzeros > 0;
   if (is_unlimited) settings.epochs = choose_epochs(spec, nonzeros);
   if (explicit_settings.contains("early-stopping") || settings.finish != Finish::kNone) return;

@@ -17,7 +17,8 @@ namespace hogwild::sgd {
 /// Returns the λ of the rule in the number of rows n: 1/n, which is C = 1 in LIBLINEAR and
 /// scikit-learn, or 0.1/n for the logistic loss on text. Sparse rows with k > 10 columns get
 /// 0.1·k/n with that loss. Returns 0 with L1 regularization.
-[[nodiscard]] double default_lambda(const RunSpec& spec);
+/// A warm start from `initial` keeps the λ of its model if that is smaller.
+[[nodiscard]] double default_lambda(const RunSpec& spec, const InitialWeights* initial = nullptr);
 
 /// The default number of epochs for large data, and before an exact finish.
 inline constexpr double kMinDefaultEpochs = 5;
@@ -27,7 +28,9 @@ inline constexpr double kMinDefaultEpochs = 5;
 
 /// Completes spec.settings: λ, the finish, the epochs, early stopping and the length of a round.
 /// `explicit_settings` has the options that the user set, and `nonzeros` counts the values in the
-/// training rows. REQUIRES: the constants and the recipe of `spec` are set.
-void apply_defaults(const SettingValues& explicit_settings, std::uint64_t nonzeros, RunSpec& spec);
+/// training rows. `initial` is the --init model, or null.
+/// REQUIRES: the constants and the recipe of `spec` are set.
+void apply_defaults(const SettingValues& explicit_settings, std::uint64_t nonzeros, RunSpec& spec,
+                    const InitialWeights* initial = nullptr);
 
 }  // namespace hogwild::sgd

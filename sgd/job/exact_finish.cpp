@@ -32,6 +32,20 @@ LocalRows find_local_rows(const RunSpec& spec, const TrainingRows& rows) {
   return {};
 }
 
+/// Returns the mean of the class weights over all rows and outputs.
+double mean_class_weight(const RunSpec& spec) {
+  const std::vector<ClassWeight> weights = spec.class_weights();
+  if (weights.empty()) return 1.0;
+  const bool is_multiclass = weights.size() > 1 && !spec.constants.labels.is_multilabel;
+  double sum = 0.0;
+  for (std::size_t c = 0; c < weights.size(); ++c) {
+    const double share = spec.constants.positive_shares[c];
+    sum += share * static_cast<double>(weights[c].positive);
+    if (!is_multiclass) sum += (1.0 - share) * static_cast<double>(weights[c].negative);
+  }
+  return is_multiclass ? sum : sum / static_cast<double>(weights.size());
+}
+
 /// Returns the factor for the λ of `rule` that gives the lowest loss in cross-validation. It is for
 /// models too large for the evidence rule. Each fold descends from a large λ, where the solver
 /// needs few passes, until the loss rises (Friedman, Hastie and Tibshirani 2010).
@@ -108,6 +122,7 @@ Solution finish_exactly(const RunSpec& spec, const TrainingRows& rows, RowSpan e
   const RowSelection selected{rows.row_count(), excluded};
   const SolverOptions options{.max_passes = max_finish_passes(size),
                               .chooses_lambda = chooses_lambda && size.is_small() && has_likelihood,
+                              .mean_class_weight = mean_class_weight(spec),
                               .threads = threads,
                               .is_cancelled = is_cancelled};
   UpdateRule rule = spec.rule();

@@ -128,7 +128,8 @@ LinearModel to_linear_model(const Weights& weights, const RunSpec& spec, const S
     model.intercept[0] += offset;
   }
   model.rows = spec.rows_learned();
-  model.settings = {spec.settings.lambda, spec.settings.l1, spec.settings.class_weight.to_string()};
+  model.settings = {spec.settings.lambda, spec.settings.l1, spec.settings.class_weight.to_string(),
+                    spec.settings.is_lambda_automatic};
   if (spec.settings.keeps_state) model.state = export_training_state(weights, spec, features);
   return model;
 }

@@ -79,6 +79,7 @@ void for_each_setting(auto& settings, const auto& visit) {
   visit("mode", settings.mode);
   visit("loss", settings.loss);
   visit("lambda", settings.lambda);
+  visit("automatic-lambda", settings.is_lambda_automatic);
   visit("l1", settings.l1);
   visit("class-weight", settings.class_weight);
   visit("features", settings.schema.features);

@@ -63,6 +63,7 @@ struct RunSettings {
   std::uint64_t updates = 0;         ///< stop after this many updates on all nodes together
   double min_loss = 0;               ///< stop when the test loss falls below this value
   std::uint64_t early_stopping = 0;  ///< stop after this many epochs without improvement
+  bool is_lambda_automatic = false;  ///< true if apply_defaults() chose `lambda`
   Finish finish = Finish::kNone;
   /// The period between evaluations.
   Interval loss_interval{false, 1000};

@@ -27,7 +27,8 @@ constexpr std::uint32_t kSigmoidFlag = 4;
 constexpr std::uint32_t kRecipeFlag = 8;
 constexpr std::uint32_t kRowsFlag = 16;
 constexpr std::uint32_t kStateFlag = 32;
-constexpr std::uint32_t kSettingsFlag = 64;  // the highest flag
+constexpr std::uint32_t kSettingsFlag = 64;
+constexpr std::uint32_t kAutomaticLambdaFlag = 128;  // the highest flag
 constexpr std::uint32_t kNoLoss = 255;
 constexpr std::uint32_t kMaxFeatureId = 0x7fffffff;
 
@@ -61,17 +62,19 @@ std::uint64_t checksum(std::string_view bytes) {
 }
 
 BinaryHeader make_binary_header(const LinearModel& model) {
-  return {.flags = (model.is_multilabel ? kMultilabelFlag : 0U) |
-                   (model.intercept.empty() ? 0U : kInterceptFlag) |
-                   (model.sigmoids.empty() ? 0U : kSigmoidFlag) |
-                   (model.recipe.empty() ? 0U : kRecipeFlag) | (model.rows == 0 ? 0U : kRowsFlag) |
-                   (model.state.feature.empty() ? 0U : kStateFlag) |
-                   (model.settings ? kSettingsFlag : 0U),
-          .loss = model.loss ? static_cast<std::uint32_t>(*model.loss) : kNoLoss,
-          .labels = static_cast<std::uint32_t>(model.labels.size()),
-          .outputs = model.output_count(),
-          .max_feature_id = model.feature_count,
-          .features = static_cast<std::uint32_t>(model.feature.size())};
+  return {
+      .flags = (model.is_multilabel ? kMultilabelFlag : 0U) |
+               (model.intercept.empty() ? 0U : kInterceptFlag) |
+               (model.sigmoids.empty() ? 0U : kSigmoidFlag) |
+               (model.recipe.empty() ? 0U : kRecipeFlag) | (model.rows == 0 ? 0U : kRowsFlag) |
+               (model.state.feature.empty() ? 0U : kStateFlag) |
+               (model.settings ? kSettingsFlag : 0U) |
+               (model.settings && model.settings->is_lambda_automatic ? kAutomaticLambdaFlag : 0U),
+      .loss = model.loss ? static_cast<std::uint32_t>(*model.loss) : kNoLoss,
+      .labels = static_cast<std::uint32_t>(model.labels.size()),
+      .outputs = model.output_count(),
+      .max_feature_id = model.feature_count,
+      .features = static_cast<std::uint32_t>(model.feature.size())};
 }
 
 bool is_finite(double value) { return std::isfinite(value); }
@@ -144,7 +147,8 @@ static void code(Codec& codec, LinearModel& model) {
   BinaryHeader header = make_binary_header(model);
   codec.fixed(header);
   codec.check([&] {
-    return header.flags < 2 * kSettingsFlag &&
+    return header.flags < 2 * kAutomaticLambdaFlag &&
+           (header.has(kSettingsFlag) || !header.has(kAutomaticLambdaFlag)) &&
            (header.loss == kNoLoss || header.loss < kLossNames.size()) &&
            header.labels <= kMaxOutputs && header.max_feature_id <= kMaxFeatureId;
   });
@@ -173,6 +177,7 @@ static void code(Codec& codec, LinearModel& model) {
     std::uint64_t size = settings.class_weight.size();
     codec.fixed(settings.lambda, settings.l1, size);
     codec.raw(settings.class_weight, size);
+    if (codec.is_reading()) settings.is_lambda_automatic = header.has(kAutomaticLambdaFlag);
     codec.check([&] { return settings.is_valid(); });
   }
   code_features(codec, header, model.feature);

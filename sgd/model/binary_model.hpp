@@ -14,7 +14,7 @@ namespace hogwild::sgd {
 //   u32     version, 1
 //   u32     0x01020304, the byte order mark
 //   u32     flags: 1 multilabel, 2 intercepts, 4 sigmoids, 8 recipe, 16 row count,
-//           32 TrainingState, 64 ObjectiveSettings
+//           32 TrainingState, 64 ObjectiveSettings, 128 their λ is automatic
 //   u32     loss: 0 hinge, 1 logistic, 2 squared hinge, 3 squared, 4 Huber, 255 unknown
 //   u32[4]  label count L (0 for regression), output count K (1 or L), maximum feature id D, and
 //           the number F of features with weights

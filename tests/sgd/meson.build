@@ -18,7 +18,7 @@ sgd_learn_test = executable('sgd_learn_test', 'main.cpp',
     'learn/local_model_test.cpp', 'learn/mean_loss_test.cpp', 'learn/metrics_test.cpp', 'learn/pending_delta_test.cpp',
     'learn/round_barrier_test.cpp', 'learn/row_queue_test.cpp', 'learn/shared_sums_test.cpp', 'learn/solver_test.cpp',
     'learn/target_scale_test.cpp', 'learn/tsan_timed_lock.cpp', 'learn/weights_test.cpp', 'learn/worker_test.cpp'),
-  dependencies: [sgd_learn_dep, boost_test], cpp_args: unoptimized)
+  dependencies: [sgd_learn_dep, eigen, boost_test], cpp_args: unoptimized)
 sgd_model_test = executable('sgd_model_test', 'main.cpp',
   files(
     'model/binary_model_test.cpp', 'model/feature_importance_test.cpp', 'model/model_file_test.cpp',

@@ -106,9 +106,9 @@ http::Logs NodeBackend::logs(const http::LogQuery& query) const {
 http::Config NodeBackend::config() const {
   const sgd::Run& run = context_.run();
   const bool has_run = run.spec() != nullptr;
-  return make_config_response(
-      context_.options, settings_to_json(has_run ? run.spec()->settings : run.options().settings),
-      has_run);
+  auto settings = settings_to_json(has_run ? run.spec()->settings : run.options().settings);
+  if (!has_run && !context_.options.learn.loss) settings["loss"] = nullptr;  // not chosen yet
+  return make_config_response(context_.options, std::move(settings), has_run);
 }
 
 http::ReportStatus NodeBackend::report() const {

@@ -355,17 +355,6 @@ bool standardize_in_place(TrainingRows& rows, const ValueTransform& transform_va
 
 }  // namespace
 
-std::optional<std::uint32_t> find_outlier_feature(const TrainingRows& rows) {
-  const auto columns = compute_moments(rows);
-  for (std::uint32_t j = 0; j < columns.size(); ++j) {
-    const FeatureMoments& column = columns[j];
-    // If all other values are explicit zeros, the column is merely rare.
-    const double others = column.squares - column.max_square;
-    if (column.rows >= 100 && others > 0 && others < 0.01 * column.squares) return j;
-  }
-  return std::nullopt;
-}
-
 Standardization fit_standardization(const TrainingSet& set, const StandardizationOptions& options) {
   return StandardizationFitter(set, options).fit();
 }

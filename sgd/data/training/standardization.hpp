@@ -41,11 +41,6 @@ struct Standardization {
   [[nodiscard]] bool changes_rows() const { return !factor.empty(); }
 };
 
-/// Returns the index of a feature with an extreme outlier, such as 99999 for "unknown", or nullopt.
-/// A feature qualifies if it has at least 100 values in the first 8,192 rows, and one of them makes
-/// up over 99% of the sum of squares. That value dominates the feature's scale and step size.
-[[nodiscard]] std::optional<std::uint32_t> find_outlier_feature(const TrainingRows& rows);
-
 /// What fit_standardization() needs to know besides the rows.
 struct StandardizationOptions {
   bool has_intercept =

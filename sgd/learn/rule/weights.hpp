@@ -44,6 +44,7 @@ struct InitialWeights {
   std::vector<double> mean_squared_gradient;
   /// Each feature's root mean square in the earlier data (--keep-state), or empty if unknown.
   std::vector<float> preconditioner{};
+  std::optional<double> lambda{};  ///< The L2 strength that the model was trained with, if known.
 };
 
 /// Returns the initial state of a warm start: the gradient sums from which compute_weights()

@@ -53,11 +53,11 @@ class Solver {
       point_ = evaluate(Eigen::VectorXd::Zero(outputs_ + weights_));
     }
     const bool has_converged = minimize();
-    const double gap = relative_gap();
+    const double relative_gap = gap() / std::max(objective(point_), kNegligibleLoss);
     return {.weights = to_weights(),
             .lambda_ratio = options_.chooses_lambda ? l2_ / initial_l2_ : 1.0,
             .passes = passes_,
-            .gap = gap < 1.0 ? std::optional(gap) : std::nullopt,
+            .gap = relative_gap < 1.0 ? std::optional(relative_gap) : std::nullopt,
             .has_converged = has_converged};
   }
 
@@ -66,17 +66,17 @@ class Solver {
   bool minimize() {
     bool is_final = !options_.chooses_lambda && rule_.loss != Loss::kHuber && is_smooth();
     int revisions = 0;
-    while (!is_final || !(relative_gap() <= kGapTolerance)) {
+    while (!is_final || !(gap() <= kGapTolerance * scale())) {
       if (!can_continue()) return false;
       refresh_hessian();
       const Eigen::VectorXd step = find_step();
-      const double promised = -linear_change(step) / std::max(objective(point_), kNegligibleLoss);
+      const double promised = -linear_change(step) / scale();
       // Without a bound, the promise of the model is all there is.
       const double tolerance = !is_final || options_.is_rough ? kRevisionTolerance
                                : has_bound() ? std::numeric_limits<double>::epsilon()
                                : is_smooth() ? kGapTolerance / 1000
                                              : kGapTolerance;
-      if (promised > tolerance && objective(point_) > kNegligibleLoss && search_line(step)) {
+      if (promised > tolerance && scale() > kNegligibleLoss && search_line(step)) {
         // The last third of the passes is reserved for reaching the minimum.
         is_final |= 3 * passes_ > 2 * options_.max_passes && is_smooth();
       } else if (is_final || !can_continue()) {
@@ -106,6 +106,14 @@ class Solver {
     return point.loss + l2_ / 2.0 * w.squaredNorm() + l1_ * w.lpNorm<1>();
   }
 
+  /// Returns the size to which tolerances are relative. It is the objective, but without the part
+  /// of a Huber loss that only says how far away the outliers are.
+  [[nodiscard]] double scale() const {
+    const double far =
+        rule_.loss == Loss::kHuber ? point_.loss - point_.mean_squared_slope / 2 : 0.0;
+    return std::max(objective(point_) - far, kNegligibleLoss);
+  }
+
   /// Returns the gradient of the objective without its L1 term.
   [[nodiscard]] Eigen::VectorXd gradient() const {
     Eigen::VectorXd result = point_.gradient;
@@ -119,11 +127,11 @@ class Solver {
     return gradient().dot(step) + l1_ * ((w + step.tail(weights_)).lpNorm<1>() - w.lpNorm<1>());
   }
 
-  /// Returns the duality gap divided by the objective, or NaN if there is no bound.
+  /// Returns the duality gap, or NaN if there is no bound.
   ///
   /// The loss lies above its tangent plane, so the minimum of that plane plus the regularization is
   /// a lower bound. It assumes that no intercept b is more than 1 + |b| from its best value.
-  [[nodiscard]] double relative_gap() const {
+  [[nodiscard]] double gap() const {
     if (!has_bound()) return kUnknown;
     const auto slopes = point_.gradient.tail(weights_);
     const auto reach = 1.0 + point_.parameters.head(outputs_).array().abs();
@@ -134,8 +142,7 @@ class Solver {
     } else {  // The loss is never negative, so it also lies above a fraction of the plane.
       bound *= l1_ / std::max(l1_, slopes.lpNorm<Eigen::Infinity>());
     }
-    const double value = objective(point_);
-    return std::max(0.0, value - bound) / std::max(value, kNegligibleLoss);
+    return std::max(0.0, objective(point_) - bound);
   }
 
   // ── Steps ──
@@ -216,7 +223,7 @@ class Solver {
   /// Returns the next value of MacKay's iteration, whose fixed point maximizes the evidence:
   /// rows·l2·‖w‖² = noise·(the number of effective weights).
   [[nodiscard]] double estimate_l2(double effective_weights) const {
-    double noise = 1.0;
+    double noise = options_.mean_class_weight;
     if (is_regression(rule_.loss)) {
       const double freedom = row_count_ * point_.mean_curvature - effective_weights - 1.0;
       noise = row_count_ * point_.mean_squared_slope / std::max(1.0, freedom);

@@ -31,6 +31,8 @@ struct SolverOptions {
   /// If true, λ is chosen by maximizing the evidence (MacKay 1992), starting from the rule's λ.
   /// REQUIRES: a small problem (ProblemSize::is_small()), a positive λ, no L1, and no hinge loss.
   bool chooses_lambda = false;
+  /// The mean class weight of the rows. A common factor of these weights says nothing about λ.
+  double mean_class_weight = 1.0;
   /// If true, it stops near the minimum, close enough to compare one λ with another.
   bool is_rough = false;
   unsigned threads = 1;

@@ -324,7 +324,7 @@ std::expected<RunSpec, std::string> Bootstrap::build_spec(SettingsMerger::Merged
     spec.settings.train_source = data.train_source;
     spec.constants = data.standardized ? *data.standardized : *data.constants;
   }
-  apply_defaults(merged.explicit_settings, nonzeros, spec);
+  apply_defaults(merged.explicit_settings, nonzeros, spec, data.initial_model.get());
   if (auto valid = validate_run_spec(spec); !valid) {
     return std::unexpected(std::move(valid.error()));
   }

@@ -105,7 +105,7 @@ class FewSplits(SwarmTest):
                 "rows.svm", "".join(f"{i % 2} 1:{i % 7} 4:{i % 5}\n" for i in range(300)) + f"1 4:{value}\n"
             )
             stderr = run("train", rows, "--epochs", 1).stderr
-            self.assertEqual("one value of feature 4 dwarfs" in stderr, is_reported, stderr)
+            self.assertEqual("a few values of feature 4 dwarf" in stderr, is_reported, stderr)
 
     @pytest.mark.slow
     def test_regression_matches_the_rmse_of_least_squares(self):
