@@ -113,9 +113,8 @@ Eigen::ArrayXd one_vs_rest_slopes(sgd::Loss loss, const Eigen::ArrayXd& score,
 /// Returns −∂ℓ/∂s of each output under the joint multiclass loss, with the score of the true class
 /// raised by `shift`.
 Eigen::ArrayXd multiclass_slopes(sgd::Loss loss, Eigen::ArrayXd score, const Eigen::ArrayXd& sign,
-                                 double shift) {
-  Eigen::ArrayXd slopes =
-      static_cast<double>(sgd::kOneVsRestWeight) * one_vs_rest_slopes(loss, score, sign, shift);
+                                 double shift, double one_vs_rest) {
+  Eigen::ArrayXd slopes = one_vs_rest * one_vs_rest_slopes(loss, score, sign, shift);
   Eigen::Index true_class = 0;
   sign.maxCoeff(&true_class);
   score[true_class] += shift;
@@ -140,6 +139,7 @@ GradientStats measure_gradients(const sgd::Weights& weights, const sgd::UpdateRu
                                 const sgd::TrainingRows& rows, bool has_one_class_per_row) {
   const std::uint32_t outputs = weights.output_count();
   const std::uint64_t count = std::min(rows.row_count(), kMaxProbeRows);
+  const double one_vs_rest = sgd::one_vs_rest_weight(rule.feature_count(), outputs);
   GradientStats stats(weights);
   Eigen::ArrayXd score, sign(outputs), class_weight(outputs);
   for (std::uint64_t row = 0; row < count; ++row) {
@@ -167,7 +167,7 @@ GradientStats measure_gradients(const sgd::Weights& weights, const sgd::UpdateRu
     if (has_one_class_per_row) class_weight.setConstant((sign > 0).select(class_weight, 0.0).sum());
     const auto slopes_at = [&](double shift) -> Eigen::ArrayXd {
       return row_weight * class_weight *
-             (has_one_class_per_row ? multiclass_slopes(rule.loss, score, sign, shift)
+             (has_one_class_per_row ? multiclass_slopes(rule.loss, score, sign, shift, one_vs_rest)
                                     : one_vs_rest_slopes(rule.loss, score, sign, shift));
     };
     const Eigen::ArrayXd slopes = slopes_at(0);

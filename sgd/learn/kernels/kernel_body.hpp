@@ -275,11 +275,11 @@ void train_single_output(const TrainingRows& rows, RowRange range, const WindowP
 }
 
 /// Returns the weighted multiclass loss of a row: the softmax loss −ln(e^score / Σ e^score) for
-/// kLogistic, and otherwise the loss described at kOneVsRestWeight. Writes the weighted −ℓ′ of each
-/// class to `slope`, without the sign of its target.
+/// kLogistic, and otherwise the loss described at one_vs_rest_weight(). Writes the weighted −ℓ′ of
+/// each class to `slope`, without the sign of its target.
 template <Loss kLoss>
 inline float multiclass_loss(const float* score, std::size_t classes, std::size_t true_class,
-                             float weight, float max_slope, float* slope) {
+                             float weight, float one_vs_rest, float max_slope, float* slope) {
   if constexpr (kLoss == Loss::kLogistic) {
     const float max_score = *std::max_element(score, score + classes);
     float others = 0.0F;
@@ -297,8 +297,8 @@ inline float multiclass_loss(const float* score, std::size_t classes, std::size_
     for (std::size_t c = 0; c < classes; ++c) {
       if (c != true_class && score[c] > score[best_other]) best_other = c;
       const float margin = c == true_class ? score[c] : -score[c];
-      slope[c] = kOneVsRestWeight * margin_slope(kLoss, margin, weight, max_slope);
-      loss += kOneVsRestWeight * margin_loss(kLoss, margin);
+      slope[c] = one_vs_rest * margin_slope(kLoss, margin, weight, max_slope);
+      loss += one_vs_rest * margin_loss(kLoss, margin);
     }
     const float margin = score[true_class] - score[best_other];
     const float gain = margin_slope(kLoss, margin, weight, max_slope);
@@ -320,6 +320,7 @@ void train_multi_output(const TrainingRows& rows, RowRange range, const WindowPa
   float* const step = target + outputs;
   const auto lookahead = static_cast<float>(params.lookahead);
   const bool is_multiclass = !rows.labels().is_multilabel();
+  const float one_vs_rest = one_vs_rest_weight(rows.feature_count(), outputs);
   for (std::uint64_t row = range.first; row < range.first + range.count; ++row) {
     arrays.prefetch(row + kPrefetchRows);
     const std::uint32_t* const feature = arrays.feature + arrays.start[row];
@@ -360,8 +361,8 @@ void train_multi_output(const TrainingRows& rows, RowRange range, const WindowPa
       is_wrong = std::max_element(margin, margin + outputs) != margin + true_class;
       const float weight = params.class_weight[true_class].positive;
       stats.loss[true_class] += static_cast<double>(
-          sample_weight *
-          multiclass_loss<kLoss>(margin, outputs, true_class, weight, params.max_slope, step));
+          sample_weight * multiclass_loss<kLoss>(margin, outputs, true_class, weight, one_vs_rest,
+                                                 params.max_slope, step));
     }
     for (std::size_t c = 0; c < outputs; ++c) {
       const float m = target[c] * margin[c];

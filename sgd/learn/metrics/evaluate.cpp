@@ -68,7 +68,7 @@ class RowEvaluator {
 
  private:
   /// Returns the multiclass loss of the current row: the softmax loss, or the hinge loss described
-  /// at kOneVsRestWeight. A class that did not occur in training has the score 0.
+  /// at one_vs_rest_weight(). A class that did not occur in training has the score 0.
   [[nodiscard]] double multiclass_loss(std::span<const std::uint32_t> positives) const {
     const std::size_t true_class = positives.empty() ? score_.size() : positives[0];
     const bool is_known = true_class < score_.size();
@@ -81,8 +81,8 @@ class RowEvaluator {
     }
     const float weight = is_known ? class_weight_[true_class].positive : 1.0F;
     if (loss_ != Loss::kLogistic) {
-      return static_cast<double>(weight) * (loss_value(loss_, score - best_other) +
-                                            static_cast<double>(kOneVsRestWeight) * one_vs_rest);
+      return static_cast<double>(weight) *
+             (loss_value(loss_, score - best_other) + one_vs_rest_weight_ * one_vs_rest);
     }
     double others = 0.0;
     for (std::size_t c = 0; c < score_.size(); ++c) {
@@ -136,6 +136,8 @@ class RowEvaluator {
   Loss loss_;
   std::span<const ClassWeight> class_weight_;
   bool is_multiclass_;  ///< True if all outputs share one loss.
+  double one_vs_rest_weight_ =
+      one_vs_rest_weight(weights_.w.size() / weights_.output_count(), weights_.output_count());
   // The scores of the current row.
   std::vector<double> score_;
   // Accumulated over all rows.
@@ -269,7 +271,9 @@ double zero_model_loss(const TrainingRows& rows, RowSpan span, const UpdateRule&
   const double multiclass_loss =
       rule.loss == Loss::kLogistic
           ? std::log(outputs)
-          : output_loss * (1.0 + static_cast<double>(kOneVsRestWeight) * outputs);
+          : output_loss *
+                (1.0 +
+                 static_cast<double>(one_vs_rest_weight(rows.feature_count(), outputs)) * outputs);
   const auto row_loss = [&](std::uint64_t row) {
     if (is_regression(rule.loss)) {
       const double unit = rule.target.unit;

@@ -50,11 +50,22 @@ inline constexpr std::array<std::string_view, 5> kLossNames{"hinge", "logistic",
   return std::nullopt;
 }
 
-/// The weight of the one-vs-rest term in the multiclass hinge losses, which are
-/// ℓ(true score − best other score) + kOneVsRestWeight·Σ_c ℓ(±score_c) for the binary loss ℓ and
-/// the classes c. The first term can learn a class that lies between others, and the second
-/// improves well-separated classes.
-inline constexpr float kOneVsRestWeight = 0.25F;
+/// A model is small if it has at most this many parameters (weights and intercepts). Newton's
+/// method can then afford the full Hessian.
+inline constexpr std::uint64_t kMaxSmallModelParameters = 512;
+
+/// Returns true if a model with this many features and outputs is small.
+[[nodiscard]] constexpr bool is_small_model(std::uint64_t features, std::uint64_t outputs) {
+  return (features + 1) * outputs <= kMaxSmallModelParameters;
+}
+
+/// Returns r in the multiclass hinge losses, ℓ(true score − best other score) + r·Σ_c ℓ(±score_c),
+/// where ℓ is the binary loss and the sign is + for the true class. The one-vs-rest sum steadies
+/// SGD on text. Small models omit it, because with few features a class often lies between others,
+/// and cannot be separated from all of them at once.
+[[nodiscard]] constexpr float one_vs_rest_weight(std::uint64_t features, std::uint64_t outputs) {
+  return is_small_model(features, outputs) ? 0.0F : 0.25F;
+}
 
 /// Returns the classification loss ℓ(m) at margin m: max(0, 1 − m) for the hinge loss, its square
 /// for the squared hinge loss, and ln(1 + e^−m), without overflow, for the logistic loss.

@@ -13,7 +13,7 @@ double ProblemSize::pass_cost() const {
 
 std::uint64_t ProblemSize::head_features() const {
   if (is_small()) return features;
-  return std::max<std::uint64_t>(1, kMaxNewtonParameters / 4 / outputs) - 1;
+  return std::max<std::uint64_t>(1, kMaxSmallModelParameters / 4 / outputs) - 1;
 }
 
 std::uint64_t ProblemSize::hessian_rows() const {

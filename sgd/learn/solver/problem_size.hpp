@@ -22,9 +22,6 @@ struct RowSelection {
   }
 };
 
-/// The largest number of parameters (weights and intercepts) for which the full Hessian is used.
-inline constexpr std::uint64_t kMaxNewtonParameters = 512;
-
 /// The size of a training problem, from which the cost of solving it is estimated.
 struct ProblemSize {
   std::uint64_t rows = 0;
@@ -33,7 +30,7 @@ struct ProblemSize {
   std::uint64_t outputs = 1;
 
   /// Returns true if the model is small enough for Newton's method with the full Hessian.
-  [[nodiscard]] bool is_small() const { return (features + 1) * outputs <= kMaxNewtonParameters; }
+  [[nodiscard]] bool is_small() const { return is_small_model(features, outputs); }
   /// Returns the cost of one pass over the rows, in multiplications.
   [[nodiscard]] double pass_cost() const;
   /// Returns the number of leading features, the most frequent ones, that get a full Hessian.

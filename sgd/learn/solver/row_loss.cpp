@@ -87,7 +87,7 @@ double RowLoss::evaluate_one_vs_rest(std::uint64_t row, const Eigen::VectorXd& s
     const bool is_positive = next != positives.end() && *next == c;
     if (is_positive) ++next;
     const float class_weight = is_positive ? class_weight_[c].positive : class_weight_[c].negative;
-    const auto weight = static_cast<double>(is_multiclass_ ? kOneVsRestWeight : class_weight);
+    const auto weight = static_cast<double>(is_multiclass_ ? one_vs_rest_weight_ : class_weight);
     const double sign = is_positive ? 1.0 : -1.0;
     const Scalar loss = margin_loss(sign * scores[c]);
     value += weight * loss.value;

@@ -71,6 +71,7 @@ class RowLoss {
   const TrainingRows& rows_;
   Loss loss_;
   bool is_multiclass_;
+  float one_vs_rest_weight_ = one_vs_rest_weight(rows_.feature_count(), rows_.output_count());
   std::vector<ClassWeight> class_weight_;  ///< One per output.
   TargetScale target_;
 };
