@@ -168,7 +168,7 @@ BOOST_AUTO_TEST_CASE(the_solution_has_the_same_bits_for_any_number_of_threads) {
 
 BOOST_AUTO_TEST_CASE(a_model_too_wide_for_a_full_hessian_reaches_the_minimum) {
   constexpr double kLambda = 1e-4;
-  const TrainingRows rows = toy_rows(3'000, 4 * kMaxNewtonParameters, 0.1);
+  const TrainingRows rows = toy_rows(3'000, 4 * kMaxSmallModelParameters, 0.1);
   const UpdateRule rule = make_rule(Loss::kLogistic, kLambda);
   const Solution solution = solve_from_zero(rows, rule, {.max_passes = 30});
   BOOST_TEST(solution.has_converged);
