@@ -53,12 +53,12 @@ BOOST_AUTO_TEST_CASE(a_nearly_constant_column_is_scaled_as_if_a_twentieth_of_the
   BOOST_TEST(scale.unit == 3.0 * std::sqrt(0.05));
 }
 
-BOOST_AUTO_TEST_CASE(an_outlier_changes_neither_the_centre_nor_the_unit) {
+BOOST_AUTO_TEST_CASE(an_outlier_leaves_the_centre_and_enlarges_the_unit_at_most_eightfold) {
   std::vector<float> values{9'999.0F};
   for (int i = 0; i < 1'000; ++i) values.push_back(static_cast<float>(2 * (i % 4)));
   const ColumnScale scale = measure(values);
   BOOST_TEST(scale.centre == 3.0);
-  BOOST_TEST(scale.unit == std::sqrt(5.0));
+  BOOST_TEST(scale.unit == 8 * std::sqrt(5.0));
   BOOST_TEST(scale.deviation > 300.0);
   values[0] = 100.0F;  // A long tail is part of the spread.
   BOOST_TEST(measure(values).unit == measure(values).deviation);

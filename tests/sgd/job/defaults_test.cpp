@@ -66,6 +66,18 @@ BOOST_AUTO_TEST_CASE(lambda_is_smaller_for_the_logistic_loss_on_text_and_for_sho
   BOOST_TEST(default_lambda(spec) == 6.25e-5);
 }
 
+BOOST_AUTO_TEST_CASE(lambda_grows_with_the_length_of_sparse_rows_for_the_logistic_loss) {
+  BOOST_TEST(default_lambda(make_spec(5'000, 40.0)) == 4e-3);
+  BOOST_TEST(default_lambda(make_table(40)) == 1e-3);
+}
+
+BOOST_AUTO_TEST_CASE(a_warm_start_keeps_a_smaller_automatic_lambda) {
+  for (const auto& [old_lambda, expected] : {std::pair(1e-7, 1e-7), std::pair(50.0, 1e-3)}) {
+    const InitialWeights initial{.weights = {}, .mean_squared_gradient = {}, .lambda = old_lambda};
+    BOOST_TEST(default_lambda(make_table(), &initial) == expected);
+  }
+}
+
 BOOST_AUTO_TEST_CASE(a_recipe_decides_whether_the_rows_are_text) {
   RunSpec spec = make_table(1'000);
   spec.recipe = format_recipe({.format = InputFormat::kText, .document_count = 3});
@@ -76,7 +88,7 @@ BOOST_AUTO_TEST_CASE(a_recipe_decides_whether_the_rows_are_text) {
                                .columns = {{.name = "town", .kind = ColumnKind::kCategorical}},
                                .document_count = 3});
   BOOST_TEST(default_lambda(spec) == 1e-3);
-  BOOST_TEST(find_finish(spec) == "exact");
+  BOOST_TEST(find_finish(spec) == "exact-with-lambda");
 }
 
 BOOST_AUTO_TEST_CASE(a_small_model_gets_five_epochs_and_an_exact_finish) {
@@ -87,13 +99,17 @@ BOOST_AUTO_TEST_CASE(a_small_model_gets_five_epochs_and_an_exact_finish) {
   BOOST_TEST(settings.early_stopping == 0U);
 }
 
-BOOST_AUTO_TEST_CASE(the_finish_chooses_lambda_only_for_a_small_model_with_a_likelihood_and_no_l1) {
+BOOST_AUTO_TEST_CASE(
+    the_finish_chooses_lambda_unless_it_is_given_or_there_is_l1_or_that_is_too_costly) {
   BOOST_TEST(find_finish(make_table(511)) == "exact-with-lambda");
-  BOOST_TEST(find_finish(make_table(512)) == "exact");
+  BOOST_TEST(find_finish(make_table(512)) == "exact-with-lambda");
+  BOOST_CHECK(complete(make_table(512), {}, 10'000'000).finish == Finish::kExact);
   BOOST_TEST(find_finish(make_table(), [](auto& s) { s.lambda = 0; }) == "exact");
   BOOST_TEST(find_finish(make_table(), [](auto& s) { s.l1 = 0.1; }) == "exact");
-  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.loss = Loss::kHinge; }) == "exact");
-  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.loss = Loss::kSquaredHinge; }) == "exact");
+  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.loss = Loss::kHinge; }) ==
+             "exact-with-lambda");
+  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.loss = Loss::kSquaredHinge; }) ==
+             "exact-with-lambda");
 }
 
 BOOST_AUTO_TEST_CASE(a_wide_model_gets_no_finish_for_text_l1_or_the_hinge_loss) {

@@ -210,8 +210,12 @@ BOOST_AUTO_TEST_CASE(a_row_of_an_unseen_class_counts_as_an_error) {
   const Weights weights{.w = {1, 2, 3}, .bias = {0, 0, 0}};
   const Evaluation evaluation = evaluate(weights, one_row(1, {}), Loss::kHinge, 1);
   BOOST_TEST(evaluation.correct == 0U);
-  // The unseen class scores 0, which is 3 below the best class. The one-vs-rest term is added.
-  BOOST_TEST(evaluation.mean_loss == 4.0 + (2.0 + 3.0 + 4.0) / 4);
+  // The unseen class scores 0, which is 3 below the best class.
+  BOOST_TEST(evaluation.mean_loss == 4.0);
+  Weights large = weights;
+  large.w.resize(3 * kMaxSmallModelParameters);  // It also has the one-vs-rest term.
+  BOOST_TEST(evaluate(large, one_row(1, {}), Loss::kHinge, 1).mean_loss ==
+             4.0 + (2.0 + 3.0 + 4.0) / 4);
   BOOST_TEST(!evaluation.f1.has_value());
 }
 
