@@ -67,15 +67,25 @@ void SpillBuffer::grow(std::size_t bytes) {
   constexpr std::size_t kMinCapacity = std::size_t{1} << 20U;
   constexpr std::size_t kMaxStep = std::size_t{1} << 16U;  // a multiple of any page size
   if (bytes > static_cast<std::size_t>(-1) / 4) throw std::bad_alloc();
+  if (constexpr std::size_t kMaxSmall = 8192; capacity_ == 0 && bytes <= kMaxSmall) {
+    small_.resize(populated_ = std::bit_ceil(bytes));
+    data_ = small_.data();
+    return;
+  }
   const auto page = static_cast<std::size_t>(getpagesize());
   const std::size_t step = std::min(std::max(std::bit_ceil(bytes), page), kMaxStep);
   const std::size_t wanted = (bytes + step - 1) / step * step;
   if (wanted > capacity_) {
     const std::size_t capacity = std::max({wanted, 2 * capacity_, kMinCapacity});
-    void* const moved = data_ == nullptr ? mmap(nullptr, capacity, PROT_READ | PROT_WRITE,
-                                                MAP_PRIVATE | MAP_ANONYMOUS, -1, 0)
-                                         : mremap(data_, capacity_, capacity, MREMAP_MAYMOVE);
+    void* const moved = capacity_ == 0 ? mmap(nullptr, capacity, PROT_READ | PROT_WRITE,
+                                              MAP_PRIVATE | MAP_ANONYMOUS, -1, 0)
+                                       : mremap(data_, capacity_, capacity, MREMAP_MAYMOVE);
     if (moved == MAP_FAILED) throw std::bad_alloc();
+    if (capacity_ == 0) {
+      std::copy_n(small_.data(), resident_, static_cast<std::byte*>(moved));
+      small_ = std::vector<std::byte>();
+      populated_ = 0;
+    }
     data_ = moved;
     capacity_ = capacity;
   }
@@ -89,7 +99,7 @@ void SpillBuffer::spill_to_file(const TempFileFactory& create_file) {
   if (file_ < 0) file_ = create_file();
   write_at(file_, spilled_, {static_cast<const std::byte*>(data_), resident_});
   spilled_ += std::exchange(resident_, 0);
-  munmap(data_, std::exchange(capacity_, 0));
+  if (capacity_ > 0) munmap(data_, std::exchange(capacity_, 0));
   data_ = nullptr;
   populated_ = 0;
 }
@@ -126,6 +136,7 @@ void SpillBuffer::load_into_memory() {
 void SpillBuffer::clear() {
   if (capacity_ > 0) munmap(data_, capacity_);
   if (file_ >= 0) close(file_);
+  small_ = std::vector<std::byte>();
   data_ = nullptr;
   capacity_ = populated_ = resident_ = spilled_ = 0;
   file_ = -1;
@@ -137,7 +148,7 @@ void SpillBuffer::donate_pages(std::span<std::byte> destination) {
   const std::uintptr_t first = (begin + page - 1) / page * page;
   const std::uintptr_t last =
       std::min((begin + destination.size()) / page * page, first + populated_);
-  if (first < last) {
+  if (capacity_ > 0 && first < last) {
     const std::size_t size = last - first;
     if (mremap(data_, size, size, MREMAP_MAYMOVE | MREMAP_FIXED, first) == MAP_FAILED) {
       throw std::bad_alloc();

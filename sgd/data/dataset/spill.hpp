@@ -6,6 +6,7 @@
 #include <functional>
 #include <span>
 #include <type_traits>
+#include <vector>
 
 #include "sgd/base/error.hpp"
 #include "sgd/data/dataset/csr_matrix.hpp"
@@ -100,6 +101,7 @@ class SpillBuffer {
  private:
   void grow(std::size_t bytes);
 
+  std::vector<std::byte> small_;  ///< holds the first few KiB, which are not worth system calls
   void* data_ = nullptr;
   std::size_t capacity_ = 0;   ///< size of the mapped address range in bytes
   std::size_t populated_ = 0;  ///< bytes for which pages were requested

@@ -98,7 +98,9 @@ class RecipeFitter::SampledColumns {
     const std::size_t rows =
         std::clamp(kMaxInferenceValues / columns_.size(), kMinInferenceRows, kMaxInferenceRows);
     constexpr std::uint64_t kRunRecords = 32;
-    const std::uint64_t total = count_records(sample);
+    std::uint64_t total = 0;
+    for (const TableChunk& chunk : sample.chunks) total += chunk.line_count;
+    if (total > rows) total = count_records(sample);  // A record may have several lines.
     std::uint64_t index = 0;
     for (const TableChunk& chunk : sample.chunks) {
       std::vector<std::size_t> fields;

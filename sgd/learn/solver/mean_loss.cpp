@@ -33,6 +33,45 @@ constexpr std::size_t packed_index(std::size_t a, std::size_t b) {
   return triangle_size(std::max(a, b)) + std::min(a, b);
 }
 
+/// A column of the head of the Hessian, and a row's value in it. Column 0 is the intercept.
+using HeadEntry = std::pair<std::size_t, double>;
+
+/// Adds x_a·x_b·by_scores to the block of each pair of the first `columns` columns. `entries` is
+/// scratch space, whose first element is the entry of the intercept.
+void add_sparse_row(const ScoredRow& row, std::span<const double> by_scores, std::size_t columns,
+                    std::vector<HeadEntry>& entries, double* blocks) {
+  entries.resize(1);
+  for (std::size_t k = 0; k < row.features.size(); ++k) {
+    const std::size_t column = row.features[k] + std::size_t{1};
+    if (column < columns) entries.emplace_back(column, row.values[k]);
+  }
+  std::ranges::sort(entries);
+  const std::size_t block = by_scores.size();
+  for (std::size_t a = 0; a < entries.size(); ++a) {
+    double* const line = blocks + triangle_size(entries[a].first) * block;
+    for (std::size_t b = 0; b <= a; ++b) {
+      add_scaled(line + entries[b].first * block, entries[a].second * entries[b].second,
+                 by_scores.data(), block);
+    }
+  }
+}
+
+/// Does the work of add_sparse_row() for one output, with loops that the compiler can vectorize.
+/// `dense` is scratch space with one element per column, of which the first is set.
+void add_dense_row(const ScoredRow& row, double curvature, std::span<double> dense,
+                   double* blocks) {
+  std::ranges::fill(dense.subspan(1), 0.0);
+  for (std::size_t k = 0; k < row.features.size(); ++k) {
+    const std::size_t column = row.features[k] + std::size_t{1};
+    if (column < dense.size()) dense[column] = row.values[k];
+  }
+  for (std::size_t a = 0; a < dense.size(); ++a) {
+    const auto length = static_cast<Eigen::Index>(a + 1);
+    Eigen::VectorXd::Map(blocks + triangle_size(a), length) +=
+        curvature * dense[a] * Eigen::VectorXd::Map(dense.data(), length);
+  }
+}
+
 }  // namespace
 
 MeanLoss::MeanLoss(const TrainingRows& rows, RowSelection selected, const UpdateRule& rule,
@@ -141,7 +180,8 @@ Eigen::MatrixXd MeanLoss::compute_head(const Eigen::VectorXd& parameters) const 
   const std::size_t columns = size_.head_features() + 1;
   const std::size_t block = triangle_size(outputs);
   const auto add_rows = [&](RowSpan positions, double* blocks) {
-    std::vector<std::pair<std::size_t, double>> entries;
+    std::vector<HeadEntry> entries{{0, constant_}};
+    std::vector<double> dense(columns, constant_);
     std::vector<double> by_scores(block);
     for_each_row(parameters, positions, [&](const ScoredRow& row) {
       auto next = by_scores.begin();
@@ -149,18 +189,10 @@ Eigen::MatrixXd MeanLoss::compute_head(const Eigen::VectorXd& parameters) const 
         for (Eigen::Index b = 0; b <= a; ++b) *next++ = row.weight * row.derivatives.hessian(a, b);
       }
       if (std::ranges::all_of(by_scores, [](double entry) { return entry == 0.0; })) return;
-      entries.assign({{0, constant_}});
-      for (std::size_t k = 0; k < row.features.size(); ++k) {
-        const std::size_t column = row.features[k] + std::size_t{1};
-        if (column < columns) entries.emplace_back(column, row.values[k]);
-      }
-      std::ranges::sort(entries);
-      for (std::size_t a = 0; a < entries.size(); ++a) {
-        double* const line = blocks + triangle_size(entries[a].first) * block;
-        for (std::size_t b = 0; b <= a; ++b) {
-          add_scaled(line + entries[b].first * block, entries[a].second * entries[b].second,
-                     by_scores.data(), block);
-        }
+      if (outputs == 1 && 2 * row.features.size() >= columns) {
+        add_dense_row(row, by_scores[0], dense, blocks);
+      } else {
+        add_sparse_row(row, by_scores, columns, entries, blocks);
       }
     });
   };
