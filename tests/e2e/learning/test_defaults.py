@@ -126,6 +126,33 @@ class DifficultTables(TableTest):
     def test_sgd_alone_does_not_warn_near_the_optimum(self):
         self.assertEqual(trained(self.write_csv("a.csv", "x,label", payments(5000, 1)), "--epochs", 5)["warning"], "")
 
+    def test_the_huber_loss_ignores_labels_that_are_off_by_a_billion(self):
+        x, y = correlated_rows(1000, "number")
+        test = self.write_xy("test.csv", x, y)
+        train = self.write_xy("train.csv", x, [1e9] * 5 + y[5:])
+        self.assertAlmostEqual(trained(train, "--loss", "huber", "--test", test)["measures"]["rmse"], 10, delta=0.5)
+
+    def test_the_hinge_loss_learns_ordered_classes(self):
+        rng = random.Random(1)
+        x = [[round(rng.uniform(0, 12), 3), round(rng.gauss(0, 1), 3)] for _ in range(2000)]
+        rows = self.write_xy("rows.svm", x, [min(11, int(first)) for first, _ in x])
+        self.assertGreater(trained(rows, "--test", "30%")["test_accuracy"], 0.9)
+
+    def test_a_table_with_more_columns_than_rows_gets_a_large_lambda(self):
+        rng = random.Random(1)
+        x = [[round(rng.gauss(0, 1), 3) for _ in range(600)] for _ in range(400)]
+        report = trained(self.write_xy("rows.csv", x, [rng.randrange(2) for _ in x]), "--test", "50%")
+        self.assertGreater(report["lambda"], 0.1)
+        self.assertLess(report["test_loss"], 1.1 * math.log(2))  # the labels are noise
+
+    def test_repeating_integer_ids_are_categories(self):
+        rng = random.Random(1)
+        effects = [rng.gauss(0, 1) for _ in range(50)]
+        rows = [(user, round(effects[user] + rng.gauss(0, 0.1), 3)) for user in rng.choices(range(50), k=2000)]
+        for name, is_id in [("userId", True), ("user_id", True), ("paid", False)]:
+            report = trained(self.write_csv("rows.csv", f"{name},label", rows))
+            self.assertEqual(report["train_rmse"] < 0.11, is_id, name)
+
     def test_predictions_do_not_depend_on_the_units_of_columns(self):
         for kind, name, flags in [
             ("two classes", "rows.csv", []),
@@ -268,6 +295,14 @@ class WeightsAndProbabilities(TableTest):
         stderr = hogwild("predict", test, "--model", self.model).stderr
         return float(re.search(r"balanced accuracy ([\d.]+)%", stderr)[1])
 
+    def test_a_common_factor_of_the_class_weights_does_not_change_the_model(self):
+        rows = self.write_csv("rows.csv", "x,label", payments(300, 1))
+        scores = []
+        for weights in ["fraud=1,ok=1", "fraud=0.001,ok=0.001"]:
+            trained(rows, "--class-weight", weights, "--model", self.model)
+            scores.append(self.scores(rows))
+        self.assert_close(*scores, tolerance=0.01)
+
     def test_the_hinge_loss_has_calibrated_probabilities_on_iris(self):
         header, *rows = IRIS.read_text().splitlines(keepends=True)
         confidences, hits, losses = [], [], []
@@ -303,6 +338,12 @@ class InitialModel(TableTest):
                 self.assertAlmostEqual(sum(float(word.split(":")[1]) for word in words), 1)
                 changed = trained(tuesday, "--init", first, "--lambda", 0.01)
                 self.assertEqual((changed["lambda"], changed["class_weight"]), (0.01, "balanced"))
+
+    def test_an_automatic_lambda_falls_as_the_rows_add_up(self):
+        noise = self.write_csv("noise.csv", "x,label", [(i // 2, ["fraud", "ok"][i % 2]) for i in range(100)])
+        self.assertGreater(trained(noise, "--model", self.model)["lambda"], 0.01)
+        more = self.write_csv("more.csv", "x,label", payments(900, 1))
+        self.assertEqual(trained(more, "--init", self.model)["lambda"], 1 / 1000)
 
     def test_a_column_that_was_constant_in_the_first_file_is_named(self):
         rng = random.Random(1)
