@@ -84,8 +84,9 @@ class OutputFile {
 /// Returns the contents of the file at `path`, or nullopt if it cannot be read.
 [[nodiscard]] std::optional<std::string> read_file(const std::filesystem::path& path);
 
-/// Follows `path` through symlinks that this user or root owns, and returns the final path.
-/// Returns an empty path if it leads into /proc, as /dev/fd/3 does.
+/// Follows `path` through symlinks that this user or root owns, and returns the final path. It
+/// stops at a link of another user, and returns that link. Returns an empty path if it leads into
+/// /proc, as /dev/fd/3 does.
 [[nodiscard]] std::filesystem::path resolve_trusted_links(std::filesystem::path path);
 
 /// Creates an unnamed file in `directory`, which is deleted when it is closed. Returns a read-write

@@ -180,7 +180,7 @@ inline float limit_row_weight(Loss loss, float weight, const RowArrays& arrays, 
                     weight);
 }
 
-/// Returns the L1 threshold after updates of total weight `weight` in this window; 0 without L1.
+/// Returns the L1 threshold (0 without L1) once the factors θ of the rows so far sum to `weight`.
 inline float l1_threshold(const WindowParams& params, double weight) {
   return static_cast<float>(params.threshold + params.l1 * params.lookahead * weight);
 }

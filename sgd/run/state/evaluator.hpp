@@ -62,7 +62,7 @@ class Evaluator {
   /// Returns the run's evaluations so far, oldest first.
   [[nodiscard]] const std::vector<HistoryPoint>& history() const { return history_; }
   /// Appends `point` to the history, and adds a kHistoryChanged event to `out`. `scalars` are the
-  /// state's counters (SumsSnapshot::scalars) at that point, from which the next row's training
+  /// state's counters (SumsSnapshot::scalars) at that point, from which the next point's training
   /// loss is measured. Returns false if the history is full.
   bool append(HistoryPoint point, std::vector<std::int64_t> scalars, RunOutbox& out);
   /// Replaces the history and reschedules the next evaluation. `scalars` are the state's counters

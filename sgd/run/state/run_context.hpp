@@ -90,7 +90,7 @@ struct LocalData {
   [[nodiscard]] bool can_skip_snapshot() const {
     return constants && !initial_model && !summary && recipe.empty() && names.empty();
   }
-  /// Returns the share of the text that `summary` covers. Its count is 0 if there is none.
+  /// Returns the part of the --split files that the field `summary` describes, or 0 of 0 parts.
   [[nodiscard]] StatsAssignment summarized_share() const {
     return summary ? summary->assignment : StatsAssignment{};
   }

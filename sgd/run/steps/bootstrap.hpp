@@ -100,8 +100,8 @@ class Bootstrap {
   [[nodiscard]] StatsAssignment assigned_share() const { return assigned_share_; }
   /// Returns the member whose DataSummary must be fetched next to create the run, or 0.
   [[nodiscard]] PeerId summary_source() const { return summary_source_; }
-  /// Stores the DataSummary of `member` for the run that this member creates. Returns false, and
-  /// excludes that member, if its shard cannot be combined with the local shard.
+  /// Stores the DataSummary of the peer `member` for the run that the local node creates. Returns
+  /// false, and excludes the peer, if its shard cannot be combined with the local shard.
   bool store_summary(PeerId member, DataSummary summary);
 
   // ── Resuming a checkpoint ──
