@@ -120,13 +120,13 @@ class Estimator(SwarmTest):
 
     def test_alpha_follows_the_documented_rules(self):
         for parameters, expected in [
-            ({}, 1 / 2000),
+            ({"max_iter": 5}, 1 / 2000),
             ({"alpha": 0.02}, 0.02),
             ({"penalty": None}, 0),
             ({"penalty": "l1"}, 1e-4),
             ({"penalty": "elasticnet"}, 1e-4),
             ({"penalty": "elasticnet", "alpha": 0.02}, 0.02),
-            ({"penalty": "elasticnet", "l1_ratio": 0}, 1 / 2000),
+            ({"penalty": "elasticnet", "l1_ratio": 0, "max_iter": 5}, 1 / 2000),
         ]:
             with self.subTest(**parameters):
                 model = HogwildClassifier(random_state=0, **parameters).fit(self.X, self.y)
