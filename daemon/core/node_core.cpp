@@ -431,7 +431,8 @@ void NodeCore::send_tcp_request(Endpoint to, std::uint64_t recipient, Channel ch
   if (!channel_.encrypt_request(channel, recipient, request, message))
     ++traffic_.encrypt_failures_total;
   pending_tcp_[++last_token_] = {channel, token, to, SecureChannel::request_header(message)};
-  out.tcp_requests.push_back({last_token_, to, std::move(message), timeout, kMaxTcpResponseBytes});
+  out.tcp_requests.push_back({last_token_, to, std::move(message), timeout, kMaxTcpResponseBytes,
+                              /*is_pipelined=*/channel == Channel::kReplication});
 }
 
 double NodeCore::lookahead(Instant now) const {

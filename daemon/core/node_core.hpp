@@ -65,7 +65,7 @@ struct OutgoingDatagrams {
   std::size_t segment_bytes = 0;
 };
 
-/// An encoded request that the caller must send over a new TCP connection. The caller passes the
+/// An encoded request that the caller must send over TCP. The caller passes the
 /// response, or the failure, to NodeCore::on_tcp_response() with the same token.
 struct OutgoingRequest {
   std::uint64_t token = 0;
@@ -74,6 +74,9 @@ struct OutgoingRequest {
   std::chrono::nanoseconds timeout{};
   /// Limits the memory for the response, which an unauthenticated process could send.
   std::uint32_t max_response_bytes = 0;
+  /// True if the request may share a connection with other requests. Membership requests need a
+  /// new connection, because probes test whether the other process still accepts connections.
+  bool is_pipelined = false;
 };
 
 /// A notification that this node refused a message, or that another node reports refusing a request

@@ -15,8 +15,10 @@
 
 namespace hogwild::daemon {
 
-/// Sends and serves requests between nodes over TCP. Each connection carries one request and one
-/// response. Each message is preceded by its length, as a little-endian u32.
+/// Sends and serves requests between nodes over TCP. A connection carries either one request and
+/// its response, or a pipeline: a series of requests, whose responses follow in the same order.
+/// Each message is preceded by its length, as a little-endian u32. In a pipelined request, the top
+/// bit of the length is set, which asks the server to keep the connection open.
 ///
 /// The number of inbound connections, the size of a request and the time for each phase are
 /// limited. Buffers grow with the bytes that have arrived, not with the announced length.
@@ -47,7 +49,14 @@ class TcpRpc {
   /// response longer than `max_response_bytes` fails with kClosed.
   void request(const membership::Endpoint& to, Bytes message, std::chrono::nanoseconds timeout,
                std::uint32_t max_response_bytes, ResponseCallback callback);
-  /// Stops accepting connections. Requests in progress continue.
+  /// Like request(), but all pipelined requests to `to` share one connection, and are sent without
+  /// waiting for earlier responses. `timeout` starts when the previous request is complete. If one
+  /// request fails, all requests behind it fail too. The connection closes after 5 idle seconds.
+  /// REQUIRES: `message` has at most 4 KiB.
+  void request_pipelined(const membership::Endpoint& to, const Bytes& message,
+                         std::chrono::nanoseconds timeout, std::uint32_t max_response_bytes,
+                         ResponseCallback callback);
+  /// Stops accepting connections and requests. Requests in progress continue.
   void close();
 
  private:

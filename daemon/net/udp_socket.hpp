@@ -5,7 +5,7 @@
 //
 // * UdpSocket (this file) sends and receives datagrams in batches. A node has two of them, one for
 //   membership gossip and one for the messages of the training run.
-// * TcpRpc (tcp_rpc.hpp) sends and serves one request per connection, on the gossip port. It
+// * TcpRpc (tcp_rpc.hpp) sends and serves requests over TCP, on the gossip port. It
 //   carries member lists, probes, snapshots and chunks of data.
 // * addresses.hpp converts between Asio addresses and membership::Endpoint, resolves names, and
 //   finds the address of this host.

@@ -119,11 +119,16 @@ void Transport::send(NodeOutbox& outbox) {
         ->send(datagrams.to, bytes, datagrams.segment_bytes);
   }
   for (OutgoingRequest& request : outbox.tcp_requests) {
-    tcp_->request(request.to, std::move(request.bytes), request.timeout, request.max_response_bytes,
-                  [this, token = request.token](auto reply) {
-                    context_.core->on_tcp_response(token, reply, NodeContext::Clock::now(),
-                                                   context_.outbox);
-                  });
+    const auto on_response = [this, token = request.token](auto response) {
+      context_.core->on_tcp_response(token, response, NodeContext::Clock::now(), context_.outbox);
+    };
+    if (request.is_pipelined) {
+      tcp_->request_pipelined(request.to, request.bytes, request.timeout,
+                              request.max_response_bytes, on_response);
+    } else {
+      tcp_->request(request.to, std::move(request.bytes), request.timeout,
+                    request.max_response_bytes, on_response);
+    }
   }
 }
 

@@ -24,8 +24,8 @@ using membership::TcpFailure;
 
 const boost::asio::ip::tcp::endpoint kAnyPort(boost::asio::ip::address_v4::loopback(), 0);
 
-std::string framed(const std::string& message) {
-  const auto length = static_cast<std::uint32_t>(message.size());
+std::string framed(const std::string& message, bool is_pipelined = false) {
+  const auto length = static_cast<std::uint32_t>(message.size()) | (is_pipelined ? 1U << 31U : 0);
   std::string bytes(sizeof length, '\0');
   std::memcpy(bytes.data(), &length, sizeof length);
   return bytes + message;
@@ -56,6 +56,28 @@ RpcResult send_request(std::uint16_t port, std::chrono::nanoseconds timeout,
               });
   context.run();
   return result;
+}
+
+/// Sends the pipelined requests "a", "b", ... to a local port, and returns their responses in the
+/// order of the callbacks. A timeout yields "timeout", and any other failure "failed".
+std::vector<std::string> send_pipelined(std::uint16_t port, std::size_t count,
+                                        std::chrono::nanoseconds timeout) {
+  boost::asio::io_context context;
+  TcpRpc rpc(context, kAnyPort);
+  std::vector<std::string> results;
+  const auto on_response = [&](const auto& response) {
+    if (response) {
+      results.emplace_back(reinterpret_cast<const char*>(response->data()), response->size());
+    } else {
+      results.emplace_back(response.error() == TcpFailure::kTimeout ? "timeout" : "failed");
+    }
+  };
+  for (std::size_t i = 0; i < count; ++i) {
+    rpc.request_pipelined(membership::Endpoint::v4({127, 0, 0, 1}, port),
+                          {static_cast<std::byte>('a' + i)}, timeout, 100, on_response);
+  }
+  while (results.size() < count) context.run_one();
+  return results;
 }
 
 std::size_t resident_bytes() {
@@ -147,6 +169,61 @@ BOOST_AUTO_TEST_CASE(announced_length_allocates_no_memory_before_the_bytes_arriv
   }
   context.run_for(500ms);
   BOOST_TEST(resident_bytes() < before + (std::size_t{2} << 20U));
+}
+
+using Strings = std::vector<std::string>;
+
+BOOST_AUTO_TEST_CASE(pipelined_requests_share_a_connection_and_fail_together_if_it_closes) {
+  RawServer server({[](RawSocket& socket) {
+    // All requests arrive before the first response is sent.
+    if (socket.read(15) == framed("a", true) + framed("b", true) + framed("c", true)) {
+      socket.send(framed("first"));
+    }
+  }});
+  BOOST_CHECK(send_pipelined(server.port(), 3, 10s) == Strings({"first", "failed", "failed"}));
+}
+
+// The server is a slow link. Its four responses take longer than the timeout, but each is in time.
+BOOST_AUTO_TEST_CASE(the_timeout_of_a_pipelined_request_starts_after_the_previous_response) {
+  RawServer server({[](RawSocket& socket) {
+    for (int i = 0; i < 4; ++i) {
+      std::this_thread::sleep_for(300ms);
+      socket.send(framed("ok"));
+    }
+    socket.read_rest();
+  }});
+  BOOST_CHECK(send_pipelined(server.port(), 5, 1s) == Strings({"ok", "ok", "ok", "ok", "timeout"}));
+}
+
+BOOST_AUTO_TEST_CASE(a_hundred_pipelines_stay_open_and_do_not_keep_out_other_requests) {
+  Echo echo;
+  std::vector<RawSocket> clients;
+  for (int i = 0; i < 100; ++i) {
+    clients.push_back(RawSocket::connect(echo.rpc.port()));
+    clients.back().send(framed("one", true));
+    BOOST_TEST(clients.back().read(7) == framed("one"));
+  }
+  BOOST_TEST(send_request(echo.rpc.port(), 2s).response == "aaaa");
+  for (RawSocket& client : clients) {
+    client.send(framed("two", true));
+    BOOST_TEST(client.read(7) == framed("two"));
+  }
+}
+
+BOOST_AUTO_TEST_CASE(the_least_recently_used_pipeline_is_closed_at_the_limit) {
+  Echo echo;
+  std::vector<RawSocket> clients;
+  for (int i = 0; i < 256; ++i) {
+    clients.push_back(RawSocket::connect(echo.rpc.port()));
+    clients.back().send(framed("x", true));
+    clients.back().read(5);
+  }
+  clients[0].send(framed("x", true));
+  clients[0].read(5);
+  BOOST_CHECK(send_pipelined(echo.rpc.port(), 2, 2s) == Strings({"a", "b"}));
+  BOOST_TEST(clients[1].read_rest() == "");  // closed
+  clients[0].send(framed("y", true));
+  BOOST_TEST(clients[0].read(5) == framed("y"));
 }
 
 BOOST_AUTO_TEST_SUITE_END()
