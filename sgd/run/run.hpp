@@ -114,6 +114,9 @@ class Run {
   /// are already stored; otherwise pass zeros.
   /// REQUIRES: joined().
   void fetch_data(DataSplit split, std::uint64_t id, std::uint64_t stored_bytes, Instant now);
+  /// Reports that the caller has stored a FetchResult of `bytes` bytes from RunOutbox::chunks. The
+  /// download pauses while 8 MiB are not stored.
+  void on_chunk_stored(DataSplit split, std::uint64_t bytes, Instant now);
   /// Reports that the downloaded training or test rows failed validation. The next fetch_data()
   /// prefers to download from other members.
   void report_corrupt_data(DataSplit split, Instant now) {

@@ -12,6 +12,11 @@ void Run::fetch_data(DataSplit split, std::uint64_t id, std::uint64_t stored_byt
   local_.wake_at(now);
 }
 
+void Run::on_chunk_stored(DataSplit split, std::uint64_t bytes, Instant now) {
+  fetcher_.on_chunk_stored(to_transfer_kind(split), bytes);
+  local_.wake_at(now);
+}
+
 // Returns the most urgent object to fetch. Apart from data sets, only one is fetched at a time.
 std::optional<FetchTarget> Run::find_fetch_target() const {
   const Peers& peers = local_.peers;
@@ -51,7 +56,7 @@ void Run::request_missing_state(Instant now, RunOutbox& out) {
     const auto has_split = [kind](const Peer& peer) {
       return kind == TransferKind::kTrain ? peer.heartbeat.has_train : peer.heartbeat.has_test;
     };
-    fetcher_.request_next_chunk(kind, local_.peers.filter_in_run(has_split), now, out);
+    fetcher_.request_chunks(kind, local_.peers.filter_in_run(has_split), now, out);
   }
   // No donor is left.
   if (!fetcher_.fetch(find_fetch_target(), now, out)) bootstrap_.clear_target_run();
@@ -62,15 +67,16 @@ void Run::on_response(std::uint64_t token, std::optional<std::span<const std::by
   auto result = fetcher_.on_response(token, response, now);
   local_.wake_at(now);
   if (!result) return;
+  const Bytes bytes = is_dataset(result->kind) ? Bytes() : concatenate(std::move(result->parts));
   switch (result->kind) {
     case TransferKind::kTrain:
     case TransferKind::kTest:
       return out.chunks.push_back(std::move(*result));
     case TransferKind::kSnapshot: {
-      auto snapshot = decode<Snapshot>(result->bytes);
+      auto snapshot = decode<Snapshot>(bytes);
       if (snapshot) {
         ++snapshots_.received_total;
-        snapshots_.bytes_total += result->bytes.size();
+        snapshots_.bytes_total += bytes.size();
         return on_snapshot(std::move(*snapshot), result->from, now, out);
       }
       ++snapshots_.failed_total;
@@ -80,20 +86,20 @@ void Run::on_response(std::uint64_t token, std::optional<std::span<const std::by
       break;
     }
     case TransferKind::kDataSummary: {
-      auto summary = decode<DataSummary>(result->bytes);
+      auto summary = decode<DataSummary>(bytes);
       if (!summary || run_) break;
       if (bootstrap_.store_summary(result->from, std::move(*summary))) return;
       return local_.peers.record_rejection(result->from, Rejection::kBadSnapshot);
     }
     case TransferKind::kBestModel: {
-      auto best_model = decode<BestModel>(result->bytes, run_->spec);
+      auto best_model = decode<BestModel>(bytes, run_->spec);
       if (!best_model) break;
       run_->evaluator.offer_best_model(std::move(*best_model));
       local_.has_heartbeat_changes = true;
       return;
     }
     case TransferKind::kReport: {
-      auto report = decode<RunReport>(result->bytes, run_->spec);
+      auto report = decode<RunReport>(bytes, run_->spec);
       if (report) return on_report(std::move(*report), now, out);
       break;
     }
@@ -128,7 +134,11 @@ void Run::offer_data(DataSplit split, OfferedData data) {
 Bytes Run::on_request(PeerId from, std::span<const std::byte> request, Instant now) {
   const auto chunk_request = decode<ChunkRequest>(request);
   if (!chunk_request) return Donor::absent_response();
-  const auto serialize = [&] { return serialize_for_transfer(*chunk_request, now); };
+  const auto serialize = [&]() -> std::expected<Bytes, Unavailable> {
+    auto bytes = serialize_for_transfer(*chunk_request, now);
+    if (!bytes) return std::unexpected(Unavailable::kAbsent);
+    return std::move(*bytes);
+  };
   return donor_.on_request(
       from, *chunk_request,
       is_dataset(chunk_request->kind) ? Donor::Serializer() : Donor::Serializer(serialize), now);

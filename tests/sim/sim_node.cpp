@@ -140,7 +140,9 @@ void SimNode::offer_or_fetch_data(Instant now) {
 void SimNode::store_chunk(const sgd::FetchResult& chunk, Instant now, NodeOutbox& out) {
   if (chunk.is_restart) downloaded.clear();
   require(chunk.offset == downloaded.size(), "a piece out of order");
-  downloaded.insert(downloaded.end(), chunk.bytes.begin(), chunk.bytes.end());
+  for (const Bytes& part : chunk.parts)
+    downloaded.insert(downloaded.end(), part.begin(), part.end());
+  core.run().on_chunk_stored(sgd::DataSplit::kTrain, chunk.size(), now);
   if (!chunk.is_last) return;
   for (std::uint64_t i = 0; i < downloaded.size(); ++i) {
     if (downloaded[i] == data_byte(i)) continue;

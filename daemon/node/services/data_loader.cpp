@@ -328,14 +328,16 @@ void DataLoader::store_chunk(sgd::FetchResult chunk) {
       chunk.kind == sgd::TransferKind::kTrain ? sgd::DataSplit::kTrain : sgd::DataSplit::kTest;
   const auto& download = downloads_[static_cast<std::size_t>(split)];
   if (!download || !download->file) return;
-  const std::uint64_t end = chunk.offset + chunk.bytes.size();
+  const std::uint64_t size = chunk.size();
+  const std::uint64_t end = chunk.offset + size;
   const bool is_last = chunk.is_last;
   context_.run_in_background(
       [file = download->file, chunk = std::move(chunk)] { return file->store(chunk); },
-      [this, split, end, is_last, file = download->file](const auto& stored) {
+      [this, split, size, end, is_last, file = download->file](const auto& stored) {
         auto& current = downloads_[static_cast<std::size_t>(split)];
         if (!current || current->file != file) return;  // The download was restarted.
         if (!stored) return context_.fail(stored.error());
+        context_.run().on_chunk_stored(split, size, NodeContext::Clock::now());
         if (!is_last) return;
         context_.log.event(LogLevel::kMembership, "data_fetched",
                            {{"part", split_name(split)}, {"bytes", end}});

@@ -41,7 +41,9 @@ std::expected<void, std::string> DownloadFile::store(const sgd::FetchResult& chu
   }
   boost::system::error_code error;
   file.seek(chunk.offset, error);
-  if (!error) file.write(chunk.bytes.data(), chunk.bytes.size(), error);
+  for (const sgd::Bytes& part : chunk.parts) {
+    if (!error) file.write(part.data(), part.size(), error);
+  }
   if (error) return file_error(path(), "cannot write the run's data");
   if (!chunk.is_last || final_path.empty()) return {};
   const bool is_renamed = ::fsync(file.native_handle()) == 0 &&

@@ -96,17 +96,25 @@ enum class TransferKind : std::uint8_t {
 /// The maximum size of one chunk of a TCP transfer.
 inline constexpr std::size_t kMaxChunkBytes = std::size_t{1} << 20U;
 
-/// The result of a fetch from another member. It is either one chunk of a data set, or a whole
-/// object of any other TransferKind.
+/// The result of a fetch from another member. It is either the next chunks of a data set, or a
+/// whole object of any other TransferKind.
 struct FetchResult {
   TransferKind kind = TransferKind::kSnapshot;
   PeerId from = 0;
-  Bytes bytes;  ///< Empty if the fetch failed and was abandoned.
+  /// The consecutive chunks; see concatenate(). Empty if the fetch failed and was abandoned.
+  std::vector<Bytes> parts;
   // The remaining fields apply only to data sets.
-  std::uint64_t offset = 0;  ///< The position of the chunk in the file, in bytes.
+  std::uint64_t offset = 0;  ///< The position of the first part in the file, in bytes.
   /// True if earlier chunks belong to a different file and must be discarded.
   bool is_restart = false;
-  bool is_last = false;  ///< True if this chunk completes the file.
+  bool is_last = false;  ///< True if the last part completes the file.
+
+  /// Returns the total size of the parts, in bytes.
+  [[nodiscard]] std::uint64_t size() const {
+    std::uint64_t bytes = 0;
+    for (const Bytes& part : parts) bytes += part.size();
+    return bytes;
+  }
 };
 
 /// The output of a call to Run, which does no I/O itself. The caller sends the messages, stores the
@@ -117,7 +125,8 @@ struct RunOutbox {
   DatagramBatch broadcasts;
   std::vector<PeerId> broadcast_to;
   std::vector<PeerRequest> requests;
-  /// Fetched chunks of the run's data sets, which the caller must store.
+  /// Fetched chunks of the run's data sets, which the caller must store, and then report to
+  /// Run::on_chunk_stored().
   std::vector<FetchResult> chunks;
   std::vector<RunEvent> events;
 };

@@ -17,18 +17,28 @@ constexpr std::size_t kResponseHeaderBytes = 25;  // status, id, total size and 
 constexpr std::chrono::seconds kSnapshotSharingWindow{1};
 /// A snapshot is dropped if none of its readers has requested a chunk for this time.
 constexpr std::chrono::seconds kReaderIdleTimeout{10};
-/// A download restarts after this many consecutive responses with a different object.
-constexpr std::uint32_t kMaxMismatches = 8;
-/// The maximum size that a donor may announce for a data set.
-constexpr std::uint64_t kMaxDatasetBytes = std::uint64_t{1} << 50U;
 /// The delay before a failed request is retried.
 constexpr std::chrono::milliseconds kChunkRetryDelay{30};
-/// A partial download is abandoned after this many consecutive failures of its donor.
-constexpr std::uint32_t kMaxDonorFailures = 3;
-/// The maximum size that a donor may announce for an object that is assembled in memory.
-constexpr std::uint64_t kMaxInMemoryBytes = std::uint64_t{1} << 36U;
 /// The minimum time between the starts of two downloads in fetch().
 constexpr std::chrono::milliseconds kMinFetchInterval{100};
+/// How long a fetcher waits for a busy donor to serialize an object. If it moved on at once, every
+/// donor would serialize a copy.
+constexpr std::chrono::seconds kBusyDonorTimeout{5};
+/// A chunk that arrives within this time of its request doubles the window.
+constexpr std::chrono::seconds kFastChunkLatency{1};
+/// A chunk that takes longer than this halves the window.
+constexpr std::chrono::seconds kSlowChunkLatency{2};
+
+/// The maximum window in chunks. 8 MiB fill a link of 1 Gbit/s with a round trip of 60 ms.
+constexpr std::uint32_t kMaxWindowChunks = 8;
+/// A download restarts after this many consecutive responses with a different object.
+constexpr std::uint32_t kMaxMismatches = 8;
+/// A partial download is abandoned after this many consecutive failures of its donor.
+constexpr std::uint32_t kMaxDonorFailures = 3;
+/// The maximum size that a donor may announce for a data set.
+constexpr std::uint64_t kMaxDatasetBytes = std::uint64_t{1} << 50U;
+/// The maximum size that a donor may announce for an object that is collected in memory.
+constexpr std::uint64_t kMaxInMemoryBytes = std::uint64_t{1} << 36U;
 
 }  // namespace
 
@@ -74,7 +84,7 @@ Bytes Donor::on_request(PeerId from, const ChunkRequest& request, const Serializ
     }
     if (!has_readers) {
       auto bytes = serialize();
-      if (!bytes) return {std::byte{kAbsent}};
+      if (!bytes) return {std::byte{bytes.error() == Unavailable::kBusy ? kBusy : kAbsent}};
       Offer snapshot = make_offer(request.run, std::move(*bytes), now);
       at = offers_.insert_or_assign(request.kind, std::move(snapshot)).first;
     }
@@ -124,29 +134,97 @@ void Donor::drop_idle_snapshots(Instant now) {
 
 // ── Fetcher ──
 
-void Fetcher::request_next_chunk(TransferKind kind, const std::vector<PeerId>& donors, Instant now,
-                                 RunOutbox& out) {
+Bytes concatenate(std::vector<Bytes> parts) {
+  if (parts.size() == 1) return std::move(parts.front());
+  std::size_t size = 0;
+  for (const Bytes& part : parts) size += part.size();
+  Bytes whole;
+  whole.reserve(size);
+  for (Bytes& part : parts) {
+    whole.insert(whole.end(), part.begin(), part.end());
+    part = Bytes();
+  }
+  return whole;
+}
+
+std::optional<std::uint64_t> Fetcher::Transfer::find_unrequested_chunk() const {
+  if (is_complete()) return std::nullopt;
+  for (std::uint64_t ahead = 0; unstored_bytes + ahead < window * chunk_bytes;
+       ahead += chunk_bytes) {
+    const std::uint64_t offset = next.offset + ahead;
+    // The last chunk of a serialized object waits for all others, because the donor frees the
+    // object after it.
+    const bool is_held_back = !is_dataset(next.kind) && offset + chunk_bytes >= total;
+    if (ahead > 0 && (offset >= total || is_held_back)) break;
+    const bool is_in_flight = std::ranges::any_of(
+        in_flight, [offset](const auto& entry) { return entry.second.offset == offset; });
+    if (!is_in_flight && !out_of_order.contains(offset)) return offset;
+  }
+  return std::nullopt;
+}
+
+void Fetcher::Transfer::abandon_requests() {
+  in_flight.clear();
+  window = 1;
+}
+
+void Fetcher::Transfer::adapt_window(std::chrono::nanoseconds latency) {
+  if (latency < kFastChunkLatency) window = std::min(2 * window, kMaxWindowChunks);
+  if (latency > kSlowChunkLatency) window = std::max(window / 2, 1U);
+}
+
+void Fetcher::Transfer::add_chunk(std::uint64_t offset, std::span<const std::byte> bytes) {
+  if (offset + bytes.size() < total) chunk_bytes = bytes.size();
+  out_of_order.try_emplace(offset, bytes.begin(), bytes.end());
+  while (!out_of_order.empty() && out_of_order.begin()->first <= next.offset) {
+    auto chunk = out_of_order.extract(out_of_order.begin());
+    if (chunk.key() < next.offset) continue;  // chunks overlap if donors use different sizes
+    next.offset += chunk.mapped().size();
+    parts.push_back(std::move(chunk.mapped()));
+  }
+}
+
+void Fetcher::Transfer::on_busy(Instant now) {
+  next_request_at = now + kChunkRetryDelay;
+  if (!busy_since) busy_since = now;
+  if (window > 1) {
+    --window;
+    return;
+  }
+  // Any donor can continue a data set at no cost, which spreads joiners over the donors.
+  const bool should_move =
+      is_dataset(next.kind) || (parts.empty() && now - *busy_since >= kBusyDonorTimeout);
+  if (should_move && in_flight.empty()) donor = 0;
+}
+
+void Fetcher::request_chunks(TransferKind kind, const std::vector<PeerId>& donors, Instant now,
+                             RunOutbox& out) {
   Transfer& transfer = transfers_.at(kind);
-  if (transfer.token != 0 || now < transfer.next_request_at || transfer.is_complete()) return;
-  if (std::ranges::find(donors, transfer.donor) == donors.end()) {
+  if (now < transfer.next_request_at || !transfer.find_unrequested_chunk()) return;
+  const auto has_donor = [&] { return std::ranges::find(donors, transfer.donor) != donors.end(); };
+  if (!has_donor() && transfer.in_flight.empty()) {
     // Each donor serializes its own snapshot, so a change of donor restarts the download.
-    if (!is_dataset(kind)) transfer = {.request = {kind, transfer.request.run}};
+    if (!is_dataset(kind)) transfer = {.next = {kind, transfer.next.run}};
     transfer.donor = peers_.choose_source(donors, random_);
     transfer.failures = 0;
   }
-  if (transfer.donor == 0) {
+  if (!has_donor()) {
     transfer.next_request_at = now + kChunkRetryDelay;
     return;
   }
-  transfer.token = ++last_token_;
-  out.requests.push_back({transfer.donor, transfer.token, encode(transfer.request)});
+  while (const auto offset = transfer.find_unrequested_chunk()) {
+    ChunkRequest request = transfer.next;
+    request.offset = *offset;
+    transfer.in_flight[++last_token_] = {*offset, now};
+    out.requests.push_back({transfer.donor, last_token_, encode(request)});
+  }
 }
 
 bool Fetcher::fetch(const std::optional<FetchTarget>& target, Instant now, RunOutbox& out) {
   std::erase_if(transfers_, [&](const auto& entry) {
     const auto& [kind, transfer] = entry;
     const bool is_target = target && !target->donors.empty() && target->kind == kind &&
-                           target->run == transfer.request.run;
+                           target->run == transfer.next.run;
     return !is_dataset(kind) && !is_target;
   });
   if (!target) return true;
@@ -156,15 +234,14 @@ bool Fetcher::fetch(const std::optional<FetchTarget>& target, Instant now, RunOu
     start({target->kind, target->run});
     next_start_at_ = now + kMinFetchInterval;
   }
-  request_next_chunk(target->kind, target->donors, now, out);
+  request_chunks(target->kind, target->donors, now, out);
   return true;
 }
 
 Instant Fetcher::next_deadline(Instant now) const {
   Instant next = next_start_at_ > now ? next_start_at_ : Instant::max();
   for (const auto& [kind, transfer] : transfers_) {
-    if (transfer.token == 0 && !transfer.is_complete())
-      next = std::min(next, transfer.next_request_at);
+    if (transfer.find_unrequested_chunk()) next = std::min(next, transfer.next_request_at);
   }
   return next;
 }
@@ -172,79 +249,90 @@ Instant Fetcher::next_deadline(Instant now) const {
 std::optional<FetchResult> Fetcher::on_response(std::uint64_t token,
                                                 std::optional<std::span<const std::byte>> response,
                                                 Instant now) {
-  const auto at =
-      std::ranges::find(transfers_, token, [](const auto& entry) { return entry.second.token; });
-  if (token == 0 || at == transfers_.end()) return std::nullopt;
+  const auto at = std::ranges::find_if(
+      transfers_, [token](const auto& entry) { return entry.second.in_flight.contains(token); });
+  if (at == transfers_.end()) return std::nullopt;
   Transfer& transfer = at->second;
-  ChunkRequest& request = transfer.request;
-  transfer.token = 0;
-  transfer.next_request_at = now + kChunkRetryDelay;
-  ByteReader reader(response.value_or(std::span<const std::byte>()));
+  const SentRequest request = transfer.in_flight.extract(token).mapped();
+  if (!response) return on_failure(transfer, /*is_absent=*/false, now);
+  if (response->size() != 1) return on_chunk(transfer, request, *response, now);
+  if (response->front() != std::byte{kBusy}) return on_failure(transfer, /*is_absent=*/true, now);
+  transfer.on_busy(now);
+  return std::nullopt;
+}
+
+std::optional<FetchResult> Fetcher::on_chunk(Transfer& transfer, const SentRequest& request,
+                                             std::span<const std::byte> response, Instant now) {
+  const TransferKind kind = transfer.next.kind;
+  ByteReader reader(response);
   const std::uint8_t status = reader.u8();
-  if (reader.done()) {
-    if (status != kBusy) return on_failure(transfer, /*is_absent=*/true, now);
-    if (transfer.bytes.empty()) transfer.donor = 0;
-    return std::nullopt;
-  }
   const std::uint64_t id = reader.u64();
   const std::uint64_t total = reader.u64();
   const std::uint64_t offset = reader.u64();
   const std::size_t size = reader.remaining();
-  const bool is_valid =
-      status == kChunkFollows &&
-      total <= (is_dataset(request.kind) ? kMaxDatasetBytes : kMaxInMemoryBytes) &&
-      (offset == 0 || offset == request.offset) && size > 0 && size <= kMaxChunkBytes &&
-      offset <= total && size <= total - offset;
   const bool has_started = transfer.total != 0;
-  const bool is_mismatch =
-      id != request.id || offset != request.offset || (has_started && total != transfer.total);
+  const bool is_mismatch = id != transfer.next.id || offset != request.offset ||
+                           (has_started && total != transfer.total);
+  const bool is_valid = response.size() > kResponseHeaderBytes && status == kChunkFollows &&
+                        total <= (is_dataset(kind) ? kMaxDatasetBytes : kMaxInMemoryBytes) &&
+                        (offset == 0 || !is_mismatch) && size <= kMaxChunkBytes &&
+                        offset <= total && size <= total - offset;
   // Before discarding the received bytes, try whether another donor has the same object.
   if (!is_valid || (is_mismatch && has_started && ++transfer.mismatches < kMaxMismatches)) {
     return on_failure(transfer, /*is_absent=*/false, now);
   }
 
   peers_.record_response(transfer.donor, true, now);
-  request.id = id;
-  request.offset = offset + size;
+  if (is_mismatch) {
+    transfer = {.next = {kind, transfer.next.run, id, 0},
+                .unstored_bytes = transfer.unstored_bytes,
+                .donor = transfer.donor};
+  }
   transfer.total = total;
   transfer.mismatches = transfer.failures = 0;
-  transfer.next_request_at = now;
-  if (is_mismatch) {
-    transfer.bytes.clear();
-    transfer.used_donors.clear();
-  }
+  transfer.busy_since.reset();
   transfer.used_donors.insert(transfer.donor);
-  // Grow in large steps, because each step copies all bytes. Do not reserve `total` at once,
-  // because it may be forged.
-  if (const std::size_t needed = transfer.bytes.size() + size;
-      needed > transfer.bytes.capacity() && !is_dataset(request.kind)) {
-    transfer.bytes.reserve(std::min<std::uint64_t>(total, 16 * needed));
-  }
-  transfer.bytes.insert(transfer.bytes.end(), response->begin() + kResponseHeaderBytes,
-                        response->end());
-  if (!is_dataset(request.kind) && !transfer.is_complete()) return std::nullopt;
-  FetchResult result{request.kind, transfer.donor, std::exchange(transfer.bytes, {}),
-                     offset,       is_mismatch,    transfer.is_complete()};
-  if (!is_dataset(request.kind)) transfers_.erase(at);
+  transfer.adapt_window(now - request.sent_at);
+  transfer.add_chunk(offset, response.subspan(kResponseHeaderBytes));
+  if (is_dataset(kind) ? transfer.parts.empty() : !transfer.is_complete()) return std::nullopt;
+
+  FetchResult result{.kind = kind,
+                     .from = transfer.donor,
+                     .parts = std::exchange(transfer.parts, {}),
+                     .is_restart = is_mismatch,
+                     .is_last = transfer.is_complete()};
+  result.offset = transfer.next.offset - result.size();
+  transfer.unstored_bytes += result.size();
+  if (!is_dataset(kind)) transfers_.erase(kind);
   return result;
 }
 
 // A partial snapshot gets a few more tries with its donor. A data set continues with any donor.
 std::optional<FetchResult> Fetcher::on_failure(Transfer& transfer, bool is_absent, Instant now) {
-  if (!transfer.bytes.empty() && !is_absent && ++transfer.failures < kMaxDonorFailures)
+  // The other requests share the connection and will fail too, which must count only once.
+  transfer.abandon_requests();
+  transfer.next_request_at = now + kChunkRetryDelay;
+  if (!transfer.parts.empty() && !is_absent && ++transfer.failures < kMaxDonorFailures)
     return std::nullopt;
-  const TransferKind kind = transfer.request.kind;
+  const TransferKind kind = transfer.next.kind;
   const PeerId from = std::exchange(transfer.donor, 0);
   peers_.record_response(from, false, now);
   if (is_dataset(kind)) return std::nullopt;
   transfers_.erase(kind);
-  return FetchResult{.kind = kind, .from = from, .bytes = {}};
+  return FetchResult{.kind = kind, .from = from, .parts = {}};
+}
+
+void Fetcher::on_chunk_stored(TransferKind kind, std::uint64_t bytes) {
+  const auto at = transfers_.find(kind);
+  if (at == transfers_.end()) return;
+  // The bytes may belong to an earlier download that start() has replaced.
+  at->second.unstored_bytes -= std::min(bytes, at->second.unstored_bytes);
 }
 
 void Fetcher::on_members_changed(Instant now) {
   for (auto& [kind, transfer] : transfers_) {
-    if (transfer.token == 0 || peers_.contains(transfer.donor)) continue;
-    transfer.token = 0;
+    if (transfer.in_flight.empty() || peers_.contains(transfer.donor)) continue;
+    transfer.abandon_requests();
     transfer.next_request_at = now;
   }
 }

@@ -2,11 +2,13 @@
 
 #include <chrono>
 #include <cstdint>
+#include <expected>
 #include <functional>
 #include <map>
 #include <optional>
 #include <set>
 #include <span>
+#include <vector>
 
 #include "sgd/run/messages/outbox.hpp"
 #include "sgd/run/state/peers.hpp"
@@ -21,6 +23,9 @@ namespace hogwild::sgd {
 ///
 /// Objects with equal ids have equal bytes. If the donor's object has a different id than the
 /// request, the donor responds with the first chunk of its object.
+///
+/// The request for the last chunk of a serialized object tells the donor that the reader has all
+/// other chunks, so that the object may be freed.
 struct ChunkRequest {
   TransferKind kind = TransferKind::kSnapshot;
   RunId run = 0;
@@ -38,6 +43,12 @@ struct OfferedData {
   std::uint64_t bytes = 0;  ///< The total size.
   /// Fills `out` with the bytes from `offset` on.
   std::function<void(std::uint64_t offset, std::span<std::byte> out)> read;
+};
+
+/// The reason why a member cannot serve an object now.
+enum class Unavailable : std::uint8_t {
+  kAbsent,  ///< The member does not have the object.
+  kBusy,    ///< The object is not ready yet, so the request should be repeated.
 };
 
 /// The serving side of TCP transfers. It responds to ChunkRequests for snapshots, reports and data
@@ -61,8 +72,8 @@ class Donor {
   /// Makes `data` available to other members of `run`, until another offer of this kind replaces
   /// it.
   void offer(RunId run, TransferKind kind, OfferedData data);
-  /// Returns the current bytes of the requested object, or nothing if this member cannot serve it.
-  using Serializer = std::function<std::optional<Bytes>()>;
+  /// Returns the current bytes of the requested object, or the reason why there are none.
+  using Serializer = std::function<std::expected<Bytes, Unavailable>()>;
   /// Returns the response to `request`, which is never empty. `serialize` is called if a new copy
   /// of the object is needed. Pass a null `serialize` for data that was registered with offer().
   [[nodiscard]] Bytes on_request(PeerId from, const ChunkRequest& request,
@@ -101,11 +112,20 @@ struct FetchTarget {
   std::vector<PeerId> donors;
 };
 
+/// Joins `parts` into one buffer. Frees each part once it is copied, so that the object is never in
+/// memory twice. Takes time proportional to the size, so keep large objects off the network thread.
+[[nodiscard]] Bytes concatenate(std::vector<Bytes> parts);
+
 /// The requesting side of TCP transfers. It downloads objects chunk by chunk, and stays with one
 /// donor for as long as that donor responds. It does no I/O.
 ///
-/// Snapshots and reports are assembled in memory. Data sets are passed to the caller chunk by
-/// chunk, and their download can continue with any donor whose data has the same id.
+/// Snapshots and reports are collected in memory. Data sets are passed to the caller in order as
+/// they arrive, and their download can continue with any donor whose data has the same id.
+///
+/// Several requests are in flight, so that the link is not idle for a round trip after each chunk.
+/// The window limits the chunks that are requested, that arrived ahead of a missing chunk, or that
+/// the caller has not stored yet. It starts at one chunk, and grows to eight while responses are
+/// fast. It shrinks on a slow link, where a long queue would only delay other requests.
 ///
 /// Thread safety: network thread only.
 class Fetcher {
@@ -114,33 +134,37 @@ class Fetcher {
   Fetcher(Peers& peers, std::mt19937_64& random) : peers_(peers), random_(random) {}
 
   /// Starts a download at the position in `first`, and cancels any download of the same kind.
-  /// request_next_chunk() sends the requests.
+  /// request_chunks() sends the requests.
   void start(const ChunkRequest& first) {
-    transfers_.insert_or_assign(first.kind, Transfer{.request = first});
+    transfers_.insert_or_assign(first.kind, Transfer{.next = first});
   }
   /// Cancels all downloads.
   void clear() { transfers_.clear(); }
   /// Returns true if a download of this kind is in progress.
   [[nodiscard]] bool is_fetching(TransferKind kind) const { return transfers_.contains(kind); }
-  /// Adds a TCP request for the next chunk to `out`, addressed to one of `donors`, the members that
-  /// have the object. Does nothing while a request is outstanding or a retry delay is running.
+  /// Adds to `out` the TCP requests that fit into the window, addressed to one of `donors`, the
+  /// members that have the object. Does nothing while a retry delay is running.
   /// REQUIRES: is_fetching(kind).
-  void request_next_chunk(TransferKind kind, const std::vector<PeerId>& donors, Instant now,
-                          RunOutbox& out);
-  /// Starts or continues the download of `target`, and adds its next TCP request to `out` when that
-  /// is due. Cancels all other downloads except those of data sets. Returns false if the download
-  /// should start now but no member can serve it.
+  void request_chunks(TransferKind kind, const std::vector<PeerId>& donors, Instant now,
+                      RunOutbox& out);
+  /// Starts or continues the download of `target`, and adds its next TCP requests to `out` when
+  /// they are due. Cancels all other downloads except those of data sets. Returns false if the
+  /// download should start now but no member can serve it.
   [[nodiscard]] bool fetch(const std::optional<FetchTarget>& target, Instant now, RunOutbox& out);
   /// Prevents fetch() from starting a new download before `time`.
   void wait_until(Instant time) { next_start_at_ = std::max(next_start_at_, time); }
-  /// Returns the time at which request_next_chunk() or fetch() must be called next.
+  /// Returns the time at which request_chunks() or fetch() must be called next.
   [[nodiscard]] Instant next_deadline(Instant now) const;
 
   /// Handles the response to the request `token`; an absent `response` means that the request
-  /// failed. Returns a chunk of a data set, a completed object, or a result without bytes if the
-  /// download was abandoned. Returns nothing in all other cases.
+  /// failed. Responses may arrive in any order. Returns the next chunks of a data set, a completed
+  /// object, or a result without parts if the download was abandoned. Returns nothing in all other
+  /// cases.
   [[nodiscard]] std::optional<FetchResult> on_response(
       std::uint64_t token, std::optional<std::span<const std::byte>> response, Instant now);
+  /// Reports that the caller has stored `bytes` more bytes of the data set `kind`, which makes room
+  /// in the window.
+  void on_chunk_stored(TransferKind kind, std::uint64_t bytes);
   /// Abandons the outstanding requests to members that have departed, so that they are retried.
   void on_members_changed(Instant now);
   /// Marks all donors of the current download of `kind` as failing, because the downloaded data was
@@ -148,19 +172,43 @@ class Fetcher {
   void report_corrupt_data(TransferKind kind, Instant now);
 
  private:
+  struct SentRequest {
+    std::uint64_t offset = 0;
+    Instant sent_at{};
+  };
   struct Transfer {
-    ChunkRequest request;          ///< The request for the next chunk.
-    std::uint64_t total = 0;       ///< The size of the object in bytes; 0 until it is known.
-    std::uint32_t mismatches = 0;  ///< The number of consecutive responses with a different object.
-    Bytes bytes{};                 ///< The received bytes of an object that is assembled in memory.
+    ChunkRequest next;        ///< The request for the first chunk that has not arrived.
+    std::uint64_t total = 0;  ///< The size of the object in bytes; 0 until it is known.
+    /// The size of the donor's chunks. The first response shows it, while the window is still 1.
+    std::uint64_t chunk_bytes = kMaxChunkBytes;
+    std::uint32_t window = 1;                          ///< In chunks.
+    std::map<std::uint64_t, SentRequest> in_flight{};  ///< The outstanding requests, by token.
+    std::map<std::uint64_t, Bytes> out_of_order{};     ///< The chunks beyond `next`, by offset.
+    std::vector<Bytes> parts{};        ///< The chunks before `next` that have not been returned.
+    std::uint64_t unstored_bytes = 0;  ///< Returned to the caller, but not yet stored.
     PeerId donor = 0;
     std::set<PeerId> used_donors{};  ///< The members that have supplied chunks.
-    std::uint64_t token = 0;         ///< Identifies the outstanding request; 0 if there is none.
-    std::uint32_t failures = 0;      ///< The number of consecutive failures of the current donor.
+    std::uint32_t mismatches = 0;  ///< The number of consecutive responses with a different object.
+    std::uint32_t failures = 0;    ///< The number of consecutive failures of the current donor.
+    std::optional<Instant> busy_since{};  ///< Since then, the donor has only responded "busy".
     Instant next_request_at{};
 
-    [[nodiscard]] bool is_complete() const { return total > 0 && request.offset == total; }
+    [[nodiscard]] bool is_complete() const { return total > 0 && next.offset == total; }
+    /// Returns the offset of the first chunk in the window that must still be requested.
+    [[nodiscard]] std::optional<std::uint64_t> find_unrequested_chunk() const;
+    /// Ignores the responses to all outstanding requests, and resets the window.
+    void abandon_requests();
+    /// Grows or shrinks the window after a chunk that arrived `latency` after its request.
+    void adapt_window(std::chrono::nanoseconds latency);
+    /// Stores a chunk, and moves the chunks that are now consecutive to `parts`.
+    void add_chunk(std::uint64_t offset, std::span<const std::byte> bytes);
+    /// Delays the next request, and gives up the donor if another donor is likely to be faster.
+    void on_busy(Instant now);
   };
+  /// Handles a response that is neither "absent" nor "busy".
+  [[nodiscard]] std::optional<FetchResult> on_chunk(Transfer& transfer, const SentRequest& request,
+                                                    std::span<const std::byte> response,
+                                                    Instant now);
   [[nodiscard]] std::optional<FetchResult> on_failure(Transfer& transfer, bool is_absent,
                                                       Instant now);
 

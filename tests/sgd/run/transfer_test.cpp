@@ -2,6 +2,7 @@
 
 #include <boost/test/unit_test.hpp>
 #include <random>
+#include <ranges>
 
 #include "tests/sgd/replica/decoding.hpp"
 #include "tests/support/print_ids.hpp"
@@ -45,14 +46,25 @@ Bytes make_response(std::uint64_t total, std::uint64_t offset, std::size_t size)
 struct FetchFixture {
   FetchFixture() { peers.set_members({{.id = 1}, {.id = 2}}, now); }
 
-  ChunkRequest send_request(TransferKind kind = TransferKind::kTrain) {
+  /// Returns all requests that the fetcher sends now.
+  std::vector<PeerRequest> send_requests(TransferKind kind = TransferKind::kTrain) {
     RunOutbox out;
-    fetcher.request_next_chunk(kind, {1, 2}, now, out);
-    last_request = out.requests.at(0);
+    fetcher.request_chunks(kind, {1, 2}, now, out);
+    return out.requests;
+  }
+  ChunkRequest send_request(TransferKind kind = TransferKind::kTrain) {
+    const std::vector<PeerRequest> requests = send_requests(kind);
+    BOOST_TEST_REQUIRE(requests.size() == 1U);
+    last_request = requests.front();
     return decode<ChunkRequest>(last_request.bytes).value();
   }
+  /// Responds to the last request, so slowly that the window stays at one chunk, and stores the
+  /// result.
   std::optional<FetchResult> respond(const std::optional<Bytes>& response) {
-    return fetcher.on_response(last_request.token, response, std::exchange(now, now + 1s));
+    auto result = fetcher.on_response(last_request.token, response, now + 1500ms);
+    if (result) fetcher.on_chunk_stored(result->kind, result->size());
+    now += 2s;
+    return result;
   }
   /// Sends the next request to `donor`, and returns the result of its response.
   std::optional<FetchResult> exchange(Donor& donor, TransferKind kind = TransferKind::kTrain,
@@ -67,6 +79,55 @@ struct FetchFixture {
   PeerRequest last_request;
 };
 
+/// A member that fetches 40 chunks of 100 bytes from a donor, with several requests in flight.
+struct WindowFixture : FetchFixture {
+  using Offsets = std::vector<std::uint64_t>;
+  static constexpr std::uint64_t kTotal = 4'000;
+
+  WindowFixture() {
+    donor.offer(5, TransferKind::kTrain, make_offer(9, kTotal));
+    make_offer(9, kTotal).read(0, content);
+    fetcher.start({TransferKind::kTrain, 5});
+  }
+
+  static Offsets to_offsets(const std::vector<PeerRequest>& requests) {
+    Offsets offsets;
+    for (const PeerRequest& request : requests) {
+      offsets.push_back(decode<ChunkRequest>(request.bytes).value().offset);
+    }
+    return offsets;
+  }
+  /// Passes the donor's response to the fetcher, and appends the result to `received`.
+  void serve(const PeerRequest& request) {
+    const ChunkRequest chunk = decode<ChunkRequest>(request.bytes).value();
+    const Donor::Serializer serialize = [this] {
+      ++serializations;
+      return content;
+    };
+    const Bytes response = donor.on_request(
+        kReader, chunk, is_dataset(chunk.kind) ? Donor::Serializer() : serialize, now);
+    donor.drop_idle_snapshots(now);
+    auto result = fetcher.on_response(request.token, response, now);
+    if (!result) return;
+    BOOST_TEST(result->offset == received.size());
+    if (is_disk_fast) fetcher.on_chunk_stored(result->kind, result->size());
+    std::ranges::copy(concatenate(std::move(result->parts)), std::back_inserter(received));
+  }
+  /// Sends all due requests, serves them in reverse order after `latency`, and returns their count.
+  std::size_t run_round(milliseconds latency = 30ms, TransferKind kind = TransferKind::kTrain) {
+    const std::vector<PeerRequest> requests = send_requests(kind);
+    now += latency;
+    for (const PeerRequest& request : requests | std::views::reverse) serve(request);
+    return requests.size();
+  }
+
+  Donor donor{1, 0, /*chunk_bytes=*/100};
+  Bytes content = Bytes(kTotal);
+  Bytes received;
+  int serializations = 0;
+  bool is_disk_fast = true;
+};
+
 }  // namespace
 
 BOOST_FIXTURE_TEST_CASE(chunks_arrive_in_order_and_add_up_to_the_data, FetchFixture) {
@@ -76,7 +137,7 @@ BOOST_FIXTURE_TEST_CASE(chunks_arrive_in_order_and_add_up_to_the_data, FetchFixt
   for (bool is_last = false; !is_last;) {
     const FetchResult chunk = exchange(donor).value();
     BOOST_TEST(chunk.offset == stored.size());
-    stored.insert(stored.end(), chunk.bytes.begin(), chunk.bytes.end());
+    std::ranges::copy(concatenate(chunk.parts), std::back_inserter(stored));
     is_last = chunk.is_last;
   }
   Bytes expected(kBytes);
@@ -94,8 +155,8 @@ BOOST_FIXTURE_TEST_CASE(a_five_gigabyte_transfer_resumes_at_the_stored_offset_wi
     donor.offer(5, TransferKind::kTrain, make_offer(9, kMany));
     const FetchResult chunk = exchange(donor).value();
     BOOST_TEST(!chunk.is_restart);
-    BOOST_TEST(chunk.offset + chunk.bytes.size() == end);
-    BOOST_TEST((chunk.bytes.back() == byte_at(end - 1)));
+    BOOST_TEST(chunk.offset + chunk.size() == end);
+    BOOST_TEST((chunk.parts.back().back() == byte_at(end - 1)));
     BOOST_TEST(chunk.is_last == (end == kMany));
   }
 }
@@ -160,7 +221,7 @@ BOOST_AUTO_TEST_CASE(fifty_joiners_within_a_second_share_one_snapshot) {
   Donor donor(1, 0, /*chunk_bytes=*/100);
   int snapshot_count = 0;
   const Donor::Serializer serialize = [&] {
-    return std::optional(Bytes(250, static_cast<std::byte>(++snapshot_count)));
+    return Bytes(250, static_cast<std::byte>(++snapshot_count));
   };
   const auto send_request = [&](PeerId from, std::uint64_t id, std::uint64_t offset, Instant now) {
     return donor.on_request(from, {TransferKind::kSnapshot, 5, id, offset}, serialize, now);
@@ -229,14 +290,16 @@ BOOST_FIXTURE_TEST_CASE(only_consistent_chunks_are_accepted_and_malformed_respon
 BOOST_FIXTURE_TEST_CASE(an_interrupted_snapshot_transfer_resumes_with_the_same_donor,
                         FetchFixture) {
   Donor donor(1, 0, /*chunk_bytes=*/100);
-  const Donor::Serializer serialize = [] { return std::optional(Bytes(250, std::byte{7})); };
+  const Donor::Serializer serialize = [] { return Bytes(250, std::byte{7}); };
   fetcher.start({TransferKind::kSnapshot, 5});
   BOOST_TEST(!exchange(donor, TransferKind::kSnapshot, serialize));
   const PeerId from = last_request.to;
   BOOST_TEST(send_request(TransferKind::kSnapshot).offset == 100U);
   BOOST_TEST(!respond(std::nullopt));  // a broken connection
   BOOST_TEST(!exchange(donor, TransferKind::kSnapshot, serialize));
-  BOOST_TEST((exchange(donor, TransferKind::kSnapshot, serialize).value().bytes == *serialize()));
+  const FetchResult result = exchange(donor, TransferKind::kSnapshot, serialize).value();
+  BOOST_TEST(result.parts.size() == 3U);
+  BOOST_TEST((concatenate(result.parts) == *serialize()));
   BOOST_TEST(last_request.to == from);
 }
 
@@ -249,7 +312,7 @@ BOOST_FIXTURE_TEST_CASE(a_busy_donor_is_retried_and_a_donor_that_fails_three_tim
     BOOST_TEST(!respond(response));
   }
   send_request(TransferKind::kSnapshot);
-  BOOST_TEST(respond(std::nullopt).value().bytes.empty());
+  BOOST_TEST(respond(std::nullopt).value().parts.empty());
   BOOST_TEST(!fetcher.is_fetching(TransferKind::kSnapshot));
 }
 
@@ -296,6 +359,85 @@ BOOST_FIXTURE_TEST_CASE(a_donor_of_corrupt_data_is_chosen_last, FetchFixture) {
     BOOST_TEST(std::exchange(last, last_request.to) != last_request.to);
     fetcher.report_corrupt_data(TransferKind::kTrain, now);
   }
+}
+
+BOOST_FIXTURE_TEST_CASE(the_window_grows_to_eight_chunks_that_may_arrive_in_any_order,
+                        WindowFixture) {
+  for (const std::size_t expected : {1U, 2U, 8U, 8U, 8U, 8U, 5U, 0U}) {
+    BOOST_TEST(run_round() == expected);
+  }
+  BOOST_TEST((received == content));
+}
+
+BOOST_FIXTURE_TEST_CASE(the_window_shrinks_on_a_slow_link, WindowFixture) {
+  run_round();
+  run_round();
+  BOOST_TEST(run_round(3s) == 8U);
+  BOOST_TEST(run_round(3s) == 1U);
+}
+
+BOOST_FIXTURE_TEST_CASE(chunks_that_are_not_stored_count_against_the_window, WindowFixture) {
+  run_round();
+  is_disk_fast = false;
+  for (int round = 0; round < 5; ++round) run_round();
+  BOOST_TEST(received.size() == 900U);
+  BOOST_CHECK(fetcher.next_deadline(now) == Instant::max());
+  fetcher.on_chunk_stored(TransferKind::kTrain, 200);
+  BOOST_CHECK(fetcher.next_deadline(now) <= now);
+  BOOST_CHECK(to_offsets(send_requests()) == Offsets({900, 1000}));
+}
+
+BOOST_FIXTURE_TEST_CASE(only_the_refused_chunks_are_requested_again, WindowFixture) {
+  run_round();
+  run_round();
+  const std::vector<PeerRequest> requests = send_requests();
+  for (std::size_t i = 0; i < requests.size(); ++i) {
+    if (i == 0 || i == 3) {
+      BOOST_TEST(!fetcher.on_response(requests[i].token, Bytes{std::byte{1}}, now));
+    } else {
+      serve(requests[i]);
+    }
+  }
+  BOOST_TEST(send_requests().empty());
+  now += 30ms;
+  BOOST_CHECK(to_offsets(send_requests()) == Offsets({300, 600}));
+}
+
+BOOST_FIXTURE_TEST_CASE(a_snapshot_survives_the_loss_of_all_requests_in_flight_at_its_end,
+                        WindowFixture) {
+  constexpr TransferKind kKind = TransferKind::kSnapshot;
+  fetcher.start({kKind, 5});
+  for (int round = 0; round < 6; ++round) run_round(30ms, kKind);
+  const std::vector<PeerRequest> requests = send_requests(kKind);
+  BOOST_CHECK(to_offsets(requests) == Offsets({3500, 3600, 3700, 3800}));
+  for (const PeerRequest& request : requests) {
+    static_cast<void>(donor.on_request(kReader, *decode<ChunkRequest>(request.bytes), {}, now));
+    BOOST_TEST(!fetcher.on_response(request.token, std::nullopt, now));
+  }
+  BOOST_TEST(donor.has_readers(now));
+  for (int round = 0; round < 9 && fetcher.is_fetching(kKind); ++round) run_round(30ms, kKind);
+  BOOST_TEST((received == content));
+  BOOST_TEST(serializations == 1);
+  BOOST_TEST(!donor.has_readers(now));
+}
+
+BOOST_FIXTURE_TEST_CASE(a_fetcher_waits_five_seconds_for_a_donor_that_is_still_serializing,
+                        FetchFixture) {
+  Donor donor(1, 0);
+  const Donor::Serializer not_ready = [] { return std::unexpected(Unavailable::kBusy); };
+  fetcher.start({TransferKind::kSnapshot, 5});
+  const auto poll_until = [&](Instant end) {
+    std::set<PeerId> asked;
+    for (; now < end; now += 100ms) {
+      const Bytes busy =
+          donor.on_request(kReader, send_request(TransferKind::kSnapshot), not_ready, now);
+      BOOST_TEST(!fetcher.on_response(last_request.token, busy, now));
+      asked.insert(last_request.to);
+    }
+    return asked.size();
+  };
+  BOOST_TEST(poll_until(now + 5s) == 1U);
+  BOOST_TEST(poll_until(now + 60s) == 2U);
 }
 
 BOOST_AUTO_TEST_SUITE_END()
