@@ -149,10 +149,6 @@ void Node::on_run_event(sgd::RunEvent& event) {
     case Type::kFellBehind:
       log.event(LogLevel::kMembership, "fell_behind", {{"asking", peer}});
       break;
-    case Type::kOriginLimitReached:
-      log.warning("run_is_crowded", {{"reason", "too many processes have taken part in this run"},
-                                     {"hint", "this node follows without training"}});
-      break;
     case Type::kLeaderBypassed:
       log.warning("leader_skipped", {{"node", peer},
                                      {"reason",

@@ -32,7 +32,7 @@ enum class Rejection : std::uint8_t {
   kCellOutOfRange,   ///< the delta's cell numbers are out of range or out of order
   kValueOutOfRange,  ///< the delta has a value that no correct node would send
   kEmpty,            ///< the delta has no entries
-  kTooManyOrigins,   ///< the delta is from a new origin, but the run is at its limit
+  kTooManyOrigins,   ///< the delta is from a new origin, but too many origins are active
   kBadMessage,       ///< a message other than a delta is malformed or of unknown type
   kBadSnapshot,      ///< a snapshot or best model is malformed or inconsistent
 };

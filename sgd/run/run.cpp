@@ -24,6 +24,9 @@ constexpr milliseconds kBootstrapMessageWait{100};
 /// A heartbeat has version vector entries for this many other origins of live and departed members.
 constexpr std::size_t kLiveOriginsPerHeartbeat = 16;
 constexpr std::size_t kEndedOriginsPerHeartbeat = 32;
+/// A few retired origins rotate too. Otherwise, a member that was cut off while an origin lived and
+/// was retired would never learn that it misses deltas.
+constexpr std::size_t kRetiredOriginsPerHeartbeat = 4;
 /// The minimum time between two sweeps of heartbeats, so that simultaneous changes share a sweep.
 constexpr milliseconds kMinSweepInterval{5};
 /// The number of history rows that each heartbeat carries.
@@ -311,7 +314,7 @@ Heartbeat Run::build_heartbeat(Instant now) const {
   heartbeat.has_train = local_.options.is_trainer && data && data->has_train;
   heartbeat.has_test = data && data->has_test;
   heartbeat.has_shard = data && data->summary && data->text_id == 0;
-  if (data && !(run_ && run_->is_over_origin_limit)) heartbeat.text_id = data->text_id;
+  if (data) heartbeat.text_id = data->text_id;
   if (!run_) {
     if (data) heartbeat.summarized_share = data->summarized_share();
     // This is sent before the snapshot request, so that the other members keep all later deltas.
@@ -371,6 +374,9 @@ void Run::send_heartbeat_to(std::span<const PeerId> to, Instant now, RunOutbox& 
     if (entry != all.end() && entry->origin == origin) heartbeat.version_vector.push_back(*entry);
   };
   const SettingValues explicit_settings = to_heartbeat_settings(local_.options.explicit_settings);
+  const std::vector<VersionVectorEntry> retired =
+      run_ ? run_->replica.next_retired_entries(kRetiredOriginsPerHeartbeat)
+           : std::vector<VersionVectorEntry>();
   std::size_t turn = heartbeats_.sweeps;
   for (const PeerId id : to) {
     const Peer& peer = *local_.peers.find(id);
@@ -392,6 +398,7 @@ void Run::send_heartbeat_to(std::span<const PeerId> to, Instant now, RunOutbox& 
                    heartbeat.version_vector);
       append_slice(ended, kEndedOriginsPerHeartbeat, turn, peer.heartbeat.origin,
                    heartbeat.version_vector);
+      std::ranges::copy(retired, std::back_inserter(heartbeat.version_vector));
       ++turn;
     }
     for (Bytes& fragment : encode_heartbeat(heartbeat))

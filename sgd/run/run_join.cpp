@@ -6,12 +6,6 @@
 #include "sgd/run/run.hpp"
 
 namespace hogwild::sgd {
-namespace {
-
-/// The number of origins that are left free for members that join at the same time.
-constexpr std::size_t kReservedOrigins = 256;
-
-}  // namespace
 
 void Run::on_data_loaded(LocalData data, Instant now, RunOutbox& out) {
   local_.data = std::move(data);
@@ -204,10 +198,6 @@ void Run::switch_run(Snapshot snapshot, Instant now, RunOutbox& out) {
   const bool is_installed = run_->replica.install(state.replica);
   assert(is_installed);  // decoding the snapshot has validated its sizes
   if (run_->rounds) run_->rounds->follow(*state.commit, now);
-  // Near the limit, some members might accept the deltas of a new origin and others reject them.
-  run_->is_over_origin_limit =
-      state.replica.version_vector.size() + kReservedOrigins > Replica::kMaxOrigins;
-  if (run_->is_over_origin_limit) out.events.push_back({RunEventType::kOriginLimitReached});
   run_->evaluator.set_history(std::move(state.history), state.replica.sums.scalars, now);
   out.events.push_back({RunEventType::kJoined, 0, hex(run_->spec.id)});
   if (!state.stop && !state.final_record) start_training(now, out);

@@ -120,21 +120,6 @@ BOOST_AUTO_TEST_CASE(a_joiner_of_a_finished_run_gets_its_result) {
   BOOST_TEST(cluster.run(2).links().has_value());
 }
 
-// Members that have reached the limit on origins would reject the joiner's deltas.
-BOOST_AUTO_TEST_CASE(a_joiner_does_not_train_if_the_run_is_near_its_origin_limit) {
-  for (const std::uint64_t origins : {3'800U, 3'900U}) {
-    StartedCluster cluster({.seed = 3, .epochs = 3, .expect = 2});
-    require_within(cluster, 10s, [&] { return cluster.all_training(); });
-    for (sgd::OriginId origin = 1; origin.bits <= origins; ++origin.bits) {
-      const Bytes stray = sgd::make_updates_delta({cluster.run(0).spec()->id, origin, 1}, 1);
-      for (const std::size_t to : {0U, 1U}) cluster.inject_message(to, 1 - to, stray);
-    }
-    const std::size_t joiner = cluster.start({0});
-    require_consistent_result(cluster, 60s);
-    BOOST_TEST((cluster.trained_updates(joiner) == 0) == (origins == 3'900));
-  }
-}
-
 // Both sides of a partition have finished, so the joiner receives heartbeats from two runs.
 BOOST_AUTO_TEST_CASE(a_joiner_that_sees_two_finished_runs_joins_one_of_them_immediately) {
   StartedCluster cluster({.seed = 7, .expect = 3});

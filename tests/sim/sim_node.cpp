@@ -84,6 +84,7 @@ daemon::NodeCoreOptions make_core_options(const SimOptions& options, std::size_t
   core.run.delta_log_bytes = options.delta_log_bytes;
   core.run.donor_bytes_per_second = options.donor_bytes_per_second;
   core.run.chunk_bytes = options.chunk_bytes;
+  core.run.max_ended_origins = options.max_ended_origins;
   return core;
 }
 

@@ -42,6 +42,7 @@ struct SimOptions {
   std::uint64_t data_bytes = 0;
   double donor_bytes_per_second = 0;
   std::size_t chunk_bytes = sgd::kMaxChunkBytes;
+  std::size_t max_ended_origins = sgd::RunOptions().max_ended_origins;
   std::size_t bad_donors = 0;  ///< This many of the first nodes serve corrupt data.
   bool is_encrypted = false;   ///< True if all nodes share a cluster key.
   bool is_sync = false;

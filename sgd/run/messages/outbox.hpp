@@ -41,8 +41,6 @@ enum class RunEventType : std::uint8_t {
   kRefused,         ///< This node's options or data conflict with the run. `detail` says how.
   kSwitchedRun,     ///< This member abandoned its run for a competing run, whose id is `detail`.
   kFellBehind,      ///< Retransmission failed, so this member fetches a snapshot.
-  /// The run has too many origins, so this member cannot train.
-  kOriginLimitReached,
   kLeaderBypassed,  ///< This member does a task that the leader, `peer`, left undone.
   kWorkLost,        ///< Some of this member's deltas are lost for good. `detail` says how many.
   /// `peer` has the same deltas but different sums, which means a bug or faulty hardware.

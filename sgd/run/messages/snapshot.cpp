@@ -123,7 +123,8 @@ void code(Codec& codec, BestModel& best_model, const RunSpec& spec) {
 static void code(Codec& codec, ReplicaSnapshot& replica, const RunSpec& spec) {
   code(codec, replica.sums, spec);
   codec.fixed(replica.digest, replica.applied_hash);
-  codec.list(replica.version_vector, Replica::kMaxOrigins, SeqWindow::kSize);
+  codec.list(replica.version_vector, ByteReader::kMaxCounter, SeqWindow::kSize);
+  codec.list(replica.retired, ByteReader::kMaxCounter, SeqWindow::kSize);
   code(codec, replica.block_counts);
   codec.check([&] {
     const std::uint64_t blocks = replica.block_counts.blocks_per_epoch();

@@ -124,7 +124,7 @@ bool RunContext::can_train() const { return will_train() && has_indexed_rows(); 
 
 bool RunContext::will_train() const {
   const auto& data = local.data;
-  if (!local.options.is_trainer || !data || !data->has_train || is_over_origin_limit) return false;
+  if (!local.options.is_trainer || !data || !data->has_train) return false;
   if (is_sharded()) return data->summary != nullptr;
   if (spec.is_built_from_summaries()) return data->text_id != 0;
   return !data->summary && data->constants &&

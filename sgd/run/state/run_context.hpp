@@ -54,6 +54,9 @@ struct RunOptions {
   double donor_bytes_per_second = 0;
   /// The maximum size of a chunk that this member serves.
   std::size_t chunk_bytes = kMaxChunkBytes;
+  /// The number of origins without a live owner that stay active; see Replica. Their deltas can
+  /// still be retransmitted, so it exceeds the number of members that may be cut off at once.
+  std::size_t max_ended_origins = 512;
 };
 
 /// A description of the data sets that this node has loaded. The rows themselves stay with the
@@ -158,9 +161,6 @@ struct RunContext {
   /// The start of the run. It moves forward while no member has training rows, so that pauses do
   /// not count.
   Instant start;
-  /// True if so many processes have published deltas (nearly Replica::kMaxOrigins) that this member
-  /// cannot train.
-  bool is_over_origin_limit = false;
   std::optional<ResumeInfo> resumed{};  ///< Set if this member resumed the run from its checkpoint.
   std::optional<StopOrder> stop{};      ///< The earliest known stop order.
   /// elapsed_s() at the time when this member learned of the stop.

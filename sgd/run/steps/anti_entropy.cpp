@@ -25,13 +25,18 @@ constexpr seconds kLosslessMergeTimeout{4};
 /// The number of origins that one call of trim_delta_log() handles. Each origin takes a pass over
 /// all members.
 constexpr std::size_t kOriginsPerPass = 32;
+/// A peer's version vector is pruned once it has this many more entries than the replica has active
+/// origins. Pruning takes a pass over the vector, so it should be rare.
+constexpr std::size_t kMaxStaleEntries = 64;
 
 }  // namespace
 
 void AntiEntropy::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now,
                                RunOutbox& out) {
   Replica& replica = run_.replica;
+  replica.revive(heartbeat.origin);  // its owner may have been unreachable for a long time
   for (const VersionVectorEntry& entry : heartbeat.version_vector) {
+    if (replica.is_settled(entry)) continue;
     const std::uint64_t highest =
         entry.selective_acks.empty() ? entry.cumulative_ack : entry.selective_acks.back().last;
     // Believe only the origin's own heartbeats while they arrive. After the stop, they may be too
@@ -140,7 +145,26 @@ void AntiEntropy::collect_garbage(bool should_keep_deltas, Instant now) {
     };
     return run_.local.peers.find_owner(origin) != 0 || run_.local.peers.any_in_run(knows_origin);
   });
+  retire_origins();
   if (behind_since_ && run_.divergence() == 0) behind_since_.reset();
+}
+
+// The peers' version vectors must forget these origins too. They are limited in size, and a full
+// vector could not record the acknowledgements for a new origin.
+void AntiEntropy::retire_origins() {
+  Replica& replica = run_.replica;
+  Peers& peers = run_.local.peers;
+  const auto has_owner = [&](OriginId origin) { return peers.find_owner(origin) != 0; };
+  replica.retire_ended_origins(run_.local.options.max_ended_origins, has_owner);
+  const auto has_stale_entries = [&](const Peer& peer) {
+    return peer.version_vector.size() > replica.active_origin_count() + kMaxStaleEntries;
+  };
+  for (const PeerId id : peers.filter_in_run(has_stale_entries)) {
+    std::erase_if(peers.find(id)->version_vector, [&](const auto& entry) {
+      const OriginId origin = entry.first;
+      return !replica.is_active(origin) && origin != replica.self() && !has_owner(origin);
+    });
+  }
 }
 
 // Drops the deltas that every live member of the run has, unless an absent member may still need

@@ -36,9 +36,10 @@ class AntiEntropy {
   /// Adds retransmission requests (Nacks) to `out` for the missing deltas whose timers have
   /// expired. Falls back to fetching a snapshot if 25 requests for the same deltas have failed.
   void send_nacks(Instant now, RunOutbox& out);
-  /// Drops the logged deltas that all members have, and forgets origins (publishers of deltas) that
-  /// exist only in old heartbeats. Pass `should_keep_deltas` while another member is downloading a
-  /// snapshot and will need the later deltas.
+  /// Drops the logged deltas that all members have, forgets origins (publishers of deltas) that
+  /// exist only in old heartbeats, and retires origins that ended long ago. Pass
+  /// `should_keep_deltas` while another member is downloading a snapshot and will need the later
+  /// deltas.
   void collect_garbage(bool should_keep_deltas, Instant now);
 
   // ── Snapshots ──
@@ -61,6 +62,7 @@ class AntiEntropy {
  private:
   [[nodiscard]] PeerId choose_repair_source(const RepairRequest& request, Instant now);
   void trim_delta_log(Instant now);
+  void retire_origins();
 
   RunContext& run_;
   bool has_mismatch_ = false;  ///< True once kDigestMismatch has been emitted.

@@ -378,10 +378,14 @@ std::uint32_t Bootstrap::expected_members() const {
 
 bool Bootstrap::is_checkpoint_ahead_of(const Peer& peer) const {
   if (!checkpoint_ || peer.heartbeat.run != checkpoint_->spec.id) return false;
-  return std::ranges::any_of(checkpoint_->state.replica.version_vector,
-                             [&](const VersionVectorEntry& entry) {
-                               return entry.cumulative_ack > peer.cumulative_ack(entry.origin);
-                             });
+  const ReplicaSnapshot& saved = checkpoint_->state.replica;
+  // A peer that has trained further may omit an origin because it has retired that origin.
+  const bool may_have_retired = peer.version_vector.size() >= local_.options.max_ended_origins &&
+                                peer.heartbeat.updates >= saved.sums.updates();
+  return std::ranges::any_of(saved.version_vector, [&](const VersionVectorEntry& entry) {
+    if (may_have_retired && !peer.version_vector.contains(entry.origin)) return false;
+    return entry.cumulative_ack > peer.cumulative_ack(entry.origin);
+  });
 }
 
 std::uint32_t Bootstrap::missing_member_count() const {

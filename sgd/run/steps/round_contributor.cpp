@@ -164,10 +164,11 @@ void RoundContributor::dispatch(RunOutbox& round_outbox, Instant now, RunOutbox&
 void RoundContributor::on_round_committed(Instant now, RunOutbox& out) {
   run_.local.wake_at(now);
   RoundSummary summary{.round = run_.rounds->last_commit().round};
+  auto previous_seqs = std::exchange(committed_seqs_, {});
   for (const RosterEntry& entry : run_.rounds->last_commit().roster) {
     const std::uint64_t last_seq = run_.replica.last_committed_seq(entry.origin);
-    summary.contributors +=
-        std::exchange(committed_seqs_[entry.origin], last_seq) < last_seq ? 1 : 0;
+    committed_seqs_[entry.origin] = last_seq;
+    if (last_seq > previous_seqs[entry.origin]) ++summary.contributors;
   }
   summary.updates = run_.updates() - std::min(run_.updates(), updates_);
   updates_ = run_.updates();

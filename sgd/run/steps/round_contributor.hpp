@@ -99,7 +99,7 @@ class RoundContributor {
   std::optional<ActiveRound> active_;
   /// The moving average of the workers' speed; 0 until it is measured.
   double rows_per_second_ = 0;
-  /// The last committed sequence number of each origin.
+  /// The last committed sequence number of each origin in the last roster.
   std::map<OriginId, std::uint64_t> committed_seqs_;
   std::uint64_t updates_ = 0;  ///< The update count after the last commit.
   RoundSummary last_;
