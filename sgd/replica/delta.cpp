@@ -83,11 +83,7 @@ bool is_value_in_range(const SumsLayout& layout, CellDelta entry) {
   if (entry.cell >= layout.cell_count()) return entry.value > 0 && entry.value <= kMaxBlockDelta;
   const std::int64_t limit = max_delta_magnitude(layout, entry.cell);
   if (entry.value == 0 || entry.value > limit || entry.value < -limit) return false;
-  // Counters only grow. The intercept (cell 2 + 4c) and the gradient sums may also decrease.
-  const bool is_counter =
-      entry.cell < layout.scalar_count() && (entry.cell == SumsLayout::kUpdatesCell ||
-                                             (entry.cell - 1) % SumsLayout::kScalarsPerOutput != 1);
-  return !is_counter || entry.value > 0;
+  return entry.value > 0 || !layout.is_counter(entry.cell);
 }
 
 }  // namespace

@@ -108,7 +108,7 @@ class SimSession {
 
   void add_random_work(std::uint32_t rows) {
     pending.add_scalar(sgd::SumsLayout::kUpdatesCell, rows);
-    pending.add_scalar(sgd::SumsLayout::squared_gradient_cell(0), rows * 100);
+    pending.add_scalar(sgd::SumsLayout::gradient_norm_cell(0), rows * 100);
     for (std::uint32_t i = 0; i < rows / 4; ++i) {
       const auto index = static_cast<std::uint32_t>(random_() % pending.layout().features());
       const auto stripe = index / sgd::PendingDelta::kStripeSize;

@@ -14,19 +14,24 @@ inline constexpr std::uint32_t kTileSize = 64;
 /// A delta adds integers to cells, whatever they mean. With K outputs (scores per row), and ℓ for
 /// the loss of a row, the cells are:
 ///
-///     cell 0                  the number of updates, t
-///     cell 1 + 4c             output c: the squared-gradient sum A = Σ ℓ′², unit 2⁻⁸
-///     cell 2 + 4c             output c: the intercept, unit 2⁻²⁰
-///     cell 3 + 4c             output c: Σ ℓ, each row measured before its own update, unit 2⁻⁸
-///     cell 4 + 4c             output c: the rows that were misclassified before their own update
-///     cell 1 + 4·K + j·K + c  output c: the gradient sum S_j of feature j, unit 2⁻⁶
+///     cell 0                  the number of updates
+///     cell 1                  the discount Σ (1 − θ), for the rows' decay factors θ, unit 2⁻⁸
+///     cell 2 + 4c             output c: the gradient norm G = √(1 + Σ ℓ′²), minus 1, unit 2⁻²⁴
+///     cell 3 + 4c             output c: the intercept times G, unit 2⁻²⁰
+///     cell 4 + 4c             output c: Σ ℓ, each row measured before its own update, unit 2⁻⁸
+///     cell 5 + 4c             output c: the rows that were misclassified before their own update
+///     cell 2 + 4·K + j·K + c  output c: the gradient sum S_j of feature j, unit 2⁻⁶
 ///
 /// Binary classification and regression have one output. Other models have one per class or label.
 class SumsLayout {
  public:
-  /// The number of 64-bit cells per output: squared gradients, intercept, loss and errors.
+  /// The number of 64-bit cells per output: gradient norm, intercept, loss and errors.
   static constexpr std::uint32_t kScalarsPerOutput = 4;
   static constexpr std::uint32_t kUpdatesCell = 0;  ///< The cell that counts updates.
+  /// The cell that sums the weight that rows have lost to the decay at the end of the run.
+  static constexpr std::uint32_t kDiscountCell = 1;
+  /// The number of 64-bit cells that belong to no output. They come first.
+  static constexpr std::uint32_t kCommonScalars = 2;
 
   /// Creates the layout for a model with `features` features and `outputs` scores per row.
   constexpr SumsLayout(std::uint32_t features, std::uint32_t outputs)
@@ -37,7 +42,7 @@ class SumsLayout {
   [[nodiscard]] constexpr std::uint32_t outputs() const { return outputs_; }
   /// Returns the number of 64-bit cells (counters and intercepts). They precede the gradient sums.
   [[nodiscard]] constexpr std::uint32_t scalar_count() const {
-    return 1 + kScalarsPerOutput * outputs_;
+    return kCommonScalars + kScalarsPerOutput * outputs_;
   }
   /// Returns the number of 32-bit gradient sums, one per feature and output.
   [[nodiscard]] constexpr std::uint32_t sum_count() const { return features_ * outputs_; }
@@ -53,21 +58,26 @@ class SumsLayout {
   /// Returns the number of all cells: scalars and gradient sums.
   [[nodiscard]] constexpr std::uint32_t cell_count() const { return scalar_count() + sum_count(); }
 
-  /// Returns the index of the cell that sums the squared derivatives of the loss for `output`.
-  [[nodiscard]] static constexpr std::uint32_t squared_gradient_cell(std::uint32_t output) {
-    return 1 + kScalarsPerOutput * output;
+  /// Returns the index of the cell that holds the gradient norm of `output`, minus 1.
+  [[nodiscard]] static constexpr std::uint32_t gradient_norm_cell(std::uint32_t output) {
+    return kCommonScalars + kScalarsPerOutput * output;
   }
-  /// Returns the index of the cell that holds the intercept of `output`.
+  /// Returns the index of the cell that holds the intercept of `output` times its gradient norm.
   [[nodiscard]] static constexpr std::uint32_t bias_cell(std::uint32_t output) {
-    return 2 + kScalarsPerOutput * output;
+    return gradient_norm_cell(output) + 1;
   }
   /// Returns the index of the cell that holds the summed training loss of `output`.
   [[nodiscard]] static constexpr std::uint32_t loss_cell(std::uint32_t output) {
-    return 3 + kScalarsPerOutput * output;
+    return gradient_norm_cell(output) + 2;
   }
   /// Returns the index of the cell that counts the misclassified training rows of `output`.
   [[nodiscard]] static constexpr std::uint32_t errors_cell(std::uint32_t output) {
-    return 4 + kScalarsPerOutput * output;
+    return gradient_norm_cell(output) + 3;
+  }
+  /// Returns true if `cell` only grows. Intercepts and gradient sums may also decrease.
+  [[nodiscard]] constexpr bool is_counter(std::uint32_t cell) const {
+    if (cell < kCommonScalars) return true;
+    return cell < scalar_count() && cell != bias_cell((cell - kCommonScalars) / kScalarsPerOutput);
   }
 
   friend constexpr bool operator==(const SumsLayout&, const SumsLayout&) = default;

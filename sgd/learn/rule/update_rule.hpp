@@ -4,7 +4,9 @@
 // turns this state into weights. See docs/algorithm.md for the derivation and the sources.
 //
 // Nodes share sums of gradients instead of weights (dual averaging). The sums are integers, so
-// nodes that apply the same deltas in any order compute the same weights.
+// nodes that apply the same deltas in any order compute the same weights. The numerator and the
+// denominator of each weight are both linear in the state. So if two groups of nodes train apart
+// and then add their deltas, their models are averaged instead of added.
 //
 //   SumsLayout    numbers the cells of the state: counters, intercepts and gradient sums.
 //   SharedSums    holds the cells. The network thread adds deltas, and workers read the sums.
@@ -13,13 +15,14 @@
 //
 // Terms and symbols that are used throughout sgd/learn/:
 //
-//   update     one training row processed; t is the number of updates so far
+//   update     one training row processed; t counts the updates so far by their decay factors
 //   output     one score of the model: one per class or label, but only one for two classes
 //   position   feature·outputs + output, an index into the gradient sums or the weights
 //   tile       kTileSize consecutive positions, the unit of change tracking
 //   slope      −ℓ′, the negative derivative of the loss
 //   S_j, q     the gradient sum of feature j, and its unit kSumUnit
 //   A          the squared-gradient sum Σ ℓ′² of an output
+//   G          the gradient norm √(A + 1), which is replicated in place of A
 //   sv_j       the preconditioner of feature j
 
 #include <algorithm>
@@ -34,18 +37,30 @@
 namespace hogwild::sgd {
 
 /// Fixed-point units of the integers that nodes exchange (docs/algorithm.md, "State").
-inline constexpr double kSumUnit = 1.0 / 64.0;               ///< Unit of a gradient sum.
-inline constexpr double kSquaredGradientUnit = 1.0 / 256.0;  ///< Unit of a squared-gradient sum.
-inline constexpr double kLossUnit = 1.0 / 256.0;             ///< Unit of the summed training loss.
-inline constexpr double kBiasUnit = 1.0 / (1 << 20);         ///< Unit of an intercept.
+inline constexpr double kSumUnit = 1.0 / 64.0;                ///< Unit of a gradient sum.
+inline constexpr double kGradientNormUnit = 1.0 / (1 << 24);  ///< Unit of a gradient norm.
+inline constexpr double kDiscountUnit = 1.0 / 256.0;          ///< Unit of the discount.
+inline constexpr double kLossUnit = 1.0 / 256.0;              ///< Unit of the summed training loss.
+inline constexpr double kBiasUnit = 1.0 / (1 << 20);  ///< Unit of an intercept times its norm.
+
+/// Returns the gradient norm G for the value `units` of SumsLayout::gradient_norm_cell().
+[[nodiscard]] constexpr double to_gradient_norm(double units) {
+  return 1.0 + std::max(0.0, units) * kGradientNormUnit;
+}
+
+/// Returns the sum of the decay factors of all trained rows, for the values of
+/// SumsLayout::kUpdatesCell and SumsLayout::kDiscountCell.
+[[nodiscard]] constexpr double to_weighted_updates(double updates, double discount_units) {
+  return std::max(0.0, updates - discount_units * kDiscountUnit);
+}
 
 /// Holds the constants of the formula that turns gradient sums into weights:
 ///
-///     w_j = soft(S_j·q, λ₁·t) / (δ + λ·t + sv_j·√(A + 1)),  soft(z, τ) = sign(z)·max(0, |z| − τ)
+///     w_j = soft(S_j·q, λ₁·t) / (δ + λ·t + sv_j·G),  soft(z, τ) = sign(z)·max(0, |z| − τ)
 ///
-/// S_j is the integer gradient sum of feature j, q is kSumUnit, t is the number of updates (trained
-/// rows), and A is the sum of the squared derivatives of the loss. λ₁, δ, λ and sv are the fields
-/// `l1`, `delta`, `lambda` and `preconditioner`.
+/// S_j is the integer gradient sum of feature j, q is kSumUnit, t is the weighted number of updates
+/// (trained rows), and G is the gradient norm. λ₁, δ, λ and sv are the fields `l1`, `delta`,
+/// `lambda` and `preconditioner`.
 struct UpdateRule {
   Loss loss = Loss::kHinge;
   bool has_bias = false;  ///< True if the model has an intercept.
@@ -77,23 +92,16 @@ struct UpdateRule {
   /// Returns the number of updates at the end of the run over which the weight of a row falls from
   /// 1 to 0, which averages out the noise of single rows. Returns 0 if `total_updates` is 0.
   [[nodiscard]] double decay_updates() const { return total_updates / 10.0; }
-  /// Returns the update count that the weight formula uses after `updates` trained rows. It
-  /// includes those of a warm start, and discounts the rows whose weight decays at the end of the
-  /// run.
-  [[nodiscard]] double effective_updates(double updates) const {
-    const double decay = decay_updates();
-    if (decay == 0.0 || updates <= total_updates - decay) return initial_updates + updates;
-    const double weight = std::max(0.0, (total_updates - updates) / decay);
-    return initial_updates + total_updates - decay * (1.0 + weight * weight) / 2.0;
+  /// Returns the part of the divisor from gradient sums to weights that all features share. It
+  /// grows with training, so steps shrink. `weighted_updates` comes from to_weighted_updates().
+  [[nodiscard]] double denominator(double weighted_updates) const {
+    return delta + lambda * (initial_updates + weighted_updates);
   }
-  /// Returns the part of the divisor from gradient sums to weights that all features share, after
-  /// `updates` trained rows. It grows with training, so steps shrink.
-  [[nodiscard]] double denominator(double updates) const {
-    return delta + lambda * effective_updates(updates);
+  /// Returns the L1 threshold. A feature whose gradient sum is smaller in magnitude gets the weight
+  /// 0. `weighted_updates` comes from to_weighted_updates().
+  [[nodiscard]] double threshold(double weighted_updates) const {
+    return l1 * (initial_updates + weighted_updates);
   }
-  /// Returns the L1 threshold after `updates` trained rows. A feature whose gradient sum is smaller
-  /// in magnitude gets the weight 0.
-  [[nodiscard]] double threshold(double updates) const { return l1 * effective_updates(updates); }
 };
 
 /// Returns δ, the initial denominator of the update rule. The first steps have the length 1/δ.

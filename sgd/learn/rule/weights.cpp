@@ -8,19 +8,22 @@
 namespace hogwild::sgd {
 
 Weights compute_weights(const SumsSnapshot& snapshot, const UpdateRule& rule) {
-  const std::size_t outputs = (snapshot.scalars.size() - 1) / SumsLayout::kScalarsPerOutput;
+  const std::size_t outputs =
+      (snapshot.scalars.size() - SumsLayout::kCommonScalars) / SumsLayout::kScalarsPerOutput;
   assert(snapshot.sums.size() == rule.preconditioner.size() * outputs);
-  const double denominator = rule.denominator(static_cast<double>(snapshot.updates()));
-  const double threshold = rule.threshold(static_cast<double>(snapshot.updates()));
+  const auto scalar = [&](std::uint32_t cell) {
+    return static_cast<double>(snapshot.scalars[cell]);
+  };
+  const double weighted_updates =
+      to_weighted_updates(scalar(SumsLayout::kUpdatesCell), scalar(SumsLayout::kDiscountCell));
+  const double denominator = rule.denominator(weighted_updates);
+  const double threshold = rule.threshold(weighted_updates);
   std::vector<double> gradient_norm(outputs);
   Weights weights{.w = {}, .unit = rule.target.unit};
   weights.bias.resize(outputs);
   for (std::uint32_t c = 0; c < outputs; ++c) {
-    const double squared_gradients =
-        static_cast<double>(snapshot.scalars[SumsLayout::squared_gradient_cell(c)]) *
-        kSquaredGradientUnit;
-    gradient_norm[c] = std::sqrt(squared_gradients + 1.0);
-    const double bias = static_cast<double>(snapshot.scalars[SumsLayout::bias_cell(c)]) * kBiasUnit;
+    gradient_norm[c] = to_gradient_norm(scalar(SumsLayout::gradient_norm_cell(c)));
+    const double bias = scalar(SumsLayout::bias_cell(c)) * kBiasUnit / gradient_norm[c];
     weights.bias[c] = rule.target.centre + rule.target.unit * bias;
   }
   weights.w.resize(rule.preconditioner.size() * outputs);
@@ -60,15 +63,14 @@ std::optional<SumsSnapshot> make_initial_sums(const InitialWeights& start, const
     return fits ? rounded : 0.0;
   };
   for (std::uint32_t c = 0; c < outputs; ++c) {
-    const double squared_gradients =
-        to_units(start.mean_squared_gradient[c] * rule.initial_gradient_count, kSquaredGradientUnit,
-                 kMaxInitialScalar);
-    snapshot.scalars[SumsLayout::squared_gradient_cell(c)] =
-        static_cast<std::int64_t>(squared_gradients);
+    const double squared_gradients = start.mean_squared_gradient[c] * rule.initial_gradient_count;
+    const double norm_units =
+        to_units(std::sqrt(squared_gradients + 1.0) - 1.0, kGradientNormUnit, kMaxInitialScalar);
+    snapshot.scalars[SumsLayout::gradient_norm_cell(c)] = static_cast<std::int64_t>(norm_units);
+    const double gradient_norm = to_gradient_norm(norm_units);
     const double bias = (start.weights.bias[c] - rule.target.centre) / rule.target.unit;
     snapshot.scalars[SumsLayout::bias_cell(c)] =
-        static_cast<std::int64_t>(to_units(bias, kBiasUnit, kMaxInitialScalar));
-    const double gradient_norm = std::sqrt(squared_gradients * kSquaredGradientUnit + 1.0);
+        static_cast<std::int64_t>(to_units(bias * gradient_norm, kBiasUnit, kMaxInitialScalar));
     for (std::size_t j = 0; j < rule.preconditioner.size(); ++j) {
       const double w = start.weights.w[j * outputs + c] / rule.target.unit;
       const auto& saved = start.weights.subgradient;

@@ -16,12 +16,12 @@ constexpr std::uint64_t kMaxWindowRows = 8192;
 /// The maximum number of rows between two full exchanges of a wide model.
 constexpr std::uint64_t kFullExchangeIntervalRows = 32768;
 
-/// Returns `amount` / `unit` rounded to an integer, and leaves the remainder in `amount`.
-std::int64_t take_units(double& amount, double unit) {
-  const double units = std::nearbyint(amount / unit);
-  amount -= units * unit;
-  return static_cast<std::int64_t>(units);
-}
+/// The maximum number of units that one merge adds to a scalar cell. Only a run that has diverged
+/// exceeds it. It leaves room for thousands of merges between two deltas.
+constexpr double kMaxScalarUnits = 0x1p50;
+/// The loss of a window is capped at this value. It is only reported, and an outlier can make it
+/// arbitrarily large without harming the model.
+constexpr double kMaxWindowLoss = 0x1p32;
 
 }  // namespace
 
@@ -184,24 +184,48 @@ void Worker::merge_scalars() {
   const double row_weight = params_.lookahead / static_cast<double>(factors_.lookahead);
   nonzeros_.fetch_add(stats_.nonzeros, std::memory_order_relaxed);
   context_.pending.add_scalar(SumsLayout::kUpdatesCell, static_cast<std::int64_t>(stats_.updates));
+  discount_remainder_ += static_cast<double>(stats_.updates) - stats_.weight;
+  merge_scalar(SumsLayout::kDiscountCell, kDiscountUnit, discount_remainder_);
   for (std::uint32_t c = 0; c < remainders_.size(); ++c) {
     Remainders& remainder = remainders_[c];
-    remainder.squared_gradients += row_weight * stats_.squared_gradients[c] / design_effect_;
-    remainder.loss += row_weight * stats_.loss[c];
+    remainder.loss += std::min(row_weight * stats_.loss[c], kMaxWindowLoss);
     remainder.errors += row_weight * static_cast<double>(stats_.errors[c]);
-    context_.pending.add_scalar(SumsLayout::errors_cell(c), take_units(remainder.errors, 1.0));
-    context_.pending.add_scalar(SumsLayout::squared_gradient_cell(c),
-                                take_units(remainder.squared_gradients, kSquaredGradientUnit));
-    context_.pending.add_scalar(SumsLayout::loss_cell(c), take_units(remainder.loss, kLossUnit));
-    if (context_.rule.has_bias) {
-      // Uses the current, shorter step size, because a descheduled worker's gradient is stale.
-      const float gain =
-          bias_increment(stats_.bias[c], bias_step(c), static_cast<float>(params_.lookahead));
-      remainder.bias += static_cast<double>(gain / factors_.lookahead);
-      context_.pending.add_scalar(SumsLayout::bias_cell(c), take_units(remainder.bias, kBiasUnit));
-    }
+    merge_scalar(SumsLayout::loss_cell(c), kLossUnit, remainder.loss);
+    merge_scalar(SumsLayout::errors_cell(c), 1.0, remainder.errors);
+    merge_norm_and_bias(c, row_weight * stats_.squared_gradients[c] / design_effect_);
   }
   clear_stats();
+}
+
+// The state holds G = √(A + 1) and G·b, so this worker must convert its additions to A and to the
+// intercept b. Like its gradients, they stand for `copies` concurrent additions that it cannot see.
+// In asynchronous mode it does see those of the node's other workers, through the pending delta.
+void Worker::merge_norm_and_bias(std::uint32_t output, double squared_gradients) {
+  const auto copies = static_cast<double>(context_.barrier == nullptr ? factors_.cluster_lookahead
+                                                                      : factors_.lookahead);
+  const auto [norm, bias] = estimate_output(output);
+  const double new_norm = std::sqrt(norm * norm + copies * squared_gradients);
+  const double growth = squared_gradients / (new_norm + norm);  // = (new_norm − norm)/copies
+  Remainders& remainder = remainders_[output];
+  remainder.gradient_norm += growth;
+  merge_scalar(SumsLayout::gradient_norm_cell(output), kGradientNormUnit, remainder.gradient_norm);
+  if (!context_.rule.has_bias) return;
+  // Uses the current, shorter step size, because a descheduled worker's gradient is stale.
+  const float gain = bias_increment(stats_.bias[output], bias_step(new_norm),
+                                    static_cast<float>(params_.lookahead));
+  remainder.bias += static_cast<double>(gain / factors_.lookahead) * new_norm + bias * growth;
+  merge_scalar(SumsLayout::bias_cell(output), kBiasUnit, remainder.bias);
+}
+
+// Moves the whole units of `amount` to the pending delta, and leaves the remainder in `amount`.
+void Worker::merge_scalar(std::uint32_t cell, double unit, double& amount) {
+  const double units = std::nearbyint(amount / unit);
+  if (std::abs(units) <= kMaxScalarUnits) {  // false for NaN
+    amount -= units * unit;
+    context_.pending.add_scalar(cell, static_cast<std::int64_t>(units));
+  } else {
+    context_.control.has_overflowed.store(true, std::memory_order_relaxed);
+  }
 }
 
 void Worker::clear_stats() {
@@ -222,22 +246,21 @@ double Worker::estimate_scalar(std::uint32_t cell, float cluster_lookahead) cons
              static_cast<double>(context_.pending.unsent_scalar(cell));
 }
 
-/// Returns √(A + 1), where A is the estimated squared-gradient sum of `output`.
-double Worker::gradient_norm(std::uint32_t output) const {
-  return std::sqrt(std::max(0.0, estimate_scalar(SumsLayout::squared_gradient_cell(output),
-                                                 factors_.cluster_lookahead)) *
-                       kSquaredGradientUnit +
-                   1.0);
+Worker::OutputEstimate Worker::estimate_output(std::uint32_t output) const {
+  const float lookahead = factors_.cluster_lookahead;
+  const double norm =
+      to_gradient_norm(estimate_scalar(SumsLayout::gradient_norm_cell(output), lookahead));
+  return {.gradient_norm = norm,
+          .bias = estimate_scalar(SumsLayout::bias_cell(output), lookahead) * kBiasUnit / norm};
 }
 
-float Worker::bias_step(std::uint32_t output) const {
+float Worker::bias_step(double gradient_norm) const {
   if (!context_.rule.has_bias) return 0.0F;
-  const double scale = gradient_norm(output);
-  double damping = scale * scale / 16.0;
+  double damping = gradient_norm * gradient_norm / 16.0;
   // In a warm start, A begins far above Σ ℓ′², which would freeze the intercept.
   if (context_.rule.initial_gradient_count > context_.rule.initial_updates)
-    damping = std::min(damping, kMaxBiasDamping * scale);
-  return static_cast<float>(1.0 / (1.0 + scale + damping));
+    damping = std::min(damping, kMaxBiasDamping * gradient_norm);
+  return static_cast<float>(1.0 / (1.0 + gradient_norm + damping));
 }
 
 void Worker::open_window() {
@@ -253,22 +276,27 @@ void Worker::open_window() {
       static_cast<double>(effective_lookahead * static_cast<float>(context_.workers));
   const double updates =
       std::max(0.0, estimate_scalar(SumsLayout::kUpdatesCell, cluster_lookahead));
-  params_.threshold = context_.rule.threshold(updates);
-  params_.denominator = context_.rule.denominator(updates);
+  const double weighted_updates =
+      to_weighted_updates(updates, estimate_scalar(SumsLayout::kDiscountCell, cluster_lookahead));
+  params_.threshold = context_.rule.threshold(weighted_updates);
+  params_.denominator = context_.rule.denominator(weighted_updates);
   if (context_.rule.loss == Loss::kSquaredHinge || context_.rule.loss == Loss::kSquared) {
     params_.max_slope =
         kMaxSlope * std::max(1.0F, static_cast<float>(params_.denominator / params_.lookahead));
   }
   if (const double decay = context_.rule.decay_updates(); decay > 0.0) {
-    params_.weight = (context_.rule.total_updates - updates) / decay;
+    const std::uint64_t repeated =
+        context_.control.repeated_updates.load(std::memory_order_relaxed);
+    const double progress = updates - static_cast<double>(repeated);
+    params_.weight = (context_.rule.total_updates - progress) / decay;
     params_.weight_decrement =
         static_cast<double>(lookahead * static_cast<float>(context_.workers)) / decay;
   }
   for (std::uint32_t c = 0; c < remainders_.size(); ++c) {
-    factors_.rho[c] = static_cast<float>(gradient_norm(c) / params_.denominator);
-    params_.bias[c] = static_cast<float>(
-        estimate_scalar(SumsLayout::bias_cell(c), factors_.cluster_lookahead) * kBiasUnit);
-    params_.bias_step[c] = bias_step(c);
+    const auto [norm, bias] = estimate_output(c);
+    factors_.rho[c] = static_cast<float>(norm / params_.denominator);
+    params_.bias[c] = static_cast<float>(bias);
+    params_.bias_step[c] = bias_step(norm);
   }
 }
 

@@ -106,10 +106,16 @@ class Worker {
  private:
   /// The rounding remainders of one output's scalars, which carry over to the next merge.
   struct Remainders {
-    double squared_gradients = 0.0;
+    double gradient_norm = 0.0;
     double loss = 0.0;
     double errors = 0.0;
     double bias = 0.0;
+  };
+
+  /// This worker's estimate of one output's scalars in the whole cluster.
+  struct OutputEstimate {
+    double gradient_norm;
+    double bias;
   };
 
   void run_rounds();
@@ -120,9 +126,11 @@ class Worker {
   [[nodiscard]] bool is_alone() const;
   [[nodiscard]] bool is_full_exchange_due() const;
   [[nodiscard]] double estimate_scalar(std::uint32_t cell, float cluster_lookahead) const;
-  [[nodiscard]] double gradient_norm(std::uint32_t output) const;
-  [[nodiscard]] float bias_step(std::uint32_t output) const;
+  [[nodiscard]] OutputEstimate estimate_output(std::uint32_t output) const;
+  [[nodiscard]] float bias_step(double gradient_norm) const;
   void merge_scalars();
+  void merge_norm_and_bias(std::uint32_t output, double squared_gradients);
+  void merge_scalar(std::uint32_t cell, double unit, double& amount);
   void clear_stats();
   void open_window();
   void merge_remaining();
@@ -141,6 +149,7 @@ class Worker {
   WindowParams params_;
   WindowStats stats_;
   std::vector<Remainders> remainders_;
+  double discount_remainder_ = 0.0;
   // Any thread, relaxed.
   std::atomic<std::uint64_t> nonzeros_{0};
 };

@@ -19,8 +19,13 @@ struct WorkerControl {
   /// The factor by which this node multiplies its gradients. With --shard, it compensates for
   /// shards whose rows are visited more or less often than average. The network thread writes it.
   std::atomic<float> row_weight{1.0F};
-  /// True once a worker has computed a non-finite value or a sum has overflowed. All workers then
-  /// stop. Workers set it, and the network thread reads it.
+  /// The number of the cluster's updates that repeated other updates, for example during a network
+  /// partition. They do not advance the decay at the end of the run. The network thread writes it
+  /// as soon as it has applied deltas, because a value that is too low gives rows too little
+  /// weight.
+  std::atomic<std::uint64_t> repeated_updates{0};
+  /// True once a worker has computed a value that is not finite or too large for its cell. All
+  /// workers then stop. Workers set it, and the network thread reads it.
   std::atomic<bool> has_overflowed{false};
   /// The value of RowQueue::popped() at which a worker requests more rows, or kNever. The network
   /// thread sets it when it fills the queue, and the requesting worker resets it to kNever.

@@ -19,12 +19,13 @@ BOOST_AUTO_TEST_CASE(weights_follow_from_the_sums_by_the_update_rule) {
   const UpdateRule rule{.has_bias = true, .lambda = 0.5, .preconditioner = {0.25F, 2.0F}};
   SharedSums sums({2, 1});
   sums.add({SumsLayout::kUpdatesCell, 100});
-  sums.add({SumsLayout::squared_gradient_cell(0), 3 * 256});
-  sums.add({SumsLayout::bias_cell(0), 1 << 19});
+  sums.add({SumsLayout::kDiscountCell, 4 * 256});
+  sums.add({SumsLayout::gradient_norm_cell(0), 2 << 24});
+  sums.add({SumsLayout::bias_cell(0), 3 << 19});
   sums.add({sums.layout().scalar_count() + 1, -640});
   const Weights weights = compute_weights(sums.snapshot(), rule);
   BOOST_TEST(weights.w[0] == 0.0);
-  BOOST_TEST(weights.w[1] == -10.0 / (1.0 + 0.5 * 100 + 2.0 * std::sqrt(4.0)));
+  BOOST_TEST(weights.w[1] == -10.0 / (1.0 + 0.5 * 96 + 2.0 * 3.0));
   BOOST_TEST((weights.bias == std::vector{0.5}));
 }
 
@@ -64,7 +65,8 @@ BOOST_AUTO_TEST_CASE(initial_sums_reproduce_the_initial_weights) {
   for (std::size_t i = 0; i < 4; ++i) {
     BOOST_TEST(std::abs(weights.w[i] - start.weights.w[i]) < kSumUnit / rule.denominator(0));
   }
-  BOOST_TEST((weights.bias == start.weights.bias));
+  for (std::size_t c = 0; c < 2; ++c)
+    BOOST_TEST(std::abs(weights.bias[c] - start.weights.bias[c]) < kBiasUnit);
   start.weights.w[1] = 1e9;
   BOOST_TEST(!make_initial_sums(start, rule).has_value());
 }
@@ -161,7 +163,7 @@ BOOST_AUTO_TEST_CASE(each_output_has_the_same_weights_as_a_single_output_model) 
       together.add({cell_together, value});
       alone.add({cell_alone, value});
     };
-    add(SumsLayout::squared_gradient_cell(output), SumsLayout::squared_gradient_cell(0));
+    add(SumsLayout::gradient_norm_cell(output), SumsLayout::gradient_norm_cell(0));
     add(SumsLayout::bias_cell(output), SumsLayout::bias_cell(0));
     for (std::uint32_t j = 0; j < kFeatures; ++j) {
       add(together.layout().scalar_count() + j * kOutputs + output,

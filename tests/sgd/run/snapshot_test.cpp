@@ -41,7 +41,7 @@ Snapshot full_snapshot() {
   snapshot.state.elapsed_s = 1.5;
   SharedSums sums(snapshot.spec.layout());
   sums.add({0, 64});
-  sums.add({6, -3});
+  sums.add({7, -3});
   snapshot.state.replica = {sums.snapshot(), sums.digest(), 99, {{21, 4, {{6, 7}}}}};
   snapshot.state.history = {{0.5, 64, 0.4, 0.8, 0.3, 0.9, 2.5, 0.25}};
   snapshot.state.stop = StopOrder{64, 11, "epochs"};
@@ -296,7 +296,7 @@ BOOST_AUTO_TEST_CASE(an_impossible_run_spec_is_rejected) {
     snapshot.spec.constants.positive_shares.resize(labels.size());
     snapshot.spec.settings.class_weight = {};
     snapshot.state.replica.sums.sums.resize(3 * labels.size());
-    snapshot.state.replica.sums.scalars.resize(1 + 4 * labels.size());
+    snapshot.state.replica.sums.scalars.resize(2 + 4 * labels.size());
     BOOST_TEST(!decode<Snapshot>(encoded(snapshot)), labels.size());
   }
 }
