@@ -84,6 +84,11 @@ void Swim::set_meta(std::vector<std::byte> meta, Instant now, Outbox& out) {
   set_profile(std::move(profile), now, out);
 }
 
+void Swim::set_farewell(std::vector<std::byte> farewell) {
+  assert(farewell.size() <= kMaxFarewellBytes);
+  farewell_ = std::move(farewell);
+}
+
 void Swim::set_gossip_address(Endpoint gossip, Instant now, Outbox& out) {
   Profile profile = members().self().profile;
   profile.gossip = gossip;

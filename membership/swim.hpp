@@ -124,6 +124,10 @@ class Swim {
   /// Replaces the address that this node advertises, and appends gossip packets with the change to
   /// `out`.
   void set_gossip_address(Endpoint gossip, Instant now, Outbox& out);
+  /// Sets the opaque application data that leave() will send, such as the reason for leaving. The
+  /// other nodes find it in Member::farewell. Has no effect after leave().
+  /// REQUIRES: farewell.size() <= kMaxFarewellBytes.
+  void set_farewell(std::vector<std::byte> farewell);
   /// Starts to leave the cluster: appends leave packets for up to 128 members to `out`, and stops
   /// probing. A second call does nothing. Poll is_leave_complete() to find out when the process may
   /// exit.
@@ -164,6 +168,8 @@ class Swim {
     kNameChallenge,
     /// Checks whether the member whose address a newcomer announces is still there.
     kAddressCheck,
+    /// Checks whether the process at a dead member's address belongs to this cluster.
+    kLookup,
   };
   /// A newcomer that announced a live member's address, and waits until that member is probed.
   struct AddressConflict {
@@ -273,9 +279,13 @@ class Swim {
                     Outbox& out);
   void compare_digest(std::uint64_t digest, std::uint64_t sender, Endpoint from, Instant now,
                       Outbox& out);
-  void reconnect(Instant now, Outbox& out);
-  [[nodiscard]] std::vector<Endpoint> reconnect_targets() const;
   void advance_leave(Instant now, Outbox& out);
+
+  // swim_reconnect.cpp
+  void reconnect(Instant now, Outbox& out);
+  void reconnect_to(Endpoint address, Outbox& out);
+  [[nodiscard]] std::vector<Endpoint> reconnect_targets() const;
+  [[nodiscard]] bool belongs_to_cluster(const TcpMessage& lookup_response, Endpoint address) const;
 
   RandomEngine random_;
   View view_;
@@ -286,6 +296,7 @@ class Swim {
   std::vector<Seed> seeds_;
   std::optional<NameChallenge> challenge_;
   std::optional<LeaveProgress> leave_;
+  std::vector<std::byte> farewell_;  ///< The application data that leave() will send.
 
   Instant next_probe_round_;
   Instant next_gossip_;

@@ -1,4 +1,4 @@
-// The part of Swim that handles TCP messages, push-pulls, reconnects, and this node's leave.
+// The part of Swim that handles TCP messages, push-pulls, and this node's leave.
 
 #include <algorithm>
 #include <utility>
@@ -74,11 +74,16 @@ void Swim::start_push_pull(Endpoint to, std::uint64_t to_id, Outbox& out) {
   request.digest = members().view_digest();
   request.summaries = view_.summaries();
   request.updates.push_back(View::make_alive_update(members().self()));
+  // The peer applies these before the summaries, so it learns of a leave with its farewell.
+  for (const Member& member : members().all()) {
+    if (!member.farewell.empty()) request.updates.push_back(view_.make_update(member));
+  }
   pending.was_alone = !has_live_peers();
   send_tcp_request(pending, request, kPushPullTimeout, out);
 }
 
-/// Continues a push-pull after a probe has revealed the id of the process at the address.
+/// Continues a push-pull after a probe or a lookup has revealed the id of the process at the
+/// address.
 void Swim::on_peer_identified(const PendingTcpRequest& pending, std::uint64_t responder,
                               Outbox& out) {
   for (Seed& seed : seeds_) {
@@ -96,6 +101,11 @@ std::vector<std::byte> Swim::on_tcp_request(Endpoint from, std::uint64_t sender,
   response.member = members().self().short_id();
   if (message->type == TcpMessageType::kProbe) {
     response.type = TcpMessageType::kProbeResponse;
+  } else if (message->type == TcpMessageType::kLookup) {
+    response.type = TcpMessageType::kLookupResponse;
+    for (const Member& member : members().all()) {
+      if (member.is_live()) response.updates.push_back(View::make_alive_update(member));
+    }
   } else if (message->type == TcpMessageType::kPushPullRequest) {
     response.type = TcpMessageType::kPushPullResponse;
     view_.record_contact(sender, now);
@@ -127,6 +137,11 @@ void Swim::on_tcp_response(TcpToken token,
     } else if (message && message->type == TcpMessageType::kPushPullResponse &&
                pending.target != 0) {
       on_push_pull_response(pending, *message, now, out);
+    }
+  } else if (pending.purpose == TcpPurpose::kLookup) {
+    if (message && message->type == TcpMessageType::kLookupResponse &&
+        belongs_to_cluster(*message, pending.to)) {
+      on_peer_identified(pending, message->member, out);
     }
   } else if (pending.purpose == TcpPurpose::kAddressCheck) {
     resolve_address_conflicts(pending, has_responder_id ? message->member : 0, now, out);
@@ -213,39 +228,6 @@ void Swim::compare_digest(std::uint64_t digest, std::uint64_t sender, Endpoint f
   start_push_pull(member != nullptr ? member->profile.gossip : from, sender, out);
 }
 
-void Swim::reconnect(Instant now, Outbox& out) {
-  reconnect_.next = kNever;
-  const std::vector<Endpoint> targets = reconnect_targets();
-  if (targets.empty()) return;
-  const std::size_t count = std::min<std::size_t>(kReconnectFanout, targets.size());
-  for (std::size_t i = 0; i < count; ++i) {
-    start_push_pull(targets[reconnect_.cursor++ % targets.size()], 0, out);
-  }
-  reconnect_.interval = std::min(kMaxReconnectInterval, reconnect_.interval * 3 / 2);
-  std::uniform_int_distribution<Duration::rep> jitter(0, reconnect_.interval.count() / 2);
-  reconnect_.next = now + reconnect_.interval * 3 / 4 + Duration(jitter(random_));
-}
-
-/// Returns the addresses that may be on the other side of a partition: the addresses of dead
-/// members and their tombstones, and seeds that led to no live member.
-std::vector<Endpoint> Swim::reconnect_targets() const {
-  std::vector<Endpoint> targets;
-  for (const Member& member : members().all()) {
-    if (member.state == MemberState::kDead) targets.push_back(member.profile.gossip);
-  }
-  for (const auto& [id, tombstone] : view_.tombstones().all()) {
-    if (tombstone.state == MemberState::kDead) targets.push_back(tombstone.gossip);
-  }
-  for (const Seed& seed : seeds_) {
-    if (!is_joined_via(seed.endpoint)) targets.push_back(seed.endpoint);
-  }
-  // Skip this node's own address, and addresses of live members, which are probed anyway.
-  std::erase_if(targets, [&](const Endpoint& target) {
-    return target == members().self().profile.gossip || members().find_live_at(target) != nullptr;
-  });
-  return targets;
-}
-
 void Swim::leave(Instant now, Outbox& out) {
   if (view_.has_left()) return;
   const std::size_t others = members().counts().live() - 1;
@@ -256,7 +238,7 @@ void Swim::leave(Instant now, Outbox& out) {
   progress.sequence = prober_.next_sequence();
   progress.deadline = now + kLeaveTimeout;
   progress.next_send = now;
-  view_.leave(now);
+  view_.leave(now, std::move(farewell_));
   advance_leave(now, out);
   end_step(now);
 }

@@ -199,7 +199,11 @@ void Swim::send(const Packet& packet, Endpoint to, std::uint64_t to_id, Outbox& 
   if (carries_updates(packet.type)) {
     const Member* receiver = members().find(to_id);
     const bool is_accused = receiver != nullptr && receiver->state != MemberState::kAlive;
-    if (is_accused) append(bytes, view_.make_update(*receiver));
+    if (is_accused) {
+      const std::size_t size = bytes.size();
+      append(bytes, view_.make_update(*receiver));
+      if (bytes.size() > kMaxPayloadBytes) bytes.resize(size);  // The next packet will carry it.
+    }
     view_.counters().rumors_sent_total += view_.rumors().fill_packet(
         bytes, kMaxPayloadBytes, view_.retransmit_limit(), is_accused ? to_id : 0);
   }

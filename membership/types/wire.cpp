@@ -103,6 +103,12 @@ void read_accusations(WireReader& reader, std::vector<Accusation>& accusations) 
   }
 }
 
+void read_farewell(WireReader& reader, std::vector<std::byte>& farewell) {
+  farewell.resize(reader.next<std::uint8_t>());
+  reader.require(farewell.size() <= kMaxFarewellBytes, DecodeError::kBadCount);
+  reader.read_bytes(farewell);
+}
+
 /// Reads updates until the end of the message. If `are_allowed` is false, any remaining bytes are
 /// an error.
 std::vector<MemberUpdate> read_updates(WireReader& reader, bool are_allowed) {
@@ -119,6 +125,7 @@ std::vector<MemberUpdate> read_updates(WireReader& reader, bool are_allowed) {
     if (update.profile) read_profile(reader, *update.profile);
     if (update.state == MemberState::kSuspect) read_accusations(reader, update.accusations);
     if (update.state == MemberState::kDead) reader.get(update.declared_by);
+    if (update.state == MemberState::kLeft) read_farewell(reader, update.farewell);
     reader.require(update.subject != 0 && update.incarnation <= kMaxIncarnation,
                    DecodeError::kBadValue);
   }
@@ -154,6 +161,10 @@ void append(std::vector<std::byte>& bytes, const MemberUpdate& update) {
   }
   put(bytes, update.state, update.subject, update.incarnation);
   if (update.state == MemberState::kDead) put(bytes, update.declared_by);
+  if (update.state == MemberState::kLeft) {
+    put(bytes, static_cast<std::uint8_t>(update.farewell.size()));
+    put_all(bytes, update.farewell);
+  }
   if (update.state != MemberState::kSuspect) return;
   put(bytes, static_cast<std::uint8_t>(update.accusations.size()));
   for (const Accusation& accusation : update.accusations)
@@ -206,8 +217,9 @@ std::expected<TcpMessage, DecodeError> decode_tcp_message(std::span<const std::b
   reader.require(bytes.size() <= max_bytes, DecodeError::kTooLong);
   TcpMessage message{.type = reader.next<TcpMessageType>()};
   const TcpMessageType type = message.type;
-  reader.require(type >= TcpMessageType::kPushPullRequest && type <= TcpMessageType::kProbeResponse,
-                 DecodeError::kUnknownType);
+  reader.require(
+      type >= TcpMessageType::kPushPullRequest && type <= TcpMessageType::kLookupResponse,
+      DecodeError::kUnknownType);
   reader.get(type == TcpMessageType::kPushPullRequest ? message.digest : message.member);
   if (type == TcpMessageType::kPushPullRequest)
     message.summaries.resize(reader.read_count(kSummaryBytes));
@@ -221,7 +233,8 @@ std::expected<TcpMessage, DecodeError> decode_tcp_message(std::span<const std::b
     message.wanted.resize(reader.read_count(sizeof(std::uint64_t)));
   for (std::uint64_t& id : message.wanted) reader.get(id);
   message.updates = read_updates(reader, type == TcpMessageType::kPushPullRequest ||
-                                             type == TcpMessageType::kPushPullResponse);
+                                             type == TcpMessageType::kPushPullResponse ||
+                                             type == TcpMessageType::kLookupResponse);
   return reader.result(std::move(message));
 }
 

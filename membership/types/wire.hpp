@@ -28,18 +28,21 @@ namespace hogwild::membership {
 //       leave ack     8 seq:4
 //     TCP messages (one request and one response per connection)
 //       push-pull request   1 digest:8 count:4 summary*count update*
-//                           The first update says that the sender is alive.
+//                           The first update says that the sender is alive. The others are the
+//                           leaves with a farewell, which a summary cannot carry.
 //       push-pull response  2 sender:8 count:4 short_id*count update*
 //                           The sender wants the full updates of the listed members.
 //       probe               3 target:8           With target 0, any process may respond.
 //       probe response      4 sender:8
+//       lookup              5 target:8           Asks a process for the members of its cluster.
+//       lookup response     6 sender:8 update*   The alive updates of these members.
 //     Summary               short_id:8 incarnation:4 state:1
 //     Updates (they have no count, and extend to the end of the message)
 //       alive         0 id:16 incarnation:4 start_ms:8 family:1 address:4|16 port:2
 //                       name_len:1 name meta_len:1 meta
 //       suspect       1 short_id:8 incarnation:4 count:1 (accuser:8 refused:1)*count
 //       dead          2 short_id:8 incarnation:4 declared_by:8
-//       left          3 short_id:8 incarnation:4
+//       left          3 short_id:8 incarnation:4 farewell_len:1 farewell
 //
 // The requester chooses seq, and the response echoes it. digest is MemberTable::view_digest().
 // family is 4 or 6. For example, a ping with sequence number 7 and no updates has 13 bytes:
@@ -94,19 +97,22 @@ struct MemberSummary {
 };
 
 /// The type of a membership TCP message. A push-pull exchanges member lists, and a probe asks which
-/// process listens at an address. The value is the first byte of the message.
+/// process listens at an address. A lookup also asks for the live members that this process knows,
+/// without joining them. The value is the first byte of the message.
 enum class TcpMessageType : std::uint8_t {
   kPushPullRequest = 1,
   kPushPullResponse = 2,
   kProbe = 3,
-  kProbeResponse = 4
+  kProbeResponse = 4,
+  kLookup = 5,
+  kLookupResponse = 6,
 };
 
 /// A decoded TCP request or response of the membership protocol. The type decides which fields are
 /// used.
 struct TcpMessage {
   TcpMessageType type = TcpMessageType::kProbe;
-  /// Short id of the target in a probe, or of the sender in either kind of response.
+  /// Short id of the target in a probe, or of the sender in any response.
   std::uint64_t member = 0;
   /// In a push-pull request: a hash of the sender's live members and their states.
   std::uint64_t digest = 0;
@@ -114,7 +120,7 @@ struct TcpMessage {
   std::vector<MemberSummary> summaries{};
   /// In a push-pull response: the short ids of the members whose updates the sender wants.
   std::vector<std::uint64_t> wanted{};
-  /// The member states that the sender passes on. Only in push-pull requests and responses.
+  /// The member states that the sender passes on. Only in push-pulls and lookup responses.
   std::vector<MemberUpdate> updates{};
 
   friend bool operator==(const TcpMessage&, const TcpMessage&) = default;

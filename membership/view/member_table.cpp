@@ -89,7 +89,7 @@ void MemberTable::adjust_totals(const Member& member, bool add) {
 
 void TombstoneSet::add(Tombstone tombstone) {
   const std::uint64_t id = tombstone.short_id;
-  if (by_id_.insert_or_assign(id, tombstone).second) order_.push_back(id);
+  if (by_id_.insert_or_assign(id, std::move(tombstone)).second) order_.push_back(id);
   while (by_id_.size() > kMaxTombstones) {
     by_id_.erase(order_.front());
     order_.pop_front();

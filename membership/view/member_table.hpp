@@ -5,6 +5,7 @@
 #include <deque>
 #include <optional>
 #include <span>
+#include <string>
 #include <string_view>
 #include <unordered_map>
 #include <vector>
@@ -89,6 +90,8 @@ struct Tombstone {
   /// True if this node declared the member dead because it announced this node's own address. If
   /// the member refutes that, it is admitted without another address check.
   bool had_address_conflict = false;
+  /// The member's name, by which a restarted process is recognized at its address.
+  std::string name{};
 };
 
 /// Stores records (tombstones) of dead or left members that were removed from the member table, by

@@ -13,7 +13,8 @@ MemberUpdate View::make_update(const Member& member) const {
   MemberUpdate update{.state = member.state,
                       .subject = member.short_id(),
                       .incarnation = member.incarnation,
-                      .accusations = member.suspected_by};
+                      .accusations = member.suspected_by,
+                      .farewell = member.farewell};
   if (member.state == MemberState::kDead) update.declared_by = table_.self().short_id();
   return update;
 }

@@ -148,7 +148,8 @@ void View::replace_with_tombstone(std::uint64_t short_id, Instant now, Outbox& o
                    .state = member.state,
                    .incarnation = member.incarnation,
                    .gossip = member.profile.gossip,
-                   .since = now});
+                   .since = now,
+                   .name = member.profile.name});
   out.events.push_back({MemberEventType::kReaped, member, "removed from the member list"});
   rumors_.remove(short_id);
   table_.remove(short_id);

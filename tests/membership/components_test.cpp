@@ -99,11 +99,11 @@ BOOST_AUTO_TEST_CASE(newer_rumor_about_a_subject_replaces_the_older) {
 // "... propagated via piggybacking on ping messages and acknowledgments" (SWIM, abstract).
 BOOST_AUTO_TEST_CASE(packet_is_filled_with_the_least_sent_rumors_newest_first) {
   BroadcastQueue queue;
-  for (std::uint64_t i = 1; i <= 3; ++i) queue.enqueue(left_update(i));  // 13 bytes each
+  for (std::uint64_t i = 1; i <= 3; ++i) queue.enqueue(left_update(i));  // 14 bytes each
   BOOST_CHECK(
-      (take_updates(queue, 1 + 2 * 13 + 12, 10) == std::vector{left_update(3), left_update(2)}));
+      (take_updates(queue, 1 + 2 * 14 + 13, 10) == std::vector{left_update(3), left_update(2)}));
   queue.enqueue(left_update(4));
-  BOOST_CHECK((take_updates(queue, 1 + 2 * 13, 10) == std::vector{left_update(4), left_update(1)}));
+  BOOST_CHECK((take_updates(queue, 1 + 2 * 14, 10) == std::vector{left_update(4), left_update(1)}));
 }
 
 BOOST_AUTO_TEST_CASE(rumor_is_removed_at_the_retransmit_limit_and_an_excluded_rumor_is_skipped) {

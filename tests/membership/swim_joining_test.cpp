@@ -149,6 +149,26 @@ BOOST_AUTO_TEST_CASE(ping_from_a_dead_member_causes_an_immediate_push_pull) {
   BOOST_CHECK(ack.updates.at(0).state == MemberState::kDead);
 }
 
+BOOST_AUTO_TEST_CASE(after_5000_restarts_members_are_admitted_and_the_latest_is_looked_for) {
+  OneNode node(2);
+  Endpoint latest;
+  for (std::uint64_t id = 10; id < 10 + 5500; ++id) {  // More than members and tombstones hold.
+    MemberUpdate restarted = alive_update(3);
+    restarted.subject = restarted.profile->id.low = id;
+    restarted.profile->gossip.port = static_cast<std::uint16_t>(10'000 + id);
+    latest = restarted.profile->gossip;
+    node.now += 10ms;
+    node.gossip(2, {restarted});
+    BOOST_TEST_REQUIRE(node.swim.members().counts().alive == 3U);
+    node.gossip(2, {dead_update(id, 0)});
+    node.out.clear();
+  }
+  BOOST_TEST(node.swim.members().size() == SwimConfig().max_members);
+  BOOST_TEST(node.swim.queue_sizes().tombstones == TombstoneSet::kMaxTombstones);
+  node.tick_to_deadline();
+  BOOST_TEST(std::ranges::count(node.out.tcp_requests, latest, &TcpRequest::to) == 1);
+}
+
 // memberlist#222: an isolated node never comes back.
 BOOST_AUTO_TEST_CASE(reconnects_to_dead_members_continue_at_least_every_fifteen_seconds) {
   OneNode node(2);
