@@ -24,6 +24,8 @@
 #include <cstdint>
 #include <expected>
 #include <functional>
+#include <optional>
+#include <stdexcept>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -33,13 +35,16 @@ namespace hogwild::sgd {
 /// Describes why a data or model file could not be loaded, and where in the file the problem is.
 struct DataError {
   /// Identifies the errors that callers treat specially, so that they need not inspect `reason`.
-  enum class Cause { kOther, kMissingLabel, kSvmlightSyntax, kNoFeatures };
+  /// kUnreadable is a fault of the system and not of the content, so a later attempt may succeed.
+  enum class Cause { kOther, kMissingLabel, kSvmlightSyntax, kNoFeatures, kUnreadable };
 
   std::string file{};
   std::uint64_t line = 0;    ///< 1-based; 0 if the error concerns the whole file
   std::uint64_t column = 0;  ///< 1-based byte offset within the line
   std::string reason{};      ///< human-readable: what was found and what was expected
   Cause cause = Cause::kOther;
+  /// For lazily loaded rows: the index of the segment, or of the checksum block of a cache.
+  std::optional<std::uint64_t> part{};
 
   /// Returns "FILE:LINE:COLUMN: reason", or "FILE: reason" if the error concerns the whole file.
   [[nodiscard]] std::string message() const {
@@ -88,8 +93,16 @@ using ByteSink = std::function<WriteResult(std::string_view)>;
 }
 
 /// A callback for lazily loaded rows that turn out to be corrupt or unreadable during training.
-/// It may be called from any thread and must not return; if it does, the process aborts.
+/// It may be called from any thread and must not return: it ends the process, or throws
+/// UnreadableRows. If it does return, the process aborts.
 using CorruptionHandler = std::function<void(const DataError&)>;
+
+/// The exception by which a CorruptionHandler abandons the computation that needed the rows. The
+/// handler has already reported the error.
+class UnreadableRows : public std::runtime_error {
+ public:
+  UnreadableRows() : std::runtime_error("the training rows cannot be read") {}
+};
 
 /// A callback that long operations poll. It returns true if the operation should be abandoned.
 /// An empty function means that the operation is never cancelled.

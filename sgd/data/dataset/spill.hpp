@@ -5,6 +5,7 @@
 #include <cstring>
 #include <functional>
 #include <span>
+#include <string>
 #include <type_traits>
 #include <vector>
 
@@ -17,6 +18,11 @@ namespace hogwild::sgd {
 /// and writing. The caller closes it. It throws std::system_error on failure.
 using TempFileFactory = std::function<int()>;
 
+/// A callback for a lazily loaded segment of `bytes` bytes that is in memory, because no temporary
+/// file could take it. `reason` is the system's error. It returns true if the segment may stay in
+/// memory, and false if it must be dropped after use. It may be called from any thread.
+using DiskFullHandler = std::function<bool(const std::string& reason, std::uint64_t bytes)>;
+
 /// Limits the memory that rows may use during loading. Rows beyond the limit go to temporary files.
 struct SpillPolicy {
   /// The limit; unlimited by default.
@@ -26,6 +32,7 @@ struct SpillPolicy {
   /// The minimum size of a write to a temporary file. Smaller writes are deferred.
   std::uint64_t min_write_bytes = std::uint64_t{1} << 17U;
   CorruptionHandler on_corruption{};  ///< called if lazily loaded rows are corrupt
+  DiskFullHandler on_disk_full{};     ///< if empty, a full disk is passed to `on_corruption`
 
   /// Returns `create_file` if `bytes` exceeds the memory limit, and an empty function otherwise.
   /// The result is meant for allocate_rows().

@@ -327,7 +327,9 @@ Result<TrainingSet> open_cache(const std::string& path, unsigned threads, LoadPr
       std::make_shared<RowVerifier>(cache.copy<std::uint64_t>(CacheSection::kBlockHashes));
   verifier->verify_block = [cache, block_error, on_corruption](std::uint64_t index) {
     if (cache.is_block_valid(index)) return;
-    on_corruption(block_error(index).error());
+    DataError error = block_error(index).error();
+    error.part = index;
+    on_corruption(error);
     std::abort();
   };
   if (!on_corruption) {

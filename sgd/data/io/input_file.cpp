@@ -19,6 +19,8 @@ namespace hogwild::sgd {
 
 namespace {
 
+constexpr DataError::Cause kUnreadable = DataError::Cause::kUnreadable;
+
 std::string describe_read_error() {
   return "cannot be read: " + std::generic_category().message(errno);
 }
@@ -77,7 +79,7 @@ InputFile::InputFile(std::string path, LoadProgress* progress)
       descriptor_(name_ == "-" ? STDIN_FILENO : ::open(name_.c_str(), O_RDONLY | O_CLOEXEC)) {
   struct stat file {};
   if (descriptor_ < 0 || fstat(descriptor_, &file) != 0) {
-    fail("cannot be opened: " + std::generic_category().message(errno));
+    fail("cannot be opened: " + std::generic_category().message(errno), kUnreadable);
   } else if (S_ISDIR(file.st_mode)) {
     fail("is a directory; expected a file, or for DATA a directory that contains files");
   } else if (S_ISREG(file.st_mode)) {
@@ -91,8 +93,9 @@ InputFile::~InputFile() {
   if (descriptor_ > STDIN_FILENO) close(descriptor_);
 }
 
-void InputFile::fail(std::string reason) {
-  if (status_) status_ = file_error(name_, std::move(reason));
+void InputFile::fail(std::string reason, DataError::Cause cause) {
+  if (!status_) return;
+  status_ = std::unexpected(DataError{.file = name_, .reason = std::move(reason), .cause = cause});
 }
 
 Result<MappedFile> InputFile::map() const {
@@ -117,7 +120,7 @@ std::uint64_t InputFile::find_line_start(std::uint64_t offset) {
     char page[4096];
     const ssize_t got = pread(descriptor_, page, sizeof page, static_cast<off_t>(offset));
     if (got < 0 && errno == EINTR) continue;
-    if (got < 0) fail(describe_read_error());
+    if (got < 0) fail(describe_read_error(), kUnreadable);
     if (got <= 0) return offset;
     const std::string_view bytes(page, static_cast<std::size_t>(got));
     if (bytes.contains('\n')) return offset + bytes.find('\n') + 1;
@@ -128,7 +131,8 @@ std::uint64_t InputFile::find_line_start(std::uint64_t offset) {
 void InputFile::restrict_to_lines(std::uint64_t first, std::uint64_t last) {
   const std::uint64_t begin = find_line_start(first);
   remaining_ = std::max(find_line_start(last), begin) - begin;
-  if (lseek(descriptor_, static_cast<off_t>(begin), SEEK_SET) < 0) fail(describe_read_error());
+  if (lseek(descriptor_, static_cast<off_t>(begin), SEEK_SET) < 0)
+    fail(describe_read_error(), kUnreadable);
 }
 
 std::string_view InputFile::peek(std::size_t min_bytes) {
@@ -160,7 +164,7 @@ std::size_t InputFile::read_file(std::span<char> buffer) {
   do {
     got = ::read(descriptor_, buffer.data(), std::min<std::uint64_t>(buffer.size(), remaining_));
   } while (got < 0 && errno == EINTR);
-  if (got < 0) fail(describe_read_error());
+  if (got < 0) fail(describe_read_error(), kUnreadable);
   struct stat now {};
   if (got == 0 && fstat(descriptor_, &now) == 0 && std::cmp_less(now.st_size, size_)) {
     fail("became shorter while it was read");

@@ -84,7 +84,7 @@ class InputFile {
   /// error.
   [[nodiscard]] std::size_t read(std::span<char> buffer);
   /// Records an error, which ends the input. Only the first error is kept.
-  void fail(std::string reason);
+  void fail(std::string reason, DataError::Cause cause = DataError::Cause::kOther);
 
   /// Returns the number of bytes consumed so far.
   [[nodiscard]] std::uint64_t offset() const { return read_bytes_ - unread_.size(); }

@@ -413,7 +413,9 @@ void standardize(TrainingRows& rows, const Standardization& standardization, uns
       split_into_segments(rows.row_count(), rows.row_count());
   const auto make = [=](std::size_t i, const CancelCheck&) {
     const auto selected = make_index_range(i * segments.front(), segments[i]);
-    return copy_standardized(rows, selected, standardization, threads, spill.create_file);
+    return TrainingRows::build_segment(spill, [&](const TempFileFactory& create_file) {
+      return copy_standardized(rows, selected, standardization, threads, create_file);
+    });
   };
   rows = {rows, segments, rows.nonzero_count(), make, spill.on_corruption};
 }

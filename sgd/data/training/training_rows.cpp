@@ -7,7 +7,7 @@
 #include <expected>
 #include <iterator>
 #include <mutex>
-#include <tuple>
+#include <system_error>
 
 #include "sgd/base/parallel.hpp"
 #include "sgd/data/training/training_set_builder.hpp"
@@ -46,7 +46,15 @@ struct TrainingRows::Segments {
     std::uint64_t first_row = 0;
     std::mutex load_mutex;
     std::atomic<bool> is_loaded{false};
-    TrainingRows rows;
+    std::shared_ptr<const TrainingRows> rows;  ///< constant once `is_loaded` is true
+    std::weak_ptr<const TrainingRows> leased;  ///< the rows while anyone holds them
+
+    /// Keeps the segment loaded from now on. REQUIRES: `load_mutex` is locked.
+    void keep(const std::shared_ptr<const TrainingRows>& loaded) {
+      if (is_loaded) return;
+      rows = loaded;
+      is_loaded = true;
+    }
   };
 
   std::vector<Segment> all;
@@ -55,6 +63,29 @@ struct TrainingRows::Segments {
 
   Segment& find(std::uint64_t row) {
     return *std::prev(std::ranges::upper_bound(all, row, {}, &Segment::first_row));
+  }
+
+  /// Runs the loader for `segment`. Returns null if it was cancelled, and passes any other failure
+  /// to `on_corruption`.
+  std::shared_ptr<const TrainingRows> read(const Segment& segment,
+                                           const CancelCheck& is_cancelled) const {
+    const auto index = static_cast<std::size_t>(&segment - all.data());
+    DataError error;
+    try {
+      auto rows = loader(index, is_cancelled);
+      if (rows) return std::make_shared<const TrainingRows>(std::move(*rows));
+      if (is_cancelled && is_cancelled()) return nullptr;
+      error = std::move(rows.error());
+    } catch (const UnreadableRows&) {
+      throw;  // The segment is a copy of other rows, whose handler has reported the error.
+    } catch (const std::exception& thrown) {
+      error = {.file = "the training data",
+               .reason = thrown.what(),
+               .cause = DataError::Cause::kUnreadable};
+    }
+    error.part = index;
+    on_corruption(error);
+    std::abort();
   }
 };
 
@@ -83,32 +114,47 @@ TrainingRows::TrainingRows(const TrainingRows& reference,
   }
 }
 
-bool TrainingRows::load(std::uint64_t row, const CancelCheck& is_cancelled) const {
-  if (!lazy_ || is_loaded(row)) return true;
-  auto& segment = lazy_->find(row);
-  const std::lock_guard lock(segment.load_mutex);
-  if (segment.is_loaded) return true;
+TrainingRows TrainingRows::build_segment(
+    const SpillPolicy& spill, const std::function<TrainingRows(const TempFileFactory&)>& build) {
   try {
-    auto rows = lazy_->loader(static_cast<std::size_t>(&segment - lazy_->all.data()), is_cancelled);
-    if (rows) {
-      segment.rows = std::move(*rows);
-      segment.is_loaded = true;
-      return true;
-    }
-    if (is_cancelled && is_cancelled()) return false;
-    lazy_->on_corruption(rows.error());
-  } catch (const std::exception& error) {
-    lazy_->on_corruption({.file = "the training data", .reason = error.what()});
+    return build(spill.create_file);
+  } catch (const std::system_error& error) {
+    if (!spill.on_disk_full) throw;
+    TrainingRows rows = build({});
+    rows.is_transient_ = !spill.on_disk_full(error.code().message(), rows.rows_->byte_count());
+    return rows;
   }
-  std::abort();
+}
+
+std::optional<TrainingRows::Lease> TrainingRows::load(std::uint64_t row,
+                                                      const CancelCheck& is_cancelled) const {
+  // Rows that stay loaded need no owner, which spares the workers a shared reference count.
+  const auto borrow = [](const TrainingRows& rows) {
+    return std::shared_ptr<const TrainingRows>(std::shared_ptr<void>(), &rows);
+  };
+  if (!lazy_) return Lease{borrow(*this), row};
+  auto& segment = lazy_->find(row);
+  const std::uint64_t offset = row - segment.first_row;
+  if (segment.is_loaded) return Lease{borrow(*segment.rows), offset};
+  const std::lock_guard lock(segment.load_mutex);
+  auto rows = segment.leased.lock();
+  if (!rows) rows = lazy_->read(segment, is_cancelled);
+  if (!rows) return std::nullopt;
+  segment.leased = rows;
+  if (!rows->is_transient_) segment.keep(rows);
+  return Lease{std::move(rows), offset};
 }
 
 TrainingRows::Location TrainingRows::find(std::uint64_t row) const {
   if (!lazy_) return {*this, row};
-  const auto& segment = lazy_->find(row);
-  if (!segment.is_loaded) std::ignore = load(row, {});
-  assert(row - segment.first_row < segment.rows.row_count());
-  return {segment.rows, row - segment.first_row};
+  auto& segment = lazy_->find(row);
+  if (!segment.is_loaded) {
+    const std::optional<Lease> lease = load(row, {});
+    const std::lock_guard lock(segment.load_mutex);
+    segment.keep(lease->rows);
+  }
+  assert(row - segment.first_row < segment.rows->row_count());
+  return {*segment.rows, row - segment.first_row};
 }
 
 bool TrainingRows::is_loaded(std::uint64_t row) const {

@@ -25,6 +25,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <utility>
@@ -74,6 +75,12 @@ class TrainingRows {
   using SegmentLoader =
       std::function<Result<TrainingRows>(std::size_t segment, const CancelCheck&)>;
 
+  /// Returns a lazy segment for a SegmentLoader. `build` creates the rows in a file from the given
+  /// factory, or on the heap if the factory is empty. If the temporary file of `spill` fails, the
+  /// rows are built on the heap, and spill.on_disk_full decides whether they stay loaded.
+  [[nodiscard]] static TrainingRows build_segment(
+      const SpillPolicy& spill, const std::function<TrainingRows(const TempFileFactory&)>& build);
+
   /// Creates an empty set of rows.
   TrainingRows() : TrainingRows(CsrMatrix(), RowLabels(), 0) {}
   /// Wraps a matrix of feature indices. `verifier` is given only for the rows of a cache file.
@@ -102,11 +109,19 @@ class TrainingRows {
     const TrainingRows& rows;
     std::uint64_t row;
   };
-  /// Loads the segment that contains `row`, if the rows are loaded on demand, so that find() will
-  /// not block. Returns false if the load was cancelled. Does nothing for other rows.
-  [[nodiscard]] bool load(std::uint64_t row, const CancelCheck& is_cancelled) const;
+  /// A row's position within loaded rows; the result of load(). A segment that fits neither on disk
+  /// nor in memory stays loaded only while a Lease refers to it.
+  struct Lease {
+    std::shared_ptr<const TrainingRows> rows;
+    std::uint64_t row = 0;
+  };
+  /// Returns the non-lazy rows that contain `row`, and its position in them, after loading its
+  /// segment if necessary. Returns nullopt if the load was cancelled. The result must not outlive
+  /// this object.
+  [[nodiscard]] std::optional<Lease> load(std::uint64_t row, const CancelCheck& is_cancelled) const;
   /// Returns the non-lazy rows that contain `row`, and its position in them. The following rows are
-  /// contiguous up to the end of Location::rows. Blocks if a segment has to be loaded first.
+  /// contiguous up to the end of Location::rows. Blocks if a segment has to be loaded first, and
+  /// keeps that segment loaded.
   [[nodiscard]] Location find(std::uint64_t row) const;
   /// Returns the feature indices of `row`, after loading or verifying the row if necessary.
   [[nodiscard]] std::span<const std::uint32_t> features(std::uint64_t row) const {
@@ -192,6 +207,7 @@ class TrainingRows {
   std::uint64_t nonzero_count_;
   std::uint32_t feature_count_;
   std::shared_ptr<const RowVerifier> verifier_;  ///< null unless the rows come from a cache
+  bool is_transient_ = false;                    ///< true for a segment that is dropped after use
 };
 
 /// Splits the first `rows` rows of a set of `total_rows` into segments, and returns the number of

@@ -66,7 +66,7 @@ Worker::Worker(const WorkerContext& context, std::uint32_t index)
 void Worker::run() {
   if (context_.barrier != nullptr) return run_rounds();
   exchange();
-  while (!context_.control.has_overflowed.load(std::memory_order_relaxed)) {
+  while (!has_read_error_ && !context_.control.has_overflowed.load(std::memory_order_relaxed)) {
     const std::uint64_t size = window_size();
     while (stats_.updates < size && take_rows()) {
       train(
@@ -93,11 +93,12 @@ void Worker::run() {
 void Worker::run_rounds() {
   RoundBarrier& barrier = *context_.barrier;
   while (barrier.wait_for_round(index_)) {
-    if (!context_.control.has_overflowed.load(std::memory_order_relaxed)) {
+    if (!has_read_error_ && !context_.control.has_overflowed.load(std::memory_order_relaxed)) {
       exchange();
       while (const auto rows = barrier.next(index_)) {
         rows_ = *rows;
         train(rows_.count);
+        if (has_read_error_) break;
       }
       exchange();
       merge_remaining();
@@ -132,6 +133,7 @@ bool Worker::is_full_exchange_due() const {
 }
 
 bool Worker::take_rows() {
+  if (has_read_error_) return false;
   if (rows_.count > 0) return true;
   rows_ = context_.queue.pop().value_or(RowRange{});
   if (rows_.count == 0) return false;
@@ -139,16 +141,30 @@ bool Worker::take_rows() {
   return true;
 }
 
+bool Worker::load_rows(std::uint32_t count) {
+  try {
+    auto lease = context_.rows.load(rows_.first, [this] { return context_.queue.is_stopped(); });
+    if (!lease) return false;
+    lease_ = std::move(*lease);
+    lease_.rows->verify(lease_.row,
+                        std::min<std::uint64_t>(count, lease_.rows->row_count() - lease_.row));
+    return true;
+  } catch (const UnreadableRows&) {
+    has_read_error_ = true;
+    return false;
+  }
+}
+
 void Worker::train(std::uint32_t count) {
   while (count > 0) {
-    if (!context_.rows.load(rows_.first, [this] { return context_.queue.is_stopped(); })) {
+    if (!load_rows(count)) {
       rows_ = {};
       return;
     }
-    const auto [rows, first] = context_.rows.find(rows_.first);
+    const TrainingRows& rows = *lease_.rows;
+    const std::uint64_t first = lease_.row;
     const auto segment_rows =
         static_cast<std::uint32_t>(std::min<std::uint64_t>(count, rows.row_count() - first));
-    rows.verify(first, segment_rows);
     context_.kernels.train_window(rows, {first, segment_rows}, context_.rule.loss, params_,
                                   model_.view(), stats_);
     rows_.first += segment_rows;
