@@ -123,6 +123,13 @@ std::optional<HostPort> reachable_http_address(const http::MemberStatus& member)
   return *http;
 }
 
+/// Says how a member that is dead or has left went away, such as "died".
+std::string describe_departure(const http::MemberStatus& member) {
+  if (!member.exit_code) return member.state == http::MemberState::kDead ? "died" : "left";
+  return fmt::format("failed with exit code {} ({})", *member.exit_code,
+                     to_display(member.failure));
+}
+
 std::string first_line(const std::string& text) { return text.substr(0, text.find('\n')); }
 
 /// Formats the live status line that a terminal shows below the table of evaluations.
@@ -307,9 +314,7 @@ class RunWatcher {
     if (is_live && !has_run_) return;  // Do not announce the initial members.
     const auto live = std::ranges::count_if(members_, [](const auto& each) { return each.second; });
     print_to(stdout, "{} {}; {} {}\n", member.name,
-             is_live                 ? (is_new ? "joined" : "is back")
-             : member.state == kDead ? "died"
-                                     : "left",
+             is_live ? (is_new ? "joined" : "is back") : describe_departure(member),
              format_count(static_cast<std::uint64_t>(live), "node"),
              is_live     ? "now"
              : live == 1 ? "continues"

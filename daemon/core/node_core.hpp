@@ -209,6 +209,9 @@ class NodeCore {
   /// Marks a suspect or dead member as left, which is final, and appends the member event and
   /// gossip packets to `out`. Returns false, and changes nothing, for any other member.
   bool remove(std::uint64_t short_id, Instant now, NodeOutbox& out);
+  /// Sets the opaque data that this node sends to the other members when it leaves the cluster.
+  /// REQUIRES: farewell.size() <= membership::kMaxFarewellBytes.
+  void set_farewell(std::vector<std::byte> farewell) { swim_.set_farewell(std::move(farewell)); }
   /// Starts a graceful shutdown: leaves the run, and then the cluster. Appends the first messages
   /// and events of the shutdown to `out`. Keep driving the node until has_left() returns true.
   void leave(Instant now, NodeOutbox& out);

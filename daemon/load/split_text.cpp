@@ -17,6 +17,7 @@
 #include <system_error>
 #include <utility>
 
+#include "daemon/load/read_retry.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/memory_limits.hpp"
 #include "sgd/base/parallel.hpp"
@@ -291,8 +292,8 @@ class StatsCollector : public sgd::RowSink {
 
 // ── Reading segments on demand ──
 
-DataResult<void> check_disk_space(const LearnOptions& learn, std::uint64_t bytes) {
-  const auto valid = validate_disk_space("this node's share of " + learn.train, bytes);
+DataResult<void> check_temporary_directory(const LearnOptions& learn) {
+  const auto valid = validate_disk_space("this node's share of " + learn.train, 0);
   if (valid) return {};
   return data_failure(kFailed, valid.error());
 }
@@ -324,8 +325,34 @@ struct SegmentReader {
   sgd::Standardization standardization;
   sgd::SpillPolicy spill;  ///< The memory limit for one thread.
 
-  sgd::Result<sgd::TrainingRows> operator()(std::size_t index,
-                                            const sgd::CancelCheck& is_cancelled) const {
+  /// Returns the rows of a segment, shuffled and stored for training.
+  [[nodiscard]] sgd::Result<sgd::TrainingRows> load(std::size_t index,
+                                                    const sgd::CancelCheck& is_cancelled) const {
+    auto rows = read(index, is_cancelled);
+    if (!rows) return rows;
+    const std::vector<std::size_t> order = shuffled_order(rows->row_count());
+    return sgd::TrainingRows::build_segment(spill, [&](const sgd::TempFileFactory& create_file) {
+      return sgd::copy_standardized(*rows, order, standardization, 1, create_file);
+    });
+  }
+
+  /// Returns the rows of a segment in the order of the file, without standardization.
+  [[nodiscard]] sgd::Result<sgd::TrainingRows> read(std::size_t index,
+                                                    const sgd::CancelCheck& is_cancelled) const {
+    try {
+      return parse(index, is_cancelled);
+    } catch (const std::system_error& error) {  // A large segment is spilled while it is parsed.
+      return std::unexpected(sgd::DataError{
+          .file = segments[index].file,
+          .reason = fmt::format("does not fit into memory or into TMPDIR ({}): {}",
+                                temporary_directory().string(), error.code().message()),
+          .cause = sgd::DataError::Cause::kUnreadable});
+    }
+  }
+
+  /// Does the work of read(). Throws std::system_error if a temporary file fails.
+  [[nodiscard]] sgd::Result<sgd::TrainingRows> parse(std::size_t index,
+                                                     const sgd::CancelCheck& is_cancelled) const {
     const sgd::TextSegment& segment = segments[index];
     const auto mismatch = sgd::file_error(
         segment.file,
@@ -340,10 +367,9 @@ struct SegmentReader {
         rows.row_count() != summaries[index].rows) {
       return mismatch;
     }
-    const auto remapped = sgd::prepare_scoring(std::move(rows), layout, 1);
+    auto remapped = sgd::prepare_scoring(std::move(rows), layout, 1);
     if (!remapped || !remapped->labels().unseen().empty()) return mismatch;
-    return sgd::copy_standardized(*remapped, shuffled_order(remapped->row_count()), standardization,
-                                  1, spill.create_file);
+    return remapped;
   }
 };
 
@@ -408,7 +434,8 @@ DataResult<TrainingData> list_text_segments(const LearnOptions& learn,
   TrainingData data{.recipe = learn.recipe_text,
                     .segments = sgd::split_text_files(sgd::list_files(learn.train))};
   if (data.segments.empty()) return bad_data(sgd::no_rows_error(learn.train));
-  if (const auto fits = check_disk_space(learn, 0); !fits) return std::unexpected(fits.error());
+  if (const auto usable = check_temporary_directory(learn); !usable)
+    return std::unexpected(usable.error());
   if (const auto prepared = prepare_recipe(learn, data); !prepared)
     return bad_data(prepared.error());
   if (!data.loss) {
@@ -485,7 +512,7 @@ DataResult<TrainingData> run_statistics_pass(TrainingData listed, sgd::StatsAssi
 }
 
 DataResult<TrainingData> open_text_segments(const TrainingData& listed, const LearnOptions& learn,
-                                            const sgd::RunConstants& constants, std::size_t members,
+                                            const sgd::RunConstants& constants,
                                             sgd::LoadProgress* progress) {
   if (listed.segments.size() != constants.segments.size()) {
     return bad_data(
@@ -501,22 +528,30 @@ DataResult<TrainingData> open_text_segments(const TrainingData& listed, const Le
     rows.push_back(segment.rows);
     nonzeros += segment.nonzeros;
   }
-  const std::uint64_t share_bytes = 8 * (constants.rows + nonzeros) / members;
-  if (const auto fits = check_disk_space(learn, share_bytes); !fits)
-    return std::unexpected(fits.error());
   const auto source = SegmentSource::open(learn, learn.recipe_text);
   if (!source) return bad_data(source.error());
-  SegmentReader reader{.source = *source,
-                       .segments = listed.segments,
-                       .summaries = constants.segments,
-                       .layout = make_empty_set(constants),
-                       .standardization = make_standardization(constants),
-                       .spill = make_spill_policy()};
+  sgd::SpillPolicy spill = with_read_handlers(make_spill_policy(), learn.read_handlers);
   // The model and the other segments need memory, too.
-  reader.spill.memory_bytes /= 4 * learn.threads;
+  spill.memory_bytes /= 4 * learn.threads;
+  const auto reader = std::make_shared<const SegmentReader>(
+      SegmentReader{.source = *source,
+                    .segments = listed.segments,
+                    .summaries = constants.segments,
+                    .layout = make_empty_set(constants),
+                    .standardization = make_standardization(constants),
+                    .spill = spill});
+  const auto load = [reader, handlers = learn.read_handlers](std::size_t index,
+                                                             const sgd::CancelCheck& is_cancelled) {
+    return read_with_retries([&] { return reader->load(index, is_cancelled); }, handlers,
+                             is_cancelled);
+  };
+  data->check_segment = [reader](std::size_t index) -> sgd::Result<void> {
+    if (const auto read = reader->read(index, {}); !read) return std::unexpected(read.error());
+    return {};
+  };
   const sgd::TrainingRows no_rows_error({}, *sgd::encode_labels({}, constants.labels),
-                                        reader.layout.feature_index.size());
-  data->train = {.rows = {no_rows_error, rows, nonzeros, std::move(reader), exit_on_read_error},
+                                        reader->layout.feature_index.size());
+  data->train = {.rows = {no_rows_error, rows, nonzeros, load, spill.on_corruption},
                  .labels = constants.labels,
                  .fingerprint = constants.train_fingerprint};
   const auto fits = check_memory(learn.train, *data->train, learn);

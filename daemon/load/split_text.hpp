@@ -21,7 +21,8 @@
 //    counts rows, labels and features, but keeps no rows. The summaries are merged into the
 //    constants of the run.
 // 3. During the run, a node reads a segment when its workers first need one of its rows. It checks
-//    the rows against the segment's summary, and stores them in a temporary file.
+//    the rows against the segment's summary, and stores them in a temporary file. If the disk is
+//    full, it keeps them in memory, or else reads them again whenever they are needed.
 
 namespace hogwild::daemon {
 
@@ -64,16 +65,14 @@ namespace hogwild::daemon {
 
 /// Returns training data for a --split run whose byte ranges (segments) are read on first use,
 /// together with the test rows. `listed` holds the segments, from list_text_segments(). `constants`
-/// gives the run's feature order and scaling, and `members` the number of nodes that share the
-/// rows. If a segment later differs from its counts in `constants`, the process exits with code 3.
+/// gives the run's feature order and scaling. If a segment later stays unreadable, or differs from
+/// its counts in `constants`, the error goes to learn.read_handlers.
 ///
-/// Fails with exit code 1 if the model does not fit in memory, or if 1/`members` of the rows does
-/// not fit on disk. Fails with exit code 3 if the files differ from the run's, or the test data are
-/// unreadable.
+/// Fails with exit code 1 if the model does not fit in memory. Fails with exit code 3 if the files
+/// differ from the run's, or the test data are unreadable.
 [[nodiscard]] DataResult<TrainingData> open_text_segments(const TrainingData& listed,
                                                           const LearnOptions& learn,
                                                           const sgd::RunConstants& constants,
-                                                          std::size_t members,
                                                           sgd::LoadProgress* progress);
 
 }  // namespace hogwild::daemon

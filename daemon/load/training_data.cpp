@@ -51,7 +51,7 @@ struct OpenedSource {
       // The notes say why each column of a table was ignored.
       for (const std::string& note : options.recipe_context->notes) message += "; " + note;
     }
-    return data_failure(kBadData, message);
+    return std::unexpected(DataFailure{kBadData, std::move(message), error});
   }
 };
 
@@ -74,11 +74,10 @@ DataResult<OpenedSource> open_data(const LearnOptions& learn, sgd::DataSplit spl
   }
   auto spill = make_spill_policy(*source);
   if (!spill) return data_failure(kFailed, spill.error());
-  spill->on_corruption = exit_on_read_error;
   return OpenedSource{*source,
                       {.progress = progress,
                        .recipe_context = &recipe_context,
-                       .spill = *spill,
+                       .spill = with_read_handlers(*spill, learn.read_handlers),
                        .kind = learn.label_kind()}};
 }
 
@@ -128,10 +127,10 @@ std::unexpected<DataFailure> mismatched_data(std::string_view what) {
       kBadData, fmt::format("the {} downloaded from other members do not match the run", what));
 }
 
-sgd::SpillPolicy standardization_spill_policy() {
-  return {.memory_bytes = available_memory_bytes() / 2,
-          .create_file = make_spill_policy().create_file,
-          .on_corruption = exit_on_read_error};
+sgd::SpillPolicy standardization_spill_policy(const ReadHandlers& handlers) {
+  sgd::SpillPolicy spill = with_read_handlers(make_spill_policy(), handlers);
+  spill.memory_bytes = available_memory_bytes() / 2;
+  return spill;
 }
 
 /// Returns true if test data with the labels `test` can belong to a run with the labels `run`. The
@@ -200,9 +199,11 @@ sgd::Standardization plan_standardization(const sgd::RunSettings& settings, Trai
 
 void apply_standardization(sgd::Standardization standardization, const sgd::RunSettings& settings,
                            unsigned threads, TrainingData& data) {
-  if (data.test)
-    sgd::standardize(*data.test, standardization, threads, standardization_spill_policy());
-  sgd::SpillPolicy spill = standardization_spill_policy();
+  if (data.test) {
+    sgd::standardize(*data.test, standardization, threads,
+                     standardization_spill_policy(data.read_handlers));
+  }
+  sgd::SpillPolicy spill = standardization_spill_policy(data.read_handlers);
   if (settings.is_split) spill.memory_bytes = 0;  // Only this node's segments will be read.
   sgd::standardize(*data.train, standardization, threads, spill);
   data.standardization = std::move(standardization);
@@ -215,12 +216,18 @@ std::unexpected<DataFailure> data_failure(int exit_code, std::string message) {
 }
 
 std::unexpected<DataFailure> bad_data(const sgd::DataError& error) {
-  return data_failure(kBadData, error.message());
+  return std::unexpected(DataFailure{kBadData, error.message(), error});
 }
 
 void exit_on_read_error(const sgd::DataError& error) {
   print_to(stderr, "hogwild: {}\n", error.message());
   ::_exit(kBadData);
+}
+
+sgd::SpillPolicy with_read_handlers(sgd::SpillPolicy spill, const ReadHandlers& handlers) {
+  spill.on_corruption = handlers.on_failure ? handlers.on_failure : exit_on_read_error;
+  spill.on_disk_full = handlers.on_disk_full;
+  return spill;
 }
 
 DataResult<void> check_memory(const std::string& data_name, const sgd::TrainingSet& train,
@@ -303,7 +310,8 @@ DataResult<TrainingData> load_training_data(const LearnOptions& learn,
   if (!input) return std::unexpected(input.error());
   TrainingData data{.train = std::move(input->train),
                     .recipe = std::move(input->recipe),
-                    .notes = std::move(input->notes)};
+                    .notes = std::move(input->notes),
+                    .read_handlers = learn.read_handlers};
   sgd::TrainingSet& train = *data.train;
   if (auto declared = sgd::apply_schema(learn.schema, train); !declared) {
     return data_failure(kBadData, learn.train + " has " + declared.error());
@@ -354,7 +362,7 @@ DataResult<TrainingData> load_test_data(const LearnOptions& learn,
       add_test(read_test_data(learn, progress), make_empty_set(constants), learn.threads, data);
   if (done && constants.is_standardized()) {
     sgd::standardize(*data.test, make_standardization(constants), learn.threads,
-                     standardization_spill_policy());
+                     standardization_spill_policy(learn.read_handlers));
   }
   return finish_load(std::move(data), done, start);
 }
@@ -363,7 +371,7 @@ DataResult<TrainingData> load_fetched_data(const FetchedData& fetched, const Lea
                                            const sgd::RunSpec& spec, sgd::LoadProgress* progress) {
   const Clock::time_point start = Clock::now();
   const sgd::RunConstants& constants = spec.constants;
-  TrainingData data;
+  TrainingData data{.read_handlers = learn.read_handlers};
   if (fetched.train_cache.empty()) {
     LearnOptions train_only = learn;
     train_only.test.clear();

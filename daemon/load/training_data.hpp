@@ -23,6 +23,7 @@
 
 #include <cstdint>
 #include <expected>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -30,6 +31,7 @@
 
 #include "daemon/log/log_line.hpp"
 #include "daemon/options/options.hpp"
+#include "daemon/os/exit_code.hpp"
 #include "sgd/base/error.hpp"
 #include "sgd/data/dataset/dataset.hpp"
 #include "sgd/data/formats/svmlight_files.hpp"
@@ -45,6 +47,13 @@ namespace hogwild::daemon {
 struct DataFailure {
   int exit_code;
   SensitiveText message;
+  /// The error in a file that caused the failure, if there is one. Its reason may quote the data.
+  std::optional<sgd::DataError> cause{};
+
+  /// Returns true if the data were read and are invalid, so that any node with them would fail.
+  [[nodiscard]] bool is_invalid_content() const {
+    return exit_code == kBadData && !(cause && cause->cause == sgd::DataError::Cause::kUnreadable);
+  }
 };
 
 /// The result of a loading step: a value, or a DataFailure.
@@ -62,8 +71,11 @@ using DataResult = std::expected<T, DataFailure>;
                                                             std::uint64_t labels,
                                                             std::uint64_t rows);
 /// Prints `error` and exits the process immediately with code 3. This is the error handler for rows
-/// that are read lazily during training, where no caller could handle the error.
+/// that are read lazily during training, except in a node.
 void exit_on_read_error(const sgd::DataError& error);
+/// Returns `spill` with the callbacks of `handlers` for lazily read rows.
+[[nodiscard]] sgd::SpillPolicy with_read_handlers(sgd::SpillPolicy spill,
+                                                  const ReadHandlers& handlers);
 /// Checks that the available memory is enough to train on `train` with the threads in `learn`.
 /// Fails with exit code 1 otherwise. `data_name` names the data in the error message.
 [[nodiscard]] DataResult<void> check_memory(const std::string& data_name,
@@ -123,6 +135,11 @@ struct TrainingData {
   std::shared_ptr<const sgd::DataSummary> summary{};
   /// The loss that the training rows were loaded for: as given, or chosen from them.
   std::optional<sgd::Loss> loss{};
+  /// The callbacks for lazily standardized copies of the rows; see LearnOptions::read_handlers.
+  ReadHandlers read_handlers{};
+  /// With --split on text, during a run: reads a segment again, and checks it against the run's
+  /// data. It keeps no rows. Any thread may call it.
+  std::function<sgd::Result<void>(std::size_t segment)> check_segment{};
 };
 
 /// Sets data.loss to the loss in `learn`, or else to the default for `data`, which is a regression

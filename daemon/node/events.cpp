@@ -25,13 +25,15 @@ bool is_oldest(const membership::MemberTable& members) {
 
 }  // namespace
 
-void Node::on_member_event(const membership::MemberEvent& event) {
+void Node::on_member_event(membership::MemberEvent event) {
   using Type = membership::MemberEventType;
+  const auto farewell = event.type == Type::kLeft ? find_farewell(event.member) : std::nullopt;
+  if (farewell) event.evidence = farewell->describe();
   const std::string_view name = to_string(event.type);
   const std::string& member = event.member.profile.name;
   // At the default log level, only the oldest member logs a join or failure, so it appears once.
-  const bool is_join_or_failure =
-      event.type == Type::kJoined || event.type == Type::kFailed || event.type == Type::kReturned;
+  const bool is_join_or_failure = event.type == Type::kJoined || event.type == Type::kFailed ||
+                                  event.type == Type::kReturned || farewell.has_value();
   const bool logs_by_default = is_join_or_failure && is_oldest(context_.members());
   context_.log.event(logs_by_default ? LogLevel::kEvaluations : LogLevel::kMembership, name,
                      {{"name", member},
@@ -43,13 +45,14 @@ void Node::on_member_event(const membership::MemberEvent& event) {
       {http::format_iso_8601(wall_now()), member, std::string(name), event.evidence});
   backend_->publish_member(event, name);
   seeds_.save_members();
+  if (farewell && farewell->fault) fault_checker_.add_report(member, *farewell);
   if (event.type == Type::kNameConflict) {
     context_.log.warning(
         "name_in_use",
         {{"name", context_.options.name},
          {"holder", membership::to_string(event.member.profile.gossip)},
          {"hint", "give this node another --name, or stop the other node with hogwild leave"}});
-    context_.leave(kRefused, "name in use");
+    context_.leave(kRefused, "its name is in use");
   } else if (event.type == Type::kExpelled) {
     context_.fail("the other members have removed this node from the cluster; start it again");
   }
@@ -79,6 +82,7 @@ void Node::on_run_event(sgd::RunEvent& event) {
   switch (event.type) {
     case Type::kCreated:
       log.event(LogLevel::kMembership, "run_created", {{"run", event.detail}});
+      wait_monitor_.warn_of_other_version();
       break;
     case Type::kResumed:
       log.event(LogLevel::kMinimal, "run_resumed",
@@ -139,7 +143,7 @@ void Node::on_run_event(sgd::RunEvent& event) {
                         event.detail +
                             "; start this node with the settings and data of the run, or with "
                             "another --cluster or --state");
-      context_.leave(kRefused, "refused");
+      context_.leave(kRefused, "its settings or data differ from those of the run");
       break;
     case Type::kSwitchedRun:
       log.warning("run_given_up",
@@ -201,7 +205,7 @@ void Node::on_run_joined() {
   if (const auto opened = results_.open(); !opened) {
     context_.log.warning("out_unusable",
                          {{"reason", opened.error()}, {"hint", "give this node another --out"}});
-    return context_.leave(kFailed, "out");
+    return context_.leave(kFailed, "--out " + opened.error());
   }
   loader_.on_run_joined();
 }

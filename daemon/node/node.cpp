@@ -153,7 +153,8 @@ int Node::run() {
   do {
     run_turn();
   } while (context_.io.run_one() > 0);
-  if (loader_.is_loading()) {  // The loader thread cannot be cancelled, so do not wait for it.
+  // Threads that read data cannot be cancelled, so do not wait for them.
+  if (loader_.is_loading() || fault_checker_.is_checking()) {
     context_.log.drain();
     std::fflush(nullptr);
     ::_exit(context_.exit_code);

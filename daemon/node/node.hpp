@@ -33,6 +33,7 @@
 #include "daemon/node/context/transport.hpp"
 #include "daemon/node/services/checkpoints.hpp"
 #include "daemon/node/services/data_loader.hpp"
+#include "daemon/node/services/fault_checker.hpp"
 #include "daemon/node/services/results.hpp"
 #include "daemon/node/services/trainer.hpp"
 #include "daemon/node/services/wait_monitor.hpp"
@@ -85,7 +86,7 @@ class Node {
   void feed_watchdog();
 
   // Handlers for the events of the core (events.cpp).
-  void on_member_event(const membership::MemberEvent& event);
+  void on_member_event(membership::MemberEvent event);
   void on_run_event(sgd::RunEvent& event);
   void on_refusal(const RefusalEvent& refusal);
   void on_run_joined();
@@ -99,6 +100,7 @@ class Node {
   SeedJoiner seeds_{context_, transport_};
   DataLoader loader_;
   WaitMonitor wait_monitor_{context_, seeds_, loader_};
+  FaultChecker fault_checker_{context_, loader_};
   Trainer trainer_{context_, transport_};
   Checkpointer checkpointer_{context_};
   RunResults results_;

@@ -33,6 +33,7 @@
 #include "http/url.hpp"
 #include "http/util/format.hpp"
 #include "sgd/data/dataset/labels.hpp"
+#include "sgd/data/dataset/spill.hpp"
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/data/training/declared_schema.hpp"
 #include "sgd/job/settings.hpp"
@@ -83,6 +84,16 @@ struct FaultSpec {
   /// Returns true if any fault has a nonzero probability.
   [[nodiscard]] bool is_enabled() const { return drop > 0 || duplicate > 0 || reorder > 0; }
   bool operator==(const FaultSpec&) const = default;
+};
+
+/// The callbacks for problems with rows that are read lazily, during training. Any thread may call
+/// them.
+struct ReadHandlers {
+  sgd::CorruptionHandler on_failure{};  ///< Called if the rows cannot be used, for good.
+  sgd::DiskFullHandler on_disk_full{};  ///< Called if the temporary directory has no room for them.
+  /// Called when a thread starts to wait for an unreadable file, and when it stops waiting.
+  std::function<void(const sgd::DataError&)> on_wait_started{};
+  std::function<void()> on_wait_ended{};
 };
 
 /// The data and learning options that `node` and `train` share.
@@ -136,6 +147,8 @@ struct LearnOptions {
   std::string recipe_text{};
   /// True if `train` is only this node's shard of the training data. It is set when loading starts.
   bool is_shard = false;
+  /// A node sets these. Without them, a read error ends the process with code 3.
+  ReadHandlers read_handlers{};
   bool exits_with_parent = false;  ///< True to exit when the parent process exits.
   unsigned threads = 0;  ///< The maximum number of worker threads; at least 1 after parsing.
   Pinning pin = Pinning::kAuto;

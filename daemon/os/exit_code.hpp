@@ -16,6 +16,11 @@ enum ExitCode : int {
   kDiverged = 100,
 };
 
+/// Returns true if `exit_code` reports a failure, rather than success or a request to stop.
+[[nodiscard]] constexpr bool is_failure(int exit_code) {
+  return exit_code != kDone && exit_code != kInterrupted && exit_code != kTerminated;
+}
+
 /// Returns true if `exit_code` means that the run ended with a model, even a diverged one.
 [[nodiscard]] constexpr bool has_run_result(int exit_code) {
   return exit_code == kDone || exit_code == kDiverged;

@@ -65,8 +65,7 @@ std::uint64_t cgroup_available_bytes(const std::filesystem::path& group) {
 }
 
 std::filesystem::path or_temp_directory(std::filesystem::path directory) {
-  if (!directory.empty()) return directory;
-  return http::get_env("TMPDIR").empty() ? "/var/tmp" : http::get_env("TMPDIR");
+  return directory.empty() ? temporary_directory() : std::move(directory);
 }
 
 /// Returns the resident memory of this process, excluding mapped files.
@@ -95,6 +94,10 @@ std::uint64_t available_memory_bytes(const std::filesystem::path& root) {
     available = std::min(available, cgroup_available_bytes(group));
   }
   return available;
+}
+
+std::filesystem::path temporary_directory() {
+  return http::get_env("TMPDIR").empty() ? "/var/tmp" : http::get_env("TMPDIR");
 }
 
 sgd::SpillPolicy make_spill_policy(std::filesystem::path directory) {

@@ -18,6 +18,9 @@ namespace hogwild::daemon {
 /// `root` is the directory that contains proc/ and sys/.
 [[nodiscard]] std::uint64_t available_memory_bytes(const std::filesystem::path& root = "/");
 
+/// Returns the directory for large temporary files: TMPDIR, or else /var/tmp.
+[[nodiscard]] std::filesystem::path temporary_directory();
+
 /// Returns a policy that lets loaded rows use about two thirds of the available memory, and spills
 /// the rest to `directory`. The default is TMPDIR, or else /var/tmp, since /tmp may be a tmpfs.
 [[nodiscard]] sgd::SpillPolicy make_spill_policy(std::filesystem::path directory = {});

@@ -31,9 +31,13 @@ inline std::string format_count(std::uint64_t count, std::string_view noun) {
 }
 
 /// Returns the error "PATH: ACTION: REASON", where REASON is the message for the current errno.
+/// Leaves errno unchanged.
 inline std::unexpected<std::string> file_error(const std::filesystem::path& path,
                                                std::string_view action) {
-  return std::unexpected(fmt::format("{}: {}: {}", path.string(), action, std::strerror(errno)));
+  const int error = errno;
+  std::string message = fmt::format("{}: {}: {}", path.string(), action, std::strerror(error));
+  errno = error;
+  return std::unexpected(std::move(message));
 }
 
 /// Terminates the process silently with SIGPIPE, as Unix filters do when their reader exits.

@@ -147,8 +147,10 @@ std::expected<void, std::string> OutputFile::open_descriptor(mode_t mode) {
 }
 
 OutputFile::~OutputFile() {
+  const int saved_errno = errno;
   if (gzip_ != nullptr) ::gzclose(gzip_);
   if (descriptor_ >= 0 && path_ != "-") ::close(descriptor_);
+  errno = saved_errno;
 }
 
 std::expected<void, std::string> OutputFile::write(std::string_view content) {

@@ -34,7 +34,7 @@ class OutputFile {
 
   /// Opens `path` for writing; an empty path or `-` means standard output. Call it before the work
   /// starts, to detect an unwritable path early. A new file gets `mode` minus the umask. All errors
-  /// of this class have the form "PATH: cannot be written: REASON".
+  /// of this class have the form "PATH: cannot be written: REASON", and leave the cause in errno.
   [[nodiscard]] static std::expected<std::unique_ptr<OutputFile>, std::string> open(
       const std::filesystem::path& path, CompressionMode compression = CompressionMode::kNone,
       mode_t mode = 0666);
@@ -77,6 +77,7 @@ class OutputFile {
 };
 
 /// Atomically replaces the file at `path` with `content`. Creates its directory if it is missing.
+/// After a failure, errno has the cause.
 [[nodiscard]] std::expected<void, std::string> write_file(const std::filesystem::path& path,
                                                           std::string_view content,
                                                           mode_t mode = 0666);

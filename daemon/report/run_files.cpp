@@ -122,30 +122,42 @@ sgd::WriteResult write_model(OutputFile& file, const sgd::LinearModel& model, un
   return written ? file.commit() : written;
 }
 
-std::vector<std::string> write_result_files(const NodeOptions& options,
-                                            const sgd::LinearModel& model,
-                                            const sgd::FeatureInfo& feature_info,
-                                            const std::vector<sgd::HistoryPoint>& history) {
-  std::vector<std::string> errors;
-  const auto check = [&](const sgd::WriteResult& written) {
-    if (!written) errors.push_back(written.error());
+std::vector<WriteFailure> write_result_files(const NodeOptions& options,
+                                             const sgd::LinearModel& model,
+                                             const sgd::FeatureInfo& feature_info,
+                                             const std::vector<sgd::HistoryPoint>& history,
+                                             std::set<std::filesystem::path>& written) {
+  std::vector<WriteFailure> failures;
+  const auto save = [&](const std::filesystem::path& path, const auto& write) {
+    if (path.empty() || written.contains(path)) return;
+    errno = 0;
+    if (const sgd::WriteResult result = write(); !result) {
+      const bool is_disk_full = errno == ENOSPC || errno == EDQUOT;
+      return failures.push_back({result.error(), is_disk_full});
+    }
+    written.insert(path);
+  };
+  const auto save_content = [&](const std::filesystem::path& path, std::string_view content) {
+    save(path, [&] { return write_file(path, content); });
   };
   const auto save_model = [&](const std::filesystem::path& path) {
-    const auto file = OutputFile::open(path);
-    check(file ? write_model(**file, model, /*threads=*/1) : std::unexpected(file.error()));
+    save(path, [&] {
+      const auto file = OutputFile::open(path);
+      return file ? write_model(**file, model, /*threads=*/1) : std::unexpected(file.error());
+    });
   };
   // This file comes first, because write_file() recreates --out if it was removed.
-  check(write_file(options.out / "model.bin", sgd::to_binary(model)));
+  save_content(options.out / "model.bin", sgd::to_binary(model));
   if (sgd::validate_liblinear_size(model.feature_count, model.output_count())) {
     save_model(options.out / "model.liblinear");
   }
-  if (!options.model.empty()) save_model(options.model);
+  save_model(options.model);
   const std::string weights = sgd::to_weights_csv(model, feature_info);
-  check(write_file(options.out / "weights.csv", weights));
-  if (!options.weights.empty()) check(write_file(options.weights, weights));
-  check(write_file(options.out / "val_stats.csv", format_val_stats_csv(history)));
-  check(write_file(options.out / "train_stats.csv", format_train_stats_csv(history)));
-  return errors;
+  save_content(options.out / "weights.csv", weights);
+  save_content(options.weights, weights);
+  save_content(options.out / "val_stats.csv", format_val_stats_csv(history));
+  save_content(options.out / "train_stats.csv", format_train_stats_csv(history));
+  return failures;
 }
 
 std::expected<int, DirectoryError> lock_directory(const std::filesystem::path& directory) {

@@ -4,6 +4,7 @@
 #include <expected>
 #include <filesystem>
 #include <functional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -61,13 +62,22 @@ using ReportGenerator = std::function<std::string(const http::UploadOutcome&)>;
 [[nodiscard]] sgd::WriteResult write_model(OutputFile& file, const sgd::LinearModel& model,
                                            unsigned threads);
 
+/// The reason why an output file could not be written.
+struct WriteFailure {
+  std::string message;
+  bool is_disk_full = false;  ///< True if the disk or the user's quota has no room.
+};
+
 /// Writes the model, the weights and the statistics to --out, and to --model and --weights-csv if
 /// they are set. `feature_info` names the features, and `history` has one entry per evaluation.
 /// Skips model.liblinear if the model is too large for that format.
-/// Continues after a failure, and returns one error message per file that could not be written.
-[[nodiscard]] std::vector<std::string> write_result_files(
+/// Continues after a failure, and returns one entry per file that could not be written.
+///
+/// Skips the files in `written`, and adds those that it writes. So a retry on a nearly full disk
+/// needs no room for second copies.
+[[nodiscard]] std::vector<WriteFailure> write_result_files(
     const NodeOptions& options, const sgd::LinearModel& model, const sgd::FeatureInfo& feature_info,
-    const std::vector<sgd::HistoryPoint>& history);
+    const std::vector<sgd::HistoryPoint>& history, std::set<std::filesystem::path>& written);
 
 /// The reason why a directory could not be created or locked.
 struct DirectoryError {

@@ -56,10 +56,12 @@ namespace hogwild::daemon {
 struct ReportedNode {
   std::string id;
   std::string name;
-  std::string state;   ///< "alive", "suspect", "dead" or "left".
-  std::string gossip;  ///< The member's gossip address, as HOST:PORT.
+  std::string state;                         ///< "alive", "suspect", "dead" or "left".
+  std::string gossip;                        ///< The member's gossip address, as HOST:PORT.
+  std::optional<std::uint64_t> exit_code{};  ///< Set only if it has left because of a failure.
+  std::optional<std::string> failure{};      ///< The reason that it gave for that failure.
 };
-BOOST_DESCRIBE_STRUCT(ReportedNode, (), (id, name, state, gossip))
+BOOST_DESCRIBE_STRUCT(ReportedNode, (), (id, name, state, gossip, exit_code, failure))
 
 /// A membership event, such as a join or a failure, as listed under `members` in report.json.
 struct MemberChange {

@@ -28,11 +28,10 @@ void evaluate_test_rows(const sgd::Weights& weights, const sgd::UpdateRule& rule
   }
 }
 
-}  // namespace
-
-sgd::EvaluationReport evaluate_state(const sgd::EvaluationRequest& request,
-                                     const sgd::RunSpec& spec, const sgd::UpdateRule& rule,
-                                     const TrainingData* data, unsigned threads) {
+/// Does the work of evaluate_state(). Throws sgd::UnreadableRows if it reaches such rows.
+sgd::EvaluationReport evaluate_on(const sgd::EvaluationRequest& request, const sgd::RunSpec& spec,
+                                  const sgd::UpdateRule& rule, const TrainingData* data,
+                                  unsigned threads) {
   sgd::EvaluationReport report{.number = request.number};
   const bool has_test = data != nullptr && data->test;
   if (!has_test && !request.is_final) return report;
@@ -64,6 +63,21 @@ sgd::EvaluationReport evaluate_state(const sgd::EvaluationRequest& request,
     report.metrics = sgd::compute_metrics(weights, *data->test, sigmoids, threads);
   }
   return report;
+}
+
+}  // namespace
+
+sgd::EvaluationReport evaluate_state(const sgd::EvaluationRequest& request,
+                                     const sgd::RunSpec& spec, const sgd::UpdateRule& rule,
+                                     const TrainingData* data, unsigned threads) {
+  try {
+    return evaluate_on(request, spec, rule, data, threads);
+  } catch (const sgd::UnreadableRows&) {
+    // The model is still worth having. Do without the training rows, and then without any rows.
+    if (!data->train) return evaluate_on(request, spec, rule, nullptr, threads);
+    const TrainingData test_only{.test = data->test};
+    return evaluate_state(request, spec, rule, &test_only, threads);
+  }
 }
 
 }  // namespace hogwild::daemon

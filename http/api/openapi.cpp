@@ -87,6 +87,8 @@ constexpr std::pair<std::string_view, std::string_view> kFieldDescriptions[] = {
     {"epochs", "The number of finished epochs."},
     {"evaluator", "The leader: the member that evaluates the model and ends the run."},
     {"evidence", "The reason for the member's state."},
+    {"exit_code", "The member's exit code if it has left because of a failure; otherwise null."},
+    {"failure", "The reason that the member gave for its failure. It has no values from rows."},
     {"f1", "The F1 score of the positive class; null unless there are two classes."},
     {"upload", "The state of the upload; null without --upload, and until the model is written."},
     {"waiting_for", "What the node waits for, as a sentence; null if it does not wait."},

@@ -221,6 +221,7 @@ std::string format_text(const ReportStatus& report) { return format_rows(report.
 std::string format_text(const MemberList& list) {
   std::vector<TableRow> rows;
   std::array<std::size_t, 4> counts{};
+  std::string failures;  // The reasons are too long for a column.
   for (const MemberStatus& member : list.members) {
     ++counts[static_cast<std::size_t>(member.state)];
     std::vector<std::string> notes = member.roles;
@@ -228,6 +229,10 @@ std::string format_text(const MemberList& list) {
     std::string note = notes.empty() ? " " : join_with_commas(notes);
     if (!member.suspected_by.empty())
       note = "suspected by " + join_with_commas(member.suspected_by);
+    if (member.exit_code) {
+      note = fmt::format("exit code {}", *member.exit_code);
+      failures += to_printable(member.name + " failed: " + member.failure.value_or("-")) + '\n';
+    }
     const bool has_age = list.now && member.since;
     rows.push_back({member.name, std::string(enum_name(member.state)),
                     has_age ? format_age(*list.now - *member.since) : "", note,
@@ -240,6 +245,7 @@ std::string format_text(const MemberList& list) {
       {"name", "state", "for", "note", "rtt_ms", "gossip", "http", "version", "keys", "id"}, rows);
   text += fmt::format("\n{} member{}: {} alive, {} suspect, {} dead, {} left\n", rows.size(),
                       rows.size() == 1 ? "" : "s", counts[0], counts[1], counts[2], counts[3]);
+  if (!failures.empty()) text += '\n' + failures;
   if (!list.refused_by.empty()) {
     text += "\nThese nodes refuse messages from this one:\n" + format_rows(list.refused_by);
   }

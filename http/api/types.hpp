@@ -44,7 +44,8 @@ enum class WaitReason {
   kPeers,         ///< Other members are not ready yet.
   kRunState,      ///< A run exists, and its state has not arrived yet.
   kTrainingData,  ///< No member has training data.
-  kRun            ///< There is no run; the node serves predictions from the model in --init.
+  kRun,           ///< There is no run; the node serves predictions from the model in --init.
+  kFile           ///< A training file cannot be read at the moment.
 };
 
 /// The JSON names of the NodeState values, in the order of the enum.
@@ -54,7 +55,7 @@ inline constexpr std::string_view kNodeStates[] = {"starting",  "loading",   "wa
 inline constexpr std::string_view kMemberStates[] = {"alive", "suspect", "dead", "left"};
 /// The JSON names of the WaitReason values, in the order of the enum.
 inline constexpr std::string_view kWaitReasons[] = {
-    "loading", "join", "more_nodes", "peers", "run_state", "training_data", "run"};
+    "loading", "join", "more_nodes", "peers", "run_state", "training_data", "run", "file"};
 /// Returns the JSON names of all values of the argument's enum type, indexed by value.
 constexpr std::span<const std::string_view> enum_names(NodeState) { return kNodeStates; }
 /// Returns the JSON names of all WaitReason values, indexed by value.
@@ -326,10 +327,13 @@ struct MemberStatus {
   std::optional<std::string> change{};      ///< Its last change, such as "joined" or "suspect".
   /// The number of rows that it trains on per second.
   std::optional<double> updates_per_second{};
+  std::optional<std::uint64_t> exit_code{};  ///< Set only if it has left because of a failure.
+  std::optional<std::string> failure{};      ///< The reason for that failure, in its own words.
 };
 BOOST_DESCRIBE_STRUCT(MemberStatus, (),
                       (id, name, state, gossip, http, incarnation, rtt_seconds, since, self,
-                       version, keys, suspected_by, evidence, roles, change, updates_per_second))
+                       version, keys, suspected_by, evidence, roles, change, updates_per_second,
+                       exit_code, failure))
 
 /// A notice from another node that it rejects this node's messages, for example because it has a
 /// different key. The notice is not authenticated.

@@ -137,6 +137,9 @@ function findProblems({node, run, training, result}, {members, refused_by: refus
     list.push(`${names} stopped responding${dead.length > 1 ? ", the last one" : ""} at ${formatTime(dead[0].since)}. `
       + (members.filter((each) => each.state === "alive").length > 1 ? "The other nodes continue." : "This node continues alone."));
   }
+  for (const each of members.filter((each) => each.failure && !hasRestarted(each)).slice(0, 3)) {
+    list.push(`${each.name} failed with exit code ${each.exit_code}: ${each.failure}.`);
+  }
   if (node.join_error && refusals.length === 0) list.push(`${node.join_error}.`);
   for (const each of refusals) list.push(`${each.gossip} refused this node at ${formatTime(each.last)}: ${each.detail}.`);
   if (run.rows_missing) list.push(`${formatCount(run.rows_missing)} training rows are missing, because their nodes are gone.`);

@@ -157,14 +157,17 @@ result.advice                      wait
 result.diverged                    false
 
 === sync: /v1/members?format=json
-{"members":[{"id":"0123456789abcdef","name":"a","state":"suspect","gossip":"h:1","http":"h:2","incarnation":3,"rtt_seconds":0.25,"since":"2026-11-23T04:13:07.005Z","self":true,"version":"0.1.0","keys":["09ab","ffff"],"suspected_by":["b","c"],"evidence":"no ack","roles":["coordinator","evaluator"],"change":"suspect","updates_per_second":2.5},{"id":"2f","name":"b","state":"alive","gossip":"g:1","http":null,"incarnation":0,"rtt_seconds":null,"since":null,"self":false,"version":null,"keys":[],"suspected_by":[],"evidence":null,"roles":[],"change":null,"updates_per_second":null}],"digest":"d1","refused_by":[{"gossip":"h:9","reason":"other_key","detail":"it has another key","last":"1970-01-01T00:00:00.000Z"}]}
+{"members":[{"id":"0123456789abcdef","name":"a","state":"suspect","gossip":"h:1","http":"h:2","incarnation":3,"rtt_seconds":0.25,"since":"2026-11-23T04:13:07.005Z","self":true,"version":"0.1.0","keys":["09ab","ffff"],"suspected_by":["b","c"],"evidence":"no ack","roles":["coordinator","evaluator"],"change":"suspect","updates_per_second":2.5,"exit_code":null,"failure":null},{"id":"2f","name":"b","state":"alive","gossip":"g:1","http":null,"incarnation":0,"rtt_seconds":null,"since":null,"self":false,"version":null,"keys":[],"suspected_by":[],"evidence":null,"roles":[],"change":null,"updates_per_second":null,"exit_code":null,"failure":null},{"id":"3f","name":"c","state":"left","gossip":"g:3","http":null,"incarnation":0,"rtt_seconds":null,"since":null,"self":false,"version":null,"keys":[],"suspected_by":[],"evidence":null,"roles":[],"change":null,"updates_per_second":null,"exit_code":3,"failure":"a.svm:7: invalid data"}],"digest":"d1","refused_by":[{"gossip":"h:9","reason":"other_key","detail":"it has another key","last":"1970-01-01T00:00:00.000Z"}]}
 
 === sync: /v1/members?format=text
 name  state    for    note              rtt_ms  gossip  http  version  keys       id
 a     suspect  1h00m  suspected by b,c     250  h:1     :2    0.1.0    09ab,ffff  01234567
 b     alive    -                             -  g:1     -     -        -          2f
+c     left     -      exit code 3            -  g:3     -     -        -          3f
 
-2 members: 1 alive, 1 suspect, 0 dead, 0 left
+3 members: 1 alive, 1 suspect, 0 dead, 1 left
+
+c failed: a.svm:7: invalid data
 
 These nodes refuse messages from this one:
 gossip  reason     detail              last
@@ -315,7 +318,7 @@ checkpoint                        -
 result                            -
 
 === odd: /v1/members?format=json
-{"members":[{"id":"\u001b[2J\"\\\n\t�é","name":"\u001b[2J\"\\\n\t�é","state":"dead","gossip":"\u001b[2J\"\\\n\t�é","http":"\u001b[2J\"\\\n\t�é","incarnation":18446744073709551615,"rtt_seconds":1e-07,"since":"1969-12-31T23:59:59.999Z","self":false,"version":null,"keys":[],"suspected_by":[],"evidence":null,"roles":[],"change":null,"updates_per_second":null}],"digest":"\u001b[2J\"\\\n\t�é","refused_by":[]}
+{"members":[{"id":"\u001b[2J\"\\\n\t�é","name":"\u001b[2J\"\\\n\t�é","state":"dead","gossip":"\u001b[2J\"\\\n\t�é","http":"\u001b[2J\"\\\n\t�é","incarnation":18446744073709551615,"rtt_seconds":1e-07,"since":"1969-12-31T23:59:59.999Z","self":false,"version":null,"keys":[],"suspected_by":[],"evidence":null,"roles":[],"change":null,"updates_per_second":null,"exit_code":null,"failure":null}],"digest":"\u001b[2J\"\\\n\t�é","refused_by":[]}
 
 === odd: /v1/members?format=text
 name         state  for  note  rtt_ms  gossip       http         version  keys  id

@@ -59,7 +59,16 @@ void fill(FakeBackend& node) {
   member.change = "suspect";
   member.updates_per_second = 2.5;
   const MemberStatus other{"2f", "b", MemberState::kAlive, "g:1", {}, 0, {}, {}, false};
-  node.members_value = {{member, other},
+  const MemberStatus failed{.id = "3f",
+                            .name = "c",
+                            .state = MemberState::kLeft,
+                            .gossip = "g:3",
+                            .http = {},
+                            .rtt_seconds = {},
+                            .since = {},
+                            .exit_code = 3,
+                            .failure = "a.svm:7: invalid data"};
+  node.members_value = {{member, other, failed},
                         "d1",
                         {{"h:9", "other_key", "it has another key", WallTime{}}},
                         WallTime{std::chrono::milliseconds(1'795'410'800'000)}};

@@ -6,6 +6,7 @@
 //                       and the background thread; every component holds a reference to it
 //   Transport           the UDP and TCP sockets to other nodes, and the cluster keys
 //   SeedJoiner          resolves the seed addresses and joins the cluster through them
+//   Farewell            tells the other members why this node has failed
 //   make_run_options()  converts the command line to the options of a run
 //
 // Transport passes each incoming message to the core. Components call into the run with
@@ -21,12 +22,14 @@
 #include <exception>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 
 #include "daemon/core/node_core.hpp"
 #include "daemon/log/logging.hpp"
+#include "daemon/node/context/farewell.hpp"
 #include "daemon/options/options.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/process.hpp"
@@ -81,7 +84,11 @@ struct NodeContext {
 
   /// Starts to leave the cluster gracefully and logs `reason`. The process then exits with `code`,
   /// unless an earlier call has set a failure code. Repeated calls are safe.
-  void leave(int code, std::string_view reason) {
+  ///
+  /// If `code` is a failure, the other members receive it with `reason` and `fault`. So `reason`
+  /// must make sense in their logs, and must not quote the data.
+  void leave(int code, std::string_view reason, std::optional<DataFault> fault = {}) {
+    if (exit_code == kDone && is_failure(code)) set_failure(code, reason, fault);
     // An earlier failure code is kept. Only Ctrl-C overrides it.
     if (exit_code == kDone || code == kInterrupted) exit_code = code;
     if (std::exchange(is_leaving, true)) return;
@@ -89,11 +96,17 @@ struct NodeContext {
     notify_systemd("STOPPING=1");
     core->leave(Clock::now(), outbox);
   }
+  /// Sets the exit code, and the explanation that the other members receive when this node leaves.
+  void set_failure(int code, std::string_view reason, std::optional<DataFault> fault = {}) {
+    exit_code = code;
+    core->set_farewell(
+        encode_farewell({static_cast<std::uint8_t>(code), std::string(reason), fault}));
+  }
   /// Logs `reason` as a fatal error, and leaves the cluster with the exit code kFailed.
   void fail(const std::string& reason) {
     if (std::exchange(has_failed, true)) return;
     log.warning("failed", {{"reason", reason}});
-    leave(kFailed, "failed");
+    leave(kFailed, reason);
   }
 
   /// Calls the sgd::Run member function `step` with `arguments` and the current time. The messages

@@ -117,7 +117,13 @@ void DataLoader::start_loading(LoadJob job) {
   loading_since_ = NodeContext::Clock::now();
   log_progress(*loading_since_);
   load_thread_ = std::jthread([this, job = std::move(job)] {
-    const auto load = [this, &job] { return job(&progress_); };
+    const auto load = [this, &job]() -> DataResult<TrainingData> {
+      try {
+        return job(&progress_);
+      } catch (const sgd::UnreadableRows& error) {
+        return data_failure(kBadData, error.what());
+      }
+    };
     context_.run_and_post_result(load, [this](auto loaded) { on_loaded(std::move(loaded)); });
   });
 }
@@ -137,21 +143,27 @@ void DataLoader::log_progress(Instant start) {
   });
 }
 
-void DataLoader::reject_data(const SensitiveText& reason, int exit_code) {
-  context_.log.log_sensitive(LogLevel::kMinimal, "data_unusable", "reason", reason);
-  context_.leave(exit_code, "data");
+void DataLoader::reject_data(const DataFailure& failure) {
+  if (is_failure(context_.exit_code)) return;  // The first failure has been reported.
+  context_.log.log_sensitive(LogLevel::kMinimal, "data_unusable", "reason", failure.message);
+  std::optional<DataFault> fault;
+  if (counted_share_ && failure.is_invalid_content()) {
+    fault = {.scope = compute_text_id(data_->segments), .share = *counted_share_};
+  }
+  context_.leave(failure.exit_code, redact_data_failure(failure), fault);
 }
 
 void DataLoader::on_loaded(std::expected<TrainingData, DataFailure> loaded) {
   loading_since_.reset();
   if (!loaded) {
-    if (!retry_download()) reject_data(loaded.error().message, loaded.error().exit_code);
+    if (!retry_download()) reject_data(loaded.error());
     return;
   }
+  counted_share_.reset();
   // Data that are loaded after the node has joined a run must still be checked against that run.
   if (const sgd::RunSpec* run = context_.run().spec(); run != nullptr) {
     const auto valid = sgd::validate_test_data(loaded->test_fingerprint, *run);
-    if (!valid) return reject_data(valid.error(), kRefused);
+    if (!valid) return reject_data({kRefused, valid.error()});
   }
   for (const SensitiveText& note : loaded->notes) {
     if (!context_.options.log.is_watched) {
@@ -171,10 +183,10 @@ void DataLoader::on_loaded(std::expected<TrainingData, DataFailure> loaded) {
                         {"seconds", loaded->load_s}});
     const auto valid = validate_calibration_rows(
         context_.options.learn, loaded->loss.value_or(sgd::Loss::kLogistic), rows.row_count());
-    if (!valid) return reject_data(valid.error(), kBadData);
+    if (!valid) return reject_data({kBadData, valid.error()});
     const auto model_fits = validate_model_path(
         context_.options.model, loaded->train->feature_index.id_count(), rows.output_count());
-    if (!model_fits) return reject_data(model_fits.error(), kBadData);
+    if (!model_fits) return reject_data({kBadData, model_fits.error()});
   }
   if (!loaded->feature_warning.text.empty()) {
     context_.log.log_sensitive(LogLevel::kMinimal, "features_badly_scaled", "reason",
@@ -200,6 +212,7 @@ void DataLoader::run_statistics_pass() {
     return;
   context_.log.event(LogLevel::kMembership, "statistics_pass_started",
                      {{"share", share.index + 1}, {"of", share.count}});
+  counted_share_ = share;
   start_loading(
       [listed = data_, share, learn = context_.options.learn](sgd::LoadProgress* progress) {
         return daemon::run_statistics_pass(*listed, share, learn, progress);
@@ -278,8 +291,8 @@ void DataLoader::lay_out_shard(const sgd::RunSpec& spec) {
           {{"reason", reason}, {"hint", "train on a cache, see hogwild data convert"}});
     }
     return start_loading([listed = data_, learn = merged_learn_options(spec),
-                          constants = spec.constants, members](sgd::LoadProgress* progress) {
-      return open_text_segments(*listed, learn, constants, members, progress);
+                          constants = spec.constants](sgd::LoadProgress* progress) {
+      return open_text_segments(*listed, learn, constants, progress);
     });
   }
   if (!data_ || !data_->train) {

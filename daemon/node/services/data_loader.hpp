@@ -13,6 +13,7 @@
 #include "daemon/load/warm_start.hpp"
 #include "daemon/node/context/node_context.hpp"
 #include "daemon/node/services/download.hpp"
+#include "daemon/node/services/read_monitor.hpp"
 
 namespace hogwild::daemon {
 
@@ -55,6 +56,8 @@ class DataLoader {
   [[nodiscard]] bool is_fetching() const;
   /// Returns the progress counters of loading, which any thread may read.
   [[nodiscard]] const sgd::LoadProgress& progress() const { return progress_; }
+  /// Returns the monitor of the rows that are read lazily, during training.
+  [[nodiscard]] const ReadMonitor& read_monitor() const { return read_monitor_; }
 
  private:
   using LoadJob =
@@ -63,8 +66,8 @@ class DataLoader {
   void start_loading(LoadJob job);
   void log_progress(Instant start);
   void on_loaded(std::expected<TrainingData, DataFailure> loaded);
-  /// Logs why the data cannot be used, and leaves the cluster with `exit_code`.
-  void reject_data(const SensitiveText& reason, int exit_code);
+  /// Logs why the data cannot be used, and leaves the cluster with the exit code of `failure`.
+  void reject_data(const DataFailure& failure);
   [[nodiscard]] sgd::LocalData to_local_data(const TrainingData& loaded);
   /// Returns the user's options, completed with the settings of the run.
   [[nodiscard]] LearnOptions merged_learn_options(const sgd::RunSpec& spec) const;
@@ -85,10 +88,13 @@ class DataLoader {
 
   NodeContext& context_;
   std::shared_ptr<const WarmStartModel> initial_model_;
+  ReadMonitor read_monitor_{context_};
   std::shared_ptr<const TrainingData> data_;
   sgd::LoadProgress progress_;  ///< Written by the loader thread.
   std::jthread load_thread_;
   std::optional<Instant> loading_since_;
+  /// The share that the loader thread reads, while it runs the statistics pass.
+  std::optional<sgd::StatsAssignment> counted_share_;
   std::array<std::optional<SplitDownload>, 2> downloads_;  ///< Indexed by split: train, test.
   std::uint32_t bad_downloads_ = 0;  ///< How often downloaded data were invalid.
   LearnOptions run_learn_options_;   ///< The result of merged_learn_options().

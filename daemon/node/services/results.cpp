@@ -62,9 +62,14 @@ NodeReport RunResults::build_report(std::string state,
     report.result.unreached.push_back(context_.core->member_name(peer));
   }
   for (const membership::Member& member : context_.members().all()) {
-    report.add_node({membership::to_string(member.profile.id), member.profile.name,
-                     std::string(membership::to_string(member.state)),
-                     membership::to_string(member.profile.gossip)});
+    ReportedNode node{membership::to_string(member.profile.id), member.profile.name,
+                      std::string(membership::to_string(member.state)),
+                      membership::to_string(member.profile.gossip)};
+    if (const auto farewell = find_farewell(member)) {
+      node.exit_code = farewell->exit_code;
+      node.failure = farewell->reason;
+    }
+    report.add_node(std::move(node));
   }
   report.members = member_changes_;
   report.links = std::move(links);
@@ -125,22 +130,24 @@ void RunResults::export_model() {
   }
   is_exporting_ = true;
   context_.run_in_background(
-      [state = run.model_state(), spec = *run.spec(), history = run.history(), rule = context_.rule,
-       options = context_.options] {
-        const sgd::LinearModel model = sgd::to_linear_model(state, spec, *rule);
-        const sgd::FeatureInfo feature_info = sgd::make_feature_info(model, spec);
-        const auto errors = write_result_files(options, model, feature_info, history);
-        return std::tuple(errors, model.nonzero_weights(), sgd::rank_features(model, feature_info));
+      [state = run.model_state(), spec = *run.spec(), history = run.history(),
+       rule = context_.rule] {
+        sgd::LinearModel model = sgd::to_linear_model(state, spec, *rule);
+        sgd::FeatureInfo feature_info = sgd::make_feature_info(model, spec);
+        const auto exported = std::make_shared<const ModelExport>(
+            ModelExport{std::move(model), std::move(feature_info), history});
+        return std::tuple(exported, exported->model.nonzero_weights(),
+                          sgd::rank_features(exported->model, exported->feature_info));
       },
-      [this](const auto& exported) {
-        const auto& [errors, nonzero_weights, importances] = exported;
-        is_exporting_ = false;
-        is_exported_ = true;
+      [this](const auto& built) {
+        const auto& [exported, nonzero_weights, importances] = built;
         nonzero_weights_ = nonzero_weights;
         importances_ = importances;
-        if (errors.empty()) return checkpointer_.discard();
-        for (const auto& error : errors) context_.log.warning("export_failed", {{"reason", error}});
-        context_.exit_code = kFailed;
+        writer_.write(exported, [this](bool is_complete) {
+          is_exporting_ = false;
+          is_exported_ = true;
+          if (is_complete) checkpointer_.discard();
+        });
       });
 }
 
@@ -268,7 +275,8 @@ void RunResults::write_report(std::string_view state) {
   const auto write = [&](const char* name, std::string_view content) {
     if (const auto written = write_file(*out_ / name, content); !written) {
       context_.log.warning("report_failed", {{"reason", written.error()}});
-      if (context_.exit_code == kDone && state == "finished") context_.exit_code = kFailed;
+      if (context_.exit_code == kDone && state == "finished")
+        context_.set_failure(kFailed, written.error());
     }
   };
   if (state != "finished") {  // No model was exported, so write the statistics so far.

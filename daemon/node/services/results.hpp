@@ -12,6 +12,7 @@
 
 #include "daemon/node/context/node_context.hpp"
 #include "daemon/node/services/checkpoints.hpp"
+#include "daemon/node/services/model_writer.hpp"
 #include "daemon/report/run_files.hpp"
 #include "daemon/report/run_report.hpp"
 #include "http/client/uploader.hpp"
@@ -49,7 +50,7 @@ class RunResults {
 
   /// Returns the --out directory, or std::nullopt before open() has succeeded.
   [[nodiscard]] const std::optional<std::filesystem::path>& directory() const { return out_; }
-  /// Returns true while the background thread is writing the model.
+  /// Returns true while the model is being written, or waits for room on a full disk.
   [[nodiscard]] bool is_exporting() const { return is_exporting_; }
   /// Returns true once the final reports are written and the result is logged.
   [[nodiscard]] bool is_reported() const { return is_reported_; }
@@ -88,6 +89,7 @@ class RunResults {
   NodeContext& context_;
   Checkpointer& checkpointer_;
   std::function<void()> on_result_;
+  ModelWriter writer_{context_};
   std::optional<std::filesystem::path> out_;
   std::vector<MemberChange> member_changes_;
   std::optional<http::Uploader> uploader_;

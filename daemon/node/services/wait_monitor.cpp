@@ -61,6 +61,9 @@ std::optional<WaitStatus> WaitMonitor::status() const {
   const sgd::Run& run = context_.run();
   const NodeOptions& options = context_.options;
   if (context_.lacks_coordinator()) return WaitStatus{Reason::kPeers, "the members of the run"};
+  if (const auto& file = loader_.read_monitor().unreadable_file()) {
+    return WaitStatus{Reason::kFile, "a training file; " + *file};
+  }
   const auto has_train = [](const auto& peer) { return peer.second.heartbeat.has_train; };
   const bool others_have_data = std::ranges::any_of(run.peers(), has_train);
   if (loader_.is_fetching() && !others_have_data) {
@@ -109,6 +112,18 @@ std::optional<WaitStatus> WaitMonitor::status() const {
   return WaitStatus{Reason::kTrainingData, std::string(kNodeWithData)};
 }
 
+void WaitMonitor::warn_of_other_version() const {
+  constexpr auto kIndex = static_cast<std::size_t>(RefusalReason::kOtherVersion);
+  const NodeTraffic& traffic = context_.core->traffic();
+  if (traffic.refused_total[kIndex] == 0 && traffic.hints_total[kIndex] == 0) return;
+  context_.log.warning(
+      "run_starts_over",
+      {{"reason",
+        "this node has met nodes with another protocol version, and starts a new run "
+        "that does not continue their work"},
+       {"hint", "to keep the work in an upgrade, give each node a --state directory"}});
+}
+
 void WaitMonitor::poll() {
   const Instant now = NodeContext::Clock::now();
   if (is_joining() && seeds_.is_first_node()) {
@@ -139,7 +154,7 @@ void WaitMonitor::poll() {
   }
   const auto& timeout = context_.options.join_timeout;
   if (is_alone() && timeout && now - started_at_ >= *timeout)
-    return context_.leave(kRefused, "join timeout");
+    return context_.leave(kRefused, "--join-timeout has passed");
   const Duration remaining =
       timeout && is_alone() ? *timeout - (now - started_at_) : Duration(kPollInterval);
   context_.schedule(std::clamp<Duration>(remaining, std::chrono::milliseconds(1), kPollInterval),

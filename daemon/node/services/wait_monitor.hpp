@@ -39,6 +39,9 @@ class WaitMonitor {
   [[nodiscard]] std::optional<WaitStatus> status() const;
   /// Returns true if the node is still trying to reach a peer through --join.
   [[nodiscard]] bool is_joining() const { return is_alone() && !is_first_node_; }
+  /// Logs a warning if this node has met members with another protocol version, because a new run
+  /// does not continue their work. Call it when this node creates a run.
+  void warn_of_other_version() const;
 
  private:
   void poll();

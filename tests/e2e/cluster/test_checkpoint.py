@@ -129,6 +129,7 @@ class Checkpoint(SwarmTest):
         (self.directory / "node/model.bin/obstacle").mkdir(parents=True)
         node = self.start_with_state("node", *TRAINING, "--epochs", 0.5, "--checkpoint-interval", "1h")
         node.assert_ends(1, "export_failed")
+        os.remove(node.await_log(r"event=model_rescued file=(\S+)")[1])
         again = self.start_with_state("node", *TRAINING)
         again.assert_ends(0, "event=run_resumed")
         self.assertEqual((again.out / "model.liblinear").read_bytes(), (node.out / "model.liblinear").read_bytes())

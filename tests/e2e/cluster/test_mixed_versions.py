@@ -46,3 +46,17 @@ class VersionNumbers(SwarmTest):
         other.assert_ends(4, r"event=join_fails .*speaks version \d+ of the protocol, this node version 99", limit=20)
         node.await_log("event=traffic_refused .*other_version")
         self.assertEqual(node.status()["cluster"]["members"]["alive"], 1)
+
+    def test_a_node_that_met_another_protocol_version_warns_before_it_starts_a_run(self):
+        train = [*DATA, "--expect", 2, "--epochs", 1]
+        for direction in ["refuses", "is refused"]:
+            with self.subTest(direction):
+                protocol = {"program": [OTHER], "env": {"E2E_PROTOCOL": "99"}}
+                if direction == "refuses":
+                    first = self.start("first", *train)
+                    self.start("other", *IDLE, "--join", first.gossip, **protocol)
+                else:
+                    first = self.start("first", *train, "--join", self.start("other", *IDLE, **protocol).gossip)
+                first.await_log("event=(traffic_refused|refused_by_peer)")
+                self.start("second", "--join", first.gossip)
+                first.assert_ends(0, "event=run_starts_over .*--state")

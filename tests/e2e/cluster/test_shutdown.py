@@ -163,7 +163,7 @@ class Termination(SwarmTest):
         for name in ["model.bin", "model.liblinear", "weights.csv", "report.json"]:
             (self.directory / name / name / "obstacle").mkdir(parents=True)
             model = self.directory / f"{name}.model"
-            node = self.launch(name, *DATA, "--epochs", 1, "--model", model)
+            node = self.launch(name, *DATA, "--epochs", 1, "--model", model, env={"TMPDIR": str(self.directory)})
             node.assert_ends(1, f"{name}: cannot be written")
             self.assertEqual([each for each in FILES if not (node.out / each).is_file()], [name])
             self.assertTrue(model.is_file())

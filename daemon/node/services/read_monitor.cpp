@@ -1,0 +1,71 @@
+#include "daemon/node/services/read_monitor.hpp"
+
+#include <boost/asio/post.hpp>
+#include <cstdint>
+#include <utility>
+
+#include "daemon/os/exit_code.hpp"
+#include "daemon/os/memory_limits.hpp"
+
+namespace hogwild::daemon {
+
+// Other threads may call the handlers after this object is destroyed, so the handlers use it only
+// in functions that they post to the event loop, which has ended by then.
+ReadMonitor::ReadMonitor(NodeContext& context) : context_(context) {
+  boost::asio::io_context& io = context.io;
+  ReadHandlers& handlers = context.options.learn.read_handlers;
+  handlers.on_wait_started = [this, &io](const sgd::DataError& error) {
+    boost::asio::post(io, [this, error] { on_wait_started(error); });
+  };
+  handlers.on_wait_ended = [this, &io] { boost::asio::post(io, [this] { on_wait_ended(); }); };
+  handlers.on_failure = [this, &io](const sgd::DataError& error) {
+    boost::asio::post(io, [this, error] { on_failure(error); });
+    throw sgd::UnreadableRows();
+  };
+  // The reserve is for copies of the model, and for parsing the next segments.
+  const std::uint64_t reserve = available_memory_bytes() / 3;
+  handlers.on_disk_full = [this, &io, reserve](const std::string& reason, std::uint64_t bytes) {
+    const bool is_kept = available_memory_bytes() > reserve + bytes;
+    boost::asio::post(io, [this, reason, is_kept] { on_disk_full(reason, is_kept); });
+    return is_kept;
+  };
+}
+
+void ReadMonitor::on_wait_started(const sgd::DataError& error) {
+  if (waiting_threads_++ > 0) return;
+  unreadable_file_ = redact_data_error(error);
+  context_.log.warning("file_unreadable",
+                       {{"reason", *unreadable_file_}, {"hint", "this node retries for a minute"}});
+}
+
+void ReadMonitor::on_wait_ended() {
+  if (--waiting_threads_ == 0) unreadable_file_.reset();
+}
+
+void ReadMonitor::on_disk_full(const std::string& reason, bool is_kept) {
+  if (std::exchange(is_kept ? has_warned_of_disk_ : has_warned_of_memory_, true)) return;
+  context_.log.warning(
+      "tmpdir_full",
+      {{"directory", temporary_directory().native()},
+       {"reason", reason},
+       {"hint", is_kept
+                    ? "further rows stay in memory while they fit; free some space, or set TMPDIR"
+                    : "the memory is full too, so further rows are read again whenever they are "
+                      "needed, which is slow; free some space, or set TMPDIR"}});
+}
+
+void ReadMonitor::on_failure(const sgd::DataError& error) {
+  if (context_.is_leaving) return;
+  context_.log.log_sensitive(LogLevel::kMinimal, "data_unusable", "reason", error.message());
+  if (error.cause == sgd::DataError::Cause::kUnreadable) {
+    return context_.leave(kFailed, redact_data_error(error));
+  }
+  std::optional<DataFault> fault;
+  const sgd::RunSpec* spec = context_.run().spec();
+  if (spec != nullptr && spec->settings.is_split && error.part) {
+    fault = {.stage = DataFault::Stage::kRun, .scope = spec->id.bits, .part = *error.part};
+  }
+  context_.leave(kBadData, redact_data_error(error), fault);
+}
+
+}  // namespace hogwild::daemon

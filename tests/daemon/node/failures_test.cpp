@@ -1,0 +1,109 @@
+// Tests the parts with which a node survives a failure, or explains it to the other nodes.
+#include <boost/test/unit_test.hpp>
+#include <cerrno>
+#include <chrono>
+#include <string>
+#include <system_error>
+#include <vector>
+
+#include "daemon/load/read_retry.hpp"
+#include "daemon/node/context/farewell.hpp"
+
+namespace hogwild::daemon {
+
+BOOST_AUTO_TEST_SUITE(failures)
+
+namespace {
+
+using namespace std::chrono_literals;
+
+std::optional<Farewell> send_and_receive(const Farewell& farewell) {
+  membership::Member member;
+  member.farewell = encode_farewell(farewell);
+  BOOST_TEST(member.farewell.size() <= membership::kMaxFarewellBytes);
+  return find_farewell(member);
+}
+
+/// Reads a file that gives `errors` in order, and rows after that.
+struct FlakyFile {
+  std::vector<sgd::DataError::Cause> errors;
+  std::size_t reads = 0;
+  std::string waits{};  ///< "(" for each start of a wait, and ")" for each end.
+
+  sgd::Result<sgd::TrainingRows> read(std::chrono::milliseconds timeout,
+                                      const sgd::CancelCheck& is_cancelled = {}) {
+    const auto attempt = [this]() -> sgd::Result<sgd::TrainingRows> {
+      if (reads++ >= errors.size()) return sgd::TrainingRows();
+      return std::unexpected(sgd::DataError{.cause = errors[reads - 1]});
+    };
+    const ReadHandlers handlers{.on_wait_started = [this](const sgd::DataError&) { waits += '('; },
+                                .on_wait_ended = [this] { waits += ')'; }};
+    return read_with_retries(attempt, handlers, is_cancelled, timeout);
+  }
+};
+
+}  // namespace
+
+BOOST_AUTO_TEST_CASE(farewell_arrives_with_its_fault_and_a_printable_reason_of_limited_length) {
+  const Farewell plain{3, "a.svm:7: invalid data", DataFault{.scope = 5, .share = {1, 4}}};
+  BOOST_CHECK(send_and_receive(plain) == plain);
+  BOOST_TEST(send_and_receive({1, "a\n\x1b[2J"})->reason == "a??[2J");
+  const auto shortened =
+      send_and_receive({3, std::string(999, 'x') + ":7: invalid data", plain.fault});
+  BOOST_TEST(shortened->reason.size() == Farewell::kMaxReasonBytes);
+  BOOST_TEST(shortened->reason.ends_with("x:7: invalid data"));
+}
+
+BOOST_AUTO_TEST_CASE(missing_or_malformed_farewell_is_ignored) {
+  BOOST_TEST(!find_farewell({}).has_value());
+  BOOST_TEST(!send_and_receive({3, "", DataFault{.share = {.index = 0, .count = 0}}}).has_value());
+}
+
+BOOST_AUTO_TEST_CASE(unreadable_file_is_retried_until_it_is_back_or_the_wait_ends) {
+  using enum sgd::DataError::Cause;
+  FlakyFile returning{{kOther, kUnreadable, kUnreadable, kOther}};
+  BOOST_TEST(returning.read(1min).has_value());
+  BOOST_TEST(returning.waits == "()");
+
+  FlakyFile missing{std::vector(100, kUnreadable)};
+  BOOST_CHECK(missing.read(1ms).error().cause == kUnreadable);
+  BOOST_TEST(missing.reads == 2U);
+
+  FlakyFile cancelled{std::vector(100, kUnreadable)};
+  BOOST_TEST(!cancelled.read(1min, [&] { return !cancelled.waits.empty(); }).has_value());
+  BOOST_TEST(cancelled.reads == 1U);
+
+  FlakyFile invalid{{kOther, kOther}};
+  BOOST_TEST(!invalid.read(1min).has_value());
+  BOOST_TEST(invalid.waits == "");
+}
+
+BOOST_AUTO_TEST_CASE(segment_without_room_on_disk_stays_in_memory_or_is_read_again) {
+  for (const bool fits_in_memory : {true, false}) {
+    const sgd::SpillPolicy spill{
+        .create_file = []() -> int { throw std::system_error(ENOSPC, std::generic_category()); },
+        .on_disk_full = [&](const std::string&, std::uint64_t) { return fits_in_memory; }};
+    int reads = 0;
+    const auto load = [&](std::size_t, const sgd::CancelCheck&) {
+      ++reads;
+      return sgd::TrainingRows::build_segment(spill, [](const sgd::TempFileFactory& create_file) {
+        return sgd::TrainingRows(sgd::allocate_rows(2, 0, create_file), std::vector{1.0F, -1.0F},
+                                 0);
+      });
+    };
+    const sgd::TrainingRows rows({}, std::vector<std::uint64_t>{2}, 0, load, {});
+    {
+      const auto first = rows.load(0, {});
+      const auto second = rows.load(1, {});
+      BOOST_TEST(second->rows->target(second->row) == -1.0F);
+      BOOST_TEST(reads == 1);
+    }
+    BOOST_TEST(rows.is_loaded(0) == fits_in_memory);
+    BOOST_TEST(rows.load(0, {}).has_value());
+    BOOST_TEST(reads == (fits_in_memory ? 1 : 2));
+  }
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace hogwild::daemon
