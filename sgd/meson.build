@@ -58,7 +58,7 @@ sgd_job_lib = static_library('hogwild_sgd_job',
   files(
     'sampling/block_counts.cpp', 'sampling/block_sampler.cpp', 'sampling/segment_sampler.cpp',
     'job/data_summary.cpp', 'job/defaults.cpp', 'job/exact_finish.cpp', 'job/export_model.cpp',
-    'job/hyperparameters.cpp', 'job/run_spec.cpp', 'job/settings.cpp'),
+    'job/hyperparameters.cpp', 'job/repeated_work.cpp', 'job/run_spec.cpp', 'job/settings.cpp'),
   dependencies: sgd_model_dep)
 sgd_job_dep = declare_dependency(link_with: sgd_job_lib, dependencies: sgd_model_dep)
 

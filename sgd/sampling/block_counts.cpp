@@ -38,6 +38,7 @@ void BlockCounts::evict_oldest_epoch() {
   const Epoch& epoch = epochs_.front();
   evicted_missed_ += blocks_ - epoch.trained;
   evicted_repeated_ += epoch.repeated;
+  evicted_visits_ += epoch.visits;
   epochs_.pop_front();
   ++first_;
   closed_ = std::max(closed_, first_);
@@ -47,7 +48,7 @@ void BlockCounts::evict_oldest_epoch() {
 BlockCounts::Epoch& BlockCounts::find_or_add_epoch(std::uint64_t epoch) {
   while (epoch - first_ >= epochs_.size()) {
     if (epochs_.size() == max_stored_epochs()) evict_oldest_epoch();
-    epochs_.push_back({std::vector<std::uint8_t>(blocks_), 0, 0});
+    epochs_.push_back({std::vector<std::uint8_t>(blocks_)});
   }
   return epochs_[epoch - first_];
 }
@@ -61,8 +62,13 @@ std::optional<std::uint64_t> BlockCounts::add(std::uint64_t index, std::uint64_t
   if (blocks_ == 0) return std::nullopt;
   const std::uint64_t cycle = epochs_per_index_cycle(blocks_);
   const std::uint64_t ahead = (index / blocks_ % cycle + cycle - first_ % cycle) % cycle;
-  // The epoch has been evicted, or no member can have reached it.
-  if (ahead > std::min(2 * max_stored_epochs(), cycle / 2)) return std::nullopt;
+  const std::uint64_t visits = increment % 16U + increment / 16U;
+  if (ahead > std::min(2 * max_stored_epochs(), cycle / 2)) {
+    // The epoch has been evicted, or no member can have reached it.
+    const bool is_evicted = ahead > cycle / 2 && cycle - ahead <= first_ - base_;
+    if (is_evicted) evicted_visits_ += visits;
+    return std::nullopt;
+  }
   const std::uint64_t epoch = first_ + ahead;
   Epoch& at = find_or_add_epoch(epoch);
   std::uint8_t& counter = at.counters[index % blocks_];
@@ -72,6 +78,7 @@ std::optional<std::uint64_t> BlockCounts::add(std::uint64_t index, std::uint64_t
   counter = static_cast<std::uint8_t>(assigned + 16U * leftover);
   if (before == 0 && total_count(counter) > 0) ++at.trained;
   if (before < 2 && total_count(counter) >= 2) ++at.repeated;
+  at.visits += visits;
   return epoch;
 }
 
@@ -119,10 +126,27 @@ std::uint64_t BlockCounts::repeated_blocks() const {
   return repeated;
 }
 
+BlockCounts::Visits BlockCounts::visits() const {
+  std::uint64_t all = evicted_visits_;
+  std::uint64_t first = std::min(evicted_visits_, (first_ - base_) * blocks_);
+  for (const Epoch& epoch : epochs_) {
+    all += epoch.visits;
+    first += std::min(epoch.visits, epoch.trained);
+  }
+  return {.first = first, .extra = all - first};
+}
+
+std::uint64_t BlockCounts::extra_visits_since(std::uint64_t epoch) const {
+  std::uint64_t extra = 0;
+  for (std::uint64_t i = std::max(epoch, first_) - first_; i < epochs_.size(); ++i)
+    extra += epochs_[i].visits - std::min(epochs_[i].visits, epochs_[i].trained);
+  return extra;
+}
+
 void code(Codec& codec, BlockCounts& counts) {
   codec.bounded(counts.blocks_, BlockCounts::kMaxBlocksPerEpoch);
   codec.counter(counts.base_, counts.closed_, counts.first_, counts.evicted_missed_,
-                counts.evicted_repeated_);
+                counts.evicted_repeated_, counts.evicted_visits_);
   std::uint64_t count = counts.epochs_.size();
   codec.bounded(count, counts.blocks_ == 0 ? 0 : counts.max_stored_epochs());
   codec.check([&] {
@@ -131,6 +155,7 @@ void code(Codec& codec, BlockCounts& counts) {
   });
   if (codec.is_reading()) counts.epochs_.resize(count);
   for (BlockCounts::Epoch& epoch : counts.epochs_) {
+    codec.counter(epoch.visits);
     codec.raw(epoch.counters, counts.blocks_);
     if (!codec.is_reading()) continue;
     for (const std::uint8_t counter : epoch.counters) {

@@ -40,7 +40,7 @@ class BlockCounts {
   static constexpr std::uint8_t kLeftover = 16;
   /// Records training on the block with this block_index(). `increment` is a sum of kAssigned and
   /// kLeftover values. Returns the block's epoch, or nullopt if counting is disabled or the epoch
-  /// is evicted or implausibly far ahead.
+  /// is evicted or implausibly far ahead. Training in an evicted epoch still counts in visits().
   std::optional<std::uint64_t> add(std::uint64_t index, std::uint64_t increment);
   /// Returns true if any member has trained on block `position` in `epoch`, or if that epoch has
   /// been evicted.
@@ -84,6 +84,18 @@ class BlockCounts {
   /// over.
   [[nodiscard]] std::uint64_t repeated_blocks() const;
 
+  /// Counts the visits to blocks since counting started, in closed and in open epochs.
+  struct Visits {
+    std::uint64_t first = 0;  ///< visits to a block that had not been trained on in that epoch
+    std::uint64_t extra = 0;  ///< all other visits, which repeated work
+  };
+  /// Returns the numbers of first and extra visits. For evicted epochs only the total is known, so
+  /// their visits count as extra once there are more visits than blocks. Takes O(stored epochs)
+  /// time.
+  [[nodiscard]] Visits visits() const;
+  /// Returns the number of visits that repeated work in the stored epochs from `epoch` on.
+  [[nodiscard]] std::uint64_t extra_visits_since(std::uint64_t epoch) const;
+
   /// Encodes or decodes `counts`, depending on the direction of `codec`.
   friend void code(Codec& codec, BlockCounts& counts);
 
@@ -94,6 +106,7 @@ class BlockCounts {
     std::vector<std::uint8_t> counters;
     std::uint64_t trained = 0;   ///< blocks trained on at least once
     std::uint64_t repeated = 0;  ///< blocks trained on at least twice
+    std::uint64_t visits = 0;    ///< the sum of the counters, had they not saturated
   };
   [[nodiscard]] std::size_t max_stored_epochs() const;
   [[nodiscard]] Epoch& find_or_add_epoch(std::uint64_t epoch);
@@ -106,6 +119,7 @@ class BlockCounts {
   std::deque<Epoch> epochs_;
   std::uint64_t evicted_missed_ = 0;
   std::uint64_t evicted_repeated_ = 0;
+  std::uint64_t evicted_visits_ = 0;  ///< includes visits that were reported after the eviction
 };
 
 }  // namespace hogwild::sgd

@@ -86,7 +86,7 @@ std::optional<BlockSampler::Block> BlockSampler::find_block_to_steal(const Block
   if (static_cast<double>(epoch_) < steal_after_epochs_ || rows_ >= kMinRowsForSequentialOrder)
     return std::nullopt;
   const auto end = static_cast<std::uint64_t>(steal_after_epochs_);
-  const std::uint64_t epochs = std::min<std::uint64_t>(end, 2);
+  const std::uint64_t epochs = std::min<std::uint64_t>(end, kStealableEpochs);
   while (steal_position_ < epochs * block_count_) {
     const std::uint64_t epoch = end - epochs + steal_position_ / block_count_;
     const std::uint64_t index =

@@ -62,6 +62,8 @@ class BlockSampler {
   /// Updates the members that divide the rows, and their progress. Their shares change from the
   /// next epoch on.
   void set_participants(Participants participants);
+  /// The number of epochs at the end of a run whose blocks may be stolen.
+  static constexpr std::uint32_t kStealableEpochs = 2;
   /// Enables work stealing once this member has finished `epochs` epochs, the length of the run. It
   /// then takes blocks of the last two epochs that slower members have not trained on yet, so that
   /// all rows get equal weight. Two members may steal the same block. Has no effect with 250,000

@@ -28,7 +28,7 @@ sgd_model_test = executable('sgd_model_test', 'main.cpp',
 sgd_run_test = executable('sgd_run_test', 'main.cpp',
   files(
     'sampling/block_counts_test.cpp', 'sampling/block_sampler_test.cpp', 'sampling/sampling_test.cpp',
-    'job/data_summary_test.cpp', 'job/defaults_test.cpp',
+    'job/data_summary_test.cpp', 'job/defaults_test.cpp', 'job/repeated_work_test.cpp',
     'replica/delta_log_test.cpp', 'replica/delta_test.cpp', 'replica/replica_test.cpp', 'replica/seq_window_test.cpp',
     'run/bootstrap_test.cpp', 'run/evaluator_test.cpp', 'run/heartbeat_test.cpp', 'run/leader_test.cpp', 'run/rounds_test.cpp',
     'run/run_test.cpp', 'run/send_window_test.cpp', 'run/settings_merge_test.cpp', 'run/snapshot_test.cpp', 'run/steps_test.cpp',

@@ -81,6 +81,7 @@ daemon::NodeCoreOptions make_core_options(const SimOptions& options, std::size_t
     settings.seed = options.run_seed;
     core.run.explicit_settings["broadcast-interval"] = settings.broadcast_interval.text();
   }
+  if (options.configure) options.configure(settings);
   core.run.delta_log_bytes = options.delta_log_bytes;
   core.run.donor_bytes_per_second = options.donor_bytes_per_second;
   core.run.chunk_bytes = options.chunk_bytes;
@@ -120,7 +121,7 @@ sgd::LocalData SimNode::data(sgd::StatsAssignment share) const {
   constants.test_fingerprint = 78;
   constants.preconditioner.assign(options_.features, 1.0F);
   for (std::uint32_t j = 0; j < options_.features; ++j) constants.feature_ids.push_back(j);
-  if (dataset_ != nullptr) constants.preconditioner = dataset_->preconditioner();
+  if (dataset_ != nullptr) dataset_->describe(constants);
   if (options_.nodes_with_test_data == 0) data.test_fingerprint = constants.test_fingerprint = 0;
   return data;
 }
@@ -199,6 +200,7 @@ void SimNode::step_training(Instant now, NodeOutbox& out) {
                   core.can_send(now));
     return;
   }
+  session.control.repeated_updates = core.run().joined()->repeated_updates();
   const bool wants_rows = session.control.wants_rows;
   if (now >= next_flush_ || (is_throttled_ && wants_rows)) {
     next_flush_ = now + flush_interval();
@@ -231,6 +233,7 @@ void SimNode::update_worker_control(Instant now) {
   if (dataset_ == nullptr) return;  // Only a real learner reads these values.
   session_->control.lookahead = static_cast<float>(core.lookahead(now));
   session_->control.row_weight = static_cast<float>(core.run().row_weight(now));
+  session_->control.repeated_updates = core.run().joined()->repeated_updates();
 }
 
 std::optional<Duration> SimNode::step_worker() {

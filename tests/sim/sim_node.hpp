@@ -67,9 +67,11 @@ struct SimOptions {
   std::chrono::milliseconds transfer_time{0};
   std::chrono::milliseconds upload_time{10};
   std::size_t nodes_with_test_data = 1000;  ///< Nodes from this index on have no test data.
-  /// True to train and evaluate a real model on SimData. Excludes shards, split text and
-  /// regression.
+  /// True to train and evaluate a real model on SimData. Excludes shards and split text.
   bool is_learning = false;
+  SimTask task = SimTask::kText;  ///< The data to learn from.
+  /// If set, is called last to change the settings of each node, such as the loss.
+  std::function<void(sgd::RunSettings&)> configure{};
   Limits limits{};
 };
 

@@ -61,7 +61,7 @@ void fill_result_metrics(const sgd::Metrics& metrics, const sgd::RunSpec& run,
 /// Estimates the seconds until the run reaches its first limit. Returns infinity without a limit.
 double estimate_remaining_s(const sgd::Run& run, Instant now) {
   const sgd::RunSettings& settings = run.spec()->settings;
-  const auto done = static_cast<double>(run.replica()->sums().updates());
+  const auto done = static_cast<double>(run.joined()->updates() - run.joined()->repeated_updates());
   const double rate = run.cluster_rate();
   double remaining = std::numeric_limits<double>::infinity();
   const auto limit = [&](double seconds) {

@@ -65,6 +65,7 @@ bool Trainer::can_publish() const {
 void Trainer::step(Instant now) {
   if (!session_) return;
   if (session_->barrier) return step_round(now);
+  update_repeated_updates();
   update_waiting_ratio(now);
   const bool wants_rows = session_->control.wants_rows.load(std::memory_order_relaxed);
   if (now >= next_flush_ || (is_throttled_ && wants_rows)) {
@@ -116,6 +117,12 @@ void Trainer::update_worker_control(Instant now) {
                                     std::memory_order_relaxed);
   session_->control.row_weight.store(static_cast<float>(context_.run().row_weight(now)),
                                      std::memory_order_relaxed);
+  update_repeated_updates();
+}
+
+void Trainer::update_repeated_updates() {
+  if (const sgd::RunContext* run = context_.run().joined())
+    session_->control.repeated_updates.store(run->repeated_updates(), std::memory_order_relaxed);
 }
 
 // The look-ahead changes only between rounds, so it is constant while the workers run.

@@ -72,6 +72,7 @@ class Trainer {
   void flush(Instant now);
   void step_round(Instant now);
   void update_worker_control(Instant now);
+  void update_repeated_updates();
   void on_workers_exited();
   void update_waiting_ratio(Instant now);
 

@@ -4,6 +4,8 @@
 #include <limits>
 #include <utility>
 
+#include "sgd/job/repeated_work.hpp"
+
 namespace hogwild::sgd {
 namespace {
 
@@ -161,20 +163,26 @@ bool RunContext::must_finish_epoch() const {
          static_cast<double>(replica.block_counts().progress().epoch + 1) <= spec.settings.epochs;
 }
 
+std::uint64_t RunContext::repeated_updates() const {
+  return estimate_repeated_updates(spec, replica.block_counts(), updates());
+}
+
 double RunContext::max_updates() const {
   const double limit =
       must_finish_epoch() ? static_cast<double>(spec.settings.updates) : spec.max_updates();
-  return limit > 0.0 ? limit : std::numeric_limits<double>::infinity();
+  return limit > 0.0 ? limit + static_cast<double>(repeated_updates())
+                     : std::numeric_limits<double>::infinity();
 }
 
 std::string_view RunContext::find_met_stop_rule(Instant now) const {
   const RunSettings& settings = spec.settings;
   const auto rows = static_cast<double>(spec.trained_rows());
-  if (settings.epochs > 0 && static_cast<double>(updates()) >= settings.epochs * rows &&
+  const std::uint64_t progress = updates() - repeated_updates();
+  if (settings.epochs > 0 && static_cast<double>(progress) >= settings.epochs * rows &&
       !must_finish_epoch()) {
     return "epochs";
   }
-  if (settings.updates > 0 && updates() >= settings.updates) return "updates";
+  if (settings.updates > 0 && progress >= settings.updates) return "updates";
   const bool is_late = settings.max_time_s > 0 && elapsed_s(now) >= settings.max_time_s;
   return is_late && updates() > 0 ? "max_time" : "";  // a slow start must not leave an empty model
 }

@@ -202,6 +202,8 @@ struct RunContext {
 
   /// Returns the number of training updates of all members in the local replica.
   [[nodiscard]] std::uint64_t updates() const { return replica.sums().updates(); }
+  /// Returns how many of updates() repeated other updates, and so do not count towards the limits.
+  [[nodiscard]] std::uint64_t repeated_updates() const;
   /// Returns true if each member trains on its own private rows (--shard).
   [[nodiscard]] bool is_sharded() const { return spec.settings.is_sharded; }
   /// Returns true if the run uses synchronous rounds of a fixed number of updates, so that the same
@@ -235,7 +237,7 @@ struct RunContext {
   /// then trained to its last block, even if repeated blocks have already used up the update limit.
   [[nodiscard]] bool must_finish_epoch() const;
   /// Returns the cluster-wide number of updates at which the run stops, or infinity without a
-  /// limit.
+  /// limit. It grows with repeated_updates().
   [[nodiscard]] double max_updates() const;
   /// Returns true if the run is reproducible and has reached the update count of its stop order.
   /// The run then ends with exactly this state, and later contributions are discarded.

@@ -94,8 +94,8 @@ void RoundContributor::drive(PendingDelta& pending, RoundBarrier& barrier, bool 
     // A batch that has its maximum size need not wait for the round's deadline.
     if (!(is_over || active_->is_capped) || !can_send) return;
     contribute(pending, active_->round, now, out);
-    // This may have ended the round. Return, so that the caller sets the new look-ahead first.
-    if (run_.is_reproducible()) return;
+    // This may have ended the round. Return, so that the caller updates WorkerControl first.
+    return;
   }
   if (!must_end && !run_.stop) start_round(barrier, now);
 }

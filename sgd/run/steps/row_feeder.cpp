@@ -295,9 +295,10 @@ FeedResult RowFeeder::feed(RowQueue& queue, Instant now) {
   // Near the end of the run, a member gets at most its share of the remaining updates. The others'
   // rows in flight are estimated from the local rows in flight and the look-ahead.
   const double lookahead_now = lookahead(now);
+  const double max_updates = run_.max_updates();
   const auto updates_left = [&] {
     const auto known = static_cast<double>(run_.updates() + fed_rows_ - published_rows_);
-    return run_.max_updates() - known - (lookahead_now - 1) * static_cast<double>(in_flight());
+    return max_updates - known - (lookahead_now - 1) * static_cast<double>(in_flight());
   };
   // Take back queued rows that exceed a limit, or that belong to an epoch that this member skips.
   const bool is_too_full = queue.pushed() - queue.popped() > 2 * max_ranges;

@@ -63,6 +63,30 @@ BOOST_AUTO_TEST_CASE(evicted_epochs_stay_in_the_totals) {
   BOOST_TEST(counts.closed_epochs() > 1'000U);
 }
 
+BOOST_AUTO_TEST_CASE(every_further_visit_of_a_block_is_extra_also_in_an_open_epoch) {
+  BlockCounts counts(kBlocks);
+  add_epoch(counts, 0, 3);
+  BOOST_TEST(counts.visits().extra == 0U);
+  for (int i = 0; i < 20; ++i) counts.add(7, BlockCounts::kAssigned);  // the counter saturates
+  counts.add(3, BlockCounts::kAssigned + BlockCounts::kLeftover);
+  BOOST_TEST(counts.visits().first == kBlocks);
+  BOOST_TEST(counts.visits().extra == 21U);
+}
+
+// After a partition, the deltas of the other side may arrive long after their epochs were evicted.
+BOOST_AUTO_TEST_CASE(visits_in_evicted_epochs_fill_the_missed_blocks_and_then_are_extra) {
+  BlockCounts counts(kBlocks);
+  for (std::uint64_t epoch = 0; epoch < 30; ++epoch) add_epoch(counts, epoch);
+  add_epoch(counts, 99);
+  counts.advance_to(99);
+  BOOST_TEST_REQUIRE(!counts.has_epoch(50));
+  for (std::uint64_t epoch = 0; epoch < 99; ++epoch) add_epoch(counts, epoch);
+  for (const BlockCounts& each : {counts, checked_decode<BlockCounts>(encode(counts))}) {
+    BOOST_TEST(each.visits().first == 100 * kBlocks);
+    BOOST_TEST(each.visits().extra == 30 * kBlocks);
+  }
+}
+
 BOOST_AUTO_TEST_CASE(epochs_before_the_first_epoch_are_ignored) {
   BlockCounts counts(kBlocks, 7);
   add_epoch(counts, 6, 1);

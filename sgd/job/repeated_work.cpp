@@ -1,0 +1,54 @@
+#include "sgd/job/repeated_work.hpp"
+
+#include <algorithm>
+
+#include "sgd/sampling/block_sampler.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// Work stealing shortens the wait for slow members, so its repeats count as progress. It explains
+/// repeats of up to this share of the run.
+constexpr double kMaxStolenShare = 0.1;
+/// Healthy members also repeat a few blocks when they join or fail. Repeats beyond this share of
+/// the run show that states were merged.
+constexpr double kMaxHealthyShare = 0.03;
+/// The share of the run that is added after a merge, so that even a late one is followed by the
+/// whole final decay and as many updates at full weight. With little noise in the targets, a merged
+/// regression model needs both to return to within 1 % of the objective.
+constexpr double kRecoveryShare = 0.2;
+
+/// Returns the number of extra visits that work stealing may have caused.
+std::uint64_t count_stolen_visits(const RunSpec& spec, const BlockCounts& counts) {
+  const RunSettings& settings = spec.settings;
+  if (!is_regression(settings.loss) || settings.is_split || settings.epochs == 0) return 0;
+  const double first_epoch = std::max(0.0, settings.epochs - BlockSampler::kStealableEpochs);
+  return counts.extra_visits_since(static_cast<std::uint64_t>(first_epoch));
+}
+
+}  // namespace
+
+// Blocks differ in size, and the counts do not say by how much. Full blocks give an upper bound on
+// the repeats, which is exact if there are none. The mean size gives the rows of the first visits,
+// which is exact at the end of an epoch. With the smaller of the two results, repeats never use up
+// the run's updates while blocks are left.
+std::uint64_t estimate_repeated_updates(const RunSpec& spec, const BlockCounts& counts,
+                                        std::uint64_t updates) {
+  const BlockCounts::Visits visits = counts.visits();
+  if (visits.extra == 0) return 0;
+  const std::uint64_t rows = spec.trained_rows();
+  const double epochs_done =
+      static_cast<double>(visits.first) / static_cast<double>(counts.blocks_per_epoch());
+  const double surplus = static_cast<double>(updates) - epochs_done * static_cast<double>(rows);
+  const auto estimate_rows = [&](std::uint64_t blocks) {
+    return std::clamp(surplus, 0.0, static_cast<double>(blocks) * BlockSampler::rows_per_block(rows));
+  };
+  const double limit = spec.max_updates();
+  double repeated = estimate_rows(visits.extra);
+  if (repeated <= kMaxStolenShare * limit)
+    repeated = estimate_rows(visits.extra - count_stolen_visits(spec, counts));
+  if (repeated > kMaxHealthyShare * limit) repeated += kRecoveryShare * limit;
+  return static_cast<std::uint64_t>(std::min(repeated, static_cast<double>(updates)));
+}
+
+}  // namespace hogwild::sgd

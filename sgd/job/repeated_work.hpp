@@ -1,0 +1,24 @@
+#pragma once
+
+#include <cstdint>
+
+#include "sgd/job/run_spec.hpp"
+#include "sgd/sampling/block_counts.hpp"
+
+namespace hogwild::sgd {
+
+/// Estimates how many of a run's `updates` do not count as progress, because work was repeated.
+///
+/// Both sides of a network partition train on all rows, and so do nodes that resume from different
+/// checkpoints. When their states merge, the updates add up although the run is no nearer to its
+/// end. The run's limits and its final decay therefore use `updates` minus this number.
+///
+/// The result is the number of updates that trained a row again within the same epoch, except
+/// through work stealing. If these exceed 3 % of the run, it includes another fifth of the run,
+/// which the merged sides then train together. It is at most `updates`, and 0 with --shard.
+/// REQUIRES: `counts` stems from the same deltas as `updates`.
+[[nodiscard]] std::uint64_t estimate_repeated_updates(const RunSpec& spec,
+                                                      const BlockCounts& counts,
+                                                      std::uint64_t updates);
+
+}  // namespace hogwild::sgd
