@@ -8,7 +8,7 @@ sgd_rows_lib = static_library('hogwild_sgd_rows',
     'data/io/input_file.cpp', 'data/io/line_reader.cpp',
     'data/dataset/dataset.cpp', 'data/dataset/dataset_builder.cpp', 'data/dataset/labels.cpp', 'data/dataset/spill.cpp',
     'data/training/column_scale.cpp', 'data/training/declared_schema.cpp', 'data/training/feature_index.cpp', 'data/training/standardization.cpp',
-    'data/training/training_rows.cpp', 'data/training/training_set_builder.cpp',
+    'data/training/training_rows.cpp', 'data/training/training_set_builder.cpp', 'data/training/value_sketch.cpp',
     'data/formats/cache_file.cpp', 'data/formats/csr_file.cpp', 'data/formats/rcv1.cpp', 'data/formats/svmlight.cpp',
     'data/formats/svmlight_files.cpp', 'data/formats/synthetic.cpp'),
   include_directories: root_include, dependencies: data_deps, cpp_args: data_args, override_options: ['unity_size=30'])
@@ -37,7 +37,8 @@ sgd_learn_lib = static_library('hogwild_sgd_learn',
     'learn/kernels/kernels.cpp',
     'learn/workers/local_model.cpp', 'learn/workers/pending_delta.cpp', 'learn/workers/round_barrier.cpp',
     'learn/workers/row_queue.cpp', 'learn/workers/worker.cpp',
-    'learn/metrics/calibration.cpp', 'learn/metrics/evaluate.cpp', 'learn/metrics/history.cpp', 'learn/metrics/metrics.cpp'),
+    'learn/metrics/calibration.cpp', 'learn/metrics/evaluate.cpp', 'learn/metrics/evaluation_report.cpp',
+    'learn/metrics/history.cpp', 'learn/metrics/metrics.cpp'),
   include_directories: root_include, dependencies: [eigen, sgd_data_dep], cpp_args: learn_args)
 sgd_solver_lib = static_library('hogwild_sgd_solver',
   files(
@@ -58,19 +59,21 @@ sgd_job_lib = static_library('hogwild_sgd_job',
   files(
     'sampling/block_counts.cpp', 'sampling/block_sampler.cpp', 'sampling/segment_sampler.cpp',
     'job/data_summary.cpp', 'job/defaults.cpp', 'job/exact_finish.cpp', 'job/export_model.cpp',
-    'job/hyperparameters.cpp', 'job/repeated_work.cpp', 'job/run_spec.cpp', 'job/settings.cpp'),
+    'job/hyperparameters.cpp', 'job/repeated_work.cpp', 'job/run_spec.cpp', 'job/settings.cpp',
+    'job/summary_collector.cpp', 'job/summary_constants.cpp'),
   dependencies: sgd_model_dep)
 sgd_job_dep = declare_dependency(link_with: sgd_job_lib, dependencies: sgd_model_dep)
 
 sgd_run_lib = static_library('hogwild_sgd_run',
   files(
     'replica/delta.cpp', 'replica/delta_log.cpp', 'replica/nack_timer.cpp', 'replica/replica.cpp', 'replica/seq_window.cpp',
-    'run/messages/bootstrap_message.cpp', 'run/messages/heartbeat.cpp', 'run/messages/round_messages.cpp',
-    'run/messages/snapshot.cpp',
-    'run/state/evaluator.cpp', 'run/state/peers.cpp', 'run/state/rounds.cpp', 'run/state/run_context.cpp',
-    'run/state/settings_merge.cpp', 'run/state/timeouts.cpp', 'run/state/transfer.cpp',
-    'run/steps/anti_entropy.cpp', 'run/steps/bootstrap.cpp', 'run/steps/round_contributor.cpp', 'run/steps/row_feeder.cpp',
-    'run/steps/send_window.cpp', 'run/steps/stop_rules.cpp', 'run/steps/termination.cpp',
-    'run/run.cpp', 'run/run_join.cpp', 'run/run_transfer.cpp'),
-  dependencies: sgd_job_dep, override_options: ['unity_size=30'])
+    'run/messages/heartbeat.cpp', 'run/messages/round_messages.cpp', 'run/messages/snapshot.cpp',
+    'run/state/evaluator.cpp', 'run/state/lifecycle.cpp', 'run/state/peers.cpp', 'run/state/run_context.cpp',
+    'run/state/timeouts.cpp', 'run/state/transfer.cpp',
+    'run/steps/anti_entropy.cpp', 'run/steps/bootstrap.cpp', 'run/steps/compatibility.cpp', 'run/steps/departure.cpp',
+    'run/steps/first_snapshot.cpp', 'run/steps/holdouts.cpp', 'run/steps/row_feeder.cpp', 'run/steps/stop_rules.cpp',
+    'run/steps/termination.cpp',
+    'run/async/async_mode.cpp', 'run/async/send_window.cpp', 'run/sync/rounds.cpp', 'run/sync/sync_mode.cpp',
+    'run/run.cpp', 'run/run_heartbeat.cpp', 'run/run_join.cpp', 'run/run_transfer.cpp'),
+  dependencies: sgd_job_dep, override_options: ['unity_size=16'])
 sgd_run_dep = declare_dependency(link_with: sgd_run_lib, dependencies: sgd_job_dep)

@@ -463,6 +463,7 @@ class LocalCluster {
     Options report;
     report.out = options_.out / fmt::format("node-{}", finished_node - nodes_.data() + 1);
     const int report_exit_code = run_report(report);
+    has_printed_result_ = true;
     return finish(report_exit_code == kDone ? outcome : report_exit_code);
   }
 
@@ -478,9 +479,24 @@ class LocalCluster {
       std::fflush(stdout);
     }
     children_.stop();
+    if (!has_printed_result_) print_model_so_far();
     return signal == 0 || (signal == SIGTERM && has_printed_result_) ? code : 128 + signal;
   }
 
+  /// Prints the report of a node that wrote a model when it left, if there is one.
+  void print_model_so_far() const {
+    for (std::size_t index = 0; index < nodes_.size(); ++index) {
+      Options report;
+      report.out = options_.out / fmt::format("node-{}", index + 1);
+      std::error_code error;
+      if (last_write_time(report.out / "model.bin", error) < started_at_) continue;
+      print_to(stdout, "The nodes have written the model so far:\n");
+      static_cast<void>(run_report(report));
+      return;
+    }
+  }
+
+  std::filesystem::file_time_type started_at_ = std::filesystem::file_time_type::clock::now();
   Options options_;
   bool is_demo_;
   bool is_text_input_;  ///< True if the model classifies lines of text.

@@ -124,7 +124,8 @@ class TerminalView {
     print_to(stdout, "\r\x1b[K");  // Erase the live line.
     if (exit_code != kInterrupted && exit_code != kTerminated) return;
     if (last_write_time(directory_ / "report.html", error) < started_at_) return;  // No run began.
-    print_to(stdout, "{} left before the run was over; any other nodes continue\n", name_);
+    print_to(stdout, "{} left before the run was over; {}\n", name_,
+             has_result ? "it has written the model so far" : "any other nodes continue");
     print_to(stdout, "files      {}\n", directory_.string());
   }
 

@@ -88,6 +88,8 @@ void print_run_result(const HostPort& from, const http::FinishedEvent& end,
                              : "identical on",
            format_count(result.nodes, "node"),
            has_reached_all ? "" : "; not reached: ", fmt::join(result.unreached, ", "));
+  if (has_reached_all && !result.lost.empty())
+    print_to(stdout, "lost       {}\n", fmt::join(result.lost, ", "));
   if (report.directory) {
     print_to(stdout, "files      {}{}\n", *report.directory,
              from.is_loopback() ? "" : " on " + status.node.name);

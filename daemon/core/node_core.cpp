@@ -6,7 +6,6 @@
 #include <string_view>
 
 #include "sgd/base/mix64.hpp"
-#include "sgd/learn/workers/worker_control.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -20,7 +19,8 @@ std::uint64_t hash_member_name(std::string_view name) {
   return sgd::mix64(hash) | 1U;
 }
 
-sgd::RunOptions with_name_key(sgd::RunOptions run, std::string_view name) {
+sgd::RunOptions with_name(sgd::RunOptions run, std::string_view name) {
+  run.name = name;
   run.name_key = hash_member_name(name);
   return run;
 }
@@ -60,7 +60,7 @@ NodeCore::NodeCore(NodeCoreOptions options, Instant now)
     : self_(options.self.id.short_id()),
       channel_(options.cluster, self_, options.keys),
       swim_(options.swim, options.self, options.random_seed, now),
-      run_(with_name_key(options.run, options.self.name), sgd::PeerId(self_),
+      run_(with_name(options.run, options.self.name), sgd::PeerId(self_),
            options.self.start_time_unix_ms, options.random_seed ^ 0x5bd1e9955bd1e995U, now),
       congestion_(options.max_bytes_per_second, now),
       hint_limiter_(kMaxHintsPerSecond, kMaxHintsPerSecond) {}
@@ -219,10 +219,11 @@ void NodeCore::on_tick(Instant now, NodeOutbox& out) {
   if (now >= run_.next_deadline()) {
     call_run(now, out, &sgd::Run::on_tick);
     adapt_rate(now);
+    if (run_.is_training()) latency_s_ = measure_latency_s();
     swim_.set_queueing_delay(run_.timeouts().queueing_delay());
   }
   // Leave the run first, so that peers have all deltas of this node before it leaves the cluster.
-  if (is_leaving_ && run_.has_left(now)) {
+  if (is_leaving_ && run_.has_left()) {
     call_swim(now, out, &Swim::leave);
   }
 }
@@ -258,6 +259,19 @@ void NodeCore::leave(Instant now, NodeOutbox& out) {
   call_run(now, out, &sgd::Run::leave);
 }
 
+Instant NodeCore::drive_workers(sgd::WorkerChannel& workers, bool has_backlog, Instant now,
+                                NodeOutbox& out) {
+  const auto is_open = [&] { return !has_backlog && can_send(now); };
+  sgd::RunOutbox actions;
+  const Instant next = run_.drive_workers(workers, {std::ref(is_open), latency_s_}, now, actions);
+  route(actions, now, out);
+  return next;
+}
+
+void NodeCore::complete_job(sgd::JobCompletion completion, Instant now, NodeOutbox& out) {
+  with_run(now, out, [&](sgd::Run&, sgd::RunOutbox& actions) { completion(now, actions); });
+}
+
 // ── Output ──
 
 void NodeCore::route(membership::Outbox& actions, Instant now, NodeOutbox& out) {
@@ -282,9 +296,12 @@ void NodeCore::route(membership::Outbox& actions, Instant now, NodeOutbox& out) 
 
   std::vector<sgd::MemberView> members;
   for (const membership::Member& member : swim_.members().all()) {
-    if (member.is_self || !(member.is_live() || member.is_lost)) continue;
-    members.push_back({sgd::PeerId(member.short_id()), member.profile.start_time_unix_ms,
-                       hash_member_name(member.profile.name), member.is_lost});
+    const sgd::PeerId id(member.short_id());
+    const bool is_removed =
+        member.state == membership::MemberState::kLeft && run_.peers().lost().contains(id);
+    if (member.is_self || !(member.is_live() || member.is_lost || is_removed)) continue;
+    members.push_back({id, member.profile.start_time_unix_ms, hash_member_name(member.profile.name),
+                       member.is_lost, is_removed, member.profile.name});
   }
   call_run(now, out, &sgd::Run::set_members, members);
 }
@@ -336,6 +353,7 @@ void NodeCore::route(sgd::RunOutbox& actions, Instant now, NodeOutbox& out) {
   }
   for (sgd::FetchResult& chunk : actions.chunks) out.chunks.push_back(std::move(chunk));
   for (sgd::RunEvent& event : actions.events) out.run_events.push_back(std::move(event));
+  for (sgd::RunJob& job : actions.jobs) out.jobs.push_back(std::move(job));
 }
 
 NodeCore::EncodedBatch NodeCore::encode_datagram(Channel channel, std::uint64_t recipient,
@@ -435,23 +453,17 @@ void NodeCore::send_tcp_request(Endpoint to, std::uint64_t recipient, Channel ch
                               /*is_pipelined=*/channel == Channel::kReplication});
 }
 
-double NodeCore::lookahead(Instant now) const {
-  const double lookahead = run_.lookahead(now);
-  if (run_.spec() == nullptr || run_.rounds() != nullptr || lookahead <= 1) return lookahead;
+double NodeCore::measure_latency_s() const {
   std::vector<double> round_trips;
   for (const membership::Member& member : swim_.members().all()) {
     const auto measured = member.rtt.smoothed();
     if (member.is_self || !member.is_live() || !measured) continue;
     round_trips.push_back(std::chrono::duration<double>(*measured).count());
   }
-  if (round_trips.empty()) return lookahead;
+  if (round_trips.empty()) return 0;
   const auto middle = round_trips.begin() + static_cast<std::ptrdiff_t>(round_trips.size() / 2);
   std::nth_element(round_trips.begin(), middle, round_trips.end());
-  const sgd::Interval& interval = run_.spec()->settings.broadcast_interval;
-  const double interval_s = interval.in_updates
-                                ? static_cast<double>(interval.amount) / run_.local_rate()
-                                : std::chrono::duration<double>(run_.broadcast_interval()).count();
-  return sgd::lookahead_with_latency(lookahead, *middle / 2, interval_s);
+  return *middle / 2;
 }
 
 std::string NodeCore::member_name(sgd::PeerId peer) const {

@@ -97,6 +97,7 @@ struct NodeOutbox {
   std::vector<OutgoingRequest> tcp_requests;
   std::vector<membership::MemberEvent> member_events;
   std::vector<sgd::RunEvent> run_events;
+  std::vector<sgd::RunJob> jobs;  ///< Pass the result of each to NodeCore::complete_job().
   std::vector<RefusalEvent> refusals;
   std::vector<sgd::FetchResult> chunks;  ///< Downloaded chunks of the run's data set.
 
@@ -106,7 +107,7 @@ struct NodeOutbox {
   }
   [[nodiscard]] bool empty() const {
     return datagrams.empty() && tcp_requests.empty() && member_events.empty() &&
-           run_events.empty() && refusals.empty() && chunks.empty();
+           run_events.empty() && jobs.empty() && refusals.empty() && chunks.empty();
   }
   /// Empties all lists and keeps their capacity, so that sending does not allocate.
   void clear() {
@@ -115,6 +116,7 @@ struct NodeOutbox {
     tcp_requests.clear();
     member_events.clear();
     run_events.clear();
+    jobs.clear();
     refusals.clear();
     chunks.clear();
   }
@@ -216,8 +218,18 @@ class NodeCore {
   /// and events of the shutdown to `out`. Keep driving the node until has_left() returns true.
   void leave(Instant now, NodeOutbox& out);
   /// Returns true once the shutdown that leave() started is complete, so that the process may exit.
-  [[nodiscard]] bool has_left(Instant now) const { return swim_.is_leave_complete(now); }
+  /// The last member of a run gets there only after the ExportModel command.
+  [[nodiscard]] bool has_left(Instant now) const {
+    return swim_.is_leave_complete(now) && !run_.is_ending_alone();
+  }
 
+  /// Gives the `workers` rows, and appends their updates to `out` when they are due. Updates are
+  /// held back by congestion control, and if the socket `has_backlog`. Returns the time at which to
+  /// call it again. Also call it after every input.
+  [[nodiscard]] Instant drive_workers(sgd::WorkerChannel& workers, bool has_backlog, Instant now,
+                                      NodeOutbox& out);
+  /// Passes the result of one of NodeOutbox::jobs back to the run.
+  void complete_job(sgd::JobCompletion completion, Instant now, NodeOutbox& out);
   /// Returns true if congestion control allows this node to broadcast new model updates now.
   [[nodiscard]] bool can_send(Instant now);
 
@@ -243,11 +255,6 @@ class NodeCore {
   /// Returns this node's state of the training run.
   [[nodiscard]] const sgd::Run& run() const { return run_; }
   [[nodiscard]] sgd::Run& run() { return run_; }
-  /// Returns the look-ahead: the factor by which workers multiply their own gradients, to
-  /// anticipate the other nodes' updates that have not arrived yet. It is the training rate of the
-  /// cluster divided by that of this node. In async mode it is raised for updates in flight, based
-  /// on the median round-trip time.
-  [[nodiscard]] double lookahead(Instant now) const;
   [[nodiscard]] const NodeTraffic& traffic() const { return traffic_; }
   [[nodiscard]] const CongestionControl& congestion_control() const { return congestion_; }
   /// Returns the channel that encrypts this node's messages and holds its keys.
@@ -279,6 +286,8 @@ class NodeCore {
   void send(Endpoint to, Channel channel, EncodedBatch datagrams, NodeOutbox& out);
   void send_to_peer(sgd::PeerId peer, EncodedBatch datagrams, NodeOutbox& out);
   void adapt_rate(Instant now);
+  /// Returns half of the median round-trip time to the live members, in seconds, or 0 if unknown.
+  [[nodiscard]] double measure_latency_s() const;
   void send_tcp_request(Endpoint to, std::uint64_t recipient, Channel channel, std::uint64_t token,
                         std::span<const std::byte> request, std::chrono::nanoseconds timeout,
                         NodeOutbox& out);
@@ -306,6 +315,7 @@ class NodeCore {
   std::uint64_t last_token_ = 0;
   std::map<std::uint64_t, PeerTraffic> peers_;
   CongestionControl congestion_;
+  double latency_s_ = 0;  ///< The result of measure_latency_s() at the last tick.
   std::size_t flushes_ = 0;
   NodeTraffic traffic_;
   std::vector<RefusedBy> refused_by_;

@@ -31,6 +31,7 @@ sgd::RunSettings make_run_settings(const NodeOptions& options, const std::string
   settings.expect = options.expect;
   settings.is_sharded = options.shard;
   settings.is_split = options.split;
+  settings.has_private_test = options.shard && learn.holdout_fraction();
   settings.seed = learn.seed.value_or(seed);
   return settings;
 }
@@ -44,6 +45,7 @@ sgd::SettingValues find_explicit_settings(const NodeOptions& options,
     const bool is_automatic = name == "lambda" && settings.lambda == sgd::kAutomaticLambda;
     if (options.explicit_options.contains(name) && !is_role && !is_automatic) values[name] = value;
   }
+  if (settings.has_private_test) values["private-test"] = "true";  // It follows from two options.
   return values;
 }
 

@@ -4,16 +4,13 @@
 
 #include <algorithm>
 #include <atomic>
-#include <boost/unordered/unordered_flat_map.hpp>
 #include <cmath>
 #include <expected>
 #include <filesystem>
-#include <limits>
-#include <map>
 #include <memory>
 #include <optional>
 #include <ranges>
-#include <set>
+#include <span>
 #include <system_error>
 #include <utility>
 
@@ -27,6 +24,7 @@
 #include "sgd/data/io/input_file.hpp"
 #include "sgd/data/load.hpp"
 #include "sgd/data/training/training_rows.hpp"
+#include "sgd/job/summary_collector.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -120,44 +118,18 @@ bool has_weight_column(const LearnOptions& learn) {
 
 // ── The statistics pass ──
 
-/// The scaling and centring that is applied to the rows of the text for training.
-struct TextScaling {
-  std::int32_t exponent = 0;  ///< See sgd::RunConstants::scale_exponent.
-  std::map<std::uint32_t, sgd::FeatureScaling> scalings{};  ///< Keyed by feature id.
-};
+/// The number of entries that all threads together keep as a sample of the rows.
+constexpr std::uint64_t kMaxSampledEntries = std::uint64_t{1} << 21U;
 
-/// Estimates the scaling from a fixed sample of the whole text, so all members get the same result.
-sgd::Result<TextScaling> estimate_scaling(const SegmentSource& source,
-                                          const std::vector<sgd::TextSegment>& segments,
-                                          const LearnOptions& learn, SensitiveText& warning) {
-  auto rows = source.sample(segments);
-  if (!rows) return std::unexpected(rows.error());
-  rows->name = learn.train;
-  // Ignore the labels here. The statistics pass checks them, and can report line numbers.
-  std::ranges::fill(rows->label, 1.0F);
-  rows->extra_labels.clear();
-  auto set = sgd::prepare_training(*rows, learn.threads);
-  if (!set) return std::unexpected(set.error());
-  TrainingData sample{.train = std::move(*set)};
-  if (source.recipe() != nullptr) sample.recipe = sgd::format_recipe(*source.recipe());
-  sgd::RunSettings settings;
-  settings.bias = learn.bias;
-  standardize_in_place(settings, learn.threads, sample);
-  warning = sample.feature_warning;
-  const sgd::RunConstants constants = compute_run_constants(sample);
-  TextScaling scaling{.exponent = constants.scale_exponent};
-  for (std::size_t index = 0; index < constants.feature_scale.size(); ++index) {
-    const sgd::FeatureScaling entry{constants.feature_ids[index], constants.feature_scale[index],
-                                    constants.feature_mean[index]};
-    if (entry.factor != 1.0F || entry.mean != 0.0F) scaling.scalings[entry.feature] = entry;
-  }
-  return scaling;
-}
-
-/// Accumulates label and feature statistics over segments of text. Each thread needs its own.
-class StatsCollector : public sgd::RowSink {
+/// Validates segments of text and passes their rows to a SummaryCollector. Each thread needs its
+/// own.
+class SegmentScanner : public sgd::RowSink {
  public:
-  explicit StatsCollector(sgd::LabelKind kind) : kind_(kind) {}
+  /// The location of a row without a label, and the error to report for it.
+  using UnlabelledRow = std::pair<sgd::TextSegment, sgd::DataError>;
+
+  SegmentScanner(sgd::LabelKind kind, std::uint64_t max_sample_entries)
+      : kind_(kind), collector_(kind == sgd::LabelKind::kRegression, max_sample_entries) {}
 
   /// Reads `segment`, adds it to the statistics and returns its summary. Fails at the first
   /// malformed line. For CSV and plain text, also sets `table_stats`.
@@ -171,8 +143,8 @@ class StatsCollector : public sgd::RowSink {
     table_stats = std::move(*fed);
     const sgd::Dataset label_rows = std::move(*metadata_).finish(segment.file);
     if (!label_rows.label.empty()) {
-      if (auto added = add_labels(label_rows, segment); !added)
-        return std::unexpected(added.error());
+      if (auto valid = validate_labels(label_rows, segment); !valid)
+        return std::unexpected(valid.error());
     }
     sgd::SegmentSummary summary{label_rows.label.size(), nonzeros_, label_rows.fingerprint};
     for (const double label : label_rows.label) {
@@ -186,55 +158,17 @@ class StatsCollector : public sgd::RowSink {
   void take(sgd::Dataset batch, std::uint64_t first_row) override {
     metadata_->add(batch, first_row);
     nonzeros_ += batch.rows.nonzero_count();
-    for (std::size_t i = 0; i < batch.rows.nonzero_count(); ++i) {
-      const auto value = static_cast<double>(batch.rows.all_values()[i]);
-      features_[batch.rows.all_features()[i]] += {1, value, value * value};
-    }
+    collector_.add(batch);
   }
 
-  /// Moves the statistics of `other` into this collector.
-  void merge(StatsCollector& other) {
-    for (const auto& [feature, sums] : std::exchange(other.features_, {}))
-      features_[feature] += sums;
-    classes_.merge(other.classes_);
-    numbers_.insert(numbers_.end(), other.numbers_.begin(), other.numbers_.end());
-    is_multilabel_ |= other.is_multilabel_;
-    if (!unlabelled_) unlabelled_ = other.unlabelled_;
-  }
-
-  /// Fills in the label and feature statistics of `summary`. Fails if a row has no label and the
-  /// data are not multilabel.
-  /// REQUIRES: summary.rows is set.
-  sgd::Result<void> summarize(const TextScaling& scaling, sgd::DataSummary& summary) {
-    if (unlabelled_ && !is_multilabel_) {
-      return std::unexpected(sgd::locate_error(unlabelled_->first, unlabelled_->second));
-    }
-    summary.scale_exponent = scaling.exponent;
-    summary.is_multilabel = is_multilabel_;
-    summary.labels.assign(classes_.begin(), classes_.end());
-    summary.target_stats = sgd::compute_target_stats(numbers_);
-    if (summary.rows == 0) return {};
-    for (const auto& [feature, entry] : scaling.scalings) features_.try_emplace(feature);
-    for (const auto& [feature, sums] : features_) summary.features.push_back(feature);
-    std::ranges::sort(summary.features);
-    for (const std::uint32_t feature : summary.features) add_feature(feature, scaling, summary);
-    return {};
-  }
+  /// Returns the first row without a label, which is an error unless the data are multilabel.
+  [[nodiscard]] const std::optional<UnlabelledRow>& unlabelled() const { return unlabelled_; }
+  /// Returns the statistics of all segments that were read.
+  [[nodiscard]] sgd::DataSummary finish() && { return std::move(collector_).finish(); }
 
  private:
-  struct Sums {
-    std::uint64_t rows = 0;
-    double values = 0;
-    double squares = 0;
-
-    void operator+=(const Sums& more) {
-      rows += more.rows;
-      values += more.values;
-      squares += more.squares;
-    }
-  };
-
-  sgd::Result<void> add_labels(const sgd::Dataset& label_rows, const sgd::TextSegment& segment) {
+  sgd::Result<void> validate_labels(const sgd::Dataset& label_rows,
+                                    const sgd::TextSegment& segment) {
     const auto is_missing = [](float label) { return std::isnan(label); };
     if (const auto labels = sgd::infer_label_encoding(label_rows, kind_); !labels) {
       // A row without a label is valid in multilabel data, which another segment may reveal.
@@ -244,37 +178,7 @@ class StatsCollector : public sgd::RowSink {
       if (!may_be_multilabel) return std::unexpected(sgd::locate_error(segment, labels.error()));
       if (!unlabelled_) unlabelled_.emplace(segment, labels.error());
     }
-    if (kind_ == sgd::LabelKind::kRegression) {
-      numbers_.insert(numbers_.end(), label_rows.label.begin(), label_rows.label.end());
-      return {};
-    }
-    classes_.merge(sgd::distinct_labels(label_rows));
-    is_multilabel_ |= !label_rows.extra_labels.empty();
     return {};
-  }
-
-  void add_feature(std::uint32_t feature, const TextScaling& scaling,
-                   sgd::DataSummary& summary) const {
-    constexpr double kMaxScaledRms = 8;  // A scaled row has a norm of about 1.
-    const Sums& sums = features_.at(feature);
-    const auto known = scaling.scalings.find(feature);
-    sgd::FeatureScaling entry =
-        known == scaling.scalings.end() ? sgd::FeatureScaling{feature} : known->second;
-    const auto rows = static_cast<double>(summary.rows);
-    const auto mean = static_cast<double>(entry.mean);
-    const double squares =
-        std::max(0.0, sums.squares - 2 * mean * sums.values + rows * mean * mean);
-    // A feature may have huge values in rows that were not in the sample.
-    const double entries = mean != 0.0 ? rows : std::max(1.0, static_cast<double>(sums.rows));
-    const double rms = std::ldexp(std::sqrt(squares / entries), scaling.exponent);
-    if (rms * static_cast<double>(entry.factor) > kMaxScaledRms) {
-      entry.factor =
-          std::max(std::ldexp(1.0F, -std::ilogb(rms)), std::numeric_limits<float>::min());
-    }
-    summary.frequency.push_back(static_cast<std::uint32_t>(
-        std::min<std::uint64_t>(sums.rows, std::numeric_limits<std::uint32_t>::max())));
-    summary.mean_square.push_back(squares / rows);
-    if (entry != sgd::FeatureScaling{feature}) summary.scalings.push_back(entry);
   }
 
   sgd::LabelKind kind_;
@@ -282,13 +186,27 @@ class StatsCollector : public sgd::RowSink {
   std::optional<sgd::MetadataCollector> metadata_;
   std::uint64_t nonzeros_ = 0;
   // Totals over all segments.
-  boost::unordered_flat_map<std::uint32_t, Sums> features_;
-  std::set<float> classes_;
-  std::vector<float> numbers_;
-  bool is_multilabel_ = false;
-  /// The location of the first row without a label, and the error to report for it.
-  std::optional<std::pair<sgd::TextSegment, sgd::DataError>> unlabelled_;
+  sgd::SummaryCollector collector_;
+  std::optional<UnlabelledRow> unlabelled_;
 };
+
+/// Returns the statistics of the rows that all `scanners` have read, and consumes them. Fails if a
+/// row has no label and the data are not multilabel.
+sgd::Result<sgd::DataSummary> combine_scanners(std::span<std::optional<SegmentScanner>> scanners) {
+  std::vector<sgd::DataSummary> summaries;
+  std::optional<SegmentScanner::UnlabelledRow> unlabelled;
+  for (std::optional<SegmentScanner>& scanner : scanners) {
+    if (!unlabelled) unlabelled = scanner->unlabelled();
+    summaries.push_back(std::move(*scanner).finish());
+    scanner.reset();
+  }
+  std::vector<const sgd::DataSummary*> parts;
+  for (const sgd::DataSummary& summary : summaries) parts.push_back(&summary);
+  sgd::DataSummary all = sgd::combine_summaries(parts);
+  if (unlabelled && !all.is_multilabel)
+    return std::unexpected(sgd::locate_error(unlabelled->first, unlabelled->second));
+  return all;
+}
 
 // ── Reading segments on demand ──
 
@@ -458,33 +376,30 @@ DataResult<TrainingData> run_statistics_pass(TrainingData listed, sgd::StatsAssi
                                              sgd::LoadProgress* progress) {
   const auto source = SegmentSource::open(learn, listed.recipe);
   if (!source) return bad_data(source.error());
-  auto scaling = estimate_scaling(*source, listed.segments, learn, listed.feature_warning);
-  if (!scaling) return bad_data(scaling.error());
   std::vector<sgd::TextSegment> assigned;
   for (std::size_t i = assignment.index; i < listed.segments.size(); i += assignment.count) {
     progress->total_bytes += assigned.emplace_back(listed.segments[i]).bytes;
   }
   // Each thread has fixed segments, so that floating-point sums are reproducible.
-  std::vector<std::optional<StatsCollector>> collectors(learn.threads);
+  std::vector<std::optional<SegmentScanner>> scanners(learn.threads);
   std::vector<sgd::Result<sgd::SegmentSummary>> found(assigned.size());
   std::vector<sgd::TableStats> table_stats(assigned.size());
   std::atomic<bool> has_failed{false};
-  sgd::parallel_for(collectors.size(), learn.threads, [&](std::size_t thread) {
-    StatsCollector& collector = collectors[thread].emplace(
-        sgd::is_regression(*listed.loss) ? sgd::LabelKind::kRegression : sgd::LabelKind::kClasses);
-    for (std::size_t i = thread; i < assigned.size() && !has_failed; i += collectors.size()) {
-      found[i] = collector.read(*source, assigned[i], table_stats[i]);
+  sgd::parallel_for(scanners.size(), learn.threads, [&](std::size_t thread) {
+    SegmentScanner& scanner = scanners[thread].emplace(
+        sgd::is_regression(*listed.loss) ? sgd::LabelKind::kRegression : sgd::LabelKind::kClasses,
+        kMaxSampledEntries / scanners.size());
+    for (std::size_t i = thread; i < assigned.size() && !has_failed; i += scanners.size()) {
+      found[i] = scanner.read(*source, assigned[i], table_stats[i]);
       if (!found[i]) has_failed = true;
       progress->bytes += assigned[i].bytes;
       progress->rows += found[i] ? found[i]->rows : 0;
     }
   });
-  sgd::DataSummary summary{.fingerprint = assignment.index,
-                           .test_fingerprint = listed.test_fingerprint,
-                           .assignment = assignment};
+  std::vector<sgd::SegmentSummary> segments;
   for (const auto& segment : found) {
     if (!segment) return bad_data(segment.error());
-    summary.rows += summary.segments.emplace_back(*segment).rows;
+    segments.push_back(*segment);
   }
   listed.notes.clear();  // They have been shown.
   if (const sgd::Recipe* recipe = source->recipe()) {
@@ -500,8 +415,13 @@ DataResult<TrainingData> run_statistics_pass(TrainingData listed, sgd::StatsAssi
       listed.notes.emplace_back(fmt::format(
           "in this node's share, rows without a label are left out: {}", all.unlabeled.count));
   }
-  for (std::size_t i = 1; i < collectors.size(); ++i) collectors[0]->merge(*collectors[i]);
-  if (auto done = collectors[0]->summarize(*scaling, summary); !done) return bad_data(done.error());
+  auto combined = combine_scanners(scanners);
+  if (!combined) return bad_data(combined.error());
+  sgd::DataSummary& summary = *combined;
+  summary.fingerprint = assignment.index;
+  summary.test_fingerprint = listed.test_fingerprint;
+  summary.assignment = assignment;
+  summary.segments = std::move(segments);
   if (summary.labels.size() > sgd::kMaxOutputs ||
       (!summary.is_multilabel && learn.schema.labels.empty() &&
        sgd::has_too_many_classes(summary.labels.size(), summary.rows))) {
@@ -540,6 +460,7 @@ DataResult<TrainingData> open_text_segments(const TrainingData& listed, const Le
                     .layout = make_empty_set(constants),
                     .standardization = make_standardization(constants),
                     .spill = spill});
+  data->feature_warning = describe_outliers(constants.outliers, reader->layout);
   const auto load = [reader, handlers = learn.read_handlers](std::size_t index,
                                                              const sgd::CancelCheck& is_cancelled) {
     return read_with_retries([&] { return reader->load(index, is_cancelled); }, handlers,

@@ -19,12 +19,13 @@
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
 #include "sgd/data/data_source.hpp"
+#include "sgd/data/dataset/dataset_builder.hpp"
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/data/features/recipe_fitter.hpp"
 #include "sgd/data/formats/cache_file.hpp"
 #include "sgd/data/load.hpp"
-#include "sgd/job/data_summary.hpp"
 #include "sgd/job/defaults.hpp"
+#include "sgd/job/summary_collector.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
 
 namespace hogwild::daemon {
@@ -78,7 +79,8 @@ DataResult<OpenedSource> open_data(const LearnOptions& learn, sgd::DataSplit spl
                       {.progress = progress,
                        .recipe_context = &recipe_context,
                        .spill = with_read_handlers(*spill, learn.read_handlers),
-                       .kind = learn.label_kind()}};
+                       .kind = learn.label_kind(),
+                       .allows_empty_holdout = learn.is_shard}};
 }
 
 DataResult<sgd::Dataset> read_test_with_recipe(const LearnOptions& learn,
@@ -168,33 +170,46 @@ std::string format_feature(const sgd::TrainingSet& train, std::uint32_t index) {
 
 /// Returns the standardization to apply to `data`, and sets data.feature_warning if needed.
 sgd::Standardization plan_standardization(const sgd::RunSettings& settings, TrainingData& data) {
-  const sgd::TrainingSet& train = *data.train;
-  sgd::StandardizationOptions options{settings.bias, !settings.init.empty()};
-  if (const auto recipe = sgd::parse_recipe(data.recipe, "recipe")) {
-    options.numeric_ids = static_cast<std::uint32_t>(
-        std::ranges::count_if(recipe->columns, &sgd::RecipeColumn::is_number));
+  auto standardization = sgd::fit_standardization(
+      *data.train, sgd::make_standardization_options(settings, data.recipe));
+  if (data.feature_warning.text.empty())
+    data.feature_warning = describe_outliers(standardization.outliers, *data.train);
+  return standardization;
+}
+
+/// Keeps the hash of a shard's `test` rows in `data`, or the rows themselves if they are private.
+void keep_shard_test(sgd::Dataset test, const LearnOptions& learn, TrainingData& data) {
+  if (!learn.holdout_fraction()) {
+    data.test_fingerprint = test.fingerprint;
+    data.test_source = test.shared_source;
+  } else if (test.row_count() > 0) {
+    data.held_out = std::make_shared<const sgd::Dataset>(std::move(test));
   }
-  auto standardization = sgd::fit_standardization(train, options);
-  if (!settings.is_sharded) {
-    constexpr float kMinReportedRatio = 2;
-    for (const auto [index, ratio] : standardization.outliers) {
-      if (ratio < kMinReportedRatio || !data.feature_warning.text.empty()) continue;
-      data.feature_warning = fmt::format(
-          "a few values of feature {} dwarf all its others, which can distort the model; if they "
-          "are mistakes or stand for missing values, remove them",
-          format_feature(train, index));
-    }
-    return standardization;
-  }
-  if (const std::size_t count = standardization.ill_scaled.size(); count > 0) {
-    data.feature_warning = fmt::format(
-        "feature {}{} is far from zero or on a different scale than the rest, so the model may be "
-        "poor; centre and scale it yourself, since with --shard, no node sees the other nodes' "
-        "rows",
-        format_feature(train, standardization.ill_scaled.front()),
-        count > 1 ? fmt::format(" (and {} more)", count - 1) : "");
-  }
-  return {};
+}
+
+/// Converts a copy of data.held_out to match data.train, and stores it as data.test.
+DataResult<void> add_held_out(unsigned threads, TrainingData& data) {
+  sgd::DatasetBuilder copy(make_spill_policy());
+  sgd::feed_dataset(*data.held_out, threads, copy);
+  const auto done =
+      add_test(std::move(copy).finish(data.held_out->name, threads), *data.train, threads, data);
+  data.test_fingerprint = 0;  // Private rows are not compared.
+  return done;
+}
+
+/// Returns a copy of a shard's `data` with the columns standardized as in the run with `constants`.
+TrainingData standardize_shard(TrainingData data, const sgd::RunConstants& constants,
+                               unsigned threads) {
+  data.standardization = make_standardization(constants);
+  if (data.test)
+    sgd::standardize(*data.test, data.standardization, threads,
+                     standardization_spill_policy(data.read_handlers));
+  sgd::TrainingRows& rows = data.train->rows;
+  sgd::RowLabels labels = rows.labels();  // A copy of the rows would get their own mean weight.
+  sgd::standardize(rows, data.standardization, threads,
+                   standardization_spill_policy(data.read_handlers));
+  rows.reshape(std::move(labels), rows.feature_count());
+  return data;
 }
 
 void apply_standardization(sgd::Standardization standardization, const sgd::RunSettings& settings,
@@ -252,6 +267,19 @@ void choose_loss(const LearnOptions& learn, bool is_regression, TrainingData& da
                       "another model");
 }
 
+std::string describe_outliers(const std::vector<sgd::OutlierFeature>& outliers,
+                              const sgd::TrainingSet& train) {
+  constexpr float kMinReportedRatio = 2;
+  for (const auto [index, ratio] : outliers) {
+    if (ratio < kMinReportedRatio) continue;
+    return fmt::format(
+        "a few values of feature {} dwarf all its others, which can distort the model; if they "
+        "are mistakes or stand for missing values, remove them",
+        format_feature(train, index));
+  }
+  return {};
+}
+
 sgd::TrainingSet make_empty_set(const sgd::RunConstants& constants) {
   return {.feature_index = sgd::FeatureIndex::from_features(constants.feature_ids),
           .labels = constants.labels,
@@ -294,7 +322,8 @@ DataResult<InputData> read_input_data(const LearnOptions& learn, sgd::LoadProgre
   }
   if (!input.test && !learn.test.empty()) {
     auto test = read_test_with_recipe(learn, progress, recipe_context);
-    if (!test) return std::unexpected(test.error());
+    // The cause is dropped, so that empty test data are not taken for empty training data.
+    if (!test) return data_failure(test.error().exit_code, test.error().message.text);
     input.test = std::move(*test);
   }
   if (learn.is_shard && recipe_context.recipe) sgd::forget_ranges(*recipe_context.recipe);
@@ -319,9 +348,10 @@ DataResult<TrainingData> load_training_data(const LearnOptions& learn,
   if (auto added = sgd::add_features(learn.extra_features, train); !added) {
     return data_failure(kBadData, learn.train + " and the model of --init have " + added.error());
   }
+  // A shard may lack some classes. The run checks the weights against the classes of all shards.
   const auto valid = sgd::validate_class_weights(learn.class_weight, train.labels,
                                                  sgd::parse_class_names(data.recipe));
-  if (!valid) return data_failure(kUsage, valid.error());
+  if (!valid && !learn.is_shard) return data_failure(kUsage, valid.error());
   const std::size_t labels = train.labels.labels.size();
   if (!train.labels.is_multilabel && learn.schema.labels.empty() &&
       sgd::has_too_many_classes(labels, train.rows.row_count())) {
@@ -335,7 +365,11 @@ DataResult<TrainingData> load_training_data(const LearnOptions& learn,
                     labels));
   }
   auto done = check_memory(learn.train, train, learn);
-  if (done && input->test) done = add_test(std::move(*input->test), train, learn.threads, data);
+  if (input->test && learn.is_shard) {
+    keep_shard_test(std::move(*input->test), learn, data);
+  } else if (done && input->test) {
+    done = add_test(std::move(*input->test), train, learn.threads, data);
+  }
   return finish_load(std::move(data), done, start);
 }
 
@@ -404,6 +438,18 @@ DataResult<TrainingData> load_fetched_data(const FetchedData& fetched, const Lea
   return finish_load(std::move(data), done, start);
 }
 
+DataResult<TrainingData> load_shard(LearnOptions learn, sgd::LoadProgress* progress) {
+  learn.is_shard = true;
+  auto data = load_training_data(learn, progress);
+  if (!data && data.error().cause && data.error().cause->cause == sgd::DataError::Cause::kNoRows) {
+    return TrainingData{.notes = {learn.train + " has no rows, so this node does not train"}};
+  }
+  if (!data) return data;
+  data->summary = std::make_shared<const sgd::DataSummary>(
+      sgd::summarize_shard(*data->train, data->test_fingerprint, data->held_out.get()));
+  return data;
+}
+
 DataResult<TrainingData> prepare_shard(const TrainingData& local, const LearnOptions& learn,
                                        const sgd::RunConstants& constants,
                                        sgd::LoadProgress* progress) {
@@ -412,9 +458,16 @@ DataResult<TrainingData> prepare_shard(const TrainingData& local, const LearnOpt
       make_spill_policy().factory_if_too_large(local.train->rows.unverified().byte_count());
   auto shard = sgd::remap_shard(*local.train, constants, new_file);
   if (!shard) return data_failure(kBadData, learn.train + ": " + shard.error());
-  TrainingData data{.train = std::move(*shard), .summary = local.summary};
+  TrainingData data{
+      .train = std::move(*shard), .summary = local.summary, .held_out = local.held_out};
+  data.feature_warning = describe_outliers(constants.outliers, *data.train);
   auto done = check_memory(learn.train, *data.train, learn);
-  if (done) done = load_and_add_test(learn, progress, data);
+  if (done && data.held_out) done = add_held_out(learn.threads, data);
+  if (done && !learn.holdout_fraction()) done = load_and_add_test(learn, progress, data);
+  if (done && constants.is_standardized()) {
+    data.standardized =
+        std::make_shared<const TrainingData>(standardize_shard(data, constants, learn.threads));
+  }
   return finish_load(std::move(data), done, start);
 }
 

@@ -18,7 +18,7 @@
 //
 //   load_fetched_data()  for data that were downloaded from other members
 //   load_test_data()     for a node that has only test data
-//   prepare_shard()      for a private shard (--shard)
+//   prepare_shard()      for a private shard (--shard), which load_shard() has read
 //   split_text.hpp       for text that is read segment by segment (--split)
 
 #include <cstdint>
@@ -135,6 +135,8 @@ struct TrainingData {
   std::shared_ptr<const sgd::DataSummary> summary{};
   /// The loss that the training rows were loaded for: as given, or chosen from them.
   std::optional<sgd::Loss> loss{};
+  /// The private test rows of a shard (--shard --test N%) with their original feature ids, or null.
+  std::shared_ptr<const sgd::Dataset> held_out{};
   /// The callbacks for lazily standardized copies of the rows; see LearnOptions::read_handlers.
   ReadHandlers read_handlers{};
   /// With --split on text, during a run: reads a segment again, and checks it against the run's
@@ -161,8 +163,7 @@ void choose_loss(const LearnOptions& learn, bool is_regression, TrainingData& da
                                                                sgd::LoadProgress* progress);
 
 /// Returns a copy of `data` whose features are centred and scaled; see sgd::Standardization.
-/// Returns nullopt if no feature needs it, or if --shard rules it out. May set
-/// data.feature_warning.
+/// Returns nullopt if no feature needs it. May set data.feature_warning.
 ///
 /// The transformation depends only on the rows and settings, so all members compute the same one.
 /// to_linear_model() undoes it, so the saved model applies to the original data.
@@ -171,9 +172,13 @@ void choose_loss(const LearnOptions& learn, bool is_regression, TrainingData& da
                                                            unsigned threads);
 
 /// Centres and scales, in place, the features of `data` that would train slowly: those far from
-/// zero, or much larger or smaller than the rest. Does nothing if --l1 or --shard in `settings`
-/// rules it out. May set data.feature_warning.
+/// zero, or much larger or smaller than the rest. May set data.feature_warning.
 void standardize_in_place(const sgd::RunSettings& settings, unsigned threads, TrainingData& data);
+
+/// Returns a warning about the first of the `outliers` that may distort the model, or an empty
+/// string. `train` gives the ids and names of the features.
+[[nodiscard]] std::string describe_outliers(const std::vector<sgd::OutlierFeature>& outliers,
+                                            const sgd::TrainingSet& train);
 
 /// Returns a training set without rows that has the feature order, labels and scale of a run. It
 /// serves as the template to which other rows are converted.
@@ -202,9 +207,18 @@ struct FetchedData {
                                                          const sgd::RunSpec& spec,
                                                          sgd::LoadProgress* progress);
 
-/// Converts this node's private shard `local` to the feature order, scale and label encoding of a
-/// run, and reads the test data again. Fails with exit code 3 if the shard has features or labels
-/// that the run does not have. Otherwise fails like load_training_data().
+/// Loads and summarizes the training data named in `learn` as this node's private shard. The test
+/// rows are not converted yet, because they may have features and classes of other shards. A shard
+/// without rows is valid: the result then has neither `train` nor `summary`. Fails like
+/// load_training_data().
+[[nodiscard]] DataResult<TrainingData> load_shard(LearnOptions learn, sgd::LoadProgress* progress);
+
+/// Converts this node's private shard `local` and its test rows to the feature order, scaling and
+/// label encoding of a run. A test file is read again. If the run standardizes its columns, the
+/// rows to use are in `standardized` of the result. The result can be converted for another run.
+///
+/// Fails with exit code 3 if the shard has features or labels that the run does not have. Otherwise
+/// fails like load_training_data().
 [[nodiscard]] DataResult<TrainingData> prepare_shard(const TrainingData& local,
                                                      const LearnOptions& learn,
                                                      const sgd::RunConstants& constants,

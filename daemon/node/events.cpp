@@ -74,153 +74,30 @@ void Node::on_refusal(const RefusalEvent& refusal) {
                         {"total", context_.core->traffic().refused_total[index]}});
 }
 
-void Node::on_run_event(sgd::RunEvent& event) {
-  using Type = sgd::RunEventType;
-  Logging& log = context_.log;
-  const sgd::Run& run = context_.run();
-  const std::string peer = context_.core->member_name(event.peer);
-  switch (event.type) {
-    case Type::kCreated:
-      log.event(LogLevel::kMembership, "run_created", {{"run", event.detail}});
-      wait_monitor_.warn_of_other_version();
-      break;
-    case Type::kResumed:
-      log.event(LogLevel::kMinimal, "run_resumed",
-                {{"from", event.detail},
-                 {"run", sgd::hex(run.spec()->id)},
-                 {"updates", run.replica()->sums().updates()},
-                 {"digest", sgd::hex(run.replica()->digest())}});
-      break;
-    case Type::kJoined:
-      on_run_joined();
-      break;
-    case Type::kDataMissing:
-      if (event.detail.empty() && wait_monitor_.is_joining()) break;  // join_fails logs the cause.
-      log.warning(
-          "data_missing",
-          {{"reason", event.detail.empty() ? "no member has training data"
-                                           : "no member has the data of run " + event.detail},
-           {"hint", "start a member that has the data, with --train and --join"}});
-      break;
-    case Type::kShardLost:
-      log.warning("shard_lost", {{"name", peer}, {"rows", event.detail}});
-      break;
-    case Type::kComputeStatistics:
-      loader_.run_statistics_pass();
-      break;
-    case Type::kStartTraining:
-      trainer_.start(loader_.run_data()->train->rows);
-      break;
-    case Type::kStopTraining:
-      trainer_.stop();
-      break;
-    case Type::kEvaluate:
-      evaluate(std::move(*event.evaluation));
-      break;
-    case Type::kHistoryChanged:
-      log_evaluation();
-      backend_->publish_evaluations();
-      break;
-    case Type::kStopping:
-      log.event(LogLevel::kEvaluations, "stopping", {{"reason", event.detail}, {"by", peer}});
-      break;
-    case Type::kConfirmed:
-      log.event(LogLevel::kMembership, "final_state_confirmed",
-                {{"digest", sgd::hex(run.replica()->digest())}, {"finisher", peer}});
-      break;
-    case Type::kDone:
-      results_.export_model();
-      break;
-    case Type::kUpload:
-      results_.request_upload();
-      break;
-    case Type::kLinksKnown:
-      log.event(LogLevel::kMembership, "links_known");
-      break;
-    case Type::kRefused:
-      // The reason may quote class names from --class-weight, which are user data.
-      log.log_sensitive(LogLevel::kMinimal, "refused_by_run", "reason",
-                        event.detail +
-                            "; start this node with the settings and data of the run, or with "
-                            "another --cluster or --state");
-      context_.leave(kRefused, "its settings or data differ from those of the run");
-      break;
-    case Type::kSwitchedRun:
-      log.warning("run_given_up",
-                  {{"for", event.detail},
-                   {"reason", "two separate runs met, and the other run continues"}});
-      break;
-    case Type::kFellBehind:
-      log.event(LogLevel::kMembership, "fell_behind", {{"asking", peer}});
-      break;
-    case Type::kLeaderBypassed:
-      log.warning("leader_skipped", {{"node", peer},
-                                     {"reason",
-                                      "the leader made no progress on evaluating, finishing "
-                                      "or uploading; this node takes over"}});
-      break;
-    case Type::kWorkLost:
-      log.warning("work_lost", {{"lost", event.detail}, {"reason", "fell behind"}});
-      break;
-    case Type::kDigestMismatch:
-      log.warning(
-          "digest_mismatch",
-          {{"with", peer},
-           {"hint", "the same deltas gave different sums; this is a bug or a hardware fault"}});
-      break;
-    case Type::kRoundCommitted: {
-      const sgd::RoundSummary& round = run.round_contributor().last_round();
-      backend_->observe_round_duration(round.seconds);
-      log.event(LogLevel::kTraffic, "round",
-                {{"number", round.round},
-                 {"contributors", round.contributors},
-                 {"updates", round.updates},
-                 {"seconds", round.seconds}});
-      break;
-    }
-    case Type::kCoordinatorChanged:
-      log.event(
-          LogLevel::kMembership, "coordinator",
-          {{"name", peer}, {"term", run.rounds()->last_commit().term}, {"why", event.detail}});
-      break;
-    case Type::kCoordinatorLost:
-      log.event(LogLevel::kMembership, "coordinator_lost", {{"name", peer}, {"why", event.detail}});
-      break;
-    case Type::kOverflow:
-      log.warning("overflow", {{"reason", event.detail}});
-      break;
-  }
-}
+// ── Commands ──
 
-void Node::on_run_joined() {
-  const sgd::RunSpec& spec = *context_.run().spec();
-  context_.rule = std::make_shared<const sgd::UpdateRule>(spec.rule());
-  context_.log.event(LogLevel::kMembership, "run_joined",
-                     {{"run", sgd::hex(spec.id)},
-                      {"rows", spec.constants.rows},
-                      {"features", spec.constants.preconditioner.size()},
-                      {"updates", context_.run().replica()->sums().updates()},
-                      {"seed", spec.settings.seed}});
-  if (context_.options.mode == NodeMode::kIdle) return;
-  if (const auto opened = results_.open(); !opened) {
-    context_.log.warning("out_unusable",
-                         {{"reason", opened.error()}, {"hint", "give this node another --out"}});
-    return context_.leave(kFailed, "--out " + opened.error());
-  }
-  loader_.on_run_joined();
+void Node::handle(const sgd::command::ComputeStatistics& command) {
+  loader_.run_statistics_pass(command.share);
 }
+void Node::handle(const sgd::command::IndexRows&) { loader_.index_rows(); }
+void Node::handle(const sgd::command::ObtainRows&) { loader_.obtain_rows(); }
+void Node::handle(const sgd::command::StartWorkers&) { trainer_.start(loader_.run_data()); }
+void Node::handle(const sgd::command::StopWorkers&) { trainer_.stop(); }
+void Node::handle(const sgd::command::ExportModel&) { results_.export_model(); }
+void Node::handle(const sgd::command::UploadResults&) { results_.request_upload(); }
 
-void Node::evaluate(sgd::EvaluationRequest request) {
-  const auto& run = *context_.run().joined();
+void Node::handle(const sgd::command::Evaluate& command) {
+  const sgd::RunContext& run = *context_.run().joined();
   context_.run_in_background(
-      [request = std::move(request), spec = run.spec, rule = context_.rule,
+      [request = command.request, spec = run.shared_spec(), rule = run.rule(),
        data = run.has_indexed_rows() ? loader_.run_data() : nullptr,
-       all_threads = context_.options.learn.threads] {
+       all_threads = context_.options.learn.threads, &is_last_out = context_.is_last_out] {
         // Evaluation yields to training and gossip. On Linux, this call affects only one thread.
         static_cast<void>(::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), 10));
         const auto start = Clock::now();
         const unsigned threads = request.is_final ? all_threads : 1;
-        auto report = evaluate_state(request, spec, *rule, data.get(), threads);
+        auto report = evaluate_state(request, *spec, *rule, data.get(), threads,
+                                     [&] { return is_last_out.load(std::memory_order_relaxed); });
         return std::pair(std::move(report), sgd::seconds_between(start, Clock::now()));
       },
       [this](const auto& result) {
@@ -230,13 +107,157 @@ void Node::evaluate(sgd::EvaluationRequest request) {
       });
 }
 
+void Node::handle(const sgd::command::LeaveRefused& command) {
+  context_.log.log_sensitive(LogLevel::kMinimal, "refused_by_run", "reason",
+                             command.reason +
+                                 "; start this node with the settings and data of the run, or with "
+                                 "another --cluster or --state");
+  context_.leave(kRefused, "its settings or data do not fit into the run");
+}
+
+void Node::handle(const sgd::command::LeaveOverflowed&) {
+  context_.fail("numeric overflow in training: the feature values are too large; scale them down");
+}
+
+// ── Notices ──
+
+void Node::handle(const sgd::notice::RunEntered& notice) {
+  const sgd::RunSpec& spec = *context_.run().spec();
+  const sgd::Replica& replica = *context_.run().replica();
+  const std::string id = sgd::hex(spec.id);
+  if (notice.source == sgd::SnapshotSource::kNewRun) {
+    context_.log.event(LogLevel::kMembership, "run_created", {{"run", id}});
+    wait_monitor_.warn_of_other_version();
+  } else if (notice.source == sgd::SnapshotSource::kCheckpoint) {
+    context_.log.event(LogLevel::kMinimal, "run_resumed",
+                       {{"from", id},
+                        {"run", id},
+                        {"updates", replica.sums().updates()},
+                        {"digest", sgd::hex(replica.digest())}});
+  }
+  context_.log.event(LogLevel::kMembership, "run_joined",
+                     {{"run", id},
+                      {"rows", spec.constants.rows},
+                      {"features", spec.constants.preconditioner.size()},
+                      {"updates", replica.sums().updates()},
+                      {"seed", spec.settings.seed}});
+  if (context_.options.mode == NodeMode::kIdle) return;
+  if (const auto opened = results_.open(); !opened) {
+    context_.log.warning("out_unusable",
+                         {{"reason", opened.error()}, {"hint", "give this node another --out"}});
+    return context_.leave(kFailed, "--out " + opened.error());
+  }
+  loader_.offer_data();
+}
+
+void Node::handle(const sgd::notice::RunAbandoned& notice) {
+  context_.log.warning("run_given_up",
+                       {{"for", sgd::hex(notice.winner)},
+                        {"reason", "two runs of the same job met, and the other run continues"}});
+}
+
+void Node::handle(const sgd::notice::RunIgnored& notice) {
+  context_.log.warning("run_ignored",
+                       {{"run", sgd::hex(notice.run)},
+                        {"node", name_of(notice.peer)},
+                        {"reason", "that run has other data or settings; both runs continue"},
+                        {"hint", "give each job its own --cluster"}});
+}
+
+void Node::handle(const sgd::notice::DataMissing& notice) {
+  if (notice.run == 0 && wait_monitor_.is_joining()) return;  // join_fails logs the cause.
+  context_.log.warning(
+      "data_missing",
+      {{"reason", notice.run == 0 ? "no member has training data"
+                                  : "no member has the data of run " + sgd::hex(notice.run)},
+       {"hint", "start a member that has the data, with --train and --join"}});
+}
+
+void Node::handle(const sgd::notice::ShardLost& notice) {
+  context_.log.warning("shard_lost", {{"name", name_of(notice.peer)}, {"rows", notice.rows}});
+}
+
+void Node::handle(const sgd::notice::HistoryChanged&) {
+  log_evaluation();
+  backend_->publish_evaluations();
+}
+
+void Node::handle(const sgd::notice::StopOrdered& notice) {
+  context_.log.event(LogLevel::kEvaluations, "stopping",
+                     {{"reason", notice.reason}, {"by", name_of(notice.peer)}});
+}
+
+void Node::handle(const sgd::notice::StateConfirmed& notice) {
+  context_.log.event(LogLevel::kMembership, "final_state_confirmed",
+                     {{"digest", sgd::hex(context_.run().replica()->digest())},
+                      {"finisher", name_of(notice.leader)}});
+}
+
+void Node::handle(const sgd::notice::LinksKnown&) {
+  context_.log.event(LogLevel::kMembership, "links_known");
+}
+
+void Node::handle(const sgd::notice::FellBehind& notice) {
+  context_.log.event(LogLevel::kMembership, "fell_behind", {{"asking", name_of(notice.source)}});
+}
+
+void Node::handle(const sgd::notice::LeaderBypassed& notice) {
+  context_.log.warning("leader_skipped",
+                       {{"node", name_of(notice.leader)},
+                        {"reason",
+                         "the leader made no progress on evaluating, finishing or uploading; this "
+                         "node takes over"}});
+}
+
+void Node::handle(const sgd::notice::WorkLost& notice) {
+  context_.log.warning(
+      "work_lost", {{"lost", fmt::format("{} deltas that no node can retransmit", notice.deltas)},
+                    {"reason", "fell behind"}});
+}
+
+void Node::handle(const sgd::notice::DigestMismatch& notice) {
+  context_.log.warning(
+      "digest_mismatch",
+      {{"with", name_of(notice.peer)},
+       {"hint", "the same deltas gave different sums; this is a bug or a hardware fault"}});
+}
+
+void Node::handle(const sgd::notice::SumOverflowed& notice) {
+  context_.log.warning(
+      "overflow",
+      {{"reason",
+        fmt::format("the gradient sum of feature {} is too large; scale this feature down",
+                    notice.feature + 1)}});
+}
+
+void Node::handle(const sgd::notice::RoundCommitted& notice) {
+  const sgd::RoundSummary& round = notice.summary;
+  backend_->observe_round_duration(round.seconds);
+  context_.log.event(LogLevel::kTraffic, "round",
+                     {{"number", round.round},
+                      {"contributors", round.contributors},
+                      {"updates", round.updates},
+                      {"seconds", round.seconds}});
+}
+
+void Node::handle(const sgd::notice::CoordinatorChanged& notice) {
+  context_.log.event(
+      LogLevel::kMembership, "coordinator",
+      {{"name", name_of(notice.coordinator)}, {"term", notice.term}, {"why", notice.reason}});
+}
+
+void Node::handle(const sgd::notice::CoordinatorLost& notice) {
+  context_.log.event(LogLevel::kMembership, "coordinator_lost",
+                     {{"name", name_of(notice.coordinator)}, {"why", notice.reason}});
+}
+
 void Node::log_evaluation() {
   const auto& history = context_.run().history();
   if (history.empty() || history.back().updates == logged_updates_) return;
   const sgd::HistoryPoint& point = history.back();
   logged_updates_ = point.updates;
   const auto rows = static_cast<double>(context_.run().spec()->trained_rows());
-  const auto& resumed = context_.run().joined()->resumed;
+  const auto& resumed = context_.run().joined()->resumed();
   const sgd::HistoryPoint first{.updates = resumed ? resumed->updates : 0};
   const sgd::HistoryPoint& previous = history.size() > 1 ? history.end()[-2] : first;
   const double seconds = point.t_seconds - previous.t_seconds;

@@ -206,6 +206,7 @@ void Node::run_turn() {
   context_.core->on_tick(now, context_.outbox);
   trainer_.step(now);
   drain_outbox();
+  checkpointer_.save_if_no_longer_alone();
   check_shutdown(now);
   if (is_tick_due) backend_->publish_leaders();  // This scans all members, so it is rate-limited.
   transport_.log_traffic(now);
@@ -232,7 +233,13 @@ void Node::drain_outbox() {
     NodeOutbox& outbox = spare_outbox_;
     transport_.send(outbox);
     for (const membership::MemberEvent& event : outbox.member_events) on_member_event(event);
-    for (sgd::RunEvent& event : outbox.run_events) on_run_event(event);
+    for (const sgd::RunEvent& event : outbox.run_events)
+      std::visit([this](const auto& content) { handle(content); }, event);
+    for (sgd::RunJob& job : outbox.jobs) {
+      context_.run_on(context_.protocol_thread, std::move(job), [this](sgd::JobCompletion done) {
+        context_.core->complete_job(std::move(done), Clock::now(), context_.outbox);
+      });
+    }
     for (const RefusalEvent& refusal : outbox.refusals) on_refusal(refusal);
     for (sgd::FetchResult& chunk : outbox.chunks) loader_.store_chunk(std::move(chunk));
     outbox.clear();
@@ -263,24 +270,11 @@ void Node::wait_for_signal(bool is_interrupted) {
 }
 
 void Node::handle_exit_signal(int signal) {
-  // On Ctrl-C, a single node without --state stops its run and exports the current model, which
-  // would otherwise be lost. In all other cases the node simply leaves.
-  const sgd::Replica* const replica = context_.run().replica();
-  if (signal == SIGINT && context_.options.state.empty() && context_.is_alone() &&
-      replica != nullptr && replica->sums().updates() > 0 &&
-      backend_->request_stop("interrupted")) {
-    context_.exit_code = kInterrupted;
-    context_.options.on_finish = OnFinish::kExit;
-    return;
-  }
   const std::string_view name = signal == SIGINT   ? "SIGINT"
                                 : signal == SIGHUP ? "SIGHUP"
                                                    : "SIGTERM";
   context_.log.event(LogLevel::kMinimal, "leaving", {{"signal", name}});
-  // Exit code 143 tells a Kubernetes Job that the work is unfinished.
-  const bool is_done = context_.is_leaving || context_.options.mode == NodeMode::kIdle ||
-                       context_.run().phase() == sgd::Phase::kDone;
-  context_.leave(signal == SIGINT ? kInterrupted : is_done ? kDone : kTerminated, "signal");
+  context_.leave(signal == SIGINT ? kInterrupted : context_.leave_code(), "signal");
 }
 
 void Node::check_shutdown(Instant now) {
@@ -291,8 +285,9 @@ void Node::check_shutdown(Instant now) {
     if (results_.is_reported() && run.can_exit(now) && !keeps_serving)
       context_.leave(kDone, "finished");
   }
-  if (context_.is_leaving && context_.core->has_left(now) && !results_.is_exporting() &&
-      !checkpointer_.flush_before_exit()) {
+  if (run.is_ending_alone()) context_.is_last_out.store(true, std::memory_order_relaxed);
+  if (context_.is_leaving && run.has_left() && !checkpointer_.flush_before_exit() &&
+      context_.core->has_left(now) && !results_.is_exporting()) {
     shut_down();
   }
 }
@@ -308,6 +303,7 @@ void Node::shut_down() {
       context_.log.warning("log_files_unfinished", {{"reason", finished.error()}});
     }
   }
+  results_.on_logs_closed();
   signals_.cancel();
   transport_.close();
   backend_->close();

@@ -16,8 +16,11 @@
 //   network     the thread that calls Node::run(); it owns the core, and no other thread uses it
 //   workers     train on rows, and wake the network thread when they need more rows
 //   loader      reads a data set, one job at a time
-//   background  evaluates models, computes predictions and writes files
-// The loader and the background thread post their results to the network thread.
+//   background  evaluates and exports models, and computes predictions
+//   protocol    encodes and decodes large snapshots, and builds the state of a run
+//   disk        writes checkpoints and downloads
+// The last four post their results to the network thread, which itself never does work in
+// proportion to the size of the model.
 
 #include <boost/asio/signal_set.hpp>
 #include <boost/asio/steady_timer.hpp>
@@ -87,11 +90,37 @@ class Node {
 
   // Handlers for the events of the core (events.cpp).
   void on_member_event(membership::MemberEvent event);
-  void on_run_event(sgd::RunEvent& event);
   void on_refusal(const RefusalEvent& refusal);
-  void on_run_joined();
-  /// Evaluates a snapshot on the background thread, and passes the result to the run.
-  void evaluate(sgd::EvaluationRequest request);
+  void handle(const sgd::command::ComputeStatistics& command);
+  void handle(const sgd::command::IndexRows&);
+  void handle(const sgd::command::ObtainRows&);
+  void handle(const sgd::command::StartWorkers&);
+  void handle(const sgd::command::StopWorkers&);
+  void handle(const sgd::command::ExportModel&);
+  void handle(const sgd::command::UploadResults&);
+  void handle(const sgd::command::Evaluate& command);
+  void handle(const sgd::command::LeaveRefused& command);
+  void handle(const sgd::command::LeaveOverflowed&);
+  void handle(const sgd::notice::RunEntered& notice);
+  void handle(const sgd::notice::RunAbandoned& notice);
+  void handle(const sgd::notice::RunIgnored& notice);
+  void handle(const sgd::notice::DataMissing& notice);
+  void handle(const sgd::notice::ShardLost& notice);
+  void handle(const sgd::notice::HistoryChanged&);
+  void handle(const sgd::notice::StopOrdered& notice);
+  void handle(const sgd::notice::StateConfirmed& notice);
+  void handle(const sgd::notice::LinksKnown&);
+  void handle(const sgd::notice::FellBehind& notice);
+  void handle(const sgd::notice::LeaderBypassed& notice);
+  void handle(const sgd::notice::WorkLost& notice);
+  void handle(const sgd::notice::DigestMismatch& notice);
+  void handle(const sgd::notice::SumOverflowed& notice);
+  void handle(const sgd::notice::RoundCommitted& notice);
+  void handle(const sgd::notice::CoordinatorChanged& notice);
+  void handle(const sgd::notice::CoordinatorLost& notice);
+  [[nodiscard]] std::string name_of(sgd::PeerId peer) const {
+    return context_.core->member_name(peer);
+  }
   void log_evaluation();
 
   NodeContext context_;

@@ -200,7 +200,8 @@ constexpr OptionSpec kOptions[] = {
      "the name on each attempt.",
      parsed_target<parse_peer_address, &Options::join>()},
     {"join-timeout", kTimeValue, kNodeCommand, {}, "no limit",
-     "Exit with code 4 if the node has not joined after this time.",
+     "Exit with code 4 if the node has not joined after this time, or has waited this long for the "
+     "members of --expect.",
      member_target<&Options::join_timeout>(), ValueRange{0.1, kSecondsPerYear}},
     {"cluster", "NAME", kNodes, "hogwild", {},
      "Cluster name. A node only joins nodes with the same cluster name.",
@@ -218,14 +219,17 @@ constexpr OptionSpec kOptions[] = {
      member_target<&Options::mode>()},
     {"shard", {}, kNodeCommand, {}, "the same data on all nodes",
      "Treat --train as this node's private shard. Its rows never leave the node, and no other node "
-     "trains on them. Set --expect to the number of shards.",
+     "trains on them. Set --expect to the number of shards. A shard may be empty. With --test "
+     "N%, each node holds out that share of its own rows. A second node with the same rows is "
+     "refused.",
      member_target<&Options::shard>()},
     {"split", {}, kNodes, {}, "every node holds all rows",
      "Partition the data across nodes: all name the same files, and each loads only its share. Use "
      "it if the data does not fit in one machine's memory. Set --expect to the number of nodes.",
      member_target<&Options::split>()},
     {"expect", "N", kNodes, "1", {},
-     "Wait for N members before training starts.",
+     "Wait for N members before training starts. With --shard or --split, only members with "
+     "--train count. The oldest node with data decides this and the other settings of the run.",
      member_target<&Options::expect>(), ValueRange{1, 1000}},
     {"loss-interval", kIntervalValue, kNodes, "1s", {},
      "Evaluate the model at this interval: a time (1s), or a number of updates over all nodes "
@@ -387,7 +391,10 @@ constexpr OptionSpec kReportArguments[] = {
 constexpr OptionSpec kClientArguments[] = {
     positional("HOST:PORT", "HTTP endpoint of the node [a node on this machine].", {add_node})};
 constexpr OptionSpec kLeaveArguments[] = {
-    positional("HOST:PORT", "HTTP endpoint of the node [127.0.0.1:7421].", {add_node})};
+    positional("HOST:PORT",
+               "HTTP endpoint of the node. In an unfinished run, the node exits with code 143, and "
+               "the last node writes the model so far [127.0.0.1:7421].",
+               {add_node})};
 constexpr OptionSpec kWatchArguments[] = {positional(
     "HOST:PORT...",
     "HTTP endpoints to try in order; other members are discovered [a node on this machine].",

@@ -265,21 +265,12 @@ void validate_shard(const Options& options, UsageErrors& errors) {
       options.split,
       "--shard and --split: expected --shard if each node has its own files, or --split if "
       "all have the same ones");
-  errors.add_if(
-      learn.class_weight.to_string() == "balanced",
-      "--shard and --class-weight balanced: no node knows the class counts of all shards; "
-      "give explicit weights");
   errors.add_if(!learn.init.empty(),
                 "--shard and --init: no node has the features of all shards before the run begins; "
                 "use only one of them");
   errors.add_if(learn.probabilities && learn.loss != sgd::Loss::kLogistic,
                 "--shard and --probabilities: no node has rows from all shards for calibration; "
                 "use --loss logistic, which needs none");
-  errors.add_if(
-      learn.holdout_fraction().has_value(),
-      "--shard and --test {}: no node has rows from all shards; use the same test DATA on "
-      "each node",
-      learn.test);
   errors.add_if(
       learn.recipe.empty() && is_csv_or_text(learn.train, learn),
       "--shard: each node would fit its own recipe for CSV or text; use --recipe with one "

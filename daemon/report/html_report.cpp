@@ -1,6 +1,7 @@
 #include "daemon/report/html_report.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>
@@ -302,6 +303,10 @@ std::string render_html_report(const NodeReport& report, std::string_view val_st
                                  report.setting("lambda"))));
   if (result.partial)
     text += "<p><strong>Partial: not every node confirmed this model.</strong></p>\n";
+  if (!result.lost.empty()) {
+    text += "<p>Lost during the run: " + escape_html(fmt::to_string(fmt::join(result.lost, ", "))) +
+            "</p>\n";
+  }
   if (result.advice) text += "<p><strong>Note: " + escape_html(*result.advice) + "</strong></p>\n";
   const StatsRows test = parse_stats_csv(val_stats);
   return text + render_summary_cards(report, test) +

@@ -1,6 +1,7 @@
 #include "daemon/report/run_report.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>
@@ -57,6 +58,8 @@ void add_final_record(const sgd::RunSpec& run, const sgd::FinalRecord& record,
   if (!record.history.empty()) result.best_row = record.model_row();
   result.advice = diagnose_final_model(run, record);
   result.diverged = final_result.has_diverged;
+  result.missing_rows = record.missing_rows();
+  result.shards = list_shards(record);
 }
 
 ReportedResult make_result(const sgd::Run& run) {
@@ -69,21 +72,55 @@ ReportedResult make_result(const sgd::Run& run) {
   if (spec.constants.labels.is_multilabel) result.micro_f1 = result.macro_f1 = sgd::kUnknown;
   if (run.final_record()) add_final_record(spec, *run.final_record(), result);
   result.sampling = to_sampling_info(replica);
-  result.partial = !run.unreached().empty();
+  result.partial = run.confirmation().is_partial();
+  result.unreached = run.confirmation().unreached;
+  result.lost = run.confirmation().lost;
   return result;
+}
+
+/// Returns a warning that names the shards which missed a part of the run, if there are any.
+std::optional<std::string> describe_absent_shards(const sgd::FinalRecord& record) {
+  constexpr std::size_t kMaxNames = 5;
+  std::vector<std::string> names;
+  std::uint64_t rows = 0;
+  for (const sgd::ShardResult& shard : record.shards) {
+    rows += shard.shard.rows;
+    if (!shard.was_absent() || names.size() > kMaxNames) continue;
+    const std::string name =
+        shard.holder.empty() ? sgd::hex(shard.shard.fingerprint) : shard.holder;
+    names.push_back(names.size() == kMaxNames
+                        ? "others"
+                        : fmt::format("{} ({:.2f} epochs)", name, shard.epochs()));
+  }
+  if (names.empty()) return std::nullopt;
+  const std::string missing = record.missing_rows() == 0
+                                  ? ""
+                                  : fmt::format("{} of the {} training rows are missing, because ",
+                                                record.missing_rows(), rows);
+  return fmt::format(
+      "{}the {} of {} {} absent for a part of the run; the model may fit these rows badly", missing,
+      names.size() == 1 ? "shard" : "shards", fmt::join(names, ", "),
+      names.size() == 1 ? "was" : "were");
 }
 
 }  // namespace
 
+std::vector<http::ShardInfo> list_shards(const sgd::FinalRecord& record) {
+  std::vector<http::ShardInfo> shards;
+  for (const sgd::ShardResult& result : record.shards) {
+    shards.push_back({sgd::hex(result.shard.fingerprint),
+                      result.holder.empty() ? std::nullopt : std::optional(result.holder),
+                      result.shard.rows, result.epochs(), result.was_absent()});
+  }
+  std::ranges::stable_sort(shards, node_name_less,
+                           [](const http::ShardInfo& shard) { return shard.node.value_or(""); });
+  return shards;
+}
+
 std::optional<std::string> diagnose_final_model(const sgd::RunSpec& run,
                                                 const sgd::FinalRecord& record) {
   if (record.result.has_diverged) return std::string(sgd::kDivergedWarning);
-  if (record.rows_missing > 0) {
-    return fmt::format(
-        "{} of the {} training rows were missing at the end, because their nodes were gone or not "
-        "ready; the model may fit them badly",
-        record.rows_missing, run.constants.rows);
-  }
+  if (auto warning = describe_absent_shards(record)) return warning;
   sgd::RecentLosses losses;
   const std::string& reason = record.stop.reason;
   if (!record.result.solution &&
@@ -144,7 +181,7 @@ NodeReport make_node_report(const sgd::Run& run) {
                     ? std::nullopt
                     : std::optional(sgd::hex(constants.test_fingerprint)),
                 std::ldexp(1.0, constants.scale_exponent)};
-  if (const auto& resumed = run.joined()->resumed) {
+  if (const auto& resumed = run.joined()->resumed()) {
     report.run->resumed_from = report.run->id;
     report.run->resumed_updates = resumed->updates;
   }

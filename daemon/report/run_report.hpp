@@ -35,6 +35,9 @@ namespace hogwild::daemon {
 [[nodiscard]] std::optional<std::string> diagnose_final_model(const sgd::RunSpec& run,
                                                               const sgd::FinalRecord& record);
 
+/// Returns the contribution of each private shard (--shard) to the run that `record` ends.
+[[nodiscard]] std::vector<http::ShardInfo> list_shards(const sgd::FinalRecord& record);
+
 /// Returns how many blocks of rows the finished epochs missed or repeated, as counted in `replica`,
 /// this node's copy of the run's state. Returns std::nullopt if the run does not count blocks, as
 /// with --shard.
@@ -111,13 +114,17 @@ struct ReportedResult {
   bool diverged = false;
   /// How many blocks of rows the finished epochs missed or repeated. Empty with --shard.
   std::optional<http::SamplingInfo> sampling;
-  bool partial = false;                ///< True if some members did not confirm the final state.
-  std::vector<std::string> unreached;  ///< The names of those members.
+  bool partial = false;                 ///< True if some members may have ended with another model.
+  std::vector<std::string> unreached;   ///< The names of those members.
+  std::vector<std::string> lost;        ///< The members that fell silent and did not return.
+  std::uint64_t missing_rows = 0;       ///< The training rows that absent shards took with them.
+  std::vector<http::ShardInfo> shards;  ///< Empty without --shard.
 };
 BOOST_DESCRIBE_STRUCT(ReportedResult, (),
                       (state_digest, updates, epochs, test_accuracy, test_loss, micro_f1, macro_f1,
                        measures, objective, optimality_gap, nonzero_weights, elapsed_seconds,
-                       stop_reason, best_row, advice, diverged, sampling, partial, unreached))
+                       stop_reason, best_row, advice, diverged, sampling, partial, unreached, lost,
+                       missing_rows, shards))
 
 /// Identifies the node that wrote a report. This is the `node` object of report.json.
 struct ReportingNode {

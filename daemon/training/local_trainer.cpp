@@ -61,7 +61,7 @@ LocalTrainer::LocalTrainer(const sgd::TrainingRows& rows, sgd::RowSpan excluded,
             nullptr, select_cpus_for_pinning(pinning, threads)) {
   // The rule's update limit assumes all rows, but a cross-validation fold trains on fewer.
   if (rule_.total_updates > 0) rule_.total_updates = static_cast<double>(max_updates_);
-  if (initial != nullptr) sums_.install(*initial);
+  if (initial != nullptr) sums_.install(*initial, sgd::compute_digest(*initial));
   sampler_.start(0, {});
 }
 

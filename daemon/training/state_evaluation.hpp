@@ -15,9 +15,11 @@ namespace hogwild::daemon {
 ///
 /// `data` has this node's rows, and may be null. Metrics that need missing rows are left unknown.
 /// Makes passes over the rows with `threads` threads, so do not call it on the network thread.
+/// `is_cancelled` ends the exact finish early.
 [[nodiscard]] sgd::EvaluationReport evaluate_state(const sgd::EvaluationRequest& request,
                                                    const sgd::RunSpec& spec,
                                                    const sgd::UpdateRule& rule,
-                                                   const TrainingData* data, unsigned threads);
+                                                   const TrainingData* data, unsigned threads,
+                                                   const sgd::CancelCheck& is_cancelled);
 
 }  // namespace hogwild::daemon

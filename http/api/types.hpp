@@ -261,10 +261,21 @@ struct CheckpointInfo {
 BOOST_DESCRIBE_STRUCT(CheckpointInfo, (),
                       (updates, age_seconds, bytes, write_seconds, written_total, failed_total))
 
+/// The contribution of one private shard (`--shard`) to a finished run.
+struct ShardInfo {
+  std::string fingerprint;          ///< A hash of the shard's rows, in hex.
+  std::optional<std::string> node;  ///< The last node that had the shard, if it is known.
+  std::uint64_t rows = 0;
+  double epochs = 0;    ///< The number of passes over the shard's rows.
+  bool absent = false;  ///< True if the shard missed a part of the run.
+};
+BOOST_DESCRIBE_STRUCT(ShardInfo, (), (fingerprint, node, rows, epochs, absent))
+
 /// The outcome of a finished run and the metrics of its model: the `result` field of the status.
 struct ResultInfo {
-  bool partial = false;                ///< True if some members did not confirm the final model.
-  std::vector<std::string> unreached;  ///< The members that did not confirm the model, by name.
+  bool partial = false;                ///< True if some members may have ended with another model.
+  std::vector<std::string> unreached;  ///< The names of those members.
+  std::vector<std::string> lost;       ///< The members that fell silent and did not return.
   std::uint64_t nodes = 0;  ///< The number of nodes with the final model, including this node.
   std::optional<double> objective;  ///< The regularized loss of the model on all training rows.
   /// A proven bound on (objective − minimum)/objective, if exact passes finished the run.
@@ -284,11 +295,13 @@ struct ResultInfo {
   std::optional<double> mean_rmse;    ///< The RMSE of a baseline that always predicts the mean.
   std::optional<std::string> advice;  ///< A warning about the model, with a suggested fix.
   bool diverged = false;              ///< True if training diverged, so that the model is unusable.
+  std::uint64_t missing_rows = 0;     ///< The training rows that absent shards took with them.
+  std::vector<ShardInfo> shards;      ///< Empty without `--shard`.
 };
 BOOST_DESCRIBE_STRUCT(ResultInfo, (),
-                      (partial, unreached, nodes, objective, optimality_gap, finish,
+                      (partial, unreached, lost, nodes, objective, optimality_gap, finish,
                        majority_accuracy, balanced_accuracy, f1, positive, roc_auc, log_loss, rmse,
-                       mae, r2, mean_rmse, advice, diverged))
+                       mae, r2, mean_rmse, advice, diverged, missing_rows, shards))
 
 /// The response of `GET /v1/status`: the state of the node, its cluster and its run.
 struct NodeStatus {

@@ -145,6 +145,7 @@ function findProblems({node, run, training, result}, {members, refused_by: refus
   if (run.rows_missing) list.push(`${formatCount(run.rows_missing)} training rows are missing, because their nodes are gone.`);
   if (training.waiting_ratio > 0.2) list.push("The workers are waiting for the network. More nodes will not help.");
   if (result?.partial) list.push(`These nodes did not confirm the final model: ${result.unreached.join(", ")}.`);
+  else if (result?.lost.length) list.push(`These nodes were lost during the run: ${result.lost.join(", ")}.`);
   if (result?.advice) list.push(`Note: ${result.advice}.`);
   return list;
 }

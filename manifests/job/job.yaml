@@ -8,6 +8,7 @@ spec:
   completions: 4
   parallelism: 4
   backoffLimit: 50
+  # A pod that leaves an unfinished run exits with code 143, so it does not count as a success.
   # Once one pod succeeds, the run is over for all. A replacement pod would then find no cluster to join.
   successPolicy:
     rules:

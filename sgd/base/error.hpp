@@ -36,7 +36,7 @@ namespace hogwild::sgd {
 struct DataError {
   /// Identifies the errors that callers treat specially, so that they need not inspect `reason`.
   /// kUnreadable is a fault of the system and not of the content, so a later attempt may succeed.
-  enum class Cause { kOther, kMissingLabel, kSvmlightSyntax, kNoFeatures, kUnreadable };
+  enum class Cause { kOther, kMissingLabel, kSvmlightSyntax, kNoFeatures, kNoRows, kUnreadable };
 
   std::string file{};
   std::uint64_t line = 0;    ///< 1-based; 0 if the error concerns the whole file

@@ -219,7 +219,8 @@ Result<std::pair<TrainingSet, Dataset>> load_with_holdout(const DataSource& sour
   };
   const auto fed = loader.feed(make_sink, {.finds_names = true, .hashes_records = true});
   if (!fed) return std::unexpected(fed.error());
-  if (splitter->train_rows() == 0 || splitter->test_rows() == 0) {
+  if (splitter->train_rows() == 0 ||
+      (splitter->test_rows() == 0 && !options.allows_empty_holdout)) {
     return file_error(
         source.name(),
         fmt::format(

@@ -49,6 +49,8 @@ struct LoadOptions {
   /// A file descriptor in which to build the training rows; see TrainingSetBuilder::finish(). It is
   /// ignored if the source is a cache.
   std::optional<int> file{};
+  /// If true, load_with_holdout() succeeds even if no row is held out.
+  bool allows_empty_holdout = false;
 };
 
 /// Estimates the in-memory size in bytes of the rows of an svmlight source, by parsing the first

@@ -2,252 +2,223 @@
 
 #include <algorithm>
 #include <cmath>
+#include <iterator>
+#include <limits>
 #include <map>
+#include <queue>
 #include <set>
+#include <utility>
 
-#include "sgd/base/mix64.hpp"
 #include "sgd/data/training/declared_schema.hpp"
 
 namespace hogwild::sgd {
 namespace {
 
-/// Returns the encoding that infer_label_encoding() would choose for a data set with these labels.
-LabelEncoding make_label_encoding(const std::set<float>& labels, bool is_multilabel) {
-  LabelEncoding encoding{.labels = {labels.begin(), labels.end()}, .is_multilabel = is_multilabel};
-  if (encoding.labels.size() == 1) {
-    const float only = encoding.labels.front();
-    encoding.labels.push_back(only == 0.0F ? 1.0F : -only);
-    std::ranges::sort(encoding.labels);
-  }
-  return encoding;
+using Summaries = std::span<const DataSummary* const>;
+
+constexpr std::size_t kMaxSketchValues = 65'536;
+/// No total of up to kMaxRunRows sample weights exceeds this, and sums of such totals stay finite.
+constexpr double kMaxTotalWeight = 1e60;
+
+bool is_strictly_ascending(const auto& values, const auto& key) {
+  return std::ranges::adjacent_find(values, std::ranges::greater_equal{}, key) == values.end();
 }
 
-/// Merges the target statistics. The mean and standard deviation are exact; the median and its
-/// deviation are approximations.
-TargetStats merge_target_stats(std::span<const DataSummary* const> summaries, std::uint64_t rows) {
-  const auto weighted_mean = [&](const auto& get_value) {
-    double mean = 0.0;
-    for (const DataSummary* summary : summaries) {
-      mean += static_cast<double>(summary->rows) / static_cast<double>(rows) *
-              get_value(summary->target_stats);
-    }
-    return mean;
-  };
-  TargetStats all{.mean = weighted_mean([](const TargetStats& stats) { return stats.mean; }),
-                  .median = weighted_mean([](const TargetStats& stats) { return stats.median; })};
-  all.stddev = std::sqrt(weighted_mean([&](const TargetStats& stats) {
-    return std::pow(stats.stddev, 2) + std::pow(stats.mean - all.mean, 2);
-  }));
-  all.median_abs_deviation = weighted_mean([&](const TargetStats& stats) {
-    return std::hypot(stats.median_abs_deviation, stats.median - all.median);
+bool is_valid_weight(double weight) { return weight >= 0 && weight < kMaxTotalWeight; }
+
+bool is_valid_sketch(const ValueSketch& sketch) {
+  return std::ranges::all_of(sketch, [](WeightedValue each) {
+    return std::abs(each.value) <= static_cast<double>(std::numeric_limits<float>::max()) &&
+           each.weight > 0 && is_valid_weight(each.weight);
   });
-  return all;
 }
 
-struct FeatureSum {
-  std::uint32_t feature = 0;
-  std::uint64_t rows = 0;
-  double squares = 0.0;  ///< the sum of the feature's squared values
-};
-
-/// Merges the features of `summary` into `sums`, which stays sorted by feature id. Takes linear
-/// time if the summary's features are sorted too.
-void add_feature_sums(const DataSummary& summary, std::vector<FeatureSum>& sums) {
-  const auto known = std::ssize(sums);
-  for (std::size_t i = 0; i < summary.features.size(); ++i) {
-    sums.push_back({summary.features[i], summary.frequency[i],
-                    summary.mean_square[i] * static_cast<double>(summary.rows)});
-  }
-  if (!std::ranges::is_sorted(summary.features)) {
-    std::ranges::sort(sums.begin() + known, sums.end(), {}, &FeatureSum::feature);
-  }
-  std::ranges::inplace_merge(sums, sums.begin() + known, {}, &FeatureSum::feature);
-  std::size_t kept = 0;
-  for (const FeatureSum& sum : sums) {
-    if (kept == 0 || sums[kept - 1].feature != sum.feature) {
-      sums[kept++] = sum;
-    } else {
-      sums[kept - 1].rows += sum.rows;
-      sums[kept - 1].squares += sum.squares;
-    }
-  }
-  sums.resize(kept);
+bool has_valid_labels(const DataSummary& summary) {
+  return std::ranges::all_of(summary.labels, [](float label) { return std::isfinite(label); }) &&
+         std::ranges::all_of(summary.label_weights, is_valid_weight) &&
+         is_valid_sketch(summary.targets) && summary.residual_spread >= 0 &&
+         std::isfinite(summary.residual_spread);
 }
 
-/// Sets the feature order, standardization and preconditioner in `constants`. If members disagree
-/// on a feature's scale factor, the smallest factor wins.
-void set_features(std::vector<FeatureSum> sums, std::span<const DataSummary* const> summaries,
-                  RunConstants& constants) {
-  std::map<std::uint32_t, FeatureScaling> scalings;
-  for (const DataSummary* summary : summaries) {
-    for (const FeatureScaling& scaling : summary->scalings) {
-      float& factor = scalings.try_emplace(scaling.feature, scaling).first->second.factor;
-      factor = std::min(factor, scaling.factor);
-    }
-  }
-  std::ranges::stable_sort(sums, std::ranges::greater{}, &FeatureSum::rows);
-  std::vector<double> mean_square;
-  for (const FeatureSum& sum : sums) {
-    if (!scalings.empty()) {
-      const auto found = scalings.find(sum.feature);
-      const FeatureScaling scaling = found == scalings.end() ? FeatureScaling{} : found->second;
-      constants.feature_scale.push_back(scaling.factor);
-      constants.feature_mean.push_back(scaling.mean);
-    }
-    const double unit = constants.total_scale(mean_square.size());
-    constants.feature_ids.push_back(sum.feature);
-    mean_square.push_back(sum.squares * unit * unit / static_cast<double>(constants.rows));
-  }
-  constants.preconditioner = compute_preconditioner(mean_square, constants.rows);
+bool has_valid_features(const DataSummary& summary) {
+  const auto is_valid_frequency = [&](std::uint32_t rows) {
+    return rows > 0 && rows <= summary.rows;
+  };
+  const auto is_valid_entry = [](EntryStats stats) {
+    return std::isfinite(stats.mean) && std::isfinite(stats.deviation) && stats.deviation >= 0 &&
+           std::isfinite(stats.extreme);
+  };
+  return is_strictly_ascending(summary.features, std::identity{}) &&
+         (summary.features.empty() || summary.features.back() < DeclaredSchema::kMaxFeatures) &&
+         std::ranges::all_of(summary.frequency, is_valid_frequency) &&
+         std::ranges::all_of(summary.entries, is_valid_entry) &&
+         is_strictly_ascending(summary.sketches, &ColumnSketch::feature);
 }
 
-/// Returns the segments of all summaries, in the order of the text.
-std::vector<SegmentSummary> merge_segments(std::span<const DataSummary> summaries) {
-  std::map<std::uint64_t, SegmentSummary> by_index;
-  for (const DataSummary& summary : summaries) {
-    for (std::uint64_t i = 0; i < summary.segments.size(); ++i) {
-      by_index[summary.assignment.index + i * summary.assignment.count] = summary.segments[i];
+/// Sets the features, frequencies and entry statistics of `all`, by a k-way merge of the `parts`.
+void combine_features(Summaries parts, DataSummary& all) {
+  using Head = std::pair<std::uint32_t, std::size_t>;  // a part's next feature, and the part
+  std::priority_queue<Head, std::vector<Head>, std::greater<>> heads;
+  std::vector<std::size_t> next(parts.size());
+  const auto push_head = [&](std::size_t part) {
+    if (next[part] < parts[part]->features.size())
+      heads.emplace(parts[part]->features[next[part]], part);
+  };
+  for (std::size_t part = 0; part < parts.size(); ++part) push_head(part);
+  while (!heads.empty()) {
+    const std::uint32_t feature = heads.top().first;
+    Moments values;
+    float extreme = 0.0F;
+    while (!heads.empty() && heads.top().first == feature) {
+      const std::size_t part = heads.top().second;
+      heads.pop();
+      const EntryStats& stats = parts[part]->entries[next[part]];
+      values.add_group(static_cast<double>(stats.mean), static_cast<double>(stats.deviation),
+                       parts[part]->frequency[next[part]]);
+      if (std::abs(stats.extreme) > std::abs(extreme)) extreme = stats.extreme;
+      ++next[part];
+      push_head(part);
     }
+    constexpr double kMaxFrequency = std::numeric_limits<std::uint32_t>::max();
+    all.features.push_back(feature);
+    all.frequency.push_back(static_cast<std::uint32_t>(std::min(values.weight(), kMaxFrequency)));
+    all.entries.push_back(
+        {static_cast<float>(values.mean()), static_cast<float>(values.deviation()), extreme});
   }
-  std::vector<SegmentSummary> segments;
-  for (const auto& [index, segment] : by_index) segments.push_back(segment);
-  return segments;
+}
+
+/// Returns a sketch over all `parts` for each feature that has a sketch in any of them.
+std::vector<ColumnSketch> combine_sketches(Summaries parts) {
+  std::set<std::uint32_t> features;
+  for (const DataSummary* part : parts) {
+    for (const ColumnSketch& sketch : part->sketches) features.insert(sketch.feature);
+  }
+  std::vector<ColumnSketch> sketches;
+  for (const std::uint32_t feature : features) {
+    ValueSketch values;
+    for (const DataSummary* part : parts)
+      std::ranges::copy(part->describe_column(feature), std::back_inserter(values));
+    sketches.push_back({feature, compress_values(std::move(values), kColumnResolution)});
+  }
+  return sketches;
+}
+
+/// Sets the classes of `all` and their weights, or its targets and the spread of its residuals.
+void combine_labels(Summaries parts, DataSummary& all) {
+  std::map<float, double> label_weights;
+  ValueSketch spreads;
+  for (const DataSummary* part : parts) {
+    all.is_multilabel |= part->is_multilabel;
+    for (std::size_t i = 0; i < part->labels.size(); ++i)
+      label_weights[part->labels[i]] += part->label_weights[i];
+    std::ranges::copy(part->targets, std::back_inserter(all.targets));
+    if (part->residual_spread > 0)
+      spreads.push_back({part->residual_spread, static_cast<double>(part->rows)});
+  }
+  for (const auto& [label, weight] : label_weights) {
+    all.labels.push_back(label);
+    all.label_weights.push_back(weight);
+  }
+  all.targets = compress_values(std::move(all.targets), kTargetResolution);
+  if (!spreads.empty()) all.residual_spread = find_weighted_median(spreads);
+}
+
+/// Returns true if the values of `shard` are too large to be trained with the step sizes of `run`.
+/// REQUIRES: `shard` has the feature order and the global scale of `run`.
+bool has_oversized_values(const TrainingRows& shard, const RunConstants& run) {
+  // The run's own shards have at most the run's sum of squares, so they are far below the limit.
+  constexpr double kMaxSquaresRatio = 16;
+  double run_mean_square = 0.0;
+  for (const float root : run.preconditioner)
+    run_mean_square += std::pow(static_cast<double>(root), 2);
+  const CsrMatrix& rows = shard.sparse();
+  const double scale = std::ldexp(1.0, run.scale_exponent);
+  double squares = 0.0;
+  for (std::size_t i = 0; i < rows.nonzero_count(); ++i) {
+    const std::uint32_t index = rows.all_features()[i];
+    double value = static_cast<double>(rows.all_values()[i]) - scale * run.subtracted_mean(index);
+    if (run.is_standardized()) value *= static_cast<double>(run.feature_scale[index]);
+    squares += value * value;
+  }
+  const auto count = static_cast<double>(std::max<std::uint64_t>(run.rows, rows.row_count()));
+  return squares > kMaxSquaresRatio * count * std::max(1.0, run_mean_square);
 }
 
 }  // namespace
 
-DataSummary summarize_shard(const TrainingSet& shard, std::uint64_t test_fingerprint) {
-  DataSummary summary{.rows = shard.rows.row_count(),
-                      .fingerprint = shard.fingerprint,
-                      .test_fingerprint = test_fingerprint,
-                      .scale_exponent = std::ilogb(shard.scale.factor),
-                      .is_multilabel = shard.labels.is_multilabel,
-                      .labels = find_present_labels(shard)};
-  if (shard.labels.is_regression())
-    summary.target_stats = compute_target_stats(shard.rows.targets());
-  std::vector<std::uint32_t> frequency(shard.feature_index.size());
-  for (const std::uint32_t index : shard.rows.sparse().all_features()) ++frequency[index];
-  const double unscaled = std::ldexp(1.0, -2 * summary.scale_exponent);
-  for (std::uint32_t index = 0; index < shard.feature_index.size(); ++index) {
-    if (frequency[index] == 0) continue;  // declared, but occurs in no row
-    summary.features.push_back(shard.feature_index.to_feature(index));
-    summary.frequency.push_back(frequency[index]);
-    summary.mean_square.push_back(shard.mean_square[index] * unscaled);
-  }
-  return summary;
+const ValueSketch* DataSummary::find_sketch(std::uint32_t feature) const {
+  const auto at = std::ranges::lower_bound(sketches, feature, {}, &ColumnSketch::feature);
+  return at != sketches.end() && at->feature == feature ? &at->values : nullptr;
+}
+
+ValueSketch DataSummary::describe_column(std::uint32_t feature) const {
+  if (const ValueSketch* const sketch = find_sketch(feature)) return *sketch;
+  const auto at = std::ranges::lower_bound(features, feature);
+  if (at == features.end() || *at != feature) return {{0.0, total_weight()}};
+  const auto i = static_cast<std::size_t>(at - features.begin());
+  const auto mean = static_cast<double>(entries[i].mean);
+  const auto deviation = static_cast<double>(entries[i].deviation);
+  const double weight = mean_weight * frequency[i];
+  ValueSketch values{{mean - deviation, weight / 2}, {mean + deviation, weight / 2}};
+  if (frequency[i] < rows) values.push_back({0.0, total_weight() - weight});
+  return values;
+}
+
+// These functions are static, because Codec would not find them in an unnamed namespace.
+
+static void code(Codec& codec, ColumnSketch& sketch) {
+  codec.fixed(sketch.feature);
+  codec.array(sketch.values, kMaxSketchValues);
+  codec.check([&] { return !sketch.values.empty() && is_valid_sketch(sketch.values); });
+}
+
+static void code(Codec& codec, NormCount& count) {
+  codec.zigzag(count.exponent, kMaxScaleExponent - 1);
+  codec.bounded(count.rows, kMaxRunRows);
 }
 
 void code(Codec& codec, DataSummary& summary) {
   codec.bounded(summary.rows, kMaxRunRows - 1);
-  codec.fixed(summary.fingerprint, summary.test_fingerprint);
-  codec.zigzag(summary.scale_exponent, kMaxScaleExponent);
+  codec.fixed(summary.fingerprint, summary.test_fingerprint, summary.mean_weight);
   codec.flags(summary.is_multilabel);
   codec.array(summary.labels, kMaxOutputs);
-  code(codec, summary.target_stats);
+  codec.raw(summary.label_weights, summary.labels.size());
+  codec.array(summary.targets, kMaxSketchValues);
+  codec.fixed(summary.residual_spread);
   codec.array(summary.features, DeclaredSchema::kMaxFeatures);
   codec.raw(summary.frequency, summary.features.size());
-  codec.raw(summary.mean_square, summary.features.size());
+  codec.raw(summary.entries, summary.features.size());
+  codec.list(summary.sketches, summary.features.size());
+  codec.list(summary.norms, 2 * kMaxScaleExponent);
   codec.bounded(summary.assignment.index, kMaxTextSegments);
   codec.bounded(summary.assignment.count, kMaxTextSegments);
   codec.list(summary.segments, kMaxTextSegments);
-  codec.array(summary.scalings, DeclaredSchema::kMaxFeatures);
-  const auto is_valid_square = [](double square) { return square >= 0 && square < 1e300; };
-  const auto is_valid_scaling = [](const FeatureScaling& scaling) {
-    return std::isnormal(scaling.factor) && scaling.factor > 0 && std::isfinite(scaling.mean);
-  };
   // A summary of text may have no rows, because there may be more members than segments.
-  const bool has_valid_rows = summary.assignment.count == 0
-                                  ? summary.rows > 0 && !summary.features.empty() &&
-                                        summary.segments.empty() && summary.scalings.empty()
-                                  : summary.rows == count_segment_rows(summary.segments);
+  const bool has_valid_rows =
+      summary.assignment.count == 0
+          ? summary.rows > 0 && !summary.features.empty() && summary.segments.empty()
+          : summary.rows == count_segment_rows(summary.segments);
   codec.check([&] {
-    return has_valid_rows && std::ranges::all_of(summary.scalings, is_valid_scaling) &&
-           std::ranges::all_of(summary.labels, [](float label) { return std::isfinite(label); }) &&
-           are_valid_feature_ids(summary.features) &&
-           std::ranges::all_of(summary.frequency,
-                               [&](auto rows) { return rows <= summary.rows; }) &&
-           std::ranges::all_of(summary.mean_square, is_valid_square);
+    return has_valid_rows && summary.mean_weight > 0 && is_valid_weight(summary.total_weight()) &&
+           has_valid_labels(summary) && has_valid_features(summary);
   });
 }
 
-std::expected<RunConstants, std::string> merge_summaries(std::span<const DataSummary> all_summaries,
-                                                         const DeclaredSchema& schema) {
-  // Sort the summaries, because floating-point sums depend on the order of their terms.
-  std::vector<const DataSummary*> summaries;
-  for (const DataSummary& summary : all_summaries) {
-    if (summary.rows > 0) summaries.push_back(&summary);
+DataSummary combine_summaries(std::span<const DataSummary* const> parts) {
+  DataSummary all;
+  double weight = 0.0;
+  std::map<std::int32_t, std::uint64_t> norms;
+  for (const DataSummary* part : parts) {
+    all.rows += part->rows;
+    weight += part->total_weight();
+    for (const auto [exponent, rows] : part->norms) norms[exponent] += rows;
   }
-  std::ranges::sort(summaries, {}, [](const DataSummary* summary) { return summary->fingerprint; });
-
-  RunConstants constants;
-  constants.scale_exponent = kMaxScaleExponent;
-  std::set<float> labels(schema.labels.begin(), schema.labels.end());
-  bool is_multilabel = false;
-  std::vector<FeatureSum> sums;
-  for (std::uint32_t feature = 0; feature < schema.features; ++feature) sums.push_back({feature});
-  for (const DataSummary* summary : summaries) {
-    constants.rows += summary->rows;
-    constants.scale_exponent = std::min(constants.scale_exponent, summary->scale_exponent);
-    constants.train_fingerprint += mix64(summary->fingerprint);
-    if (summary->test_fingerprint != 0) {
-      if (constants.test_fingerprint != 0 &&
-          constants.test_fingerprint != summary->test_fingerprint) {
-        return std::unexpected("members have different test data, with fingerprints " +
-                               hex(constants.test_fingerprint) + " and " +
-                               hex(summary->test_fingerprint) +
-                               "; give all members the same --test, or none");
-      }
-      constants.test_fingerprint = summary->test_fingerprint;
-    }
-    is_multilabel = is_multilabel || summary->is_multilabel;
-    labels.insert(summary->labels.begin(), summary->labels.end());
-    add_feature_sums(*summary, sums);
-  }
-  constants.segments = merge_segments(all_summaries);
-  if (!constants.segments.empty()) {
-    constants.train_fingerprint = 0;  // recomputed, so that it is independent of the member count
-    for (const SegmentSummary& segment : constants.segments) {
-      constants.train_fingerprint = mix64(constants.train_fingerprint) + segment.fingerprint;
-    }
-    if (labels.size() == 1) {
-      return std::unexpected(
-          "all rows have the same label; add rows of another class, or list all classes with "
-          "--labels");
-    }
-  }
-  const bool is_regression = labels.empty();
-  if (!is_regression && !is_multilabel &&
-      std::ranges::any_of(summaries,
-                          [](const DataSummary* summary) { return summary->labels.empty(); })) {
-    return std::unexpected(
-        "some shards have regression targets and others have classes; use the same --loss on all "
-        "nodes");
-  }
-  if (!schema.labels.empty() && labels.size() > schema.labels.size()) {
-    return std::unexpected("a shard has a label that is not in --labels " + schema.format_labels());
-  }
-  if (schema.features > 0 && sums.size() > schema.features) {
-    return std::unexpected("a shard has features beyond --features " +
-                           std::to_string(schema.features));
-  }
-  constants.labels =
-      is_regression ? LabelEncoding::regression() : make_label_encoding(labels, is_multilabel);
-  if (is_regression) constants.target_stats = merge_target_stats(summaries, constants.rows);
-  if (auto valid = validate_model_size(sums.size(), constants.labels.output_count()); !valid) {
-    return std::unexpected(std::move(valid.error()));
-  }
-  set_features(std::move(sums), summaries, constants);
-  const auto is_valid_entry = [](float preconditioner) {
-    return preconditioner > 0 && std::isfinite(preconditioner);
-  };
-  if (constants.rows == 0 || constants.rows > kMaxRunRows || constants.preconditioner.empty() ||
-      constants.segments.size() > kMaxTextSegments ||
-      !std::ranges::all_of(constants.preconditioner, is_valid_entry)) {
-    return std::unexpected(
-        "the data summaries of the members have impossible row counts or values");
-  }
-  constants.positive_shares.assign(constants.labels.output_count(), 0);  // not in the summaries
-  return constants;
+  if (all.rows > 0) all.mean_weight = weight / static_cast<double>(all.rows);
+  for (const auto& [exponent, rows] : norms) all.norms.push_back({exponent, rows});
+  combine_labels(parts, all);
+  combine_features(parts, all);
+  all.sketches = combine_sketches(parts);
+  return all;
 }
 
 std::expected<TrainingSet, std::string> remap_shard(const TrainingSet& shard,
@@ -267,11 +238,6 @@ std::expected<TrainingSet, std::string> remap_shard(const TrainingSet& shard,
                   .mean_square = {},
                   .fingerprint = shard.fingerprint};
   const std::int32_t shift = run.scale_exponent - std::ilogb(shard.scale.factor);
-  if (shift > 0) {
-    return std::unexpected(
-        "the rows have larger norms than those of the shards with which the run began; "
-        "set --expect to the number of shards");
-  }
   for (const float label : find_present_labels(shard)) {
     if (run.labels.find_output(label) == LabelEncoding::kNoOutput) {
       return std::unexpected("label " + format_label(label) + remedy);
@@ -300,9 +266,14 @@ std::expected<TrainingSet, std::string> remap_shard(const TrainingSet& shard,
   const float factor = std::ldexp(1.0F, shift);
   std::ranges::transform(source.all_values(), rows.all_values().begin(),
                          [factor](float value) { return value * factor; });
-  set.rows =
-      TrainingRows(std::move(rows), remap_labels(shard.rows.labels(), shard.labels, run.labels),
-                   set.feature_index.size());
+  RowLabels labels = remap_labels(shard.rows.labels(), shard.labels, run.labels);
+  labels.set_mean_weight(run.mean_weight);
+  set.rows = TrainingRows(std::move(rows), std::move(labels), set.feature_index.size());
+  if (has_oversized_values(set.rows, run)) {
+    return std::unexpected(
+        "the rows have far larger values than those of the shards with which the run began; "
+        "set --expect to the number of shards");
+  }
   return set;
 }
 

@@ -125,7 +125,10 @@ void apply_defaults(const SettingValues& explicit_settings, std::uint64_t nonzer
   const bool is_unlimited = !settings.has_limit() && nonzeros > 0;
   if (is_unlimited) settings.epochs = choose_epochs(spec, nonzeros);
   if (explicit_settings.contains("early-stopping") || settings.finish != Finish::kNone) return;
-  if (is_unlimited) {
+  if (is_unlimited && settings.has_private_test) {
+    settings.early_stopping =
+        0;  // The loss on one member's rows may rise while the model improves.
+  } else if (is_unlimited) {
     // One short epoch shows little progress, so early stopping waits for 60 % of the epochs.
     settings.early_stopping = static_cast<std::uint64_t>(0.6 * settings.epochs);
   } else {

@@ -134,8 +134,11 @@ LinearModel to_linear_model(const Weights& weights, const RunSpec& spec, const S
   return model;
 }
 
-LinearModel to_linear_model(const ModelState& state, const RunSpec& spec, const UpdateRule& rule) {
-  LinearModel model = to_linear_model(state.weights(rule), spec, state.sigmoids);
+LinearModel to_linear_model(ModelState state, const RunSpec& spec, const UpdateRule& rule,
+                            const FeatureIndex* order) {
+  const Weights weights = state.weights(rule);
+  state.sums.reset();
+  LinearModel model = to_linear_model(weights, spec, state.sigmoids, order);
   model.settings->lambda = spec.final_lambda(state.solution.get());
   return model;
 }

@@ -41,7 +41,8 @@ std::uint64_t estimate_repeated_updates(const RunSpec& spec, const BlockCounts& 
       static_cast<double>(visits.first) / static_cast<double>(counts.blocks_per_epoch());
   const double surplus = static_cast<double>(updates) - epochs_done * static_cast<double>(rows);
   const auto estimate_rows = [&](std::uint64_t blocks) {
-    return std::clamp(surplus, 0.0, static_cast<double>(blocks) * BlockSampler::rows_per_block(rows));
+    return std::clamp(surplus, 0.0,
+                      static_cast<double>(blocks) * BlockSampler::rows_per_block(rows));
   };
   const double limit = spec.max_updates();
   double repeated = estimate_rows(visits.extra);

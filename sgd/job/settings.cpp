@@ -100,6 +100,7 @@ void for_each_setting(auto& settings, const auto& visit) {
   visit("seed", settings.seed);
   visit("shard", settings.is_sharded);
   visit("split", settings.is_split);
+  visit("private-test", settings.has_private_test);
   visit("recipe", settings.recipe);
   visit("train", settings.train_source);
   visit("test", settings.test_source);
@@ -152,7 +153,6 @@ std::optional<RunSettings> RunSettings::with_overrides(const SettingValues& valu
 
 std::string_view RunSettings::option_requiring_all_rows() const {
   if (!init.empty()) return "--init";
-  if (class_weight.to_string() == "balanced") return "--class-weight balanced";
   return probabilities && loss != Loss::kLogistic ? "--probabilities" : "";
 }
 

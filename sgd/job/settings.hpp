@@ -69,10 +69,13 @@ struct RunSettings {
   Interval loss_interval{false, 1000};
   /// The period between deltas, or a round's length.
   Interval broadcast_interval{false, 5};
-  std::uint32_t expect = 1;    ///< the number of members to wait for before starting
-  std::uint64_t seed = 0;      ///< seeds the order in which rows are sampled
-  bool is_sharded = false;     ///< true if each member trains on its own private shard
-  bool is_split = false;       ///< true if each member reads only its segments of the data
+  std::uint32_t expect = 1;  ///< the number of members to wait for before starting
+  std::uint64_t seed = 0;    ///< seeds the order in which rows are sampled
+  bool is_sharded = false;   ///< true if each member trains on its own private shard
+  bool is_split = false;     ///< true if each member reads only its segments of the data
+  /// True if the members hold out test rows from their shards (--shard --test N%). These rows are
+  /// never sent or compared, so RunConstants::test_fingerprint is 0.
+  bool has_private_test = false;
   std::string recipe{};        ///< a hash of the recipe that turns CSV or text into features
   std::string train_source{};  ///< `synth:…` if any node can generate the data, or empty
   std::string test_source{};   ///< like train_source, for the test data
@@ -83,6 +86,9 @@ struct RunSettings {
   [[nodiscard]] bool has_limit() const {
     return epochs > 0 || updates > 0 || max_time_s > 0 || min_loss > 0;
   }
+  /// Returns true if an earlier model with a lower test loss may become the result. During a run,
+  /// only the leader's private test rows are evaluated, and they do not represent the other shards.
+  [[nodiscard]] bool keeps_best_model() const { return !has_private_test; }
   /// Returns the name of an option in use that requires one member to read all rows before the run,
   /// such as "--init". Returns an empty string if there is none.
   [[nodiscard]] std::string_view option_requiring_all_rows() const;

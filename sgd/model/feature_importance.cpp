@@ -172,15 +172,21 @@ std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info) {
     }
   };
   if (!model.intercept.empty()) append_lines(0, model.intercept.data(), {}, nullptr, nullptr);
+  if (!is_named) {
+    constexpr std::size_t kTypicalLineBytes = 36;
+    out.reserve(kTypicalLineBytes * model.nonzero_weights());  // growing would double the memory
+    for (std::size_t i = 0; i < model.feature.size(); ++i)
+      append_lines(model.feature[i] + 1, &model.weight[i * outputs], {}, nullptr, nullptr);
+    return out;
+  }
   std::vector<std::size_t> order(model.feature.size());
   std::iota(order.begin(), order.end(), std::size_t{0});
   const EffectMatrix effects(model, info);
   const auto max_effect = [&](std::size_t i) { return effects.row(i).abs().maxCoeff(); };
-  if (is_named) std::ranges::stable_sort(order, std::ranges::greater(), max_effect);
+  std::ranges::stable_sort(order, std::ranges::greater(), max_effect);
   for (const std::size_t i : order) {
-    append_lines(model.feature[i] + 1, &model.weight[i * outputs], is_named ? info.name[i] : "",
-                 is_named ? effects.row(i).data() : nullptr,
-                 is_named ? effects.find_number_column(i) : nullptr);
+    append_lines(model.feature[i] + 1, &model.weight[i * outputs], info.name[i],
+                 effects.row(i).data(), effects.find_number_column(i));
   }
   return out;
 }

@@ -15,8 +15,7 @@ enum class MessageType : std::uint8_t {
   kHeartbeat = 2,  ///< a member's periodic report of its state and version vector
   kNack = 3,       ///< a request to retransmit missing deltas
   kRound = 4,      ///< a commit or progress report of a synchronous round
-  kBootstrap = 5,  ///< the announcement of a new run; see BootstrapMessage
-  kAck = 6         ///< an acknowledgement of received deltas, for flow control
+  kAck = 5         ///< an acknowledgement of received deltas, for flow control
 };
 
 /// The maximum payload of a datagram. With the traffic counters, the envelope, encryption and IPv6

@@ -1,21 +1,17 @@
 #pragma once
 
 // sgd/run/ is the protocol by which the members of a cluster train one model together. A *run* is
-// one such training, from its creation to the agreed result. This file is the entry point. It
-// builds on steps/ (one class per concern), state/ (shared state and state machines) and messages/.
+// one such training, from its creation to the agreed result. This file is the entry point.
 //
-// Each member passes through these phases (see Phase, and docs/protocol.md for the messages):
+//   state/      the state of a member; state/lifecycle.hpp has its state machine
+//   steps/      one class per concern, such as bootstrap, repair and termination
+//   async/      how the workers train in an asynchronous run
+//   sync/       how they train in synchronous rounds
+//   messages/   the messages between members, and the events for the caller
 //
-//   kNoRun      It loads data, then creates a run, resumes a checkpoint or learns of a run.
-//   kJoining    It fetches a snapshot of another member's run.
-//   kTraining   It trains, broadcasts its updates as deltas, and applies the deltas of the others.
-//   kStopped    It has published its last delta. The leader creates the final record.
-//   kConfirmed  It holds exactly the state that the final record names.
-//   kDone       All live members have confirmed. It exports the model.
-//
-// Run is a deterministic state machine without sockets, clocks or threads, so the daemon and the
-// simulator drive the same code. The caller passes in the time and each input, and then carries out
-// the RunOutbox that the call has filled. In outline:
+// Run is deterministic and has no sockets, clocks or threads, so the daemon and the simulator drive
+// the same code. The caller passes in the time and each input, and then carries out the RunOutbox
+// that the call has filled. In outline:
 //
 //   Run run(options, id, start_time, seed, now);
 //   run.on_data_loaded(data, now, out);
@@ -25,32 +21,31 @@
 //       datagram:           run.on_datagram(from, payload, now, out);
 //       TCP request:        respond with run.on_request(from, request, now);
 //       TCP response:       run.on_response(token, response, now, out);
+//       finished job:       completion(now, out);
 //       deadline:           run.on_tick(now, out);
-//     while the workers run:
-//       asynchronous run:   run.flush(pending, now, out); run.feed(queue, now);
-//       synchronous run:    run.drive_round(pending, barrier, can_send, now, out);
-//     send out.datagrams, out.broadcasts and out.requests, and store out.chunks;
-//     handle out.events (see RunEventType), then clear `out`:
-//       kStartTraining:     start the workers;
-//       kStopTraining:      stop them, then run.on_workers_stopped(&pending, now, out);
-//       kEvaluate:          compute the metrics, then run.on_evaluated(report, now, out);
-//       kDone:              export run.model_state();
-//       kUpload:            upload the files, then run.set_links(links, now, out);
+//     while the workers run: run.drive_workers(workers, link, now, out);
+//     send out.datagrams, out.broadcasts and out.requests; store out.chunks; start out.jobs;
+//     carry out the commands in out.events (messages/events.hpp); clear `out`;
 //   }
+//
+// No call takes time in proportion to the size of the model, except for installing a snapshot into
+// a running replica. Such work is done in slices, or in a RunJob on another thread.
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
 
 #include "sgd/job/export_model.hpp"
-#include "sgd/run/messages/bootstrap_message.hpp"
 #include "sgd/run/state/transfer.hpp"
+#include "sgd/run/steps/anti_entropy.hpp"
 #include "sgd/run/steps/bootstrap.hpp"
-#include "sgd/run/steps/round_contributor.hpp"
 #include "sgd/run/steps/termination.hpp"
+#include "sgd/run/sync/sync_mode.hpp"
 
 namespace hogwild::sgd {
 
@@ -63,6 +58,16 @@ struct SnapshotCounters {
   std::uint64_t bytes_total = 0;  ///< The total size of the received and sent snapshots.
 };
 
+/// A copy of a run that shares its large parts, so that taking it is cheap.
+struct SharedSnapshot {
+  std::shared_ptr<const RunSpec> spec;
+  StateSnapshot state;  ///< Its gradient sums are in `sums` instead.
+  std::shared_ptr<const SumsSnapshot> sums;
+
+  /// Returns the bytes of the Snapshot. Takes O(cells) time; any thread may call it.
+  [[nodiscard]] Bytes encode() const;
+};
+
 /// One member's state machine for distributed training. It creates or joins a run, replicates the
 /// model state, and agrees with the other members on the result. It does no I/O; the comment at the
 /// top of this file shows how to drive it.
@@ -71,8 +76,6 @@ struct SnapshotCounters {
 /// to the steps in sgd/run/steps/, in a fixed order.
 ///
 /// Invariants:
-/// * Within a run, phase() only advances, except that kConfirmed returns to kStopped if a final
-///   record with more updates (or equally many and a lower id) replaces the confirmed record.
 /// * No delta is published from kStopped on.
 /// * kDone is reached only with the state that the final record names.
 ///
@@ -88,14 +91,10 @@ class Run {
   // ── Inputs ──
   /// Sets the saved run that this member should resume. Call it before on_data_loaded().
   void set_checkpoint(Snapshot checkpoint);
-  /// Sets the other members of the cluster, both live and lost (declared dead for their silence).
-  /// Call it after each membership change. Adds heartbeats for new members to `out`, and kShardLost
-  /// events for departed members with private rows.
+  /// Sets the other members of the cluster; see MemberView. Call it after each membership change.
   void set_members(const std::vector<MemberView>& members, Instant now, RunOutbox& out);
   /// Reports that this node has loaded its data, or has none to load. No run is created or joined
-  /// before the first call. Call it again whenever the data changes, such as after a statistics
-  /// pass, a download, or the conversion of the rows to the run's feature order. If training can
-  /// now start, adds a kStartTraining event to `out`.
+  /// before the first call. Call it again after each command that changes the data.
   void on_data_loaded(LocalData data, Instant now, RunOutbox& out);
   /// Handles a UDP payload from member `from`. Malformed payloads are counted and dropped. Adds any
   /// replies and resulting events to `out`.
@@ -126,152 +125,119 @@ class Run {
   /// other messages and events that are due to `out`.
   void on_tick(Instant now, RunOutbox& out);
   /// Returns the time at which on_tick() must be called next. Any input may make it earlier.
-  [[nodiscard]] Instant next_deadline() const { return local_.next_deadline; }
-  /// Publishes the updates that the workers have added to `pending` since the last flush, by adding
-  /// them to `out` as deltas (datagrams of model changes) to broadcast. Does nothing outside of
-  /// kTraining.
-  void flush(PendingDelta& pending, Instant now, RunOutbox& out);
-  /// Refills the workers' `queue` with rows in an asynchronous run, within the limits on the rate
-  /// and on rows whose updates are still unacknowledged. The result tells the caller when to call
-  /// again.
-  FeedResult feed(RowQueue& queue, Instant now);
-  /// Drives the workers of a synchronous run, in place of flush() and feed(). It starts and ends
-  /// their batch of rows for each round through `barrier`. If `can_send` is true, it adds the
-  /// finished batch's updates from `pending` to `out` as broadcasts, with a report for the
-  /// coordinator. Call it after every input, and when the last worker has finished its batch.
-  void drive_round(PendingDelta& pending, RoundBarrier& barrier, bool can_send, Instant now,
-                   RunOutbox& out);
-  /// Handles the model metrics that the caller computed for a kEvaluate event. Adds the resulting
-  /// events, such as a changed history or a stop, to `out`. Reports for outdated requests are
-  /// ignored.
+  [[nodiscard]] Instant next_deadline() const { return local_.ticks().deadline(); }
+  /// Gives the `workers` rows, and publishes their updates as far as `link` allows. Returns the
+  /// time at which to call it again. Also call it after every input, and when the workers wake the
+  /// caller. REQUIRES: is_training().
+  [[nodiscard]] Instant drive_workers(WorkerChannel& workers, const LinkState& link, Instant now,
+                                      RunOutbox& out);
+  /// Reports that the `workers` have exited, and publishes their remaining updates.
+  /// REQUIRES: is_training().
+  void on_workers_stopped(WorkerChannel& workers, Instant now, RunOutbox& out);
+  /// Handles the result of an Evaluate command. Reports for outdated requests are ignored.
   void on_evaluated(const EvaluationReport& report, Instant now, RunOutbox& out);
-  /// Reports that the workers have stopped after kStopTraining, and adds their remaining updates
-  /// from `pending` to the broadcasts of `out`. `pending` may be null if there were no workers.
-  void on_workers_stopped(PendingDelta* pending, Instant now, RunOutbox& out);
   /// Orders all members to stop training and finish the run. `reason` is a short name for the
-  /// cause. Unless the run is already stopping, adds kStopping to `out`, and kStopTraining if
-  /// workers are running.
-  /// REQUIRES: joined().
+  /// cause. REQUIRES: joined().
   void request_stop(std::string reason, Instant now, RunOutbox& out) {
     run_->request_stop(std::move(reason), now, out);
   }
   /// Starts a graceful departure. This member stops training, and the run continues without it.
-  /// Keep driving this object until has_left() returns true. If workers are running, adds
-  /// kStopTraining to `out`.
+  /// Keep driving this object until has_left() is true and is_ending_alone() is false.
   void leave(Instant now, RunOutbox& out);
   /// Records the URLs of the uploaded result files, and shares them with the other members. Only
-  /// the first call has an effect. It adds a kLinksKnown event to `out`.
-  /// REQUIRES: joined().
-  void set_links(UploadLinks links, Instant now, RunOutbox& out);
-
-  // ── Accessors ──
-  /// Returns the state of the run that this member is in, or null if it is in no run.
-  [[nodiscard]] const RunContext* joined() const { return run_.get(); }
-  [[nodiscard]] const RunOptions& options() const { return local_.options; }
-  /// Returns the table of the other live members.
-  [[nodiscard]] const Peers& peers() const { return local_.peers; }
-  /// Returns the protocol's intervals and timeouts, adapted to the cluster's size and delays.
-  [[nodiscard]] const Timeouts& timeouts() const { return local_.timeouts(); }
-  /// Returns the time between two calls to flush(), which broadcast this member's updates in an
-  /// asynchronous run. If --broadcast-interval is given in updates, returns the minimum time.
-  /// REQUIRES: joined().
-  [[nodiscard]] std::chrono::nanoseconds broadcast_interval() const;
-  /// Returns this member's phase. It is kNoRun until a run is entered, even while heartbeats say
-  /// kJoining.
-  [[nodiscard]] Phase phase() const { return run_ ? run_->phase : Phase::kNoRun; }
-  /// Returns the immutable description of the run, or null if this member is in no run.
-  [[nodiscard]] const RunSpec* spec() const { return run_ ? &run_->spec : nullptr; }
-  /// Returns this member's copy of the run's state, or null if this member is in no run.
-  [[nodiscard]] Replica* replica() { return run_ ? &run_->replica : nullptr; }
-  [[nodiscard]] const Replica* replica() const { return run_ ? &run_->replica : nullptr; }
-  /// Returns the segments of the input text whose statistics a kComputeStatistics event asks this
-  /// member to compute.
-  [[nodiscard]] StatsAssignment assigned_share() const { return bootstrap_.assigned_share(); }
-  /// Returns the state machine of the synchronous rounds, or null outside of a synchronous run.
-  [[nodiscard]] const Rounds* rounds() const { return run_ ? run_->rounds.get() : nullptr; }
-  /// Returns the driver of the synchronous rounds, which has their statistics.
-  /// REQUIRES: rounds() is not null.
-  [[nodiscard]] const RoundContributor& round_contributor() const {
-    return *run_->round_contributor;
+  /// the first call has an effect. REQUIRES: joined().
+  void set_links(UploadLinks links, Instant now, RunOutbox& out) {
+    run_->termination.set_links(std::move(links), now, out);
   }
-  /// Returns the run's evaluations so far, oldest first. Empty if this member is in no run.
-  [[nodiscard]] const std::vector<HistoryPoint>& history() const;
-  /// Returns the earliest known order to stop training, or nullopt if there is none.
-  [[nodiscard]] const std::optional<StopOrder>& stop_order() const;
-  /// Returns the run's agreed outcome, or nullopt until this member has created or adopted it.
-  [[nodiscard]] const std::optional<FinalRecord>& final_record() const;
-  /// Returns the URLs of the uploaded result files, or nullopt until they are known.
-  [[nodiscard]] const std::optional<UploadLinks>& links() const;
-  /// Returns the member that evaluates and finishes the run, or 0 if this member is in no run.
-  [[nodiscard]] PeerId leader() const { return run_ ? run_->ranking().leader() : 0; }
-  /// Returns a copy of the gradient sums from which the model's weights are computed. This is the
-  /// current state, unless the members have agreed on an earlier, better model as the result.
-  /// REQUIRES: joined().
-  [[nodiscard]] SumsSnapshot model_snapshot() const;
-  /// Returns the result of the exact finish once the final record is confirmed, and otherwise null.
-  [[nodiscard]] const Solution* solution() const;
-  /// Returns the model to export or to serve: solution() if there is one, or else model_snapshot().
-  /// REQUIRES: this member is in a run.
-  [[nodiscard]] ModelState model_state() const;
-  /// Returns a copy of the run's current state for a checkpoint, without the agreed outcome and the
-  /// list of lost members. If `with_best_model` is true, it includes the saved model with the
-  /// lowest test loss.
-  /// REQUIRES: joined().
-  [[nodiscard]] StateSnapshot state(Instant now, bool with_best_model = true) const;
-  /// Returns the estimated number of cluster-wide updates per update of this member, which is at
-  /// least 1. The workers use it to anticipate the updates of the other members.
-  [[nodiscard]] double lookahead(Instant now) const {
-    return run_ ? run_->feeder.lookahead(now) : 1.0;
-  }
-  /// Returns the factor by which the workers scale their gradients, so that each member's private
-  /// rows in a --shard run count in proportion to their number. Returns 1 in other runs.
-  [[nodiscard]] double row_weight(Instant now) const;
-  /// Returns this member's updates per second, or 0 if the rate is unknown.
-  [[nodiscard]] double local_rate() const { return run_ ? run_->feeder.rate() : 0.0; }
-  /// Returns the updates per second of all training members together.
-  [[nodiscard]] double cluster_rate() const;
-  /// Returns true while the workers run: from the kStartTraining event until on_workers_stopped().
-  [[nodiscard]] bool is_training() const { return local_.is_training; }
-  /// Returns true if the departure that leave() started is complete. The other members then have
-  /// all of this member's deltas, or the wait for that has timed out.
-  [[nodiscard]] bool has_left(Instant now) const;
   /// Allows this member to create a run without having met a peer. Call it if the addresses of
   /// --join resolve only to this member.
   void allow_solo_start(Instant now) {
     bootstrap_.allow_solo_start();
-    local_.wake_at(now);
+    local_.ticks().wake_at(now);
   }
-  /// Returns how many more members must return before a --shard checkpoint is resumed.
-  [[nodiscard]] std::uint32_t missing_member_count() const {
-    return bootstrap_.missing_member_count();
+
+  // ── Copies. For a large model, each call copies one slice; repeat it until it has a result. ──
+  /// Returns the model to export or to serve. Once the final record is confirmed, that is the model
+  /// that it names, and otherwise the current state. REQUIRES: joined().
+  [[nodiscard]] std::optional<ModelState> try_copy_model();
+  /// Returns the run as it goes into a checkpoint. REQUIRES: joined().
+  [[nodiscard]] std::optional<SharedSnapshot> try_copy_checkpoint(Instant now);
+
+  // ── This member ──
+  [[nodiscard]] const RunOptions& options() const { return local_.options(); }
+  [[nodiscard]] const Lifecycle& lifecycle() const { return local_.lifecycle(); }
+  [[nodiscard]] Phase phase() const { return lifecycle().phase(); }
+  /// Returns true from the StartWorkers command until on_workers_stopped().
+  [[nodiscard]] bool is_training() const { return lifecycle().has_workers(); }
+  /// Returns true if the other members no longer need this member, after leave().
+  [[nodiscard]] bool has_left() const { return lifecycle().has_left(); }
+  /// Returns true if this member was the last to leave, and has not reached ExportModel yet.
+  [[nodiscard]] bool is_ending_alone() const {
+    return lifecycle().presence() == Lifecycle::Presence::kLastOut && phase() != Phase::kDone;
   }
   /// Returns true if the run is done and no other member needs this process any more.
   [[nodiscard]] bool can_exit(Instant now) const { return run_ && run_->termination.can_exit(now); }
-  /// Returns the members that had not confirmed the final state when the run ended.
-  [[nodiscard]] const std::vector<PeerId>& unreached() const;
-  /// Returns the number of members that hold the final state, including this member; 0 before
-  /// kDone.
-  [[nodiscard]] std::size_t confirmed_count() const {
-    return run_ ? run_->termination.confirmed_count() : 0;
+  /// Returns the table of the other live members.
+  [[nodiscard]] const Peers& peers() const { return local_.peers(); }
+  /// Returns the protocol's intervals and timeouts, adapted to the cluster's size and delays.
+  [[nodiscard]] const Timeouts& timeouts() const { return local_.timeouts(); }
+  /// Returns how many members count for --expect, and how many are needed. Both are 0 if this
+  /// member does not wait for that.
+  [[nodiscard]] Attendance attendance(Instant now) const {
+    return bootstrap_.count_attendance(now);
   }
   /// Returns the counters of the snapshots that this member has sent and received.
   [[nodiscard]] const SnapshotCounters& snapshots() const { return snapshots_; }
 
+  // ── The run. Each result is null, empty or 0 if this member is in no run. ──
+  [[nodiscard]] const RunContext* joined() const { return run_.get(); }
+  [[nodiscard]] const RunSpec* spec() const { return run_ ? &run_->spec() : nullptr; }
+  [[nodiscard]] Replica* replica() { return run_ ? &run_->replica() : nullptr; }
+  [[nodiscard]] const Replica* replica() const { return run_ ? &run_->replica() : nullptr; }
+  /// Returns the synchronous mode with its statistics, or null in an asynchronous run.
+  [[nodiscard]] const SyncMode* sync_mode() const {
+    return run_ ? dynamic_cast<const SyncMode*>(run_->training_mode.get()) : nullptr;
+  }
+  /// Returns the state of the synchronous rounds, or null in an asynchronous run.
+  [[nodiscard]] const Rounds* rounds() const {
+    return sync_mode() != nullptr ? &sync_mode()->rounds() : nullptr;
+  }
+  /// Returns the run's evaluations so far, oldest first.
+  [[nodiscard]] const std::vector<HistoryPoint>& history() const;
+  /// Returns the earliest known order to stop training.
+  [[nodiscard]] const std::optional<StopOrder>& stop_order() const {
+    return lifecycle().stop_order();
+  }
+  /// Returns the run's agreed outcome, once this member has created or adopted it.
+  [[nodiscard]] const std::optional<FinalRecord>& final_record() const {
+    return lifecycle().final_record();
+  }
+  /// Returns the result of the exact finish, once the final record is confirmed.
+  [[nodiscard]] const Solution* solution() const;
+  /// Returns which members hold the result, once the run is done.
+  [[nodiscard]] const Confirmation& confirmation() const;
+  /// Returns the URLs of the uploaded result files, once they are known.
+  [[nodiscard]] const std::optional<UploadLinks>& links() const;
+  /// Returns the member that evaluates and finishes the run.
+  [[nodiscard]] PeerId leader() const { return run_ ? run_->ranking().leader() : 0; }
+  /// Returns this member's updates per second, or 0 if the rate is unknown.
+  [[nodiscard]] double local_rate() const { return run_ ? run_->feeder.rate() : 0.0; }
+  /// Returns the updates per second of all training members together.
+  [[nodiscard]] double cluster_rate() const;
+
  private:
   /// A RunContext together with the steps that work on it. It is created again for each run.
   struct ActiveRun : RunContext {
-    using RunContext::RunContext;
+    ActiveRun(LocalMember& local, PreparedRun& run, SnapshotSource source, Instant now);
 
-    RowFeeder feeder{*this};
+    RowFeeder feeder;
     StopRules stop_rules{*this};
     AntiEntropy anti_entropy{*this};
-    Termination termination{*this, stop_rules, anti_entropy, feeder};
-    std::optional<RoundContributor> round_contributor{};  ///< Present exactly if `rounds` is.
-    /// Set if this member created the run. It is sent to the missing initial members.
-    std::optional<BootstrapMessage> bootstrap_message{};
-    Instant next_bootstrap_at{};
+    Termination termination{*this, stop_rules, feeder};
+    std::unique_ptr<TrainingMode> training_mode;
     /// True if a peer has history rows, a final record or links to fetch.
     bool needs_report = false;
+    std::set<RunId> ignored_runs;  ///< The runs for which RunIgnored has been emitted.
   };
 
   /// Tracks when heartbeats were last sent to all members (a sweep), and limits early sweeps.
@@ -290,43 +256,81 @@ class Run {
     Instant checked_at;
   };
 
-  // run.cpp: datagrams and timers.
+  /// A large object that another member has requested, and that a RunJob encodes.
+  struct Encoding {
+    bool has_started = false;
+    std::optional<Bytes> bytes{};  ///< Set when the job has finished.
+    Instant finished_at{};
+  };
+  /// Returns the bytes of an object for another member. Any thread may call it.
+  using Encoder = std::move_only_function<Bytes()>;
+
+  /// Runs `job`, which processes about `bytes` bytes, at once if it is small. Otherwise adds it to
+  /// `out`. No other run is considered and nothing else is fetched until it has completed.
+  void start_input_job(std::size_t bytes, RunJob job, Instant now, RunOutbox& out);
+
+  // run.cpp: members, workers, datagrams and timers.
   void on_delta(PeerId from, std::span<const std::byte> payload, Instant now, RunOutbox& out);
+  void pause_if_data_missing(Instant now, RunOutbox& out);
+  void check_workers(const WorkerChannel& workers, Instant now, RunOutbox& out);
+  void complete_leave_if_due(Instant now, RunOutbox& out);
+  [[nodiscard]] std::optional<SharedSnapshot> try_copy_run(Instant now);
+
+  // run_heartbeat.cpp: heartbeats.
   void on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out);
   [[nodiscard]] Heartbeat build_heartbeat(Instant now) const;
   void send_heartbeat_to(std::span<const PeerId> to, Instant now, RunOutbox& out);
   [[nodiscard]] std::chrono::nanoseconds heartbeat_period(Instant now) const;
   /// Sends a heartbeat to every member if a sweep is due. Returns the time of the next sweep.
   Instant send_heartbeats_if_due(Instant now, RunOutbox& out);
-  void pause_if_data_missing(Instant now, RunOutbox& out);
 
   // run_join.cpp: entering a run.
-  void try_create(Instant now, RunOutbox& out);
-  void resume(Instant now, RunOutbox& out);
-  void refuse(std::string reason, RunOutbox& out);
-  void enter_run(RunSpec spec, Instant now, double elapsed_s);
-  void start_training(Instant now, RunOutbox& out);
-  void send_bootstrap_messages(Instant now, RunOutbox& out);
-  void on_bootstrap_message(BootstrapMessage bootstrap_message, Instant now, RunOutbox& out);
-  void switch_run(Snapshot snapshot, Instant now, RunOutbox& out);
+  void refuse(std::string reason, Instant now, RunOutbox& out);
+  void check_agreement(Instant now, RunOutbox& out);
+  void check_shard(PeerId from, const Peer& peer, Instant now, RunOutbox& out);
+  void consider_run(PeerId from, const Peer& peer, Instant now, RunOutbox& out);
+  void start_run_if_due(Instant now, RunOutbox& out);
+  /// Returns a function that prepares a snapshot for on_run_prepared(). Any thread may call it.
+  [[nodiscard]] std::function<JobCompletion(Snapshot)> make_preparer(SnapshotSource source);
+  void on_run_prepared(PreparedRun run, SnapshotSource source, Instant now, RunOutbox& out);
+  void enter_run(PreparedRun run, SnapshotSource source, Instant now, RunOutbox& out);
   void adopt_termination(StateSnapshot& state, Instant now, RunOutbox& out);
+  void share_constants();
+  void request_rows(RunOutbox& out);
+  void start_workers_if_ready(Instant now, RunOutbox& out);
 
   // run_transfer.cpp: TCP transfers.
   [[nodiscard]] std::optional<FetchTarget> find_fetch_target() const;
   void request_missing_state(Instant now, RunOutbox& out);
-  void on_snapshot(Snapshot snapshot, PeerId from, Instant now, RunOutbox& out);
-  void on_report(RunReport report, Instant now, RunOutbox& out);
-  [[nodiscard]] std::optional<Bytes> serialize_for_transfer(const ChunkRequest& chunk_request,
+  [[nodiscard]] RunJob make_snapshot_decoder(FetchResult fetched);
+  [[nodiscard]] RunJob make_summary_decoder(FetchResult fetched);
+  template <typename Object>
+  [[nodiscard]] RunJob make_decoder(FetchResult fetched);
+  void on_fetched(Snapshot snapshot, PeerId from, Instant now, RunOutbox& out);
+  void on_fetched(RunReport report, PeerId from, Instant now, RunOutbox& out);
+  void on_fetched(BestModel best_model, PeerId from, Instant now, RunOutbox& out);
+  void on_fetched(HoldoutResult result, PeerId from, Instant now, RunOutbox& out);
+  [[nodiscard]] bool can_serve(TransferKind kind) const;
+  [[nodiscard]] std::size_t estimate_bytes(TransferKind kind) const;
+  [[nodiscard]] Encoder try_make_encoder(TransferKind kind, Instant now);
+  [[nodiscard]] std::expected<Bytes, Unavailable> serialize(const ChunkRequest& request,
                                                             Instant now);
+  void continue_encodings(Instant now, RunOutbox& out);
 
   LocalMember local_;
   Bootstrap bootstrap_;
   std::unique_ptr<ActiveRun> run_;
+  /// A run that replaces `run_` as soon as the workers have stopped.
+  std::optional<PreparedRun> next_run_;
+  std::size_t input_jobs_ = 0;  ///< The number of running jobs; see start_input_job().
+  bool awaits_rows_ = false;  ///< True from ComputeStatistics or IndexRows until on_data_loaded().
+  bool has_overflowed_ = false;  ///< True if the workers have failed, so the model is worthless.
   Pause pause_;
   Instant next_cleanup_at_;
   HeartbeatSchedule heartbeats_;
   Fetcher fetcher_;
   Donor donor_;
+  std::map<TransferKind, Encoding> encodings_;
   SnapshotCounters snapshots_;
 };
 

@@ -1,207 +1,237 @@
-// The four ways in which a member enters a run. It creates the run, resumes a checkpoint, receives
-// a BootstrapMessage, or fetches a snapshot.
+// How Run enters a run. There is one way in: from a snapshot, which this member builds for a new
+// run, reads from its checkpoint, or fetches from a donor.
+//
+//     Snapshot ──prepare_run(), in a RunJob──► on_run_prepared() ──► enter_run()
 #include <algorithm>
-#include <cassert>
+#include <array>
+#include <utility>
 
+#include "sgd/run/async/async_mode.hpp"
 #include "sgd/run/run.hpp"
+#include "sgd/run/steps/compatibility.hpp"
 
 namespace hogwild::sgd {
+namespace {
+
+/// Returns the approximate size of the first snapshot that is built from `plan`.
+std::size_t estimate_snapshot_bytes(const RunPlan& plan) {
+  constexpr std::size_t kBytesPerCell = 12;
+  const auto& constants = plan.data->constants;
+  std::size_t cells = plan.settings.schema.features;
+  if (constants) cells = constants->feature_ids.size() * constants->labels.output_count();
+  for (const auto& summary : plan.summaries)
+    cells += summary->features.size() * std::max<std::size_t>(1, summary->labels.size());
+  return kBytesPerCell * cells;
+}
+
+}  // namespace
+
+Run::ActiveRun::ActiveRun(LocalMember& local, PreparedRun& run, SnapshotSource source, Instant now)
+    : RunContext(local, run, source, now),
+      feeder(*this, /*is_late_joiner=*/source == SnapshotSource::kDonor &&
+                        !std::ranges::binary_search(spec().initial_members, local.id())) {
+  if (spec().settings.is_sync()) {
+    training_mode = std::make_unique<SyncMode>(*this, feeder, stop_rules, anti_entropy, now);
+  } else {
+    training_mode = std::make_unique<AsyncMode>(*this, feeder, anti_entropy);
+  }
+  set_mode(*training_mode);
+}
+
+// ── Data ──
 
 void Run::on_data_loaded(LocalData data, Instant now, RunOutbox& out) {
-  local_.data = std::move(data);
+  local_.set_data(std::move(data));
+  awaits_rows_ = false;
   bootstrap_.on_data_loaded(now);
-  local_.schedule_heartbeat(now);
+  local_.ticks().announce_change(now);
   if (const auto& checkpoint = bootstrap_.checkpoint()) {
-    RunSpec spec = checkpoint->spec;
-    if (local_.options.explicit_settings.contains("expect"))
-      spec.settings.expect = local_.options.settings.expect;
-    if (const auto valid = validate_compatibility(local_, spec); !valid) {
+    if (const auto valid = validate_compatibility(local_, checkpoint->spec); !valid) {
       return refuse("cannot resume the checkpoint in --state: " + valid.error() +
                         "; repeat the options of that run, or choose another --state for a new run",
-                    out);
+                    now, out);
     }
   }
-  // A member that joined without data can start training now.
-  if (phase() == Phase::kTraining && !run_->stop && !local_.is_training) start_training(now, out);
+  share_constants();
+  request_rows(out);
+  start_workers_if_ready(now, out);
 }
+
+// Rows that the run trains on have the run's constants, which take 8 to 16 bytes per feature.
+void Run::share_constants() {
+  if (!run_ || run_->spec().is_built_from_summaries() || !run_->will_train()) return;
+  LocalData data = *local_.data();
+  data.constants = {run_->shared_spec(), &run_->spec().constants};
+  if (data.constants->is_standardized()) data.standardized = data.constants;
+  data.initial_model = nullptr;
+  local_.set_data(std::move(data));
+}
+
+// Asks the caller for the next conversion of its rows, one at a time.
+void Run::request_rows(RunOutbox& out) {
+  if (awaits_rows_ || !options().is_trainer || !lifecycle().is_staying()) return;
+  const StatsAssignment share = bootstrap_.assigned_share();
+  if (run_ && !run_->has_indexed_rows()) {
+    out.events.emplace_back(command::IndexRows{});
+    awaits_rows_ = true;
+  } else if (!run_ && share.count > 0 && share != local_.data()->summarized_share()) {
+    out.events.emplace_back(command::ComputeStatistics{share});
+    awaits_rows_ = true;
+  }
+}
+
+void Run::start_workers_if_ready(Instant now, RunOutbox& out) {
+  if (lifecycle().state() != Lifecycle::State::kFollowing || !lifecycle().is_staying() ||
+      !run_->can_train()) {
+    return;
+  }
+  run_->feeder.start(now);
+  local_.lifecycle().start_workers(now, out);
+}
+
+// ── Conflicts ──
+
+void Run::refuse(std::string reason, Instant now, RunOutbox& out) {
+  if (!lifecycle().is_staying()) return;
+  out.events.emplace_back(command::LeaveRefused{std::move(reason)});
+  leave(now, out);
+}
+
+void Run::check_agreement(Instant now, RunOutbox& out) {
+  if (lifecycle().state() != Lifecycle::State::kWaiting || !lifecycle().is_staying()) return;
+  const PeerId before = bootstrap_.agreed_decider();
+  if (auto agreed = bootstrap_.check_agreement(now); !agreed)
+    return refuse(std::move(agreed.error()), now, out);
+  const PeerId decider = bootstrap_.agreed_decider();
+  if (decider == before) return;
+  if (decider == local_.id()) local_.ticks().announce_change(now);
+  if (peers().contains(decider)) send_heartbeat_to(std::array{decider}, now, out);
+}
+
+// A dead process sends no heartbeats, so a restarted node is never refused for its predecessor.
+void Run::check_shard(PeerId from, const Peer& peer, Instant now, RunOutbox& out) {
+  const Heartbeat& heartbeat = peer.heartbeat;
+  const bool is_in_other_run = run_ && heartbeat.run != 0 && !peers().is_in_run(peer);
+  if (!heartbeat.shard || !local_.data() || heartbeat.shard != local_.data()->shard() ||
+      heartbeat.is_leaving || is_in_other_run || stop_order()) {
+    return;
+  }
+  // A member that already trains on the shard keeps it, even if its process is the younger one.
+  const bool is_behind = heartbeat.phase >= Phase::kTraining && !run_;
+  const bool is_ahead = heartbeat.phase < Phase::kTraining && run_;
+  if (is_ahead || (!is_behind && !local_.is_younger_than(from, peer))) return;
+  refuse("the node " + peer.name + " has the same shard, so its rows would count twice", now, out);
+}
+
+// ── Choosing a run ──
 
 void Run::set_checkpoint(Snapshot checkpoint) {
   bootstrap_.set_checkpoint(std::move(checkpoint));
-  local_.has_heartbeat_changes = true;
+  local_.ticks().note_change();
 }
 
-void Run::refuse(std::string reason, RunOutbox& out) {
-  bootstrap_.refuse();
-  out.events.push_back({RunEventType::kRefused, 0, std::move(reason)});
-}
-
-void Run::enter_run(RunSpec spec, Instant now, double elapsed_s) {
-  local_.peers.enter_run(spec.id, spec.initial_members);
-  bootstrap_.on_run_entered();
-  run_.reset();  // two states may not fit into memory
-  fetcher_.clear();
-  run_ = std::make_unique<ActiveRun>(local_, std::move(spec), elapsed_s, now);
-  if (rounds()) {
-    run_->round_contributor.emplace(*run_, run_->feeder, run_->stop_rules, run_->anti_entropy);
-    run_->round_contributor->on_members_changed(now);
+void Run::consider_run(PeerId from, const Peer& peer, Instant now, RunOutbox& out) {
+  constexpr std::size_t kMaxReportedRuns = 16;
+  const Heartbeat& heartbeat = peer.heartbeat;
+  if (run_ && heartbeat.phase >= Phase::kTraining && heartbeat.job_key != run_->job_key() &&
+      run_->ignored_runs.size() < kMaxReportedRuns &&
+      run_->ignored_runs.insert(heartbeat.run).second) {
+    out.events.emplace_back(notice::RunIgnored{heartbeat.run, from});
   }
-  local_.schedule_heartbeat(now);
+  if (input_jobs_ > 0 || next_run_ || !lifecycle().is_staying() ||
+      !bootstrap_.should_join(peer, joined(), now)) {
+    return;
+  }
+  local_.lifecycle().aim_at(heartbeat.run, now);
+  fetcher_.wait_until(now + kSnapshotRequestDelay);
+  local_.ticks().wake_at(now);
 }
 
-void Run::start_training(Instant now, RunOutbox& out) {
-  if (!run_->can_train() || local_.leaving_since) return;
-  local_.is_training = true;
-  run_->feeder.start(now);
-  out.events.push_back({RunEventType::kStartTraining});
-}
-
-// ── Creating or resuming a run ──
-
-void Run::try_create(Instant now, RunOutbox& out) {
-  if (run_ || local_.leaving_since || !bootstrap_.can_start()) return;
+void Run::start_run_if_due(Instant now, RunOutbox& out) {
+  if (input_jobs_ > 0 || !bootstrap_.can_start()) return;
   if (bootstrap_.checkpoint()) {
-    if (bootstrap_.can_resume(now)) resume(now, out);
-    return;
+    if (!bootstrap_.can_resume(now)) return;
+    Snapshot checkpoint = bootstrap_.take_checkpoint();
+    local_.lifecycle().aim_at(checkpoint.spec.id, now);
+    const std::size_t bytes = std::span(checkpoint.state.replica.sums.sums).size_bytes();
+    auto job = [prepare = make_preparer(SnapshotSource::kCheckpoint),
+                snapshot = std::move(checkpoint)]() mutable {
+      return prepare(std::move(snapshot));
+    };
+    return start_input_job(bytes, std::move(job), now, out);
   }
-  const StatsAssignment share = assigned_share();
-  auto spec = bootstrap_.create(now);
-  if (assigned_share() != share) out.events.push_back({RunEventType::kComputeStatistics});
-  if (!spec) return refuse(std::move(spec.error()), out);
-  if (!*spec) return;
-  std::optional<SumsSnapshot> start;
-  if (local_.data->initial_model) {
-    (*spec)->prior_preconditioner = local_.data->initial_model->preconditioner;
-    start = make_initial_sums(*local_.data->initial_model, (*spec)->rule());
-    if (!start) return refuse("the weights of --init are too large to continue training", out);
-  }
-  enter_run(std::move(**spec), now, 0.0);
-  // Install the initial model before any delta is published. Other members get it in a snapshot.
-  if (start) run_->replica.sums().install(*start);
-  if (rounds()) {
-    run_->round_contributor->with_rounds(now, out, [&](Rounds& rounds, RunOutbox& round_outbox) {
-      rounds.create_run(now, round_outbox);
-    });
-  }
-  const RunSpec& created = run_->spec;
-  if (local_.data->can_skip_snapshot()) {
-    BootstrapMessage& bootstrap_message = run_->bootstrap_message.emplace(
-        BootstrapMessage{.spec = {.id = created.id,
-                                  .settings = created.settings,
-                                  .constants = {},
-                                  .initial_members = created.initial_members},
-                         .constants_hash = hash_constants(created.constants)});
-    bootstrap_message.spec.constants.test_fingerprint = created.constants.test_fingerprint;
-    if (run_->rounds) bootstrap_message.commit = run_->rounds->last_commit();
-  }
-  send_bootstrap_messages(now, out);
-  out.events.push_back({RunEventType::kCreated, local_.id, hex(created.id)});
-  out.events.push_back({RunEventType::kJoined, local_.id, hex(created.id)});
-  start_training(now, out);
+  auto plan = bootstrap_.plan_run(now);
+  request_rows(out);
+  if (!plan) return;
+  local_.lifecycle().aim_at(plan->id, now);
+  auto job = [this, prepare = make_preparer(SnapshotSource::kNewRun),
+              plan = *plan]() -> JobCompletion {
+    auto snapshot = build_first_snapshot(plan);
+    if (snapshot) return prepare(std::move(*snapshot));
+    return [this, reason = snapshot.error()](Instant failed_at, RunOutbox& outbox) {
+      refuse(reason, failed_at, outbox);
+    };
+  };
+  start_input_job(estimate_snapshot_bytes(*plan), std::move(job), now, out);
 }
 
-void Run::resume(Instant now, RunOutbox& out) {
-  Snapshot from = bootstrap_.take_checkpoint();
-  StateSnapshot& state = from.state;
-  enter_run(std::move(from.spec), now, state.elapsed_s);
-  run_->resumed = {state.replica.sums.updates(), state.replica.version_vector.size() > 1,
-                   state.stop.has_value(), now};
-  const bool is_installed = run_->replica.install(state.replica);
-  assert(is_installed);  // decoding the checkpoint has validated its sizes
-  // The leader may have evaluated a newer state than the checkpoint contains.
-  std::erase_if(state.history, [&](const HistoryPoint& point) {
-    return point.updates > state.replica.sums.updates();
+// ── Entering ──
+
+std::function<JobCompletion(Snapshot)> Run::make_preparer(SnapshotSource source) {
+  return [this, source, origin = OriginId(local_.generate_id()),
+          log_bytes = options().delta_log_bytes](Snapshot snapshot) -> JobCompletion {
+    return [this, source, run = prepare_run(std::move(snapshot), origin, log_bytes)](
+               Instant now, RunOutbox& out) mutable {
+      on_run_prepared(std::move(run), source, now, out);
+    };
+  };
+}
+
+void Run::on_run_prepared(PreparedRun run, SnapshotSource source, Instant now, RunOutbox& out) {
+  const RunId id = run.spec->id;
+  if (id != lifecycle().target_run()) return;  // This member has left, or its own run has ended.
+  if (source == SnapshotSource::kDonor) {
+    auto valid = validate_compatibility(local_, *run.spec);
+    if (const auto& saved = bootstrap_.checkpoint(); valid && saved && saved->spec.id != id) {
+      valid = std::unexpected("the checkpoint in --state belongs to run " + hex(saved->spec.id) +
+                              ", but the cluster trains run " + hex(id));
+    }
+    if (!valid) {  // A member without a run is refused once it has tried all runs.
+      bootstrap_.reject_run(id, std::move(valid.error()));
+      local_.lifecycle().drop_target(now);
+      return check_agreement(now, out);
+    }
+  }
+  if (!is_training()) return enter_run(std::move(run), source, now, out);
+  next_run_ = std::move(run);
+  if (lifecycle().state() == Lifecycle::State::kTraining) local_.lifecycle().stop_workers(now, out);
+}
+
+void Run::enter_run(PreparedRun run, SnapshotSource source, Instant now, RunOutbox& out) {
+  StateSnapshot& state = run.state;
+  std::erase_if(state.lost, [this](const LostMember& member) {
+    return member.is_succeeded_by(options().name, bootstrap_.had_checkpoint());
   });
-  run_->evaluator.set_history(std::move(state.history), state.replica.sums.scalars, now);
-  if (state.best_model) run_->evaluator.offer_best_model(std::move(*state.best_model));
-  if (rounds()) {
-    run_->round_contributor->with_rounds(now, out, [&](Rounds& rounds, RunOutbox& round_outbox) {
-      rounds.resume(*state.commit, now, round_outbox);
-    });
-  }
-  out.events.push_back({RunEventType::kResumed, local_.id, hex(run_->spec.id)});
-  out.events.push_back({RunEventType::kJoined, local_.id, hex(run_->spec.id)});
-  start_training(now, out);
-  if (state.stop) run_->adopt_stop(*state.stop, now, out);
+  local_.peers().enter_run(run.spec->id, run.spec->initial_members, std::move(state.lost));
+  bootstrap_.on_run_entered();
+  fetcher_.clear();
+  encodings_.clear();
+  local_.lifecycle().enter_run(source, now, out);
+  run_ = std::make_unique<ActiveRun>(local_, run, source, now);
+  share_constants();
+  run_->mode().start(state, source, now, out);
+  adopt_termination(state, now, out);
+  const bool lacks_rows = !local_.data()->has_train && !options().names_training_data;
+  if (lacks_rows && options().is_trainer && !run_->spec().is_built_from_summaries())
+    out.events.emplace_back(command::ObtainRows{});
+  request_rows(out);
+  start_workers_if_ready(now, out);
 }
-
-// ── Initial members ──
-
-void Run::send_bootstrap_messages(Instant now, RunOutbox& out) {
-  auto& bootstrap_message = run_->bootstrap_message;
-  if (!bootstrap_message || !run_->is_waiting_for_initial_members(now) ||
-      now < run_->next_bootstrap_at)
-    return;
-  run_->next_bootstrap_at = now + timeouts().retry_interval();
-  bootstrap_message->elapsed_s = run_->elapsed_s(now);
-  std::optional<Bytes> bytes;
-  for (const auto& [id, peer] : local_.peers) {
-    if (!local_.peers.is_missing_initial_member(id, peer)) continue;
-    if (!bytes) bytes = encode(*bootstrap_message);
-    if (bytes->size() <= kMaxPayloadBytes) out.datagrams.push_back({id, *bytes});
-  }
-}
-
-// An initial member with the same data starts from zero, as the run did, and gets all deltas since
-// then by retransmission. If anything differs, it ignores the message and fetches a snapshot, which
-// lets it report the difference.
-void Run::on_bootstrap_message(BootstrapMessage bootstrap_message, Instant now, RunOutbox& out) {
-  RunSpec& spec = bootstrap_message.spec;
-  const auto& data = local_.data;
-  if (run_ || bootstrap_.is_refused() || local_.leaving_since || bootstrap_.checkpoint()) return;
-  if (!local_.options.is_trainer || !data || !data->constants) return;
-  if (!std::ranges::binary_search(spec.initial_members, local_.id)) return;
-  const bool is_standardized =
-      data->standardized && hash_constants(*data->standardized) == bootstrap_message.constants_hash;
-  const RunConstants& constants = is_standardized ? *data->standardized : *data->constants;
-  if (!is_standardized && hash_constants(constants) != bootstrap_message.constants_hash) return;
-  const std::uint64_t test_fingerprint = spec.constants.test_fingerprint;
-  spec.constants = constants;
-  spec.constants.test_fingerprint = test_fingerprint;
-  if (!is_consistent(spec) || !validate_compatibility(local_, spec)) return;
-  enter_run(std::move(spec), now, bootstrap_message.elapsed_s);
-  if (run_->rounds) run_->rounds->follow(*bootstrap_message.commit, now);
-  out.events.push_back({RunEventType::kJoined, 0, hex(run_->spec.id)});
-  start_training(now, out);
-}
-
-// ── Joining from a snapshot ──
 
 void Run::adopt_termination(StateSnapshot& state, Instant now, RunOutbox& out) {
-  if (state.stop) run_->adopt_stop(*state.stop, now, out);
+  if (state.stop) local_.lifecycle().adopt_stop(*state.stop, now, out);
   if (state.final_record)
     run_->termination.adopt(*state.final_record, std::move(state.best_model), now, out);
-}
-
-void Run::switch_run(Snapshot snapshot, Instant now, RunOutbox& out) {
-  if (const auto valid = validate_compatibility(local_, snapshot.spec); !valid) {
-    return refuse(valid.error(), out);
-  }
-  if (const auto& checkpoint = bootstrap_.checkpoint();
-      checkpoint && checkpoint->spec.id != snapshot.spec.id) {
-    return refuse("the checkpoint in --state belongs to run " + hex(checkpoint->spec.id) +
-                      ", but the cluster trains run " + hex(snapshot.spec.id),
-                  out);
-  }
-  if (local_.is_training) {  // the workers must stop before the state is replaced
-    local_.next_run = std::move(snapshot);
-    out.events.push_back({RunEventType::kStopTraining, 0, "another run"});
-    return;
-  }
-  StateSnapshot& state = snapshot.state;
-  if (run_) out.events.push_back({RunEventType::kSwitchedRun, 0, hex(snapshot.spec.id)});
-  enter_run(std::move(snapshot.spec), now, state.elapsed_s);
-  if (!std::ranges::binary_search(run_->spec.initial_members, local_.id))
-    run_->feeder.mark_late_joiner();
-  for (const PeerId lost : state.lost) {
-    if (lost != local_.id) local_.peers.add_lost(lost);
-  }
-  const bool is_installed = run_->replica.install(state.replica);
-  assert(is_installed);  // decoding the snapshot has validated its sizes
-  if (run_->rounds) run_->rounds->follow(*state.commit, now);
-  run_->evaluator.set_history(std::move(state.history), state.replica.sums.scalars, now);
-  out.events.push_back({RunEventType::kJoined, 0, hex(run_->spec.id)});
-  if (!state.stop && !state.final_record) start_training(now, out);
-  adopt_termination(state, now, out);
 }
 
 }  // namespace hogwild::sgd

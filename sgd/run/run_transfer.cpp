@@ -1,5 +1,10 @@
 // The TCP transfers of Run, which fetch and serve snapshots, reports, data summaries and data sets.
+//
+// Large objects are encoded and decoded in a RunJob. Such a job must not touch the Run: it captures
+// `this` only to pass it on to its completion.
 #include <algorithm>
+#include <array>
+#include <utility>
 
 #include "sgd/run/run.hpp"
 
@@ -8,46 +13,43 @@ namespace hogwild::sgd {
 // ── Fetching ──
 
 void Run::fetch_data(DataSplit split, std::uint64_t id, std::uint64_t stored_bytes, Instant now) {
-  fetcher_.start({to_transfer_kind(split), run_->spec.id, id, stored_bytes});
-  local_.wake_at(now);
+  fetcher_.start({to_transfer_kind(split), run_->spec().id, id, stored_bytes});
+  local_.ticks().wake_at(now);
 }
 
 void Run::on_chunk_stored(DataSplit split, std::uint64_t bytes, Instant now) {
   fetcher_.on_chunk_stored(to_transfer_kind(split), bytes);
-  local_.wake_at(now);
+  local_.ticks().wake_at(now);
 }
 
 // Returns the most urgent object to fetch. Apart from data sets, only one is fetched at a time.
 std::optional<FetchTarget> Run::find_fetch_target() const {
-  const Peers& peers = local_.peers;
-  if (bootstrap_.is_refused() || local_.next_run) return std::nullopt;
-  if (bootstrap_.target_run() != 0) {
-    return FetchTarget{
-        TransferKind::kSnapshot, bootstrap_.target_run(), peers.filter([&](const Peer& peer) {
-          return peer.has_heartbeat && peer.heartbeat.run == bootstrap_.target_run() &&
-                 peer.heartbeat.phase >= Phase::kTraining;
-        })};
+  if (input_jobs_ > 0 || next_run_) return std::nullopt;
+  if (const RunId target = lifecycle().target_run(); target != 0) {
+    return FetchTarget{TransferKind::kSnapshot, target, peers().filter([&](const Peer& peer) {
+                         return peer.heartbeat.run == target &&
+                                peer.heartbeat.phase >= Phase::kTraining;
+                       })};
   }
-  if (!run_) {
-    const PeerId owner = bootstrap_.summary_source();
-    return owner == 0 ? std::nullopt
-                      : std::optional(FetchTarget{TransferKind::kDataSummary, 0, {owner}});
-  }
-  const RunId run = run_->spec.id;
+  const auto from_source = [this](TransferKind kind, PeerId source) {
+    const RunId run = run_ ? run_->spec().id : 0;
+    return source == 0 ? std::nullopt : std::optional(FetchTarget{kind, run, {source}});
+  };
+  if (!run_) return from_source(TransferKind::kDataSummary, bootstrap_.summary_source());
+  const RunId run = run_->spec().id;
   if (auto donors = run_->anti_entropy.donors(); !donors.empty()) {
     return FetchTarget{TransferKind::kSnapshot, run, std::move(donors)};
   }
   if (run_->needs_report) {
-    const std::size_t rows = run_->evaluator.history().size();
-    auto donors = peers.filter_in_run([&](const Peer& peer) {
-      if (run_->phase == Phase::kDone) return peer.heartbeat.has_links;
-      return peer.heartbeat.final_record_id != 0 || peer.heartbeat.history_size > rows;
+    auto donors = peers().filter_in_run([&](const Peer& peer) {
+      if (phase() == Phase::kDone) return peer.heartbeat.has_links;
+      return peer.heartbeat.final_record_id != 0 || peer.heartbeat.history_size > history().size();
     });
     if (!donors.empty()) return FetchTarget{TransferKind::kReport, run, std::move(donors)};
   }
-  const PeerId source = run_->stop_rules.best_model_source();
-  return source == 0 ? std::nullopt
-                     : std::optional(FetchTarget{TransferKind::kBestModel, run, {source}});
+  if (auto holdout = from_source(TransferKind::kHoldout, run_->termination.holdout_source()))
+    return holdout;
+  return from_source(TransferKind::kBestModel, run_->stop_rules.best_model_source());
 }
 
 void Run::request_missing_state(Instant now, RunOutbox& out) {
@@ -56,122 +58,237 @@ void Run::request_missing_state(Instant now, RunOutbox& out) {
     const auto has_split = [kind](const Peer& peer) {
       return kind == TransferKind::kTrain ? peer.heartbeat.has_train : peer.heartbeat.has_test;
     };
-    fetcher_.request_chunks(kind, local_.peers.filter_in_run(has_split), now, out);
+    fetcher_.request_chunks(kind, peers().filter_in_run(has_split), now, out);
   }
   // No donor is left.
-  if (!fetcher_.fetch(find_fetch_target(), now, out)) bootstrap_.clear_target_run();
+  if (!fetcher_.fetch(find_fetch_target(), now, out)) local_.lifecycle().drop_target(now);
 }
 
 void Run::on_response(std::uint64_t token, std::optional<std::span<const std::byte>> response,
                       Instant now, RunOutbox& out) {
+  if (has_left()) return;
   auto result = fetcher_.on_response(token, response, now);
-  local_.wake_at(now);
+  local_.ticks().wake_at(now);
   if (!result) return;
-  const Bytes bytes = is_dataset(result->kind) ? Bytes() : concatenate(std::move(result->parts));
+  const std::size_t bytes = result->size();
   switch (result->kind) {
     case TransferKind::kTrain:
     case TransferKind::kTest:
       return out.chunks.push_back(std::move(*result));
-    case TransferKind::kSnapshot: {
-      auto snapshot = decode<Snapshot>(bytes);
-      if (snapshot) {
-        ++snapshots_.received_total;
-        snapshots_.bytes_total += bytes.size();
-        return on_snapshot(std::move(*snapshot), result->from, now, out);
-      }
-      ++snapshots_.failed_total;
-      // Two members that each target the other's run refuse each other's requests. Both decide
-      // again at the next heartbeat.
-      bootstrap_.clear_target_run();
-      break;
-    }
-    case TransferKind::kDataSummary: {
-      auto summary = decode<DataSummary>(bytes);
-      if (!summary || run_) break;
-      if (bootstrap_.store_summary(result->from, std::move(*summary))) return;
-      return local_.peers.record_rejection(result->from, Rejection::kBadSnapshot);
-    }
-    case TransferKind::kBestModel: {
-      auto best_model = decode<BestModel>(bytes, run_->spec);
-      if (!best_model) break;
-      run_->evaluator.offer_best_model(std::move(*best_model));
-      local_.has_heartbeat_changes = true;
-      return;
-    }
-    case TransferKind::kReport: {
-      auto report = decode<RunReport>(bytes, run_->spec);
-      if (report) return on_report(std::move(*report), now, out);
-      break;
-    }
+    case TransferKind::kSnapshot:
+      return start_input_job(bytes, make_snapshot_decoder(std::move(*result)), now, out);
+    case TransferKind::kDataSummary:
+      return start_input_job(bytes, make_summary_decoder(std::move(*result)), now, out);
+    case TransferKind::kReport:
+      return start_input_job(bytes, make_decoder<RunReport>(std::move(*result)), now, out);
+    case TransferKind::kBestModel:
+      return start_input_job(bytes, make_decoder<BestModel>(std::move(*result)), now, out);
+    case TransferKind::kHoldout:
+      return start_input_job(bytes, make_decoder<HoldoutResult>(std::move(*result)), now, out);
   }
-  local_.peers.record_response(result->from, false, now);
 }
 
-void Run::on_snapshot(Snapshot snapshot, PeerId from, Instant now, RunOutbox& out) {
-  if (snapshot.spec.id == bootstrap_.target_run()) return switch_run(std::move(snapshot), now, out);
-  if (!run_ || snapshot.spec.id != run_->spec.id) return;
+RunJob Run::make_snapshot_decoder(FetchResult fetched) {
+  return [this, fetched = std::move(fetched), target = lifecycle().target_run(),
+          prepare = make_preparer(SnapshotSource::kDonor)]() mutable -> JobCompletion {
+    Bytes bytes = concatenate(std::move(fetched.parts));
+    auto snapshot = decode<Snapshot>(bytes);
+    const std::size_t size = std::exchange(bytes, Bytes()).size();
+    const PeerId from = fetched.from;
+    if (!snapshot) {
+      return [this, from](Instant now, RunOutbox&) {
+        ++snapshots_.failed_total;
+        local_.peers().record_response(from, false, now);
+        // Two members that each aim at the other's run refuse each other's requests. Both decide
+        // again at the next heartbeat.
+        local_.lifecycle().drop_target(now);
+      };
+    }
+    JobCompletion use;
+    if (snapshot->spec.id == target) {
+      use = prepare(std::move(*snapshot));
+    } else {
+      use = [this, from, decoded = std::move(*snapshot)](Instant now, RunOutbox& out) mutable {
+        on_fetched(std::move(decoded), from, now, out);
+      };
+    }
+    return [this, size, use = std::move(use)](Instant now, RunOutbox& out) mutable {
+      ++snapshots_.received_total;
+      snapshots_.bytes_total += size;
+      use(now, out);
+    };
+  };
+}
+
+RunJob Run::make_summary_decoder(FetchResult fetched) {
+  return [this, fetched = std::move(fetched), data = local_.data(),
+          settings = bootstrap_.settings()]() mutable -> JobCompletion {
+    const PeerId from = fetched.from;
+    auto summary = decode<DataSummary>(concatenate(std::move(fetched.parts)));
+    if (!summary || !data->summary) {
+      return [this, from](Instant now, RunOutbox&) {
+        local_.peers().record_response(from, false, now);
+      };
+    }
+    // With text, Bootstrap validates the share, and other test data are detected when the member
+    // joins.
+    const bool is_text = data->text_id != 0;
+    if (is_text && data->has_test) summary->test_fingerprint = 0;
+    const bool is_usable =
+        is_text || (summary->assignment.count == 0 &&
+                    merge_summaries(std::array{*data->summary, *summary}, settings, data->recipe));
+    return [this, from,
+            usable = is_usable ? std::make_shared<const DataSummary>(std::move(*summary))
+                               : nullptr](Instant, RunOutbox&) {
+      if (!usable) local_.peers().record_rejection(from, Rejection::kBadSnapshot);
+      if (!run_) bootstrap_.store_summary(from, usable);
+      fetcher_.skip_wait();
+    };
+  };
+}
+
+template <typename Object>
+RunJob Run::make_decoder(FetchResult fetched) {
+  return
+      [this, fetched = std::move(fetched), spec = run_->shared_spec()]() mutable -> JobCompletion {
+        return [this, from = fetched.from, run = spec->id,
+                object = decode<Object>(concatenate(std::move(fetched.parts)), *spec)](
+                   Instant now, RunOutbox& out) mutable {
+          if (run != run_->spec().id) return;
+          if (!object) return local_.peers().record_response(from, false, now);
+          on_fetched(std::move(*object), from, now, out);
+        };
+      };
+}
+
+void Run::on_fetched(Snapshot snapshot, PeerId from, Instant now, RunOutbox& out) {
+  if (!run_ || snapshot.spec.id != run_->spec().id || phase() >= Phase::kConfirmed) return;
   if (!run_->anti_entropy.try_install(snapshot.state, from, now, out)) return;
   adopt_termination(snapshot.state, now, out);
   run_->termination.confirm_if_equal(now, out);
 }
 
-void Run::on_report(RunReport report, Instant now, RunOutbox& out) {
+void Run::on_fetched(RunReport report, PeerId /*from*/, Instant now, RunOutbox& out) {
   run_->needs_report = false;
   if (report.final_record) {
     run_->termination.adopt(*report.final_record, std::move(report.best_model), now, out);
-  } else if (!run_->final_record) {
+  } else if (!final_record()) {
     run_->stop_rules.copy_rows(0, report.history, now, out);
   }
-  if (report.links && run_->phase == Phase::kDone) set_links(std::move(*report.links), now, out);
+  if (report.links && phase() == Phase::kDone) set_links(std::move(*report.links), now, out);
+}
+
+void Run::on_fetched(BestModel best_model, PeerId /*from*/, Instant /*now*/, RunOutbox& /*out*/) {
+  if (final_record()) return;  // The record has settled which model is the best.
+  run_->evaluator().offer_best_model(std::move(best_model));
+  local_.ticks().note_change();
+}
+
+void Run::on_fetched(HoldoutResult result, PeerId from, Instant /*now*/, RunOutbox& /*out*/) {
+  run_->termination.holdouts().store(from, std::move(result));
+  fetcher_.skip_wait();
 }
 
 // ── Serving ──
 
 void Run::offer_data(DataSplit split, OfferedData data) {
-  donor_.offer(run_->spec.id, to_transfer_kind(split), std::move(data));
+  donor_.offer(run_->spec().id, to_transfer_kind(split), std::move(data));
 }
 
 Bytes Run::on_request(PeerId from, std::span<const std::byte> request, Instant now) {
   const auto chunk_request = decode<ChunkRequest>(request);
-  if (!chunk_request) return Donor::absent_response();
-  const auto serialize = [&]() -> std::expected<Bytes, Unavailable> {
-    auto bytes = serialize_for_transfer(*chunk_request, now);
-    if (!bytes) return std::unexpected(Unavailable::kAbsent);
-    return std::move(*bytes);
-  };
-  return donor_.on_request(
-      from, *chunk_request,
-      is_dataset(chunk_request->kind) ? Donor::Serializer() : Donor::Serializer(serialize), now);
+  if (!chunk_request || has_left()) return Donor::absent_response();
+  Donor::Serializer serializer;
+  if (!is_dataset(chunk_request->kind)) serializer = [&] { return serialize(*chunk_request, now); };
+  return donor_.on_request(from, *chunk_request, serializer, now);
 }
 
-std::optional<Bytes> Run::serialize_for_transfer(const ChunkRequest& chunk_request, Instant now) {
-  if (chunk_request.kind == TransferKind::kDataSummary) {
-    if (!local_.data || !local_.data->summary) return std::nullopt;
-    return encode(*local_.data->summary);
+bool Run::can_serve(TransferKind kind) const {
+  if (kind == TransferKind::kDataSummary) return local_.data() && local_.data()->summary;
+  if (!run_ || next_run_) return false;
+  if (kind == TransferKind::kBestModel) return run_->evaluator().best_model().has_value();
+  if (kind == TransferKind::kHoldout)
+    return run_->termination.holdouts().local_result().has_value();
+  // A member that is about to leave this run, or is missing the final state, has no snapshot.
+  return kind == TransferKind::kReport ||
+         (lifecycle().target_run() == 0 && (!final_record() || phase() >= Phase::kConfirmed));
+}
+
+// REQUIRES: can_serve(kind).
+std::size_t Run::estimate_bytes(TransferKind kind) const {
+  if (kind == TransferKind::kDataSummary)
+    return sizeof(double) * local_.data()->summary->features.size();
+  const auto& record = final_record();
+  const bool has_model =
+      kind == TransferKind::kSnapshot || kind == TransferKind::kBestModel ||
+      (kind == TransferKind::kReport && record && (record->best_row || record->result.solution));
+  return has_model ? sizeof(std::int32_t) * run_->spec().layout().sum_count() : 0;
+}
+
+// Returns null while the sums are still being copied. REQUIRES: can_serve(kind).
+Run::Encoder Run::try_make_encoder(TransferKind kind, Instant now) {
+  if (kind == TransferKind::kDataSummary)
+    return [summary = local_.data()->summary] { return encode(*summary); };
+  const auto encode_later = [this](auto object) -> Encoder {
+    return
+        [object = std::move(object), spec = run_->shared_spec()] { return encode(object, *spec); };
+  };
+  const std::optional<BestModel>& best_model = run_->evaluator().best_model();
+  if (kind == TransferKind::kBestModel) return encode_later(*best_model);
+  if (kind == TransferKind::kHoldout)
+    return encode_later(*run_->termination.holdouts().local_result());
+  const auto result_model = final_record() && final_record()->best_row ? best_model : std::nullopt;
+  if (kind == TransferKind::kReport)
+    return encode_later(RunReport{history(), final_record(), result_model, links()});
+  auto copy = try_copy_run(now);
+  if (!copy) return nullptr;
+  copy->state.best_model = result_model;
+  copy->state.final_record = final_record();
+  copy->state.lost = peers().list_lost(/*is_for_checkpoint=*/false);
+  return [snapshot = std::move(*copy)] { return snapshot.encode(); };
+}
+
+std::expected<Bytes, Unavailable> Run::serialize(const ChunkRequest& request, Instant now) {
+  const TransferKind kind = request.kind;
+  if (!can_serve(kind) || (kind != TransferKind::kDataSummary && request.run != run_->spec().id))
+    return std::unexpected(Unavailable::kAbsent);
+  Bytes bytes;
+  if (estimate_bytes(kind) <= options().max_inline_bytes) {
+    bytes = try_make_encoder(kind, now)();
+  } else if (Encoding& encoding = encodings_[kind]; encoding.bytes) {
+    bytes = std::move(*encodings_.extract(kind).mapped().bytes);
+  } else {
+    local_.ticks().wake_at(now);
+    return std::unexpected(Unavailable::kBusy);
   }
-  if (!run_ || chunk_request.run != run_->spec.id || local_.next_run) return std::nullopt;
-  const std::optional<BestModel>& best_model = run_->evaluator.best_model();
-  const auto& record = run_->final_record;
-  const bool has_best_row = record && record->best_row;
-  if (chunk_request.kind == TransferKind::kReport) {
-    return encode(RunReport{run_->evaluator.history(), record,
-                            has_best_row ? best_model : std::nullopt, run_->links},
-                  run_->spec);
+  if (kind == TransferKind::kSnapshot) {
+    ++snapshots_.sent_total;
+    snapshots_.bytes_total += bytes.size();
   }
-  if (chunk_request.kind == TransferKind::kBestModel) {
-    return best_model ? std::optional(encode(*best_model, run_->spec)) : std::nullopt;
+  return bytes;
+}
+
+void Run::continue_encodings(Instant now, RunOutbox& out) {
+  std::erase_if(encodings_, [&](const auto& entry) {
+    const auto& [kind, encoding] = entry;
+    return encoding.bytes ? now - encoding.finished_at > kReaderIdleTimeout
+                          : !encoding.has_started && !can_serve(kind);
+  });
+  for (auto& [kind, encoding] : encodings_) {
+    if (encoding.has_started) continue;
+    Encoder encoder = try_make_encoder(kind, now);
+    if (!encoder) {
+      local_.ticks().wake_at(now);
+      continue;
+    }
+    encoding.has_started = true;
+    const RunId run = run_ ? run_->spec().id : 0;
+    out.jobs.emplace_back([this, kind = kind, run, encoder = std::move(encoder)]() mutable {
+      return JobCompletion([this, kind, run, bytes = encoder()](Instant at, RunOutbox&) mutable {
+        if (run == (run_ ? run_->spec().id : 0)) encodings_[kind] = {true, std::move(bytes), at};
+      });
+    });
   }
-  // A member that is about to leave this run, or is missing the final state, cannot be a donor.
-  if (bootstrap_.target_run() != 0 || (record && run_->phase < Phase::kConfirmed))
-    return std::nullopt;
-  StateSnapshot state = this->state(now, /*with_best_model=*/has_best_row);
-  state.final_record = record;
-  state.lost.assign(local_.peers.lost().begin(), local_.peers.lost().end());
-  state.lost.resize(std::min(state.lost.size(), Replica::kMaxOrigins));
-  Bytes snapshot = encode_snapshot(run_->spec, state);
-  ++snapshots_.sent_total;
-  snapshots_.bytes_total += snapshot.size();
-  return snapshot;
 }
 
 }  // namespace hogwild::sgd

@@ -14,7 +14,8 @@ sgd_data_fuzz_test = executable('sgd_data_fuzz_test', 'main.cpp',
 
 sgd_learn_test = executable('sgd_learn_test', 'main.cpp',
   files(
-    'learn/calibration_test.cpp', 'learn/class_weight_test.cpp', 'learn/convergence_test.cpp', 'learn/kernels_test.cpp',
+    'learn/calibration_test.cpp', 'learn/class_weight_test.cpp', 'learn/convergence_test.cpp', 'learn/evaluation_report_test.cpp',
+    'learn/kernels_test.cpp',
     'learn/local_model_test.cpp', 'learn/mean_loss_test.cpp', 'learn/metrics_test.cpp', 'learn/pending_delta_test.cpp',
     'learn/round_barrier_test.cpp', 'learn/row_queue_test.cpp', 'learn/shared_sums_test.cpp', 'learn/solver_test.cpp',
     'learn/target_scale_test.cpp', 'learn/tsan_timed_lock.cpp', 'learn/weights_test.cpp', 'learn/worker_test.cpp'),
@@ -28,10 +29,10 @@ sgd_model_test = executable('sgd_model_test', 'main.cpp',
 sgd_run_test = executable('sgd_run_test', 'main.cpp',
   files(
     'sampling/block_counts_test.cpp', 'sampling/block_sampler_test.cpp', 'sampling/sampling_test.cpp',
-    'job/data_summary_test.cpp', 'job/defaults_test.cpp', 'job/repeated_work_test.cpp',
+    'job/data_summary_test.cpp', 'job/defaults_test.cpp', 'job/repeated_work_test.cpp', 'job/summary_constants_test.cpp',
     'replica/delta_log_test.cpp', 'replica/delta_test.cpp', 'replica/replica_test.cpp', 'replica/seq_window_test.cpp',
     'run/bootstrap_test.cpp', 'run/evaluator_test.cpp', 'run/heartbeat_test.cpp', 'run/leader_test.cpp', 'run/rounds_test.cpp',
-    'run/run_test.cpp', 'run/send_window_test.cpp', 'run/settings_merge_test.cpp', 'run/snapshot_test.cpp', 'run/steps_test.cpp',
+    'run/run_test.cpp', 'run/send_window_test.cpp', 'run/lifecycle_test.cpp', 'run/snapshot_test.cpp', 'run/steps_test.cpp',
     'run/timeouts_test.cpp', 'run/transfer_test.cpp'),
   dependencies: [sgd_run_dep, boost_test], cpp_args: unoptimized)
 # This is a separate program, because it counts all allocations of the process.

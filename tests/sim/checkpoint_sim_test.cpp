@@ -46,7 +46,7 @@ BOOST_AUTO_TEST_CASE(no_checkpointed_work_is_lost_when_all_nodes_restart) {
       require_consistent_result(cluster, 120s);
       const sgd::Run& run = cluster.run(first);
       BOOST_TEST(run.spec()->id == newest.spec.id);
-      BOOST_TEST(run.joined()->resumed->updates == oldest.state.replica.sums.updates());
+      BOOST_TEST(run.joined()->resumed()->updates == oldest.state.replica.sums.updates());
       std::uint64_t trained = newest.state.replica.sums.updates();
       for (const std::size_t node : cluster.up_nodes()) trained += cluster.trained_updates(node);
       const std::uint64_t updates = run.replica()->sums().updates();
@@ -85,7 +85,7 @@ BOOST_AUTO_TEST_CASE(a_checkpoint_is_ignored_if_its_run_is_still_active) {
   const std::size_t restarted = cluster.start({0}, true, saved);
   require_consistent_result(cluster, 60s);
   BOOST_TEST(cluster.run(restarted).spec()->id == saved.spec.id);
-  BOOST_TEST(!cluster.run(restarted).joined()->resumed.has_value());
+  BOOST_TEST(!cluster.run(restarted).joined()->resumed().has_value());
 }
 
 // One host is gone for good, one has the run's checkpoint, and one has lost its disk.
@@ -97,6 +97,20 @@ BOOST_AUTO_TEST_CASE(a_checkpoint_is_resumed_with_fewer_members_than_before) {
   const std::size_t empty = cluster.start({with_checkpoint});
   require_consistent_result(cluster, 90s);
   BOOST_TEST(cluster.run(empty).spec()->id == saved.spec.id);
+}
+
+BOOST_AUTO_TEST_CASE(a_node_that_returns_after_the_end_of_the_run_reports_a_partial_result) {
+  in_both_modes({.seed = 27, .epochs = 20, .expect = 3}, [](SimCluster& cluster) {
+    cluster.run_for(800ms);
+    const sgd::Snapshot saved = cluster.checkpoint(2);
+    cluster.crash(2);
+    require_consistent_result(cluster, 60s);
+    BOOST_TEST(!cluster.run(0).confirmation().is_partial());
+    for (const std::size_t node : {0U, 1U}) cluster.crash(node);
+    const std::size_t late = cluster.start({}, true, saved);
+    require_consistent_result(cluster, 90s);
+    BOOST_TEST(cluster.run(late).confirmation().is_partial());
+  });
 }
 
 // A full history stops growing, which must not be mistaken for an unresponsive leader.
@@ -113,7 +127,7 @@ BOOST_AUTO_TEST_CASE(a_full_history_causes_no_leader_takeover) {
   std::set<sgd::PeerId> leaders;
   for (const std::size_t i : cluster.up_nodes()) leaders.insert(cluster.run(i).leader());
   BOOST_TEST(leaders.size() == 1U);
-  BOOST_TEST(cluster.events(RunEventType::kLeaderBypassed).empty());
+  BOOST_TEST(cluster.events<notice::LeaderBypassed>().empty());
 }
 
 BOOST_AUTO_TEST_SUITE_END()

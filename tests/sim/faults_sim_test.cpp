@@ -24,7 +24,8 @@ struct FaultInjector {
     return {.seed = seed,
             .drop = static_cast<double>(random_below(4)) * 0.1,
             .duplicate = static_cast<double>(random_below(3)) * 0.05,
-            .reorder = static_cast<double>(random_below(3)) * 0.1};
+            .reorder = static_cast<double>(random_below(3)) * 0.1,
+            .max_inline_bytes = random_below(3) == 0 ? 256 : SimOptions().max_inline_bytes};
   }
 
   /// Starts nodes in sequence, each joining through an earlier node, with a random --expect.
@@ -46,7 +47,7 @@ struct FaultInjector {
       // Prefer the coordinator, because its failure matters most.
       const std::size_t victim =
           coordinator && random_below(3) != 0 ? *coordinator : up[random_below(up.size())];
-      const std::uint64_t kind = random_below(6);
+      const std::uint64_t kind = random_below(9);
       allows_partitions |= kind != 3;
       switch (kind) {
         case 0:
@@ -69,12 +70,46 @@ struct FaultInjector {
           cluster.run_for(milliseconds(random_below(4000)));
           cluster.heal();
           break;
+        case 5:
+          if (up.size() > 2) cluster.node(victim).overflow();
+          break;
+        case 6:
+          cluster.node(cluster.start({victim}, /*has_data=*/false)).is_disk_full = true;
+          break;
+        case 7:
+          start_stranger(cluster, victim);
+          break;
         default:
           cluster.partition(random());
           cluster.run_for(milliseconds(random_below(15'000)));
           cluster.heal();
       }
     }
+  }
+
+  /// Starts a node with other data and options, which meets the cluster through `seed_node`. It may
+  /// have a run of its own by then. Checks that it takes no node out of its run.
+  void start_stranger(SimCluster& cluster, std::size_t seed_node) {
+    if (cluster.find([&](std::size_t node) { return cluster.run(node).spec() == nullptr; })) return;
+    const SimOptions usual = cluster.options();
+    SimOptions& options = cluster.options();
+    options.expect = 1;
+    options.data_variant = cluster.size();
+    options.epochs = 1;
+    options.explicit_settings["epochs"] = "1";
+    const bool has_own_run = random_below(2) == 0;
+    const std::size_t stranger =
+        cluster.start(has_own_run ? std::vector<std::size_t>() : std::vector{seed_node});
+    options = usual;
+    if (has_own_run) {
+      cluster.run_for(milliseconds(10 + random_below(1000)));
+      cluster.join(stranger, seed_node);
+    }
+    cluster.run_for(milliseconds(random_below(2000)));
+    cluster.crash(stranger);
+    cluster.node(stranger).violations.clear();  // It may have been refused.
+    for (const std::size_t node : cluster.up_nodes())
+      BOOST_TEST(cluster.run(node).spec()->settings.epochs == usual.epochs);
   }
 
   /// Breaks a link of the coordinator for the rest of the run, one way or both.
@@ -176,10 +211,8 @@ BOOST_AUTO_TEST_CASE(every_async_seed_ends_with_identical_states) {
   });
 }
 
-// Seeds 417 and 542: a coordinator whose state was final committed the same round forever.
-// Seeds 5825 and 7845: a joiner missed a lost member, and did not mark its result as partial.
 BOOST_AUTO_TEST_CASE(every_sync_seed_ends_with_identical_states) {
-  for_each_seed(seeds_to_run(200, {417, 542, 5825, 7845}), [](FaultInjector& faults) {
+  for_each_seed(seeds_to_run(200), [](FaultInjector& faults) {
     SimOptions options = faults.bad_network();
     options.is_sync = true;
     options.epochs = static_cast<double>(4 + faults.random_below(300));

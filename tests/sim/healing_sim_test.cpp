@@ -127,20 +127,26 @@ BOOST_AUTO_TEST_CASE(a_run_that_stops_right_after_the_merge_is_as_good_as_its_be
 // The larger side has long evicted the counts of the epochs that the single node trained.
 BOOST_AUTO_TEST_CASE(the_work_of_a_side_that_is_many_epochs_behind_does_not_shorten_the_run) {
   constexpr double kLimit = 200 * 2'000;
-  in_both_modes({.rows = 2'000, .epochs = 200, .updates_per_second = 5'000, .expect = kNodes},
-                [&](SimCluster& cluster) {
-                  train_apart(cluster, {{0b0001}, 0.8});
-                  const double repeated =
-                      static_cast<double>(cluster.applied_updates(0)) - 0.06 * kLimit;
-                  reunite(cluster);
-                  require_consistent_result(cluster, 60s);
-                  const auto updates = static_cast<double>(cluster.applied_updates(0));
-                  BOOST_TEST(updates - repeated == 1.2 * kLimit, boost::test_tools::tolerance(0.05));
-                });
+  in_both_modes(
+      {.rows = 2'000, .epochs = 200, .updates_per_second = 5'000, .expect = kNodes},
+      [&](SimCluster& cluster) {
+        train_apart(cluster, {{0b0001}, 0.8});
+        const double repeated = static_cast<double>(cluster.applied_updates(0)) - 0.06 * kLimit;
+        reunite(cluster);
+        require_consistent_result(cluster, 60s);
+        const auto updates = static_cast<double>(cluster.applied_updates(0));
+        BOOST_TEST(updates - repeated == 1.2 * kLimit, boost::test_tools::tolerance(0.05));
+      });
 }
 
 BOOST_AUTO_TEST_CASE(blocks_that_healthy_nodes_steal_from_each_other_do_not_prolong_the_run) {
-  StartedCluster cluster({.drop = 0.1, .rows = 64'000, .features = 40, .epochs = 1, .slow_nodes = 2, .expect = kNodes, .is_regression = true});
+  StartedCluster cluster({.drop = 0.1,
+                          .rows = 64'000,
+                          .features = 40,
+                          .epochs = 1,
+                          .slow_nodes = 2,
+                          .expect = kNodes,
+                          .is_regression = true});
   require_consistent_result(cluster, 60s);
   BOOST_TEST(cluster.run(0).replica()->block_counts().visits().extra > 0U);
   BOOST_TEST(cluster.applied_updates(0) < 64'000U * 104 / 100);

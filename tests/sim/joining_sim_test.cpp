@@ -18,6 +18,7 @@ void start_with_defaults(SimCluster& cluster) {
   options.epochs = 5;
   options.explicit_settings.clear();
   options.load_time = 0s;
+  cluster.run_for(1ms);  // Start times have this resolution.
   cluster.start({0});
 }
 
@@ -31,10 +32,10 @@ BOOST_AUTO_TEST_CASE(expect_on_the_first_node_makes_the_others_wait) {
   cluster.start({});
   start_with_defaults(cluster);
   cluster.run_for(20s);
-  BOOST_TEST(cluster.events(RunEventType::kCreated).empty());
+  BOOST_TEST(cluster.count_entries(SnapshotSource::kNewRun) == 0U);
   cluster.start({0});
   require_consistent_result(cluster, 60s);
-  BOOST_TEST(cluster.events(RunEventType::kCreated).size() == 1U);
+  BOOST_TEST(cluster.count_entries(SnapshotSource::kNewRun) == 1U);
   BOOST_TEST(cluster.run(1).spec()->settings.epochs == 4.0);
 }
 
@@ -49,43 +50,35 @@ BOOST_AUTO_TEST_CASE(the_first_nodes_settings_apply_even_if_another_node_loads_s
                             .load_time = 3s});
     start_with_defaults(cluster);
     require_consistent_result(cluster, 60s);
-    BOOST_TEST(cluster.events(RunEventType::kCreated).size() == 1U);
+    BOOST_TEST(cluster.count_entries(SnapshotSource::kNewRun) == 1U);
     BOOST_TEST(cluster.run(0).spec()->settings.epochs == 4.0);
   }
 }
 
-BOOST_AUTO_TEST_CASE(
-    a_node_whose_settings_conflict_with_an_older_node_is_refused_before_it_trains) {
+BOOST_AUTO_TEST_CASE(the_settings_of_a_run_outlive_the_node_that_decided_them) {
   StartedCluster cluster(
-      {.seed = 7, .epochs = 4, .explicit_settings = {{"epochs", "4"}}, .load_time = 3s});
-  cluster.options().explicit_settings = {{"epochs", "5"}};
-  cluster.options().load_time = 0s;
-  cluster.start({0});
-  cluster.run_for(2s);
-  BOOST_TEST(cluster.events(RunEventType::kRefused).size() == 1U);
-  BOOST_TEST(cluster.events(RunEventType::kCreated).empty());
+      {.seed = 8, .epochs = 40, .explicit_settings = {{"epochs", "40"}}, .load_time = 3s});
+  start_with_defaults(cluster);
+  require_within(cluster, 5s, [&] { return cluster.run(1).spec() != nullptr; });
+  cluster.crash(0);
+  require_consistent_result(cluster, 90s);
+  BOOST_TEST(cluster.run(1).spec()->settings.epochs == 40.0);
 }
 
-BOOST_AUTO_TEST_CASE(settings_outlive_the_first_node) {
-  for (const auto lifetime : {0ms, 5ms, 50ms, 100ms, 1000ms}) {
-    for (const auto load_time : {0ms, 3000ms}) {
-      StartedCluster cluster({.seed = 8,
-                              .epochs = 40,
-                              .explicit_settings = {{"epochs", "40"}},
-                              .load_time = load_time});
-      start_with_defaults(cluster);
-      require_within(cluster, 5s, [&] { return cluster.live_members(1) == 2; });
-      cluster.run_for(lifetime);
-      cluster.crash(0);
-      require_consistent_result(cluster, 90s);
-      // A node that is killed immediately may not have sent its settings yet.
-      if (lifetime > 5ms) BOOST_TEST(cluster.run(1).spec()->settings.epochs == 40.0);
-    }
+BOOST_AUTO_TEST_CASE(the_next_node_decides_if_the_first_node_dies_before_the_run) {
+  for (const auto lifetime : {0ms, 5ms, 100ms, 1000ms}) {
+    StartedCluster cluster(
+        {.seed = 8, .epochs = 40, .explicit_settings = {{"epochs", "40"}}, .load_time = 3s});
+    start_with_defaults(cluster);
+    require_within(cluster, 5s, [&] { return cluster.live_members(1) == 2; });
+    cluster.run_for(lifetime);
+    cluster.crash(0);
+    require_consistent_result(cluster, 90s);
+    BOOST_TEST(cluster.run(1).spec()->settings.epochs == 5.0);
   }
 }
 
-// With --shard, no bootstrap message is sent, so the member must not wait for one.
-BOOST_AUTO_TEST_CASE(an_initial_member_that_needs_a_snapshot_requests_it_immediately) {
+BOOST_AUTO_TEST_CASE(an_initial_member_requests_its_snapshot_immediately) {
   StartedCluster cluster({.expect = 2, .is_sharded = true});
   require_within(cluster, 2s, [&] { return cluster.run(0).spec() || cluster.run(1).spec(); });
   require_within(cluster, 40ms, [&] { return cluster.all_training(); });
@@ -96,7 +89,7 @@ BOOST_AUTO_TEST_CASE(an_expected_member_gets_the_result_of_a_run_that_ends_befor
   cluster.start({});
   cluster.start({0}, /*has_data=*/false);
   require_consistent_result(cluster, 10s);
-  BOOST_TEST(cluster.run(0).confirmed_count() == 2U);
+  BOOST_TEST(cluster.run(0).confirmation().confirmed == 2U);
 }
 
 BOOST_AUTO_TEST_CASE(a_late_joiner_gets_the_state_and_takes_part) {
@@ -139,7 +132,7 @@ BOOST_AUTO_TEST_CASE(a_joiner_whose_snapshot_times_out_creates_no_other_run) {
   cluster.run_for(3s);
   cluster.start({0});
   cluster.run_for(250s);
-  BOOST_TEST(cluster.events(RunEventType::kCreated).size() == 1U);
+  BOOST_TEST(cluster.count_entries(SnapshotSource::kNewRun) == 1U);
   cluster.options().transfer_time = 5s;
   require_within(cluster, 150s, [&] { return cluster.run(1).spec() != nullptr; });
   BOOST_TEST(cluster.run(1).spec()->id == cluster.run(0).spec()->id);
@@ -164,6 +157,7 @@ BOOST_AUTO_TEST_CASE(a_large_state_is_transferred_despite_a_link_failure) {
   image.sums.resize(saved.spec.layout().sum_count());
   std::iota(image.sums.begin(), image.sums.end(), 1);
   const std::uint64_t digest = sgd::compute_digest(image);
+  saved.state.replica.digest = digest;
 
   SimCluster cluster({.is_encrypted = true});
   cluster.start({}, /*has_data=*/false, std::move(saved));
@@ -227,7 +221,7 @@ BOOST_AUTO_TEST_CASE(a_run_waits_if_the_only_node_with_data_crashes) {
     cluster.run_for(2s);
     cluster.crash(0);
     cluster.run_for(60s);
-    BOOST_TEST(cluster.events(RunEventType::kDataMissing).size() == 2U);
+    BOOST_TEST(cluster.events<notice::DataMissing>().size() == 2U);
     BOOST_TEST(cluster.run(1).joined()->elapsed_s(cluster.now()) < 10.0);
     cluster.start({1});
     require_consistent_result(cluster, 90s);

@@ -95,7 +95,7 @@ void check_run(SimCluster& cluster) {
   std::size_t unreached_live_nodes = 0;
   for (const std::size_t node : cluster.up_nodes()) {
     const auto misses_node = [&](std::size_t other) {
-      return std::ranges::count(cluster.run(other).unreached(), cluster.peer_id(node)) > 0;
+      return lists_as_unreached(cluster, other, node);
     };
     idle_nodes += cluster.trained_updates(node) == 0;
     unreached_live_nodes += cluster.find(misses_node).has_value();

@@ -39,7 +39,7 @@ void check_that_a_new_node_trains(SimCluster& cluster) {
   require_within(cluster, 20s, [&] { return cluster.trained_updates(last) > 2 * rows; });
   cluster.request_stop(0);
   require_consistent_result(cluster, 60s);
-  BOOST_TEST(cluster.events(RunEventType::kDigestMismatch).empty());
+  BOOST_TEST(cluster.events<notice::DigestMismatch>().empty());
 }
 
 }  // namespace
@@ -108,7 +108,7 @@ BOOST_AUTO_TEST_CASE(a_node_joins_instead_of_resuming_a_checkpoint_with_since_re
   cluster.run_for(1s);
   const std::size_t restarted = cluster.start({0}, /*has_data=*/true, std::move(checkpoint));
   require_within(cluster, 10s, [&] { return cluster.run(restarted).is_training(); });
-  BOOST_TEST(cluster.events(RunEventType::kResumed).empty());
+  BOOST_TEST(cluster.count_entries(SnapshotSource::kCheckpoint) == 0U);
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <functional>
 #include <map>
+#include <ranges>
 
 #include "tests/sgd/run/toy_run.hpp"
 #include "tests/sim/sim_cluster.hpp"
@@ -12,7 +13,9 @@
 namespace hogwild::sim {
 
 using namespace std::chrono_literals;
-using sgd::RunEventType;
+namespace command = sgd::command;
+namespace notice = sgd::notice;
+using sgd::SnapshotSource;
 using std::chrono::milliseconds;
 
 /// A SimCluster whose SimOptions::expect initial members are started on construction.
@@ -35,14 +38,25 @@ inline void require_within(SimCluster& cluster, milliseconds timeout,
   BOOST_TEST_REQUIRE(is_met, "not within " << timeout.count() << " ms" << cluster.describe());
 }
 
+/// Returns true if `node` says that `other` may have ended with another model.
+inline bool lists_as_unreached(SimCluster& cluster, std::size_t node, std::size_t other) {
+  return std::ranges::count(cluster.run(node).confirmation().unreached, node_name(other)) > 0;
+}
+
 /// Checks that two finished nodes have the same state, history and model.
-inline void check_equal(const sgd::Run& run, const sgd::Run& other) {
+inline void check_equal(const SimNode& node, const SimNode& other_node) {
   const auto is_equal = [](const sgd::SumsSnapshot& a, const sgd::SumsSnapshot& b) {
     return a.sums == b.sums && a.scalars == b.scalars;
   };
+  const sgd::Run& run = node.core.run();
+  const sgd::Run& other = other_node.core.run();
   BOOST_TEST(run.replica()->applied_hash() == other.replica()->applied_hash());
   BOOST_TEST(is_equal(run.replica()->sums().snapshot(), other.replica()->sums().snapshot()));
-  BOOST_TEST(is_equal(run.model_snapshot(), other.model_snapshot()));
+  const sgd::ModelState& model = node.model.value();
+  const sgd::ModelState& other_model = other_node.model.value();
+  BOOST_TEST((model.sums ? other_model.sums && is_equal(*model.sums, *other_model.sums)
+                         : other_model.solution &&
+                               model.solution->weights.w == other_model.solution->weights.w));
   BOOST_TEST(run.history().size() == other.history().size());
 }
 
@@ -58,25 +72,25 @@ inline void require_consistent_result(SimCluster& cluster, milliseconds timeout,
     for (const std::size_t node : cluster.up_nodes()) {
       const sgd::Run& run = cluster.run(node);
       const sgd::FinalRecord& record = *run.final_record();
-      check_equal(run, cluster.run(first_with_record.try_emplace(record.id(), node).first->second));
+      check_equal(cluster.node(node),
+                  cluster.node(first_with_record.try_emplace(record.id(), node).first->second));
       BOOST_TEST(run.replica()->digest() == record.digest);
       BOOST_TEST(cluster.applied_updates(node) == record.updates);
       BOOST_TEST(record.updates > 0U);
       BOOST_TEST(run.history().back().updates == record.updates);
-      BOOST_TEST(run.history().at(record.model_row()).updates == run.model_snapshot().updates());
-      is_partial_by_digest[record.run][record.digest] |= !run.unreached().empty();
+      if (const auto& sums = cluster.node(node).model->sums)
+        BOOST_TEST(run.history().at(record.model_row()).updates == sums->updates());
+      is_partial_by_digest[record.run][record.digest] |= run.confirmation().is_partial();
       // The result may not have clearly fewer updates than a node had, unless it was unreached.
-      const auto lists_as_unreached = [&](std::size_t other) {
-        return std::ranges::count(cluster.run(other).unreached(), cluster.peer_id(node)) > 0;
+      const auto misses_node = [&](std::size_t other) {
+        return lists_as_unreached(cluster, other, node);
       };
       BOOST_TEST((cluster.node(node).max_applied_updates <= record.updates * 5 / 4 + 1000 ||
-                  cluster.find(lists_as_unreached)));
+                  cluster.find(misses_node)));
     }
-    // If a run has several results, each of them must be marked as partial.
-    for (const auto& [run, by_digest] : is_partial_by_digest) {
-      for (const auto& [digest, is_partial] : by_digest)
-        BOOST_TEST((is_partial || by_digest.size() == 1));
-    }
+    // If a run has several results, only that of a majority may count as complete.
+    for (const auto& [run, by_digest] : is_partial_by_digest)
+      BOOST_TEST(std::ranges::count(by_digest | std::views::values, false) <= 1);
     BOOST_TEST((allows_partitions || first_with_record.size() == 1));
   }
 }

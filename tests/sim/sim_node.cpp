@@ -7,9 +7,6 @@
 namespace hogwild::sim {
 namespace {
 
-/// The interval at which the queue is refilled under a rate limit, as in the daemon.
-constexpr std::chrono::milliseconds kRateLimitedFeedInterval{20};
-
 /// Returns the byte at `offset` of the pseudo-random data that nodes download from each other.
 std::byte data_byte(std::uint64_t offset) {
   return static_cast<std::byte>(offset * 0x9e3779b97f4a7c15U >> 56U);
@@ -18,11 +15,14 @@ std::byte data_byte(std::uint64_t offset) {
 /// Returns the summary of a shard. Even nodes have the even features, and odd nodes the odd ones.
 std::shared_ptr<const sgd::DataSummary> make_shard_summary(const SimOptions& options,
                                                            std::size_t index) {
-  sgd::DataSummary summary{
-      .rows = options.rows, .fingerprint = 100 + index, .test_fingerprint = 78, .labels = {-1, 1}};
+  sgd::DataSummary summary{.rows = options.rows,
+                           .fingerprint = 100 + index,
+                           .test_fingerprint = options.has_private_test ? 0U : 78U,
+                           .labels = {-1, 1}};
   for (std::uint32_t j = index % 2; j < options.features; j += 2) summary.features.push_back(j);
   summary.frequency.assign(summary.features.size(), 5);
-  summary.mean_square.assign(summary.features.size(), 0.5);
+  summary.entries.assign(summary.features.size(), {.mean = 0.5F, .extreme = 0.5F});
+  summary.label_weights.assign(summary.labels.size(), summary.total_weight() / 2);
   return std::make_shared<const sgd::DataSummary>(std::move(summary));
 }
 
@@ -40,23 +40,25 @@ std::shared_ptr<const sgd::DataSummary> make_split_summary(const SimOptions& opt
   for (std::uint32_t j = 0; summary.rows > 0 && j < options.features; ++j)
     summary.features.push_back(j);
   summary.frequency.assign(summary.features.size(), 1);
-  summary.mean_square.assign(summary.features.size(), 0.5);
+  summary.entries.assign(summary.features.size(), {.mean = 0.5F, .extreme = 0.5F});
+  summary.label_weights.assign(summary.labels.size(), summary.total_weight() / 2);
   return std::make_shared<const sgd::DataSummary>(std::move(summary));
 }
 
 daemon::NodeCoreOptions make_core_options(const SimOptions& options, std::size_t index,
-                                          bool must_meet_peer, std::mt19937_64& random,
-                                          Instant now) {
+                                          bool must_meet_peer, bool names_training_data,
+                                          std::mt19937_64& random, Instant now) {
   daemon::NodeCoreOptions core;
   // Draw in separate statements, because the evaluation order of arguments is unspecified.
   const std::uint64_t low = random();
   core.self.id = membership::NodeId::from_words(random(), low);
   core.random_seed = random();
-  core.self.name = "node-" + std::to_string(index);
+  core.self.name = node_name(index);
   core.self.gossip = node_endpoint(index);
   core.self.start_time_unix_ms =
       1 + static_cast<std::uint64_t>(now.time_since_epoch() / std::chrono::milliseconds(1));
   core.run.must_meet_peer = must_meet_peer;
+  core.run.names_training_data = names_training_data;
   core.self.meta = daemon::encode_meta({kDataPort, "127.0.0.1:7421", "sim"});
   if (options.is_encrypted) core.keys.emplace_back().id = 1;
   sgd::RunSettings& settings = core.run.settings;
@@ -65,6 +67,7 @@ daemon::NodeCoreOptions make_core_options(const SimOptions& options, std::size_t
   settings.loss_interval = {false, static_cast<std::uint64_t>(options.loss_interval.count())};
   settings.early_stopping = options.early_stopping;
   settings.is_sharded = options.is_sharded;
+  settings.has_private_test = options.has_private_test;
   settings.is_split = options.is_split;
   if (options.is_regression) settings.loss = sgd::Loss::kSquared;
   core.run.explicit_settings = options.explicit_settings;
@@ -86,52 +89,67 @@ daemon::NodeCoreOptions make_core_options(const SimOptions& options, std::size_t
   core.run.donor_bytes_per_second = options.donor_bytes_per_second;
   core.run.chunk_bytes = options.chunk_bytes;
   core.run.max_ended_origins = options.max_ended_origins;
+  core.run.max_inline_bytes = options.max_inline_bytes;
   return core;
 }
 
 }  // namespace
 
 SimNode::SimNode(const SimOptions& options, const SimData* dataset, std::size_t index,
-                 bool must_meet_peer, std::mt19937_64& random, Instant now)
-    : core(make_core_options(options, index, must_meet_peer, random, now), now),
+                 bool must_meet_peer, bool names_training_data, std::mt19937_64& random,
+                 Instant now)
+    : core(make_core_options(options, index, must_meet_peer, names_training_data, random, now),
+           now),
+      has_data(names_training_data),
       speed(index < options.slow_nodes ? 0.25 : 1),
       row_counts(options.rows),
       options_(options),
       dataset_(dataset),
       index_(index),
+      data_variant_(options.data_variant),
+      shard_(options.shard.value_or(index)),
+      is_shard_empty_(options.is_shard_empty),
       random_(random) {}
 
 sgd::LocalData SimNode::data(sgd::StatsAssignment share) const {
-  if (!has_data) return {};
+  if (!has_data || is_shard_empty_) return {};
   sgd::LocalData data{.has_train = true,
                       .has_test = index_ < options_.nodes_with_test_data,
-                      .test_fingerprint = 78};
+                      .test_fingerprint = options_.has_private_test ? 0U : 78U};
   if (options_.has_exact_finish) data.nonzeros = 10 * options_.rows;
-  if (options_.is_sharded) data.summary = make_shard_summary(options_, index_);
+  if (options_.is_sharded) data.summary = make_shard_summary(options_, shard_);
   if (share.count > 0) data.summary = make_split_summary(options_, share);
   if (options_.text_segments > 0) {
-    data.text_id = 79;
+    data.text_id = 79 + data_variant_;
     return data;
   }
-  sgd::RunConstants& constants = data.constants.emplace();
+  sgd::RunConstants constants;
   constants.rows = options_.rows;
   constants.positive_shares = {0.5};
   if (options_.is_regression) constants.labels = sgd::LabelEncoding::regression();
-  constants.train_fingerprint = 77;
+  constants.train_fingerprint = 77 + data_variant_;
   constants.test_fingerprint = 78;
   constants.preconditioner.assign(options_.features, 1.0F);
   for (std::uint32_t j = 0; j < options_.features; ++j) constants.feature_ids.push_back(j);
   if (dataset_ != nullptr) dataset_->describe(constants);
   if (options_.nodes_with_test_data == 0) data.test_fingerprint = constants.test_fingerprint = 0;
+  data.constants = std::make_shared<const sgd::RunConstants>(std::move(constants));
   return data;
 }
 
-void SimNode::offer_or_fetch_data(Instant now) {
+void SimNode::leave(LeaveCause cause, Instant now, NodeOutbox& out) {
+  if (leave_cause == LeaveCause::kNone) leave_cause = cause;
+  core.leave(now, out);
+}
+
+void SimNode::fetch_data(Instant now) {
   if (options_.data_bytes == 0) return;
-  if (!has_data) {
-    downloaded.clear();
-    return core.run().fetch_data(sgd::DataSplit::kTrain, 0, 0, now);
-  }
+  downloaded.clear();
+  core.run().fetch_data(sgd::DataSplit::kTrain, 0, 0, now);
+}
+
+void SimNode::offer_data() {
+  if (options_.data_bytes == 0 || !has_data) return;
   const bool is_bad = index_ < options_.bad_donors;
   const auto read = [is_bad](std::uint64_t offset, std::span<std::byte> bytes) {
     for (std::byte& byte : bytes) byte = data_byte(is_bad ? ~offset++ : offset++);
@@ -140,6 +158,7 @@ void SimNode::offer_or_fetch_data(Instant now) {
 }
 
 void SimNode::store_chunk(const sgd::FetchResult& chunk, Instant now, NodeOutbox& out) {
+  if (is_disk_full) return leave(LeaveCause::kDiskFull, now, out);
   if (chunk.is_restart) downloaded.clear();
   require(chunk.offset == downloaded.size(), "a piece out of order");
   for (const Bytes& part : chunk.parts)
@@ -151,7 +170,7 @@ void SimNode::store_chunk(const sgd::FetchResult& chunk, Instant now, NodeOutbox
     require(options_.bad_donors > 0, "data fetched wrongly");
     ++corrupt_downloads;
     core.run().report_corrupt_data(sgd::DataSplit::kTrain, now);
-    return offer_or_fetch_data(now);
+    return fetch_data(now);
   }
   require(downloaded.size() == options_.data_bytes, "data cut short");
   has_data = true;
@@ -160,14 +179,11 @@ void SimNode::store_chunk(const sgd::FetchResult& chunk, Instant now, NodeOutbox
 
 // ── Training ──
 
-void SimNode::start_training(Instant now, const std::function<void()>& wake) {
+void SimNode::start_training(const std::function<void()>& wake) {
   require(!session_, "training started twice");
-  sgd::Run& run = core.run();
-  session_.emplace(*run.spec(), run.replica()->sums(),
-                   dataset_ == nullptr ? nullptr : &dataset_->train(), random_, wake);
-  update_worker_control(now);
-  if (run.rounds() == nullptr) feed(now);
-  next_flush_ = now;
+  session_.emplace(*core.run().joined(), dataset_ == nullptr ? nullptr : &dataset_->train(),
+                   random_, wake);
+  wake();
 }
 
 void SimNode::stop_training() {
@@ -176,64 +192,16 @@ void SimNode::stop_training() {
 
 void SimNode::run_turn(Instant now, NodeOutbox& out) {
   if (session_ && session_->has_exited()) {
-    require(!session_->control.has_overflowed, "training overflowed");
-    core.call_run(now, out, &sgd::Run::on_workers_stopped, &session_->pending);
+    core.call_run(now, out, &sgd::Run::on_workers_stopped, session_->channel);
     session_.reset();
   }
   core.on_tick(now, out);
-  if (session_) step_training(now, out);
+  if (session_)
+    next_drive_at_ = core.drive_workers(session_->channel, /*has_backlog=*/false, now, out);
 }
 
 Instant SimNode::next_deadline() const {
-  if (!session_ || core.run().rounds() != nullptr) return core.next_deadline();
-  return std::min({core.next_deadline(), next_flush_, next_feed_});
-}
-
-// Keep this in sync with Trainer::step(), step_round() and flush(). It omits asynchronous broadcast
-// intervals that are measured in updates, and the wait for a full send buffer.
-void SimNode::step_training(Instant now, NodeOutbox& out) {
-  SimSession& session = *session_;
-  if (core.run().rounds() != nullptr) {
-    if (!session.barrier.is_running() && !core.run().round_contributor().is_waiting_for_commit())
-      update_worker_control(now);
-    core.call_run(now, out, &sgd::Run::drive_round, session.pending, session.barrier,
-                  core.can_send(now));
-    return;
-  }
-  session.control.repeated_updates = core.run().joined()->repeated_updates();
-  const bool wants_rows = session.control.wants_rows;
-  if (now >= next_flush_ || (is_throttled_ && wants_rows)) {
-    next_flush_ = now + flush_interval();
-    const bool should_publish = core.can_send(now);
-    core.with_run(now, out, [&](sgd::Run& run, sgd::RunOutbox& run_outbox) {
-      if (should_publish) run.flush(session.pending, now, run_outbox);
-      feed(now);
-    });
-    update_worker_control(now);
-  } else if (now >= next_feed_ || is_throttled_ || wants_rows) {
-    feed(now);
-  }
-}
-
-Duration SimNode::flush_interval() const { return core.run().broadcast_interval(); }
-
-void SimNode::feed(Instant now) {
-  sgd::RowQueue& queue = session_->queue;
-  session_->control.wants_rows = false;
-  const sgd::FeedResult result = core.run().feed(queue, now);
-  is_throttled_ = result == sgd::FeedResult::kBlocked;
-  next_feed_ =
-      result == sgd::FeedResult::kPartial ? now + kRateLimitedFeedInterval : Instant::max();
-  const std::uint64_t half_empty = queue.popped() + (queue.pushed() - queue.popped()) / 2;
-  session_->control.refill_at =
-      result == sgd::FeedResult::kFull ? half_empty : sgd::WorkerControl::kNever;
-}
-
-void SimNode::update_worker_control(Instant now) {
-  if (dataset_ == nullptr) return;  // Only a real learner reads these values.
-  session_->control.lookahead = static_cast<float>(core.lookahead(now));
-  session_->control.row_weight = static_cast<float>(core.run().row_weight(now));
-  session_->control.repeated_updates = core.run().joined()->repeated_updates();
+  return session_ ? std::min(core.next_deadline(), next_drive_at_) : core.next_deadline();
 }
 
 std::optional<Duration> SimNode::step_worker() {

@@ -72,11 +72,24 @@ struct SimOptions {
   SimTask task = SimTask::kText;  ///< The data to learn from.
   /// If set, is called last to change the settings of each node, such as the loss.
   std::function<void(sgd::RunSettings&)> configure{};
+  /// Selects the training data. Nodes with different values have different rows.
+  std::uint64_t data_variant = 0;
+  /// The shard of the next process. By default, each process has a shard of its own.
+  std::optional<std::size_t> shard{};
+  bool is_shard_empty = false;    ///< True if the next process names a shard without rows.
+  bool has_private_test = false;  ///< `--shard --test N%`
+  /// Larger states are copied in slices, and coded in jobs that take `job_time`.
+  std::size_t max_inline_bytes = sgd::RunOptions().max_inline_bytes;
+  std::chrono::milliseconds job_time{20};
+  bool allows_refusals = false;  ///< False if a refused node counts as a violation.
   Limits limits{};
 };
 
 inline constexpr std::uint16_t kGossipPort = 7420;
 inline constexpr std::uint16_t kDataPort = 7422;
+
+/// Returns the name of the node with this index.
+inline std::string node_name(std::size_t node) { return "node-" + std::to_string(node); }
 
 /// Returns the address of the node with this index, in 10.0.0.0/16.
 inline Endpoint node_endpoint(std::size_t node, std::uint16_t port = kGossipPort) {
@@ -85,22 +98,34 @@ inline Endpoint node_endpoint(std::size_t node, std::uint16_t port = kGossipPort
       port);
 }
 
-/// One simulated process: a production NodeCore, driven as the daemon drives it, with stand-ins for
-/// its data and its worker thread. SimCluster decides when its two threads run.
+/// The reason why a simulated process has begun to leave.
+enum class LeaveCause : std::uint8_t { kNone, kSignal, kRefused, kOverflow, kDiskFull };
+
+/// One simulated process: a production NodeCore, which also feeds the worker and decides what to
+/// load, with stand-ins for its files and its worker thread. SimCluster decides when its two
+/// threads run.
 class SimNode {
  public:
   /// `dataset` is null without real learning. All references must outlive the node.
   SimNode(const SimOptions& options, const SimData* dataset, std::size_t index, bool must_meet_peer,
-          std::mt19937_64& random, Instant now);
+          bool names_training_data, std::mt19937_64& random, Instant now);
 
   /// Describes the node's data. With `share`, includes the statistics of that share of split text.
   [[nodiscard]] sgd::LocalData data(sgd::StatsAssignment share = {}) const;
-  /// Offers the node's data to the run that it has joined, or starts to download the run's data.
-  void offer_or_fetch_data(Instant now);
+  /// Offers the node's data, if it has any, to the run that it has entered.
+  void offer_data();
+  /// Starts to download the run's data, if SimOptions::data_bytes allows that.
+  void fetch_data(Instant now);
+  /// Starts to leave the cluster, unless the node is already leaving.
+  void leave(LeaveCause cause, Instant now, NodeOutbox& out);
   /// Stores a downloaded chunk. After the last chunk, verifies the data and passes them to the run.
   void store_chunk(const sgd::FetchResult& chunk, Instant now, NodeOutbox& out);
   /// Starts the worker. It calls `wake` when it needs a turn of the network thread.
-  void start_training(Instant now, const std::function<void()>& wake);
+  void start_training(const std::function<void()>& wake);
+  /// Makes the worker, if there is one, compute a value that is too large.
+  void overflow() {
+    if (session_) session_->overflow();
+  }
   /// Asks the worker to exit. The run is notified in the first turn after the worker has exited.
   void stop_training();
   /// Runs one turn of the event loop, as Node::run_turn() does.
@@ -121,6 +146,7 @@ class SimNode {
   bool has_data = false;
   double speed = 1;  ///< Scales the worker's speed. At 0 the worker hangs, but the node responds.
   Instant stalled_until{};
+  bool is_disk_full = false;  ///< True if downloads cannot be stored.
 
   // Observations, for tests to check.
   std::uint64_t trained_updates = 0;  ///< The rows that the worker trained on, published or not.
@@ -128,7 +154,9 @@ class SimNode {
   std::uint64_t max_applied_updates = 0;  ///< The replica's peak during synchronous training.
   Bytes downloaded;                       ///< The training data received from donors so far.
   std::size_t corrupt_downloads = 0;      ///< How often the downloaded data were corrupt.
-  std::vector<std::string> violations;    ///< Descriptions of the invariants that were broken.
+  LeaveCause leave_cause = LeaveCause::kNone;
+  std::optional<sgd::ModelState> model;  ///< The model that the node has exported.
+  std::vector<std::string> violations;   ///< Descriptions of the invariants that were broken.
 
  private:
   struct Progress {
@@ -138,23 +166,19 @@ class SimNode {
     std::uint64_t commit = 0;
   };
 
-  // These functions mirror those of daemon::Trainer in daemon/node/services/trainer.cpp.
-  void step_training(Instant now, NodeOutbox& out);
-  void feed(Instant now);
-  void update_worker_control(Instant now);
-  [[nodiscard]] Duration flush_interval() const;
-
   /// Records `violation`, at most once, if `condition` is false.
   void require(bool condition, const char* violation);
 
   const SimOptions& options_;
   const SimData* dataset_;
   std::size_t index_;
+  // Copied from the options at the start, because they describe this process's files.
+  std::uint64_t data_variant_;
+  std::size_t shard_;
+  bool is_shard_empty_;
   std::mt19937_64& random_;
   std::optional<SimSession> session_;
-  Instant next_flush_{};
-  Instant next_feed_ = Instant::max();  ///< Set if the last feed() was rate-limited.
-  bool is_throttled_ = false;           ///< True if the limit on unacknowledged rows is reached.
+  Instant next_drive_at_{};
   Progress progress_;
 };
 

@@ -191,30 +191,53 @@ class Link {
  public:
   /// The size of the Ethernet, IP and UDP headers of a datagram.
   static constexpr std::size_t kHeaderBytes = 42;
+  /// Longer TCP messages are transfers, which yield to datagrams and to short messages.
+  static constexpr std::size_t kMaxShortMessageBytes = 1'400;
 
   /// Queues a datagram at `now`. Returns the time at which its last byte has passed, or
   /// std::nullopt if the queue is full.
   [[nodiscard]] std::optional<Instant> send_datagram(std::size_t bytes, Instant now,
                                                      const Limits& limits) {
     if (!limits.link_bytes_per_second) return now;
-    const double backlog_s = std::chrono::duration<double>(idle_at_ - now).count();
-    const double queued = std::max(0.0, backlog_s) * *limits.link_bytes_per_second;
+    const Duration wait = std::max(idle_at_, now) - now + transfer_backlog(now, limits);
+    const double queued =
+        std::chrono::duration<double>(wait).count() * *limits.link_bytes_per_second;
     if (queued + static_cast<double>(bytes) > static_cast<double>(limits.link_queue_bytes)) {
       return std::nullopt;
     }
-    return send_tcp_message(bytes, now, limits);
+    return send_packet(bytes, now, limits);
   }
 
   /// Queues a TCP message, which is never dropped. Returns the time when its last byte has passed.
   [[nodiscard]] Instant send_tcp_message(std::size_t bytes, Instant now, const Limits& limits) {
     if (!limits.link_bytes_per_second) return now;
-    const std::chrono::duration<double> serialization(static_cast<double>(bytes + kHeaderBytes) /
-                                                      *limits.link_bytes_per_second);
-    idle_at_ = std::max(idle_at_, now) + std::chrono::round<Duration>(serialization);
-    return idle_at_;
+    if (bytes <= kMaxShortMessageBytes) return send_packet(bytes, now, limits);
+    transfers_end_at_ = std::max({transfers_end_at_, idle_at_, now}) +
+                        serialization_time(bytes + kHeaderBytes, limits);
+    return transfers_end_at_;
   }
 
  private:
+  [[nodiscard]] static Duration serialization_time(std::size_t bytes, const Limits& limits) {
+    return std::chrono::round<Duration>(
+        std::chrono::duration<double>(static_cast<double>(bytes) / *limits.link_bytes_per_second));
+  }
+
+  /// Returns the delay that transfers add. TCP's congestion control keeps the queue half full.
+  [[nodiscard]] Duration transfer_backlog(Instant now, const Limits& limits) const {
+    return std::clamp<Duration>(transfers_end_at_ - std::max(idle_at_, now), Duration::zero(),
+                                serialization_time(limits.link_queue_bytes / 2, limits));
+  }
+
+  [[nodiscard]] Instant send_packet(std::size_t bytes, Instant now, const Limits& limits) {
+    const Duration backlog = transfer_backlog(now, limits);
+    const Duration time = serialization_time(bytes + kHeaderBytes, limits);
+    idle_at_ = std::max(idle_at_, now) + time;
+    if (transfers_end_at_ > now) transfers_end_at_ += time;
+    return idle_at_ + backlog;
+  }
+
+  Instant transfers_end_at_{};
   Instant idle_at_{};
 };
 

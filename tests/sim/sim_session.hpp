@@ -6,8 +6,9 @@
 #include <random>
 #include <utility>
 
-#include "sgd/job/run_spec.hpp"
 #include "sgd/learn/workers/worker.hpp"
+#include "sgd/learn/workers/worker_channel.hpp"
+#include "sgd/run/state/run_context.hpp"
 #include "tests/sim/sim_resources.hpp"
 
 namespace hogwild::sim {
@@ -20,21 +21,18 @@ namespace hogwild::sim {
 /// integers to the sums, which is enough to test replication.
 class SimSession {
  public:
-  /// `sums`, `rows` and `random` must outlive the session. `rows` may be null. `wake` requests a
+  /// `run`, `rows` and `random` must outlive the session. `rows` may be null. `wake` requests a
   /// turn of the network thread.
-  SimSession(const sgd::RunSpec& spec, const sgd::SharedSums& sums, const sgd::TrainingRows* rows,
-             std::mt19937_64& random, const std::function<void()>& wake)
-      : pending(spec.layout()),
-        control{.wake = wake},
-        barrier(1, wake),
-        is_sync_(spec.settings.is_sync()),
+  SimSession(const sgd::RunContext& run, const sgd::TrainingRows* rows, std::mt19937_64& random,
+             const std::function<void()>& wake)
+      : channel(run.spec().layout(), /*workers=*/1, run.spec().settings.is_sync(), wake),
         random_(random) {
     if (rows == nullptr) return;
-    rule_ = spec.rule();
     // The portable kernels give the same bits on every processor.
-    learner_.emplace(sgd::WorkerContext{*rows, rule_, sums, pending, queue, control,
-                                        sgd::kPortableKernels, 1, is_sync_ ? &barrier : nullptr},
-                     0);
+    learner_.emplace(
+        sgd::WorkerContext{*rows, *run.rule(), run.replica().sums(), channel.pending, channel.queue,
+                           channel.control, sgd::kPortableKernels, 1, channel.barrier.get()},
+        0);
   }
 
   /// Trains on the rows that the previous step took, passes them to `on_trained`, and takes the
@@ -45,60 +43,64 @@ class SimSession {
       learner_ ? learner_->train_rows(*rows) : add_random_work(rows->count);
       on_trained(*rows);
     }
-    if (has_exited_ || (rows_per_second == 0 && !queue.is_stopped())) return std::nullopt;
-    current_ = is_sync_ ? take_from_barrier() : take_from_queue();
+    if (has_exited_ || (rows_per_second == 0 && !channel.queue.is_stopped())) return std::nullopt;
+    current_ = channel.barrier ? take_from_barrier() : take_from_queue();
     if (current_) {
       return std::chrono::ceil<Duration>(
           std::chrono::duration<double>(current_->count / rows_per_second));
     }
-    has_exited_ = queue.is_stopped();
-    if (has_exited_) control.wake();
+    has_exited_ = channel.queue.is_stopped();
+    if (has_exited_) channel.control.wake();
     return std::nullopt;
   }
 
   /// Asks the worker to merge its updates and exit.
   void stop() {
-    queue.stop();
-    barrier.stop();
+    channel.queue.stop();
+    if (channel.barrier) channel.barrier->stop();
+  }
+  /// Makes the worker fail as if it had computed a value that is too large.
+  void overflow() {
+    channel.control.has_overflowed = true;
+    channel.control.wake();
   }
 
   /// Returns true if a parked worker has a reason to wake up.
   [[nodiscard]] bool has_work() const {
-    if (queue.is_stopped()) return !has_exited_;
-    return is_sync_ ? barrier.is_running() : queue.popped() != queue.pushed();
+    if (channel.queue.is_stopped()) return !has_exited_;
+    return channel.barrier ? channel.barrier->is_running()
+                           : channel.queue.popped() != channel.queue.pushed();
   }
   /// Returns true while the worker is busy with rows.
   [[nodiscard]] bool is_training() const { return current_.has_value(); }
   [[nodiscard]] bool has_exited() const { return has_exited_; }
 
-  sgd::PendingDelta pending;
-  sgd::RowQueue queue{1024};
-  sgd::WorkerControl control;
-  sgd::RoundBarrier barrier;
+  sgd::WorkerChannel channel;
 
  private:
   std::optional<sgd::RowRange> take_from_queue() {
-    const auto rows = queue.pop();
+    const auto rows = channel.queue.pop();
     const bool was_parked = std::exchange(is_parked_, !rows);
     if (was_parked != is_parked_ || (learner_ && learner_->is_window_full())) synchronize();
     if (rows) {
-      control.on_popped(queue.popped());
+      channel.control.on_popped(channel.queue.popped());
     } else if (!was_parked) {
-      control.request_rows();
+      channel.control.request_rows();
     }
     return rows;
   }
 
   std::optional<sgd::RowRange> take_from_barrier() {
     if (is_parked_) {
-      if (!barrier.is_running() || !barrier.wait_for_round(0)) return std::nullopt;
+      if (!channel.barrier->is_running() || !channel.barrier->wait_for_round(0))
+        return std::nullopt;
       is_parked_ = false;
       synchronize();
     }
-    if (const auto rows = barrier.next(0)) return rows;
+    if (const auto rows = channel.barrier->next(0)) return rows;
     synchronize();
     is_parked_ = true;
-    barrier.finish(0);
+    channel.barrier->finish(0);
     return std::nullopt;
   }
 
@@ -107,21 +109,21 @@ class SimSession {
   }
 
   void add_random_work(std::uint32_t rows) {
-    pending.add_scalar(sgd::SumsLayout::kUpdatesCell, rows);
-    pending.add_scalar(sgd::SumsLayout::gradient_norm_cell(0), rows * 100);
+    channel.pending.add_scalar(sgd::SumsLayout::kUpdatesCell, rows);
+    channel.pending.add_scalar(sgd::SumsLayout::gradient_norm_cell(0), rows * 100);
     for (std::uint32_t i = 0; i < rows / 4; ++i) {
-      const auto index = static_cast<std::uint32_t>(random_() % pending.layout().features());
+      const auto index =
+          static_cast<std::uint32_t>(random_() % channel.pending.layout().features());
       const auto stripe = index / sgd::PendingDelta::kStripeSize;
-      const auto lock = pending.try_lock_stripe(stripe);
-      pending.unsent(stripe)[index - pending.stripe_begin(stripe)] +=
+      const auto lock = channel.pending.try_lock_stripe(stripe);
+      channel.pending.unsent(stripe)[index - channel.pending.stripe_begin(stripe)] +=
           static_cast<std::int32_t>(random_() % 41) - 20;
-      ++pending.versions(stripe)[(index - pending.stripe_begin(stripe)) / sgd::kTileSize];
+      ++channel.pending.versions(
+          stripe)[(index - channel.pending.stripe_begin(stripe)) / sgd::kTileSize];
     }
   }
 
-  bool is_sync_;
   std::mt19937_64& random_;
-  sgd::UpdateRule rule_;
   std::optional<sgd::Worker> learner_;
   /// Taken by the last step, and trained on by the next step.
   std::optional<sgd::RowRange> current_;

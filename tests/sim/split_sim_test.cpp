@@ -90,7 +90,7 @@ BOOST_AUTO_TEST_CASE(shards_form_one_run_that_survives_the_loss_of_a_shard) {
         require_within(cluster, 10s,
                        [&] { return cluster.run(1).joined()->rows_missing() == 10'000U; });
         require_consistent_result(cluster, 60s);
-        BOOST_TEST(cluster.events(RunEventType::kShardLost).at(0).detail == "10000");
+        BOOST_TEST(cluster.events<notice::ShardLost>().at(0).rows == 10'000U);
         BOOST_TEST(cluster.trained_updates(follower) == 0U);
         BOOST_TEST(cluster.applied_updates(0) >= 120'000U);
         // The survivors make extra passes over their shards, because the third shard is missing.
@@ -105,7 +105,7 @@ BOOST_AUTO_TEST_CASE(no_shard_trains_while_others_still_lay_out_their_rows) {
                   require_consistent_result(cluster, 40s);
                   for (const std::size_t node : cluster.up_nodes())
                     BOOST_TEST(cluster.trained_updates(node) > 6'000U);
-                  BOOST_TEST(cluster.run(0).final_record()->rows_missing == 0U);
+                  BOOST_TEST(cluster.run(0).final_record()->missing_rows() == 0U);
                 });
 }
 

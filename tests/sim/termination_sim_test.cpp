@@ -62,8 +62,7 @@ BOOST_AUTO_TEST_CASE(the_best_model_survives_a_crash_of_the_leader) {
     cluster.run_for(delay);
     cluster.crash(0);
     require_consistent_result(cluster, 60s);
-    const double model_epoch =
-        static_cast<double>(cluster.run(1).model_snapshot().updates()) / 20'000;
+    const double model_epoch = static_cast<double>(cluster.node(1).model->sums->updates()) / 20'000;
     BOOST_TEST(model_epoch > 3.0);
     BOOST_TEST(model_epoch < 5.0);
     const sgd::FinalRecord& record = *cluster.run(1).final_record();
@@ -100,7 +99,7 @@ BOOST_AUTO_TEST_CASE(slow_evaluations_leave_all_nodes_with_the_same_history) {
                           .evaluation_time = 8s,
                           .final_evaluation_time = 16s});
   require_consistent_result(cluster, 100s);
-  BOOST_TEST(cluster.events(RunEventType::kLeaderBypassed).empty());
+  BOOST_TEST(cluster.events<notice::LeaderBypassed>().empty());
 }
 
 // Only the first node has test data. It runs two final evaluations of 25 s each.
@@ -119,7 +118,7 @@ BOOST_AUTO_TEST_CASE(a_slow_final_evaluation_causes_no_leader_takeover) {
                   BOOST_TEST(record.result.test_loss > 0.0);
                   BOOST_TEST(record.best_row.has_value());
                   BOOST_TEST(record.leader == cluster.peer_id(0));
-                  BOOST_TEST(cluster.events(RunEventType::kLeaderBypassed).empty());
+                  BOOST_TEST(cluster.events<notice::LeaderBypassed>().empty());
                 });
 }
 
@@ -225,7 +224,7 @@ BOOST_AUTO_TEST_CASE(all_reports_list_an_unreached_member) {
   require_within(cluster, 60s, are_done);
   for (const std::size_t i : cluster.up_nodes()) {
     if (i != unreachable)
-      BOOST_TEST((cluster.run(i).unreached() == std::vector{cluster.peer_id(unreachable)}));
+      BOOST_TEST((cluster.run(i).confirmation().unreached == std::vector{node_name(unreachable)}));
   }
 }
 
@@ -237,22 +236,59 @@ BOOST_AUTO_TEST_CASE(a_joiner_lists_a_member_that_was_lost_before_it_joined) {
     cluster.crash(1);
     const std::size_t joiner = cluster.start({0});
     require_consistent_result(cluster, 60s);
-    BOOST_TEST(cluster.run(joiner).unreached() == std::vector{cluster.peer_id(1)});
+    BOOST_TEST(cluster.run(joiner).confirmation().lost == std::vector{node_name(1)});
   });
+}
+
+// Without a majority, the silent members could be the larger side of a partition.
+BOOST_AUTO_TEST_CASE(silent_members_are_lost_and_make_the_result_partial_only_without_a_majority) {
+  for (const std::size_t silent : {1U, 2U}) {
+    in_both_modes({.seed = 4, .epochs = 300, .expect = 4}, [&](SimCluster& cluster) {
+      cluster.run_for(1s);
+      cluster.partition((1U << silent) - 1);
+      for (std::size_t node = 0; node < silent; ++node) cluster.crash(node);
+      require_consistent_result(cluster, 120s);
+      for (const std::size_t node : cluster.up_nodes()) {
+        BOOST_TEST(cluster.run(node).confirmation().lost.size() == silent);
+        BOOST_TEST(cluster.run(node).confirmation().is_partial() == (silent == 2));
+      }
+    });
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_silent_member_that_was_removed_or_came_back_is_not_reported) {
+  for (const bool is_removed : {false, true}) {
+    in_both_modes({.seed = 4, .epochs = 300, .expect = 3}, [&](SimCluster& cluster) {
+      cluster.run_for(1s);
+      cluster.partition(0b100);
+      require_within(cluster, 20s, [&] { return !cluster.run(0).peers().lost().empty(); });
+      if (is_removed) {
+        cluster.crash(2);
+        cluster.remove(0, 2);
+      } else {
+        cluster.heal();
+      }
+      require_consistent_result(cluster, 120s);
+      for (const std::size_t node : cluster.up_nodes()) {
+        BOOST_TEST(cluster.run(node).confirmation().lost.empty());
+        BOOST_TEST(!cluster.run(node).confirmation().is_partial());
+      }
+    });
+  }
 }
 
 BOOST_AUTO_TEST_CASE(files_are_uploaded_once_however_long_it_takes_unless_the_uploader_stalls) {
   for (const bool stalls : {false, true}) {
-    in_both_modes({.seed = 3, .drop = 0.2, .expect = 4, .upload_time = 40s},
-                  [&](SimCluster& cluster) {
-                    require_consistent_result(cluster, 30s);
-                    cluster.run_for(1s);
-                    if (stalls) cluster.stall(*cluster.leader(), 3s);
-                    cluster.run_for(50s);
-                    BOOST_TEST(cluster.events(RunEventType::kUpload).size() == (stalls ? 2U : 1U));
-                    for (const std::size_t i : cluster.up_nodes())
-                      BOOST_TEST(cluster.run(i).links().has_value());
-                  });
+    in_both_modes(
+        {.seed = 3, .drop = 0.2, .expect = 4, .upload_time = 40s}, [&](SimCluster& cluster) {
+          require_consistent_result(cluster, 30s);
+          cluster.run_for(1s);
+          if (stalls) cluster.stall(*cluster.leader(), 3s);
+          cluster.run_for(50s);
+          BOOST_TEST(cluster.events<command::UploadResults>().size() == (stalls ? 2U : 1U));
+          for (const std::size_t i : cluster.up_nodes())
+            BOOST_TEST(cluster.run(i).links().has_value());
+        });
   }
 }
 

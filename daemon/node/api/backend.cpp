@@ -129,50 +129,72 @@ http::ReportStatus NodeBackend::report() const {
   return report;
 }
 
-std::function<sgd::LinearModel()> NodeBackend::model_builder() const {
-  const sgd::Run& run = context_.run();
-  if (run.spec() != nullptr && context_.rule) {
-    return [state = run.model_state(), spec = *run.spec(), rule = context_.rule] {
-      return sgd::to_linear_model(state, spec, *rule);
-    };
+void NodeBackend::with_model(std::move_only_function<void(ModelSource)> use) {
+  if (context_.run().spec() == nullptr) {
+    return use({[initial = loader_.initial_model()] { return initial->model; },
+                std::make_shared<const sgd::RunSpec>()});
   }
-  if (loader_.initial_model() == nullptr) return nullptr;
-  return [initial = loader_.initial_model()] { return initial->model; };
+  context_.copy_model([this, use = std::move(use)](sgd::ModelState state) mutable {
+    const sgd::RunContext& run = *context_.run().joined();
+    use({[state = std::move(state), spec = run.shared_spec(), rule = run.rule(),
+          order = loader_.feature_order()]() mutable {
+           return sgd::to_linear_model(std::move(state), *spec, *rule, order.get());
+         },
+         run.shared_spec()});
+  });
 }
 
 void NodeBackend::export_model(http::ModelFormat format,
                                std::move_only_function<void(http::ExportResult)> completion) {
-  // Check the limit first, because model_builder() copies the whole state on the network thread.
+  if (model_tag().empty()) return completion(std::unexpected(kNoModel));
   if (export_jobs_.use_count() > kMaxPendingExports)
     return completion(std::unexpected(kTooManyRequests));
-  auto build = model_builder();
-  if (!build) return completion(std::unexpected(kNoModel));
-  const sgd::RunSpec* run = context_.run().spec();
-  boost::asio::post(
-      context_.background,
-      [build = std::move(build), spec = run != nullptr ? *run : sgd::RunSpec(), format,
-       token = export_jobs_, completion = std::move(completion)]() mutable {
-        const sgd::LinearModel model = build();
-        using enum http::ModelFormat;
-        const auto valid = sgd::validate_liblinear_size(model.feature_count, model.output_count());
-        if (format == kLiblinear && !valid) {
-          return completion(api_error(ApiError::kConflict, valid.error() + ": /v1/model.bin"));
-        }
-        std::string bytes = format == kLiblinear ? sgd::to_liblinear(model)
-                            : format == kBinary
-                                ? sgd::to_binary(model)
-                                : sgd::to_weights_csv(model, sgd::make_feature_info(model, spec));
-        // The token lives as long as the response body, so slow clients cannot make models pile up
-        // in memory.
-        const auto held =
-            std::make_shared<std::pair<std::string, JobToken>>(std::move(bytes), std::move(token));
-        completion(http::SharedBytes(held, &held->first));
-      });
+  waiting_exports_.push_back({format, export_jobs_, std::move(completion)});
+  start_next_export();
+}
+
+// One export runs at a time, and serves all requests that wait for its format, so that many
+// requests take little more memory than one.
+void NodeBackend::start_next_export() {
+  if (is_exporting_ || waiting_exports_.empty()) return;
+  is_exporting_ = true;
+  with_model([this](ModelSource source) {
+    const http::ModelFormat format = waiting_exports_.front().format;
+    std::vector<ExportRequest> served;
+    for (ExportRequest& request : std::exchange(waiting_exports_, {}))
+      (request.format == format ? served : waiting_exports_).push_back(std::move(request));
+    context_.run_in_background(
+        [source = std::move(source), format] { return format_model(source, format); },
+        [this, served = std::move(served)](http::ApiResult<std::string> bytes) mutable {
+          const auto body = std::make_shared<std::string>(bytes ? std::move(*bytes) : "");
+          for (ExportRequest& request : served) {
+            // The token lives as long as the response body, so slow clients cannot make models pile
+            // up in memory.
+            const auto held = std::make_shared<std::pair<std::shared_ptr<std::string>, JobToken>>(
+                body, std::move(request.token));
+            request.completion(bytes ? http::ExportResult(http::SharedBytes(held, body.get()))
+                                     : std::unexpected(bytes.error()));
+          }
+          is_exporting_ = false;
+          start_next_export();
+        });
+  });
+}
+
+http::ApiResult<std::string> NodeBackend::format_model(const ModelSource& source,
+                                                       http::ModelFormat format) {
+  const sgd::LinearModel model = source.build();
+  if (format == http::ModelFormat::kBinary) return sgd::to_binary(model);
+  if (format != http::ModelFormat::kLiblinear)
+    return sgd::to_weights_csv(model, sgd::make_feature_info(model, *source.spec));
+  const auto valid = sgd::validate_liblinear_size(model.feature_count, model.output_count());
+  if (!valid) return api_error(ApiError::kConflict, valid.error() + ": /v1/model.bin");
+  return sgd::to_liblinear(model);
 }
 
 std::string NodeBackend::model_tag() const {
   const sgd::Run& run = context_.run();
-  if (run.spec() == nullptr || !context_.rule) {
+  if (run.spec() == nullptr) {
     return loader_.initial_model() == nullptr ? "" : loader_.initial_model()->id;
   }
   if (run.phase() < sgd::Phase::kConfirmed) return hex(run.replica()->digest());
@@ -190,16 +212,39 @@ void NodeBackend::predict(http::PredictionQuery query,
   if (tag.empty()) return completion(std::unexpected(kNoModel));
   if (prediction_jobs_.use_count() > kMaxPendingPredictions)
     return completion(std::unexpected(kTooManyRequests));
+  waiting_predictions_.push_back({std::move(query), prediction_jobs_, std::move(completion)});
+  if (waiting_predictions_.size() > 1) return;  // The first request waits for a copy of the model.
   const Instant now = NodeContext::Clock::now();
   const bool is_final = context_.run().phase() >= sgd::Phase::kConfirmed;
-  if (!cached_model_ || (cached_model_->tag != tag &&
-                         (is_final || now - cached_model_->created_at >= kMaxCachedModelAge))) {
-    cached_model_ = std::make_shared<CachedModel>(CachedModel{tag, now, model_builder()});
+  if (cached_model_ && (cached_model_->tag == tag ||
+                        (!is_final && now - cached_model_->created_at < kMaxCachedModelAge))) {
+    return start_predictions();
   }
-  boost::asio::post(
-      context_.background,
-      [cached = cached_model_, query = std::move(query), token = prediction_jobs_,
-       completion = std::move(completion)]() mutable { completion(cached->predict(query)); });
+  drop_cached_model();
+  with_model([this](ModelSource source) {
+    cached_model_ = std::make_shared<CachedModel>(
+        CachedModel{model_tag(), NodeContext::Clock::now(), std::move(source.build)});
+    start_predictions();
+    context_.schedule(kMaxCachedModelAge, [this, cached = std::weak_ptr(cached_model_)] {
+      if (cached_model_ && cached_model_ == cached.lock() && cached_model_->tag != model_tag())
+        drop_cached_model();
+    });
+  });
+}
+
+// Freeing a large model takes time, too.
+void NodeBackend::drop_cached_model() {
+  boost::asio::post(context_.background, [stale = std::move(cached_model_)] {});
+}
+
+void NodeBackend::start_predictions() {
+  for (PredictionRequest& waiting : waiting_predictions_) {
+    boost::asio::post(context_.background,
+                      [cached = cached_model_, request = std::move(waiting)]() mutable {
+                        request.completion(cached->predict(request.query));
+                      });
+  }
+  waiting_predictions_.clear();
 }
 
 // ── Server-sent events ──
@@ -256,7 +301,7 @@ http::ApiResult<void> NodeBackend::request_stop(std::string_view reason) {
 }
 
 http::ApiResult<void> NodeBackend::request_leave() {
-  context_.leave(kDone, "requested");
+  context_.leave(context_.leave_code(), "requested");
   return {};
 }
 

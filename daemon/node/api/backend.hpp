@@ -138,9 +138,19 @@ class NodeBackend final : public http::Backend {
   http::ApiResult<void> remove_member(std::string_view id) override;
 
  private:
-  /// Copies the run's state, and returns a function that builds the model from it on the background
-  /// thread. Without a run, the function returns the model from --init. Null if there is neither.
-  [[nodiscard]] std::function<sgd::LinearModel()> model_builder() const;
+  /// The means to build the model on another thread.
+  struct ModelSource {
+    std::function<sgd::LinearModel()> build;
+    std::shared_ptr<const sgd::RunSpec> spec;
+  };
+  /// Calls `use` with the run's current model once it has been copied, or else with that of --init.
+  /// REQUIRES: model_tag() is not empty.
+  void with_model(std::move_only_function<void(ModelSource)> use);
+  [[nodiscard]] static http::ApiResult<std::string> format_model(const ModelSource& source,
+                                                                 http::ModelFormat format);
+  void start_next_export();
+  void start_predictions();
+  void drop_cached_model();
   [[nodiscard]] http::NodeState state() const;
   [[nodiscard]] std::optional<http::RoundsInfo> rounds_info() const;
   [[nodiscard]] http::RunOverview run_overview() const;
@@ -182,6 +192,19 @@ class NodeBackend final : public http::Backend {
   using JobToken = std::shared_ptr<std::monostate>;
   JobToken export_jobs_ = std::make_shared<std::monostate>();
   JobToken prediction_jobs_ = std::make_shared<std::monostate>();
+  struct ExportRequest {
+    http::ModelFormat format;
+    JobToken token;
+    std::move_only_function<void(http::ExportResult)> completion;
+  };
+  std::vector<ExportRequest> waiting_exports_;
+  bool is_exporting_ = false;
+  struct PredictionRequest {
+    http::PredictionQuery query;
+    JobToken token;
+    std::move_only_function<void(http::PredictResult)> completion;
+  };
+  std::vector<PredictionRequest> waiting_predictions_;
   http::Histogram round_duration_{{0.005, 0.01, 0.02, 0.03, 0.05, 0.1, 0.2, 0.5, 1.0, 3.0}};
   http::Histogram evaluation_duration_{{0.001, 0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 3.0}};
   std::filesystem::path generated_token_file_;

@@ -63,8 +63,8 @@ void NodeBackend::add_round_metrics(http::MetricsWriter& out) const {
   out.counter("hogwild_elections_total", "Coordinator elections that this node has seen.")
       .sample(counters.elections_total);
   out.counter("hogwild_sync_rounds_total", "Synchronous rounds, by outcome.")
-      .samples("outcome", {{"complete", rounds ? run.round_contributor().complete_total() : 0},
-                           {"partial", rounds ? run.round_contributor().partial_total() : 0}});
+      .samples("outcome", {{"complete", rounds ? run.sync_mode()->complete_total() : 0},
+                           {"partial", rounds ? run.sync_mode()->partial_total() : 0}});
   out.histogram("hogwild_sync_round_duration_seconds", "Durations of synchronous rounds.",
                 round_duration_);
   out.counter("hogwild_sync_stragglers_total", "Contributions that arrived after their round.")
@@ -113,7 +113,7 @@ void NodeBackend::add_training_metrics(http::MetricsWriter& out) const {
   out.gauge("hogwild_pending_updates", "Rows that this node has processed and not yet published.")
       .sample(trainer_.pending_updates());
   out.gauge("hogwild_lookahead_ratio", "Updates of the cluster per update of this node.")
-      .sample(context_.core->lookahead(NodeContext::Clock::now()));
+      .sample(trainer_.lookahead());
   out.gauge("hogwild_replica_divergence",
             "Deltas that a live member has but this node has not yet applied.")
       .sample(run.joined()->divergence());

@@ -110,8 +110,9 @@ std::optional<double> NodeBackend::majority_accuracy() const {
   const auto data = loader_.run_data();
   if (!data || !data->test || data->test->labels().is_multilabel()) return std::nullopt;
   if (sgd::is_regression(context_.run().spec()->settings.loss)) return std::nullopt;
-  if (majority_accuracy_.first != data->test_fingerprint) {
-    majority_accuracy_ = {data->test_fingerprint, data->test->labels().majority_fraction()};
+  const std::uint64_t key = data->held_out ? data->held_out->fingerprint : data->test_fingerprint;
+  if (majority_accuracy_.first != key) {
+    majority_accuracy_ = {key, data->test->labels().majority_fraction()};
   }
   return majority_accuracy_.second;
 }
@@ -200,7 +201,7 @@ std::optional<http::RoundsInfo> NodeBackend::rounds_info() const {
   http::RoundsInfo info;
   info.members = rounds->last_commit().roster.size();
   info.member = rounds->is_member();
-  info.contributors = core.run().round_contributor().last_round().contributors;
+  info.contributors = core.run().sync_mode()->last_round().contributors;
   info.round_seconds = duration<double>(rounds->round_time()).count();
   info.elections_total = rounds->counters().elections_total;
   info.stragglers_total = rounds->counters().stragglers_total;
@@ -224,7 +225,7 @@ http::RunOverview NodeBackend::run_overview() const {
   overview.rows = spec.constants.rows;
   overview.seed = std::to_string(spec.settings.seed);
   overview.rows_missing = run.joined()->rows_missing();
-  if (const auto& resumed = run.joined()->resumed) {
+  if (const auto& resumed = run.joined()->resumed()) {
     overview.resumed_from = overview.id;
     overview.resumed_updates = resumed->updates;
   }
@@ -273,11 +274,11 @@ http::NodeStatus NodeBackend::status() const {
   status.network.datagrams_repaired_total = run.replica()->counters().repaired_total;
   if (run.phase() == sgd::Phase::kDone) {
     status.result.emplace();
-    status.result->partial = !run.unreached().empty();
-    for (const sgd::PeerId peer : run.unreached()) {
-      status.result->unreached.push_back(core.member_name(peer));
-    }
-    status.result->nodes = run.confirmed_count();
+    const sgd::Confirmation& confirmation = run.confirmation();
+    status.result->partial = confirmation.is_partial();
+    status.result->unreached = confirmation.unreached;
+    status.result->lost = confirmation.lost;
+    status.result->nodes = confirmation.confirmed;
     if (run.final_record()) {
       status.result->objective = if_finite(run.final_record()->result.objective);
       if (const auto& solution = run.final_record()->result.solution) {
@@ -286,6 +287,8 @@ http::NodeStatus NodeBackend::status() const {
       }
       fill_result_metrics(run.final_record()->result.metrics, *run.spec(), *status.result);
       status.result->advice = diagnose_final_model(*run.spec(), *run.final_record());
+      status.result->missing_rows = run.final_record()->missing_rows();
+      status.result->shards = list_shards(*run.final_record());
       status.result->diverged = run.final_record()->result.has_diverged;
     }
   }
@@ -408,13 +411,15 @@ double NodeBackend::max_staleness_s() const {
 http::ModelSummary NodeBackend::model_summary() const {
   http::ModelSummary summary;
   const sgd::Run& run = context_.run();
-  if (run.spec() == nullptr || !context_.rule) return summary;
+  if (run.spec() == nullptr) return summary;
   const sgd::Replica& replica = *run.replica();
   summary.state_digest = hex(replica.digest());
   summary.updates = replica.sums().updates();
   summary.features = run.spec()->constants.preconditioner.size();
   if (run.spec()->layout().sum_count() > kMaxSummaryWeights) return summary;
-  const sgd::Weights weights = run.model_state().weights(*context_.rule);
+  std::optional<sgd::ModelState> model;
+  while (!model) model = context_.run().try_copy_model();
+  const sgd::Weights weights = model->weights(*run.joined()->rule());
   const sgd::RunConstants& constants = run.spec()->constants;
   double squared_norm = 0;
   std::uint64_t nonzero = 0;

@@ -14,6 +14,7 @@
 // NodeContext::outbox, which Node (daemon/node/node.hpp) drains after the current handler.
 // Slow work goes through run_in_background(), whose result returns to the network thread.
 
+#include <atomic>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
@@ -46,8 +47,10 @@ struct NodeContext {
   NodeContext(NodeOptions node_options, Logging& node_log, membership::NodeId node_id)
       : options(std::move(node_options)), log(node_log), id(node_id) {}
   ~NodeContext() {
-    background.stop();
-    background.join();
+    for (boost::asio::thread_pool* thread : {&background, &protocol_thread, &disk_thread}) {
+      thread->stop();
+      thread->join();
+    }
   }
   NodeContext(const NodeContext&) = delete;
   NodeContext& operator=(const NodeContext&) = delete;
@@ -60,14 +63,16 @@ struct NodeContext {
   boost::asio::io_context io{1};   ///< The event loop of the network thread.
   std::unique_ptr<NodeCore> core;  ///< Null until the sockets are open.
   NodeOutbox outbox;               ///< Messages and events that the core has queued.
-  /// The rule that computes the model's weights from the accumulated gradients. Null before a run
-  /// is joined.
-  std::shared_ptr<const sgd::UpdateRule> rule;
-  int exit_code = 0;        ///< The process's exit code, as known so far.
-  bool has_failed = false;  ///< True after fail().
-  bool is_leaving = false;  ///< True after leave().
-  bool is_closed = false;   ///< True after shutdown. Scheduled actions no longer run.
-  boost::asio::thread_pool background{1};  ///< The thread for evaluations, predictions and files.
+  int exit_code = 0;               ///< The process's exit code, as known so far.
+  bool has_failed = false;         ///< True after fail().
+  bool is_leaving = false;         ///< True after leave().
+  bool is_closed = false;          ///< True after shutdown. Scheduled actions no longer run.
+  /// True once this node ends the run alone. Any thread may read it, to cut long work short.
+  std::atomic<bool> is_last_out{false};
+  // Three threads, so that a long evaluation or a slow disk does not delay a joining member.
+  boost::asio::thread_pool background{1};       ///< Evaluates, predicts and exports the model.
+  boost::asio::thread_pool protocol_thread{1};  ///< Runs the jobs of the core.
+  boost::asio::thread_pool disk_thread{1};      ///< Writes checkpoints and downloads.
 
   /// Returns the core's state machine for training runs. It exists before any run is joined.
   [[nodiscard]] sgd::Run& run() const { return core->run(); }
@@ -82,6 +87,13 @@ struct NodeContext {
            run().rounds()->lacks_coordinator(Clock::now());
   }
 
+  /// Returns the exit code for a node that is told to leave now. It is kTerminated if its work is
+  /// unfinished, so that a Kubernetes Job or a batch system does not count the work as done.
+  [[nodiscard]] int leave_code() const {
+    const bool is_done =
+        is_leaving || options.mode == NodeMode::kIdle || run().phase() == sgd::Phase::kDone;
+    return is_done ? kDone : kTerminated;
+  }
   /// Starts to leave the cluster gracefully and logs `reason`. The process then exits with `code`,
   /// unless an earlier call has set a failure code. Repeated calls are safe.
   ///
@@ -123,13 +135,33 @@ struct NodeContext {
           if (!error && !is_closed) action();
         });
   }
+  /// Calls `attempt` until it returns a value, and then `on_done(value)`. The first call is made at
+  /// once. Other handlers of the network thread run between the calls.
+  template <typename Attempt, typename OnDone>
+  void repeat_until_done(Attempt attempt, OnDone on_done) {
+    if (auto value = attempt()) return on_done(std::move(*value));
+    boost::asio::post(io,
+                      [this, attempt = std::move(attempt), on_done = std::move(on_done)]() mutable {
+                        repeat_until_done(std::move(attempt), std::move(on_done));
+                      });
+  }
+  /// Calls `on_done(sgd::ModelState)` with a copy of the model, without blocking the network
+  /// thread. REQUIRES: the node has joined a run.
+  template <typename OnDone>
+  void copy_model(OnDone on_done) {
+    repeat_until_done([this] { return run().try_copy_model(); }, std::move(on_done));
+  }
   /// Runs `job` on the background thread, and then `on_done(result)` on the network thread.
   template <typename Job, typename OnDone>
   void run_in_background(Job job, OnDone on_done) {
-    boost::asio::post(background,
-                      [this, job = std::move(job), on_done = std::move(on_done)]() mutable {
-                        run_and_post_result(job, std::move(on_done));
-                      });
+    run_on(background, std::move(job), std::move(on_done));
+  }
+  /// Runs `job` on `thread`, and then `on_done(result)` on the network thread.
+  template <typename Job, typename OnDone>
+  void run_on(boost::asio::thread_pool& thread, Job job, OnDone on_done) {
+    boost::asio::post(thread, [this, job = std::move(job), on_done = std::move(on_done)]() mutable {
+      run_and_post_result(job, std::move(on_done));
+    });
   }
   /// Runs `job` on the calling thread, and posts `on_done(result)` to the network thread. If `job`
   /// throws, the exception is rethrown on the network thread. Any thread may call this.

@@ -24,23 +24,40 @@ void Checkpointer::start() {
                     [this] { start(); });
 }
 
+void Checkpointer::save_if_no_longer_alone() {
+  if (!was_saved_alone_ || is_saving_ || context_.run().peers().in_run().empty()) return;
+  was_saved_alone_ = false;
+  last_saved_ = {};
+  save();
+}
+
 bool Checkpointer::save() {
   const sgd::Run& run = context_.run();
   const bool is_enabled = !context_.options.state.empty() && run.replica() != nullptr &&
                           !is_discarded_ && !context_.has_failed;
   if (!is_enabled || is_saving_) return false;
-  const std::uint64_t updates = run.replica()->sums().updates();
-  const std::pair saved(run.spec()->id, run.replica()->digest());
-  if (saved == last_saved_) return false;
-  if (!spec_ || spec_->id != run.spec()->id) {
-    spec_ = std::make_shared<const sgd::RunSpec>(*run.spec());
-  }
+  if (std::pair(run.spec()->id, run.replica()->digest()) == last_saved_) return false;
   is_saving_ = true;
-  context_.run_in_background(
-      [spec = spec_, state = run.state(NodeContext::Clock::now()),
-       path = checkpoint_path(context_.options.state), cluster = context_.options.cluster] {
+  context_.repeat_until_done(
+      [this] { return context_.run().try_copy_checkpoint(NodeContext::Clock::now()); },
+      [this](sgd::SharedSnapshot snapshot) { write(std::move(snapshot)); });
+  return true;
+}
+
+void Checkpointer::write(sgd::SharedSnapshot snapshot) {
+  if (is_discarded_) {
+    is_saving_ = false;
+    return;
+  }
+  was_saved_alone_ = snapshot.state.lost.empty();
+  const std::uint64_t updates = snapshot.sums->updates();
+  const std::pair saved(snapshot.spec->id, snapshot.state.replica.digest);
+  context_.run_on(
+      context_.disk_thread,
+      [snapshot = std::move(snapshot), path = checkpoint_path(context_.options.state),
+       cluster = context_.options.cluster] {
         const Instant started_at = NodeContext::Clock::now();
-        auto bytes = write_checkpoint(path, cluster, sgd::encode_snapshot(*spec, state));
+        auto bytes = write_checkpoint(path, cluster, snapshot.encode());
         return std::pair(std::move(bytes),
                          sgd::seconds_between(started_at, NodeContext::Clock::now()));
       },
@@ -57,7 +74,6 @@ bool Checkpointer::save() {
         context_.log.event(LogLevel::kTraffic, "checkpoint_written",
                            {{"updates", updates}, {"bytes", *bytes}, {"seconds", seconds}});
       });
-  return true;
 }
 
 // A failed write is not fatal. It only means that a restart of all nodes would lose more work.
@@ -86,7 +102,8 @@ bool Checkpointer::flush_before_exit() {
 void Checkpointer::discard() {
   if (context_.options.state.empty()) return;
   is_discarded_ = is_removing_ = true;
-  context_.run_in_background(
+  context_.run_on(
+      context_.disk_thread,
       [path = checkpoint_path(context_.options.state)] {
         std::error_code error;
         std::filesystem::remove(path, error);

@@ -14,13 +14,16 @@ namespace hogwild::daemon {
 /// Periodically saves a snapshot of the run in the --state directory, so that a restarted node can
 /// resume. Does nothing without --state.
 ///
-/// Thread safety: network thread only. Files are written on the background thread.
+/// Thread safety: network thread only. Files are written on the disk thread.
 class Checkpointer {
  public:
   explicit Checkpointer(NodeContext& context) : context_(context) {}
 
   /// Saves a checkpoint now and then every --checkpoint-interval, or less often if writes are slow.
   void start();
+  /// Saves a checkpoint if the run has other members, but the last checkpoint names none. Whoever
+  /// resumes it must know that others may have finished the run. Call it in every turn.
+  void save_if_no_longer_alone();
   /// Starts the final checkpoint, once. Returns true while a write or a deletion is in progress;
   /// poll it until it returns false before the process exits.
   [[nodiscard]] bool flush_before_exit();
@@ -35,13 +38,14 @@ class Checkpointer {
   /// Starts to write a checkpoint. Returns false if it is disabled, busy, or the state is
   /// unchanged.
   bool save();
+  void write(sgd::SharedSnapshot snapshot);
   void on_write_failed(const std::string& reason);
 
   NodeContext& context_;
   http::CheckpointInfo counters_;
   Instant written_at_{};
-  std::shared_ptr<const sgd::RunSpec> spec_;           ///< Shared with the background job.
   std::pair<sgd::RunId, std::uint64_t> last_saved_{};  ///< The run id and the state digest.
+  bool was_saved_alone_ = false;
   bool is_saving_ = false;
   bool is_removing_ = false;
   bool is_discarded_ = false;

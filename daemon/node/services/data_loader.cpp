@@ -13,6 +13,7 @@
 #include "daemon/report/run_files.hpp"
 #include "sgd/data/data_source.hpp"
 #include "sgd/data/formats/cache_file.hpp"
+#include "sgd/run/steps/compatibility.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -74,6 +75,33 @@ std::optional<sgd::OfferedData> make_data_offer(std::shared_ptr<const TrainingDa
       [set, cache](std::uint64_t offset, std::span<std::byte> out) { cache->read(offset, out); }};
 }
 
+/// Describes the `loaded` data to the run, in O(features) time. They have the feature order of the
+/// run `indexed_for_run`, or their own order if it is 0.
+sgd::LocalData describe_data(const TrainingData& loaded, sgd::RunId indexed_for_run,
+                             bool is_shard) {
+  sgd::LocalData data{.has_train = loaded.train || !loaded.segments.empty(),
+                      .has_test = loaded.test_fingerprint != 0 || loaded.held_out,
+                      .test_fingerprint = loaded.test_fingerprint,
+                      .text_id = compute_text_id(loaded.segments),
+                      .summary = loaded.summary,
+                      .indexed_for_run = indexed_for_run,
+                      .test_source = loaded.test_source,
+                      .recipe = loaded.recipe,
+                      .loss = loaded.loss};
+  if (loaded.train && indexed_for_run == 0) {
+    const TrainingData& trained = loaded.standardized ? *loaded.standardized : loaded;
+    data.constants = std::make_shared<const sgd::RunConstants>(compute_run_constants(loaded));
+    if (loaded.standardized)
+      data.standardized =
+          std::make_shared<const sgd::RunConstants>(compute_run_constants(*loaded.standardized));
+    data.nonzeros = trained.train->rows.nonzero_count();
+    data.train_source = loaded.train->shared_source;
+    if (!is_shard) data.names = loaded.train->names;
+    data.initial_model = trained.initial;
+  }
+  return data;
+}
+
 }  // namespace
 
 void DataLoader::load(const sgd::RunSettings& settings) {
@@ -82,24 +110,14 @@ void DataLoader::load(const sgd::RunSettings& settings) {
     // Test data without training data are loaded later, once the run's feature order is known.
     return context_.call_run(&sgd::Run::on_data_loaded, sgd::LocalData{});
   }
-  learn.is_shard = settings.is_sharded;
   start_loading([learn = std::move(learn), initial_model = initial_model_, settings](
                     sgd::LoadProgress* progress) -> std::expected<TrainingData, DataFailure> {
+    if (settings.is_sharded) return load_shard(learn, progress);
     const auto splittable =
         settings.is_split ? validate_split(learn, settings) : std::expected<void, std::string>();
     if (settings.is_split && splittable) return list_text_segments(learn, progress);
-    auto data = settings.is_sharded ? load_training_data(learn, progress)
-                                    : load_full_training_data(learn, progress);
+    auto data = load_full_training_data(learn, progress);
     if (!data) return data;
-    if (settings.is_sharded && !data->train->rows.weights().empty()) {
-      return std::unexpected(DataFailure{
-          kBadData, learn.train + " has row weights, which --shard cannot compare between nodes; "
-                                  "expected rows without weights, or no --shard"});
-    }
-    if (settings.is_sharded) {
-      data->summary = std::make_shared<const sgd::DataSummary>(
-          sgd::summarize_shard(*data->train, data->test_fingerprint));
-    }
     if (settings.is_split) note_split_fallback(learn, splittable.error(), *data);
     auto changed = standardize_copy(*data, settings, learn.threads);
     if (initial_model != nullptr) {
@@ -116,16 +134,23 @@ void DataLoader::load(const sgd::RunSettings& settings) {
 void DataLoader::start_loading(LoadJob job) {
   loading_since_ = NodeContext::Clock::now();
   log_progress(*loading_since_);
-  load_thread_ = std::jthread([this, job = std::move(job)] {
-    const auto load = [this, &job]() -> DataResult<TrainingData> {
-      try {
-        return job(&progress_);
-      } catch (const sgd::UnreadableRows& error) {
-        return data_failure(kBadData, error.what());
-      }
-    };
-    context_.run_and_post_result(load, [this](auto loaded) { on_loaded(std::move(loaded)); });
-  });
+  load_thread_ = std::jthread(
+      [this, job = std::move(job), run = laid_out_for_run_, is_shard = context_.options.shard] {
+        const auto load = [&] {
+          DataResult<TrainingData> loaded;
+          try {
+            loaded = job(&progress_);
+          } catch (const sgd::UnreadableRows& error) {
+            loaded = data_failure(kBadData, error.what());
+          }
+          sgd::LocalData description =
+              loaded ? describe_data(*loaded, run, is_shard) : sgd::LocalData();
+          return std::pair(std::move(loaded), std::move(description));
+        };
+        context_.run_and_post_result(load, [this](auto result) {
+          on_loaded(std::move(result.first), std::move(result.second));
+        });
+      });
 }
 
 // Logs the progress periodically, until the load that began at `start` has ended.
@@ -153,7 +178,8 @@ void DataLoader::reject_data(const DataFailure& failure) {
   context_.leave(failure.exit_code, redact_data_failure(failure), fault);
 }
 
-void DataLoader::on_loaded(std::expected<TrainingData, DataFailure> loaded) {
+void DataLoader::on_loaded(std::expected<TrainingData, DataFailure> loaded,
+                           sgd::LocalData description) {
   loading_since_.reset();
   if (!loaded) {
     if (!retry_download()) reject_data(loaded.error());
@@ -196,20 +222,12 @@ void DataLoader::on_loaded(std::expected<TrainingData, DataFailure> loaded) {
     context_.log.event(LogLevel::kMembership, "test_entries_unknown",
                        {{"count", loaded->unknown_test_entries}});
   }
-  sgd::LocalData data = to_local_data(*loaded);
   data_ = std::make_shared<const TrainingData>(std::move(*loaded));
-  context_.call_run(&sgd::Run::on_data_loaded, std::move(data));
+  context_.call_run(&sgd::Run::on_data_loaded, std::move(description));
   offer_data();
-  // Two separate runs may have merged while the shard was being laid out for one of them.
-  const sgd::RunSpec* spec = context_.run().spec();
-  if (spec != nullptr && spec->is_built_from_summaries()) lay_out_shard(*spec);
-  run_statistics_pass();  // This node's share may have changed during the load.
 }
 
-void DataLoader::run_statistics_pass() {
-  const sgd::StatsAssignment share = context_.run().assigned_share();
-  if (is_loading() || share.count == 0 || (data_->summary && data_->summary->assignment == share))
-    return;
+void DataLoader::run_statistics_pass(sgd::StatsAssignment share) {
   context_.log.event(LogLevel::kMembership, "statistics_pass_started",
                      {{"share", share.index + 1}, {"of", share.count}});
   counted_share_ = share;
@@ -219,40 +237,11 @@ void DataLoader::run_statistics_pass() {
       });
 }
 
-// Describes the loaded data to the run.
-sgd::LocalData DataLoader::to_local_data(const TrainingData& loaded) {
-  sgd::LocalData data{.has_train = loaded.train || !loaded.segments.empty(),
-                      .has_test = loaded.test_fingerprint != 0,
-                      .test_fingerprint = loaded.test_fingerprint,
-                      .text_id = compute_text_id(loaded.segments),
-                      .summary = loaded.summary,
-                      .indexed_for_run = laid_out_for_run_,
-                      .test_source = loaded.test_source,
-                      .recipe = loaded.recipe,
-                      .loss = loaded.loss};
-  if (loaded.train && laid_out_for_run_ == 0) {
-    const TrainingData& trained = loaded.standardized ? *loaded.standardized : loaded;
-    data.constants = compute_run_constants(loaded);
-    if (loaded.standardized) data.standardized = compute_run_constants(*loaded.standardized);
-    data.nonzeros = trained.train->rows.nonzero_count();
-    data.train_source = loaded.train->shared_source;
-    if (!context_.options.shard) data.names = loaded.train->names;
-    data.initial_model = trained.initial;
-  }
-  return data;
-}
-
 // ── Data exchange with peers ──
 
-void DataLoader::on_run_joined() {
-  fetch_missing_data();
-  offer_data();
-}
-
-void DataLoader::fetch_missing_data() {
+void DataLoader::obtain_rows() {
+  if (data_ || is_loading() || context_.is_leaving) return;
   const sgd::RunSpec& spec = *context_.run().spec();
-  if (spec.is_built_from_summaries()) return lay_out_shard(spec);
-  if (data_ || is_loading() || !context_.options.learn.train.empty()) return;
   run_learn_options_ = merged_learn_options(spec);
   run_learn_options_.train = spec.settings.train_source;
   downloads_ = {};
@@ -279,10 +268,11 @@ LearnOptions DataLoader::merged_learn_options(const sgd::RunSpec& spec) const {
 
 // Each member keeps its own rows and never sends them. A member without training rows only
 // replicates the state, and can evaluate it if it has test data.
-void DataLoader::lay_out_shard(const sgd::RunSpec& spec) {
-  if (is_loading() || laid_out_for_run_ == spec.id) return;
+void DataLoader::index_rows() {
+  const auto shared_spec = context_.run().joined()->shared_spec();
+  const sgd::RunSpec& spec = *shared_spec;
+  laid_out_for_run_ = spec.id;
   if (data_ && !data_->segments.empty()) {
-    laid_out_for_run_ = spec.id;
     const auto members =
         std::max<std::size_t>(context_.run().peers().size() + 1, spec.settings.expect);
     if (const auto reason = diagnose_split(spec.constants.segments, members); !reason.empty()) {
@@ -291,23 +281,16 @@ void DataLoader::lay_out_shard(const sgd::RunSpec& spec) {
           {{"reason", reason}, {"hint", "train on a cache, see hogwild data convert"}});
     }
     return start_loading([listed = data_, learn = merged_learn_options(spec),
-                          constants = spec.constants](sgd::LoadProgress* progress) {
-      return open_text_segments(*listed, learn, constants, progress);
+                          shared_spec](sgd::LoadProgress* progress) {
+      return open_text_segments(*listed, learn, shared_spec->constants, progress);
     });
   }
-  if (!data_ || !data_->train) {
-    run_learn_options_ = merged_learn_options(spec);
-    if (data_ || run_learn_options_.test.empty() || !context_.options.learn.train.empty()) return;
-    laid_out_for_run_ = spec.id;
-    return start_loading(
-        [learn = run_learn_options_, constants = spec.constants](sgd::LoadProgress* progress) {
-          return load_test_data(learn, constants, progress);
-        });
-  }
-  laid_out_for_run_ = spec.id;
   start_loading([shard = data_, learn = merged_learn_options(spec),
-                 constants = spec.constants](sgd::LoadProgress* progress) {
-    return prepare_shard(*shard, learn, constants, progress);
+                 shared_spec](sgd::LoadProgress* progress) -> DataResult<TrainingData> {
+    if (shard && shard->train)
+      return prepare_shard(*shard, learn, shared_spec->constants, progress);
+    if (learn.test.empty() || learn.holdout_fraction()) return TrainingData{};
+    return load_test_data(learn, shared_spec->constants, progress);
   });
 }
 
@@ -344,7 +327,8 @@ void DataLoader::store_chunk(sgd::FetchResult chunk) {
   const std::uint64_t size = chunk.size();
   const std::uint64_t end = chunk.offset + size;
   const bool is_last = chunk.is_last;
-  context_.run_in_background(
+  context_.run_on(
+      context_.disk_thread,
       [file = download->file, chunk = std::move(chunk)] { return file->store(chunk); },
       [this, split, size, end, is_last, file = download->file](const auto& stored) {
         auto& current = downloads_[static_cast<std::size_t>(split)];
@@ -368,8 +352,8 @@ void DataLoader::load_downloads() {
     (split == sgd::DataSplit::kTrain ? fetched.train_cache : fetched.test_cache) = download->path;
   }
   start_loading([fetched, learn = run_learn_options_,
-                 spec = *context_.run().spec()](sgd::LoadProgress* progress) {
-    return load_fetched_data(fetched, learn, spec, progress);
+                 spec = context_.run().joined()->shared_spec()](sgd::LoadProgress* progress) {
+    return load_fetched_data(fetched, learn, *spec, progress);
   });
 }
 
@@ -395,13 +379,19 @@ bool DataLoader::retry_download() {
     if (download && !context_.options.state.empty())
       std::filesystem::remove(download->path, ignored);
   }
-  fetch_missing_data();
+  obtain_rows();
   return true;
 }
 
 std::shared_ptr<const TrainingData> DataLoader::run_data() const {
   const bool is_changed = context_.run().spec()->constants.is_standardized();
   return data_ && data_->standardized && is_changed ? data_->standardized : data_;
+}
+
+std::shared_ptr<const sgd::FeatureIndex> DataLoader::feature_order() const {
+  const sgd::RunContext& run = *context_.run().joined();
+  if (run.spec().is_built_from_summaries() || !run.can_train()) return nullptr;
+  return {data_, &data_->train->feature_index};
 }
 
 // Synthetic data are not offered, because every node can generate them.
@@ -413,13 +403,16 @@ void DataLoader::offer_data() {
   const bool is_train_needed = spec->settings.train_source.empty();
   const bool is_test_needed = spec->settings.test_source.empty();
   if (!is_train_needed && !is_test_needed) return;
-  context_.run_in_background(
-      [data = data_, constants = spec->constants, is_train_needed, is_test_needed] {
+  context_.run_on(
+      context_.protocol_thread,
+      [data = data_, shared_spec = context_.run().joined()->shared_spec(), is_train_needed,
+       is_test_needed] {
         std::array<std::optional<sgd::OfferedData>, 2> offers;
         for (const sgd::DataSplit split : kSplits) {
           const bool is_needed = split == sgd::DataSplit::kTrain ? is_train_needed : is_test_needed;
           if (is_needed) {
-            offers[static_cast<std::size_t>(split)] = make_data_offer(data, constants, split);
+            offers[static_cast<std::size_t>(split)] =
+                make_data_offer(data, shared_spec->constants, split);
           }
         }
         return offers;

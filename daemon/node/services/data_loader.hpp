@@ -31,12 +31,15 @@ class DataLoader {
   /// Starts to load --train and --test, and notifies the run when they are ready. If the data are
   /// invalid, the node leaves. `settings` are the settings of a run that this node would create.
   void load(const sgd::RunSettings& settings);
-  /// Starts the statistics pass over this node's share of the text files under --split, which
-  /// counts their rows and features. Does nothing if that share is already counted or a load is in
-  /// progress.
-  void run_statistics_pass();
-  /// Starts to obtain the run's data that this node is missing, and offers its own data to peers.
-  void on_run_joined();
+  /// Starts the statistics pass over `share` of the text files under --split, which counts their
+  /// rows and features.
+  void run_statistics_pass(sgd::StatsAssignment share);
+  /// Starts to renumber the local rows to the run's feature order (--shard, or --split on text).
+  void index_rows();
+  /// Starts to generate or download the run's rows, for a node without --train.
+  void obtain_rows();
+  /// Lets other members download the run's rows from this node, if it has them.
+  void offer_data();
   /// Writes a downloaded chunk to disk in the background. Loads the data once all chunks are there.
   void store_chunk(sgd::FetchResult chunk);
 
@@ -50,6 +53,9 @@ class DataLoader {
   /// scaled features if the run uses one, and otherwise the data as loaded. May be null.
   /// REQUIRES: the node has joined a run.
   [[nodiscard]] std::shared_ptr<const TrainingData> run_data() const;
+  /// Returns the run's feature order if the loaded rows have it, which saves building it; else
+  /// null. REQUIRES: the node has joined a run.
+  [[nodiscard]] std::shared_ptr<const sgd::FeatureIndex> feature_order() const;
   /// Returns true while the loader thread is working.
   [[nodiscard]] bool is_loading() const { return loading_since_.has_value(); }
   /// Returns true while data are being downloaded from peers.
@@ -65,20 +71,15 @@ class DataLoader {
   /// Runs `job` on the loader thread, and then on_loaded() on the network thread.
   void start_loading(LoadJob job);
   void log_progress(Instant start);
-  void on_loaded(std::expected<TrainingData, DataFailure> loaded);
+  void on_loaded(std::expected<TrainingData, DataFailure> loaded, sgd::LocalData description);
   /// Logs why the data cannot be used, and leaves the cluster with the exit code of `failure`.
   void reject_data(const DataFailure& failure);
-  [[nodiscard]] sgd::LocalData to_local_data(const TrainingData& loaded);
   /// Returns the user's options, completed with the settings of the run.
   [[nodiscard]] LearnOptions merged_learn_options(const sgd::RunSpec& spec) const;
-  void fetch_missing_data();
-  /// Renumbers the local rows to the run's feature order (--shard, or --split on text).
-  void lay_out_shard(const sgd::RunSpec& spec);
   void start_download(sgd::DataSplit split);
   void load_downloads();
   /// Discards invalid downloads and fetches them again. Returns false if a retry cannot help.
   [[nodiscard]] bool retry_download();
-  void offer_data();
 
   /// The download of the training set or of the test set.
   struct SplitDownload {

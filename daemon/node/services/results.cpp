@@ -58,9 +58,6 @@ NodeReport RunResults::build_report(std::string state,
   NodeReport report = make_node_report(context_.run());
   report.node = {context_.options.name, std::move(state)};
   report.result.nonzero_weights = nonzero_weights_;
-  for (const sgd::PeerId peer : context_.run().unreached()) {
-    report.result.unreached.push_back(context_.core->member_name(peer));
-  }
   for (const membership::Member& member : context_.members().all()) {
     ReportedNode node{membership::to_string(member.profile.id), member.profile.name,
                       std::string(membership::to_string(member.state)),
@@ -124,16 +121,24 @@ void RunResults::export_model() {
     has_diverged_ = true;
     if (context_.exit_code == kDone) context_.exit_code = kFailed;
   }
-  if (!out_) {  // An idle member writes no files.
-    is_exported_ = true;
-    return checkpointer_.discard();
+  // An idle member writes no files, unless no member that trains is left to write them.
+  const auto is_trainer = [](const sgd::Peer& peer) { return peer.heartbeat.has_train; };
+  if (!out_ && !run.peers().any_in_run(is_trainer)) {
+    if (const auto opened = open(); !opened)
+      context_.log.warning("out_unusable", {{"reason", opened.error()}});
   }
+  if (!out_) return on_exported(/*is_complete=*/true);
   is_exporting_ = true;
+  context_.copy_model([this](sgd::ModelState state) { write_model(std::move(state)); });
+}
+
+void RunResults::write_model(sgd::ModelState state) {
+  const sgd::RunContext& run = *context_.run().joined();
   context_.run_in_background(
-      [state = run.model_state(), spec = *run.spec(), history = run.history(),
-       rule = context_.rule] {
-        sgd::LinearModel model = sgd::to_linear_model(state, spec, *rule);
-        sgd::FeatureInfo feature_info = sgd::make_feature_info(model, spec);
+      [state = std::move(state), spec = run.shared_spec(), history = context_.run().history(),
+       rule = run.rule()]() mutable {
+        sgd::LinearModel model = sgd::to_linear_model(std::move(state), *spec, *rule);
+        sgd::FeatureInfo feature_info = sgd::make_feature_info(model, *spec);
         const auto exported = std::make_shared<const ModelExport>(
             ModelExport{std::move(model), std::move(feature_info), history});
         return std::tuple(exported, exported->model.nonzero_weights(),
@@ -143,12 +148,15 @@ void RunResults::export_model() {
         const auto& [exported, nonzero_weights, importances] = built;
         nonzero_weights_ = nonzero_weights;
         importances_ = importances;
-        writer_.write(exported, [this](bool is_complete) {
-          is_exporting_ = false;
-          is_exported_ = true;
-          if (is_complete) checkpointer_.discard();
-        });
+        writer_.write(exported, [this](bool is_complete) { on_exported(is_complete); });
       });
+}
+
+// An interrupted run keeps its checkpoint, so that a restart continues it.
+void RunResults::on_exported(bool is_complete) {
+  is_exporting_ = false;
+  is_exported_ = true;
+  if (is_complete && !context_.run().lifecycle().is_interrupted()) checkpointer_.discard();
 }
 
 void RunResults::step(Instant now) {
@@ -183,16 +191,22 @@ void RunResults::finish_logs() {
 void RunResults::close() {
   uploader_.reset();
   if (is_reported_) return;
-  write_report(is_exported_ ? "finished" : context_.has_failed ? "failed" : "left");
+  const bool has_finished = is_exported_ && !context_.run().lifecycle().is_interrupted();
+  write_report(has_finished ? "finished" : is_failure(context_.exit_code) ? "failed" : "left");
   if (!is_exported_) return;
-  print_result();  // A signal interrupted the end of the run.
+  print_result();  // A signal interrupted the run, or its end.
   print_links();
+}
+
+void RunResults::on_logs_closed() {
+  if (is_exported_ && !std::exchange(has_all_files_, true)) on_result_();
 }
 
 // ── Upload ──
 
 std::optional<http::UploadStatus> RunResults::upload_status() const {
   if (!is_exported_ || !out_ || context_.options.upload.empty()) return std::nullopt;
+  if (context_.run().lifecycle().is_interrupted()) return std::nullopt;
   http::UploadStatus status{.url = context_.options.upload, .done = is_reported_};
   if (!upload_failure_.empty()) {
     status.error = upload_failure_;
@@ -279,7 +293,7 @@ void RunResults::write_report(std::string_view state) {
         context_.set_failure(kFailed, written.error());
     }
   };
-  if (state != "finished") {  // No model was exported, so write the statistics so far.
+  if (!is_exported_) {  // No model was exported, so write the statistics so far.
     write("val_stats.csv", format_val_stats_csv(context_.run().history()));
     write("train_stats.csv", format_train_stats_csv(context_.run().history()));
   }
@@ -314,8 +328,13 @@ void RunResults::print_result() {
                       {"seconds", record.result.elapsed_s},
                       {"stop_reason", record.stop.reason},
                       {"digest", sgd::hex(record.digest)},
-                      {"partial", !run.unreached().empty()},
+                      {"partial", run.confirmation().is_partial()},
+                      {"missing_rows", record.missing_rows()},
                       {"files", out_ ? out_->string() : std::string()}});
+  if (const auto& lost = run.confirmation().lost; !lost.empty()) {
+    context_.log.event(LogLevel::kEvaluations, "nodes_lost",
+                       {{"names", fmt::to_string(fmt::join(lost, ", "))}});
+  }
   if (!std::isfinite(record.result.test_loss)) {
     context_.log.event(LogLevel::kEvaluations, "advice",
                        {{"hint", fmt::format("{} is {}", metric_name, http::kNoTestData)}});

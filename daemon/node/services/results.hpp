@@ -37,7 +37,8 @@ class RunResults {
   [[nodiscard]] std::expected<void, std::string> open();
   /// Records a membership change for report.json, with the time since the run started.
   void record_member_change(MemberChange change);
-  /// Writes the final model and the statistics in the background. REQUIRES: the run has finished.
+  /// Writes the final model and the statistics in the background. REQUIRES: the run has finished,
+  /// or this node has ended it as the last one out.
   void export_model();
   /// Makes this node upload the run's output files to --upload. step() starts the upload once the
   /// model is written.
@@ -47,6 +48,8 @@ class RunResults {
   void step(Instant now);
   /// Cancels any upload at shutdown. If no final report exists, writes one with the results so far.
   void close();
+  /// Announces a result that close() has written. Call it once the log files are complete, too.
+  void on_logs_closed();
 
   /// Returns the --out directory, or std::nullopt before open() has succeeded.
   [[nodiscard]] const std::optional<std::filesystem::path>& directory() const { return out_; }
@@ -74,6 +77,8 @@ class RunResults {
   }
 
  private:
+  void write_model(sgd::ModelState state);
+  void on_exported(bool is_complete);
   void finish_logs();
   void upload_if_requested();
   void start_upload();

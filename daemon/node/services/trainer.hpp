@@ -19,6 +19,7 @@
 #include <cstdint>
 #include <memory>
 
+#include "daemon/load/training_data.hpp"
 #include "daemon/node/context/node_context.hpp"
 #include "daemon/node/context/transport.hpp"
 #include "daemon/os/wake_signal.hpp"
@@ -36,8 +37,9 @@ class Trainer {
   /// a backlog. Both arguments must outlive it.
   Trainer(NodeContext& context, const Transport& transport);
 
-  /// Starts the workers on `rows`, which must outlive them. REQUIRES: the node has joined a run.
-  void start(const sgd::TrainingRows& rows);
+  /// Creates the workers in the background, and starts them on the training rows of `data`.
+  /// REQUIRES: the node has joined a run.
+  void start(std::shared_ptr<const TrainingData> data);
   /// Asks the workers to stop, without waiting. Their remaining updates are broadcast when they
   /// exit.
   void stop();
@@ -50,7 +52,7 @@ class Trainer {
   /// synchronous round. Call it after every handler of the event loop.
   void step(Instant now);
   /// Returns the time at which step() is next due, or Instant::max() if no timer is needed.
-  [[nodiscard]] Instant next_deadline() const;
+  [[nodiscard]] Instant next_deadline() const { return session_ ? next_step_at_ : Instant::max(); }
 
   /// Returns the number of nonzero feature values that this process has trained on.
   [[nodiscard]] std::uint64_t nonzeros() const;
@@ -59,35 +61,27 @@ class Trainer {
   /// Returns the number of rows that the workers have trained on, but whose updates have not been
   /// broadcast yet.
   [[nodiscard]] std::uint64_t pending_updates() const;
+  /// Returns the updates of the cluster per update of this node, as the workers assume it, or 1.
+  [[nodiscard]] double lookahead() const;
   /// Returns the fraction of time, from 0 to 1, that the workers have recently spent waiting for
   /// the network. It is an exponential moving average over about 3 s.
   [[nodiscard]] double waiting_ratio() const { return waiting_ratio_; }
 
  private:
-  /// Returns true if neither the socket nor congestion control is holding back deltas.
-  [[nodiscard]] bool can_publish() const;
-  /// Refills the workers' queue of rows.
-  void feed(Instant now);
-  /// Publishes the workers' pending updates if they are due, and refills the queue.
-  void flush(Instant now);
-  void step_round(Instant now);
-  void update_worker_control(Instant now);
-  void update_repeated_updates();
+  void start_session(std::unique_ptr<TrainingSession> session, unsigned workers);
   void on_workers_exited();
   void update_waiting_ratio(Instant now);
 
   NodeContext& context_;
   const Transport& transport_;
   WakeSignal wake_;  ///< Raised when the workers need rows, and when the last worker exits.
-  std::shared_ptr<const sgd::UpdateRule> rule_;
+  std::shared_ptr<const TrainingData> data_;  ///< Keeps the workers' rows alive.
   std::unique_ptr<TrainingSession> session_;  ///< Null while no workers run.
-  Instant next_flush_{};
-  Instant next_feed_ = Instant::max();  ///< Set if the last feed() was rate-limited.
-  bool is_throttled_ = false;           ///< True if the limit on unacknowledged rows is reached.
-  std::uint64_t past_nonzeros_ = 0;     ///< The total of earlier sessions.
-  std::uint64_t past_updates_ = 0;      ///< The total of earlier sessions.
+  bool should_stop_ = false;                  ///< True from stop() until the next start().
+  Instant next_step_at_ = Instant::max();
+  std::uint64_t past_nonzeros_ = 0;  ///< The total of earlier sessions.
+  std::uint64_t past_updates_ = 0;   ///< The total of earlier sessions.
   double waiting_ratio_ = 0;
-  bool is_waiting_ = false;  ///< True if the workers have waited for the network since stepped_at_.
   Instant stepped_at_{};
   bool has_logged_saturation_ = false;
 };

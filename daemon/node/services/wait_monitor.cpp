@@ -41,7 +41,7 @@ std::string describe_refusal(RefusalReason reason, std::uint8_t version) {
 }
 
 void WaitMonitor::start() {
-  started_at_ = NodeContext::Clock::now();
+  started_at_ = last_poll_at_ = NodeContext::Clock::now();
   context_.schedule(kPollInterval, [this] { poll(); });
 }
 
@@ -80,16 +80,11 @@ std::optional<WaitStatus> WaitMonitor::status() const {
     return WaitStatus{
         .reason = Reason::kJoin, .text = "a node that it can join; " + error, .join_error = error};
   }
-  if (const std::uint32_t count = run.missing_member_count(); count > 0) {
-    return WaitStatus{Reason::kMoreNodes,
-                      format_count(count, "more node") + " of the saved run, see --expect"};
-  }
-  const std::size_t live = context_.members().counts().live();
-  if (live < options.expect) {
-    return WaitStatus{
-        Reason::kMoreNodes,
-        fmt::format("{} ({} of {}, see --expect)", format_count(options.expect - live, "more node"),
-                    live, options.expect)};
+  if (const auto [present, expected] = run.attendance(NodeContext::Clock::now());
+      present < expected) {
+    return WaitStatus{Reason::kMoreNodes, fmt::format("{} ({} of {}, see --expect)",
+                                                      format_count(expected - present, "more node"),
+                                                      present, expected)};
   }
   std::string loading_peer;
   bool has_run = false;
@@ -153,10 +148,22 @@ void WaitMonitor::poll() {
     }
   }
   const auto& timeout = context_.options.join_timeout;
-  if (is_alone() && timeout && now - started_at_ >= *timeout)
+  if (context_.is_leaving) return;
+  has_joined_ = has_joined_ || !is_alone() || context_.run().spec() != nullptr;
+  if (!has_joined_ && timeout && now - started_at_ >= *timeout)
     return context_.leave(kRefused, "--join-timeout has passed");
-  const Duration remaining =
-      timeout && is_alone() ? *timeout - (now - started_at_) : Duration(kPollInterval);
+  const auto [present, expected] = context_.run().attendance(now);
+  if (present >= expected) short_since_.reset();
+  if (present < expected && !short_since_) short_since_ = last_poll_at_;
+  last_poll_at_ = now;
+  if (short_since_ && timeout && now - *short_since_ >= *timeout) {
+    const auto reason =
+        fmt::format("only {} of {} expected nodes came within --join-timeout", present, expected);
+    context_.log.warning("nodes_missing", {{"reason", reason}});
+    return context_.leave(kRefused, reason);
+  }
+  const std::optional<Instant> since = has_joined_ ? short_since_ : started_at_;
+  const Duration remaining = timeout && since ? *timeout - (now - *since) : Duration(kPollInterval);
   context_.schedule(std::clamp<Duration>(remaining, std::chrono::milliseconds(1), kPollInterval),
                     [this] { poll(); });
 }

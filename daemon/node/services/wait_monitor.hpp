@@ -33,7 +33,7 @@ class WaitMonitor {
       : context_(context), seeds_(seeds), loader_(loader) {}
 
   /// Starts to poll once per second. Logs the wait when it changes and every 30 s, and makes the
-  /// node leave if it has not joined a cluster within --join-timeout.
+  /// node leave if it has waited for --join-timeout, for a cluster or for the members of --expect.
   void start();
   /// Returns the condition that the node is waiting for, or std::nullopt if it is not waiting.
   [[nodiscard]] std::optional<WaitStatus> status() const;
@@ -55,7 +55,10 @@ class WaitMonitor {
   const SeedJoiner& seeds_;
   const DataLoader& loader_;
   Instant started_at_{};
-  bool is_first_node_ = false;  ///< True if the seeds lead only to this node.
+  Instant last_poll_at_{};
+  std::optional<Instant> short_since_;  ///< Set while fewer than --expect members are there.
+  bool is_first_node_ = false;          ///< True if the seeds lead only to this node.
+  bool has_joined_ = false;  ///< True once this node has had a peer or a run, or if it needs none.
   std::string logged_text_;
   Instant logged_at_{};
 };

@@ -203,6 +203,12 @@ void RowLabels::set_weights(std::span<const float> weights) {
   mean_weight_ = weights.empty() ? 1.0 : sum / static_cast<double>(weights.size());
 }
 
+void RowLabels::set_mean_weight(double mean) {
+  assert(mean > 0.0);
+  if (weight_.empty() && mean != 1.0) weight_.assign(row_count(), 1.0F);
+  mean_weight_ = mean;
+}
+
 RowLabels RowLabels::select_rows(std::span<const std::size_t> source) const {
   const auto pick = [&](std::span<const float> from) {
     std::vector<float> picked(from.empty() ? 0 : source.size());

@@ -109,7 +109,10 @@ class RowLabels {
   void set_weights(std::span<const float> weights);
   /// Returns the sample weight of each row, or an empty span if all rows have equal weight.
   [[nodiscard]] std::span<const float> weights() const { return weight_; }
-  /// Returns the mean sample weight, or 1 if the rows are unweighted.
+  /// Declares these rows to be part of a larger set whose mean sample weight is `mean`. Unweighted
+  /// rows get the weight 1, unless `mean` is 1. REQUIRES: mean > 0.
+  void set_mean_weight(double mean);
+  /// Returns the mean sample weight, or 1 if the rows are unweighted. Training divides by it.
   [[nodiscard]] double mean_weight() const { return mean_weight_; }
 
   /// Returns the target of each row, or an empty span if there are several outputs.

@@ -295,7 +295,7 @@ DataError TableStream::no_rows_error() const {
     reason = first_ ? "no rows; expected records after the header"
                     : "the file is empty; expected a header and rows";
   }
-  return {.file = input_.name, .reason = reason};
+  return {.file = input_.name, .reason = reason, .cause = DataError::Cause::kNoRows};
 }
 
 Result<TextSegment> align_to_records(const TextSegment& segment, const TableFile& file) {

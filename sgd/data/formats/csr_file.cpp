@@ -112,7 +112,11 @@ Result<CsrArrays> locate_arrays(const std::string& path, std::string_view file) 
                       fmt::format("has {} bytes, which does not match {} rows with {} nonzeros",
                                   file.size(), header.rows, header.nonzeros));
   }
-  if (header.rows == 0) return file_error(path, "no rows; expected at least one");
+  if (header.rows == 0) {
+    return std::unexpected(DataError{.file = path,
+                                     .reason = "no rows; expected at least one",
+                                     .cause = DataError::Cause::kNoRows});
+  }
   const char* at = file.data() + sizeof header;
   // Each array was written from an array of T and is suitably aligned, so the cast is safe.
   const auto next = [&at]<class T>(std::span<const T>& array, std::size_t size) {

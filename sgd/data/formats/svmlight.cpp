@@ -295,7 +295,9 @@ Result<Dataset> parse_svmlight(const TextBuffer& text, const std::string& name) 
 }
 
 DataError no_rows_error(const std::string& name) {
-  return {.file = name, .reason = "no rows; expected svmlight text"};
+  return {.file = name,
+          .reason = "no rows; expected svmlight text",
+          .cause = DataError::Cause::kNoRows};
 }
 
 WriteResult write_svmlight(const Dataset& dataset, unsigned threads, const ByteSink& write) {

@@ -17,28 +17,6 @@ constexpr double kMaxOutlierInflation = 8.0;
 /// The largest standardized value for which the gradient sums stay in range.
 constexpr double kMaxStandardizedValue = 32'768;
 
-/// The weighted mean and variance of some values. They are summed relative to the first one.
-class Moments {
- public:
-  void add(double value, double weight) {
-    if (weight_ == 0.0) origin_ = value;
-    weight_ += weight;
-    sum_ += weight * (value - origin_);
-    squares_ += weight * (value - origin_) * (value - origin_);
-  }
-  [[nodiscard]] double weight() const { return weight_; }
-  [[nodiscard]] double mean() const { return origin_ + sum_ / weight_; }
-  [[nodiscard]] double deviation() const {
-    return std::sqrt(std::max(0.0, squares_ / weight_ - (sum_ / weight_) * (sum_ / weight_)));
-  }
-
- private:
-  double origin_ = 0.0;
-  double weight_ = 0.0;
-  double sum_ = 0.0;
-  double squares_ = 0.0;
-};
-
 /// Collects what the scale of one column depends on. Every value is added in both passes.
 class ColumnSurvey {
  public:
@@ -75,7 +53,7 @@ class ColumnSurvey {
     }
     const double min_unit = std::min(deviation, (max_ - min_) / kMaxStandardizedValue);
     return {inliers_.mean(), std::max(kMaxOutlierInflation * inliers_.deviation(), min_unit),
-            deviation};
+            deviation, inliers_.deviation()};
   }
 
  private:
@@ -126,6 +104,14 @@ std::vector<ColumnScale> measure_column_scales(const TrainingRows& rows, std::ui
   std::vector<ColumnScale> scales;
   for (const ColumnSurvey& survey : surveys) scales.push_back(survey.scale());
   return scales;
+}
+
+ColumnScale measure_column_scale(std::span<const WeightedValue> values) {
+  ColumnSurvey survey;
+  for (const auto [value, weight] : values) survey.add_to_first_pass(value, weight);
+  survey.start_second_pass();
+  for (const auto [value, weight] : values) survey.add_to_second_pass(value, weight);
+  return survey.scale();
 }
 
 }  // namespace hogwild::sgd

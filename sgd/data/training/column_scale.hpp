@@ -1,9 +1,11 @@
 #pragma once
 
 #include <cstdint>
+#include <span>
 #include <vector>
 
 #include "sgd/data/training/training_rows.hpp"
+#include "sgd/data/training/value_sketch.hpp"
 
 namespace hogwild::sgd {
 
@@ -16,12 +18,15 @@ struct ColumnScale {
   ///  * a column with a few outliers has at most 8 times the deviation of its other values.
   /// It is 0 for a constant column.
   double unit = 0.0;
-  double deviation = 0.0;  ///< The plain standard deviation.
+  double deviation = 0.0;               ///< The plain standard deviation.
+  double inlier_deviation = deviation;  ///< The standard deviation without outliers.
 };
 
 /// Measures the first `columns` features on the first `sample` rows, in two passes over them.
 [[nodiscard]] std::vector<ColumnScale> measure_column_scales(const TrainingRows& rows,
                                                              std::uint64_t sample,
                                                              std::uint32_t columns);
+/// Measures a column whose rows have the given `values`. REQUIRES: their total weight is positive.
+[[nodiscard]] ColumnScale measure_column_scale(std::span<const WeightedValue> values);
 
 }  // namespace hogwild::sgd

@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "sgd/base/parallel.hpp"
-#include "sgd/data/training/column_scale.hpp"
+#include "sgd/data/training/column_statistics.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -17,8 +17,6 @@ namespace {
 /// A feature of text is rescaled if its magnitude differs from the typical one by more than this
 /// factor.
 constexpr double kMaxScaleRatio = 8.0;
-/// A column is far from zero if its mean exceeds this many standard deviations.
-constexpr double kMaxOffset = 3.0;
 /// A column that occurs in a smaller fraction of the rows is rare. It is rescaled only if a value
 /// far exceeds the typical row norm, because the values of rare words vary naturally.
 constexpr double kRareFraction = 0.01;
@@ -27,16 +25,15 @@ constexpr double kRareFraction = 0.01;
 constexpr double kMinCentredFraction = 0.999;
 /// Row norms up to this value (about √2) count as unit norm.
 constexpr double kMaxUnitNorm = 1.42;
+/// With a sample of this many rows, a mean's standard error is about σ/90.
+constexpr std::uint64_t kSampleRows = 8192;
 constexpr std::size_t kRowsPerTask = 2048;
 /// Sets of up to this many rows are cheap enough to scan in full for huge values.
 constexpr std::uint64_t kMaxFullScanRows = 1'000'000;
 
-/// The statistics of one column over a sample of the rows.
+/// The location and size of one column, over a sample of the rows.
 struct FeatureMoments {
-  double rows = 0.0;  ///< the number of rows that have the column
-  double sum = 0.0;
-  double squares = 0.0;
-  double max_square = 0.0;
+  double rows = 0.0;       ///< the number of rows that have the column
   double mean = 0.0;       ///< mean over all sampled rows if it will be centred, else 0
   double magnitude = 0.0;  ///< root mean square of the entries, after centring
 };
@@ -47,9 +44,8 @@ double nearest_power_of_two(double value) {
   return std::exp2(std::min(100.0, std::nearbyint(std::log2(value))));
 }
 
-/// Returns the number of rows to sample. With 8,192, a mean's standard error is about σ/90.
 std::uint64_t sample_size(const TrainingRows& rows) {
-  return std::min<std::uint64_t>(rows.row_count(), 8192);
+  return std::min<std::uint64_t>(rows.row_count(), kSampleRows);
 }
 
 /// Calls visit(feature, value) for each entry of the first `sample` rows.
@@ -64,46 +60,55 @@ void for_each_value(const TrainingRows& rows, std::uint64_t sample, const Visit&
   }
 }
 
-/// Returns the statistics of the leading features, up to the last that can be frequent. Feature
-/// indices are ordered by frequency, so all later features are rare.
-std::vector<FeatureMoments> compute_moments(const TrainingRows& rows, bool may_centre = false,
-                                            bool is_warm_start = false) {
-  const std::uint64_t sample = sample_size(rows);
-  const double per_row =
-      static_cast<double>(rows.nonzero_count()) / static_cast<double>(rows.row_count());
-  const auto frequent = static_cast<std::uint32_t>(
-      std::min<double>(rows.feature_count(), per_row / kRareFraction + 1.0));
-  std::vector<FeatureMoments> columns(frequent + 1);  // the last element pools all rare features
-  for_each_value(rows, sample, [&](std::uint32_t feature, double value) {
-    FeatureMoments& column = columns[std::min(feature, frequent)];
+/// Returns the number of leading columns, up to the last that can be frequent. Feature indices are
+/// ordered by frequency, so all later features are rare.
+std::uint32_t count_frequent_columns(std::uint64_t rows, std::uint64_t nonzeros,
+                                     std::size_t features) {
+  const double per_row = static_cast<double>(nonzeros) / static_cast<double>(rows);
+  return static_cast<std::uint32_t>(
+      std::min(static_cast<double>(features), per_row / kRareFraction + 1.0));
+}
+
+/// Returns the sums of the first `count` columns over a sample of `rows`.
+SampleSums sum_sample(const TrainingRows& rows, std::uint32_t count) {
+  SampleSums sums{.rows = static_cast<double>(sample_size(rows))};
+  sums.columns.resize(count + 1);  // the last element pools all other features
+  for_each_value(rows, sample_size(rows), [&](std::uint32_t feature, double value) {
+    ColumnSums& column = sums.columns[std::min(feature, count)];
     column.rows += 1.0;
     column.sum += value;
     column.squares += value * value;
-    column.max_square = std::max(column.max_square, value * value);
   });
-  double entries = 0.0;
-  for (const FeatureMoments& column : columns) entries += column.rows;
-  columns.pop_back();
-  const auto all = static_cast<double>(sample);
+  for (const ColumnSums& column : sums.columns) sums.entries += column.rows;
+  sums.columns.pop_back();
+  return sums;
+}
+
+/// Decides which columns to centre, and returns their magnitudes after that.
+std::vector<FeatureMoments> compute_moments(const SampleSums& sums,
+                                            const StandardizationOptions& options) {
+  const double all = sums.rows;
   double dense_entries = 0.0;  // entries of columns that more than half of the rows have
-  for (const FeatureMoments& column : columns) {
+  for (const ColumnSums& column : sums.columns) {
     if (column.rows > all / 2.0) dense_entries += column.rows;
   }
-  const double needed = dense_entries > entries / 2.0 ? all / 2.0 : all * kMinCentredFraction;
-  for (FeatureMoments& column : columns) {
+  const double needed = dense_entries > sums.entries / 2.0 ? all / 2.0 : all * kMinCentredFraction;
+  std::vector<FeatureMoments> columns;
+  for (const ColumnSums& column : sums.columns) {
+    FeatureMoments& moments = columns.emplace_back();
     if (column.rows == 0.0) continue;
     const double mean = column.sum / all;
     const double variance = std::max(0.0, column.squares / all - mean * mean);
     // A constant column has only rounding noise left after centring, so it keeps its magnitude.
     const bool is_constant = variance < 1e-12 * mean * mean;
     // Centre a frequent column if its mean exceeds its standard deviation.
-    if (may_centre && column.rows > needed && mean * mean > variance &&
-        !(is_constant && is_warm_start)) {
-      column.mean = static_cast<double>(static_cast<float>(mean));
-      column.magnitude = is_constant ? std::abs(mean) : std::sqrt(variance);
-      column.rows = all;
+    if (options.has_intercept && column.rows > needed && mean * mean > variance &&
+        !(is_constant && options.is_warm_start)) {
+      moments = {.rows = all,
+                 .mean = static_cast<double>(static_cast<float>(mean)),
+                 .magnitude = is_constant ? std::abs(mean) : std::sqrt(variance)};
     } else {
-      column.magnitude = std::sqrt(column.squares / column.rows);
+      moments = {.rows = column.rows, .magnitude = std::sqrt(column.squares / column.rows)};
     }
   }
   return columns;
@@ -116,8 +121,7 @@ struct TypicalScale {
   bool is_table = false;   ///< most entries are in columns that over half of the rows have
 };
 
-TypicalScale compute_typical_scale(const std::vector<FeatureMoments>& columns,
-                                   std::uint64_t sample) {
+TypicalScale compute_typical_scale(const std::vector<FeatureMoments>& columns, double sample) {
   double entries = 0.0;
   double dense_entries = 0.0;
   double not_centred = 0.0;
@@ -125,7 +129,7 @@ TypicalScale compute_typical_scale(const std::vector<FeatureMoments>& columns,
     if (column.magnitude == 0.0) continue;
     entries += column.rows;
     if (column.mean == 0.0) not_centred += column.rows;
-    if (column.rows > static_cast<double>(sample) / 2.0) dense_entries += column.rows;
+    if (column.rows > sample / 2.0) dense_entries += column.rows;
   }
   // In text, words that occur in every row are nearly constant. Their magnitude after centring says
   // nothing about the scale of the informative words, so use their uncentred magnitude.
@@ -142,7 +146,7 @@ TypicalScale compute_typical_scale(const std::vector<FeatureMoments>& columns,
     passed += rows;
     if (passed >= entries / 2.0) {
       return {.magnitude = magnitude,
-              .norm = magnitude * std::sqrt(std::max(1.0, entries / static_cast<double>(sample))),
+              .norm = magnitude * std::sqrt(std::max(1.0, entries / sample)),
               .is_table = dense_entries > entries / 2.0};
     }
   }
@@ -160,31 +164,80 @@ TrainingRows standardize_sample(const TrainingRows& rows, const Standardization&
   return copy_standardized(rows, make_index_range(0, sample_size(rows)), standardization, 1);
 }
 
-/// Returns the power of two that brings the median norm of `rows` close to 1.
-float compute_common_factor(const TrainingRows& rows) {
-  std::vector<double> norms;
-  for (std::uint64_t row = 0; row < rows.row_count(); ++row) {
-    if (const double norm = l2_norm(rows.values(row)); norm > 0.0) norms.push_back(norm);
+/// Measures the rows of a TrainingSet, which must outlive this object. Large sets are sampled.
+class RowStatistics final : public ColumnStatistics {
+ public:
+  explicit RowStatistics(const TrainingSet& set) : set_(set), rows_(set.rows) {}
+
+  [[nodiscard]] DataShape shape() const override {
+    return {.rows = rows_.row_count(),
+            .nonzeros = rows_.nonzero_count(),
+            .feature_ids = set_.feature_index.features(),
+            .one = static_cast<double>(set_.scale.factor)};
   }
-  if (norms.empty()) return 1.0F;
-  const auto median = norms.begin() + std::ssize(norms) / 2;
-  std::ranges::nth_element(norms, median);
-  return std::ldexp(0.5F, -std::ilogb(*median / kMaxUnitNorm));
-}
+
+  [[nodiscard]] SampleSums sum_columns(std::uint32_t count) const override {
+    return sum_sample(rows_, count);
+  }
+
+  [[nodiscard]] std::vector<ColumnScale> measure_scales(std::uint32_t count,
+                                                        std::uint64_t max_rows) const override {
+    return measure_column_scales(rows_, count > 0 ? max_rows : 0, count);
+  }
+
+  // A rare feature with huge values may be missing from the sample, but it shows in the maximum
+  // norm.
+  [[nodiscard]] std::map<std::uint32_t, double> find_huge_values(
+      double limit, const ColumnFilter& is_rare) const override {
+    // Scan a very large set only if the feature also stands out by its mean square.
+    const double norm = limit / kMaxScaleRatio;
+    const auto stands_out = [&](std::uint32_t j) {
+      return set_.mean_square[j] > kRareFraction * norm * norm && is_rare(j);
+    };
+    const bool reads_all =
+        set_.scale.max_norm * static_cast<double>(set_.scale.factor) > limit &&
+        (rows_.row_count() <= kMaxFullScanRows ||
+         std::ranges::any_of(std::views::iota(0U, rows_.feature_count()), stands_out));
+    std::map<std::uint32_t, double> largest;
+    for_each_value(rows_, reads_all ? rows_.row_count() : sample_size(rows_),
+                   [&](std::uint32_t j, double value) {
+                     if (std::abs(value) <= limit || !is_rare(j)) return;
+                     largest[j] = std::max(largest[j], std::abs(value));
+                   });
+    return largest;
+  }
+
+  // Returns the median norm.
+  [[nodiscard]] double measure_typical_norm(const Standardization& standardization) const override {
+    const TrainingRows sample = standardize_sample(rows_, standardization);
+    std::vector<double> norms;
+    for (std::uint64_t row = 0; row < sample.row_count(); ++row) {
+      if (const double norm = l2_norm(sample.values(row)); norm > 0.0) norms.push_back(norm);
+    }
+    if (norms.empty()) return 0.0;
+    const auto median = norms.begin() + std::ssize(norms) / 2;
+    std::ranges::nth_element(norms, median);
+    return *median;
+  }
+
+ private:
+  const TrainingSet& set_;
+  const TrainingRows& rows_;
+};
 
 /// Chooses the offset and the factor of each feature.
 class StandardizationFitter {
  public:
-  StandardizationFitter(const TrainingSet& set, const StandardizationOptions& options)
-      : set_(set), options_(options) {}
+  StandardizationFitter(const ColumnStatistics& statistics, const StandardizationOptions& options)
+      : statistics_(statistics), options_(options) {}
 
   Standardization fit() && {
     for (std::uint32_t j = 0; j < columns_.size(); ++j) {
       if (!is_rare(j) && columns_[j].mean != 0.0) means_[j] = columns_[j].mean;
     }
+    const std::size_t features = shape_.feature_ids.size();
     // With fewer rows than columns, the scale of a column is the best hint at its importance.
-    const bool is_wide = rows_.row_count() < rows_.feature_count() &&
-                         2 * rows_.nonzero_count() > rows_.row_count() * rows_.feature_count();
+    const bool is_wide = shape_.rows < features && 2 * shape_.nonzeros > shape_.rows * features;
     if (options_.numeric_ids || (typical_.is_table && !is_wide)) {
       scale_numeric_columns();
       typical_ = {.magnitude = one_, .norm = one_ * typical_.norm / typical_.magnitude};
@@ -193,54 +246,46 @@ class StandardizationFitter {
     }
     if (!options_.numeric_ids) scale_rare_huge_features();
     if (factors_.empty() && means_.empty()) return {};
-    result_.mean.assign(rows_.feature_count(), 0.0F);
-    result_.factor.assign(rows_.feature_count(), 1.0F);
+    result_.mean.assign(features, 0.0F);
+    result_.factor.assign(features, 1.0F);
     for (const auto& [j, mean] : means_) result_.mean[j] = static_cast<float>(mean);
     for (const auto& [j, factor] : factors_) result_.factor[j] = static_cast<float>(factor);
-    result_.common_factor = compute_common_factor(standardize_sample(rows_, result_));
+    // The common factor is the power of two that brings the typical norm close to 1.
+    if (const double norm = statistics_.measure_typical_norm(result_); norm > 0.0)
+      result_.common_factor = std::ldexp(0.5F, -std::ilogb(norm / kMaxUnitNorm));
     for (float& factor : result_.factor) factor *= result_.common_factor;
     return std::move(result_);
   }
 
  private:
   [[nodiscard]] bool is_rare(std::uint32_t j) const {
-    return j >= columns_.size() ||
-           columns_[j].rows < kRareFraction * static_cast<double>(sample_size(rows_));
+    return j >= columns_.size() || columns_[j].rows < kRareFraction * sums_.rows;
   }
   [[nodiscard]] bool is_numeric(std::uint32_t j) const {
-    return !options_.numeric_ids || set_.feature_index.to_feature(j) < *options_.numeric_ids;
+    return !options_.numeric_ids || shape_.feature_ids[j] < *options_.numeric_ids;
   }
 
   void scale_numeric_columns() {
     constexpr std::uint64_t kMaxMeasuredValues = 4'000'000;
     const std::uint64_t sample =
-        std::clamp(kMaxMeasuredValues / (rows_.nonzero_count() / rows_.row_count() + 1),
-                   sample_size(rows_), rows_.row_count());
+        std::min(std::max(kMaxMeasuredValues / (shape_.nonzeros / shape_.rows + 1), kSampleRows),
+                 shape_.rows);
     // A change within the error of the measurement is not worth a copy of the rows.
-    const double tolerance = options_.is_warm_start       ? 3.0
-                             : sample < rows_.row_count() ? 1.25
-                                                          : 1.001;
+    const double tolerance = options_.is_warm_start ? 3.0 : sample < shape_.rows ? 1.25 : 1.001;
     auto count = static_cast<std::uint32_t>(columns_.size());
     while (count > 0 && !is_numeric(count - 1)) --count;
-    const std::vector<ColumnScale> scales =
-        measure_column_scales(rows_, count > 0 ? sample : 0, count);
+    const std::vector<ColumnScale> scales = statistics_.measure_scales(count, sample);
     for (std::uint32_t j = 0; j < count; ++j) {
       if (!is_numeric(j)) continue;
       const ColumnScale& scale = scales[j];
       const bool has_outliers = scale.deviation > scale.unit;
-      if (has_outliers && options_.has_intercept &&
-          2 * columns_[j].rows > static_cast<double>(sample_size(rows_))) {
+      if (has_outliers && options_.has_intercept && 2 * columns_[j].rows > sums_.rows) {
         means_[j] = scale.centre;
       }
       const double factor = std::clamp(one_ / find_unit(scale), 0x1p-100, 0x1p100);
       if (factor > tolerance || factor < 1.0 / tolerance) factors_[j] = factor;
       if (has_outliers && options_.has_intercept)
         result_.outliers.push_back({j, static_cast<float>(scale.deviation / scale.unit)});
-      if (factor > kMaxScaleRatio || factor < 1.0 / kMaxScaleRatio ||
-          (means_.contains(j) && scale.unit > 0.0 &&
-           std::abs(scale.centre) > kMaxOffset * scale.unit)) {
-        result_.ill_scaled.push_back(j);
-      }
     }
   }
 
@@ -257,46 +302,29 @@ class StandardizationFitter {
     for (std::uint32_t j = 0; j < columns_.size(); ++j) {
       if (is_rare(j) || columns_[j].magnitude == 0.0) continue;
       const double ratio = typical_.magnitude / columns_[j].magnitude;
-      if (ratio < 1.0 / kMaxScaleRatio) result_.ill_scaled.push_back(j);
       if (ratio > kMaxScaleRatio || ratio < 1.0 / kMaxScaleRatio) {
         factors_[j] = nearest_power_of_two(ratio);
       }
     }
   }
 
-  // A rare feature with huge values may be missing from the sample, but it shows in the maximum
-  // norm.
   void scale_rare_huge_features() {
-    const double limit = kMaxScaleRatio * typical_.norm;
-    // Scan a very large set only if the feature also stands out by its mean square.
-    const auto stands_out = [this](std::uint32_t j) {
-      return is_rare(j) && set_.mean_square[j] > kRareFraction * typical_.norm * typical_.norm;
-    };
-    const bool reads_all =
-        set_.scale.max_norm * one_ > limit &&
-        (rows_.row_count() <= kMaxFullScanRows ||
-         std::ranges::any_of(std::views::iota(0U, rows_.feature_count()), stands_out));
-    std::map<std::uint32_t, double> largest;
-    for_each_value(rows_, reads_all ? rows_.row_count() : sample_size(rows_),
-                   [&](std::uint32_t j, double value) {
-                     if (std::abs(value) <= limit || !is_rare(j)) return;
-                     largest[j] = std::max(largest[j], std::abs(value));
-                   });
-    for (const auto& [j, value] : largest) {
-      const double factor = nearest_power_of_two(typical_.norm / value);
-      if (factors_.try_emplace(j, factor).second) result_.ill_scaled.push_back(j);
-    }
+    const auto huge = statistics_.find_huge_values(kMaxScaleRatio * typical_.norm,
+                                                   [this](std::uint32_t j) { return is_rare(j); });
+    for (const auto& [j, value] : huge)
+      factors_.try_emplace(j, nearest_power_of_two(typical_.norm / value));
   }
 
   // Fixed after construction.
-  const TrainingSet& set_;
+  const ColumnStatistics& statistics_;
   const StandardizationOptions& options_;
-  const TrainingRows& rows_ = set_.rows;
-  double one_ = set_.scale.factor;  ///< What the input value 1 has become in the rows.
-  std::vector<FeatureMoments> columns_ =
-      compute_moments(rows_, options_.has_intercept, options_.is_warm_start);
+  DataShape shape_ = statistics_.shape();
+  double one_ = shape_.one;
+  SampleSums sums_ = statistics_.sum_columns(
+      count_frequent_columns(shape_.rows, shape_.nonzeros, shape_.feature_ids.size()));
+  std::vector<FeatureMoments> columns_ = compute_moments(sums_, options_);
   // The choices so far.
-  TypicalScale typical_ = compute_typical_scale(columns_, sample_size(rows_));
+  TypicalScale typical_ = compute_typical_scale(columns_, sums_.rows);
   std::map<std::uint32_t, double> factors_;  ///< Only factors other than 1.
   std::map<std::uint32_t, double> means_;    ///< Only means other than 0.
   Standardization result_;
@@ -356,7 +384,12 @@ bool standardize_in_place(TrainingRows& rows, const ValueTransform& transform_va
 }  // namespace
 
 Standardization fit_standardization(const TrainingSet& set, const StandardizationOptions& options) {
-  return StandardizationFitter(set, options).fit();
+  return fit_standardization(RowStatistics(set), options);
+}
+
+Standardization fit_standardization(const ColumnStatistics& statistics,
+                                    const StandardizationOptions& options) {
+  return StandardizationFitter(statistics, options).fit();
 }
 
 TrainingRows copy_standardized(const TrainingRows& rows, std::span<const std::size_t> selected,
@@ -422,14 +455,15 @@ void standardize(TrainingRows& rows, const Standardization& standardization, uns
 
 void standardize(TrainingSet& set, const Standardization& standardization, unsigned threads,
                  const SpillPolicy& spill) {
-  const std::vector<FeatureMoments> changed =
-      compute_moments(standardize_sample(set.rows, standardization));
-  const auto sample = static_cast<double>(sample_size(set.rows));
+  const TrainingRows sample = standardize_sample(set.rows, standardization);
+  const SampleSums changed = sum_sample(
+      sample,
+      count_frequent_columns(sample.row_count(), sample.nonzero_count(), sample.feature_count()));
   for (std::size_t j = 0; j < set.mean_square.size(); ++j) {
     const auto factor = static_cast<double>(standardization.factor[j]);
-    const bool is_centred = j < changed.size() && standardization.mean[j] != 0.0F;
-    set.mean_square[j] =
-        is_centred ? changed[j].squares / sample : set.mean_square[j] * (factor * factor);
+    const bool is_centred = j < changed.columns.size() && standardization.mean[j] != 0.0F;
+    set.mean_square[j] = is_centred ? changed.columns[j].squares / changed.rows
+                                    : set.mean_square[j] * (factor * factor);
   }
   set.scale.factor *= standardization.common_factor;
   standardize(set.rows, standardization, threads, spill);

@@ -32,9 +32,6 @@ struct Standardization {
   std::vector<float> factor;
   /// The scale of all features that are not rescaled individually, a power of two.
   float common_factor = 1.0F;
-  /// The feature indices that would slow training down badly without the transform, because they
-  /// are far from zero, or much larger or smaller than the others.
-  std::vector<std::uint32_t> ill_scaled{};
   std::vector<OutlierFeature> outliers{};
 
   /// Returns false if this is the identity transform.

@@ -216,6 +216,10 @@ class TrainingRows {
 [[nodiscard]] std::vector<std::uint64_t> split_into_segments(std::uint64_t rows,
                                                              std::uint64_t total_rows);
 
+/// The largest row norm that counts as 1. Unit rows that are printed with few digits are slightly
+/// off.
+inline constexpr double kUnitRowNorm = 1.001;
+
 /// The power of two c by which all values are multiplied, so that row norms are about 1 at most and
 /// the fixed-point gradient sums stay in range.
 ///

@@ -172,7 +172,6 @@ void TrainingSetBuilder::take(Dataset batch, std::uint64_t first_row) {
 /// Returns the factor 1 if no row norm exceeds 1.001. Otherwise returns the power of two, at most
 /// 1, that brings the median norm of the non-empty rows into [0.5005, 1.001).
 RowScale TrainingSetBuilder::find_scale() const {
-  constexpr double kUnitNorm = 1.001;  // unit rows printed with few digits are slightly off
   std::vector<double> norms;
   for (const Bucket& bucket : buckets_) {
     for (const Bucket::Row& row : bucket.row.span()) {
@@ -180,11 +179,11 @@ RowScale TrainingSetBuilder::find_scale() const {
     }
   }
   RowScale scale{.max_norm = norms.empty() ? 0.0 : std::ranges::max(norms)};
-  if (scale.max_norm <= kUnitNorm) return scale;
+  if (scale.max_norm <= kUnitRowNorm) return scale;
   const auto median = norms.begin() + std::ssize(norms) / 2;
   std::ranges::nth_element(norms, median);
   scale.median_norm = *median;
-  scale.factor = std::min(1.0F, std::ldexp(0.5F, -std::ilogb(*median / kUnitNorm)));
+  scale.factor = std::min(1.0F, std::ldexp(0.5F, -std::ilogb(*median / kUnitRowNorm)));
   return scale;
 }
 

@@ -208,7 +208,8 @@ RegressionScores RegressionAccumulator::scores() const {
   return {.rmse = std::sqrt(squared_residual_sum_ / rows),
           .mae = abs_residual_sum_ / rows,
           .r2 = variance > 0.0 ? 1.0 - squared_residual_sum_ / rows / variance : 0.0,
-          .mean_rmse = std::sqrt(variance)};
+          .mean_rmse = std::sqrt(variance),
+          .mean_target = origin_ + mean};
 }
 
 Evaluation evaluate(const Weights& weights, const TrainingRows& rows, Loss loss, unsigned threads,
@@ -240,7 +241,7 @@ Evaluation evaluate(const Weights& weights, const TrainingRows& rows, RowSpan sp
     return Result<void>();
   };
   parallel_for_ranges_ordered(span.count(), step, threads, add).value();
-  Evaluation total{.rows = span.count(), .correct = all.correct};
+  Evaluation total{.rows = span.count(), .correct = all.correct, .weight = all.weight};
   if (all.weight > 0.0) {
     const double mean = total.mean_loss = all.loss / all.weight;
     const double squares = (all.spread * Eigen::Array3d(mean * mean, -2.0 * mean, 1.0)).sum();

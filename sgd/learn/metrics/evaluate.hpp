@@ -79,6 +79,7 @@ struct RegressionScores {
   /// R² = 1 − (rmse / mean_rmse)², or 0 if the targets are constant. Predicting the mean gives 0.
   double r2 = 0.0;
   double mean_rmse = 0.0;  ///< The RMSE of a baseline that always predicts the mean target.
+  double mean_target = 0.0;
 
   friend bool operator==(const RegressionScores&, const RegressionScores&) = default;
 };
@@ -126,6 +127,7 @@ struct Evaluation {
   double loss_error = 0.0;                       ///< The standard error of `mean_loss`.
   std::optional<F1Scores> f1{};                  ///< Set only for multilabel data.
   std::optional<RegressionScores> regression{};  ///< Set only for regression.
+  double weight = 0.0;                           ///< The total sample weight of the rows.
 
   /// Returns correct / rows. Returns 0 if there are no rows, and NaN for regression.
   [[nodiscard]] double accuracy() const {

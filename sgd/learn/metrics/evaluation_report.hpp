@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <span>
 
 #include "sgd/learn/metrics/history.hpp"
 #include "sgd/learn/metrics/metrics.hpp"
@@ -16,7 +17,10 @@ struct EvaluationRequest {
   /// Identifies the request. The report must repeat it.
   std::uint64_t number = 0;
   bool is_final = false;  ///< True if the training set is evaluated too, to compute the objective.
-  SumsSnapshot sums;      ///< The state from which the model's weights are computed.
+  /// The state from which the model's weights are computed.
+  std::shared_ptr<const SumsSnapshot> sums;
+  bool is_test_only = false;  ///< True if a final evaluation must leave out the training rows.
+  bool skips_finish = false;  ///< True if a final evaluation must leave out the exact finish.
 };
 
 /// The metrics of a model, in response to an EvaluationRequest. Unknown values are NaN.
@@ -41,6 +45,21 @@ struct EvaluationReport {
   std::shared_ptr<const Solution> solution{};
   /// How far SGD alone has stayed from the optimum; see estimate_excess(). Only in a final one.
   double excess = kUnknown;
+  double test_weight = 0.0;  ///< The total sample weight of the test rows.
 };
+
+/// Stores `evaluation`, the result of evaluate() on the test rows, in `report`. For regression,
+/// this includes report.metrics.
+void set_test_results(const Evaluation& evaluation, EvaluationReport& report);
+
+/// Returns `own` with the test results of all reports together, as if one member had evaluated all
+/// their rows. The reports are final evaluations of the same model on different rows. Reports
+/// without test rows are ignored.
+///
+/// The results are exact up to rounding, with two exceptions. The ROC AUC is within 0.001 of the
+/// exact value. The standard error of the loss ignores the differences between the reports.
+/// REQUIRES: the reports belong to one run, as their decoding checks.
+[[nodiscard]] EvaluationReport merge_test_results(EvaluationReport own,
+                                                  std::span<const EvaluationReport> others);
 
 }  // namespace hogwild::sgd

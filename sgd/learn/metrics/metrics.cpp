@@ -38,6 +38,15 @@ void append(std::vector<double>& to, std::vector<double>&& from) {
   }
 }
 
+/// Returns the middle scores of up to kMaxScoreQuantiles equal shares of the ascending `scores`.
+std::vector<float> select_quantiles(const std::vector<double>& scores) {
+  std::vector<float> quantiles(std::min(scores.size(), kMaxScoreQuantiles));
+  for (std::size_t i = 0; i < quantiles.size(); ++i) {
+    quantiles[i] = static_cast<float>(scores[(2 * i + 1) * scores.size() / (2 * quantiles.size())]);
+  }
+  return quantiles;
+}
+
 /// Adds one row to `accumulator`. May overwrite `score`.
 void add_row_metrics(const TrainingRows& rows, std::uint64_t row, const Sigmoids& sigmoids,
                      std::span<double> score, MetricsAccumulator& accumulator) {
@@ -196,6 +205,8 @@ Metrics MetricsAccumulator::finish() && {
     }
   }
   metrics.roc_auc = roc_auc(positive_scores_, negative_scores_);
+  metrics.score_quantiles = {select_quantiles(negative_scores_),
+                             select_quantiles(positive_scores_)};
   if (loss_count_ > 0) {
     metrics.log_loss = static_cast<double>(loss_) * kLogLossUnit / static_cast<double>(loss_count_);
   }
@@ -203,9 +214,9 @@ Metrics MetricsAccumulator::finish() && {
 }
 
 double roc_auc(std::vector<double>& positive, std::vector<double>& negative) {
-  if (positive.empty() || negative.empty()) return std::numeric_limits<double>::quiet_NaN();
   std::sort(positive.begin(), positive.end());
   std::sort(negative.begin(), negative.end());
+  if (positive.empty() || negative.empty()) return std::numeric_limits<double>::quiet_NaN();
   // Counts correctly ordered pairs twice and ties once, to stay in integers. The count is at most
   // 2·(n/2)², which fits 64 bits for the maximum of 2³¹ rows.
   std::uint64_t twice = 0;

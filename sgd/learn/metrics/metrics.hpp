@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cmath>
 #include <cstddef>
 #include <cstdint>
@@ -18,6 +19,9 @@ namespace hogwild::sgd {
 
 /// The maximum number of classes for which Metrics holds a confusion matrix.
 inline constexpr std::size_t kMaxConfusionClasses = 64;
+
+/// The maximum number of scores that Metrics keeps for each of two classes.
+inline constexpr std::size_t kMaxScoreQuantiles = 1024;
 
 /// Returns the fraction of a label's predictions that were right, or 0 if it was never predicted.
 [[nodiscard]] double compute_precision(const LabelCounts& counts);
@@ -47,6 +51,9 @@ struct Metrics {
   /// the labels.
   double log_loss = std::numeric_limits<double>::quiet_NaN();
   RegressionScores regression{};  ///< For regression, this and `rows` are the only valid fields.
+  /// Evenly spaced quantiles of the scores of the negative and of the positive rows, if there are
+  /// two classes. The ROC AUC of several sets of rows together is estimated from them.
+  std::array<std::vector<float>, 2> score_quantiles{};
 
   [[nodiscard]] bool is_regression() const { return rows > 0 && labels.empty(); }
 

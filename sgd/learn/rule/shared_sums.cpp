@@ -1,7 +1,9 @@
 #include "sgd/learn/rule/shared_sums.hpp"
 
+#include <algorithm>
 #include <cassert>
 #include <optional>
+#include <utility>
 
 namespace hogwild::sgd {
 
@@ -41,10 +43,21 @@ void SharedSums::add(std::span<const CellDelta> deltas) {
   digest_ += digest;
 }
 
-void SharedSums::install(const SumsSnapshot& snapshot) {
+std::optional<SumsSnapshot> SharedSums::try_snapshot(std::size_t max_bytes) {
+  const std::size_t count = layout_.sum_count();
+  const std::size_t begin = partial_copy_.size();
+  const std::size_t end = std::min(count, begin + 1 + max_bytes / sizeof(std::int32_t));
+  partial_copy_.reserve(count);
+  partial_copy_.insert(partial_copy_.end(), sums_.data() + begin, sums_.data() + end);
+  if (end < count) return std::nullopt;
+  return SumsSnapshot{scalars_, std::exchange(partial_copy_, {})};
+}
+
+void SharedSums::install(const SumsSnapshot& snapshot, std::uint64_t digest) {
   assert(snapshot.scalars.size() == scalars_.size());
   assert(snapshot.sums.size() == layout_.sum_count());
-  digest_ = compute_digest(snapshot);
+  digest_ = digest;
+  partial_copy_.clear();
   overflowed_index_ = -1;
   // Each cell is stored once, so a concurrent reader sees either its old or its new value.
   for (std::uint32_t cell = 0; cell < layout_.scalar_count(); ++cell) {

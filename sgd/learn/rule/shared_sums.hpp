@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <vector>
 
@@ -105,9 +106,13 @@ class SharedSums {
   [[nodiscard]] SumsSnapshot snapshot() const {
     return {scalars_, {sums_.begin(), sums_.begin() + layout_.sum_count()}};
   }
-  /// Replaces all cells with `snapshot` and recomputes the digest. Network thread only.
-  /// REQUIRES: `snapshot` has the sizes of layout().
-  void install(const SumsSnapshot& snapshot);
+  /// Like snapshot(), but copies only about `max_bytes` per call, and returns nullopt until the
+  /// copy is complete. Additions between the calls also update the part that is already copied, so
+  /// the result equals the cells at the time of the last call. Network thread only.
+  [[nodiscard]] std::optional<SumsSnapshot> try_snapshot(std::size_t max_bytes);
+  /// Replaces all cells with `snapshot`. Network thread only.
+  /// REQUIRES: `snapshot` has the sizes of layout(), and `digest` is compute_digest(snapshot).
+  void install(const SumsSnapshot& snapshot, std::uint64_t digest);
 
  private:
   // There is only one writer, so a load and a store suffice and no locked instruction is needed.
@@ -123,6 +128,7 @@ class SharedSums {
         static_cast<std::int32_t>(static_cast<std::uint32_t>(ref.load(std::memory_order_relaxed)) +
                                   static_cast<std::uint32_t>(value));
     ref.store(sum, std::memory_order_relaxed);
+    if (index < partial_copy_.size()) partial_copy_[index] = sum;
     if (sum > kMaxSum || sum < -kMaxSum) overflowed_index_ = index;
   }
   // Release: a thread that reads the new version also sees the new sums.
@@ -141,6 +147,7 @@ class SharedSums {
   // Network thread only.
   std::uint64_t digest_ = 0;
   std::int64_t overflowed_index_ = -1;
+  std::vector<std::int32_t> partial_copy_;  ///< The first sums, which try_snapshot() has copied.
 };
 
 }  // namespace hogwild::sgd

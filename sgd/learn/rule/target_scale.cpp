@@ -21,7 +21,7 @@ double select_median(std::vector<float>& values) {
 
 /// Returns the spread of the residuals of a Huber fit (iteratively reweighted least squares).
 /// REQUIRES: `x` has more rows than columns.
-double estimate_residual_spread(const Eigen::MatrixXd& x, const Eigen::VectorXd& y) {
+double fit_residual_spread(const Eigen::MatrixXd& x, const Eigen::VectorXd& y) {
   constexpr int kIterations = 12;
   // In-sample residuals are smaller than the residuals of new rows.
   const double optimism = std::sqrt(static_cast<double>(x.rows() + x.cols()) /
@@ -63,9 +63,16 @@ TargetStats compute_target_stats(std::span<const float> values) {
 
 TargetStats compute_target_stats(const TrainingRows& rows) {
   TargetStats stats = compute_target_stats(rows.targets());
-  const auto count = static_cast<Eigen::Index>(std::min<std::uint64_t>(rows.row_count(), 1024));
-  const auto features = std::min<Eigen::Index>(rows.feature_count(), 64);
-  if (count < features + 4) return stats;
+  if (const auto spread = estimate_residual_spread(rows, stats.median))
+    stats.huber_halvings = count_huber_halvings(stats, *spread);
+  return stats;
+}
+
+std::optional<double> estimate_residual_spread(const TrainingRows& rows, double median) {
+  const auto count =
+      static_cast<Eigen::Index>(std::min<std::uint64_t>(rows.row_count(), kResidualFitRows));
+  const auto features = std::min<Eigen::Index>(rows.feature_count(), kResidualFitFeatures);
+  if (count < features + 4) return std::nullopt;
   Eigen::MatrixXd x = Eigen::MatrixXd::Zero(count, features + 1);
   Eigen::VectorXd y(count);
   for (Eigen::Index i = 0; i < count; ++i) {
@@ -76,9 +83,14 @@ TargetStats compute_target_stats(const TrainingRows& rows) {
       if (indices[k] < features) x(i, indices[k]) = static_cast<double>(values[k]);
     }
     x(i, features) = 1;
-    y[i] = static_cast<double>(rows.target(row)) - stats.median;
+    y[i] = static_cast<double>(rows.target(row)) - median;
   }
-  const double desired_width = kHuberTuningConstant * estimate_residual_spread(x, y);
+  return fit_residual_spread(x, y);
+}
+
+std::uint32_t count_huber_halvings(TargetStats stats, double residual_spread) {
+  stats.huber_halvings = 0;
+  const double desired_width = kHuberTuningConstant * residual_spread;
   const double width =
       static_cast<double>(kHuberWidth) * make_target_scale(stats, Loss::kHuber, true).unit;
   // Only powers of two are used, so that CPUs that round differently get the same result.
@@ -86,7 +98,7 @@ TargetStats compute_target_stats(const TrainingRows& rows) {
          width / (1U << stats.huber_halvings) > std::sqrt(2.0) * desired_width) {
     ++stats.huber_halvings;
   }
-  return stats;
+  return stats.huber_halvings;
 }
 
 TargetScale make_target_scale(const TargetStats& stats, Loss loss, bool has_bias) {

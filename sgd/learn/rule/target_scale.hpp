@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
 
 #include "sgd/data/training/training_rows.hpp"
@@ -33,11 +34,21 @@ inline constexpr std::uint32_t kMaxHuberHalvings = 5;
 /// is reproducible bit for bit. Makes a temporary copy of the values.
 [[nodiscard]] TargetStats compute_target_stats(std::span<const float> values);
 /// Returns the statistics of the regression targets of `rows`, including `huber_halvings`.
+[[nodiscard]] TargetStats compute_target_stats(const TrainingRows& rows);
+
+/// The maximum numbers of leading rows and features that estimate_residual_spread() reads.
+inline constexpr std::uint32_t kResidualFitRows = 1024;
+inline constexpr std::uint32_t kResidualFitFeatures = 64;
+
+/// Estimates the standard deviation of the residuals of a robust fit to `rows`, whose targets have
+/// the given `median`. Takes 12 least-squares solves. Returns nullopt if there are too few rows.
+[[nodiscard]] std::optional<double> estimate_residual_spread(const TrainingRows& rows,
+                                                             double median);
+/// Returns TargetStats::huber_halvings for targets with `stats` and the given spread of residuals.
 ///
 /// An outlier pulls the model in proportion to the Huber width, so the width must match the
-/// residuals and not the spread of the targets (Huber 1964). The residuals are estimated by a
-/// robust fit to the first 1,024 rows and 64 features, which takes 12 least-squares solves.
-[[nodiscard]] TargetStats compute_target_stats(const TrainingRows& rows);
+/// residuals and not the spread of the targets (Huber 1964).
+[[nodiscard]] std::uint32_t count_huber_halvings(TargetStats stats, double residual_spread);
 
 /// The normalization of regression targets. Training sees (y − centre) / unit instead of y, so that
 /// its step sizes do not depend on the magnitude of the targets.

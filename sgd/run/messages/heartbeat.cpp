@@ -9,8 +9,8 @@ namespace {
 
 constexpr std::size_t kMaxRangesPerOrigin = 64;
 constexpr std::size_t kMaxRecentRows = 16;
-constexpr std::size_t kMaxExplicitSettings = 32;
-constexpr std::size_t kMaxExplicitSettingBytes = 100;
+constexpr std::size_t kMaxHeartbeatSettings = 40;
+constexpr std::size_t kMaxHeartbeatSettingBytes = 100;
 
 }  // namespace
 
@@ -61,16 +61,25 @@ void code(Codec& codec, Heartbeat& heartbeat) {
   codec.check([&] { return (heartbeat.run == 0) == (heartbeat.phase == Phase::kNoRun); });
   codec.check([&] { return heartbeat.origin != 0 || heartbeat.phase < Phase::kTraining; });
   codec.flags(heartbeat.has_train, heartbeat.has_test, heartbeat.is_loaded, heartbeat.has_links,
-              heartbeat.stop, heartbeat.has_shard, heartbeat.is_barrier_complete,
+              heartbeat.stop, heartbeat.names_training_data, heartbeat.is_barrier_complete,
               heartbeat.has_checkpoint);
-  codec.flags(heartbeat.has_leader_task);
+  codec.flags(heartbeat.has_leader_task, heartbeat.has_workers, heartbeat.is_leaving,
+              heartbeat.knows_receiver_leaves, heartbeat.may_have_ended, heartbeat.shard,
+              heartbeat.holdout_hash);
+  if (heartbeat.shard) code(codec, *heartbeat.shard);
+  if (heartbeat.holdout_hash) codec.fixed(*heartbeat.holdout_hash);
   std::uint64_t best_row_code = heartbeat.best_row ? *heartbeat.best_row + 1 : 0;
   codec.counter(heartbeat.updates, heartbeat.last_seq, heartbeat.rate, heartbeat.first_epoch,
-                best_row_code, heartbeat.shard_rows, heartbeat.text_id);
+                best_row_code, heartbeat.text_id);
   if (codec.is_reading() && best_row_code > 0) heartbeat.best_row = best_row_code - 1;
   codec.bounded(heartbeat.summarized_share.index, kMaxTextSegments);
   codec.bounded(heartbeat.summarized_share.count, kMaxTextSegments);
-  codec.string_pairs(heartbeat.explicit_settings, kMaxExplicitSettings, kMaxExplicitSettingBytes);
+  if (heartbeat.run == 0) {
+    codec.fixed(heartbeat.decider);
+    codec.string_pairs(heartbeat.settings, kMaxHeartbeatSettings, kMaxHeartbeatSettingBytes);
+  } else {
+    codec.fixed(heartbeat.job_key);
+  }
   codec.fixed(heartbeat.applied_hash, heartbeat.digest, heartbeat.final_record_id);
   if (heartbeat.stop) code(codec, *heartbeat.stop);
   codec.counter(heartbeat.history_size, heartbeat.first_recent_row);

@@ -8,8 +8,8 @@
 // * round_messages.hpp: RoundCommit and RoundReport, the UDP messages of synchronous rounds.
 // * snapshot.hpp: the large messages that travel over TCP. Snapshot is a whole run, for joiners and
 //   checkpoints. FinalRecord names the result of a run, and RunReport carries it.
-// * bootstrap_message.hpp: BootstrapMessage, the UDP message that announces a new run.
 // * outbox.hpp: RunOutbox, in which Run returns datagrams, TCP requests and events to its caller.
+// * events.hpp: those events, which are commands and notices.
 //
 // Deltas, which carry the training updates, are defined in sgd/replica/delta.hpp.
 //
@@ -32,8 +32,8 @@
 
 namespace hogwild::sgd {
 
-/// The stage that a member has reached in its run. The phase only advances, except that kConfirmed
-/// returns to kStopped if another final record supersedes the confirmed record.
+/// The stage that a member has reached in its run, as far as it concerns the other members.
+/// sgd/run/state/lifecycle.hpp has the finer states and the transitions.
 enum class Phase : std::uint8_t {
   kNoRun = 0,      ///< Waits for members, for data, or for a member that has a run.
   kJoining = 1,    ///< Waits for a snapshot. Other members keep the later deltas for it.
@@ -57,6 +57,8 @@ struct StopOrder {
   std::string reason;         ///< For example "epochs" or "max_time"; at most kMaxReasonBytes.
 
   static constexpr std::size_t kMaxReasonBytes = 40;
+  /// The reason if a run ends because its last member leaves.
+  static constexpr const char* kInterrupted = "interrupted";
   /// Returns true if this order takes precedence over `other`.
   [[nodiscard]] bool is_before(const StopOrder& other) const {
     return std::pair(updates, peer) < std::pair(other.updates, other.peer);
@@ -80,10 +82,10 @@ struct Heartbeat {
   Phase phase = Phase::kNoRun;
   bool has_train = false;  ///< True if the sender has training rows and is willing to train.
   bool has_test = false;   ///< True if the sender has test rows to evaluate the model on.
-  /// True if the sender has a private shard (--shard) that it can train on.
-  bool has_shard = false;
+  /// True if the sender's user named training data, which may be empty or still loading.
+  bool names_training_data = false;
   bool is_loaded = false;  ///< True if the sender has loaded its data, or has no data to load.
-  /// True if the sender has no run yet, but has a checkpoint to resume.
+  /// True if the sender's process started with a checkpoint, so its predecessor had not finished.
   bool has_checkpoint = false;
   bool has_links = false;  ///< True if the sender knows the URLs of the uploaded result files.
   /// In kStopped, true if the sender knows that all live members have stopped with the same deltas.
@@ -94,6 +96,11 @@ struct Heartbeat {
   /// the finishing. Members behind it in the ranking then do not take over
   /// (sgd/run/state/leader.hpp).
   bool has_leader_task = false;
+  bool has_workers = false;  ///< True if the sender's workers run, so that more deltas may follow.
+  bool is_leaving = false;   ///< True if the sender is about to leave the cluster.
+  bool knows_receiver_leaves = false;  ///< True if the sender has seen the receiver's `is_leaving`.
+  /// True if the run was resumed from a checkpoint, and a member from before has not returned.
+  bool may_have_ended = false;
   std::optional<StopOrder> stop;  ///< The earliest stop order that the sender knows.
   std::uint64_t updates = 0;      ///< The updates of all members in the sender's replica.
   /// The sequence number of the last delta that the sender published.
@@ -104,15 +111,19 @@ struct Heartbeat {
   std::uint64_t first_epoch = 0;
   /// The index in the history of the best model that the sender stores.
   std::optional<std::uint64_t> best_row;
-  /// The number of rows in the private shard that the sender trains on.
-  std::uint64_t shard_rows = 0;
+  std::optional<ShardKey> shard;  ///< The sender's private shard (--shard), if it has rows.
+  std::uint64_t job_key = 0;      ///< See RunContext::job_key(); 0 before kTraining.
+  /// The `applied_hash` of the state that the sender has evaluated on its private test rows.
+  std::optional<std::uint64_t> holdout_hash;
   /// Identifies the sender's text files with --split, by a hash of their segment sizes; else 0.
   std::uint64_t text_id = 0;
   /// Before a run, the share of the text that the sender has computed statistics for.
   StatsAssignment summarized_share;
-  /// The settings that the sender's user gave, with long values abbreviated. Empty if the sender
-  /// and the receiver are in the same run.
-  SettingValues explicit_settings;
+  /// Before a run, the member whose settings the sender agrees with, which may be the sender; else
+  /// 0.
+  PeerId decider = 0;
+  /// If the sender is the `decider`, all of its settings, with long values abbreviated.
+  SettingValues settings;
   /// A hash of the set of applied deltas; see Replica::applied_hash().
   std::uint64_t applied_hash = 0;
   std::uint64_t digest = 0;  ///< A checksum of the sender's sums; see Replica::digest().

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -13,52 +14,9 @@
 #include "sgd/learn/rule/shared_sums.hpp"
 #include "sgd/replica/delta.hpp"
 #include "sgd/replica/wire.hpp"
+#include "sgd/run/messages/events.hpp"
 
 namespace hogwild::sgd {
-
-/// The kinds of events that Run reports to its caller. Some events are commands that the caller
-/// must carry out, and the others are only for the log. `peer`, `detail` and `evaluation` refer to
-/// the fields of RunEvent.
-enum class RunEventType : std::uint8_t {
-  kCreated,  ///< This member created the run. `detail` is the run id.
-  kResumed,  ///< This member resumed the run from its checkpoint. `detail` is the run id.
-  kJoined,   ///< This member now holds the run's spec and state.
-  /// No live member has training rows. `detail` is the run id, or empty if there is no run.
-  kDataMissing,
-  kShardLost,  ///< `peer` is gone, and so is its private shard. `detail` is the number of rows.
-  /// Command: compute the statistics of Run::assigned_share() of the text, then call
-  /// Run::on_data_loaded().
-  kComputeStatistics,
-  kStartTraining,   ///< Command: start the workers.
-  kStopTraining,    ///< Command: stop the workers, then call Run::on_workers_stopped().
-  kEvaluate,        ///< Command: carry out `evaluation`, then call Run::on_evaluated().
-  kHistoryChanged,  ///< The evaluation history has a new row, or was replaced.
-  kStopping,        ///< `peer` has ordered the run to stop. `detail` is the reason.
-  kConfirmed,       ///< This member holds the final state. `peer` created the final record.
-  kDone,            ///< Command: export the model. The members have agreed on the final state.
-  kUpload,          ///< Command: upload the result files, then call Run::set_links().
-  kLinksKnown,      ///< The URLs of the uploaded files are known.
-  kRefused,         ///< This node's options or data conflict with the run. `detail` says how.
-  kSwitchedRun,     ///< This member abandoned its run for a competing run, whose id is `detail`.
-  kFellBehind,      ///< Retransmission failed, so this member fetches a snapshot.
-  kLeaderBypassed,  ///< This member does a task that the leader, `peer`, left undone.
-  kWorkLost,        ///< Some of this member's deltas are lost for good. `detail` says how many.
-  /// `peer` has the same deltas but different sums, which means a bug or faulty hardware.
-  kDigestMismatch,
-  kRoundCommitted,      ///< A synchronous round was committed; see RoundContributor::last_round().
-  kCoordinatorChanged,  ///< `peer` now coordinates the rounds. `detail` is the reason.
-  kCoordinatorLost,     ///< The rounds have no coordinator. `detail` is the reason.
-  kOverflow,            ///< A gradient sum overflowed. `detail` names the feature.
-};
-
-/// A command or notification from Run to its caller. RunEventType describes the fields of each
-/// type.
-struct RunEvent {
-  RunEventType type;
-  PeerId peer = 0;
-  std::string detail{};                           ///< Human-readable text.
-  std::optional<EvaluationRequest> evaluation{};  ///< Set only for kEvaluate.
-};
 
 /// A UDP payload that the caller of Run must send to member `to`.
 struct PeerDatagram {
@@ -79,6 +37,7 @@ enum class TransferKind : std::uint8_t {
   kReport,       ///< A RunReport, with the history, the final record and the upload links.
   kBestModel,    ///< The BestModel, which has the lowest test loss so far.
   kDataSummary,  ///< The DataSummary of a member's rows, for the member that creates the run.
+  kHoldout,      ///< The HoldoutResult of a member's private test rows, for the leader.
   kTrain,        ///< The run's training rows, in the cache file format.
   kTest,         ///< The run's test rows, in the cache file format.
 };
@@ -115,8 +74,15 @@ struct FetchResult {
   }
 };
 
+struct RunOutbox;
+/// The end of a RunJob, which the caller of Run must call on the network thread.
+using JobCompletion = std::move_only_function<void(Instant now, RunOutbox& out)>;
+/// Work that takes too long for the network thread, such as decoding a large snapshot. The caller
+/// of Run runs it on any other thread, and then calls the function that it returns.
+using RunJob = std::move_only_function<JobCompletion()>;
+
 /// The output of a call to Run, which does no I/O itself. The caller sends the messages, stores the
-/// chunks, handles the events, and then clears the outbox.
+/// chunks, handles the events, starts the jobs, and then clears the outbox.
 struct RunOutbox {
   std::vector<PeerDatagram> datagrams;
   /// New deltas (datagrams of model changes), each of which goes to every member in `broadcast_to`.
@@ -127,6 +93,7 @@ struct RunOutbox {
   /// Run::on_chunk_stored().
   std::vector<FetchResult> chunks;
   std::vector<RunEvent> events;
+  std::vector<RunJob> jobs;
 };
 
 }  // namespace hogwild::sgd

@@ -11,6 +11,7 @@
 namespace hogwild::sgd {
 namespace {
 
+constexpr std::size_t kMaxMemberNameBytes = 63;
 constexpr std::size_t kMaxUploadLinks = 32;
 constexpr std::size_t kMaxUploadLinkBytes = 2048;
 
@@ -34,6 +35,12 @@ std::uint64_t FinalRecord::id() const {
   return hash == 0 ? 1 : hash;
 }
 
+std::uint64_t FinalRecord::missing_rows() const {
+  std::uint64_t rows = 0;
+  for (const ShardResult& shard : shards) rows += shard.missing_rows;
+  return rows;
+}
+
 // These functions are static, because Codec would not find them in an unnamed namespace.
 
 static void code(Codec& codec, LabelCounts& counts) {
@@ -53,7 +60,13 @@ static void code(Codec& codec, Metrics& metrics, const RunSpec& spec) {
   codec.array(metrics.unseen, kMaxOutputs);
   codec.list(metrics.confusion, kMaxConfusionClasses * kMaxConfusionClasses);
   codec.fixed(metrics.roc_auc, metrics.log_loss, metrics.regression.rmse, metrics.regression.mae,
-              metrics.regression.r2, metrics.regression.mean_rmse);
+              metrics.regression.r2, metrics.regression.mean_rmse, metrics.regression.mean_target);
+  for (std::vector<float>& quantiles : metrics.score_quantiles) {
+    codec.array(quantiles, kMaxScoreQuantiles);
+    codec.check([&] {
+      return std::ranges::none_of(quantiles, [](float score) { return std::isnan(score); });
+    });
+  }
   codec.check([&] { return matches_labels(metrics, spec); });
 }
 
@@ -78,9 +91,10 @@ static void code(Codec& codec, Solution& solution, const RunSpec& spec) {
   });
 }
 
-static void code(Codec& codec, RunResult& result, const RunSpec& spec) {
+void code(Codec& codec, EvaluationReport& result, const RunSpec& spec) {
   codec.fixed(result.test_loss, result.test_accuracy, result.objective, result.micro_f1,
-              result.macro_f1, result.elapsed_s, result.excess);
+              result.macro_f1, result.elapsed_s, result.excess, result.test_loss_error,
+              result.test_rmse, result.test_r2, result.test_weight);
   bool has_solution = result.solution != nullptr;
   codec.flags(result.has_diverged, has_solution);
   if (has_solution) {
@@ -96,6 +110,20 @@ static void code(Codec& codec, RunResult& result, const RunSpec& spec) {
   });
 }
 
+static void code(Codec& codec, ShardResult& result) {
+  code(codec, result.shard);
+  codec.array(result.holder, kMaxMemberNameBytes);
+  codec.counter(result.updates, result.missing_rows);
+  codec.fixed(result.presence);
+  codec.check([&] { return std::isfinite(result.presence); });
+}
+
+static void code(Codec& codec, LostMember& member) {
+  codec.fixed(member.id);
+  codec.array(member.name, kMaxMemberNameBytes);
+  codec.flags(member.is_from_checkpoint);
+}
+
 static void code(Codec& codec, FinalRecord& record, const RunSpec& spec) {
   codec.fixed(record.run, record.leader, record.applied_hash, record.digest);
   codec.counter(record.updates);
@@ -105,7 +133,8 @@ static void code(Codec& codec, FinalRecord& record, const RunSpec& spec) {
   codec.flags(record.best_row);
   if (record.best_row) codec.counter(*record.best_row);
   codec.fixed(record.best_digest);
-  codec.counter(record.closed_epochs, record.rows_missing);
+  codec.counter(record.closed_epochs);
+  codec.list(record.shards, Replica::kMaxShards);
   codec.check(
       [&] { return record.run == spec.id && record.best_row.value_or(0) < record.history.size(); });
 }
@@ -117,15 +146,18 @@ static void code(Codec& codec, SumsSnapshot& sums, const RunSpec& spec) {
 
 void code(Codec& codec, BestModel& best_model, const RunSpec& spec) {
   codec.counter(best_model.row);
-  code(codec, best_model.sums, spec);
+  if (codec.is_reading()) best_model.sums = std::make_shared<SumsSnapshot>();
+  // The sums are new if the codec reads, and a writing codec does not modify them.
+  code(codec, const_cast<SumsSnapshot&>(*best_model.sums), spec);
 }
 
+// Leaves out the sums, which precede it.
 static void code(Codec& codec, ReplicaSnapshot& replica, const RunSpec& spec) {
-  code(codec, replica.sums, spec);
   codec.fixed(replica.digest, replica.applied_hash);
   codec.list(replica.version_vector, ByteReader::kMaxCounter, SeqWindow::kSize);
   codec.list(replica.retired, ByteReader::kMaxCounter, SeqWindow::kSize);
   code(codec, replica.block_counts);
+  codec.list(replica.shard_work, Replica::kMaxShards);
   codec.check([&] {
     const std::uint64_t blocks = replica.block_counts.blocks_per_epoch();
     return compute_digest(replica.sums) == replica.digest &&
@@ -138,9 +170,8 @@ static void code(Codec& codec, StateSnapshot& state, const RunSpec& spec) {
   codec.fixed(state.elapsed_s);
   code(codec, state.replica, spec);
   codec.list(state.history, kMaxHistoryPoints);
-  bool has_lost = !state.lost.empty();
-  codec.flags(state.best_model, state.stop, state.final_record, state.commit, has_lost);
-  if (has_lost) codec.array(state.lost, Replica::kMaxOrigins);
+  codec.flags(state.best_model, state.stop, state.final_record, state.commit);
+  codec.list(state.lost, kMaxLostMembers);
   if (state.best_model) code(codec, *state.best_model, spec);
   if (state.stop) code(codec, *state.stop);
   if (state.final_record) code(codec, *state.final_record, spec);
@@ -158,15 +189,22 @@ void code(Codec& codec, RunReport& report, const RunSpec& spec) {
   if (report.links) codec.string_pairs(*report.links, kMaxUploadLinks, kMaxUploadLinkBytes);
 }
 
+void code(Codec& codec, HoldoutResult& result, const RunSpec& spec) {
+  codec.fixed(result.applied_hash);
+  code(codec, result.report, spec);
+}
+
 void code(Codec& codec, Snapshot& snapshot) {
   code(codec, snapshot.spec);
+  if (codec.ok()) code(codec, snapshot.state.replica.sums, snapshot.spec);
   if (codec.ok()) code(codec, snapshot.state, snapshot.spec);
 }
 
-Bytes encode_snapshot(const RunSpec& spec, const StateSnapshot& state) {
+Bytes encode_snapshot(const RunSpec& spec, const StateSnapshot& state, const SumsSnapshot& sums) {
   Bytes bytes;
-  bytes.reserve(16 * spec.constants.preconditioner.size() + 4 * state.replica.sums.sums.size());
+  bytes.reserve(16 * spec.constants.preconditioner.size() + 4 * sums.sums.size());
   encode_into(bytes, spec);
+  encode_into(bytes, sums, spec);
   encode_into(bytes, state, spec);
   return bytes;
 }

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -22,12 +23,33 @@ namespace hogwild::sgd {
 /// the run if the final state is worse.
 struct BestModel {
   std::uint64_t row = 0;  ///< The index of the model's evaluation in the history.
-  SumsSnapshot sums;
+  std::shared_ptr<const SumsSnapshot> sums;  ///< Never null.
 };
 
-/// The evaluation of a run's final model. `test_loss_error`, `test_rmse` and `test_r2` are not
-/// encoded, so members other than the leader find the last two only in `metrics`.
+/// The evaluation of a run's final model.
 using RunResult = EvaluationReport;
+
+/// How much one private shard (--shard) has contributed to a run.
+struct ShardResult {
+  ShardKey shard;
+  std::string holder;         ///< The name of the last node that had the shard; empty if unknown.
+  std::uint64_t updates = 0;  ///< How many of its rows were trained on, counting repeats.
+  /// The shard's weight in the model, relative to its share of the rows. It is about 1 if the shard
+  /// was present during the whole run.
+  double presence = 0;
+  /// The rows that count as missing: all of them if the shard was gone at the end, and otherwise
+  /// those that its absence kept from being trained on at all.
+  std::uint64_t missing_rows = 0;
+
+  /// A lower presence means that the shard was absent. Changing speeds cause smaller deviations.
+  static constexpr double kMinPresence = 0.8;
+  /// Returns true if the model may fit the shard badly, because it missed a part of the run.
+  [[nodiscard]] bool was_absent() const { return missing_rows > 0 || presence < kMinPresence; }
+  /// Returns the number of passes over the shard.
+  [[nodiscard]] double epochs() const {
+    return static_cast<double>(updates) / static_cast<double>(shard.rows);
+  }
+};
 
 /// The agreed outcome of a run. It identifies the final state and holds the metrics of the final
 /// model. The leader creates it, and every member obtains it before it exports the model.
@@ -47,9 +69,10 @@ struct FinalRecord {
   std::uint64_t best_digest = 0;  ///< The checksum of the model at best_row, or 0.
   /// The number of epochs for which the counts of missed and repeated rows are final.
   std::uint64_t closed_epochs = 0;
-  /// The number of rows whose private shard (--shard) was on no live trainer at the end, or 0.
-  std::uint64_t rows_missing = 0;
+  std::vector<ShardResult> shards{};  ///< Empty unless the run uses --shard.
 
+  /// Returns the number of training rows that are missing from the model; see ShardResult.
+  [[nodiscard]] std::uint64_t missing_rows() const;
   /// Returns the index of the history row that describes the resulting model.
   /// REQUIRES: the history is not empty.
   [[nodiscard]] std::uint64_t model_row() const { return best_row.value_or(history.size() - 1); }
@@ -62,8 +85,31 @@ struct FinalRecord {
   }
 };
 
+/// A member's evaluation of one state on its private test rows.
+struct HoldoutResult {
+  std::uint64_t applied_hash = 0;  ///< Identifies the state.
+  EvaluationReport report;
+};
+
 /// Pairs of file name and URL, one for each uploaded result file.
 using UploadLinks = std::vector<std::pair<std::string, std::string>>;
+
+/// A member of the run that has fallen silent, and may go on with the run elsewhere.
+struct LostMember {
+  PeerId id = 0;
+  std::string name{};
+  /// True if the member was alive when the checkpoint was written from which the run was resumed.
+  /// It may then have finished the run in the meantime.
+  bool is_from_checkpoint = false;
+
+  /// Returns true if a process called `successor` accounts for this member. A member that finishes
+  /// a run deletes its checkpoint, so only a successor that `has_checkpoint` shows that it did not.
+  [[nodiscard]] bool is_succeeded_by(std::string_view successor, bool has_checkpoint) const {
+    return name == successor && (has_checkpoint || !is_from_checkpoint);
+  }
+};
+/// The maximum number of lost members that a member remembers.
+inline constexpr std::size_t kMaxLostMembers = 4096;
 
 /// A copy of everything that changes during a run. It is sent to members that join or have fallen
 /// behind, and is stored in checkpoints.
@@ -79,9 +125,8 @@ struct StateSnapshot {
   std::optional<FinalRecord> final_record;
   /// In a synchronous run, the commit that produced this state.
   std::optional<RoundCommit> commit;
-  /// The members that were declared dead for their silence and may only be partitioned. Empty in
-  /// checkpoints, because restarted nodes have new ids.
-  std::vector<PeerId> lost;
+  /// The members that have fallen silent. A checkpoint also lists those that were alive.
+  std::vector<LostMember> lost;
 };
 
 /// A complete copy of a run, which is all that a member needs to join or resume the run.
@@ -102,15 +147,23 @@ struct RunReport {
 
 /// Serializes a run's fixed description `spec` and its changing `state` as one Snapshot, without
 /// copying them.
-[[nodiscard]] Bytes encode_snapshot(const RunSpec& spec, const StateSnapshot& state);
+/// It has `sums` in place of the sums of `state`.
+[[nodiscard]] Bytes encode_snapshot(const RunSpec& spec, const StateSnapshot& state,
+                                    const SumsSnapshot& sums);
 /// Encodes or decodes a message, depending on the direction of `codec`. Decoding fails if the sizes
 /// or digests in the message do not match the run's spec.
 void code(Codec& codec, Snapshot& snapshot);
 /// Encodes or decodes `report`, depending on the direction of `codec`. Decoding fails if it does
 /// not match the run that `spec` describes.
 void code(Codec& codec, RunReport& report, const RunSpec& spec);
+/// Encodes or decodes all fields of `result` except its number, depending on the direction of
+/// `codec`. Decoding fails if it does not match the run that `spec` describes.
+void code(Codec& codec, EvaluationReport& result, const RunSpec& spec);
 /// Encodes or decodes `best_model`, depending on the direction of `codec`. Decoding fails if it
 /// does not match the run that `spec` describes.
 void code(Codec& codec, BestModel& best_model, const RunSpec& spec);
+/// Encodes or decodes `result`, depending on the direction of `codec`. Decoding fails if it does
+/// not match the run that `spec` describes.
+void code(Codec& codec, HoldoutResult& result, const RunSpec& spec);
 
 }  // namespace hogwild::sgd

@@ -29,22 +29,24 @@ void Evaluator::schedule_after(std::uint64_t updates, Instant now) {
   next_updates_ = updates + std::min(interval.amount, ByteReader::kMaxCounter);
 }
 
-EvaluationRequest Evaluator::begin(EvaluationKind kind, SumsSnapshot sums, double at_s) {
+EvaluationRequest Evaluator::begin(EvaluationKind kind, std::shared_ptr<const SumsSnapshot> sums,
+                                   double at_s) {
   assert(!pending_);
   pending_ = {++last_number_, kind, at_s, sums, history_.size()};
-  return {last_number_, kind != EvaluationKind::kPeriodic, std::move(sums)};
+  return {last_number_, kind != EvaluationKind::kPeriodic, std::move(sums),
+          /*is_test_only=*/kind == EvaluationKind::kHoldout};
 }
 
 std::optional<Evaluator::Outcome> Evaluator::complete(const EvaluationReport& report) {
   if (!pending_ || report.number != pending_->number) return std::nullopt;
   PendingEvaluation done = std::move(*pending_);
   pending_.reset();
-  const std::vector<std::int64_t>& scalars = done.sums.scalars;
+  const std::vector<std::int64_t>& scalars = done.sums->scalars;
   const auto increase = [&](std::uint32_t cell) {
     return static_cast<double>(scalars[cell] - scalars_[cell]);
   };
   HistoryPoint point{.t_seconds = done.at_s,
-                     .updates = done.sums.updates(),
+                     .updates = done.sums->updates(),
                      .test_loss = report.test_loss,
                      .test_accuracy = report.test_accuracy,
                      .test_rmse = report.test_rmse,
@@ -73,7 +75,7 @@ bool Evaluator::append(HistoryPoint point, std::vector<std::int64_t> scalars, Ru
   if (!history_.empty()) point.t_seconds = std::max(point.t_seconds, history_.back().t_seconds);
   history_.push_back(point);
   scalars_ = std::move(scalars);
-  out.events.push_back({RunEventType::kHistoryChanged});
+  out.events.emplace_back(notice::HistoryChanged{});
   return true;
 }
 

@@ -19,6 +19,7 @@ enum class EvaluationKind : std::uint8_t {
   kPeriodic,   ///< The current state during training, for a new history row.
   kFinal,      ///< The final state, on the training set too.
   kBestModel,  ///< The best model, on the training set too, because it beat the final state.
+  kHoldout,    ///< The final state, only on this member's private test rows.
 };
 
 /// Holds a run's evaluation history and its best model, and schedules the next evaluation. It only
@@ -46,13 +47,14 @@ class Evaluator {
   /// Starts an evaluation of `sums` and returns the request for the caller to carry out. `at_s` is
   /// the time since the start of the run, for the history row.
   /// REQUIRES: !is_busy().
-  [[nodiscard]] EvaluationRequest begin(EvaluationKind kind, SumsSnapshot sums, double at_s);
+  [[nodiscard]] EvaluationRequest begin(EvaluationKind kind,
+                                        std::shared_ptr<const SumsSnapshot> sums, double at_s);
 
   /// The result of a completed evaluation.
   struct Outcome {
     EvaluationKind kind;
     HistoryPoint point;  ///< The history row, which complete() has not appended.
-    SumsSnapshot sums;   ///< The state that was evaluated.
+    std::shared_ptr<const SumsSnapshot> sums;  ///< The state that was evaluated.
     bool is_superseded;  ///< True if the history changed during the evaluation.
   };
   /// Completes the evaluation in progress, and combines `report` with the training loss since the
@@ -61,7 +63,7 @@ class Evaluator {
 
   /// Returns the run's evaluations so far, oldest first.
   [[nodiscard]] const std::vector<HistoryPoint>& history() const { return history_; }
-  /// Appends `point` to the history, and adds a kHistoryChanged event to `out`. `scalars` are the
+  /// Appends `point` to the history, and adds a HistoryChanged notice to `out`. `scalars` are the
   /// state's counters (SumsSnapshot::scalars) at that point, from which the next point's training
   /// loss is measured. Returns false if the history is full.
   bool append(HistoryPoint point, std::vector<std::int64_t> scalars, RunOutbox& out);
@@ -78,7 +80,7 @@ class Evaluator {
   /// if another leader has written different rows, for example during a partition.
   [[nodiscard]] bool matches_history(const BestModel& best_model) const {
     return best_model.row < history_.size() &&
-           history_[best_model.row].updates == best_model.sums.updates();
+           history_[best_model.row].updates == best_model.sums->updates();
   }
   /// Adopts a best model from another member or a checkpoint, if it matches the local history and
   /// its test loss is no worse than that of the stored model.
@@ -94,7 +96,7 @@ class Evaluator {
     std::uint64_t number;
     EvaluationKind kind;
     double at_s;
-    SumsSnapshot sums;
+    std::shared_ptr<const SumsSnapshot> sums;
     std::size_t rows;  ///< The size of the history when the evaluation began.
   };
 

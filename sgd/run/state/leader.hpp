@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "sgd/base/ids.hpp"
+#include "sgd/run/state/timeouts.hpp"
 
 // Leader selection. One member does each of these tasks for all members: creating the run,
 // coordinating its rounds, evaluating the model, creating the final record, and uploading the
@@ -19,10 +20,6 @@
 // data than the leader must not take over early, because its result would be worse.
 
 namespace hogwild::sgd {
-
-/// The maximum time that members wait for one long task, such as an evaluation, a transfer or the
-/// loading of data.
-inline constexpr std::chrono::minutes kTaskTimeout{10};
 
 /// The sort key that selects the leader. Fields are compared in order, and the member with the
 /// smallest key leads. Before there is a run, all flags are false.
@@ -96,8 +93,8 @@ class TakeoverTimer {
                             due_at_ + ranking.members_ahead() * kTaskTimeout);
     return now - last_active_at >= ranking.members_ahead() * timeout;
   }
-  /// Restarts the wait, because the task is done and the next task begins.
-  void restart(Instant now) { due_at_ = now; }
+  /// Lets the wait begin no earlier than `time`, at which the previous task was done.
+  void restart(Instant time) { due_at_ = std::max(due_at_, time); }
 
  private:
   Instant due_at_{};

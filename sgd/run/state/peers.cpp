@@ -4,12 +4,6 @@
 #include <utility>
 
 namespace hogwild::sgd {
-namespace {
-
-/// The age up to which a heartbeat counts as recent.
-constexpr std::chrono::seconds kHeartbeatFreshness{2};
-
-}  // namespace
 
 std::uint64_t Peer::cumulative_ack(OriginId origin) const {
   const auto at = version_vector.find(origin);
@@ -36,13 +30,17 @@ Peers::Changes Peers::set_members(const std::vector<MemberView>& members, Instan
   Changes change{.joined = {}, .departed = std::exchange(live_, {})};
   is_lost_member_expected_ = false;
   for (const MemberView& member : members) {
+    if (member.has_left) {
+      lost_.erase(member.id);
+      continue;
+    }
     auto known = change.departed.extract(member.id);
     if (member.is_lost) {
       // An initial member may have entered the run before any of its heartbeats said so.
       const bool was_in_run =
           !known.empty() &&
           (is_in_run(known.mapped()) || is_missing_initial_member(member.id, known.mapped()));
-      if (was_in_run) lost_.insert(member.id);
+      if (was_in_run) add_lost({member.id, member.name});
       is_lost_member_expected_ = is_lost_member_expected_ || lost_.contains(member.id);
       if (!known.empty()) change.departed.insert(std::move(known));
       continue;
@@ -52,22 +50,80 @@ Peers::Changes Peers::set_members(const std::vector<MemberView>& members, Instan
       Peer& peer = live_[member.id];
       peer.start_time = member.start_time;
       peer.name_key = member.name_key;
+      peer.name = member.name;
       peer.joined_at = now;
       change.joined.push_back(member.id);
     } else {
       live_.insert(std::move(known));
     }
   }
+  // A successor under the same name may have appeared before its predecessor was declared dead.
+  for (const auto& [id, peer] : live_) forget_returned(peer);
   std::erase_if(owners_, [this](const auto& entry) { return !contains(entry.second); });
   timeouts_.set_member_count(live_.size() + 1);
   return change;
 }
 
-void Peers::enter_run(RunId run, std::vector<PeerId> initial_members) {
+void Peers::enter_run(RunId run, std::vector<PeerId> initial_members,
+                      std::vector<LostMember> lost) {
   run_ = run;
   initial_members_ = std::move(initial_members);
   lost_.clear();
+  for (LostMember& member : lost) {
+    if (!contains(member.id)) add_lost(std::move(member));
+  }
+  for (const auto& [id, peer] : live_) forget_returned(peer);
 }
+
+void Peers::drop_all() {
+  for (const auto& [id, peer] : in_run()) {
+    dropped_.push_back({id, peer.name, true});
+    if (!peer.heartbeat.is_leaving) add_lost({id, peer.name});
+  }
+  live_.clear();
+  owners_.clear();
+  timeouts_.set_member_count(1);
+}
+
+// ── Lost members ──
+
+void Peers::add_lost(LostMember member) {
+  if (lost_.size() < kMaxLostMembers) lost_.emplace(member.id, std::move(member));
+}
+
+// A member with the state that suspects no earlier end proves that there was none: it has been in
+// the run all along, or it has met all members of its checkpoint.
+void Peers::forget_returned(const Peer& peer) {
+  if (lost_.empty() || !is_in_run(peer)) return;
+  const bool rules_out_end =
+      peer.heartbeat.phase >= Phase::kTraining && !peer.heartbeat.may_have_ended;
+  std::erase_if(lost_, [&](const auto& entry) {
+    return entry.second.is_succeeded_by(peer.name, peer.heartbeat.has_checkpoint) ||
+           (rules_out_end && entry.second.is_from_checkpoint);
+  });
+}
+
+bool Peers::may_have_ended() const {
+  return std::ranges::any_of(lost_ | std::views::values, &LostMember::is_from_checkpoint);
+}
+
+std::vector<LostMember> Peers::list_lost(bool is_for_checkpoint) const {
+  std::vector<LostMember> lost;
+  if (is_for_checkpoint) {
+    lost = dropped_;
+    for (const auto& [id, peer] : in_run()) lost.push_back({id, peer.name, true});
+  }
+  for (const auto& [id, member] : lost_) lost.push_back(member);
+  lost.resize(std::min(lost.size(), kMaxLostMembers));
+  return lost;
+}
+
+std::string Peers::find_shard_holder(const ShardKey& shard) const {
+  const auto holder = shard_holders_.find(shard);
+  return holder == shard_holders_.end() ? "" : holder->second;
+}
+
+// ── Heartbeats ──
 
 bool Peers::record_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now) {
   Peer& peer = live_.at(from);
@@ -96,7 +152,9 @@ bool Peers::record_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant no
   peer.heartbeat = heartbeat;
   peer.heartbeat.version_vector.clear();
   peer.heartbeat.recent_rows.clear();
-  peer.heartbeat.explicit_settings.clear();
+  if (heartbeat.shard && shard_holders_.size() < Replica::kMaxShards)
+    shard_holders_[*heartbeat.shard] = peer.name;
+  forget_returned(peer);
   return true;
 }
 

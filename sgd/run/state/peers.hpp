@@ -14,7 +14,7 @@
 #include "sgd/base/rates.hpp"
 #include "sgd/job/run_spec.hpp"
 #include "sgd/replica/wire.hpp"
-#include "sgd/run/messages/heartbeat.hpp"
+#include "sgd/run/messages/snapshot.hpp"
 #include "sgd/run/state/leader.hpp"
 #include "sgd/run/state/timeouts.hpp"
 
@@ -30,15 +30,18 @@ struct MemberView {
   std::uint64_t name_key = 0;
   /// True if the member was declared dead only for its silence, so it may just be partitioned.
   bool is_lost = false;
+  bool has_left = false;  ///< True if the member has left for good, or an operator has removed it.
+  std::string name{};
 };
 
 /// The protocol state that this member tracks for one other live member.
 struct Peer {
   std::uint64_t start_time = 0;  ///< The start of the process, as Unix time in milliseconds.
   std::uint64_t name_key = 0;    ///< A hash of the peer's name, which selects its rows.
-  Instant joined_at{};           ///< The time at which this member learned of the peer.
+  std::string name;
+  Instant joined_at{};  ///< The time at which this member learned of the peer.
   bool has_heartbeat = false;
-  /// The newest heartbeat, without its history rows, settings and version vector.
+  /// The newest heartbeat, without its history rows and version vector.
   Heartbeat heartbeat;
   /// The deltas that the peer is known to have, collected from heartbeats and acks.
   std::map<OriginId, VersionVectorEntry> version_vector;
@@ -85,12 +88,16 @@ class Peers {
     std::vector<PeerId> joined;
     std::map<PeerId, Peer> departed;
   };
-  /// Replaces the set of other members by `members`, which lists both live and lost members.
+  /// Replaces the set of other members by `members`, which lists live and lost members, and lost
+  /// members that have been removed.
   /// Returns the members that joined and departed.
   Changes set_members(const std::vector<MemberView>& members, Instant now);
-  /// Records that this member has entered `run`, and forgets the lost members of any earlier run.
+  /// Records that this member has entered `run`, whose snapshot lists the `lost` members.
   /// REQUIRES: `initial_members` is sorted.
-  void enter_run(RunId run, std::vector<PeerId> initial_members);
+  void enter_run(RunId run, std::vector<PeerId> initial_members, std::vector<LostMember> lost);
+  /// Forgets all live members, because this member has left the cluster. Those of the run that
+  /// were not leaving, too, have failed to respond, and count as lost.
+  void drop_all();
   /// Stores a heartbeat from `from` and measures the round-trip time from it. Returns false, and
   /// stores nothing, if a newer heartbeat arrived recently.
   /// REQUIRES: contains(from).
@@ -156,14 +163,16 @@ class Peers {
   [[nodiscard]] bool any_in_run(auto&& predicate) const {
     return std::ranges::any_of(in_run() | std::views::values, predicate);
   }
-  /// Returns the members of the run that were declared dead for their silence. They may be training
-  /// on the other side of a partition.
-  [[nodiscard]] const std::set<PeerId>& lost() const { return lost_; }
-  /// Records that member `id` was declared dead for its silence, unless it is alive. A joining
-  /// member uses this for the members that its snapshot lists as lost.
-  void add_lost(PeerId id) {
-    if (!contains(id)) lost_.insert(id);
-  }
+  /// Returns the members of the run that have fallen silent, and have neither been removed nor
+  /// returned under their name. They may be training on the other side of a partition.
+  [[nodiscard]] const std::map<PeerId, LostMember>& lost() const { return lost_; }
+  /// Returns true if the run was resumed without a member that may have finished it meanwhile.
+  [[nodiscard]] bool may_have_ended() const;
+  /// Returns the list of lost members for a snapshot. A checkpoint also lists the live members of
+  /// the run, because they are lost to a process that resumes it.
+  [[nodiscard]] std::vector<LostMember> list_lost(bool is_for_checkpoint) const;
+  /// Returns the name of the last member that announced `shard`, or "" if none did.
+  [[nodiscard]] std::string find_shard_holder(const ShardKey& shard) const;
   /// Returns true if a silent member of the run may still return, so that deltas must be kept for
   /// retransmission to it.
   [[nodiscard]] bool is_lost_member_expected() const { return is_lost_member_expected_; }
@@ -186,13 +195,17 @@ class Peers {
   [[nodiscard]] RejectionCounts rejections_from(PeerId id) const;
 
  private:
+  void add_lost(LostMember member);
+  void forget_returned(const Peer& peer);
   void measure_round_trip(Peer& peer, const Heartbeat& heartbeat, Instant now);
 
   std::map<PeerId, Peer> live_;
   /// The live member that announces each origin in its heartbeats.
   std::map<OriginId, PeerId> owners_;
   Timeouts timeouts_;
-  std::set<PeerId> lost_;
+  std::map<PeerId, LostMember> lost_;
+  std::vector<LostMember> dropped_;  ///< The members of the run at the time of drop_all().
+  std::map<ShardKey, std::string> shard_holders_;
   bool is_lost_member_expected_ = false;
   RunId run_ = 0;
   std::vector<PeerId> initial_members_;  ///< Sorted.

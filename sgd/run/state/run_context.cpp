@@ -1,57 +1,85 @@
 #include "sgd/run/state/run_context.hpp"
 
 #include <algorithm>
+#include <cassert>
 #include <limits>
 #include <utility>
 
+#include "sgd/base/block_hash.hpp"
+#include "sgd/base/mix64.hpp"
 #include "sgd/job/repeated_work.hpp"
 
 namespace hogwild::sgd {
 namespace {
 
-/// How long a new run expects its missing initial members, and keeps all deltas for them.
-constexpr std::chrono::seconds kInitialMemberTimeout{10};
-
-RoundOptions round_options(const Interval& interval) {
-  RoundOptions rounds{.waits_for_all = interval.in_updates};
-  if (!interval.in_updates) rounds.round_time = std::chrono::milliseconds(interval.amount);
-  return rounds;
+// The seed and --expect do not change what a run computes, and sources are covered by the
+// fingerprints.
+std::uint64_t compute_job_key(const RunSpec& spec) {
+  RunSettings settings = spec.settings;
+  settings.seed = settings.expect = 0;
+  settings.train_source = settings.test_source = "";
+  return mix64(hash_bytes(encode(settings), 1) ^ spec.constants.test_fingerprint) ^
+         spec.constants.train_fingerprint;
 }
 
 }  // namespace
 
-RunContext::RunContext(LocalMember& local_member, RunSpec run, double elapsed_s, Instant now)
-    : local(local_member),
-      spec(std::move(run)),
-      replica(spec.id, OriginId(local.generate_id()), spec.layout(), local.options.delta_log_bytes,
-              spec.settings.is_sync() ? ApplyMode::kOnCommit : ApplyMode::kImmediate,
-              BlockCounts(spec.block_count())),
-      evaluator(spec, now),
-      phase_since(now),
-      start(now - std::chrono::duration_cast<std::chrono::nanoseconds>(
-                      std::chrono::duration<double>(elapsed_s))) {
-  if (!spec.settings.is_sync()) return;
-  rounds = std::make_unique<Rounds>(local.id, round_options(spec.settings.broadcast_interval),
-                                    replica, local.timeouts(), now);
+PreparedRun prepare_run(Snapshot snapshot, OriginId origin, std::size_t delta_log_bytes) {
+  auto spec = std::make_shared<const RunSpec>(std::move(snapshot.spec));
+  auto replica = std::make_unique<Replica>(
+      spec->id, origin, spec->layout(), delta_log_bytes,
+      spec->settings.is_sync() ? ApplyMode::kOnCommit : ApplyMode::kImmediate,
+      BlockCounts(spec->block_count()));
+  const bool is_installed = replica->install(snapshot.state.replica);
+  assert(is_installed);
+  snapshot.state.replica.sums.sums = std::vector<std::int32_t>();
+  auto rule = std::make_shared<const UpdateRule>(spec->rule());
+  return {std::move(spec), std::move(rule), std::move(replica), std::move(snapshot.state)};
 }
+
+RunContext::RunContext(LocalMember& local, PreparedRun& run, SnapshotSource source, Instant now)
+    : local_(local),
+      spec_(run.spec),
+      rule_(run.rule),
+      job_key_(compute_job_key(*spec_)),
+      replica_(std::move(run.replica)),
+      evaluator_(*spec_, now),
+      entered_at_(now),
+      start_(now - std::chrono::duration_cast<std::chrono::nanoseconds>(
+                       std::chrono::duration<double>(run.state.elapsed_s))) {
+  StateSnapshot& state = run.state;
+  if (source == SnapshotSource::kCheckpoint) {
+    resumed_ = {updates(), state.replica.version_vector.size() > 1, state.stop.has_value(), now};
+    // The leader may have evaluated a newer state than the checkpoint contains.
+    std::erase_if(state.history,
+                  [this](const HistoryPoint& point) { return point.updates > updates(); });
+  }
+  evaluator_.set_history(std::move(state.history), state.replica.sums.scalars, now);
+  if (resumed_ && state.best_model) evaluator_.offer_best_model(std::move(*state.best_model));
+}
+
+// ── The leader's tasks ──
 
 LeaderRanking RunContext::ranking(Instant seen_since) const {
   std::uint64_t max_seen = updates();
-  for (const auto& [id, peer] : local.peers.in_run())
+  for (const auto& [id, peer] : peers().in_run())
     max_seen = std::max(max_seen, peer.heartbeat.updates);
+  const std::optional<PeerId> coordinator = mode_->coordinator();
+  const std::optional<FinalRecord>& record = final_record();
+  const bool has_stopped = phase() >= Phase::kStopped;
   const auto compute_rank = [&](PeerId id, std::uint64_t start_time, std::uint64_t updates,
                                 bool has_test, bool has_train) {
-    return LeaderRank{.is_not_record_author = final_record && final_record->leader != id,
-                      .is_behind = phase >= Phase::kStopped && is_clearly_ahead(max_seen, updates),
+    return LeaderRank{.is_not_record_author = record && record->leader != id,
+                      .is_behind = has_stopped && is_clearly_ahead(max_seen, updates),
                       .is_missing_test = !has_test,
                       .is_missing_train = !has_train,
-                      .is_not_coordinator = rounds && rounds->coordinator() != id,
+                      .is_not_coordinator = coordinator && *coordinator != id,
                       .start_time = start_time,
                       .id = id};
   };
   LeaderRanking ranking(
-      compute_rank(local.id, local.start_time, updates(), can_evaluate(), can_train()));
-  for (const auto& [id, peer] : local.peers.in_run()) {
+      compute_rank(local_.id(), local_.start_time(), updates(), can_evaluate(), can_train()));
+  for (const auto& [id, peer] : peers().in_run()) {
     const Heartbeat& heartbeat = peer.heartbeat;
     if (heartbeat.phase < Phase::kTraining || peer.last_heartbeat_at < seen_since) continue;
     ranking.add(compute_rank(id, peer.start_time, heartbeat.updates, heartbeat.has_test,
@@ -62,121 +90,146 @@ LeaderRanking RunContext::ranking(Instant seen_since) const {
 }
 
 bool RunContext::try_take_task(Instant now, RunOutbox& out, bool is_capable) {
+  takeover_timer_.restart(lifecycle().state_since());  // Each state has tasks of its own.
   const LeaderRanking current = ranking();
-  const auto timeout = local.timeouts().leader_timeout();
-  if (!takeover_timer.try_take_task(current, is_capable && current.has_equal_data(), timeout, now))
+  if (!takeover_timer_.try_take_task(current, is_capable && current.has_equal_data(),
+                                     timeouts().leader_timeout(), now)) {
     return false;
+  }
   if (current.members_ahead() > 0 &&
-      std::exchange(bypassed_leader, current.leader()) != current.leader()) {
-    out.events.push_back({RunEventType::kLeaderBypassed, bypassed_leader});
+      std::exchange(bypassed_leader_, current.leader()) != current.leader()) {
+    out.events.emplace_back(notice::LeaderBypassed{bypassed_leader_});
   }
   return true;
 }
 
-void RunContext::set_phase(Phase next, Instant now) {
-  phase = next;
-  phase_since = now;
-  takeover_timer.restart(now);
-  local.schedule_heartbeat(now);
-}
+// ── Stopping ──
 
 void RunContext::request_stop(std::string reason, Instant now, RunOutbox& out) {
-  if (stop) return;
+  if (stop_order()) return;
   // Truncate at a character boundary. UTF-8 continuation bytes have the form 10xxxxxx.
   std::size_t length = std::min(reason.size(), StopOrder::kMaxReasonBytes);
   while (length < reason.size() && length > 0 && (reason[length] & 0xC0) == 0x80) --length;
   reason.resize(length);
-  adopt_stop({updates(), local.id, std::move(reason)}, now, out);
-}
-
-void RunContext::adopt_stop(const StopOrder& order, Instant now, RunOutbox& out) {
-  if (stop && !order.is_before(*stop)) return;
-  local.schedule_heartbeat(now);
-  if (std::exchange(stop, order)) return;
-  stopped_at_s = elapsed_s(now);
-  out.events.push_back({RunEventType::kStopping, order.peer, order.reason});
-  if (local.is_training) {
-    out.events.push_back({RunEventType::kStopTraining, 0, order.reason});
-  } else if (phase == Phase::kTraining) {
-    set_phase(Phase::kStopped, now);
-  }
+  lifecycle().adopt_stop({updates(), local_.id(), std::move(reason)}, now, out);
 }
 
 void RunContext::check_overflow(Instant now, RunOutbox& out) {
-  const SharedSums& sums = replica.sums();
-  if (const std::int64_t index = sums.overflowed_index(); index >= 0 && !stop) {
+  const SharedSums& sums = replica_->sums();
+  if (const std::int64_t index = sums.overflowed_index(); index >= 0 && !stop_order()) {
     const std::size_t rank = static_cast<std::size_t>(index) / sums.layout().outputs();
-    const auto feature = spec.constants.feature_ids[rank] + 1;
-    out.events.push_back({RunEventType::kOverflow, 0,
-                          "the gradient sum of feature " + std::to_string(feature) +
-                              " is too large; scale this feature down"});
+    out.events.emplace_back(notice::SumOverflowed{spec_->constants.feature_ids[rank]});
     request_stop("overflow", now, out);
   }
   if (sums.updates() > ByteReader::kMaxCounter / 2) request_stop("overflow", now, out);
 }
 
-void RunContext::begin_evaluation(EvaluationKind kind, SumsSnapshot sums, Instant now,
-                                  RunOutbox& out) {
-  const double at_s = kind == EvaluationKind::kPeriodic ? elapsed_s(now) : stopped_at_s;
-  out.events.push_back(
-      {RunEventType::kEvaluate, 0, {}, evaluator.begin(kind, std::move(sums), at_s)});
+// ── Copies and evaluations ──
+
+std::shared_ptr<const SumsSnapshot> RunContext::try_copy_sums() {
+  SharedSums& sums = replica_->sums();
+  if (auto copy = last_copy_.lock(); copy && last_copy_digest_ == sums.digest()) return copy;
+  auto snapshot = sums.try_snapshot(local_.options().max_inline_bytes);
+  if (!snapshot) return nullptr;
+  auto copy = std::make_shared<const SumsSnapshot>(std::move(*snapshot));
+  last_copy_ = copy;
+  last_copy_digest_ = sums.digest();
+  return copy;
 }
 
-bool RunContext::can_train() const { return will_train() && has_indexed_rows(); }
+void RunContext::begin_evaluation(EvaluationKind kind, Instant now, RunOutbox& out) {
+  assert(!is_evaluating());
+  wanted_evaluation_ = kind;
+  continue_evaluation(now, out);
+}
+
+void RunContext::continue_evaluation(Instant now, RunOutbox& out) {
+  if (!wanted_evaluation_) return;
+  const EvaluationKind kind = *wanted_evaluation_;
+  auto sums = kind == EvaluationKind::kBestModel ? evaluator_.best_model()->sums : try_copy_sums();
+  if (!sums) return local_.ticks().wake_at(now);
+  wanted_evaluation_.reset();
+  const double at_s = kind == EvaluationKind::kPeriodic ? elapsed_s(now) : stopped_at_s();
+  EvaluationRequest request = evaluator_.begin(kind, std::move(sums), at_s);
+  request.skips_finish = lifecycle().is_interrupted();
+  out.events.emplace_back(command::Evaluate{std::move(request)});
+}
+
+// ── Time ──
+
+double RunContext::elapsed_s(Instant now) const { return seconds_between(start_, now); }
+
+void RunContext::note_stopped(Instant time) {
+  if (!stopped_at_s_) stopped_at_s_ = elapsed_s(time);
+}
+
+// ── Queries ──
+
+bool RunContext::has_indexed_rows() const {
+  return !spec_->is_built_from_summaries() ||
+         (local_.data() && local_.data()->indexed_for_run == spec_->id);
+}
 
 bool RunContext::will_train() const {
-  const auto& data = local.data;
-  if (!local.options.is_trainer || !data || !data->has_train) return false;
+  const auto& data = local_.data();
+  if (!local_.options().is_trainer || !data || !data->has_train) return false;
   if (is_sharded()) return data->summary != nullptr;
-  if (spec.is_built_from_summaries()) return data->text_id != 0;
+  if (spec_->is_built_from_summaries()) return data->text_id != 0;
   return !data->summary && data->constants &&
-         data->constants->train_fingerprint == spec.constants.train_fingerprint;
+         data->constants->train_fingerprint == spec_->constants.train_fingerprint;
 }
 
 bool RunContext::can_evaluate() const {
-  return local.data && local.data->has_test && has_indexed_rows();
+  return local_.data() && local_.data()->has_test && has_indexed_rows();
+}
+
+bool RunContext::is_shard_present(const ShardKey& shard) const {
+  if (can_train() && local_.data()->shard() == shard) return true;
+  return peers().any_in_run([&](const Peer& peer) {
+    return peer.heartbeat.phase >= Phase::kTraining && peer.heartbeat.has_train &&
+           peer.heartbeat.shard == shard;
+  });
 }
 
 std::optional<std::uint64_t> RunContext::rows_missing() const {
   if (!is_sharded()) return std::nullopt;
-  std::uint64_t present = can_train() ? local.data->summary->rows : 0;
-  for (const auto& [id, peer] : local.peers.in_run()) present += peer.heartbeat.shard_rows;
-  return spec.constants.rows - std::min(spec.constants.rows, present);
+  std::uint64_t rows = 0;
+  for (const auto& [shard, work] : replica_->shard_work()) {
+    if (!is_shard_present(shard)) rows += shard.rows;
+  }
+  return rows;
 }
 
-double RunContext::elapsed_s(Instant now) const { return seconds_between(start, now); }
-
 bool RunContext::is_waiting_for_initial_members(Instant now) const {
-  return phase == Phase::kTraining &&
-         now - start < local.timeouts().extended(kInitialMemberTimeout);
+  return phase() == Phase::kTraining && now - start_ < timeouts().extended(kInitialMemberTimeout);
 }
 
 bool RunContext::is_trainer(PeerId id, const Peer& peer, Instant now) const {
-  if (local.peers.is_in_run(peer) && peer.heartbeat.phase == Phase::kTraining) {
+  if (peers().is_in_run(peer) && peer.heartbeat.phase == Phase::kTraining) {
     return peer.heartbeat.has_train;
   }
-  return is_waiting_for_initial_members(now) && local.peers.is_missing_initial_member(id, peer);
+  return is_waiting_for_initial_members(now) && peers().is_missing_initial_member(id, peer);
 }
 
 bool RunContext::must_finish_epoch() const {
-  return spec.settings.is_split &&
-         static_cast<double>(replica.block_counts().progress().epoch + 1) <= spec.settings.epochs;
+  return spec_->settings.is_split && static_cast<double>(replica_->block_counts().progress().epoch +
+                                                         1) <= spec_->settings.epochs;
 }
 
 std::uint64_t RunContext::repeated_updates() const {
-  return estimate_repeated_updates(spec, replica.block_counts(), updates());
+  return estimate_repeated_updates(*spec_, replica_->block_counts(), updates());
 }
 
 double RunContext::max_updates() const {
   const double limit =
-      must_finish_epoch() ? static_cast<double>(spec.settings.updates) : spec.max_updates();
+      must_finish_epoch() ? static_cast<double>(spec_->settings.updates) : spec_->max_updates();
   return limit > 0.0 ? limit + static_cast<double>(repeated_updates())
                      : std::numeric_limits<double>::infinity();
 }
 
 std::string_view RunContext::find_met_stop_rule(Instant now) const {
-  const RunSettings& settings = spec.settings;
-  const auto rows = static_cast<double>(spec.trained_rows());
+  const RunSettings& settings = spec_->settings;
+  const auto rows = static_cast<double>(spec_->trained_rows());
   const std::uint64_t progress = updates() - repeated_updates();
   if (settings.epochs > 0 && static_cast<double>(progress) >= settings.epochs * rows &&
       !must_finish_epoch()) {
@@ -187,15 +240,20 @@ std::string_view RunContext::find_met_stop_rule(Instant now) const {
   return is_late && updates() > 0 ? "max_time" : "";  // a slow start must not leave an empty model
 }
 
+bool RunContext::is_acknowledged_by_all() const {
+  return !peers().any_in_run([this](const Peer& peer) {
+    return peer.cumulative_ack(replica_->self()) < replica_->last_seq();
+  });
+}
+
 // Deltas that no live member has are lost for good, and are not counted.
 std::uint64_t RunContext::divergence() const {
   std::uint64_t sum = 0;
-  for (const Gap& gap : replica.gaps()) {
+  for (const Gap& gap : replica_->gaps()) {
     const auto has_some = [&](const Peer& peer) {
       return peer.has_any_delta(gap.origin, gap.missing);
     };
-    const bool is_recoverable =
-        local.peers.find_owner(gap.origin) != 0 || local.peers.any_in_run(has_some);
+    const bool is_recoverable = peers().find_owner(gap.origin) != 0 || peers().any_in_run(has_some);
     if (is_recoverable) sum += gap.count;
   }
   return sum;
@@ -204,13 +262,13 @@ std::uint64_t RunContext::divergence() const {
 std::uint64_t RunContext::lag() const {
   std::vector<std::uint64_t> lags;
   const auto knows_this_origin = [this](PeerId, const Peer& peer) {
-    return local.peers.is_in_run(peer) && peer.version_vector.contains(replica.self());
+    return peers().is_in_run(peer) && peer.version_vector.contains(replica_->self());
   };
-  for (const PeerId id : local.peers.successors(local.id, kMaxWitnesses, knows_this_origin)) {
-    const VersionVectorEntry& entry = local.peers.find(id)->version_vector.at(replica.self());
+  for (const PeerId id : peers().successors(local_.id(), kMaxWitnesses, knows_this_origin)) {
+    const VersionVectorEntry& entry = peers().find(id)->version_vector.at(replica_->self());
     std::uint64_t received = entry.cumulative_ack;
     for (const SeqRange& range : entry.selective_acks) received += range.last - range.first + 1;
-    lags.push_back(replica.last_seq() - std::min(received, replica.last_seq()));
+    lags.push_back(replica_->last_seq() - std::min(received, replica_->last_seq()));
   }
   if (lags.empty()) return 0;
   const auto middle = lags.begin() + static_cast<std::ptrdiff_t>(lags.size() / 2);

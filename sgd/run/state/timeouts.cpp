@@ -7,19 +7,10 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// Longer samples are clamped, so that a faulty member cannot stall the timers.
-constexpr auto kMaxRoundTrip = 10s;
-
-constexpr auto kMinHeartbeatInterval = 100ms;
-/// A member sends at most 100 regular heartbeats per second, however large the cluster is.
-constexpr auto kHeartbeatIntervalPerMember = 10ms;
-/// A member sends at most 4,000 timer-driven batches of deltas per second.
-constexpr auto kBroadcastIntervalPerMember = 250us;
 /// A leader is replaced when this many consecutive heartbeats are lost or show no activity.
 constexpr int kHeartbeatsPerLeaderTimeout = 6;
 /// A tick looks at every member, so ticks become rarer in step with heartbeats.
 constexpr int kTicksPerHeartbeat = 20;
-constexpr auto kMinRetryInterval = 20ms;
 
 template <typename Samples>
 auto median(Samples samples) {
@@ -49,7 +40,8 @@ Timeouts::Duration Timeouts::heartbeat_interval() const {
 // The interval is quadratic in the cluster's size. With 10 members it can reach the minimum, and
 // with 100 members it equals the regular interval.
 Timeouts::Duration Timeouts::fast_heartbeat_interval(Duration minimum) const {
-  const Duration interval = std::max({minimum, per_member(per_member(100us)), 2 * queueing_delay_});
+  const Duration interval = std::max(
+      {minimum, per_member(per_member(kFastHeartbeatIntervalPerPair)), 2 * queueing_delay_});
   return std::min(interval, heartbeat_interval());
 }
 

@@ -1,13 +1,144 @@
 #pragma once
 
+// Every time constant of the protocol in sgd/run/, each with its reason. The values apply to a
+// small, healthy cluster. Timeouts, at the end of this file, adapts them to the cluster's size and
+// delays: a constant that is marked "extended" goes through Timeouts::extended().
+
 #include <array>
 #include <chrono>
 #include <cstddef>
 
 namespace hogwild::sgd {
 
-/// The time that a small, healthy cluster waits for an inactive leader before a takeover.
+// ── Heartbeats and ticks ──
+
+/// The time between heartbeats. A stop or a lost last delta is noticed within this time.
+inline constexpr std::chrono::milliseconds kMinHeartbeatInterval{100};
+/// The interval grows by this much per member, so that a member sends at most 100 per second.
+inline constexpr std::chrono::milliseconds kHeartbeatIntervalPerMember{10};
+/// The interval before there is a run, when heartbeats only repeat what early ones have said.
+inline constexpr std::chrono::seconds kIdleHeartbeatInterval{1};
+/// The interval during kWarmUpTime. Heartbeats acknowledge deltas, and so raise the send rate.
+inline constexpr std::chrono::milliseconds kWarmUpHeartbeatInterval{10};
+/// The time after entering a run in which congestion control is still finding the send rate.
+inline constexpr std::chrono::seconds kWarmUpTime{1};
+/// The interval at the end of a run, where each step takes one heartbeat.
+inline constexpr std::chrono::milliseconds kEndingHeartbeatInterval{20};
+/// The two short intervals grow by this much per pair of members, until they equal the normal one.
+inline constexpr std::chrono::microseconds kFastHeartbeatIntervalPerPair{100};
+/// The minimum time between two sweeps of heartbeats, so that simultaneous changes share a sweep.
+inline constexpr std::chrono::milliseconds kMinSweepInterval{5};
+/// The age up to which a heartbeat counts as recent: 20 lost ones mean a broken link. Extended.
+inline constexpr std::chrono::seconds kHeartbeatFreshness{2};
+/// The time between ticks of a member without workers, which only has long timers to check.
+inline constexpr std::chrono::milliseconds kIdleTickInterval{100};
+/// The minimum time before a small request is repeated, which covers a scheduling delay.
+inline constexpr std::chrono::milliseconds kMinRetryInterval{20};
+/// Longer round trips are clamped, so that a faulty member cannot stall the timers.
+inline constexpr std::chrono::seconds kMaxRoundTrip{10};
+
+// ── The leader ──
+
+/// The wait for an inactive leader before a takeover. It outlasts a busy host's scheduling pauses.
 inline constexpr std::chrono::milliseconds kMinLeaderTimeout{1500};
+/// The longest wait for one task, such as an evaluation, a transfer or the loading of data. It
+/// keeps a faulty member from blocking the run forever.
+inline constexpr std::chrono::minutes kTaskTimeout{10};
+
+// ── Entering a run ──
+
+/// The wait for the first heartbeat of a live member, which may have a run. Extended.
+inline constexpr std::chrono::seconds kMaxSilenceWait{10};
+/// The time within which all fragments of a member's first heartbeat are expected to arrive.
+inline constexpr std::chrono::milliseconds kHeartbeatFragmentWait{200};
+/// How long requests for a member's data summary may fail before the run starts without its shard.
+inline constexpr std::chrono::seconds kSummaryFetchTimeout{60};
+/// A joiner waits this long before it requests a snapshot, so that its kJoining heartbeat arrives
+/// first and the other members keep the later deltas.
+inline constexpr std::chrono::milliseconds kSnapshotRequestDelay{10};
+/// How long a new run expects its missing initial members, and keeps all deltas for them. Extended.
+inline constexpr std::chrono::seconds kInitialMemberTimeout{10};
+/// How long training waits for a shard that is still being converted, so that the owner of a small
+/// shard does not finish the run alone.
+inline constexpr std::chrono::minutes kShardStartTimeout{1};
+/// Missing data are reported only after this time, because a member with data may be about to join.
+inline constexpr std::chrono::seconds kMissingDataWarningDelay{5};
+
+// ── Training ──
+
+/// The broadcast interval grows by this much per member, so that a member sends at most 4,000
+/// timer-driven batches of deltas per second.
+inline constexpr std::chrono::microseconds kBroadcastIntervalPerMember{250};
+/// The time between refills of the workers' queue under --rate, which is too short to notice.
+inline constexpr std::chrono::milliseconds kRateLimitedFeedInterval{20};
+/// The training time that the workers' queue holds. It bridges a delay of the network thread.
+inline constexpr std::chrono::duration<double> kMaxQueuedTime{0.2};
+/// A member that the others have overtaken still finishes its partition if that takes less than
+/// this time, because redistributing the rows would take as long.
+inline constexpr std::chrono::duration<double> kMaxRemainingTime{0.02};
+
+// ── Synchronous rounds ──
+
+/// The training time of a round by default. It is long beside a round trip in a local network.
+inline constexpr std::chrono::milliseconds kDefaultRoundTime{20};
+/// Slow messages lengthen rounds up to this time, so that the model still changes steadily.
+inline constexpr std::chrono::milliseconds kMaxRoundTime{500};
+/// The minimum extra time that a round waits for stragglers, which covers a scheduling delay.
+inline constexpr std::chrono::milliseconds kMinStragglerGrace{10};
+/// The maximum time that the first round waits for the initial members. Extended.
+inline constexpr std::chrono::seconds kFirstRoundTimeout{10};
+/// Rounds count as stalled after this time without a coordinator. A normal takeover is faster.
+inline constexpr std::chrono::seconds kStalledRoundsDelay{1};
+
+// ── Repair ──
+
+/// The bounds of the delay between two snapshots. The delay doubles while snapshots do not help.
+inline constexpr std::chrono::milliseconds kMinSnapshotBackoff{500};
+inline constexpr std::chrono::seconds kMaxSnapshotBackoff{30};
+/// The wait for a snapshot that loses no work, before one member accepts a loss. Extended.
+inline constexpr std::chrono::seconds kLosslessMergeTimeout{4};
+/// A resumed member keeps all deltas for this time, because other members may restart later.
+inline constexpr std::chrono::minutes kRestartRetention{10};
+
+// ── Transfers ──
+
+/// Members that start a download within this time of the first member share its snapshot, so that
+/// many joiners cost the memory of one.
+inline constexpr std::chrono::seconds kSnapshotSharingWindow{1};
+/// A snapshot is dropped if none of its readers has requested a chunk for this time, which is
+/// the timeout of a request.
+inline constexpr std::chrono::seconds kReaderIdleTimeout{10};
+/// The delay before a failed request is retried, so that a busy donor is not flooded.
+inline constexpr std::chrono::milliseconds kChunkRetryDelay{30};
+/// The minimum time between the starts of two downloads, so that failures do not loop.
+inline constexpr std::chrono::milliseconds kMinFetchInterval{100};
+/// How long a fetcher waits for a busy donor to serialize an object. If it moved on at once, every
+/// donor would serialize a copy.
+inline constexpr std::chrono::seconds kBusyDonorTimeout{5};
+/// A chunk that arrives within this time of its request doubles the window of requests.
+inline constexpr std::chrono::seconds kFastChunkLatency{1};
+/// A chunk that takes longer than this halves the window, long before requests time out.
+inline constexpr std::chrono::seconds kSlowChunkLatency{2};
+
+// ── The end of a run ──
+
+/// The leader's wait for all members to stop with the same deltas. It outlasts the detection of a
+/// dead member. Extended.
+inline constexpr std::chrono::seconds kMaxBarrierWait{10};
+/// The wait for the others to confirm the final state, which may take a snapshot. Extended.
+inline constexpr std::chrono::seconds kMaxConfirmationWait{15};
+/// A confirmed member's wait for a member without a run to join. A short run may end before that
+/// member has learned of it. Extended.
+inline constexpr std::chrono::seconds kMaxJoinWait{2};
+/// A finished member's wait for the links, which covers an upload with its retries. Extended.
+inline constexpr std::chrono::seconds kMaxUploadWait{60};
+/// The additional time that a member with the links waits for the others to fetch them.
+inline constexpr std::chrono::seconds kMaxLinkSpreadWait{3};
+/// A resumed run does not end before this time, because other members may have newer checkpoints.
+inline constexpr std::chrono::seconds kMinTimeAfterResume{10};
+/// A leaving member's wait for the others to take its deltas. It covers a change of coordinator,
+/// and leaves most of the 10 s that `docker stop` allows. Extended.
+inline constexpr std::chrono::seconds kLeaveTimeout{3};
 
 /// Computes the intervals and timeouts of a run from the cluster's size and its measured delays.
 ///

@@ -13,22 +13,6 @@ namespace {
 enum ChunkStatus : std::uint8_t { kAbsent = 0, kBusy = 1, kChunkFollows = 2 };
 constexpr std::size_t kResponseHeaderBytes = 25;  // status, id, total size and offset
 
-/// Members that start a download within this time of the first member share its snapshot.
-constexpr std::chrono::seconds kSnapshotSharingWindow{1};
-/// A snapshot is dropped if none of its readers has requested a chunk for this time.
-constexpr std::chrono::seconds kReaderIdleTimeout{10};
-/// The delay before a failed request is retried.
-constexpr std::chrono::milliseconds kChunkRetryDelay{30};
-/// The minimum time between the starts of two downloads in fetch().
-constexpr std::chrono::milliseconds kMinFetchInterval{100};
-/// How long a fetcher waits for a busy donor to serialize an object. If it moved on at once, every
-/// donor would serialize a copy.
-constexpr std::chrono::seconds kBusyDonorTimeout{5};
-/// A chunk that arrives within this time of its request doubles the window.
-constexpr std::chrono::seconds kFastChunkLatency{1};
-/// A chunk that takes longer than this halves the window.
-constexpr std::chrono::seconds kSlowChunkLatency{2};
-
 /// The maximum window in chunks. 8 MiB fill a link of 1 Gbit/s with a round trip of 60 ms.
 constexpr std::uint32_t kMaxWindowChunks = 8;
 /// A download restarts after this many consecutive responses with a different object.

@@ -21,7 +21,7 @@ class AntiEntropy {
 
   // ── Deltas ──
   /// Learns from a heartbeat which deltas (datagrams of model changes) exist, so that missing ones
-  /// can be requested. Adds a kDigestMismatch event to `out`, once, if the sender has the same
+  /// can be requested. Adds a DigestMismatch notice to `out`, once, if the sender has the same
   /// deltas but a different state.
   void on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out);
   /// Adds the deltas that `nack` requests to `out`, addressed to `from`, if they are still in the
@@ -43,19 +43,19 @@ class AntiEntropy {
   void collect_garbage(bool should_keep_deltas, Instant now);
 
   // ── Snapshots ──
-  /// Sets whether this member must fetch a snapshot. If there is a final record, the snapshot must
-  /// be of the final state.
-  void set_needs_snapshot(bool is_needed) { needs_snapshot_ = is_needed; }
-  /// Gives up on retransmission, so that a snapshot is fetched, and adds a kFellBehind event to
+  /// Records that the missing deltas have arrived after all, so that no snapshot is needed.
+  void on_caught_up() { needs_snapshot_ = false; }
+  /// Gives up on retransmission, so that a snapshot is fetched, and adds a FellBehind notice to
   /// `out`. `source` is the member that was asked for the missing deltas.
   void fall_back_to_snapshot(PeerId source, Instant now, RunOutbox& out);
-  /// Returns the members to fetch a snapshot from, or an empty list if no snapshot is needed.
+  /// Returns the members to fetch a snapshot from, or an empty list if no snapshot is needed. A
+  /// stopped member needs one as long as it cannot confirm its final record.
   [[nodiscard]] std::vector<PeerId> donors() const;
   /// Replaces the local state by the snapshot `state` from member `donor`, and reapplies the logged
   /// deltas that it is missing. Returns false if the snapshot is invalid, has no new deltas, or
   /// would lose local deltas. After 4 seconds without a lossless snapshot, the member with fewer
-  /// updates accepts the loss. Lost deltas of this member are reported in `out` as a kWorkLost
-  /// event.
+  /// updates accepts the loss. Lost deltas of this member are reported in `out` as a WorkLost
+  /// notice.
   [[nodiscard]] bool try_install(const StateSnapshot& state, PeerId donor, Instant now,
                                  RunOutbox& out);
 

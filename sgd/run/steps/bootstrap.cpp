@@ -1,285 +1,278 @@
 #include "sgd/run/steps/bootstrap.hpp"
 
 #include <algorithm>
-#include <array>
-#include <numeric>
 #include <utility>
 
 #include "sgd/data/features/recipe.hpp"
-#include "sgd/job/defaults.hpp"
+#include "sgd/run/steps/compatibility.hpp"
 
 namespace hogwild::sgd {
 namespace {
 
-using std::chrono::milliseconds;
-using std::chrono::seconds;
-
-/// The time within which all fragments of a member's first heartbeat are expected to arrive.
-constexpr milliseconds kHeartbeatFragmentWait{200};
-/// How long the creation of a run waits for the first heartbeat of a live member.
-constexpr seconds kMaxSilenceWait{10};
-/// How long requests for a member's data summary may fail before the run starts without its shard.
-constexpr seconds kSummaryFetchTimeout{60};
-
-/// Decides between two runs in one cluster. A finished run wins, then a run that is clearly ahead
-/// in updates, then the run with the lower id.
+/// Decides between two runs of one job. A run that is clearly ahead in updates wins, then a
+/// finished run, then the run with the lower id.
 struct RunPriority {
   RunId run;
   Phase phase;
   std::uint64_t updates;
 
   [[nodiscard]] bool wins_over(const Heartbeat& other) const {
-    const bool is_over = phase >= Phase::kConfirmed;
-    if (is_over != (other.phase >= Phase::kConfirmed)) return is_over;
     if (is_clearly_ahead(updates, other.updates)) return true;
-    return !is_clearly_ahead(other.updates, updates) && run < other.run;
+    if (is_clearly_ahead(other.updates, updates)) return false;
+    const bool is_over = phase >= Phase::kConfirmed;
+    return is_over != (other.phase >= Phase::kConfirmed) ? is_over : run < other.run;
   }
 };
 
+/// Returns true if the sender of `heartbeat` has training rows, or may have some once it has
+/// loaded.
+bool may_have_rows(const Heartbeat& heartbeat) {
+  return heartbeat.is_loaded ? heartbeat.has_train : heartbeat.names_training_data;
+}
+
+/// Returns true if two members would create the same run, apart from a random seed.
+bool are_equivalent(SettingValues settings, SettingValues other, bool has_explicit_seed) {
+  if (!has_explicit_seed) settings["seed"] = other["seed"];
+  return settings == other;
+}
+
 }  // namespace
 
-Bootstrap::Bootstrap(LocalMember& local)
-    : local_(local),
-      settings_merger_({local.start_time, local.id}, local.options.settings,
-                       local.options.explicit_settings) {}
+void Bootstrap::on_data_loaded(Instant now) {
+  loaded_at_ = now;
+  const LocalData& data = *local_.data();
+  if (data.loss) settings_.loss = *data.loss;
+  settings_.recipe = hash_text(strip_observations(data.recipe));
+  settings_.train_source = data.summary ? "" : data.train_source;
+  settings_.test_source = data.test_source;
+  heartbeat_settings_ = to_heartbeat_settings(settings_);
+}
 
-std::expected<void, std::string> Bootstrap::add_member_settings(
-    PeerId from, const SettingValues& explicit_settings) {
-  return settings_merger_.add_member_settings({local_.peers.find(from)->start_time, from},
-                                              explicit_settings);
+bool Bootstrap::can_start() const {
+  const Lifecycle& lifecycle = local_.lifecycle();
+  return local_.data() && !needs_peer_ && lifecycle.is_staying() &&
+         lifecycle.state() == Lifecycle::State::kWaiting;
 }
 
 void Bootstrap::on_run_entered() {
-  clear_target_run();
   summaries_.clear();
-  incompatible_.clear();
   summary_source_ = 0;
   assigned_share_ = {};
   checkpoint_.reset();
 }
 
-bool Bootstrap::consider_run(const Peer& peer, const RunContext* current, Instant now) {
-  const Heartbeat& heartbeat = peer.heartbeat;
-  if (heartbeat.phase < Phase::kTraining || heartbeat.run == target_run_) return false;
-  if (!local_.data || now < peer.retry_at || is_checkpoint_ahead_of(peer)) return false;
-  if (current != nullptr &&
-      RunPriority{current->spec.id, current->phase, current->updates()}.wins_over(heartbeat)) {
-    return false;
-  }
-  // Keep the target if it wins. Otherwise the heartbeats of two runs would alternately replace the
-  // target, and no snapshot would ever be fetched.
-  for (const auto& [id, other] : local_.peers) {
-    const RunPriority priority{other.heartbeat.run, other.heartbeat.phase, other.heartbeat.updates};
-    if (priority.run == target_run_ && priority.phase >= Phase::kTraining &&
-        priority.wins_over(heartbeat)) {
-      return false;
-    }
-  }
-  target_run_ = heartbeat.run;
-  return true;
+// ── Agreeing on the settings ──
+
+LeaderRank Bootstrap::compute_rank(PeerId id) const {
+  return {
+      .start_time = id == local_.id() ? local_.start_time() : local_.peers().find(id)->start_time,
+      .id = id};
 }
 
-// ── Settings ──
-
-// Settings that affected loading cannot change. The rows were built for one schema, and the
-// features were centred for one value of --bias.
-std::optional<SettingsMerger::Merged> Bootstrap::merge_settings() const {
-  const auto find_role = [this](PeerId id) {
-    const Peer* peer = local_.peers.find(id);
-    if (peer == nullptr) return SettingsMerger::MemberRole::kDead;
-    return peer->heartbeat.has_train || !peer->heartbeat.is_loaded
-               ? SettingsMerger::MemberRole::kCanCreate
-               : SettingsMerger::MemberRole::kFollower;
-  };
-  return settings_merger_.merge(find_role, [this](const RunSettings& settings) {
-    const RunSettings& local = local_.options.settings;
-    const bool is_text = local_.data->text_id != 0;
-    const bool has_columns = !(local_.data->standardized || is_text) || settings.bias == local.bias;
-    if (is_text && !settings.option_requiring_all_rows().empty()) return false;
-    return has_columns &&
-           is_regression(settings.loss) == is_regression(local_.data->loss.value_or(local.loss)) &&
-           settings.schema == local.schema && settings.init == local.init &&
-           settings.recipe == local.recipe && settings.is_sharded == local.is_sharded;
+// A member that is silent or still loading may turn out to have data, so it counts for some time.
+PeerId Bootstrap::find_decider(Instant now) const {
+  const auto& data = local_.data();
+  const RunOptions& options = local_.options();
+  std::vector<PeerId> candidates = local_.peers().filter([&](const Peer& peer) {
+    if (!peer.has_heartbeat) return is_awaited(peer, now);
+    const Heartbeat& heartbeat = peer.heartbeat;
+    const bool is_overdue = !heartbeat.is_loaded && data && now - loaded_at_ >= kTaskTimeout;
+    return heartbeat.run == 0 && may_have_rows(heartbeat) && !heartbeat.is_leaving && !is_overdue;
   });
+  if (options.is_trainer && (data ? data->has_train : options.names_training_data))
+    candidates.push_back(local_.id());
+  if (candidates.empty()) return 0;
+  return std::ranges::min(candidates, {}, [this](PeerId id) { return compute_rank(id); });
 }
 
-namespace {
-
-/// Returns a message on how the local text input differs from that of `other_name`.
-/// REQUIRES: the text ids `local` and `other` differ.
-std::string format_text_mismatch(std::uint64_t local, std::uint64_t other,
-                                 const std::string& other_name) {
-  if (local != 0 && other != 0)
-    return "the number or sizes of the --train files differ between this node and " + other_name;
-  return (local == 0 ? other_name + " reads text with --split, and this node"
-                     : "this node reads text with --split, and " + other_name) +
-         " does not; expected the same --split, --train, --test, --init, --class-weight and "
-         "--probabilities on all nodes";
+const SettingValues* Bootstrap::find_settings(PeerId decider) const {
+  if (decider == local_.id()) return local_.data() ? &heartbeat_settings_ : nullptr;
+  const Peer* peer = local_.peers().find(decider);
+  return peer != nullptr && peer->heartbeat.decider == decider ? &peer->heartbeat.settings
+                                                               : nullptr;
 }
 
-std::expected<void, std::string> validate_training_data(const LocalMember& local,
-                                                        const RunSpec& spec) {
-  const LocalData& data = *local.data;
-  const RunConstants& constants = spec.constants;
-  if (data.has_train && spec.settings.is_sharded) {
-    return std::unexpected("the run trains on private shards; expected --shard here, too");
-  }
-  if (data.has_train && data.text_id != constants.text_id) {
-    return std::unexpected(format_text_mismatch(data.text_id, constants.text_id, "the run"));
-  }
-  if (!data.constants) return {};
-  if (data.constants->labels.is_regression() != constants.labels.is_regression()) {
-    return std::unexpected("the run has --loss " + std::string(to_string(spec.settings.loss)) +
-                           "; expected the same --loss here");
-  }
-  if (data.constants->train_fingerprint != constants.train_fingerprint) {
-    return std::unexpected(
-        "the training data has fingerprint " + hex(data.constants->train_fingerprint) +
-        " here and " + hex(constants.train_fingerprint) +
-        " in the run; expected the same rows, and the same share of them in --test N%");
-  }
-  if (spec.settings.init != local.options.settings.init &&
-      data.constants->preconditioner.size() != constants.preconditioner.size()) {
-    return std::unexpected("the run starts from a model; expected --init with the same model here");
-  }
-  if (data.constants->preconditioner.size() != constants.preconditioner.size() ||
-      data.constants->labels != constants.labels) {
-    const DeclaredSchema& schema = spec.settings.schema;
-    return std::unexpected(
-        "the run has " +
-        (schema.features == 0 ? "no --features" : "--features " + std::to_string(schema.features)) +
-        " and " + (schema.labels.empty() ? "no --labels" : "--labels " + schema.format_labels()) +
-        "; expected the same here");
-  }
-  if (data.constants->rows != constants.rows ||
-      data.constants->feature_ids != constants.feature_ids) {
-    return std::unexpected(
-        "the training data here has other rows or features than the run; expected the same --train "
-        "here");
-  }
-  const bool has_columns = data.standardized &&
-                           data.standardized->feature_scale == constants.feature_scale &&
-                           data.standardized->feature_mean == constants.feature_mean;
-  if (!constants.is_standardized() || has_columns) return {};
-  return std::unexpected("the run's columns are scaled for its --bias=" +
-                         std::string(spec.settings.bias ? "true" : "false") +
-                         "; expected the same --bias here");
+bool Bootstrap::is_run_expected() const {
+  return checkpoint_ || std::ranges::any_of(local_.peers(), [](const auto& entry) {
+           return entry.second.heartbeat.run != 0 || entry.second.heartbeat.has_checkpoint;
+         });
 }
 
-}  // namespace
-
-std::expected<void, std::string> validate_compatibility(const LocalMember& local,
-                                                        const RunSpec& spec) {
-  for (const auto& [name, value] : spec.settings.items()) {
-    const auto setting = local.options.explicit_settings.find(name);
-    if (setting == local.options.explicit_settings.end() || setting->second == value) continue;
-    // Data sets are compared by fingerprint, not by file name.
-    if (name == "train" || name == "test") continue;
-    return std::unexpected(format_difference(name, setting->second, value) + " in the run");
-  }
-  if (!local.data) return {};
-  if (!local.data->summary || local.data->text_id != 0) {
-    if (auto valid = validate_training_data(local, spec); !valid) return valid;
-  }
-  return validate_test_data(local.data->has_test ? local.data->test_fingerprint : 0, spec);
+bool Bootstrap::has_different_text(const Peer& peer) const {
+  const auto& data = local_.data();
+  return data && data->has_train && peer.heartbeat.run == 0 && peer.heartbeat.has_train &&
+         peer.heartbeat.text_id != data->text_id;
 }
 
-std::expected<void, std::string> validate_test_data(std::uint64_t fingerprint,
-                                                    const RunSpec& spec) {
-  const std::uint64_t run_fingerprint = spec.constants.test_fingerprint;
-  if (fingerprint == 0 || run_fingerprint == 0 || fingerprint == run_fingerprint) return {};
-  return std::unexpected("the test data has fingerprint " + hex(fingerprint) + " here and " +
-                         hex(run_fingerprint) + " in the run");
+std::expected<void, std::string> Bootstrap::check_agreement(Instant now) {
+  const auto has_open_run = [this](const auto& entry) {
+    const RunId run = entry.second.heartbeat.run;
+    return run != 0 && !rejected_runs_.contains(run);
+  };
+  if (!rejected_runs_.empty() && std::ranges::none_of(local_.peers(), has_open_run))
+    return std::unexpected(rejected_runs_.begin()->second);
+
+  const PeerId decider = find_decider(now);
+  const SettingValues* decided = find_settings(decider);
+  agreed_decider_ = decided != nullptr ? decider : 0;
+  // An existing run has settings of its own, which are checked when its snapshot arrives.
+  if (decided == nullptr || decider == local_.id() || is_run_expected()) return {};
+  const Peer& peer = *local_.peers().find(decider);
+  const std::string name = peer.name + ", the oldest node with data";
+  SettingValues required = local_.options().explicit_settings;
+  // Leaving out --shard is a statement about this member's rows, and not a request for a default.
+  if (local_.data() && local_.data()->has_train)
+    required["shard"] = heartbeat_settings_.at("shard");
+  auto agreed = validate_settings(required, *decided, "on " + name);
+  if (agreed && has_different_text(peer)) {
+    agreed =
+        std::unexpected(format_text_mismatch(local_.data()->text_id, peer.heartbeat.text_id, name));
+  }
+  if (!agreed) agreed_decider_ = 0;
+  return agreed;
 }
 
-// ── Creating ──
+// ── Counting the members ──
+
+std::pair<std::uint32_t, bool> Bootstrap::find_expectation(PeerId decider) const {
+  RunSettings settings = checkpoint_ ? checkpoint_->spec.settings : settings_;
+  if (const SettingValues* decided = find_settings(decider); decided != nullptr && !checkpoint_) {
+    SettingValues relevant;  // Other values may be abbreviated.
+    for (const char* name : {"expect", "shard", "split"}) {
+      if (decided->contains(name)) relevant[name] = decided->at(name);
+    }
+    settings = settings.with_overrides(relevant).value_or(settings);
+  }
+  return {settings.expect, settings.is_sharded || settings.is_split};
+}
+
+// Of two members with the same shard, the younger counts. If the older is alive, it refuses the
+// younger; otherwise the younger is its successor.
+std::vector<PeerId> Bootstrap::list_attending(bool counts_parts, auto&& is_ready) const {
+  const auto& data = local_.data();
+  std::vector<PeerId> members = local_.peers().filter([&](const Peer& peer) {
+    const Heartbeat& heartbeat = peer.heartbeat;
+    return peer.has_heartbeat && !heartbeat.is_leaving && !has_different_text(peer) &&
+           (!counts_parts || heartbeat.names_training_data) && is_ready(peer);
+  });
+  const RunOptions& options = local_.options();
+  if (!counts_parts || (options.is_trainer && options.names_training_data))
+    members.push_back(local_.id());
+  std::ranges::sort(members, {}, [this](PeerId id) { return compute_rank(id); });
+  std::set<ShardKey> shards;
+  if (data && data->shard()) shards.insert(*data->shard());
+  std::vector<PeerId> distinct;
+  for (const PeerId id : members | std::views::reverse) {
+    const Peer* peer = local_.peers().find(id);
+    const bool is_repeated =
+        peer != nullptr && peer->heartbeat.shard && !shards.insert(*peer->heartbeat.shard).second;
+    if (!is_repeated) distinct.push_back(id);
+  }
+  std::ranges::reverse(distinct);
+  return distinct;
+}
+
+Attendance Bootstrap::count_attendance(Instant now) const {
+  // Only a resumed --shard run waits, because its first member would train on its shard alone.
+  const bool is_free_to_resume =
+      checkpoint_ && (!checkpoint_->spec.settings.is_sharded || checkpoint_->state.stop);
+  const bool has_run = std::ranges::any_of(local_.peers(), [](const auto& entry) {
+    return entry.second.heartbeat.phase >= Phase::kTraining;
+  });
+  if (is_free_to_resume || has_run || local_.lifecycle().state() != Lifecycle::State::kWaiting)
+    return {};
+  const auto [expected, counts_parts] = find_expectation(find_decider(now));
+  const auto members = list_attending(counts_parts, [](const Peer&) { return true; });
+  return {static_cast<std::uint32_t>(members.size()), expected};
+}
+
+// ── Creating a run ──
 
 bool Bootstrap::is_awaited(const Peer& peer, Instant now) const {
   if (!peer.has_heartbeat) {
     return now - peer.joined_at < local_.timeouts().extended(kMaxSilenceWait) &&
-           now - loaded_at_ < kTaskTimeout;
+           (!local_.data() || now - loaded_at_ < kTaskTimeout);
   }
   if (peer.heartbeat.phase >= Phase::kTraining) {
     return now - peer.failing_since.value_or(now) < kTaskTimeout;
   }
-  // A --shard run waits for its members without a time limit; see missing_member_count().
-  if (local_.options.settings.is_sharded && peer.heartbeat.has_checkpoint) return true;
+  // A resumed --shard run waits for its members without a time limit.
+  if (settings_.is_sharded && peer.heartbeat.has_checkpoint) return true;
   return (peer.heartbeat.run != 0 || peer.heartbeat.has_checkpoint) &&
          now - std::max(peer.first_seen_in_run_at.value_or(peer.joined_at), loaded_at_) <
              kTaskTimeout;
 }
 
-LeaderRank Bootstrap::compute_rank(PeerId id) const {
-  return {.start_time = id == local_.id ? local_.start_time : local_.peers.find(id)->start_time,
-          .id = id};
-}
-
-bool Bootstrap::has_different_text(const Peer& peer) const {
-  return peer.heartbeat.run == 0 && peer.heartbeat.has_train &&
-         peer.heartbeat.text_id != local_.data->text_id;
-}
-
-bool Bootstrap::can_be_initial_member(PeerId id, const Peer& peer, Instant now) const {
-  if (!peer.heartbeat.has_train || peer.heartbeat.has_shard != local_.options.settings.is_sharded) {
+bool Bootstrap::can_be_initial_member(PeerId id, Instant now) const {
+  if (id == local_.id()) return true;
+  const Peer& peer = *local_.peers().find(id);
+  if (!peer.heartbeat.has_train || peer.heartbeat.shard.has_value() != settings_.is_sharded)
     return false;
-  }
   const bool is_responsive =
       !peer.failing_since || now - *peer.failing_since < kSummaryFetchTimeout;
-  return !peer.heartbeat.has_shard || (is_responsive && !incompatible_.contains(id));
+  const bool is_excluded = summaries_.contains(id) && summaries_.at(id) == nullptr;
+  return !peer.heartbeat.shard || (is_responsive && !is_excluded);
 }
 
-// Returns the initial members of a new run, including this member, in ranking order. Returns an
-// empty list if fewer than `expected` members have loaded their data, or if a member may have a
-// run.
-std::vector<PeerId> Bootstrap::find_initial_members(std::uint32_t expected, Instant now) const {
-  std::uint32_t ready = 1;
-  std::vector<PeerId> initial_members = {local_.id};
-  for (const auto& [id, peer] : local_.peers) {
-    if (is_awaited(peer, now)) return {};
-    if (!peer.has_heartbeat || peer.heartbeat.run != 0 || !peer.heartbeat.is_loaded) continue;
-    if (has_different_text(peer)) continue;  // that member will exit
-    ++ready;
-    if (can_be_initial_member(id, peer, now)) initial_members.push_back(id);
+// A member with the decider's settings soon takes over from an inactive decider, which may be
+// unable to reach a member that it waits for. With other settings, it waits as long as it can.
+bool Bootstrap::should_create(PeerId decider, const std::vector<PeerId>& initial_members,
+                              Instant now) {
+  LeaderRanking ranking(compute_rank(local_.id()));
+  for (const PeerId id : initial_members) {
+    if (id != local_.id()) ranking.add(compute_rank(id), local_.peers().find(id)->last_active_at);
   }
-  if (ready < expected) return {};
-  std::ranges::sort(initial_members, {}, [this](PeerId id) { return compute_rank(id); });
-  return initial_members;
+  const bool has_explicit_seed = local_.options().explicit_settings.contains("seed");
+  const bool is_capable =
+      are_equivalent(heartbeat_settings_, *find_settings(decider), has_explicit_seed);
+  return takeover_timer_.try_take_task(ranking, is_capable, local_.timeouts().leader_timeout(),
+                                       now);
 }
 
-std::expected<std::optional<RunSpec>, std::string> Bootstrap::create(Instant now) {
+std::optional<RunPlan> Bootstrap::plan_run(Instant now) {
   is_due_ = false;
-  if (!local_.data->has_train || !local_.options.is_trainer) return std::nullopt;
-  for (const auto& [id, peer] : local_.peers) {
-    if (!has_different_text(peer) || compute_rank(local_.id) < compute_rank(id)) continue;
-    return std::unexpected(format_text_mismatch(local_.data->text_id, peer.heartbeat.text_id,
-                                                "a node that started earlier"));
+  const LocalData& data = *local_.data();
+  const PeerId decider = find_decider(now);
+  const auto blocks_creation = [&](const auto& entry) { return is_awaited(entry.second, now); };
+  if (!data.has_train || !local_.options().is_trainer || find_settings(decider) == nullptr ||
+      std::ranges::any_of(local_.peers(), blocks_creation)) {
+    return std::nullopt;
   }
-  auto merged = merge_settings();
-  if (!merged) return std::nullopt;
-  std::vector<PeerId> initial_members = find_initial_members(merged->settings.expect, now);
-  if (initial_members.empty()) return std::nullopt;
-  std::vector<PeerId> summarizers = initial_members;
-  if (local_.data->text_id != 0) {  // members beyond --expect must not change the shares
-    summarizers.resize(std::clamp<std::size_t>(merged->settings.expect, 1, initial_members.size()));
+  const auto [expected, counts_parts] = find_expectation(decider);
+  const auto is_loaded = [](const Peer& peer) {
+    return peer.heartbeat.run == 0 && peer.heartbeat.is_loaded;
+  };
+  std::vector<PeerId> members = list_attending(counts_parts, is_loaded);
+  if (members.size() < expected) return std::nullopt;
+  // A member that may still refuse the settings must neither count nor bring its rows.
+  const bool is_agreed =
+      decider != local_.id() || std::ranges::all_of(members, [&](PeerId id) {
+        const Peer* peer = local_.peers().find(id);
+        return peer == nullptr || peer->heartbeat.decider == decider ||
+               now - std::max(peer->joined_at, loaded_at_) > local_.timeouts().leader_timeout();
+      });
+  std::erase_if(members, [&](PeerId id) { return !can_be_initial_member(id, now); });
+  std::vector<PeerId> summarizers = members;
+  is_due_ = !is_agreed;
+  if (!is_agreed) return std::nullopt;
+  if (data.text_id != 0) {  // members beyond --expect must not change the shares
+    summarizers.resize(std::clamp<std::size_t>(expected, 1, members.size()));
     if (!assign_shares(summarizers)) return std::nullopt;
   }
   is_due_ = true;
-  LeaderRanking ranking(compute_rank(local_.id));
-  for (const PeerId id : initial_members) {
-    if (id != local_.id) ranking.add(compute_rank(id), local_.peers.find(id)->last_active_at);
-  }
-  if (!takeover_timer_.try_take_task(ranking, /*is_capable=*/true,
-                                     local_.timeouts().leader_timeout(), now)) {
+  if (!should_create(decider, members, now)) {
     summary_source_ = 0;
     return std::nullopt;
   }
   if (!collect_summaries(summarizers)) return std::nullopt;
-  auto spec = build_spec(std::move(*merged));
-  if (!spec) return std::unexpected(spec.error());
-  spec->id = RunId(local_.generate_id());
-  std::ranges::sort(initial_members);
-  spec->initial_members = std::move(initial_members);
-  return std::move(*spec);
+  std::ranges::sort(members);
+  RunPlan plan{RunId(local_.generate_id()), settings_, local_.options().explicit_settings,
+               std::move(members), local_.data()};
+  if (data.summary) plan.summaries.push_back(data.summary);
+  for (const auto& [id, summary] : summaries_) {
+    if (summary) plan.summaries.push_back(summary);
+  }
+  return plan;
 }
 
 // Assigns one share of the text to each of `readers` for the statistics pass. Returns true if all
@@ -291,96 +284,83 @@ bool Bootstrap::assign_shares(const std::vector<PeerId>& readers) {
   for (std::uint32_t index = 0; index < count; ++index) {
     const PeerId id = readers[index];
     const StatsAssignment share{index, count};
-    if (id == local_.id) assigned_share_ = share;
-    if (summaries_.contains(id) && summaries_.at(id).assignment != share) summaries_.erase(id);
-    is_complete &= share == (id == local_.id ? local_.data->summarized_share()
-                                             : local_.peers.find(id)->heartbeat.summarized_share);
+    if (id == local_.id()) assigned_share_ = share;
+    if (const auto stored = summaries_.find(id); stored != summaries_.end()) {
+      if (!stored->second || stored->second->assignment != share) summaries_.erase(stored);
+    }
+    is_complete &=
+        share == (id == local_.id() ? local_.data()->summarized_share()
+                                    : local_.peers().find(id)->heartbeat.summarized_share);
   }
   if (!is_complete) summary_source_ = 0;
   return is_complete && assigned_share_.count > 0;
 }
 
-std::expected<RunSpec, std::string> Bootstrap::build_spec(SettingsMerger::Merged merged) const {
-  const LocalData& data = *local_.data;
-  RunSpec spec;
-  spec.settings = std::move(merged.settings);
-  spec.recipe = data.recipe;
-  spec.feature_names = data.names;
-  spec.settings.recipe = hash_text(strip_observations(spec.recipe));
-  spec.settings.test_source = data.test_source;
-  std::uint64_t nonzeros = data.nonzeros;
-  if (data.summary) {
-    std::vector<DataSummary> summaries = {*data.summary};
-    for (const auto& [id, summary] : summaries_) summaries.push_back(summary);
-    nonzeros = 0;
-    for (const DataSummary& summary : summaries) {
-      nonzeros = std::accumulate(summary.frequency.begin(), summary.frequency.end(), nonzeros);
-    }
-    auto constants = merge_summaries(summaries, spec.settings.schema);
-    if (!constants) return std::unexpected(constants.error());
-    spec.constants = std::move(*constants);
-    spec.constants.text_id = data.text_id;
-  } else {
-    spec.settings.train_source = data.train_source;
-    spec.constants = data.standardized ? *data.standardized : *data.constants;
-  }
-  apply_defaults(merged.explicit_settings, nonzeros, spec, data.initial_model.get());
-  if (auto valid = validate_run_spec(spec); !valid) {
-    return std::unexpected(std::move(valid.error()));
-  }
-  return spec;
-}
-
 // Chooses the next member whose summary must be fetched. Returns true if no summary is missing.
 bool Bootstrap::collect_summaries(const std::vector<PeerId>& members) {
-  if (!local_.data->summary) return true;
+  if (!local_.data()->summary) return true;
   std::erase_if(summaries_, [&](const auto& entry) {
-    return std::ranges::find(members, entry.first) == members.end();
+    return entry.second && std::ranges::find(members, entry.first) == members.end();
   });
   std::vector<PeerId> missing;
   for (const PeerId member : members) {
-    if (member != local_.id && !summaries_.contains(member)) missing.push_back(member);
+    if (member != local_.id() && !summaries_.contains(member)) missing.push_back(member);
   }
   if (!has_leader_task() || std::ranges::find(missing, summary_source_) == missing.end()) {
-    summary_source_ = local_.peers.choose_source(missing, local_.random);
-    local_.has_heartbeat_changes |= has_leader_task();
+    summary_source_ = local_.peers().choose_source(missing, local_.random());
+    if (has_leader_task()) local_.ticks().note_change();
   }
   return missing.empty();
 }
 
-bool Bootstrap::store_summary(PeerId member, DataSummary summary) {
-  if (local_.data->text_id != 0) {  // assign_shares() validates the share
-    // Different test data is detected when the member joins.
-    if (local_.data->has_test) summary.test_fingerprint = 0;
-    summaries_.insert_or_assign(member, std::move(summary));
-    return true;
-  }
-  const auto both =
-      merge_summaries(std::array{*local_.data->summary, summary}, local_.options.settings.schema);
-  if (!both || summary.assignment.count != 0) {
-    incompatible_.insert(member);  // the member learns the reason when it tries to join
+void Bootstrap::store_summary(PeerId member, std::shared_ptr<const DataSummary> summary) {
+  summaries_.insert_or_assign(member, std::move(summary));
+}
+
+// ── Joining the run of another member ──
+
+bool Bootstrap::should_join(const Peer& peer, const RunContext* current, Instant now) const {
+  const Heartbeat& heartbeat = peer.heartbeat;
+  const Lifecycle& lifecycle = local_.lifecycle();
+  if (heartbeat.phase < Phase::kTraining || heartbeat.run == lifecycle.target_run()) return false;
+  if (!local_.data() || lifecycle.phase() >= Phase::kConfirmed || now < peer.retry_at ||
+      rejected_runs_.contains(heartbeat.run) || is_checkpoint_ahead_of(peer)) {
     return false;
   }
-  summaries_.insert_or_assign(member, std::move(summary));
-  return true;
+  if (current != nullptr &&
+      (heartbeat.job_key != current->job_key() ||
+       RunPriority{current->spec().id, current->phase(), current->updates()}.wins_over(
+           heartbeat))) {
+    return false;
+  }
+  // Keep the target if it wins. Otherwise the heartbeats of two runs would alternately replace the
+  // target, and no snapshot would ever be fetched.
+  return std::ranges::none_of(local_.peers(), [&](const auto& entry) {
+    const Heartbeat& other = entry.second.heartbeat;
+    return other.run == lifecycle.target_run() && other.phase >= Phase::kTraining &&
+           RunPriority{other.run, other.phase, other.updates}.wins_over(heartbeat);
+  });
 }
 
 // ── Resuming a checkpoint ──
 
-// --expect is the only setting of a resumed run that may change, because a host may be gone.
-std::uint32_t Bootstrap::expected_members() const {
-  const auto merged = local_.data ? merge_settings() : std::nullopt;
-  const SettingValues& explicit_settings =
-      merged ? merged->explicit_settings : local_.options.explicit_settings;
-  if (!explicit_settings.contains("expect")) return checkpoint_->spec.settings.expect;
-  return (merged ? merged->settings : local_.options.settings).expect;
+// --expect is the only setting of a resumed run that may change, because a host may be gone for
+// good. The user then also vouches that the absent members have not finished the run.
+void Bootstrap::set_checkpoint(Snapshot checkpoint) {
+  std::uint32_t& expect = checkpoint.spec.settings.expect;
+  if (local_.options().explicit_settings.contains("expect") && expect != settings_.expect) {
+    expect = settings_.expect;
+    checkpoint.state.lost.clear();
+  }
+  checkpoint_ = std::move(checkpoint);
+  had_checkpoint_ = true;
 }
 
 bool Bootstrap::is_checkpoint_ahead_of(const Peer& peer) const {
   if (!checkpoint_ || peer.heartbeat.run != checkpoint_->spec.id) return false;
   const ReplicaSnapshot& saved = checkpoint_->state.replica;
   // A peer that has trained further may omit an origin because it has retired that origin.
-  const bool may_have_retired = peer.version_vector.size() >= local_.options.max_ended_origins &&
+  const bool may_have_retired = peer.version_vector.size() >= local_.options().max_ended_origins &&
                                 peer.heartbeat.updates >= saved.sums.updates();
   return std::ranges::any_of(saved.version_vector, [&](const VersionVectorEntry& entry) {
     if (may_have_retired && !peer.version_vector.contains(entry.origin)) return false;
@@ -388,31 +368,20 @@ bool Bootstrap::is_checkpoint_ahead_of(const Peer& peer) const {
   });
 }
 
-std::uint32_t Bootstrap::missing_member_count() const {
-  if (!checkpoint_ || !checkpoint_->spec.settings.is_sharded) return 0;
-  if (checkpoint_->state.stop) return 0;
-  std::uint32_t present = 1;
-  for (const auto& [id, peer] : local_.peers) {
-    if (peer.heartbeat.phase >= Phase::kTraining) return 0;
-    if (peer.heartbeat.is_loaded) ++present;
-  }
-  const std::uint32_t expected = expected_members();
-  return expected - std::min(expected, present);
-}
-
 bool Bootstrap::can_resume(Instant now) const {
-  return missing_member_count() == 0 && std::ranges::all_of(local_.peers, [&](const auto& entry) {
-           const Peer& peer = entry.second;
-           if (!peer.has_heartbeat) return !is_awaited(peer, now);
-           if (peer.heartbeat.phase < Phase::kTraining) return true;
-           return is_checkpoint_ahead_of(peer) &&
-                  now - *peer.first_seen_in_run_at >= kHeartbeatFragmentWait;
-         });
+  const auto is_loaded = [](const Peer& peer) { return peer.heartbeat.is_loaded; };
+  if (list_attending(/*counts_parts=*/true, is_loaded).size() < count_attendance(now).expected)
+    return false;
+  return std::ranges::all_of(local_.peers(), [&](const auto& entry) {
+    const Peer& peer = entry.second;
+    if (!peer.has_heartbeat) return !is_awaited(peer, now);
+    if (peer.heartbeat.phase < Phase::kTraining || rejected_runs_.contains(peer.heartbeat.run))
+      return true;
+    return is_checkpoint_ahead_of(peer) &&
+           now - *peer.first_seen_in_run_at >= kHeartbeatFragmentWait;
+  });
 }
 
-Snapshot Bootstrap::take_checkpoint() {
-  checkpoint_->spec.settings.expect = expected_members();
-  return std::move(*checkpoint_);
-}
+Snapshot Bootstrap::take_checkpoint() { return *std::exchange(checkpoint_, std::nullopt); }
 
 }  // namespace hogwild::sgd

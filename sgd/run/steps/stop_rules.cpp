@@ -13,29 +13,31 @@ constexpr int kBestModelBackups = 2;
 }  // namespace
 
 void StopRules::on_tick(Instant now, RunOutbox& out) {
-  if (run_.phase != Phase::kTraining || run_.local.leaving_since || run_.stop) return;
+  if (run_.phase() != Phase::kTraining || !run_.lifecycle().is_staying() || run_.stop_order())
+    return;
   if (const std::string_view rule = run_.find_met_stop_rule(now); !rule.empty()) {
     return run_.request_stop(std::string(rule), now, out);
   }
-  Evaluator& evaluator = run_.evaluator;
+  Evaluator& evaluator = run_.evaluator();
   const std::uint64_t updates = run_.updates();
   if (updates == 0) evaluator.schedule_after(0, now);  // intervals count from the first update
-  if (!evaluator.is_due(updates, now) || !run_.try_take_task(now, out)) return;
+  if (run_.is_evaluating() || !evaluator.is_due(updates, now) || !run_.try_take_task(now, out))
+    return;
   evaluator.schedule_after(updates, now);
-  run_.begin_evaluation(EvaluationKind::kPeriodic, run_.replica.sums().snapshot(), now, out);
+  run_.begin_evaluation(EvaluationKind::kPeriodic, now, out);
 }
 
 void StopRules::on_evaluated(Evaluator::Outcome outcome, Instant now, RunOutbox& out) {
   // After a stop, the final evaluation follows.
-  if (run_.stop || outcome.is_superseded) return;
-  const RunSettings& settings = run_.spec.settings;
-  const std::vector<HistoryPoint>& history = run_.evaluator.history();
-  const bool is_new_row = run_.evaluator.append(outcome.point, outcome.sums.scalars, out);
-  run_.local.has_heartbeat_changes = true;
+  if (run_.stop_order() || outcome.is_superseded) return;
+  const RunSettings& settings = run_.spec().settings;
+  const std::vector<HistoryPoint>& history = run_.evaluator().history();
+  const bool is_new_row = run_.evaluator().append(outcome.point, outcome.sums->scalars, out);
+  run_.local().ticks().note_change();
   const EarlyStoppingState improvement =
-      compute_early_stopping_state(history, run_.spec.trained_rows());
-  if (is_new_row && improvement.best_row == history.size() - 1) {
-    run_.evaluator.set_best_model({history.size() - 1, std::move(outcome.sums)});
+      compute_early_stopping_state(history, run_.spec().trained_rows());
+  if (settings.keeps_best_model() && is_new_row && improvement.best_row == history.size() - 1) {
+    run_.evaluator().set_best_model({history.size() - 1, std::move(outcome.sums)});
   }
   const double loss =
       is_regression(settings.loss) ? outcome.point.test_rmse : outcome.point.test_loss;
@@ -48,11 +50,11 @@ void StopRules::on_evaluated(Evaluator::Outcome outcome, Instant now, RunOutbox&
 }
 
 bool StopRules::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out) {
-  const std::size_t known = run_.evaluator.history().size();
-  if (run_.final_record || heartbeat.history_size <= known) return true;
+  const std::size_t known = run_.evaluator().history().size();
+  if (run_.final_record() || heartbeat.history_size <= known) return true;
   if (heartbeat.first_recent_row > known) {
     // The missing rows may include the evaluation that is due, so do not take over.
-    run_.local.peers.find(from)->last_active_at = now;
+    run_.peers().find(from)->last_active_at = now;
     return false;
   }
   copy_rows(heartbeat.first_recent_row, heartbeat.recent_rows, now, out);
@@ -61,22 +63,22 @@ bool StopRules::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant no
 
 void StopRules::copy_rows(std::uint64_t first, const std::vector<HistoryPoint>& rows, Instant now,
                           RunOutbox& out) {
-  Evaluator& evaluator = run_.evaluator;
+  Evaluator& evaluator = run_.evaluator();
   for (std::size_t i = evaluator.history().size() - first; i < rows.size(); ++i) {
-    if (!evaluator.append(rows[i], run_.replica.sums().copy_scalars(), out)) return;
+    if (!evaluator.append(rows[i], run_.replica().sums().copy_scalars(), out)) return;
     evaluator.schedule_after(rows[i].updates, now);
-    if (!run_.stop) run_.takeover_timer.restart(now);
+    if (!run_.stop_order()) run_.note_task_done(now);
   }
 }
 
 PeerId StopRules::best_model_source() const {
-  if (run_.final_record || run_.ranking().members_ahead() > kBestModelBackups) return 0;
-  std::uint64_t min_row = run_.evaluator.rows_considered();
+  if (run_.final_record() || run_.ranking().members_ahead() > kBestModelBackups) return 0;
+  std::uint64_t min_row = run_.evaluator().rows_considered();
   PeerId source = 0;
-  for (const auto& [id, peer] : run_.local.peers.in_run()) {
+  for (const auto& [id, peer] : run_.peers().in_run()) {
     const std::optional<std::uint64_t>& row = peer.heartbeat.best_row;
     if (!row || *row < min_row) continue;
-    if (*row >= run_.evaluator.history().size()) continue;  // the row has not arrived yet
+    if (*row >= run_.evaluator().history().size()) continue;  // the row has not arrived yet
     min_row = *row + 1;
     source = id;
   }

@@ -22,20 +22,20 @@ class StopRules {
 
   /// Orders the run to stop if its limit on epochs, updates or time is reached. Otherwise starts an
   /// evaluation, if one is due and this member is the leader or takes over for it. Adds the stop
-  /// events or the kEvaluate event to `out`.
+  /// events or the Evaluate command to `out`.
   void on_tick(Instant now, RunOutbox& out);
   /// Appends the result of this member's periodic evaluation to the history, and updates the best
-  /// model. Orders the stop if --min-loss or --early-stopping is met. Adds kHistoryChanged and any
+  /// model. Orders the stop if --min-loss or --early-stopping is met. Adds HistoryChanged and any
   /// stop events to `out`.
   void on_evaluated(Evaluator::Outcome outcome, Instant now, RunOutbox& out);
-  /// Copies new rows of the evaluation history from a heartbeat, and adds kHistoryChanged events to
+  /// Copies new rows of the evaluation history from a heartbeat, and adds HistoryChanged notices to
   /// `out`. Returns false if earlier rows are missing, in which case the caller must fetch a
   /// RunReport.
   /// REQUIRES: `from` is a live member.
   [[nodiscard]] bool on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now,
                                   RunOutbox& out);
   /// Appends the entries of another member's `rows` that the local evaluation history does not have
-  /// yet, and adds kHistoryChanged events to `out`. `first` is the index of rows[0] in the history.
+  /// yet, and adds HistoryChanged notices to `out`. `first` is the index of rows[0] in the history.
   /// REQUIRES: the local history has at least `first` rows.
   void copy_rows(std::uint64_t first, const std::vector<HistoryPoint>& rows, Instant now,
                  RunOutbox& out);

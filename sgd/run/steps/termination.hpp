@@ -2,13 +2,27 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <vector>
 
-#include "sgd/run/steps/anti_entropy.hpp"
+#include "sgd/run/steps/holdouts.hpp"
 #include "sgd/run/steps/row_feeder.hpp"
 #include "sgd/run/steps/stop_rules.hpp"
 
 namespace hogwild::sgd {
+
+/// Says which members hold the result of a run, as far as this member knows.
+struct Confirmation {
+  std::size_t confirmed = 0;  ///< The members that hold the final state, including this member.
+  /// The names of the members that fell silent, and have neither been removed nor returned.
+  std::vector<std::string> lost;
+  /// The names of the members that may have ended with another model: live members that did not
+  /// confirm in time, and lost members unless a majority has confirmed.
+  std::vector<std::string> unreached;
+
+  /// Returns true if the run may have another result besides this one.
+  [[nodiscard]] bool is_partial() const { return !unreached.empty(); }
+};
 
 /// Ends a run after the stop order, so that all members export the same model.
 ///
@@ -21,30 +35,34 @@ namespace hogwild::sgd {
 class Termination {
  public:
   /// All arguments must outlive this object.
-  Termination(RunContext& run, const StopRules& stop_rules, AntiEntropy& anti_entropy,
-              RowFeeder& feeder)
-      : run_(run), stop_rules_(stop_rules), anti_entropy_(anti_entropy), feeder_(feeder) {}
+  Termination(RunContext& run, const StopRules& stop_rules, RowFeeder& feeder)
+      : run_(run), stop_rules_(stop_rules), feeder_(feeder) {}
 
   /// Advances a stopped member through the final evaluation, the confirmation and the upload.
   /// `is_fetching` is true while a snapshot is being downloaded. Adds the events of these stages
-  /// (such as kEvaluate, kConfirmed, kDone and kUpload) to `out`.
+  /// (such as Evaluate, ExportModel and UploadResults) to `out`.
   void on_tick(bool is_fetching, Instant now, RunOutbox& out);
-  /// Handles the result of the final evaluation. `report` has the metrics that the caller computed,
-  /// and `outcome` has the evaluated state and its history row. If an earlier model had a clearly
-  /// lower test loss, adds a kEvaluate event for that model to `out`. Otherwise creates the final
-  /// record (the run's agreed outcome), adopts it, and adds the resulting events to `out`.
-  void on_evaluated(const EvaluationReport& report, const Evaluator::Outcome& outcome, Instant now,
+  /// Handles the result of the final evaluation. `local_report` has the metrics that the caller
+  /// computed, and `outcome` has the evaluated state and its history row. If an earlier model had a
+  /// clearly lower test loss, adds an Evaluate command for that model to `out`. Otherwise creates
+  /// the final record (the run's agreed outcome), adopts it, and adds the resulting events to
+  /// `out`.
+  void on_evaluated(const EvaluationReport& local_report, Evaluator::Outcome outcome, Instant now,
                     RunOutbox& out);
   /// Adopts `record` as the run's agreed outcome, unless the current record wins over it or the
   /// local state is clearly ahead of it. A partition can produce two records, of which the record
   /// with more updates wins. If `record` has a best_row, `best_model` must be the model of that
-  /// row. Adds kHistoryChanged to `out`, and the events of stopping and confirming if they follow.
+  /// row. Adds HistoryChanged to `out`, and the events of stopping and confirming if they follow.
   void adopt(const FinalRecord& record, std::optional<BestModel> best_model, Instant now,
              RunOutbox& out);
-  /// Enters kConfirmed, and adds that event to `out`, if the local state equals the state in the
-  /// final record (the run's agreed outcome). Otherwise requests a snapshot. Does nothing unless
-  /// this member has stopped and has a final record.
+  /// Enters kConfirmed if this member has stopped, and its state equals that of the final record.
   void confirm_if_equal(Instant now, RunOutbox& out);
+  /// Notes which members and shards are present, because they may leave together with this member.
+  void on_leave_begun();
+  /// Ends the run without the other members, because this member is the last one out.
+  void end_alone(Instant now, RunOutbox& out);
+  /// Records the URLs of the uploaded result files. Only the first call has an effect.
+  void set_links(UploadLinks links, Instant now, RunOutbox& out);
 
   /// Returns true if all live members have stopped with the same deltas (in kStopped), or all
   /// members have confirmed the final state (in kDone).
@@ -52,29 +70,41 @@ class Termination {
   /// Returns true if the sender of `heartbeat` has a final record that this member should adopt, or
   /// upload links that this member is missing.
   [[nodiscard]] bool needs_report_from(const Heartbeat& heartbeat) const;
-  /// Returns the members that may not have the final state, because they did not confirm it in time
-  /// or fell silent without leaving. Empty before kDone.
-  [[nodiscard]] const std::vector<PeerId>& unreached() const { return unreached_; }
-  /// Returns the number of members that hold the final state, including this member; 0 before
-  /// kDone.
-  [[nodiscard]] std::size_t confirmed_count() const { return confirmed_count_; }
+  /// Returns which members hold the result. It is empty before kDone.
+  [[nodiscard]] const Confirmation& confirmation() const { return confirmation_; }
+  /// Returns the URLs of the uploaded result files, once they are known.
+  [[nodiscard]] const std::optional<UploadLinks>& links() const { return links_; }
+  /// Returns the results on the members' private test rows.
+  [[nodiscard]] Holdouts& holdouts() { return holdouts_; }
+  [[nodiscard]] const Holdouts& holdouts() const { return holdouts_; }
+  /// Returns a member whose HoldoutResult this member must fetch for the final record, or 0.
+  [[nodiscard]] PeerId holdout_source() const {
+    return is_leading_ && !run_.final_record() ? holdouts_.next_source() : 0;
+  }
   /// Returns true if the run is done and this process may exit, because no other member needs
   /// anything from it or the wait has timed out.
   [[nodiscard]] bool can_exit(Instant now) const;
 
  private:
   [[nodiscard]] bool have_all_stopped() const;
+  [[nodiscard]] bool is_barrier_passed() const;
   [[nodiscard]] bool is_ready_to_evaluate(Instant now) const;
+  void evaluate_if_due(Instant now, RunOutbox& out);
+  [[nodiscard]] std::vector<ShardResult> summarize_shards() const;
   void abandon_orphaned_record(bool is_fetching, Instant now);
   void finish_if_confirmed(Instant now, RunOutbox& out);
   void upload_if_due(Instant now, RunOutbox& out);
 
   RunContext& run_;
   const StopRules& stop_rules_;
-  AntiEntropy& anti_entropy_;
   RowFeeder& feeder_;
-  std::vector<PeerId> unreached_;
-  std::size_t confirmed_count_ = 0;
+  Holdouts holdouts_{run_};
+  Confirmation confirmation_;
+  std::optional<UploadLinks> links_;
+  bool is_leading_ = false;  ///< True once this member has taken the task of the final record.
+  /// True if other members may end the run alone at the same time. They may lack the best model.
+  bool has_companions_ = false;
+  std::set<ShardKey> shards_at_leave_;  ///< The shards that were present when the leave began.
   bool is_uploader_ = false;
   /// The id of a final record that was rejected or whose state no member has.
   std::uint64_t abandoned_record_id_ = 0;

@@ -53,7 +53,6 @@ struct SingleNodeFixture : TemporaryDirectory {
     start();
     loader.load(context.run().options().settings);
     run_until([&] { return context.run().spec() != nullptr; });
-    context.rule = std::make_shared<const sgd::UpdateRule>(context.run().spec()->rule());
   }
   static Instant now() { return NodeContext::Clock::now(); }
 
@@ -91,7 +90,7 @@ BOOST_FIXTURE_TEST_CASE(workers_train_up_to_the_limit_and_all_updates_are_publis
   context.options.stop.updates = 1'000;
   create_run();
   Trainer trainer(context, transport);
-  trainer.start(loader.run_data()->train->rows);
+  trainer.start(loader.run_data());
   run_until([&] {
     trainer.step(now());
     if (context.run().stop_order()) trainer.stop();

@@ -154,8 +154,6 @@ $ train x --cv 2 --init m
 --init: expected one --lambda and no --cv with it
 $ node --test 10%
 --test 10%: a percentage needs training data; add --train
-$ node --shard --train x --test 10%
---shard and --test 10%: no node has rows from all shards; use the same test DATA on each
 $ node --shard --train a.csv
 --shard: each node would fit its own recipe for CSV or text; use --recipe with one recipe for all
 $ data convert --hash 9 in out.svm

@@ -59,7 +59,7 @@ class Failures(SwarmTest):
 
     def test_a_bad_line_in_shared_files_ends_all_nodes_before_the_run_and_no_value_is_sent(self):
         train = self.write_long_parts("parts", f"1 5:{SECRET}\n")
-        split = ["--split", "--train", train, "--expect", 4, "--log-level", 2]
+        split = ["--split", "--train", train, "--expect", 4, "--seed", 1, "--log-level", 2]
         observer = self.start("observer", *IDLE)
         without_data = self.start("without-data", "--join", observer.gossip)
         without_data.await_alive(2)

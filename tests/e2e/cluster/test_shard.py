@@ -48,6 +48,35 @@ class Shard(SwarmTest):
         # The nodes make 20 passes over the small shard and 2 over the large shard.
         self.assertAlmostEqual(statistics.median(weights[2500:]) / statistics.median(weights[:2500]), 1, delta=0.3)
 
+    def test_the_result_says_which_shards_had_an_effect_on_the_model(self):
+        # With this lambda, each visit adds the same amount to the weight of the row's own feature.
+        rows = [f"{1 if row % 2 else -1} {row + 1}:1\n" for row in range(6000)]
+        shards = [rows[:2000], rows[2000:4000], rows[4000:]]
+        for is_killed in [False, True]:
+            with self.subTest(is_killed=is_killed):
+                nodes = self.start_shards(shards, "--lambda", 1, "--bias=false", "--epochs", 4, "--rate", 2500)
+                nodes[2].await_own_updates()
+                if is_killed:
+                    nodes.pop().signal(SIGKILL)
+                result = self.assert_same_result(nodes, accuracy=None)["result"]
+                weight = dict(csv.reader((nodes[0].out / "weights.csv").read_text().splitlines()))
+                weights = [abs(float(weight.get(str(row + 1), 0))) for row in range(6000)]
+                effects = [statistics.mean(weights[first : first + 2000]) for first in (0, 2000, 4000)]
+                self.assertEqual([effect < 0.7 * max(effects) for effect in effects], [False, False, is_killed])
+                self.assertEqual(
+                    [(shard["node"], shard["rows"], shard["absent"]) for shard in result["shards"]],
+                    [("node-1", 2000, False), ("node-2", 2000, False), ("node-3", 2000, is_killed)],
+                )
+                self.assertAlmostEqual(sum(shard["epochs"] for shard in result["shards"]), 3 * result["epochs"], 2)
+                self.assertEqual(result["missing_rows"], 2000 if is_killed else 0)
+                self.assertEqual("shard of node-3" in (result["advice"] or ""), is_killed)
+
+    def test_a_second_node_with_the_same_shard_is_refused(self):
+        first, second = self.start_thirds(2, *ENDLESS)
+        second.await_own_updates()
+        twin = self.launch("twin", "--shard", "--train", self.directory / "part-1.svm", "--join", first.gossip)
+        twin.assert_ends(4, "the node node-2 has the same shard")
+
     def test_a_late_shard_may_use_declared_features_and_labels(self):
         (first,) = self.start_shards(
             [[f"{1 + i % 2} {1 + i % 2}:1 {3 + i % 7}:0.5\n" for i in range(400)]],
@@ -115,7 +144,9 @@ class Shard(SwarmTest):
         again = self.start("node-3", "--shard", "--train", self.directory / "part-2.svm", "--join", second.gossip)
         await_all_shards(again)
         first.stop_run()
-        self.assertNotIn("missing", self.assert_same_result([first, second, again])["result"]["advice"] or "")
+        result = self.assert_same_result([first, second, again])["result"]
+        self.assertEqual([shard["node"] for shard in result["shards"]], ["node-1", "node-2", "node-3"])
+        self.assertLess(result["missing_rows"], 3000)  # only the rows that neither process has reached
 
     def test_a_resumed_run_waits_for_all_shards_unless_fewer_are_expected(self):
         def start(shard, *arguments):
@@ -144,7 +175,7 @@ class Shard(SwarmTest):
         interrupt(first, start(1, "--join", first.gossip))
         first = start(0)
         status = first.await_status(
-            lambda s: "1 more node of the saved run" in (s["node"]["waiting_for"] or ""),
+            lambda s: "1 more node" in (s["node"]["waiting_for"] or ""),
             "the node waits for the other shard",
         )
         self.assertIsNone(status["run"]["id"])
@@ -154,7 +185,7 @@ class Shard(SwarmTest):
         alone.await_own_updates()
         alone.stop_run()
         self.assertIn(
-            "3000 of the 6000 training rows were missing",
+            "3000 of the 6000 training rows are missing",
             self.assert_same_result([alone], accuracy=None)["result"]["advice"],
         )
 

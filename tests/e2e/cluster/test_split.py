@@ -172,6 +172,6 @@ class Split(SwarmTest):
         self.assertEqual(len(digests), 1)
 
     def test_an_option_that_needs_all_rows_falls_back_to_reading_everything_with_a_note(self):
-        nodes = self.start_split(2, self.write("all.svm", ROWS[:8000]), "--epochs", 3, "--class-weight", "balanced")
+        nodes = self.start_split(2, self.write("all.svm", ROWS[:8000]), "--epochs", 3, "--probabilities")
         self.assert_same_result(nodes)
-        self.assertIn("each node reads all rows, because --class-weight balanced needs all rows", nodes[0].log)
+        self.assertIn("each node reads all rows, because --probabilities needs all rows", nodes[0].log)

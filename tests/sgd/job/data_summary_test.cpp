@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "sgd/job/summary_collector.hpp"
 #include "tests/sgd/data/datasets.hpp"
 #include "tests/sgd/replica/decoding.hpp"
 
@@ -75,14 +76,13 @@ BOOST_AUTO_TEST_CASE(merged_shards_have_the_constants_of_the_combined_data) {
 
 BOOST_AUTO_TEST_CASE(remapping_a_shard_preserves_its_rows) {
   const RunConstants run = merge_texts({kFirst, kSecond, "+1 3:6\n-1 3:7\n"});
-  BOOST_TEST(run.scale_exponent == -3);  // set by the rows with the largest norm
   for (const std::string& text : {kFirst, kSecond}) {
     const TrainingSet shard = parse_training_set(text);
     const auto remapped = remap_shard(shard, run);
     BOOST_TEST_REQUIRE(remapped.has_value());
     BOOST_TEST((to_plain_rows(*remapped) == to_plain_rows(shard)));
     BOOST_TEST(remapped->rows.feature_count() == run.preconditioner.size());
-    BOOST_TEST(remapped->scale.factor == 0.125F);
+    BOOST_TEST(remapped->scale.factor == std::ldexp(1.0F, run.scale_exponent));
     // A remapped shard can be remapped again for another run.
     const auto again = remap_shard(*remapped, merge_texts({kSecond, kFirst, "+1 3:6\n"}));
     BOOST_TEST_REQUIRE(again.has_value());
@@ -118,7 +118,7 @@ BOOST_AUTO_TEST_CASE(the_error_names_the_feature_or_label_that_is_unknown_to_the
   BOOST_TEST(error_for(kSecond).starts_with("feature 2 did not occur in any shard"));
   BOOST_TEST(error_for("5 3:1\n-1 3:1\n").starts_with("label 5 did not occur in any shard"));
   BOOST_TEST(error_for("+1,-1 3:1\n").starts_with("rows with several labels"));
-  BOOST_TEST(error_for("+1 3:8\n").starts_with("the rows have larger norms"));
+  BOOST_TEST(error_for("+1 3:80\n").starts_with("the rows have far larger values"));
 }
 
 BOOST_AUTO_TEST_CASE(shards_with_different_test_data_are_rejected) {
@@ -135,7 +135,13 @@ BOOST_AUTO_TEST_CASE(a_summary_round_trips_and_invalid_values_are_rejected) {
   const DataSummary sent = summarize_shard(parse_training_set(kFirst), 9);
   BOOST_CHECK(checked_decode<DataSummary>(encode(sent)) == sent);
   DataSummary bad = sent;
-  bad.mean_square[0] = -1;
+  bad.entries[0].deviation = -1;
+  BOOST_TEST(!decode<DataSummary>(encode(bad)));
+  bad = sent;
+  bad.sketches[0].values[0].weight = 0;
+  BOOST_TEST(!decode<DataSummary>(encode(bad)));
+  bad = sent;
+  bad.mean_weight = 0;
   BOOST_TEST(!decode<DataSummary>(encode(bad)));
   bad = sent;
   bad.rows = 0;
@@ -151,7 +157,7 @@ BOOST_AUTO_TEST_CASE(a_later_shard_may_use_declared_features_and_labels) {
     summaries.push_back(summarize_shard(set, 9));
     BOOST_TEST(summaries.back().features.size() < 12U);  // only features that occur in rows
   }
-  const RunConstants constants = merge_summaries(summaries, schema).value();
+  const RunConstants constants = merge_summaries(summaries, {.schema = schema}).value();
   BOOST_TEST(constants.preconditioner.size() == 12U);
   BOOST_TEST(constants.labels.output_count() == 3U);
   const auto later = remap_shard(parse_training_set("7 11:0.5 12:0.25\n"), constants);
@@ -159,31 +165,31 @@ BOOST_AUTO_TEST_CASE(a_later_shard_may_use_declared_features_and_labels) {
   BOOST_TEST((to_plain_rows(*later) == std::vector<PlainRow>{{{7.0F}, {{11, 0.5F}, {12, 0.25F}}}}));
   BOOST_TEST(!remap_shard(parse_training_set("7 13:0.5\n"), constants));
   BOOST_TEST(!remap_shard(parse_training_set("8 1:0.5\n"), constants));
-  BOOST_TEST(merge_summaries(summaries, {.features = 8}).error() ==
+  BOOST_TEST(merge_summaries(summaries, {.schema = {.features = 8}}).error() ==
              "a shard has features beyond --features 8");
-  BOOST_TEST(merge_summaries(summaries, {.labels = {1, 7}}).error() ==
+  BOOST_TEST(merge_summaries(summaries, {.schema = {.labels = {1, 7}}}).error() ==
              "a shard has a label that is not in --labels 1,7");
 }
 
 BOOST_AUTO_TEST_CASE(text_summaries_with_impossible_totals_are_rejected) {
-  const auto are_accepted = [](std::uint64_t rows, double mean_square) {
+  const auto are_accepted = [](std::uint64_t rows) {
     std::vector<DataSummary> summaries;
     for (const std::uint32_t index : {0U, 1U}) {
       summaries.push_back({.rows = rows,
                            .labels = {-1, 1},
+                           .label_weights = {5, 5},
                            .features = {0},
-                           .frequency = {0},
-                           .mean_square = {mean_square},
+                           .frequency = {1},
+                           .entries = {{.mean = 1, .extreme = 1}},
                            .assignment = {index, 2},
                            .segments = {{.rows = rows}}});
-      BOOST_TEST(decode<DataSummary>(encode(summaries.back())).has_value());
+      BOOST_TEST(decode<DataSummary>(encode(summaries.back())).has_value() == (rows > 0));
     }
     return merge_summaries(summaries).has_value();
   };
-  BOOST_TEST(are_accepted(10, 1));
-  BOOST_TEST(!are_accepted(0, 1));
-  BOOST_TEST(!are_accepted(kMaxRunRows - 1, 1));
-  BOOST_TEST(!are_accepted(10, 1e200));
+  BOOST_TEST(are_accepted(10));
+  BOOST_TEST(!are_accepted(0));
+  BOOST_TEST(!are_accepted(kMaxRunRows - 1));
 }
 
 BOOST_AUTO_TEST_SUITE_END()

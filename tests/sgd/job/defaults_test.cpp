@@ -137,6 +137,15 @@ BOOST_AUTO_TEST_CASE(without_a_finish_smaller_data_get_more_epochs) {
   BOOST_TEST(complete(make_text(), {}, 1'000'000'000).epochs == 5.0);
 }
 
+BOOST_AUTO_TEST_CASE(private_test_rows_neither_stop_a_run_nor_choose_its_model_by_default) {
+  RunSpec spec = make_text();
+  spec.settings.is_sharded = spec.settings.has_private_test = true;
+  BOOST_TEST(complete(spec).early_stopping == 0U);
+  BOOST_TEST(!complete(spec).keeps_best_model());
+  spec.settings.early_stopping = 4;
+  BOOST_TEST(!complete(spec, {{"early-stopping", "4"}}).keeps_best_model());
+}
+
 BOOST_AUTO_TEST_CASE(the_choices_of_the_user_are_kept) {
   RunSpec spec = make_table();
   spec.settings.lambda = 0.5;

@@ -1,6 +1,7 @@
 #include "sgd/learn/rule/shared_sums.hpp"
 
 #include <boost/test/unit_test.hpp>
+#include <optional>
 #include <random>
 #include <vector>
 
@@ -64,10 +65,40 @@ BOOST_AUTO_TEST_CASE(the_digest_does_not_depend_on_the_order_of_additions) {
   BOOST_TEST(forward.digest() == backward.digest());
   SharedSums installed(kLayout);
   installed.add({50, 50});
-  installed.install(forward.snapshot());
+  installed.install(forward.snapshot(), compute_digest(forward.snapshot()));
   BOOST_TEST(installed.digest() == forward.digest());
   forward.add({100, 1});
   BOOST_TEST(forward.digest() != backward.digest());
+}
+
+BOOST_AUTO_TEST_CASE(a_copy_in_slices_includes_the_additions_between_its_slices) {
+  std::mt19937_64 random(7);
+  SharedSums sums(kLayout);
+  for (int copies = 0; copies < 3; ++copies) {
+    std::optional<SumsSnapshot> copy;
+    int slices = 0;
+    for (; !copy; ++slices) {
+      std::vector<CellDelta> deltas;
+      for (std::uint32_t cell = 0; cell < kLayout.cell_count(); ++cell) {
+        if (random() % 5 == 0) deltas.push_back({cell, static_cast<int>(random() % 201) - 100});
+      }
+      sums.add(deltas);
+      sums.add(deltas.at(random() % deltas.size()));
+      copy = sums.try_snapshot(100 * sizeof(std::int32_t));
+    }
+    BOOST_TEST(slices == 10);
+    BOOST_TEST((copy->sums == sums.snapshot().sums));
+    BOOST_TEST(compute_digest(*copy) == sums.digest());
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_copy_in_slices_starts_over_when_a_snapshot_is_installed) {
+  SharedSums other(kLayout);
+  other.add({kLayout.scalar_count(), 5});
+  SharedSums sums(kLayout);
+  BOOST_TEST(!sums.try_snapshot(100));
+  sums.install(other.snapshot(), other.digest());
+  BOOST_TEST(compute_digest(sums.try_snapshot(1U << 20U).value()) == other.digest());
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -4,9 +4,11 @@
 #include <chrono>
 #include <functional>
 #include <map>
+#include <optional>
+#include <utility>
 #include <vector>
 
-#include "tests/sgd/run/toy_run.hpp"
+#include "tests/sgd/run/toy_member.hpp"
 
 namespace hogwild::sgd {
 
@@ -21,7 +23,13 @@ constexpr PeerId kEarlier = 3;
 constexpr PeerId kSelf = 10;
 constexpr PeerId kLater = 12;
 
-Heartbeat loaded() { return make_heartbeat(0); }
+/// Returns the heartbeat of a member that has data and agrees with the settings of kSelf.
+Heartbeat loaded() {
+  Heartbeat heartbeat = make_heartbeat(0);
+  heartbeat.names_training_data = true;
+  heartbeat.decider = kSelf;
+  return heartbeat;
+}
 
 Heartbeat in_run(RunId run, std::uint64_t updates, Phase phase = Phase::kTraining) {
   Heartbeat heartbeat = make_heartbeat(run);
@@ -32,11 +40,11 @@ Heartbeat in_run(RunId run, std::uint64_t updates, Phase phase = Phase::kTrainin
 
 /// A member that has loaded its data, among peers that keep repeating their `heartbeats`.
 struct NewMember {
-  explicit NewMember(const RunSettings& settings = {}, const SettingValues& explicit_settings = {})
-      : local{.id = kSelf,
-              .start_time = 10,
-              .options = {.settings = settings, .explicit_settings = explicit_settings}} {
-    local.data = LocalData{.has_train = true, .constants = toy_constants(), .nonzeros = 500'000};
+  explicit NewMember(RunOptions options = {})
+      : local(std::move(options), kSelf, /*start_time=*/10, /*seed=*/1, now) {
+    LocalData data = toy_data();
+    data.test_fingerprint = 5;
+    local.set_data(std::move(data));
     bootstrap.on_data_loaded(now);
   }
   /// Advances time until this member creates a run, for at most an hour. Returns the elapsed time.
@@ -45,18 +53,20 @@ struct NewMember {
     for (; now - begin < 1h; now += 250ms) {
       on_tick();
       receive_heartbeats();
-      created = bootstrap.create(now).value();
-      if (created) break;
+      if (const auto plan = bootstrap.plan_run(now)) {
+        created = build_first_snapshot(*plan).value().spec;
+        break;
+      }
     }
     return now - begin;
   }
   void receive_heartbeats() {
     std::vector<MemberView> members;
     for (const auto& [id, heartbeat] : heartbeats)
-      members.push_back({.id = id, .start_time = id == 1 ? 99 : id.bits});
-    local.peers.set_members(members, now);
+      members.push_back({.id = id, .start_time = id == 1 ? 99 : id.bits, .name = "peer"});
+    local.peers().set_members(members, now);
     for (const auto& [id, heartbeat] : heartbeats) {
-      if (heartbeat) local.peers.record_heartbeat(id, *heartbeat, now);
+      if (heartbeat) local.peers().record_heartbeat(id, *heartbeat, now);
     }
   }
 
@@ -77,20 +87,19 @@ std::chrono::nanoseconds time_to_create_with(PeerId other, std::optional<Heartbe
 
 BOOST_AUTO_TEST_CASE(the_oldest_member_with_data_creates_the_run) {
   BOOST_CHECK(time_to_create_with(kLater, loaded()) == 0s);
-  BOOST_CHECK(time_to_create_with(kEarlier, loaded()) == kMinLeaderTimeout);
+  BOOST_CHECK(time_to_create_with(kEarlier, make_decider_heartbeat(kEarlier)) == kMinLeaderTimeout);
   Heartbeat without_data = loaded();
   without_data.has_train = false;
   BOOST_CHECK(time_to_create_with(kEarlier, without_data) == 0s);
-  NewMember idle;
-  idle.local.options.is_trainer = false;
+  NewMember idle({.settings = {}, .explicit_settings = {}, .is_trainer = false});
   BOOST_CHECK(idle.create() == 1h);
 }
 
 BOOST_AUTO_TEST_CASE(a_run_waits_for_the_expected_members_and_lists_only_compatible_members) {
-  NewMember member({.expect = 5});
+  NewMember member({.settings = {.expect = 5}, .explicit_settings = {}});
   member.heartbeats = {
       {1, loaded()}, {kLater, loaded()}, {13, Heartbeat{}}, {14, loaded()}, {15, loaded()}};
-  member.heartbeats[14]->has_shard = true;
+  member.heartbeats[14]->shard = ShardKey{4, 10};
   member.heartbeats[15]->text_id = 7;  // a younger member with different text exits
   BOOST_CHECK(member.create() == 1h);
   member.heartbeats[13]->is_loaded = true;
@@ -98,10 +107,63 @@ BOOST_AUTO_TEST_CASE(a_run_waits_for_the_expected_members_and_lists_only_compati
   BOOST_CHECK((member.created.value().initial_members == std::vector<PeerId>{1, kSelf, kLater}));
 }
 
+// The member may still refuse the settings, and must not count towards --expect then.
+BOOST_AUTO_TEST_CASE(the_decider_waits_one_timeout_for_a_member_that_has_not_agreed) {
+  Heartbeat undecided = loaded();
+  undecided.decider = 0;
+  BOOST_CHECK(time_to_create_with(kLater, undecided) == kMinLeaderTimeout + 250ms);
+}
+
+BOOST_AUTO_TEST_CASE(a_member_agrees_with_the_decider_unless_its_user_gave_another_value) {
+  for (const double epochs : {3, 9}) {
+    NewMember member({.settings = {.epochs = 3}, .explicit_settings = {{"epochs", "3"}}});
+    member.heartbeats[kEarlier] = make_decider_heartbeat(kEarlier, {.epochs = epochs, .expect = 4});
+    member.receive_heartbeats();
+    const auto agreed = member.bootstrap.check_agreement(member.now);
+    if (epochs == 3) {
+      BOOST_TEST(agreed.has_value());
+      BOOST_TEST(member.bootstrap.agreed_decider() == kEarlier);
+      BOOST_TEST(member.bootstrap.count_attendance(member.now).expected == 4U);
+    } else {
+      BOOST_TEST_REQUIRE(!agreed);
+      BOOST_TEST(agreed.error() == "--epochs is 3 here and 9 on peer, the oldest node with data");
+      BOOST_TEST(member.bootstrap.agreed_decider() == 0);
+    }
+  }
+}
+
+BOOST_AUTO_TEST_CASE(the_settings_of_a_younger_member_or_a_member_without_data_have_no_effect) {
+  NewMember member({.settings = {.epochs = 3}, .explicit_settings = {{"epochs", "3"}}});
+  for (const PeerId id : {kEarlier, kLater})
+    member.heartbeats[id] = make_decider_heartbeat(id, {.epochs = 9, .expect = 7});
+  member.heartbeats[kEarlier]->has_train = false;
+  member.create();
+  BOOST_TEST(member.bootstrap.check_agreement(member.now).has_value());
+  BOOST_TEST(member.bootstrap.agreed_decider() == kSelf);
+  BOOST_TEST(member.created.value().settings.epochs == 3.0);
+  BOOST_TEST(member.created.value().settings.expect == RunSettings().expect);
+}
+
+BOOST_AUTO_TEST_CASE(a_member_with_other_settings_takes_over_from_the_decider_as_late_as_possible) {
+  BOOST_CHECK(time_to_create_with(kEarlier, make_decider_heartbeat(kEarlier, {.epochs = 9})) ==
+              kTaskTimeout + kMinLeaderTimeout);
+}
+
+BOOST_AUTO_TEST_CASE(with_shards_only_members_that_name_distinct_training_data_are_counted) {
+  for (const bool is_sharded : {false, true}) {
+    NewMember member(
+        {.settings = {.expect = 9, .is_sharded = is_sharded}, .explicit_settings = {}});
+    member.heartbeats = {{12, loaded()}, {13, loaded()}, {14, loaded()}, {15, loaded()}};
+    member.heartbeats[12]->has_train = false;  // its files are empty
+    member.heartbeats[13]->has_train = member.heartbeats[13]->names_training_data = false;
+    if (is_sharded) member.heartbeats[14]->shard = member.heartbeats[15]->shard = ShardKey{4, 10};
+    member.receive_heartbeats();
+    BOOST_TEST(member.bootstrap.count_attendance(member.now).present == (is_sharded ? 3U : 5U));
+  }
+}
+
 BOOST_AUTO_TEST_CASE(data_sets_are_compared_by_content_and_not_by_file_name) {
-  NewMember member({}, {{"train", "here.svm"}});
-  member.local.data->has_test = true;
-  member.local.data->test_fingerprint = 5;
+  const NewMember member({.settings = {}, .explicit_settings = {{"train", "here.svm"}}});
   RunSpec spec{.id = 7, .settings = {}, .constants = toy_constants(), .initial_members = {}};
   BOOST_TEST(validate_compatibility(member.local, spec).has_value());
   spec.constants.test_fingerprint = 6;
@@ -116,7 +178,7 @@ BOOST_AUTO_TEST_CASE(data_sets_are_compared_by_content_and_not_by_file_name) {
 
 BOOST_AUTO_TEST_CASE(a_run_without_a_limit_gets_the_default_epochs_and_finish) {
   for (const bool has_limit : {false, true}) {
-    NewMember member({.updates = has_limit ? 500U : 0U});
+    NewMember member({.settings = {.updates = has_limit ? 500U : 0U}, .explicit_settings = {}});
     member.create();
     const RunSettings& settings = member.created.value().settings;
     BOOST_TEST(settings.epochs == (has_limit ? 0.0 : 5.0));
@@ -138,7 +200,7 @@ BOOST_AUTO_TEST_CASE(the_wait_for_an_existing_run_ends_when_its_snapshot_request
   NewMember member;
   member.heartbeats[kLater] = in_run(99, 5);
   member.receive_heartbeats();
-  const auto fail = [&] { member.local.peers.record_response(kLater, false, member.now); };
+  const auto fail = [&] { member.local.peers().record_response(kLater, false, member.now); };
   BOOST_CHECK(member.create(fail) == kTaskTimeout);
 }
 
@@ -150,17 +212,19 @@ BOOST_AUTO_TEST_CASE(a_succession_of_silent_members_cannot_block_creation_foreve
   }) == kTaskTimeout);
 }
 
-BOOST_AUTO_TEST_CASE(a_finished_run_wins_then_a_run_that_is_clearly_ahead_then_the_lower_id) {
+BOOST_AUTO_TEST_CASE(a_run_that_is_clearly_ahead_wins_then_a_finished_run_then_the_lower_id) {
   const auto choose_target = [](const Heartbeat& first, const Heartbeat& second) {
     NewMember member;
     member.heartbeats = {{kEarlier, first}, {kLater, second}};
     member.receive_heartbeats();
-    for (const auto& [id, peer] : member.local.peers) {
-      static_cast<void>(member.bootstrap.consider_run(peer, nullptr, member.now));
+    for (const auto& [id, peer] : member.local.peers()) {
+      if (member.bootstrap.should_join(peer, nullptr, member.now))
+        member.local.lifecycle().aim_at(peer.heartbeat.run, member.now);
     }
-    return member.bootstrap.target_run();
+    return member.local.lifecycle().target_run();
   };
-  for (const auto& [winner, loser] : {std::pair(in_run(8, 5, Phase::kDone), in_run(7, 90'000)),
+  for (const auto& [winner, loser] : {std::pair(in_run(8, 90'000), in_run(7, 5, Phase::kDone)),
+                                      std::pair(in_run(8, 80'000, Phase::kDone), in_run(7, 90'000)),
                                       std::pair(in_run(8, 90'000), in_run(7, 50'000)),
                                       std::pair(in_run(7, 80'000), in_run(8, 90'000))}) {
     BOOST_CHECK(choose_target(winner, loser) == winner.run);
@@ -173,17 +237,19 @@ BOOST_FIXTURE_TEST_CASE(
   const auto is_targeted = [&](const Heartbeat& heartbeat, const RunContext* current = nullptr) {
     heartbeats[kLater] = heartbeat;
     receive_heartbeats();
-    bootstrap.clear_target_run();
-    return bootstrap.consider_run(*local.peers.find(kLater), current, now);
+    return bootstrap.should_join(*local.peers().find(kLater), current, now);
   };
   BOOST_TEST(is_targeted(in_run(8, 0)));
   BOOST_TEST(!is_targeted(in_run(8, 0, Phase::kJoining)));
-  const RunContext joined(
-      local, {.id = 7, .settings = {}, .constants = toy_constants(), .initial_members = {}}, 0.0,
-      now);
-  BOOST_TEST(!is_targeted(in_run(8, 0), &joined));
-  BOOST_TEST(is_targeted(in_run(8, 90'000), &joined));
-  local.peers.find(kLater)->retry_at = now + 1s;
+  const ToyMember joined(kSelf);
+  Heartbeat rival = in_run(8, 0);
+  rival.job_key = joined.run.job_key();
+  BOOST_TEST(!is_targeted(rival, &joined.run));
+  rival.updates = 90'000;
+  BOOST_TEST(is_targeted(rival, &joined.run));
+  rival.job_key += 1;
+  BOOST_TEST(!is_targeted(rival, &joined.run));
+  local.peers().find(kLater)->retry_at = now + 1s;
   BOOST_TEST(!is_targeted(in_run(8, 0)));
 }
 
@@ -198,11 +264,12 @@ BOOST_AUTO_TEST_CASE(a_checkpoint_with_more_deltas_is_resumed_and_only_expect_ma
     member.heartbeats[kLater] = in_run(7, 100);
     member.heartbeats[kLater]->version_vector = {{20, has, {}}};
     member.receive_heartbeats();
-    BOOST_TEST(member.bootstrap.is_checkpoint_ahead_of(*member.local.peers.find(kLater)) ==
+    BOOST_TEST(member.bootstrap.is_checkpoint_ahead_of(*member.local.peers().find(kLater)) ==
                (has < 5));
   }
   BOOST_TEST(member.bootstrap.take_checkpoint().state.stop.has_value());
-  NewMember other({.epochs = 9, .expect = 2}, {{"epochs", "9"}, {"expect", "2"}});
+  NewMember other({.settings = {.epochs = 9, .expect = 2},
+                   .explicit_settings = {{"epochs", "9"}, {"expect", "2"}}});
   other.bootstrap.set_checkpoint(saved);
   const Snapshot resumed = other.bootstrap.take_checkpoint();
   BOOST_TEST(resumed.spec.id == saved.spec.id);

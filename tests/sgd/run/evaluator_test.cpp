@@ -2,6 +2,7 @@
 
 #include <boost/test/unit_test.hpp>
 #include <cmath>
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -30,6 +31,10 @@ std::vector<HistoryPoint> make_history(std::vector<std::pair<std::uint64_t, doub
     points.push_back({.updates = updates, .test_loss = loss});
   }
   return points;
+}
+
+std::shared_ptr<const SumsSnapshot> share(SumsSnapshot sums) {
+  return std::make_shared<const SumsSnapshot>(std::move(sums));
 }
 
 /// Returns true if an evaluation is due, and then advances the schedule.
@@ -123,7 +128,7 @@ BOOST_AUTO_TEST_CASE(training_metrics_cover_the_updates_since_the_last_history_r
   sums.scalars[SumsLayout::errors_cell(0)] = 60;
   sums.scalars[SumsLayout::loss_cell(0)] = static_cast<std::int64_t>(100 / kLossUnit);
   evaluator.set_history({}, before, {});
-  const auto request = evaluator.begin(EvaluationKind::kPeriodic, sums, 1.5);
+  const auto request = evaluator.begin(EvaluationKind::kPeriodic, share(sums), 1.5);
   BOOST_TEST(!request.is_final);
   BOOST_TEST(evaluator.is_busy());
   BOOST_TEST(!evaluator.complete({.number = request.number + 1}).has_value());
@@ -144,7 +149,7 @@ BOOST_AUTO_TEST_CASE(an_evaluation_report_from_another_run_is_ignored) {
   const RunSpec given_up = make_spec(100, {});
   RunSpec spec = given_up;
   spec.id = RunId(0x9e3779b97f4a7c15U);
-  const SumsSnapshot sums = SharedSums(spec.layout()).snapshot();
+  const auto sums = share(SharedSums(spec.layout()).snapshot());
   const auto late = Evaluator(given_up, Instant{}).begin(EvaluationKind::kPeriodic, sums, 1.0);
   Evaluator evaluator(spec, Instant{});
   const auto request = evaluator.begin(EvaluationKind::kFinal, sums, 1.0);
@@ -166,7 +171,7 @@ BOOST_AUTO_TEST_CASE(a_best_model_from_another_member_does_not_replace_a_better_
   Evaluator evaluator(spec, Instant{});
   evaluator.set_history(make_history({{100, 0.3}, {200, 0.4}, {300, 0.2}}), {}, {});
   for (const auto& [row, expected_row] : {std::pair(0U, 0U), {1U, 0U}, {2U, 2U}}) {
-    evaluator.offer_best_model({row, {.scalars = {100 * (row + 1)}, .sums = {}}});
+    evaluator.offer_best_model({row, share({.scalars = {100 * (row + 1)}, .sums = {}})});
     BOOST_TEST(evaluator.best_model()->row == expected_row);
     BOOST_TEST(evaluator.rows_considered() == row + 1);
   }

@@ -1,7 +1,10 @@
 #include "sgd/run/messages/heartbeat.hpp"
 
+#include <array>
 #include <boost/test/unit_test.hpp>
+#include <string>
 
+#include "sgd/run/steps/compatibility.hpp"
 #include "tests/sgd/replica/decoding.hpp"
 #include "tests/support/print_ids.hpp"
 
@@ -53,6 +56,65 @@ BOOST_AUTO_TEST_CASE(a_heartbeat_round_trips) {
   BOOST_CHECK(got.version_vector == sent.version_vector);
   BOOST_TEST(got.first_epoch == sent.first_epoch);
   BOOST_TEST(checked_decode<Nack>(encode(Nack{1, 2, {{3, 4}, {9, 9}}})).origin == 2);
+}
+
+BOOST_AUTO_TEST_CASE(the_job_the_shard_and_the_holdout_of_a_member_round_trip) {
+  Heartbeat sent = full_heartbeat();
+  const auto without = decode<Heartbeat>(encode(sent)).value();
+  BOOST_TEST((!without.shard && !without.holdout_hash));
+  sent.job_key = 0xfedc'ba98'7654'3210U;
+  sent.shard = ShardKey{0x8000'0000'0000'0001U, 600};
+  sent.holdout_hash = 0;
+  const auto got = checked_decode<Heartbeat>(encode(sent));
+  BOOST_TEST(got.job_key == sent.job_key);
+  BOOST_CHECK(got.shard == sent.shard);
+  BOOST_CHECK(got.holdout_hash == sent.holdout_hash);
+  sent.shard->rows = 0;
+  BOOST_TEST(!decode<Heartbeat>(encode(sent)));
+}
+
+BOOST_AUTO_TEST_CASE(each_flag_round_trips_on_its_own) {
+  constexpr std::array kFlags{&Heartbeat::has_train,
+                              &Heartbeat::has_test,
+                              &Heartbeat::names_training_data,
+                              &Heartbeat::is_loaded,
+                              &Heartbeat::has_checkpoint,
+                              &Heartbeat::has_links,
+                              &Heartbeat::is_barrier_complete,
+                              &Heartbeat::has_leader_task,
+                              &Heartbeat::has_workers,
+                              &Heartbeat::is_leaving,
+                              &Heartbeat::knows_receiver_leaves,
+                              &Heartbeat::may_have_ended};
+  for (const auto set : kFlags) {
+    Heartbeat sent;
+    sent.*set = true;
+    const auto got = decode<Heartbeat>(encode(sent)).value();
+    for (const auto flag : kFlags) BOOST_TEST((got.*flag) == (flag == set));
+  }
+}
+
+BOOST_AUTO_TEST_CASE(the_settings_of_a_decider_round_trip_in_one_datagram_even_with_long_values) {
+  RunSettings settings;
+  settings.lambda = settings.l1 = 1e-5 / 3;
+  settings.epochs = settings.max_time_s = settings.min_loss = 1.0 / 3;
+  settings.init = "0123456789abcdef:1000000000";
+  settings.recipe = "0123456789abcdef";
+  for (int label = 0; label < 100; ++label) {
+    settings.schema.labels.push_back(static_cast<float>(label));
+    settings.class_weight.by_label.insert(settings.class_weight.by_label.end(),
+                                          {std::to_string(label), 2.5F});
+  }
+  Heartbeat sent;
+  sent.shard = ShardKey{1, 1'000'000'000};
+  sent.decider = 77;
+  sent.settings = to_heartbeat_settings(settings);
+  const auto fragments = encode_heartbeat(sent);
+  BOOST_TEST_REQUIRE(fragments.size() == 1U);
+  BOOST_TEST(fragments[0].size() <= kMaxPayloadBytes);
+  const auto got = checked_decode<Heartbeat>(fragments[0]);
+  BOOST_TEST(got.decider == 77);
+  BOOST_CHECK(got.settings == sent.settings);
 }
 
 BOOST_AUTO_TEST_CASE(a_long_version_vector_is_split_into_self_contained_fragments) {

@@ -1,4 +1,4 @@
-#include "sgd/run/state/rounds.hpp"
+#include "sgd/run/sync/rounds.hpp"
 
 #include <array>
 #include <boost/test/unit_test.hpp>

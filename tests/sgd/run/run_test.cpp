@@ -6,11 +6,11 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
-#include "sgd/run/messages/bootstrap_message.hpp"
-#include "tests/sgd/run/toy_run.hpp"
+#include "tests/sgd/run/toy_member.hpp"
 
 namespace hogwild::sgd {
 
@@ -34,25 +34,26 @@ RunConstants standardized() {
 }
 
 LocalData local_data() {
-  return {.has_train = true,
-          .constants = toy_constants(),
-          .standardized = standardized(),
-          .nonzeros = 500'000};
+  LocalData data = toy_data();
+  data.has_test = false;
+  data.standardized = std::make_shared<const RunConstants>(standardized());
+  return data;
 }
 
-BootstrapMessage make_bootstrap_message(const RunConstants& constants) {
-  BootstrapMessage bootstrap_message;
-  bootstrap_message.spec.id = 7;
-  bootstrap_message.spec.initial_members = {kSelf, kFaulty};
-  bootstrap_message.constants_hash = hash_constants(constants);
-  return bootstrap_message;
+/// Returns the first snapshot of a run that the faulty peer has created from `data`.
+Snapshot make_first_snapshot(LocalData data = local_data()) {
+  return build_first_snapshot({.id = 7,
+                               .settings = {},
+                               .explicit_settings = {},
+                               .initial_members = {kSelf, kFaulty},
+                               .data = std::make_shared<const LocalData>(std::move(data))})
+      .value();
 }
 
 /// One node whose workers do nothing, and a faulty peer that started before it.
 struct SingleNode {
-  explicit SingleNode(const RunSettings& settings = {})
-      : run({.settings = settings, .explicit_settings = {{"expect", "1"}}}, kSelf, 10, 3, now) {
-    run.set_members({{kFaulty, 5, 0, false}}, now, out);
+  explicit SingleNode(RunOptions options = {}) : run(std::move(options), kSelf, 10, 3, now) {
+    run.set_members({{.id = kFaulty, .start_time = 5, .name = "faulty"}}, now, out);
   }
 
   void load() {
@@ -91,7 +92,34 @@ struct SingleNode {
     for (const Bytes& bytes : encode_heartbeat(heartbeat)) receive(bytes);
   }
   /// Returns a heartbeat of the faulty peer that claims to train in the node's run.
-  [[nodiscard]] Heartbeat in_run() const { return make_heartbeat(run.spec()->id, kFaultyOrigin); }
+  [[nodiscard]] Heartbeat in_run() const {
+    Heartbeat heartbeat = make_heartbeat(run.spec()->id, kFaultyOrigin);
+    heartbeat.job_key = run.joined()->job_key();
+    return heartbeat;
+  }
+  /// Lets the faulty peer announce and serve the run of `snapshot` for a second.
+  void offer(const Snapshot& snapshot) {
+    repeated_heartbeat = make_heartbeat(snapshot.spec.id, kFaultyOrigin);
+    response = Response::kObject;
+    object = encode(snapshot);
+    step(1s);
+  }
+  [[nodiscard]] Snapshot copy_checkpoint() {
+    return decode<Snapshot>(run.try_copy_checkpoint(now).value().encode()).value();
+  }
+  void drive_workers() {
+    static_cast<void>(run.drive_workers(*workers, {.can_send = [] { return true; }}, now, out));
+  }
+  void handle(const RunEvent& event) {
+    events.push_back(event);
+    if (const auto* evaluate = std::get_if<command::Evaluate>(&event)) {
+      run.on_evaluated({.number = evaluate->request.number, .objective = 0.5}, now, out);
+    } else if (std::holds_alternative<command::StartWorkers>(event)) {
+      workers.emplace(run.spec()->layout(), 1, /*has_rounds=*/false, [] {});
+    } else if (std::holds_alternative<command::StopWorkers>(event)) {
+      run.on_workers_stopped(*workers, now, out);
+    }
+  }
   void receive(const Bytes& bytes, PeerId from = kFaulty) {
     run.on_datagram(from, bytes, now, out);
   }
@@ -99,26 +127,24 @@ struct SingleNode {
     receive(make_updates_delta({run.spec()->id, kFaultyOrigin, seq}, updates));
   }
   void process_outbox() {
-    while (!out.events.empty() || !out.requests.empty()) {
+    while (!out.events.empty() || !out.requests.empty() || !out.jobs.empty()) {
       RunOutbox batch = std::move(out);
       out = {};
-      for (const RunEvent& event : batch.events) {
-        events.push_back(event.type);
-        if (event.type == RunEventType::kEvaluate)
-          run.on_evaluated({.number = event.evaluation->number, .objective = 0.5}, now, out);
-        if (event.type == RunEventType::kStopTraining) run.on_workers_stopped(nullptr, now, out);
-      }
+      for (const RunEvent& event : batch.events) handle(event);
+      jobs += batch.jobs.size();
+      for (RunJob& job : batch.jobs) job()(now, out);
       for (const PeerRequest& request : batch.requests) {
         ++requests;
         if (response == Response::kRefusal)
           run.on_response(request.token, Donor::absent_response(), now, out);
-        if (response == Response::kEchoSnapshot) {
-          run.on_response(request.token, run.on_request(kSelf, request.bytes, now), now, out);
+        if (response == Response::kForward) {
+          run.on_response(request.token, donor_run->on_request(kSelf, request.bytes, now), now,
+                          out);
         }
-        if (response == Response::kDataSummary) {
+        if (response == Response::kObject) {
           Donor donor(1, 0);
           const Bytes chunk = donor.on_request(
-              kSelf, *decode<ChunkRequest>(request.bytes), [this] { return summary; }, now);
+              kSelf, *decode<ChunkRequest>(request.bytes), [this] { return object; }, now);
           run.on_response(request.token, chunk, now, out);
         }
         if (response == Response::kTimeout) pending_timeout = {request.token, now + 10s};
@@ -139,21 +165,27 @@ struct SingleNode {
   std::optional<Heartbeat> repeated_heartbeat;
   Instant next_heartbeat_at{};
   std::uint64_t number = 0;
-  /// The faulty peer's response to every TCP request. It can refuse, echo the node's own response,
-  /// send `summary`, or let the request time out.
-  enum class Response : std::uint8_t { kRefusal, kEchoSnapshot, kDataSummary, kTimeout };
+  /// The faulty peer's response to every TCP request. It can refuse, pass on the response of
+  /// `donor_run`, send `object`, or let the request time out.
+  enum class Response : std::uint8_t { kRefusal, kForward, kObject, kTimeout };
   Response response = Response::kRefusal;
-  Bytes summary;
+  Run* donor_run = &run;
+  Bytes object;
   /// The token and the deadline of the request that will time out.
   std::optional<std::pair<std::uint64_t, Instant>> pending_timeout;
-  std::vector<RunEventType> events;
+  std::optional<WorkerChannel> workers;
+  std::vector<RunEvent> events;
+  std::size_t jobs = 0;
   std::size_t requests = 0;
   std::size_t sent = 0;
 };
 
 /// A SingleNode that has created a run.
 struct Creator : SingleNode {
-  explicit Creator(const RunSettings& settings = {}) : SingleNode(settings) { begin(); }
+  explicit Creator(const RunSettings& settings = {})
+      : SingleNode({.settings = settings, .explicit_settings = {}}) {
+    begin();
+  }
 };
 
 }  // namespace
@@ -164,25 +196,28 @@ BOOST_FIXTURE_TEST_CASE(a_run_uses_the_standardized_columns_of_its_creator, Crea
 
 // The creator may have left the columns unchanged, for example with --l1.
 BOOST_AUTO_TEST_CASE(an_initial_member_adopts_the_columns_of_the_creator) {
-  for (const RunConstants& creators : {toy_constants(), standardized()}) {
+  for (const bool is_standardized : {false, true}) {
     SingleNode node;
     node.load();
-    node.receive(encode(make_bootstrap_message(creators)));
-    BOOST_CHECK(node.run.spec() != nullptr && node.run.spec()->constants == creators);
+    node.offer(make_first_snapshot(is_standardized ? local_data() : toy_data()));
+    BOOST_TEST_REQUIRE(node.run.is_training());
+    BOOST_TEST(node.run.spec()->id == 7);
+    BOOST_CHECK(node.run.spec()->constants == (is_standardized ? standardized() : toy_constants()));
   }
 }
 
 // The leader's history row may have arrived before the deltas that it was evaluated on.
 BOOST_AUTO_TEST_CASE(history_rows_newer_than_the_checkpoint_are_dropped) {
   Creator before;
-  Snapshot saved{*before.run.spec(), before.run.state(before.now)};
+  Snapshot saved = before.copy_checkpoint();
   saved.state.history = {{.updates = 0, .test_loss = 0.3}, {.updates = 65, .test_loss = 0.2}};
-  saved.state.best_model = BestModel{1, saved.state.replica.sums};
+  saved.state.best_model =
+      BestModel{1, std::make_shared<const SumsSnapshot>(saved.state.replica.sums)};
   SingleNode after;
   after.run.set_checkpoint(std::move(saved));
   after.begin();
   BOOST_TEST(after.run.history().size() == 1U);
-  BOOST_TEST(!after.run.state(after.now).best_model.has_value());
+  BOOST_TEST(!after.copy_checkpoint().state.best_model.has_value());
 }
 
 BOOST_AUTO_TEST_CASE(a_long_stop_reason_is_truncated_at_a_character_boundary) {
@@ -209,22 +244,21 @@ BOOST_FIXTURE_TEST_CASE(malformed_messages_change_nothing_and_count_against_thei
 
 BOOST_AUTO_TEST_CASE(a_shard_whose_summary_is_unavailable_or_invalid_is_left_out) {
   for (const bool is_served : {false, true}) {
-    SingleNode node({.is_sharded = true});
+    SingleNode node({.settings = {.is_sharded = true}, .explicit_settings = {}});
     DataSummary local{.rows = 10,
                       .fingerprint = 3,
                       .labels = {-1, 1},
-                      .features = {4, 2},
-                      .frequency = {9, 5},
-                      .mean_square = {0.5, 0.25}};
+                      .label_weights = {5, 5},
+                      .features = {2, 4},
+                      .frequency = {5, 9},
+                      .entries = {{.mean = 0.5F}, {.mean = 0.25F}}};
     DataSummary forged = local;
     forged.fingerprint = 4;
     forged.rows = (std::uint64_t{1} << 40U) - 1;
-    forged.mean_square[1] = 9e299;
-    node.summary = encode(forged);
-    node.response = is_served ? SingleNode::Response::kDataSummary : SingleNode::Response::kTimeout;
-    node.repeated_heartbeat = Heartbeat{};
-    node.repeated_heartbeat->has_train = node.repeated_heartbeat->is_loaded =
-        node.repeated_heartbeat->has_shard = true;
+    node.object = encode(forged);
+    node.response = is_served ? SingleNode::Response::kObject : SingleNode::Response::kTimeout;
+    node.repeated_heartbeat = make_decider_heartbeat(kFaulty, {.is_sharded = true});
+    node.repeated_heartbeat->shard = ShardKey{forged.fingerprint, forged.rows};
     LocalData data = local_data();
     data.constants.reset();
     data.summary = std::make_shared<const DataSummary>(local);
@@ -252,29 +286,78 @@ BOOST_AUTO_TEST_CASE(the_next_member_stops_and_finishes_a_run_whose_leader_is_in
     return node.run.phase() == Phase::kDone;
   };
   BOOST_TEST((node.until(add_row_until_done) < 40s));
-  BOOST_TEST((node.run.unreached() == std::vector<PeerId>{kFaulty}));
-  BOOST_TEST(std::ranges::count(node.events, RunEventType::kLeaderBypassed) == 1);
-  BOOST_TEST(std::ranges::count(node.events, RunEventType::kUpload) == 1);
+  BOOST_TEST(node.run.confirmation().unreached == std::vector<std::string>{"faulty"});
+  BOOST_TEST(count_events<notice::LeaderBypassed>(node.events) == 1U);
+  BOOST_TEST(count_events<command::UploadResults>(node.events) == 1U);
 }
 
 // Joining would discard the checkpoint's work. A snapshot of such a run is refused with a reason.
-BOOST_AUTO_TEST_CASE(a_member_with_a_checkpoint_does_not_join_an_unrelated_run) {
-  const BootstrapMessage bootstrap_message = make_bootstrap_message(toy_constants());
-  for (const bool has_checkpoint : {false, true}) {
-    SingleNode node;
-    if (has_checkpoint) {
-      Snapshot checkpoint;
-      checkpoint.spec.id = 5;
-      checkpoint.spec.constants = toy_constants();
-      checkpoint.state.replica.sums = SharedSums(checkpoint.spec.layout()).snapshot();
-      node.run.set_checkpoint(std::move(checkpoint));
-    }
-    node.load();
-    node.receive(encode(bootstrap_message));
-    const bool is_in_it =
-        node.run.spec() != nullptr && node.run.spec()->id == bootstrap_message.spec.id;
-    BOOST_TEST(is_in_it == !has_checkpoint);
+BOOST_FIXTURE_TEST_CASE(a_member_with_a_checkpoint_does_not_join_an_unrelated_run, SingleNode) {
+  run.set_checkpoint(make_toy_snapshot(5));
+  load();
+  offer(make_first_snapshot());
+  BOOST_TEST(run.spec() == nullptr);
+  BOOST_TEST(
+      last_event<command::LeaveRefused>(events).reason.starts_with("the checkpoint in --state"));
+  BOOST_TEST(run.has_left());
+}
+
+BOOST_AUTO_TEST_CASE(a_member_whose_options_conflict_with_the_decider_leaves_without_a_run) {
+  SingleNode node({.settings = {.epochs = 3}, .explicit_settings = {{"epochs", "3"}}});
+  node.repeated_heartbeat = make_decider_heartbeat(kFaulty, {.epochs = 9});
+  node.load();
+  node.step(1s);
+  BOOST_TEST(count_events<command::LeaveRefused>(node.events) == 1U);
+  BOOST_TEST(node.run.spec() == nullptr);
+  BOOST_TEST(node.run.has_left());
+}
+
+BOOST_FIXTURE_TEST_CASE(a_run_of_another_job_is_reported_once_and_has_no_effect, Creator) {
+  repeated_heartbeat = in_run();
+  repeated_heartbeat->run = 99;
+  repeated_heartbeat->job_key += 1;
+  repeated_heartbeat->updates = 1'000'000;
+  repeated_heartbeat->phase = Phase::kDone;
+  repeated_heartbeat->stop = StopOrder{1'000'000, kFaulty, "epochs"};
+  repeated_heartbeat->final_record_id = 9;
+  step(10s);
+  BOOST_TEST(count_events<notice::RunIgnored>(events) == 1U);
+  BOOST_TEST(requests == 0U);
+  BOOST_CHECK(run.lifecycle().state() == Lifecycle::State::kTraining);
+}
+
+BOOST_AUTO_TEST_CASE(the_last_member_out_exports_a_model_if_it_has_trained) {
+  for (const bool has_trained : {false, true}) {
+    Creator node;
+    if (has_trained) node.publish(1, 10);
+    node.run.set_members({}, node.now, node.out);
+    node.run.leave(node.now, node.out);
+    BOOST_TEST(
+        (node.until([&] { return node.run.has_left() && !node.run.is_ending_alone(); }) < 1s));
+    BOOST_TEST(count_events<command::ExportModel>(node.events) == (has_trained ? 1U : 0U));
+    BOOST_TEST(!node.copy_checkpoint().state.stop);  // A restart continues the run.
   }
+}
+
+BOOST_AUTO_TEST_CASE(a_large_snapshot_is_encoded_and_decoded_in_jobs) {
+  SingleNode donor({.settings = {}, .explicit_settings = {}, .max_inline_bytes = 1});
+  donor.begin();
+  BOOST_TEST(donor.jobs == 1U);
+  donor.publish(1, 10);
+  SingleNode joiner({.settings = {}, .explicit_settings = {}, .max_inline_bytes = 1});
+  joiner.load();
+  joiner.response = SingleNode::Response::kForward;
+  joiner.donor_run = &donor.run;
+  joiner.repeated_heartbeat = donor.in_run();
+  joiner.now = donor.now;
+  joiner.until([&] {
+    donor.step(kTick);
+    return joiner.run.is_training();
+  });
+  BOOST_TEST_REQUIRE(joiner.run.is_training());
+  BOOST_TEST(joiner.run.replica()->digest() == donor.run.replica()->digest());
+  BOOST_TEST(donor.jobs == 2U);
+  BOOST_TEST(joiner.jobs == 1U);
 }
 
 BOOST_AUTO_TEST_CASE(an_overflow_names_its_feature) {
@@ -282,10 +365,10 @@ BOOST_AUTO_TEST_CASE(an_overflow_names_its_feature) {
   const SumsLayout layout = node.run.spec()->layout();
   SharedSums& sums = node.run.replica()->sums();
   while (sums.overflowed_index() < 0) sums.add({layout.cell_count() - 1, kMaxSumDelta});
-  PendingDelta pending(layout);
-  pending.add_scalar(SumsLayout::kUpdatesCell, 1);
-  node.run.flush(pending, node.now, node.out);
-  BOOST_TEST(node.out.events.at(0).detail.contains("feature 2 "));
+  node.workers->pending.add_scalar(SumsLayout::kUpdatesCell, 1);
+  node.drive_workers();
+  BOOST_TEST(last_event<notice::SumOverflowed>(node.out.events).feature == 1U);
+  BOOST_TEST(node.run.stop_order().value().reason == "overflow");
 }
 
 BOOST_FIXTURE_TEST_CASE(an_unavailable_report_does_not_block_fetching_the_best_model, Creator) {
@@ -301,13 +384,14 @@ BOOST_FIXTURE_TEST_CASE(an_unavailable_report_does_not_block_fetching_the_best_m
   BOOST_CHECK(decode<ChunkRequest>(out.requests.at(0).bytes)->kind == TransferKind::kBestModel);
 }
 
-BOOST_AUTO_TEST_CASE(a_bootstrap_message_for_regression_is_ignored_by_a_member_with_class_labels) {
-  BootstrapMessage bootstrap_message = make_bootstrap_message(toy_constants());
-  bootstrap_message.spec.settings.loss = Loss::kSquared;
-  SingleNode node;
-  node.load();
-  node.receive(encode(bootstrap_message));
-  BOOST_TEST(node.run.spec() == nullptr);
+BOOST_FIXTURE_TEST_CASE(a_run_for_regression_is_not_joined_by_a_member_with_class_labels,
+                        SingleNode) {
+  Snapshot snapshot = make_first_snapshot();
+  snapshot.spec.settings.loss = Loss::kSquared;
+  load();
+  offer(snapshot);
+  BOOST_TEST(requests > 0U);
+  BOOST_TEST(run.spec() == nullptr);
 }
 
 // Near the update limit, a node waits for the updates of other trainers, but not of a silent
@@ -319,17 +403,16 @@ BOOST_AUTO_TEST_CASE(a_silent_member_that_claims_to_train_does_not_block_the_fee
   forged.rate = std::uint64_t{1} << 47U;
   forged.last_seq = std::uint64_t{1} << 40U;
   node.send_heartbeat(forged);
-  RowQueue queue(1'024);
-  PendingDelta pending(node.run.spec()->layout());
+  RowQueue& queue = node.workers->queue;
+  PendingDelta& pending = node.workers->pending;
   const auto train = [&] {  // a hundred rows a tick
-    static_cast<void>(node.run.feed(queue, node.now));
     for (std::uint32_t done = 0; done < 100;) {
       const auto rows = queue.pop();
       if (!rows) break;
       pending.add_scalar(SumsLayout::kUpdatesCell, rows->count);
       done += rows->count;
     }
-    node.run.flush(pending, node.now, node.out);
+    if (node.run.is_training()) node.drive_workers();
     node.process_outbox();
     return node.run.stop_order().has_value();
   };
@@ -369,7 +452,7 @@ BOOST_FIXTURE_TEST_CASE(deltas_that_never_arrive_cause_few_snapshot_requests, Cr
   repeated_heartbeat = in_run();
   repeated_heartbeat->last_seq = std::uint64_t{1} << 47U;
   repeated_heartbeat->version_vector = {{kFaultyOrigin, repeated_heartbeat->last_seq, {}}};
-  response = Response::kEchoSnapshot;
+  response = Response::kForward;
   step(120s);
   BOOST_TEST(requests > 0U);
   BOOST_TEST(requests < 10U);

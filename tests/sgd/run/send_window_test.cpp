@@ -1,11 +1,10 @@
-#include "sgd/run/steps/send_window.hpp"
+#include "sgd/run/async/send_window.hpp"
 
 #include <boost/test/unit_test.hpp>
 #include <chrono>
 #include <vector>
 
-#include "sgd/run/steps/anti_entropy.hpp"
-#include "tests/sgd/run/toy_run.hpp"
+#include "tests/sgd/run/toy_member.hpp"
 #include "tests/support/print_ids.hpp"
 
 namespace hogwild::sgd {
@@ -16,28 +15,27 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr RunId kRun = 5;
+constexpr RunId kRun = ToyMember::kRun;
 
 /// Member 1 of an asynchronous run with the members 1 to `size`. Member n has the origin 10 n.
-struct Sender {
-  explicit Sender(std::uint64_t size) {
-    local.peers.enter_run(kRun, {local.id});
+struct Sender : ToyMember {
+  explicit Sender(std::uint64_t size) : ToyMember(1) {
     std::vector<MemberView> members;
     for (std::uint64_t id = 2; id <= size; ++id) members.push_back({.id = PeerId(id)});
-    local.peers.set_members(members, now);
+    local.peers().set_members(members, now);
     for (const MemberView& member : members) {
-      local.peers.record_heartbeat(member.id, make_heartbeat(kRun, OriginId(10 * member.id.bits)),
-                                   now);
+      local.peers().record_heartbeat(member.id, make_heartbeat(kRun, OriginId(10 * member.id.bits)),
+                                     now);
     }
   }
 
   /// Publishes one delta of `rows` rows.
   void publish(std::int64_t rows) {
-    run.replica.publish(std::vector<CellDelta>{{SumsLayout::kUpdatesCell, rows}}, out.broadcasts);
+    run.replica().publish(std::vector<CellDelta>{{SumsLayout::kUpdatesCell, rows}}, out.broadcasts);
     window.add_published(static_cast<std::uint64_t>(rows));
   }
   void receive_ack(PeerId from, std::uint64_t seq) {
-    anti_entropy.on_ack(from, {kRun, run.replica.self(), seq}, now, out);
+    anti_entropy.on_ack(from, {kRun, run.replica().self(), seq}, now, out);
   }
   /// Returns the members to which a blocked sender sends an ack request now.
   std::vector<PeerId> request_acks() {
@@ -48,15 +46,7 @@ struct Sender {
     return recipients;
   }
 
-  Instant now{1h};
-  LocalMember local{.id = 1, .options = {}};
-  RunContext run{local,
-                 {.id = kRun, .settings = {}, .constants = toy_constants(), .initial_members = {1}},
-                 0.0,
-                 now};
-  AntiEntropy anti_entropy{run};
   SendWindow window{run};
-  RunOutbox out;
 };
 
 }  // namespace
@@ -100,9 +90,9 @@ BOOST_AUTO_TEST_CASE(a_silent_witness_stops_counting_but_not_because_this_proces
 BOOST_AUTO_TEST_CASE(an_ack_request_is_answered_when_the_missing_delta_arrives) {
   Sender receiver(2);
   const auto deliver = [&](std::uint64_t seq) {
-    BOOST_TEST_REQUIRE(
-        receiver.run.replica.apply(make_updates_delta({kRun, 20, seq}, 5), receiver.now)
-            .has_value());
+    BOOST_TEST_REQUIRE(receiver.run.replica()
+                           .apply(make_updates_delta({kRun, 20, seq}, 5), receiver.now)
+                           .has_value());
     receiver.anti_entropy.send_requested_ack(20, receiver.out);
   };
   deliver(2);

@@ -6,7 +6,6 @@
 #include <numeric>
 #include <vector>
 
-#include "sgd/run/messages/bootstrap_message.hpp"
 #include "tests/sgd/replica/decoding.hpp"
 #include "tests/support/print_ids.hpp"
 
@@ -43,6 +42,7 @@ Snapshot full_snapshot() {
   sums.add({0, 64});
   sums.add({7, -3});
   snapshot.state.replica = {sums.snapshot(), sums.digest(), 99, {{21, 4, {{6, 7}}}}};
+  snapshot.state.replica.shard_work = {{{31, 60}, 40, 38}, {{32, 40}, 24, 26}};
   snapshot.state.history = {{0.5, 64, 0.4, 0.8, 0.3, 0.9, 2.5, 0.25}};
   snapshot.state.stop = StopOrder{64, 11, "epochs"};
   FinalRecord record;
@@ -63,14 +63,19 @@ Snapshot full_snapshot() {
                            .regression = {.rmse = 2.5, .mae = 2, .r2 = 0.25, .mean_rmse = 3}};
   record.result.sigmoids = {{-1.0, 0.5}, {-2.0, 0.0}, {-3.0, -0.5}};
   record.history = snapshot.state.history;
+  record.shards = {{{31, 60}, "a", 120, 1.0, 0}, {{32, 40}, "", 10, 0.25, 30}};
   record.best_row = 0;
   record.best_digest = compute_digest(snapshot.state.replica.sums);
   snapshot.state.final_record = record;
-  snapshot.state.best_model = BestModel{0, snapshot.state.replica.sums};
+  snapshot.state.best_model =
+      BestModel{0, std::make_shared<const SumsSnapshot>(snapshot.state.replica.sums)};
+  snapshot.state.lost = {{13, "c"}, {14, "d", /*is_from_checkpoint=*/true}};
   return snapshot;
 }
 
-Bytes encoded(const Snapshot& snapshot) { return encode_snapshot(snapshot.spec, snapshot.state); }
+Bytes encoded(const Snapshot& snapshot) {
+  return encode_snapshot(snapshot.spec, snapshot.state, snapshot.state.replica.sums);
+}
 
 bool is_refused(auto&& change) {
   Snapshot snapshot = full_snapshot();
@@ -99,53 +104,62 @@ std::shared_ptr<const Solution> transfer_solution(const Solution& solution) {
 
 }  // namespace
 
-BOOST_AUTO_TEST_CASE(a_bootstrap_message_round_trips) {
-  RunSpec spec = full_snapshot().spec;
-  spec.settings.mode = "async";
-  const BootstrapMessage bootstrap_message{
-      .spec = spec, .constants_hash = hash_constants(spec.constants), .elapsed_s = 0.25};
-  const auto got = checked_decode<BootstrapMessage>(encode(bootstrap_message));
-  BOOST_TEST(got.spec.id == spec.id);
-  BOOST_CHECK(got.spec.settings == spec.settings);
-  BOOST_TEST(got.spec.initial_members == spec.initial_members);
-  BOOST_TEST(got.elapsed_s == 0.25);
-  BOOST_TEST(got.constants_hash == hash_constants(spec.constants));
+BOOST_AUTO_TEST_CASE(a_synchronous_snapshot_carries_its_commit) {
+  Snapshot sent = full_snapshot();
+  sent.spec.settings.mode = "sync";
+  sent.state.commit = RoundCommit{.number = 1, .term = 1, .roster = {{70, 7, true, 0}}};
+  BOOST_CHECK(checked_decode<Snapshot>(encoded(sent)).state.commit == sent.state.commit);
 }
 
-BOOST_AUTO_TEST_CASE(a_synchronous_bootstrap_message_must_carry_the_first_commit) {
-  BootstrapMessage bootstrap_message{.spec = full_snapshot().spec, .constants_hash = 5};
-  bootstrap_message.spec.settings.mode = "sync";
-  bootstrap_message.commit = RoundCommit{.number = 1, .term = 1, .roster = {{70, 7, true, 0}}};
-  const auto got = checked_decode<BootstrapMessage>(encode(bootstrap_message));
-  BOOST_CHECK((got.commit == bootstrap_message.commit));
-  const RoundCommit first = *bootstrap_message.commit;
-  const auto refuses = [&](auto&& change) {
-    RoundCommit commit = first;
-    change(commit);
-    bootstrap_message.commit = commit;
-    return !decode<BootstrapMessage>(encode(bootstrap_message)).has_value();
-  };
-  BOOST_TEST(!refuses([](RoundCommit&) {}));
-  BOOST_TEST(refuses([](RoundCommit& commit) { commit.round = 1; }));
-  BOOST_TEST(refuses([](RoundCommit& commit) { commit.roster[0].last_seq = 1; }));
-  BOOST_TEST(refuses([](RoundCommit& commit) { commit.roster.clear(); }));
-  bootstrap_message.commit.reset();
-  BOOST_TEST(!decode<BootstrapMessage>(encode(bootstrap_message)).has_value());
+BOOST_AUTO_TEST_CASE(lost_members_round_trip) {
+  const std::vector<LostMember> lost =
+      decode<Snapshot>(encoded(full_snapshot())).value().state.lost;
+  BOOST_TEST_REQUIRE(lost.size() == 2U);
+  BOOST_TEST((lost[0].id == 13 && lost[0].name == "c" && !lost[0].is_from_checkpoint));
+  BOOST_TEST((lost[1].id == 14 && lost[1].name == "d" && lost[1].is_from_checkpoint));
+  BOOST_TEST(is_refused([](Snapshot& s) { s.state.lost[0].name.resize(64, 'c'); }));
 }
 
-BOOST_AUTO_TEST_CASE(any_change_of_the_constants_changes_their_hash) {
-  const auto changes_hash = [](auto&& change) {
-    RunConstants constants = full_snapshot().spec.constants;
-    const std::uint64_t before = hash_constants(constants);
-    change(constants);
-    return hash_constants(constants) != before;
-  };
-  BOOST_TEST(!changes_hash([](auto& c) { c.test_fingerprint ^= 1U; }));  // not needed to train
-  BOOST_TEST(changes_hash([](auto& c) { c.feature_ids.back() += 1; }));
-  BOOST_TEST(changes_hash([](auto& c) { c.preconditioner.front() *= 2.0F; }));
-  BOOST_TEST(changes_hash([](auto& c) { c.feature_mean.front() += 1.0F; }));
-  BOOST_TEST(changes_hash([](auto& c) { c.labels.is_multilabel = false; }));
-  BOOST_TEST(changes_hash([](auto& c) { c.rows += 1; }));
+BOOST_AUTO_TEST_CASE(the_work_and_the_results_of_shards_round_trip) {
+  const Snapshot sent = full_snapshot();
+  const StateSnapshot got = decode<Snapshot>(encoded(sent)).value().state;
+  BOOST_CHECK(got.replica.shard_work == sent.state.replica.shard_work);
+  const std::vector<ShardResult>& shards = got.final_record.value().shards;
+  BOOST_TEST_REQUIRE(shards.size() == 2U);
+  BOOST_CHECK((shards[0].shard == ShardKey{31, 60}));
+  BOOST_TEST(shards[0].holder == "a");
+  BOOST_TEST(shards[0].epochs() == 2.0);
+  BOOST_TEST(!shards[0].was_absent());
+  BOOST_TEST(shards[1].presence == 0.25);
+  BOOST_TEST(shards[1].was_absent());
+  BOOST_TEST(got.final_record->missing_rows() == 30U);
+  BOOST_TEST(is_refused([](Snapshot& s) { s.state.final_record->shards[0].shard.rows = 0; }));
+  BOOST_TEST(is_refused([](Snapshot& s) { s.state.final_record->shards[0].presence = kUnknown; }));
+}
+
+BOOST_AUTO_TEST_CASE(a_holdout_result_round_trips) {
+  const Snapshot snapshot = full_snapshot();
+  HoldoutResult sent{.applied_hash = 99, .report = snapshot.state.final_record->result};
+  sent.report.test_loss = 0.375;
+  const auto got = checked_decode<HoldoutResult>(encode(sent, snapshot.spec), snapshot.spec);
+  BOOST_TEST(got.applied_hash == 99U);
+  BOOST_TEST(got.report.test_loss == 0.375);
+  BOOST_CHECK(got.report.metrics == sent.report.metrics);
+}
+
+BOOST_AUTO_TEST_CASE(an_evaluation_report_keeps_what_is_needed_to_merge_it) {
+  const Snapshot snapshot = full_snapshot();
+  EvaluationReport sent = snapshot.state.final_record->result;
+  sent.test_weight = 12.5;
+  sent.test_loss_error = 0.125;
+  sent.metrics.regression.mean_target = 3;
+  sent.metrics.score_quantiles = {{{-1.0F, 0.5F}, {2.0F}}};
+  const auto got = decode<EvaluationReport>(encode(sent, snapshot.spec), snapshot.spec).value();
+  BOOST_TEST(got.test_weight == 12.5);
+  BOOST_TEST(got.test_loss_error == 0.125);
+  BOOST_CHECK(got.metrics == sent.metrics);
+  sent.metrics.score_quantiles[1] = {std::numeric_limits<float>::quiet_NaN()};
+  BOOST_TEST(!decode<EvaluationReport>(encode(sent, snapshot.spec), snapshot.spec));
 }
 
 BOOST_AUTO_TEST_CASE(a_snapshot_round_trips) {
@@ -169,7 +183,7 @@ BOOST_AUTO_TEST_CASE(a_snapshot_round_trips) {
   BOOST_CHECK(got.state.final_record->result.metrics == sent.state.final_record->result.metrics);
   BOOST_CHECK(got.state.final_record->result.sigmoids == sent.state.final_record->result.sigmoids);
   BOOST_TEST(got.state.final_record->best_row.value() == 0U);
-  BOOST_TEST(compute_digest(got.state.best_model->sums) == sent.state.final_record->best_digest);
+  BOOST_TEST(compute_digest(*got.state.best_model->sums) == sent.state.final_record->best_digest);
   BOOST_TEST(got.spec.layout().outputs() == 3U);
 }
 
@@ -296,7 +310,7 @@ BOOST_AUTO_TEST_CASE(an_impossible_run_spec_is_rejected) {
     snapshot.spec.constants.positive_shares.resize(labels.size());
     snapshot.spec.settings.class_weight = {};
     snapshot.state.replica.sums.sums.resize(3 * labels.size());
-    snapshot.state.replica.sums.scalars.resize(2 + 4 * labels.size());
+    snapshot.state.replica.sums.scalars.resize(3 + 4 * labels.size());
     BOOST_TEST(!decode<Snapshot>(encoded(snapshot)), labels.size());
   }
 }

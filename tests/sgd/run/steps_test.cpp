@@ -2,12 +2,11 @@
 #include <boost/test/unit_test.hpp>
 #include <chrono>
 #include <functional>
+#include <string>
 #include <utility>
 #include <vector>
 
-#include "sgd/run/steps/round_contributor.hpp"
-#include "sgd/run/steps/termination.hpp"
-#include "tests/sgd/run/toy_run.hpp"
+#include "tests/sgd/run/toy_member.hpp"
 
 namespace hogwild::sgd {
 
@@ -18,24 +17,20 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr PeerId kSelf = 10;
-constexpr RunId kRun = 5;
+constexpr RunId kRun = ToyMember::kRun;
+const LinkState kIdleLink{.can_send = [] { return true; }};
 
 /// One member's steps in a run, with peers whose heartbeats the test makes up.
-struct Cluster {
-  explicit Cluster(const RunSettings& settings = {})
-      : run(local,
-            {.id = kRun,
-             .settings = settings,
-             .constants = toy_constants(),
-             .initial_members = {kSelf}},
-            0.0, now) {
-    local.data = LocalData{.has_train = true, .has_test = true, .constants = toy_constants()};
-    local.peers.enter_run(kRun, {kSelf});
-  }
+struct Cluster : ToyMember {
+  explicit Cluster(const RunSettings& settings = {}, RunOptions options = {})
+      : ToyMember(kSelf, settings, std::move(options)),
+        workers(run.spec().layout(), 1, settings.is_sync(), [] {}) {}
   void add_members(const std::vector<PeerId>& others) {
     std::vector<MemberView> members;
-    for (const PeerId id : others) members.push_back({.id = id, .start_time = id.bits});
-    local.peers.set_members(members, now);
+    for (const PeerId id : others)
+      members.push_back(
+          {.id = id, .start_time = id.bits, .name = "node" + std::to_string(id.bits)});
+    local.peers().set_members(members, now);
     for (const PeerId id : others) send_heartbeat(id);
   }
   /// Delivers a heartbeat of a training member with all data, after `change` has modified it.
@@ -44,32 +39,48 @@ struct Cluster {
     Heartbeat heartbeat = make_heartbeat(kRun, OriginId(10 * from.bits));
     heartbeat.number = ++heartbeat_number;
     change(heartbeat);
-    local.peers.record_heartbeat(from, heartbeat, now);
+    local.peers().record_heartbeat(from, heartbeat, now);
   }
   /// Applies a delta that contains `updates` updates.
   void train(OriginId origin, std::uint64_t seq, std::int64_t updates) {
     BOOST_TEST_REQUIRE(
-        run.replica.apply(make_updates_delta({kRun, origin, seq}, updates), now).value() == origin);
+        run.replica().apply(make_updates_delta({kRun, origin, seq}, updates), now).value() ==
+        origin);
   }
-  /// Calls `tick` every 100 ms until an event of `type` occurs, for at most a minute. Returns the
+  /// Calls `tick` every 100 ms until an `Event` occurs, for at most a minute. Returns the
   /// elapsed time.
-  std::chrono::nanoseconds time_until(RunEventType type, auto&& tick) {
+  template <typename Event>
+  std::chrono::nanoseconds time_until(auto&& tick) {
     out.events.clear();
     const Instant begin = now;
-    for (tick(); std::ranges::count(out.events, type, &RunEvent::type) == 0; tick()) {
+    for (tick(); count_events<Event>(out.events) == 0; tick()) {
       if ((now += 100ms) - begin == 1min) break;
     }
     return now - begin;
   }
+  void set_has_test(bool has_test) {
+    LocalData data = toy_data();
+    data.has_test = has_test;
+    local.set_data(std::move(data));
+  }
+  void start_workers() {
+    feeder.start(now);
+    local.lifecycle().start_workers(now, out);
+  }
+  void drive_workers() { static_cast<void>(mode->drive(workers, kIdleLink, now, out)); }
+  /// Ends the run with a final record that `leader` has created.
+  void finish(PeerId leader) {
+    run.request_stop("user", now, out);
+    local.lifecycle().adopt_record({.leader = leader, .stop = {}, .result = {}}, now);
+    local.lifecycle().confirm(now, out);
+    local.lifecycle().finish(now, out);
+  }
+  /// Returns the number of the last evaluation that was requested.
+  [[nodiscard]] std::uint64_t evaluation_number() const {
+    return last_event<command::Evaluate>(out.events).request.number;
+  }
 
-  Instant now{1h};
-  LocalMember local{.id = kSelf, .start_time = kSelf.bits, .options = {}};
-  RunContext run;
-  RowFeeder feeder{run};
-  StopRules stop_rules{run};
-  AntiEntropy anti_entropy{run};
-  Termination termination{run, stop_rules, anti_entropy, feeder};
-  RunOutbox out;
+  WorkerChannel workers;
   std::uint64_t heartbeat_number = 0;
 };
 
@@ -82,11 +93,11 @@ BOOST_FIXTURE_TEST_CASE(responsive_members_with_recent_heartbeats_are_preferred_
   now += 10s;
   send_heartbeat(1);
   send_heartbeat(2);
-  local.peers.record_response(1, false, now);
-  for (int i = 0; i < 20; ++i) BOOST_TEST(local.peers.choose_source({1, 2, 3}, random) == 2);
-  BOOST_TEST(local.peers.choose_source({1, 3}, random) == 3);  // silent lately, but not failing
-  BOOST_TEST(local.peers.choose_source({1}, random) == 1);
-  BOOST_TEST(local.peers.choose_source({}, random) == 0);
+  local.peers().record_response(1, false, now);
+  for (int i = 0; i < 20; ++i) BOOST_TEST(local.peers().choose_source({1, 2, 3}, random) == 2);
+  BOOST_TEST(local.peers().choose_source({1, 3}, random) == 3);  // silent lately, but not failing
+  BOOST_TEST(local.peers().choose_source({1}, random) == 1);
+  BOOST_TEST(local.peers().choose_source({}, random) == 0);
 }
 
 BOOST_FIXTURE_TEST_CASE(the_leader_is_the_oldest_member_with_data_and_state, Cluster) {
@@ -104,20 +115,20 @@ BOOST_FIXTURE_TEST_CASE(a_member_that_is_far_behind_does_not_lead_the_terminatio
   add_members({3, 12});
   send_heartbeat(12, [](Heartbeat& heartbeat) { heartbeat.updates = 100'000; });
   BOOST_TEST(run.ranking().leader() == 3);
-  run.phase = Phase::kStopped;
+  run.request_stop("user", now, out);
   BOOST_TEST(run.ranking().leader() == 12);
 }
 
 BOOST_FIXTURE_TEST_CASE(a_member_evaluates_only_if_the_leader_does_not, Cluster) {
   add_members({3});
   const auto tick = [&] { stop_rules.on_tick(now, out); };
-  BOOST_CHECK(time_until(RunEventType::kEvaluate, tick) == 1min);  // nothing is trained yet
+  BOOST_CHECK(time_until<command::Evaluate>(tick) == 1min);  // nothing is trained yet
   train(30, 1, 50);
   const auto while_leader_is_active = [&] {
     send_heartbeat(3, [](Heartbeat& heartbeat) { heartbeat.has_leader_task = true; });
     tick();
   };
-  BOOST_CHECK(time_until(RunEventType::kEvaluate, while_leader_is_active) == 1min);
+  BOOST_CHECK(time_until<command::Evaluate>(while_leader_is_active) == 1min);
   const auto while_rows_are_missing = [&] {
     Heartbeat heartbeat;
     heartbeat.history_size = 9;
@@ -125,12 +136,12 @@ BOOST_FIXTURE_TEST_CASE(a_member_evaluates_only_if_the_leader_does_not, Cluster)
     BOOST_TEST(!stop_rules.on_heartbeat(3, heartbeat, now, out));
     tick();
   };
-  BOOST_CHECK(time_until(RunEventType::kEvaluate, while_rows_are_missing) == 1min);
-  local.data->has_test = false;  // its row would have no test loss
-  BOOST_CHECK(time_until(RunEventType::kEvaluate, tick) == 1min);
-  local.data->has_test = true;
+  BOOST_CHECK(time_until<command::Evaluate>(while_rows_are_missing) == 1min);
+  set_has_test(false);  // its row would have no test loss
+  BOOST_CHECK(time_until<command::Evaluate>(tick) == 1min);
+  set_has_test(true);
   stop_rules.copy_rows(0, {{.updates = 50}}, now, out);
-  BOOST_CHECK(time_until(RunEventType::kEvaluate, tick) == 1s + kMinLeaderTimeout);
+  BOOST_CHECK(time_until<command::Evaluate>(tick) == 1s + kMinLeaderTimeout);
 }
 
 // The local evaluation may be of an older state than the row that arrived.
@@ -138,10 +149,10 @@ BOOST_FIXTURE_TEST_CASE(an_evaluation_is_dropped_if_another_history_row_arrived_
                         Cluster) {
   train(30, 1, 500);
   stop_rules.on_tick(now, out);
-  const std::uint64_t number = out.events.at(0).evaluation->number;
+  const std::uint64_t number = evaluation_number();
   stop_rules.copy_rows(0, {{.updates = 900}}, now, out);
-  stop_rules.on_evaluated(run.evaluator.complete({.number = number}).value(), now, out);
-  BOOST_TEST(run.evaluator.history().size() == 1U);
+  stop_rules.on_evaluated(run.evaluator().complete({.number = number}).value(), now, out);
+  BOOST_TEST(run.evaluator().history().size() == 1U);
 }
 
 BOOST_AUTO_TEST_CASE(reaching_min_loss_stops_the_run) {
@@ -149,49 +160,42 @@ BOOST_AUTO_TEST_CASE(reaching_min_loss_stops_the_run) {
     Cluster alone({.min_loss = 0.3});
     alone.train(30, 1, 500);
     alone.stop_rules.on_tick(alone.now, alone.out);
-    const EvaluationReport report{.number = alone.out.events.at(0).evaluation->number,
-                                  .test_loss = loss};
-    alone.stop_rules.on_evaluated(alone.run.evaluator.complete(report).value(), alone.now,
+    const EvaluationReport report{.number = alone.evaluation_number(), .test_loss = loss};
+    alone.stop_rules.on_evaluated(alone.run.evaluator().complete(report).value(), alone.now,
                                   alone.out);
-    BOOST_TEST((alone.run.stop && alone.run.stop->reason == "min_loss") == (loss == 0.3));
+    BOOST_TEST((alone.run.stop_order() && alone.run.stop_order()->reason == "min_loss") ==
+               (loss == 0.3));
   }
 }
 
 BOOST_AUTO_TEST_CASE(the_leader_uploads_and_the_next_member_takes_over_only_if_no_links_are_known) {
   const auto upload_after = [](PeerId leader, bool has_links, bool can_upload = true) {
-    Cluster cluster;
-    cluster.local.options.can_upload = can_upload;
+    Cluster cluster({}, {.settings = {}, .explicit_settings = {}, .can_upload = can_upload});
     cluster.add_members({3, 12});
     cluster.send_heartbeat(12, [&](Heartbeat& heartbeat) { heartbeat.has_links = has_links; });
-    cluster.run.final_record.emplace().leader = leader;
-    cluster.run.phase = Phase::kDone;
-    return cluster.time_until(RunEventType::kUpload, [&] {
-      cluster.termination.on_tick(false, cluster.now, cluster.out);
-    });
+    cluster.finish(leader);
+    return cluster.time_until<command::UploadResults>(
+        [&] { cluster.termination.on_tick(false, cluster.now, cluster.out); });
   };
   BOOST_CHECK(upload_after(kSelf, false) == 0s);
   BOOST_CHECK(upload_after(3, false) == kMinLeaderTimeout);
   BOOST_CHECK(upload_after(12, false) == 2 * kMinLeaderTimeout);
   BOOST_CHECK(upload_after(3, true) == 1min);
   // A member without --upload would publish empty links and cut the leader's upload short.
-  BOOST_CHECK(upload_after(3, false, /*uploads=*/false) == 1min);
+  BOOST_CHECK(upload_after(3, false, /*can_upload=*/false) == 1min);
 }
 
 BOOST_AUTO_TEST_CASE(rounds_have_the_configured_number_of_updates_and_the_last_round_has_the_rest) {
   Cluster alone({.mode = "sync", .updates = 450, .broadcast_interval = {true, 200}});
-  RoundContributor driver(alone.run, alone.feeder, alone.stop_rules, alone.anti_entropy);
-  PendingDelta pending(alone.run.spec.layout());
-  RoundBarrier barrier(1, [] {});
-  alone.run.rounds->create_run(alone.now, alone.out);
-  alone.feeder.start(alone.now);
+  PendingDelta& pending = alone.workers.pending;
+  RoundBarrier& barrier = *alone.workers.barrier;
+  alone.start_workers();
   std::vector<std::uint64_t> lengths;
-  alone.time_until(RunEventType::kStopping, [&] {
-    for (RunEvent& event : std::exchange(alone.out.events, {})) {
-      if (event.evaluation)
-        static_cast<void>(alone.run.evaluator.complete({event.evaluation->number}));
-    }
-    driver.on_tick(alone.now, alone.out);
-    driver.drive(pending, barrier, /*can_send=*/true, alone.now, alone.out);
+  alone.time_until<notice::StopOrdered>([&] {
+    if (alone.run.evaluator().is_busy())
+      static_cast<void>(alone.run.evaluator().complete({alone.evaluation_number()}));
+    alone.mode->on_tick(alone.now, alone.out);
+    alone.drive_workers();
     if (!barrier.is_running() || !barrier.wait_for_round(0)) return;
     while (const auto rows = barrier.next(0))
       pending.add_scalar(SumsLayout::kUpdatesCell, rows->count);
@@ -199,27 +203,29 @@ BOOST_AUTO_TEST_CASE(rounds_have_the_configured_number_of_updates_and_the_last_r
     barrier.finish(0);
   });
   BOOST_TEST(lengths == (std::vector<std::uint64_t>{200, 200, 50}));
-  BOOST_TEST(driver.last_round().updates == 50U);
-  BOOST_TEST(driver.last_round().contributors == 1U);
-  BOOST_TEST(driver.complete_total() == 3U);
+  const auto& sync_mode = dynamic_cast<const SyncMode&>(*alone.mode);
+  BOOST_TEST(sync_mode.last_round().updates == 50U);
+  BOOST_TEST(sync_mode.last_round().contributors == 1U);
+  BOOST_TEST(sync_mode.complete_total() == 3U);
 }
 
 BOOST_FIXTURE_TEST_CASE(a_snapshot_is_installed_if_no_work_is_lost, Cluster) {
   add_members({3});
   train(30, 1, 5);
   StateSnapshot state;
-  state.replica = run.replica.snapshot();
+  state.replica = run.replica().snapshot();
   train(30, 2, 5);
   BOOST_TEST(!anti_entropy.try_install(state, 3, now, out));  // The snapshot has no new deltas.
   state.replica.version_vector.push_back({40, 1, {}});
   BOOST_TEST(anti_entropy.try_install(state, 3, now, out));
   BOOST_TEST(run.updates() == 10U);  // the delta that the snapshot is missing is still in the log
-  run.replica.discard_up_to(30, 2);
+  run.replica().discard_up_to(30, 2);
   state.replica.version_vector.push_back({50, 1, {}});
   BOOST_TEST(!anti_entropy.try_install(state, 3, now, out));
   // If no lossless snapshot arrives in time, the member with fewer updates yields.
   anti_entropy.fall_back_to_snapshot(3, now, out);
   state.replica.sums.scalars[SumsLayout::kUpdatesCell] = 1'000;
+  state.replica.digest = compute_digest(state.replica.sums);
   BOOST_TEST(!anti_entropy.try_install(state, 3, now + 1s, out));
   BOOST_TEST(anti_entropy.try_install(state, 3, now + 5s, out));
 }
@@ -231,12 +237,12 @@ BOOST_FIXTURE_TEST_CASE(termination_waits_for_training_members_and_lists_unreach
   const auto stop = [](Heartbeat& heartbeat) { heartbeat.phase = Phase::kStopped; };
   const auto is_evaluating = [&] {
     termination.on_tick(false, now, out);
-    return run.evaluator.is_busy();
+    return run.evaluator().is_busy();
   };
   send_heartbeat(12, stop);
   BOOST_TEST(!termination.is_barrier_complete());
   BOOST_TEST(!is_evaluating());
-  BOOST_TEST(run.evaluator.append({}, run.replica.sums().copy_scalars(), out));
+  BOOST_TEST(run.evaluator().append({}, run.replica().sums().copy_scalars(), out));
   send_heartbeat(17, [&](Heartbeat& heartbeat) {
     stop(heartbeat);
     heartbeat.best_row = 0;  // a best model that this member has not fetched yet
@@ -246,17 +252,17 @@ BOOST_FIXTURE_TEST_CASE(termination_waits_for_training_members_and_lists_unreach
   send_heartbeat(17, stop);
   BOOST_TEST(is_evaluating());
 
-  termination.on_evaluated(
-      {}, *run.evaluator.complete({.number = out.events.back().evaluation->number}), now, out);
+  termination.on_evaluated({}, *run.evaluator().complete({.number = evaluation_number()}), now,
+                           out);
   send_heartbeat(12, [&](Heartbeat& heartbeat) {
     heartbeat.phase = Phase::kConfirmed;
-    heartbeat.final_record_id = run.final_record.value().id();
+    heartbeat.final_record_id = run.final_record().value().id();
   });
   termination.on_tick(false, now + 10s, out);
-  BOOST_CHECK(run.phase == Phase::kConfirmed);
+  BOOST_CHECK(run.phase() == Phase::kConfirmed);
   termination.on_tick(false, now + 16s, out);
-  BOOST_CHECK(run.phase == Phase::kDone);
-  BOOST_TEST(termination.unreached() == std::vector<PeerId>{17});
+  BOOST_CHECK(run.phase() == Phase::kDone);
+  BOOST_TEST(termination.confirmation().unreached == std::vector<std::string>{"node17"});
 }
 
 BOOST_FIXTURE_TEST_CASE(a_member_with_different_deltas_delays_termination_for_ten_seconds,
@@ -267,12 +273,12 @@ BOOST_FIXTURE_TEST_CASE(a_member_with_different_deltas_delays_termination_for_te
     heartbeat.phase = Phase::kStopped;
     heartbeat.applied_hash = 1;
   });
-  BOOST_CHECK(time_until(RunEventType::kEvaluate, [&] { termination.on_tick(false, now, out); }) ==
+  BOOST_CHECK(time_until<command::Evaluate>([&] { termination.on_tick(false, now, out); }) ==
               10'100ms);
 }
 
 BOOST_FIXTURE_TEST_CASE(a_finished_member_waits_a_minute_for_the_upload_links, Cluster) {
-  run.set_phase(Phase::kDone, now);
+  finish(kSelf);
   BOOST_TEST(!termination.can_exit(now + 60s));
   BOOST_TEST(termination.can_exit(now + 61s));
 }
@@ -283,29 +289,29 @@ BOOST_FIXTURE_TEST_CASE(a_final_record_with_far_fewer_updates_or_the_wrong_best_
   train(30, 1, 100'000);
   FinalRecord record{.run = kRun, .leader = 3, .updates = 50'000, .stop = {}, .result = {}};
   termination.adopt(record, {}, now, out);
-  BOOST_TEST(!run.final_record);
+  BOOST_TEST(!run.final_record());
   Heartbeat heartbeat;
   heartbeat.final_record_id = record.id();
   BOOST_TEST(!termination.needs_report_from(heartbeat));
   record.updates = 90'000;
   record.digest = 1;
   record.best_row = 0;
-  const BestModel best{0, run.replica.sums().snapshot()};
+  const BestModel best{0, run.try_copy_sums()};
   termination.adopt(record, best, now, out);
-  BOOST_TEST(!run.final_record);
-  record.best_digest = compute_digest(best.sums);
+  BOOST_TEST(!run.final_record());
+  record.best_digest = compute_digest(*best.sums);
   termination.adopt(record, best, now, out);
-  BOOST_TEST(run.final_record.has_value());
+  BOOST_TEST(run.final_record().has_value());
 }
 
 BOOST_FIXTURE_TEST_CASE(the_lookahead_weights_other_members_by_their_rates, Cluster) {
   add_members({3, 7, 12});
   feeder.start(now);
   BOOST_TEST(feeder.lookahead(now) == 4.0);  // all members count equally until rates are known
-  PendingDelta work(run.spec.layout());
+  PendingDelta work(run.spec().layout());
   for (int i = 0; i <= 10; ++i) {
     work.add_scalar(SumsLayout::kUpdatesCell, 100);
-    feeder.publish(work, now + i * 100ms, out);
+    mode->publish_rest(work, now + i * 100ms, out);
   }
   BOOST_TEST(feeder.rate() == 1'000.0);
   send_heartbeat(3, [](Heartbeat& heartbeat) { heartbeat.rate = 500; });
@@ -318,29 +324,29 @@ BOOST_FIXTURE_TEST_CASE(the_lookahead_weights_other_members_by_their_rates, Clus
 
 BOOST_FIXTURE_TEST_CASE(a_member_has_at_most_its_share_of_rows_in_flight, Cluster) {
   add_members({3, 7, 12});
-  feeder.start(now);
-  RowQueue queue(64);
+  start_workers();
+  RowQueue& queue = workers.queue;
   // Trains on all rows that are released, publishes them, and returns their number.
   const auto train_all = [&] {
     std::int64_t rows = 0;
-    while (feeder.feed(queue, now) == FeedResult::kBlocked && queue.pushed() > queue.popped()) {
-      PendingDelta work(run.spec.layout());
+    for (drive_workers(); queue.pushed() > queue.popped(); drive_workers()) {
+      PendingDelta& work = workers.pending;
       while (const auto range = queue.pop())
         work.add_scalar(SumsLayout::kUpdatesCell, range->count);
       const std::int64_t more = work.unsent_scalar(SumsLayout::kUpdatesCell);
-      feeder.publish(work, now, out);
-      run.replica.sums().add({SumsLayout::kUpdatesCell, -more});  // the limit stays as it was
+      mode->publish_rest(work, now, out);
+      run.replica().sums().add({SumsLayout::kUpdatesCell, -more});  // the limit stays as it was
       rows += more;
     }
     return rows;
   };
   const auto is_quarter_of = [&](std::int64_t rows, std::int64_t all) {
     return rows <= all / 4 &&
-           rows + BlockSampler::rows_per_block(run.spec.trained_rows()) > all / 4;
+           rows + BlockSampler::rows_per_block(run.spec().trained_rows()) > all / 4;
   };
   const auto acknowledge_all = [&] {
     for (const PeerId id : {3, 7}) {
-      anti_entropy.on_ack(id, {kRun, run.replica.self(), run.replica.last_seq()}, now, out);
+      anti_entropy.on_ack(id, {kRun, run.replica().self(), run.replica().last_seq()}, now, out);
     }
   };
   BOOST_TEST(is_quarter_of(train_all(), 1'000));
@@ -359,24 +365,33 @@ BOOST_AUTO_TEST_CASE(the_send_window_holds_at_least_one_block_of_the_local_shard
   RunSettings settings;
   settings.is_sharded = true;
   Cluster cluster(settings);
-  cluster.local.data->summary = std::make_shared<const DataSummary>(DataSummary{.rows = 1'000'000});
-  cluster.local.data->indexed_for_run = kRun;
+  cluster.local.set_data(
+      {.has_train = true,
+       .summary = std::make_shared<const DataSummary>(DataSummary{.rows = 1'000'000}),
+       .indexed_for_run = kRun});
   cluster.add_members({3, 7, 12, 13, 14});
-  cluster.feeder.start(cluster.now);
-  RowQueue queue(64);
-  BOOST_CHECK(cluster.feeder.feed(queue, cluster.now) == FeedResult::kBlocked);
+  cluster.start_workers();
+  cluster.drive_workers();
+  RowQueue& queue = cluster.workers.queue;
   BOOST_TEST(queue.pop().value().count == 256U);  // the run's own blocks have 64 rows
   BOOST_CHECK(!queue.pop());
 }
 
-BOOST_FIXTURE_TEST_CASE(the_rate_limit_releases_rows_in_proportion_to_time, Cluster) {
-  local.options.rate_limit = 1'000;
-  feeder.start(now);
-  BOOST_TEST(feeder.refill_tokens(64, now) == 0.0);
-  BOOST_TEST(feeder.refill_tokens(64, now + 100ms) == 100.0);
-  BOOST_TEST(feeder.take(60, now + 100ms).front().count == 60U);
-  BOOST_TEST(feeder.refill_tokens(64, now + 100ms) == 40.0);
-  BOOST_TEST(feeder.refill_tokens(64, now + 10s) == 264.0);  // a pause causes no burst
+BOOST_AUTO_TEST_CASE(the_rate_limit_releases_rows_in_proportion_to_time) {
+  Cluster alone({}, {.settings = {}, .explicit_settings = {}, .rate_limit = 1'000});
+  alone.start_workers();
+  const auto tokens_after = [&](std::chrono::milliseconds time) {
+    alone.feeder.refill_tokens(64, alone.now + time);
+    return alone.feeder.tokens();
+  };
+  BOOST_TEST(tokens_after(0ms) == 0.0);
+  BOOST_TEST(tokens_after(100ms) == 100.0);
+  alone.now += 100ms;
+  alone.drive_workers();
+  const std::uint32_t rows = alone.workers.queue.pop().value().count;
+  BOOST_CHECK(!alone.workers.queue.pop());
+  BOOST_TEST(tokens_after(0ms) == 100.0 - rows);
+  BOOST_TEST(tokens_after(10s) == 264.0);  // a pause causes no burst
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -1,4 +1,4 @@
-#include "sgd/run/state/rounds.hpp"
+#include "sgd/run/sync/rounds.hpp"
 
 #include <algorithm>
 #include <array>
@@ -9,15 +9,8 @@ namespace hogwild::sgd {
 namespace {
 
 using std::chrono::milliseconds;
-using std::chrono::seconds;
 using Duration = Rounds::Duration;
 
-/// The minimum extra time that a round waits for stragglers.
-constexpr milliseconds kMinStragglerGrace{10};
-/// Slow messages lengthen rounds, up to this time in a small, healthy cluster.
-constexpr milliseconds kMaxRoundTime{500};
-/// The maximum time that the first round waits for the initial members.
-constexpr seconds kFirstRoundTimeout{10};
 /// A new coordinator raises the commit number by this amount. An old coordinator that wakes from a
 /// pause sends a few more commits before it notices, and must not overtake its successor.
 constexpr std::uint64_t kTakeoverNumberJump = 1000;
@@ -53,7 +46,7 @@ void Rounds::create_run(Instant now, RunOutbox& out) {
              .term = 1,
              .round_us = to_microseconds(options_.round_time),
              .roster = {{replica_.self(), self_, inputs_.is_trainer, 0}}};
-  set_coordinator(self_, "created the run", now, out);
+  set_coordinator(self_, commit_.term, "created the run", now, out);
 }
 
 void Rounds::resume(const RoundCommit& commit, Instant now, RunOutbox& out) {
@@ -100,7 +93,7 @@ Duration Rounds::round_time() const {
 }
 
 bool Rounds::lacks_coordinator(Instant now) const {
-  return coordinator_.id == 0 && now - coordinator_.since > seconds(1);
+  return coordinator_.id == 0 && now - coordinator_.since > kStalledRoundsDelay;
 }
 
 // Also returns false if the member has since switched to another origin.
@@ -148,7 +141,8 @@ void Rounds::on_commit(PeerId from, RoundCommit commit, Instant now, RunOutbox& 
   if (first == self_ || live_.contains(first)) {
     coordinator_.last_commit_at = now;
     if (coordinator_.id != first) {
-      set_coordinator(first, "took term " + std::to_string(incoming_->term), now, out);
+      set_coordinator(first, incoming_->term, "took term " + std::to_string(incoming_->term), now,
+                      out);
     }
   }
   apply_incoming(now, out);
@@ -175,7 +169,7 @@ bool Rounds::apply(RoundCommit commit, Instant now, RunOutbox& out) {
                               &OriginCut::origin, &OriginCut::origin);
   cuts.insert(cuts.end(), dropped.begin(), dropped.end());
   if (!replica_.is_frozen() && !replica_.commit(cuts)) {
-    out.events.push_back({RunEventType::kFellBehind, coordinator_.id});
+    out.events.emplace_back(notice::FellBehind{coordinator_.id});
     return false;
   }
   const bool is_later = commit.round > commit_.round;
@@ -186,7 +180,7 @@ bool Rounds::apply(RoundCommit commit, Instant now, RunOutbox& out) {
                             replica_.last_committed_seq(replica_.self()) >= contribution_.last_seq;
   if (is_member() && is_committed) contribution_.committed_at = now;
   next_deadline_ = now;
-  if (is_later) out.events.push_back({RunEventType::kRoundCommitted, coordinator_.id});
+  if (is_later) out.events.emplace_back(notice::RoundCommitted{{.round = commit_.round}});
   return true;
 }
 
@@ -273,9 +267,13 @@ void Rounds::on_report(PeerId from, const RoundReport& report, Instant now, RunO
 
 // ── Change of coordinator ──
 
-void Rounds::set_coordinator(PeerId peer, std::string reason, Instant now, RunOutbox& out) {
-  const auto type = peer == 0 ? RunEventType::kCoordinatorLost : RunEventType::kCoordinatorChanged;
-  out.events.push_back({type, peer == 0 ? coordinator_.id : peer, reason});
+void Rounds::set_coordinator(PeerId peer, std::uint64_t term, std::string reason, Instant now,
+                             RunOutbox& out) {
+  if (peer == 0) {
+    out.events.emplace_back(notice::CoordinatorLost{coordinator_.id, reason});
+  } else {
+    out.events.emplace_back(notice::CoordinatorChanged{peer, term, reason});
+  }
   if (peer == self_) {
     timing_.opened_at = timing_.deltas_received_at = now;
     timing_.half_done_at.reset();
@@ -317,7 +315,7 @@ void Rounds::take_over(Instant now, RunOutbox& out) {
   } else {
     std::rotate(next.roster.begin(), self_entry, self_entry + 1);
   }
-  set_coordinator(self_, "took term " + std::to_string(next.term), now, out);
+  set_coordinator(self_, next.term, "took term " + std::to_string(next.term), now, out);
   broadcast_commit(std::move(next), now, out);
 }
 
@@ -332,10 +330,10 @@ void Rounds::on_tick(Instant now, RunOutbox& out) {
     return;
   }
   if (coordinator_.id != 0 && !live_.contains(coordinator_.id)) {
-    set_coordinator(0, "the coordinator is gone", now, out);
+    set_coordinator(0, commit_.term, "the coordinator is gone", now, out);
   } else if (coordinator_.id != 0 &&
              now - coordinator_.last_commit_at > timeouts_.leader_timeout()) {
-    set_coordinator(0, "the coordinator is silent", now, out);
+    set_coordinator(0, commit_.term, "the coordinator is silent", now, out);
   }
   const bool should_take_over =
       coordinator_.id == 0 &&
@@ -496,7 +494,8 @@ void Rounds::commit_round(RoundCommit next, Instant now, RunOutbox& out) {
   const PeerId first = next.coordinator();
   if (first != self_) ++next.term;
   if (!broadcast_commit(std::move(next), now, out)) return;
-  if (first != self_) set_coordinator(first, "the previous coordinator handed over", now, out);
+  if (first != self_)
+    set_coordinator(first, commit_.term, "the previous coordinator handed over", now, out);
 }
 
 bool Rounds::broadcast_commit(RoundCommit commit, Instant now, RunOutbox& out) {

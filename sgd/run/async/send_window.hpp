@@ -9,7 +9,7 @@
 namespace hogwild::sgd {
 
 /// Counts the rows that this member has published in an asynchronous run and that the other members
-/// have not acknowledged yet. RowFeeder limits this number, as TCP limits its unacknowledged bytes.
+/// have not acknowledged yet. AsyncMode limits this number, as TCP limits its unacknowledged bytes.
 ///
 /// A delta is acknowledged when a majority of this member and its *witnesses* has it and all
 /// earlier ones. The witnesses are the next kMaxWitnesses trainers in the ring of member ids. So a

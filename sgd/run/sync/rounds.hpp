@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "sgd/replica/replica.hpp"
-#include "sgd/run/messages/bootstrap_message.hpp"
 #include "sgd/run/messages/outbox.hpp"
 #include "sgd/run/messages/round_messages.hpp"
 #include "sgd/run/state/leader.hpp"
@@ -23,10 +22,10 @@ struct RoundOptions {
   /// True if a round waits for the contribution of every live trainer, however long that takes.
   bool waits_for_all = false;
   /// The minimum training time of a round.
-  std::chrono::nanoseconds round_time = std::chrono::milliseconds(20);
+  std::chrono::nanoseconds round_time = kDefaultRoundTime;
 };
 
-/// The state of the run and of this member that Rounds needs for its decisions. RoundContributor
+/// The state of the run and of this member that Rounds needs for its decisions. SyncMode
 /// refreshes it on every tick and after every commit.
 struct RoundInputs {
   bool is_trainer = false;  ///< True if this member contributes to rounds.
@@ -62,8 +61,8 @@ struct RoundCounters {
 /// newest commit. A member whose contribution stays uncommitted also sends its report to the other
 /// members in turn, which relay it.
 ///
-/// Events: kRoundCommitted for each applied commit of a later round, kCoordinatorChanged,
-/// kCoordinatorLost, and kFellBehind if a commit includes deltas that are no longer in the log.
+/// Events: RoundCommitted for each applied commit of a later round, CoordinatorChanged,
+/// CoordinatorLost, and FellBehind if a commit includes deltas that are no longer in the log.
 /// Invariants: the number and the round of last_commit() never decrease, and applied deltas are
 /// never undone.
 /// Thread safety: network thread only.
@@ -78,14 +77,14 @@ class Rounds {
 
   // ── Inputs ──
   /// Starts the rounds of a new run, with this member as the coordinator and only participant. Adds
-  /// a kCoordinatorChanged event to `out`.
+  /// a CoordinatorChanged notice to `out`.
   void create_run(Instant now, RunOutbox& out);
   /// Continues from the `commit` of a checkpoint, with this member as the coordinator. If other
   /// members resume too, their commits merge. Adds a new commit for the other members and a
-  /// kCoordinatorChanged event to `out`.
+  /// CoordinatorChanged notice to `out`.
   void resume(const RoundCommit& commit, Instant now, RunOutbox& out);
   /// Adopts `commit` as a follower, after the replica has received the state of that commit from a
-  /// snapshot or a BootstrapMessage.
+  /// snapshot.
   void follow(const RoundCommit& commit, Instant now);
   /// Sets the other live members of the cluster, each with its origin (the id under which it
   /// publishes deltas). An origin is 0 if it is unknown.
@@ -187,7 +186,8 @@ class Rounds {
   void on_report(PeerId from, const RoundReport& report, Instant now, RunOutbox& out);
 
   // Change of coordinator.
-  void set_coordinator(PeerId peer, std::string reason, Instant now, RunOutbox& out);
+  void set_coordinator(PeerId peer, std::uint64_t term, std::string reason, Instant now,
+                       RunOutbox& out);
   [[nodiscard]] bool has_recent_report(OriginId origin, Instant now) const;
   [[nodiscard]] bool can_reach_others(Instant now) const;
   void take_over(Instant now, RunOutbox& out);

@@ -1,0 +1,33 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+
+#include "sgd/learn/workers/pending_delta.hpp"
+#include "sgd/learn/workers/round_barrier.hpp"
+#include "sgd/learn/workers/row_queue.hpp"
+#include "sgd/learn/workers/worker_control.hpp"
+
+namespace hogwild::sgd {
+
+/// The objects through which a node's network thread and its workers communicate. Each of them does
+/// its own synchronization.
+struct WorkerChannel {
+  /// The capacity of `queue`, in row ranges.
+  static constexpr std::size_t kQueueCapacity = 1024;
+
+  /// Creates the channel for `workers` threads and a state of the shape `layout`. `has_rounds`
+  /// selects synchronous rounds. Workers call `wake` when they need the network thread.
+  WorkerChannel(SumsLayout layout, std::uint32_t workers, bool has_rounds,
+                const std::function<void()>& wake)
+      : pending(layout),
+        control{.wake = wake},
+        barrier(has_rounds ? std::make_unique<RoundBarrier>(workers, wake) : nullptr) {}
+
+  PendingDelta pending;                   ///< Gradients that have not been published yet.
+  RowQueue queue{kQueueCapacity};         ///< Row ranges that wait for a worker.
+  WorkerControl control;                  ///< Settings and signals for the workers.
+  std::unique_ptr<RoundBarrier> barrier;  ///< Replaces `queue` in sync mode; otherwise null.
+};
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,139 @@
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <random>
+#include <string>
+#include <utility>
+
+#include "sgd/job/data_summary.hpp"
+#include "sgd/job/run_spec.hpp"
+#include "sgd/learn/rule/weights.hpp"
+#include "sgd/run/state/lifecycle.hpp"
+#include "sgd/run/state/peers.hpp"
+
+namespace hogwild::sgd {
+
+/// The configuration of one node for Run, which comes from its command line.
+struct RunOptions {
+  RunSettings settings;  ///< The settings of the run, if this node creates it.
+  /// The settings that the user gave. This node refuses to join a run with different values.
+  SettingValues explicit_settings;
+  /// True if the node has seeds (--join), and so creates no run until it has met another member.
+  bool must_meet_peer = false;
+  bool is_trainer = true;  ///< False if this member only replicates the state.
+  /// True if the user named training data for this member, even if they turn out to be empty.
+  bool names_training_data = true;
+  double rate_limit = 0;  ///< The maximum number of updates per second; 0 means no limit.
+  /// The capacity of the log of deltas that are kept for retransmission.
+  std::size_t delta_log_bytes = std::size_t{64} << 20U;
+  /// The number of origins without a live owner that stay active; see Replica. Their deltas can
+  /// still be retransmitted, so it exceeds the number of members that may be cut off at once.
+  std::size_t max_ended_origins = 512;
+  bool can_upload = true;      ///< False if this node has no destination for the result files.
+  std::string name{};          ///< This member's name.
+  std::uint64_t name_key = 0;  ///< A hash of this member's name, which selects its rows.
+  /// The rate limit for all TCP transfers to other members; 0 means no limit.
+  double donor_bytes_per_second = 0;
+  /// The maximum size of a chunk that this member serves.
+  std::size_t chunk_bytes = kMaxChunkBytes;
+  /// The most bytes that one call copies, encodes or decodes on the network thread, which takes a
+  /// few milliseconds. Larger states are copied in slices, and coded in a RunJob.
+  std::size_t max_inline_bytes = std::size_t{1} << 20U;
+};
+
+/// A description of the data sets that this node has loaded. The rows themselves stay with the
+/// caller of Run.
+struct LocalData {
+  bool has_train = false;
+  bool has_test = false;
+  std::uint64_t test_fingerprint = 0;  ///< A hash of the test rows.
+  /// The size, labels and feature statistics of the training rows, or null.
+  std::shared_ptr<const RunConstants> constants{};
+  /// The constants after centring and scaling, if any feature needs that. A new run uses them.
+  std::shared_ptr<const RunConstants> standardized{};
+  /// The number of nonzero values in the training rows, as a new run would train on them.
+  std::uint64_t nonzeros = 0;
+  /// Identifies text input with --split, which has no `constants`, by a hash of its segment sizes.
+  std::uint64_t text_id = 0;
+  /// The statistics of this node's shard (--shard) or of its share of the text (--split), or null.
+  std::shared_ptr<const DataSummary> summary{};
+  /// The run whose feature order the rows were converted to; 0 if they have their own order.
+  RunId indexed_for_run = 0;
+  /// The model (--init) that a new run starts from, in the layout of `constants`. Null means zeros.
+  std::shared_ptr<const InitialWeights> initial_model{};
+  // Sources from which any node can generate the rows itself, such as "synth:rcv1"; else empty.
+  std::string train_source{};
+  std::string test_source{};
+  std::string recipe{};  ///< RunSpec::recipe for a run that this member creates.
+  std::string names{};   ///< RunSpec::feature_names for a run that this member creates.
+  /// The loss that suits the training rows, if the user has not given one.
+  std::optional<Loss> loss{};
+
+  /// Returns the part of the --split files that the field `summary` describes, or 0 of 0 parts.
+  [[nodiscard]] StatsAssignment summarized_share() const {
+    return summary ? summary->assignment : StatsAssignment{};
+  }
+  /// Returns the identity of this node's private shard (--shard), if it has one with rows.
+  [[nodiscard]] std::optional<ShardKey> shard() const {
+    if (!summary || text_id != 0) return std::nullopt;
+    return ShardKey{summary->fingerprint, summary->rows};
+  }
+};
+
+/// The parts of this member that outlive any one run: its options, its data, its lifecycle and its
+/// table of peers. Run and all of its steps share one instance.
+///
+/// Thread safety: network thread only.
+class LocalMember {
+ public:
+  /// `start_time` is the start of the process, as Unix time in milliseconds. `seed` initializes all
+  /// random choices, and must differ between members.
+  LocalMember(RunOptions options, PeerId id, std::uint64_t start_time, std::uint64_t seed,
+              Instant now)
+      : id_(id),
+        start_time_(start_time),
+        options_(std::move(options)),
+        random_(seed),
+        ticks_(now),
+        lifecycle_(ticks_, now) {}
+  LocalMember(const LocalMember&) = delete;
+  LocalMember& operator=(const LocalMember&) = delete;
+
+  [[nodiscard]] PeerId id() const { return id_; }
+  [[nodiscard]] std::uint64_t start_time() const { return start_time_; }
+  /// Returns true if the process of the member `id`, described by `peer`, started before this one.
+  [[nodiscard]] bool is_younger_than(PeerId id, const Peer& peer) const {
+    return std::pair(peer.start_time, id) < std::pair(start_time_, id_);
+  }
+  [[nodiscard]] const RunOptions& options() const { return options_; }
+  /// Returns the description of the loaded data, or null until loading has finished.
+  [[nodiscard]] const std::shared_ptr<const LocalData>& data() const { return data_; }
+  void set_data(LocalData data) { data_ = std::make_shared<const LocalData>(std::move(data)); }
+
+  [[nodiscard]] Lifecycle& lifecycle() { return lifecycle_; }
+  [[nodiscard]] const Lifecycle& lifecycle() const { return lifecycle_; }
+  [[nodiscard]] Peers& peers() { return peers_; }
+  [[nodiscard]] const Peers& peers() const { return peers_; }
+  [[nodiscard]] TickSchedule& ticks() { return ticks_; }
+  [[nodiscard]] const TickSchedule& ticks() const { return ticks_; }
+  /// Returns the protocol's intervals and timeouts, adapted to the cluster's size and delays.
+  [[nodiscard]] const Timeouts& timeouts() const { return peers_.timeouts(); }
+  [[nodiscard]] std::mt19937_64& random() { return random_; }
+  /// Returns a random, nonzero id for a new run or origin.
+  [[nodiscard]] std::uint64_t generate_id() { return std::max<std::uint64_t>(random_(), 1); }
+
+ private:
+  PeerId id_;
+  std::uint64_t start_time_;
+  RunOptions options_;
+  std::shared_ptr<const LocalData> data_;
+  Peers peers_;
+  std::mt19937_64 random_;
+  TickSchedule ticks_;
+  Lifecycle lifecycle_;
+};
+
+}  // namespace hogwild::sgd

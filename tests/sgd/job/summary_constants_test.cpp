@@ -1,0 +1,220 @@
+// Checks that the constants from merged summaries are those of the same rows as one data set.
+#include <algorithm>
+#include <boost/test/unit_test.hpp>
+#include <cmath>
+#include <random>
+#include <string>
+#include <vector>
+
+#include "sgd/base/decimal.hpp"
+#include "sgd/job/summary_collector.hpp"
+#include "sgd/learn/rule/class_weight.hpp"
+#include "tests/sgd/data/datasets.hpp"
+
+namespace hogwild::sgd {
+
+BOOST_AUTO_TEST_SUITE(summary_constants)
+
+namespace {
+
+using boost::test_tools::tolerance;
+
+constexpr std::size_t kTableRows = 3000;
+constexpr std::uint32_t kOutlierColumn = 5;
+
+/// The svmlight lines of a data set, and optionally their sample weights.
+struct SourceRows {
+  std::vector<std::string> lines{};
+  std::vector<float> weights{};
+  LabelKind kind = LabelKind::kClasses;
+
+  /// Returns the rows [first, last) as they are read from a file.
+  [[nodiscard]] Dataset read(std::size_t first, std::size_t last) const {
+    std::string text;
+    for (std::size_t row = first; row < last; ++row) text += lines[row] + "\n";
+    Dataset dataset = parse_valid(text);
+    if (!weights.empty()) dataset.weight.assign(weights.data() + first, weights.data() + last);
+    return dataset;
+  }
+  [[nodiscard]] TrainingSet prepare(std::size_t first, std::size_t last) const {
+    return prepare_training(read(first, last), 1, kind).value();
+  }
+  [[nodiscard]] TrainingSet whole() const { return prepare(0, lines.size()); }
+  /// Returns the constants of a run on three shards of very different sizes.
+  [[nodiscard]] RunConstants merge(bool bias = true) const {
+    std::vector<DataSummary> summaries;
+    for (const auto& [first, last] :
+         {std::pair<std::size_t, std::size_t>{0, 100}, {100, 2000}, {2000, lines.size()}}) {
+      summaries.push_back(
+          decode<DataSummary>(encode(summarize_shard(prepare(first, last), 0))).value());
+    }
+    return merge_summaries(summaries, {.bias = bias}).value();
+  }
+};
+
+/// Returns a number between −1 and 1. The standard distributions differ between libraries.
+double draw_noise(std::mt19937& engine) { return static_cast<double>(engine() % 2001) / 1000 - 1; }
+
+/// Returns a table that is sorted by its three classes, with one column of each kind that has a
+/// rule.
+SourceRows make_sorted_table() {
+  std::mt19937 engine(5);
+  SourceRows table;
+  for (std::size_t row = 0; row < kTableRows; ++row) {
+    std::string line = row < 100 ? "1" : row < 2500 ? "2" : "3";
+    const auto add = [&](int id, double value) {
+      line += " " + std::to_string(id) + ":" + format_number(static_cast<float>(value));
+    };
+    add(1, 1.7e9 + 1000 * static_cast<double>(row));  // a time, which differs between the shards
+    add(2, 1e-3 * draw_noise(engine));
+    add(3, row < 2000 ? 10 : 30);                         // two values, but constant in each shard
+    if (row % 50 == 0) add(4, 100 * draw_noise(engine));  // nearly constant
+    if (row >= 2000) add(5, 5 + draw_noise(engine));      // in one shard only
+    add(kOutlierColumn + 1, row == 2500 ? 99'999 : 20 + 5 * draw_noise(engine));
+    table.lines.push_back(line);
+  }
+  return table;
+}
+
+/// Checks that `merged` scales and centres each feature as a run on `whole` does.
+void check_standardization(const RunConstants& merged, TrainingSet whole, bool bias) {
+  constexpr double kTolerance = 1e-3;
+  const Standardization expected = fit_standardization(whole, {.has_intercept = bias});
+  BOOST_TEST_REQUIRE(expected.changes_rows());
+  BOOST_TEST_REQUIRE(merged.is_standardized());
+  const auto one = static_cast<double>(whole.scale.factor);
+  standardize(whole, expected, 1);
+  BOOST_TEST(std::abs(merged.scale_exponent - std::ilogb(whole.scale.factor)) <= 1);
+  BOOST_TEST(merged.outliers.size() == expected.outliers.size());
+  std::vector<double> squares(whole.rows.feature_count());
+  const CsrMatrix& rows = whole.rows.sparse();
+  for (std::size_t i = 0; i < rows.nonzero_count(); ++i)
+    squares[rows.all_features()[i]] += std::pow(static_cast<double>(rows.all_values()[i]), 2);
+  for (std::uint32_t j = 0; j < merged.feature_ids.size(); ++j) {
+    BOOST_TEST_INFO_SCOPE("feature " << merged.feature_ids[j] + 1);
+    const std::uint32_t index = whole.feature_index.to_index(merged.feature_ids[j]);
+    const auto factor = static_cast<double>(expected.factor[index] / expected.common_factor);
+    BOOST_TEST(static_cast<double>(merged.feature_scale[j]) == factor, tolerance(kTolerance));
+    BOOST_TEST(
+        std::abs(merged.subtracted_mean(j) - static_cast<double>(expected.mean[index]) / one) *
+            factor <
+        kTolerance);
+    const double root =
+        std::sqrt(squares[index] / kTableRows) / static_cast<double>(whole.scale.factor);
+    BOOST_TEST(
+        std::ldexp(static_cast<double>(merged.preconditioner[j]), -merged.scale_exponent) == root,
+        tolerance(kTolerance));
+  }
+}
+
+}  // namespace
+
+BOOST_AUTO_TEST_CASE(sorted_shards_get_the_column_scales_of_the_whole_table) {
+  const SourceRows table = make_sorted_table();
+  for (const bool bias : {true, false})
+    check_standardization(table.merge(bias), table.whole(), bias);
+  BOOST_TEST(table.merge().outliers.size() == 1U);
+}
+
+BOOST_AUTO_TEST_CASE(outliers_in_all_columns_do_not_shrink_the_other_rows) {
+  std::mt19937 engine(3);
+  SourceRows table;
+  for (std::size_t row = 0; row < kTableRows; ++row) {
+    const double size = row % 1000 == 0 ? 1e4 : 1;
+    std::string& line = table.lines.emplace_back(std::to_string(row % 2));
+    for (const char* id : {" 1:", " 2:", " 3:"})
+      line += id + format_number(static_cast<float>(size * draw_noise(engine)));
+  }
+  const RunConstants merged = table.merge();
+  BOOST_TEST(merged.outliers.size() == 3U);
+  BOOST_TEST(merged.scale_exponent == 2);  // Without outliers, each column has the deviation 1/8.
+}
+
+BOOST_AUTO_TEST_CASE(sample_weights_count_in_scales_class_shares_and_the_mean_weight) {
+  SourceRows table = make_sorted_table();
+  for (std::size_t row = 0; row < kTableRows; ++row)
+    table.weights.push_back(row < 100 ? 1.0F : row < 2000 ? static_cast<float>(row % 3) : 8.0F);
+  const RunConstants merged = table.merge();
+  const TrainingSet whole = table.whole();
+  check_standardization(merged, whole, true);
+  BOOST_TEST(merged.mean_weight == whole.rows.labels().mean_weight(), tolerance(1e-12));
+  const std::vector<double> shares = compute_positive_shares(whole.rows.labels());
+  BOOST_TEST(merged.positive_shares == shares, tolerance(1e-12)
+                                                   << boost::test_tools::per_element());
+  // The first shard has no weights of its own, but its rows are lighter than the others.
+  const TrainingSet first = remap_shard(table.prepare(0, 100), merged).value();
+  BOOST_TEST(first.rows.labels().mean_weight() == merged.mean_weight);
+  BOOST_TEST(std::ranges::count(first.rows.weights(), 1.0F) == 100);
+}
+
+BOOST_AUTO_TEST_CASE(a_sample_that_misses_an_outlier_gives_nearly_the_same_scale) {
+  const SourceRows table = make_sorted_table();
+  SummaryCollector collector(false, 8000);
+  collector.add(table.read(0, kTableRows));
+  const RunConstants merged =
+      merge_summaries(std::vector{std::move(collector).finish()}, {.bias = true}).value();
+  const RunConstants exact = table.merge();
+  BOOST_TEST_REQUIRE(merged.outliers.size() == 1U);
+  const std::uint32_t index = merged.outliers[0].index;
+  BOOST_TEST(merged.feature_ids[index] == kOutlierColumn);
+  BOOST_TEST(merged.feature_scale[index] == exact.feature_scale[index], tolerance(0.1F));
+}
+
+BOOST_AUTO_TEST_CASE(text_keeps_its_columns_and_gets_the_scale_of_the_median_row) {
+  std::mt19937 engine(7);
+  SourceRows text;
+  for (std::size_t row = 0; row < kTableRows; ++row) {
+    std::string line = row % 4 == 0 ? "1" : "-1";
+    for (std::uint32_t word = 0; word < 10; ++word)
+      line += " " + std::to_string(1 + 40 * word + engine() % 40) + (row < 100 ? ":4" : ":1");
+    text.lines.push_back(line);
+  }
+  const RunConstants merged = text.merge();
+  BOOST_TEST(!merged.is_standardized());
+  BOOST_TEST(merged.scale_exponent == std::ilogb(text.whole().scale.factor));
+  BOOST_TEST(merged.positive_shares == std::vector{0.25});
+  BOOST_TEST(remap_shard(text.prepare(0, 100), merged).has_value());
+
+  text.lines.back() += " 500:1e6";  // a rare feature with a huge value
+  check_standardization(text.merge(), text.whole(), true);
+}
+
+BOOST_AUTO_TEST_CASE(shards_of_skewed_targets_get_the_target_statistics_of_the_whole) {
+  std::mt19937 engine(9);
+  SourceRows table{.kind = LabelKind::kRegression};
+  for (std::size_t row = 0; row < kTableRows; ++row) {
+    const double x = std::exp(static_cast<double>(row) / 600);
+    table.lines.push_back(format_number(static_cast<float>(1000 + 3 * x + 4 * draw_noise(engine))) +
+                          " 1:" + format_number(static_cast<float>(x)));
+  }
+  const TargetStats merged = table.merge().target_stats;
+  const TargetStats whole = compute_target_stats(table.whole().rows);
+  BOOST_TEST(merged.mean == whole.mean, tolerance(1e-9));
+  BOOST_TEST(merged.stddev == whole.stddev, tolerance(1e-9));
+  BOOST_TEST(std::abs(merged.median - whole.median) < 0.05 * whole.median_abs_deviation);
+  BOOST_TEST(merged.median_abs_deviation == whole.median_abs_deviation, tolerance(0.05));
+  BOOST_TEST(whole.huber_halvings > 0U);
+  BOOST_TEST(merged.huber_halvings == whole.huber_halvings);
+}
+
+BOOST_AUTO_TEST_CASE(a_class_that_occurs_only_in_held_out_rows_gets_an_output) {
+  const SourceRows table = make_sorted_table();
+  const Dataset held_out = table.read(2999, 3000);
+  const DataSummary summary = summarize_shard(table.prepare(0, 200), 0, &held_out);
+  const RunConstants merged = merge_summaries(std::vector{summary}).value();
+  BOOST_TEST(merged.labels.labels == (std::vector<float>{1, 2, 3}));
+  BOOST_TEST(merged.positive_shares == (std::vector{0.5, 0.5, 0.0}));
+}
+
+BOOST_AUTO_TEST_CASE(the_fingerprint_of_a_summary_identifies_the_rows_of_its_shard) {
+  const SourceRows table = make_sorted_table();
+  const auto fingerprint = [&](std::size_t first) {
+    return summarize_shard(table.prepare(first, first + 10), 0).fingerprint;
+  };
+  BOOST_TEST(fingerprint(0) == fingerprint(0));
+  BOOST_TEST(fingerprint(0) != fingerprint(1));
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace hogwild::sgd

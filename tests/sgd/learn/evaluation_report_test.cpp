@@ -1,0 +1,119 @@
+#include "sgd/learn/metrics/evaluation_report.hpp"
+
+#include <boost/test/unit_test.hpp>
+#include <cmath>
+#include <functional>
+#include <vector>
+
+#include "tests/sgd/learn/toy_rows.hpp"
+
+namespace hogwild::sgd {
+
+BOOST_AUTO_TEST_SUITE(evaluation_report)
+
+namespace {
+
+using boost::test_tools::tolerance;
+
+constexpr std::size_t kTestRows = 6000;
+
+/// Returns the labels of the row with a given number and value of its only feature.
+using LabelRule = std::function<std::vector<float>(std::size_t row, float x)>;
+
+/// Returns the final evaluation of a fixed model on the rows [first, last) of a generated test set.
+/// The feature and the sample weight grow with the row number, so that the parts differ.
+EvaluationReport evaluate_part(const LabelEncoding& encoding, const LabelRule& find_labels,
+                               std::size_t first, std::size_t last) {
+  Dataset metadata;
+  std::vector<Entries> entries;
+  for (std::size_t row = first; row < last; ++row) {
+    const float x =
+        static_cast<float>(row) / kTestRows + static_cast<float>(mix64(row) % 1000) / 500 - 1.5F;
+    const std::vector<float> labels = find_labels(row, x);
+    metadata.label.push_back(labels.front());
+    if (labels.size() > 1) metadata.extra_labels.push_back({row - first, labels.back()});
+    metadata.weight.push_back(static_cast<float>(1 + row / 1000));
+    entries.push_back({{0, x}});
+  }
+  const TrainingRows rows = make_rows(entries, encode_labels(metadata, encoding).value(), 1);
+  const Weights weights = rows.output_count() == 1
+                              ? Weights{.w = {2.0}, .bias = {0.1}}
+                              : Weights{.w = {-2.0, 0.0, 2.0}, .bias = {0.0, 0.5, 0.0}};
+  const Loss loss = encoding.is_regression() ? Loss::kSquared : Loss::kLogistic;
+  EvaluationReport report;
+  set_test_results(evaluate(weights, rows, loss, 1), report);
+  if (!encoding.is_regression())
+    report.metrics =
+        compute_metrics(weights, rows, resolve_sigmoids(loss, {}, rows.output_count()), 1);
+  return report;
+}
+
+void check_close(double merged, double whole, double limit = 1e-9) {
+  if (std::isnan(whole)) {
+    BOOST_TEST(std::isnan(merged));
+  } else {
+    BOOST_TEST(merged == whole, tolerance(limit));
+  }
+}
+
+/// Checks that the merged reports of three parts equal the report on all rows. The merging member
+/// has no test rows itself.
+void check_merge(const LabelEncoding& encoding, const LabelRule& find_labels) {
+  const EvaluationReport whole = evaluate_part(encoding, find_labels, 0, kTestRows);
+  const std::vector parts{evaluate_part(encoding, find_labels, 0, 40), EvaluationReport{},
+                          evaluate_part(encoding, find_labels, 40, 4500),
+                          evaluate_part(encoding, find_labels, 4500, kTestRows)};
+  const EvaluationReport merged = merge_test_results({.number = 7, .has_diverged = true}, parts);
+  BOOST_TEST(merged.number == 7U);
+  BOOST_TEST(merged.has_diverged);
+  for (const auto field :
+       {&EvaluationReport::test_loss, &EvaluationReport::test_accuracy,
+        &EvaluationReport::test_rmse, &EvaluationReport::test_r2, &EvaluationReport::micro_f1,
+        &EvaluationReport::macro_f1, &EvaluationReport::test_weight}) {
+    check_close(merged.*field, whole.*field);
+  }
+  check_close(merged.test_loss_error, whole.test_loss_error, 0.2);
+  BOOST_TEST(merged.metrics.rows == kTestRows);
+  BOOST_CHECK(merged.metrics.labels == whole.metrics.labels);
+  BOOST_TEST(merged.metrics.unseen == whole.metrics.unseen);
+  BOOST_TEST(merged.metrics.confusion == whole.metrics.confusion);
+  check_close(merged.metrics.log_loss, whole.metrics.log_loss);
+  check_close(merged.metrics.roc_auc, whole.metrics.roc_auc, 1e-3);
+  check_close(merged.metrics.regression.mae, whole.metrics.regression.mae);
+  check_close(merged.metrics.regression.mean_rmse, whole.metrics.regression.mean_rmse);
+}
+
+}  // namespace
+
+BOOST_AUTO_TEST_CASE(binary_results_merge_even_if_a_part_has_one_class) {
+  check_merge({}, [](std::size_t row, float x) {
+    return std::vector{row >= 40 && (x > 0) != (row % 7 == 0) ? 1.0F : -1.0F};
+  });
+}
+
+BOOST_AUTO_TEST_CASE(multiclass_results_merge_with_different_unseen_classes) {
+  check_merge({.labels = {1, 2, 3}}, [](std::size_t row, float x) {
+    if (row % 10 == 0) return std::vector{row < 4500 ? 9.0F : 8.0F};
+    return std::vector{x < -0.3F ? 1.0F : x < 0.5F ? 2.0F : 3.0F};
+  });
+}
+
+BOOST_AUTO_TEST_CASE(multilabel_results_merge) {
+  check_merge({.labels = {1, 2, 3}, .is_multilabel = true}, [](std::size_t row, float x) {
+    return std::vector{x < 0.2F ? 1.0F : 3.0F, row < 5000 ? 2.0F : 9.0F};
+  });
+}
+
+BOOST_AUTO_TEST_CASE(regression_results_merge) {
+  check_merge(LabelEncoding::regression(), [](std::size_t row, float x) {
+    return std::vector{2 * x + static_cast<float>(row % 5) / 4};
+  });
+}
+
+BOOST_AUTO_TEST_CASE(without_test_rows_the_results_stay_unknown) {
+  BOOST_TEST(std::isnan(merge_test_results({}, std::vector<EvaluationReport>(2)).test_loss));
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace hogwild::sgd

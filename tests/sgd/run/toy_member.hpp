@@ -1,0 +1,102 @@
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "sgd/run/async/async_mode.hpp"
+#include "sgd/run/steps/compatibility.hpp"
+#include "sgd/run/steps/termination.hpp"
+#include "sgd/run/sync/sync_mode.hpp"
+#include "tests/sgd/run/toy_run.hpp"
+
+namespace hogwild::sgd {
+
+/// Returns the number of `events` that have the type `Event`.
+template <typename Event>
+std::size_t count_events(const std::vector<RunEvent>& events) {
+  const auto has_type = [](const RunEvent& event) { return std::holds_alternative<Event>(event); };
+  return static_cast<std::size_t>(std::ranges::count_if(events, has_type));
+}
+
+/// Returns the last of `events` that has the type `Event`. Throws if there is none.
+template <typename Event>
+Event last_event(const std::vector<RunEvent>& events) {
+  std::optional<Event> last;
+  for (const RunEvent& event : events) {
+    if (const auto* found = std::get_if<Event>(&event)) last = *found;
+  }
+  return last.value();
+}
+
+/// Returns the description of training and test rows with toy_constants().
+inline LocalData toy_data() {
+  return {.has_train = true,
+          .has_test = true,
+          .constants = std::make_shared<const RunConstants>(toy_constants()),
+          .nonzeros = 500'000};
+}
+
+/// Returns a snapshot of the run `id` on toy_constants(), before its first update.
+inline Snapshot make_toy_snapshot(RunId id, const RunSettings& settings = {},
+                                  std::vector<PeerId> initial_members = {}) {
+  Snapshot snapshot{.spec = {.id = id,
+                             .settings = settings,
+                             .constants = toy_constants(),
+                             .initial_members = std::move(initial_members)},
+                    .state = {}};
+  snapshot.state.replica.sums = SharedSums(snapshot.spec.layout()).snapshot();
+  return snapshot;
+}
+
+/// Returns the heartbeat of the member `id`, which has no run yet and proposes `settings`.
+inline Heartbeat make_decider_heartbeat(PeerId id, const RunSettings& settings = {}) {
+  Heartbeat heartbeat = make_heartbeat(0);
+  heartbeat.names_training_data = true;
+  heartbeat.decider = id;
+  heartbeat.settings = to_heartbeat_settings(settings);
+  return heartbeat;
+}
+
+/// A member with toy_data() that has just created a run, and the steps of that run. It has no
+/// workers yet. Its start time equals its id.
+struct ToyMember {
+  static constexpr RunId kRun = 5;
+  static constexpr OriginId kOrigin = 7;
+
+  explicit ToyMember(PeerId id, const RunSettings& settings = {}, RunOptions options = {})
+      : local(std::move(options), id, /*start_time=*/id.bits, /*seed=*/1, now),
+        prepared(prepare_run(make_toy_snapshot(kRun, settings, {id}), kOrigin,
+                             local.options().delta_log_bytes)) {
+    local.set_data(toy_data());
+    local.peers().enter_run(kRun, {id}, {});
+    local.lifecycle().aim_at(kRun, now);
+    local.lifecycle().enter_run(SnapshotSource::kNewRun, now, out);
+    if (settings.is_sync()) {
+      mode = std::make_unique<SyncMode>(run, feeder, stop_rules, anti_entropy, now);
+    } else {
+      mode = std::make_unique<AsyncMode>(run, feeder, anti_entropy);
+    }
+    run.set_mode(*mode);
+    mode->start(prepared.state, SnapshotSource::kNewRun, now, out);
+    out = {};
+  }
+
+  Instant now{std::chrono::hours(1)};
+  LocalMember local;
+  PreparedRun prepared;
+  RunContext run{local, prepared, SnapshotSource::kNewRun, now};
+  RowFeeder feeder{run, /*is_late_joiner=*/false};
+  StopRules stop_rules{run};
+  AntiEntropy anti_entropy{run};
+  Termination termination{run, stop_rules, feeder};
+  std::unique_ptr<TrainingMode> mode;
+  RunOutbox out;
+};
+
+}  // namespace hogwild::sgd

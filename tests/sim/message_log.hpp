@@ -1,0 +1,49 @@
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <span>
+#include <string>
+#include <string_view>
+#include <tuple>
+
+#include "membership/swim.hpp"
+#include "sgd/run/messages/events.hpp"
+
+namespace hogwild::sim {
+
+/// Returns the name of `event` and its main fields, such as "StopOrdered epochs".
+[[nodiscard]] std::string describe_event(const sgd::RunEvent& event);
+
+/// Writes a readable account of a simulation: one line for each event of a node, and for each
+/// message of the run that tells its receiver something new. It leaves out SWIM's messages,
+/// acknowledgements, and messages that read like the previous one of their kind on the same link.
+class MessageLog {
+ public:
+  /// Starts an empty text whose times count from `now`. Earlier messages still count as known.
+  void restart(sgd::Instant now);
+  /// Adds a line that describes an action of the test, such as a crash.
+  void add_note(sgd::Instant now, std::string_view note);
+  /// Adds the unencrypted `datagram` that node `to` has received from node `from`.
+  void add_datagram(sgd::Instant now, std::size_t from, std::size_t to,
+                    std::span<const std::byte> datagram);
+  /// Adds the unencrypted TCP `request` that node `to` has received from node `from`.
+  void add_request(sgd::Instant now, std::size_t from, std::size_t to,
+                   std::span<const std::byte> request);
+  void add_event(sgd::Instant now, std::size_t node, const sgd::RunEvent& event);
+  void add_event(sgd::Instant now, std::size_t node, const membership::MemberEvent& event);
+
+  [[nodiscard]] const std::string& text() const { return text_; }
+
+ private:
+  void add_line(sgd::Instant now, std::string_view actors, std::string_view line);
+  void add_message(sgd::Instant now, std::size_t from, std::size_t to, const std::string& kind,
+                   const std::string& content);
+
+  sgd::Instant start_{};
+  std::string text_;
+  /// The content of the last message, by sender, receiver and kind.
+  std::map<std::tuple<std::size_t, std::size_t, std::string>, std::string> last_content_;
+};
+
+}  // namespace hogwild::sim
