@@ -55,6 +55,13 @@ class DivergedRun(SwarmTest):
         rows = self.write("huge.svm", random_rows(12000, random_target, lambda row, _: 1 if row % 301 else 3000))
         self.assertIn("values are too large", hogwild("train", rows, *DIVERGING, "--bias=false", code=1).stderr)
 
+    def test_a_node_stops_if_the_sums_overflow_in_either_mode(self):
+        rows = self.write("huge.svm", random_rows(12000, random_target, lambda row, _: 1 if row % 301 else 3000))
+        for mode in ["async", "sync"]:
+            node = self.launch(mode, "--train", rows, *DIVERGING, "--bias=false", "--mode", mode)
+            node.assert_ends(1, "values are too large")
+            self.assertFalse((node.out / "model.bin").exists())
+
     def test_all_nodes_and_watch_report_it(self):
         serve = ("--on-finish", "serve")
         nodes = self.start_together(["--train", self.rows, *DIVERGING, *serve], serve)

@@ -154,9 +154,10 @@ class Local(SwarmTest):
         for number, code in [(SIGINT, 130), (SIGTERM, 143), (SIGHUP, 129)]:
             with self.subTest(signal=number):
                 local = self.start_in_background("local", "async", "2", "2", *ENDLESS)
-                local.await_text("event=training_started")
+                local.await_text(ROW)
                 os.killpg(local.process.pid, number)  # as a terminal does
                 self.assertEqual(local.end(), code, local.screen)
+                self.assertRegex(local.screen, r"(?s)model so far.*stop reason: interrupted.* model\.bin ")
                 self.assert_no_processes_remain()
 
     def test_sigterm_after_the_result_exits_with_0(self):

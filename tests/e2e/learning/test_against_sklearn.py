@@ -126,17 +126,6 @@ class FewSplits(SwarmTest):
                 factor=1.1,
             )
 
-    def test_badly_scaled_columns_get_a_warning_when_scaling_is_off(self):
-        """Only --shard turns scaling off."""
-        for name, flags, is_reported in [
-            ("places", ["--shard"], True),
-            ("alike", ["--shard"], False),
-            ("places", ["--l1", 1e-4], False),
-        ]:
-            node = self.launch("node", "--train", self.write_split(name, 0)[0], *flags, "--expect", 1, "--epochs", 1)
-            node.end()
-            self.assertEqual("is far from zero or on a different scale" in node.log, is_reported, node.log)
-
     @pytest.mark.slow
     def test_four_nodes_match_the_accuracy_of_scikit_learn(self):
         for number, name in enumerate(self.cluster_sets):

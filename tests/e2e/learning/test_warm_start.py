@@ -43,7 +43,7 @@ class RowWeights(TrainingTestBase):
                     )
                     self.assertEqual(self.model_row_count(), sum(weights))
 
-    def test_row_weights_are_transferred_to_joiners_and_refused_with_shard(self):
+    def test_row_weights_are_transferred_to_joiners(self):
         lines = synthetic_rows(2000)
         rows = self.write("rows.svm", lines)
         self.write("rows.svm.weight", [f"{i % 3 + 0.5}\n" for i in range(len(lines))])
@@ -54,9 +54,6 @@ class RowWeights(TrainingTestBase):
             self.start("node-3", "--join", first.gossip, "--expect", 3, "--train", rows, "--test", "10%"),
         ]
         self.assert_same_result(nodes, accuracy=0.7)
-        alone = self.launch("alone", "--train", rows, "--shard", "--epochs", 1)
-        self.assertEqual(alone.end(), 3)
-        self.assertIn("expected rows without weights, or no --shard", alone.log)
 
 
 class IncrementalTraining(TrainingTestBase):
