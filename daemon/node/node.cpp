@@ -285,7 +285,8 @@ void Node::check_shutdown(Instant now) {
     if (results_.is_reported() && run.can_exit(now) && !keeps_serving)
       context_.leave(kDone, "finished");
   }
-  if (run.is_ending_alone()) context_.is_last_out.store(true, std::memory_order_relaxed);
+  if (run.has_left() || run.phase() == sgd::Phase::kDone)
+    context_.cancels_finish.store(true, std::memory_order_relaxed);
   if (context_.is_leaving && run.has_left() && !checkpointer_.flush_before_exit() &&
       context_.core->has_left(now) && !results_.is_exporting()) {
     shut_down();

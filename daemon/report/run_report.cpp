@@ -127,7 +127,9 @@ std::optional<std::string> diagnose_final_model(const sgd::RunSpec& run,
       (reason == "epochs" || reason == "updates" || reason == "max_time")) {
     if (auto warning = sgd::describe_excess(run, record.result.excess); !warning.empty())
       return warning;
-    for (const auto& point : record.history) losses.add(point.train_loss, point.test_loss);
+    // With private test rows, the last point covers other rows than the points before it.
+    for (const auto& point : record.history)
+      losses.add(point.train_loss, run.settings.has_private_test ? sgd::kUnknown : point.test_loss);
   }
   std::string advice = sgd::diagnose_model(losses, record.result.metrics);
   return advice.empty() ? std::nullopt : std::optional(std::move(advice));

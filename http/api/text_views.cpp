@@ -38,8 +38,13 @@ std::string format_cell(const json::value& value) {
   return join_with_commas(parts);
 }
 
-/// Adds a row "outer.inner  value" for each leaf of `value`.
+/// Adds a row "outer.inner  value" for each leaf of `value`, and for each object in an array.
 void add_leaves(std::vector<TableRow>& rows, const std::string& name, const json::value& value) {
+  if (const auto* array = value.if_array();
+      array && !array->empty() && array->front().is_object()) {
+    for (const json::value& element : *array) rows.push_back({name, format_cell(element)});
+    return;
+  }
   if (!value.is_object()) return rows.push_back({name, format_cell(value)});
   for (const auto& [key, element] : value.get_object()) {
     add_leaves(rows, name.empty() ? std::string(key) : name + '.' + std::string(key), element);

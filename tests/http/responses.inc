@@ -157,7 +157,8 @@ result.mean_rmse                   25
 result.advice                      wait
 result.diverged                    false
 result.missing_rows                400
-result.shards                      fingerprint=00000000000000a1,node=a,rows=600,epochs=5,absent=false,fingerprint=00000000000000b2,node=,rows=400,epochs=0.5,absent=true
+result.shards                      fingerprint=00000000000000a1,node=a,rows=600,epochs=5,absent=false
+result.shards                      fingerprint=00000000000000b2,node=,rows=400,epochs=0.5,absent=true
 
 === sync: /v1/members?format=json
 {"members":[{"id":"0123456789abcdef","name":"a","state":"suspect","gossip":"h:1","http":"h:2","incarnation":3,"rtt_seconds":0.25,"since":"2026-11-23T04:13:07.005Z","self":true,"version":"0.1.0","keys":["09ab","ffff"],"suspected_by":["b","c"],"evidence":"no ack","roles":["coordinator","evaluator"],"change":"suspect","updates_per_second":2.5,"exit_code":null,"failure":null},{"id":"2f","name":"b","state":"alive","gossip":"g:1","http":null,"incarnation":0,"rtt_seconds":null,"since":null,"self":false,"version":null,"keys":[],"suspected_by":[],"evidence":null,"roles":[],"change":null,"updates_per_second":null,"exit_code":null,"failure":null},{"id":"3f","name":"c","state":"left","gossip":"g:3","http":null,"incarnation":0,"rtt_seconds":null,"since":null,"self":false,"version":null,"keys":[],"suspected_by":[],"evidence":null,"roles":[],"change":null,"updates_per_second":null,"exit_code":3,"failure":"a.svm:7: invalid data"}],"digest":"d1","refused_by":[{"gossip":"h:9","reason":"other_key","detail":"it has another key","last":"1970-01-01T00:00:00.000Z"}]}

@@ -176,6 +176,22 @@ BOOST_AUTO_TEST_CASE(with_split_rows_that_an_older_checkpoint_repeats_cancel_no_
   });
 }
 
+// The logs of deltas have wrapped, so only a snapshot could bring the other side's work.
+BOOST_AUTO_TEST_CASE(a_finished_side_with_few_updates_does_not_replace_the_state_of_the_other) {
+  in_both_modes({.epochs = 100'000, .expect = 3, .delta_log_bytes = 8'000},
+                [](SimCluster& cluster) {
+                  cluster.run_for(1s);
+                  cluster.partition(0b100);
+                  cluster.run_for(8s);
+                  cluster.request_stop(2);
+                  cluster.run_for(20s);
+                  const std::uint64_t updates = cluster.applied_updates(0);
+                  cluster.heal();
+                  require_consistent_result(cluster, 120s, /*allows_partitions=*/true);
+                  BOOST_TEST(cluster.applied_updates(0) >= updates);
+                });
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace hogwild::sim

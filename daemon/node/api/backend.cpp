@@ -296,6 +296,8 @@ http::ApiResult<void> NodeBackend::request_stop(std::string_view reason) {
     return api_error(ApiError::kConflict,
                      "the run is over; hogwild leave HOST:PORT ends a node that serves its result");
   }
+  if (context_.is_leaving)
+    return api_error(ApiError::kConflict, "this node is leaving; ask another node");
   context_.call_run(&sgd::Run::request_stop, std::string(reason));
   return {};
 }

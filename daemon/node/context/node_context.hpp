@@ -67,8 +67,8 @@ struct NodeContext {
   bool has_failed = false;         ///< True after fail().
   bool is_leaving = false;         ///< True after leave().
   bool is_closed = false;          ///< True after shutdown. Scheduled actions no longer run.
-  /// True once this node ends the run alone. Any thread may read it, to cut long work short.
-  std::atomic<bool> is_last_out{false};
+  /// True once an exact finish that is running should end early. Any thread may read it.
+  std::atomic<bool> cancels_finish{false};
   // Three threads, so that a long evaluation or a slow disk does not delay a joining member.
   boost::asio::thread_pool background{1};       ///< Evaluates, predicts and exports the model.
   boost::asio::thread_pool protocol_thread{1};  ///< Runs the jobs of the core.

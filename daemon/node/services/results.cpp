@@ -122,12 +122,16 @@ void RunResults::export_model() {
     if (context_.exit_code == kDone) context_.exit_code = kFailed;
   }
   // An idle member writes no files, unless no member that trains is left to write them.
-  const auto is_trainer = [](const sgd::Peer& peer) { return peer.heartbeat.has_train; };
-  if (!out_ && !run.peers().any_in_run(is_trainer)) {
-    if (const auto opened = open(); !opened)
-      context_.log.warning("out_unusable", {{"reason", opened.error()}});
+  const auto writes_model = [](const sgd::Peer& peer) {
+    const sgd::Heartbeat& heartbeat = peer.heartbeat;
+    return heartbeat.has_train && (!heartbeat.is_leaving || heartbeat.phase == sgd::Phase::kDone);
+  };
+  if (!out_ && run.peers().any_in_run(writes_model)) return on_exported(/*is_complete=*/true);
+  if (const auto opened = open(); !opened) {
+    context_.log.warning("export_failed", {{"reason", opened.error()}});
+    context_.set_failure(kFailed, "--out " + opened.error());
+    return on_exported(/*is_complete=*/false);
   }
-  if (!out_) return on_exported(/*is_complete=*/true);
   is_exporting_ = true;
   context_.copy_model([this](sgd::ModelState state) { write_model(std::move(state)); });
 }
@@ -156,7 +160,10 @@ void RunResults::write_model(sgd::ModelState state) {
 void RunResults::on_exported(bool is_complete) {
   is_exporting_ = false;
   is_exported_ = true;
-  if (is_complete && !context_.run().lifecycle().is_interrupted()) checkpointer_.discard();
+  if (!is_complete || context_.run().lifecycle().is_interrupted()) return;
+  checkpointer_.discard();
+  // The run is complete after all, so a supervisor must not start it again.
+  if (context_.exit_code == kTerminated) context_.exit_code = has_diverged_ ? kFailed : kDone;
 }
 
 void RunResults::step(Instant now) {

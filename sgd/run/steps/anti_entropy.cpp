@@ -209,7 +209,13 @@ bool AntiEntropy::try_install(const StateSnapshot& state, PeerId donor, Instant 
                               RunOutbox& out) {
   Replica& replica = run_.replica();
   needs_snapshot_ = false;
-  if (!run_.final_record() && !state.final_record) {
+  // A final state replaces the local one, unless Termination is going to reject its record.
+  const bool is_final =
+      run_.final_record() ||
+      (state.final_record && !is_clearly_ahead(run_.updates(), state.final_record->updates));
+  if (!is_final) {
+    // The record of a running final evaluation must describe the state that is being evaluated.
+    if (replica.is_frozen() && run_.is_evaluating()) return false;
     // The missing deltas may have arrived in the meantime.
     if (!replica.would_gain_deltas(state.replica)) return false;
     const bool should_yield =
