@@ -231,11 +231,14 @@ bool SimNode::check_progress() {
   const bool is_replaced = before == sgd::Phase::kConfirmed && run.phase() == sgd::Phase::kStopped;
   require(run.phase() >= before || is_replaced, "the phase fell");
   if (run.rounds() == nullptr) return false;
-  // This bounds the work in flight: each member has at most one uncommitted contribution.
+  // This bounds the work in flight: each member has at most one uncommitted contribution. Only a
+  // snapshot from the other side of a partition can undo a commit during a round.
   const sgd::Replica& replica = *run.replica();
   const bool is_committed = replica.last_committed_seq(replica.self()) >= replica.last_seq();
-  require(is_committed || !session_ || !session_->is_training(),
-          "trained while its previous contribution was uncommitted");
+  const bool is_in_round = session_ && session_->channel.barrier->is_running();
+  const bool was_in_round = std::exchange(progress_.is_in_round, is_in_round);
+  require(is_committed || !is_in_round || was_in_round,
+          "began a round while its previous contribution was uncommitted");
   // Deltas that are retransmitted after the stop may arrive too late for the final state.
   if (run.phase() == sgd::Phase::kTraining) {
     max_applied_updates = std::max(max_applied_updates, run.replica()->sums().updates());

@@ -164,6 +164,7 @@ class SimNode {
     sgd::Phase phase = sgd::Phase::kNoRun;
     std::uint64_t round = 0;
     std::uint64_t commit = 0;
+    bool is_in_round = false;
   };
 
   /// Records `violation`, at most once, if `condition` is false.

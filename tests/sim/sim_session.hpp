@@ -71,8 +71,6 @@ class SimSession {
     return channel.barrier ? channel.barrier->is_running()
                            : channel.queue.popped() != channel.queue.pushed();
   }
-  /// Returns true while the worker is busy with rows.
-  [[nodiscard]] bool is_training() const { return current_.has_value(); }
   [[nodiscard]] bool has_exited() const { return has_exited_; }
 
   sgd::WorkerChannel channel;

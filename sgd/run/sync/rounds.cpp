@@ -146,6 +146,8 @@ void Rounds::on_commit(PeerId from, RoundCommit commit, Instant now, RunOutbox& 
     }
   }
   apply_incoming(now, out);
+  // A successor that lacks deltas of the handover must not repeat its predecessor's roster.
+  if (incoming_ && is_coordinator()) return take_over(now, out);
   // After this member has missed a round, the coordinator waits for it only if it reports again.
   if (contribution_.round < commit_.round && !is_coordinator()) send_report(now, out);
 }
@@ -500,6 +502,9 @@ void Rounds::commit_round(RoundCommit next, Instant now, RunOutbox& out) {
 
 bool Rounds::broadcast_commit(RoundCommit commit, Instant now, RunOutbox& out) {
   commit.number = std::max(commit.number, newest().number) + 1;
+  // This member may have applied more under another coordinator, and the others must catch up.
+  for (RosterEntry& entry : commit.roster)
+    entry.last_seq = std::max(entry.last_seq, replica_.last_committed_seq(entry.origin));
   incoming_.reset();
   timing_.broadcast_at = now;
   coordinator_.last_commit_at = now;
