@@ -258,8 +258,13 @@ struct SegmentReader {
   [[nodiscard]] sgd::Result<sgd::TrainingRows> read(std::size_t index,
                                                     const sgd::CancelCheck& is_cancelled) const {
     try {
-      return parse(index, is_cancelled);
+      return parse(index, spill, is_cancelled);
     } catch (const std::system_error& error) {  // A large segment is spilled while it is parsed.
+      // The limit in `spill` is cautious, and reflects only the moment at which it was set.
+      constexpr std::uint64_t kBytesPerEntry = 2 * 8;  // The rows, and their shuffled copy.
+      const sgd::SegmentSummary& size = summaries[index];
+      if (kBytesPerEntry * (size.nonzeros + size.rows) < available_memory_bytes())
+        return parse(index, sgd::SpillPolicy(), is_cancelled);
       return std::unexpected(sgd::DataError{
           .file = segments[index].file,
           .reason = fmt::format("does not fit into memory or into TMPDIR ({}): {}",
@@ -270,6 +275,7 @@ struct SegmentReader {
 
   /// Does the work of read(). Throws std::system_error if a temporary file fails.
   [[nodiscard]] sgd::Result<sgd::TrainingRows> parse(std::size_t index,
+                                                     const sgd::SpillPolicy& limit,
                                                      const sgd::CancelCheck& is_cancelled) const {
     const sgd::TextSegment& segment = segments[index];
     const auto mismatch = sgd::file_error(
@@ -277,7 +283,7 @@ struct SegmentReader {
         fmt::format("the rows from byte {} on differ from the run's data; all nodes need the "
                     "same files, and the files must not change",
                     segment.first));
-    sgd::DatasetBuilder builder(spill);
+    sgd::DatasetBuilder builder(limit);
     if (auto fed = source.feed(segment, builder, is_cancelled); !fed)
       return std::unexpected(fed.error());
     sgd::Dataset rows = std::move(builder).finish(segment.file, 1);

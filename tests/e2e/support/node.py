@@ -135,7 +135,7 @@ class Node:
         except subprocess.TimeoutExpired:
             try:
                 status = self.request("/v1/status?format=text")[2] + self.request("/v1/members?format=text")[2]
-            except (OSError, http.client.HTTPException) as error:
+            except (AttributeError, OSError, http.client.HTTPException) as error:  # launch() does not set `http`
                 status = f"no status: {error!r}"
             raise AssertionError(
                 f"{self.name} is still running after {limit} s:\n{status}\n{self.log[-4000:]}"
