@@ -20,8 +20,6 @@ def read_outcomes(report):
             yield "failed", name
         elif case.find("skipped") is None:
             yield "passed", name
-        elif os.environ.get("CI") == "true":
-            yield "failed", f"{name} was skipped, which CI=true does not allow"
         else:
             yield "skipped", name
 
@@ -29,6 +27,14 @@ def read_outcomes(report):
 def read_step_outcomes(directory):
     """Returns the outcomes of a step. A step without reports is one test, and a nonzero exit status is a failure."""
     outcomes = [outcome for report in sorted(directory.glob("*.xml")) for outcome in read_outcomes(report)]
+    # A program that runs in parts reports the cases of its other parts as skipped.
+    has_run = {name for outcome, name in outcomes if outcome != "skipped"}
+    outcomes = [(outcome, name) for outcome, name in outcomes if outcome != "skipped" or name not in has_run]
+    if os.environ.get("CI") == "true":
+        outcomes = [
+            ("failed", f"{name} was skipped, which CI=true does not allow") if outcome == "skipped" else (outcome, name)
+            for outcome, name in outcomes
+        ]
     status = directory / "status"
     if not status.exists() or int(status.read_text()) != 0:
         if all(outcome != "failed" for outcome, _ in outcomes):
