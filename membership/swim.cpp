@@ -84,9 +84,9 @@ void Swim::set_meta(std::vector<std::byte> meta, Instant now, Outbox& out) {
   set_profile(std::move(profile), now, out);
 }
 
-void Swim::set_farewell(std::vector<std::byte> farewell) {
-  assert(farewell.size() <= kMaxFarewellBytes);
-  farewell_ = std::move(farewell);
+void Swim::set_leave_reason(std::vector<std::byte> leave_reason) {
+  assert(leave_reason.size() <= kMaxLeaveReasonBytes);
+  leave_reason_ = std::move(leave_reason);
 }
 
 void Swim::set_gossip_address(Endpoint gossip, Instant now, Outbox& out) {

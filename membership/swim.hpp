@@ -125,9 +125,9 @@ class Swim {
   /// `out`.
   void set_gossip_address(Endpoint gossip, Instant now, Outbox& out);
   /// Sets the opaque application data that leave() will send, such as the reason for leaving. The
-  /// other nodes find it in Member::farewell. Has no effect after leave().
-  /// REQUIRES: farewell.size() <= kMaxFarewellBytes.
-  void set_farewell(std::vector<std::byte> farewell);
+  /// other nodes find it in Member::leave_reason. Has no effect after leave().
+  /// REQUIRES: leave_reason.size() <= kMaxLeaveReasonBytes.
+  void set_leave_reason(std::vector<std::byte> leave_reason);
   /// Starts to leave the cluster: appends leave packets for up to 128 members to `out`, and stops
   /// probing. A second call does nothing. Poll is_leave_complete() to find out when the process may
   /// exit.
@@ -296,7 +296,7 @@ class Swim {
   std::vector<Seed> seeds_;
   std::optional<NameChallenge> challenge_;
   std::optional<LeaveProgress> leave_;
-  std::vector<std::byte> farewell_;  ///< The application data that leave() will send.
+  std::vector<std::byte> leave_reason_;  ///< The application data that leave() will send.
 
   Instant next_probe_round_;
   Instant next_gossip_;

@@ -74,9 +74,9 @@ void Swim::start_push_pull(Endpoint to, std::uint64_t to_id, Outbox& out) {
   request.digest = members().view_digest();
   request.summaries = view_.summaries();
   request.updates.push_back(View::make_alive_update(members().self()));
-  // The peer applies these before the summaries, so it learns of a leave with its farewell.
+  // The peer applies these before the summaries, so it learns of a leave with its leave reason.
   for (const Member& member : members().all()) {
-    if (!member.farewell.empty()) request.updates.push_back(view_.make_update(member));
+    if (!member.leave_reason.empty()) request.updates.push_back(view_.make_update(member));
   }
   pending.was_alone = !has_live_peers();
   send_tcp_request(pending, request, kPushPullTimeout, out);
@@ -238,7 +238,7 @@ void Swim::leave(Instant now, Outbox& out) {
   progress.sequence = prober_.next_sequence();
   progress.deadline = now + kLeaveTimeout;
   progress.next_send = now;
-  view_.leave(now, std::move(farewell_));
+  view_.leave(now, std::move(leave_reason_));
   advance_leave(now, out);
   end_step(now);
 }

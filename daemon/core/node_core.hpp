@@ -212,8 +212,10 @@ class NodeCore {
   /// gossip packets to `out`. Returns false, and changes nothing, for any other member.
   bool remove(std::uint64_t short_id, Instant now, NodeOutbox& out);
   /// Sets the opaque data that this node sends to the other members when it leaves the cluster.
-  /// REQUIRES: farewell.size() <= membership::kMaxFarewellBytes.
-  void set_farewell(std::vector<std::byte> farewell) { swim_.set_farewell(std::move(farewell)); }
+  /// REQUIRES: leave_reason.size() <= membership::kMaxLeaveReasonBytes.
+  void set_leave_reason(std::vector<std::byte> leave_reason) {
+    swim_.set_leave_reason(std::move(leave_reason));
+  }
   /// Starts a graceful shutdown: leaves the run, and then the cluster. Appends the first messages
   /// and events of the shutdown to `out`. Keep driving the node until has_left() returns true.
   void leave(Instant now, NodeOutbox& out);

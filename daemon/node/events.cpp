@@ -27,13 +27,13 @@ bool is_oldest(const membership::MemberTable& members) {
 
 void Node::on_member_event(membership::MemberEvent event) {
   using Type = membership::MemberEventType;
-  const auto farewell = event.type == Type::kLeft ? find_farewell(event.member) : std::nullopt;
-  if (farewell) event.evidence = farewell->describe();
+  const auto failure = event.type == Type::kLeft ? find_failure_report(event.member) : std::nullopt;
+  if (failure) event.evidence = failure->describe();
   const std::string_view name = to_string(event.type);
   const std::string& member = event.member.profile.name;
   // At the default log level, only the oldest member logs a join or failure, so it appears once.
   const bool is_join_or_failure = event.type == Type::kJoined || event.type == Type::kFailed ||
-                                  event.type == Type::kReturned || farewell.has_value();
+                                  event.type == Type::kReturned || failure.has_value();
   const bool logs_by_default = is_join_or_failure && is_oldest(context_.members());
   context_.log.event(logs_by_default ? LogLevel::kEvaluations : LogLevel::kMembership, name,
                      {{"name", member},
@@ -45,7 +45,7 @@ void Node::on_member_event(membership::MemberEvent event) {
       {http::format_iso_8601(wall_now()), member, std::string(name), event.evidence});
   backend_->publish_member(event, name);
   seeds_.save_members();
-  if (farewell && farewell->fault) fault_checker_.add_report(member, *farewell);
+  if (failure && failure->fault) fault_checker_.add_report(member, *failure);
   if (event.type == Type::kNameConflict) {
     context_.log.warning(
         "name_in_use",

@@ -56,7 +56,7 @@ inline constexpr std::size_t kMaxNameBytes = 63;
 /// Maximum size of the application metadata in a member's profile.
 inline constexpr std::size_t kMaxMetaBytes = 128;
 /// Maximum size of the application data that a member sends when it leaves.
-inline constexpr std::size_t kMaxFarewellBytes = 240;
+inline constexpr std::size_t kMaxLeaveReasonBytes = 240;
 
 /// The identity, address and metadata that a member announces to the cluster. Only `meta` and
 /// `gossip` can change during the life of the process. Decoded profiles satisfy is_valid().
@@ -141,7 +141,7 @@ struct Member {
   /// network partition.
   bool is_lost = false;
   /// Opaque application data that the member sent when it left, such as the reason. May be empty.
-  std::vector<std::byte> farewell;
+  std::vector<std::byte> leave_reason;
 
   /// Returns the low 64 bits of the member's id, which identify it in packets. Never 0.
   [[nodiscard]] std::uint64_t short_id() const { return profile.id.short_id(); }
@@ -162,8 +162,8 @@ inline constexpr std::uint32_t kMaxIncarnation = 0x7fff'ffff;
 ///
 /// Invariants after decoding: `profile` is set if and only if the state is alive, and its id
 /// matches `subject`. `accusations` has 1 to kMaxAccusations entries if the state is suspect, and
-/// is empty otherwise. `incarnation` is at most kMaxIncarnation. `farewell` has at most
-/// kMaxFarewellBytes, and is empty unless the state is left.
+/// is empty otherwise. `incarnation` is at most kMaxIncarnation. `leave_reason` has at most
+/// kMaxLeaveReasonBytes, and is empty unless the state is left.
 struct MemberUpdate {
   MemberState state = MemberState::kAlive;
   std::uint64_t subject = 0;  ///< Short id of the member that the update is about.
@@ -175,7 +175,7 @@ struct MemberUpdate {
   /// If the state is dead, the short id of the member that declared it, or 0 if unknown.
   std::uint64_t declared_by = 0;
   /// If the state is left, the opaque application data that the subject sent with its leave.
-  std::vector<std::byte> farewell{};
+  std::vector<std::byte> leave_reason{};
 
   friend bool operator==(const MemberUpdate&, const MemberUpdate&) = default;
 };

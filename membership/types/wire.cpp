@@ -103,10 +103,10 @@ void read_accusations(WireReader& reader, std::vector<Accusation>& accusations) 
   }
 }
 
-void read_farewell(WireReader& reader, std::vector<std::byte>& farewell) {
-  farewell.resize(reader.next<std::uint8_t>());
-  reader.require(farewell.size() <= kMaxFarewellBytes, DecodeError::kBadCount);
-  reader.read_bytes(farewell);
+void read_leave_reason(WireReader& reader, std::vector<std::byte>& leave_reason) {
+  leave_reason.resize(reader.next<std::uint8_t>());
+  reader.require(leave_reason.size() <= kMaxLeaveReasonBytes, DecodeError::kBadCount);
+  reader.read_bytes(leave_reason);
 }
 
 /// Reads updates until the end of the message. If `are_allowed` is false, any remaining bytes are
@@ -125,7 +125,7 @@ std::vector<MemberUpdate> read_updates(WireReader& reader, bool are_allowed) {
     if (update.profile) read_profile(reader, *update.profile);
     if (update.state == MemberState::kSuspect) read_accusations(reader, update.accusations);
     if (update.state == MemberState::kDead) reader.get(update.declared_by);
-    if (update.state == MemberState::kLeft) read_farewell(reader, update.farewell);
+    if (update.state == MemberState::kLeft) read_leave_reason(reader, update.leave_reason);
     reader.require(update.subject != 0 && update.incarnation <= kMaxIncarnation,
                    DecodeError::kBadValue);
   }
@@ -162,8 +162,8 @@ void append(std::vector<std::byte>& bytes, const MemberUpdate& update) {
   put(bytes, update.state, update.subject, update.incarnation);
   if (update.state == MemberState::kDead) put(bytes, update.declared_by);
   if (update.state == MemberState::kLeft) {
-    put(bytes, static_cast<std::uint8_t>(update.farewell.size()));
-    put_all(bytes, update.farewell);
+    put(bytes, static_cast<std::uint8_t>(update.leave_reason.size()));
+    put_all(bytes, update.leave_reason);
   }
   if (update.state != MemberState::kSuspect) return;
   put(bytes, static_cast<std::uint8_t>(update.accusations.size()));

@@ -29,7 +29,7 @@ namespace hogwild::membership {
 //     TCP messages (one request and one response per connection)
 //       push-pull request   1 digest:8 count:4 summary*count update*
 //                           The first update says that the sender is alive. The others are the
-//                           leaves with a farewell, which a summary cannot carry.
+//                           leaves with a leave reason, which a summary cannot carry.
 //       push-pull response  2 sender:8 count:4 short_id*count update*
 //                           The sender wants the full updates of the listed members.
 //       probe               3 target:8           With target 0, any process may respond.
@@ -42,7 +42,7 @@ namespace hogwild::membership {
 //                       name_len:1 name meta_len:1 meta
 //       suspect       1 short_id:8 incarnation:4 count:1 (accuser:8 refused:1)*count
 //       dead          2 short_id:8 incarnation:4 declared_by:8
-//       left          3 short_id:8 incarnation:4 farewell_len:1 farewell
+//       left          3 short_id:8 incarnation:4 reason_len:1 leave reason
 //
 // The requester chooses seq, and the response echoes it. digest is MemberTable::view_digest().
 // family is 4 or 6. For example, a ping with sequence number 7 and no updates has 13 bytes:

@@ -148,7 +148,7 @@ View::ApplyResult View::apply_dead_or_left(Member& member, const MemberUpdate& u
   const bool is_silent = member.state == MemberState::kSuspect && !is_left &&
                          std::ranges::count(member.suspected_by, true, &Accusation::refused) == 0;
   set_member_state(member, update.state, update.incarnation, context.now);
-  member.farewell = update.farewell;
+  member.leave_reason = update.leave_reason;
   member.is_lost = is_silent || (was_gone && !is_left && member.is_lost);
   limit_confirmations();
   schedule_reap(context.now + config_.reap_after);
@@ -216,8 +216,8 @@ void View::set_profile(Profile profile, Instant now) {
   last_change_ = now;
 }
 
-void View::leave(Instant now, std::vector<std::byte> farewell) {
-  table_.self().farewell = std::move(farewell);
+void View::leave(Instant now, std::vector<std::byte> leave_reason) {
+  table_.self().leave_reason = std::move(leave_reason);
   table_.set_state(table_.self(), MemberState::kLeft, table_.self().incarnation, now);
   suspicions_.clear();
   rumors_.clear();

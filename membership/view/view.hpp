@@ -112,8 +112,8 @@ class View {
   /// REQUIRES: the id and the name are unchanged.
   void set_profile(Profile profile, Instant now);
   /// Marks this node as left, which is final. Drops all suspicion timers, and all queued gossip
-  /// except the announcement of the leave, which carries `farewell`.
-  void leave(Instant now, std::vector<std::byte> farewell = {});
+  /// except the announcement of the leave, which carries `leave_reason`.
+  void leave(Instant now, std::vector<std::byte> leave_reason = {});
   /// Returns true if leave() has been called.
   [[nodiscard]] bool has_left() const { return table_.self().state == MemberState::kLeft; }
 

@@ -14,7 +14,7 @@ MemberUpdate View::make_update(const Member& member) const {
                       .subject = member.short_id(),
                       .incarnation = member.incarnation,
                       .accusations = member.suspected_by,
-                      .farewell = member.farewell};
+                      .leave_reason = member.leave_reason};
   if (member.state == MemberState::kDead) update.declared_by = table_.self().short_id();
   return update;
 }

@@ -127,7 +127,7 @@ void code(Codec& codec, DataSummary& summary);
 /// `create_file` is given.
 ///
 /// Returns an error if the shard has a label or feature that the run lacks, or far larger values.
-/// That cannot happen to the shards from which `run` was merged.
+/// The shards whose summaries were merged into `run` never cause these errors.
 [[nodiscard]] std::expected<TrainingSet, std::string> remap_shard(
     const TrainingSet& shard, const RunConstants& run, const TempFileFactory& create_file = {});
 

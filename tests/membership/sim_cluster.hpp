@@ -70,8 +70,8 @@ class SimCluster {
   void set_detects_suspend(bool detects) { detects_suspend_ = detects; }
   /// Sets the error of the wall-clock start time of processes that are started from now on.
   void set_wall_clock_error(Duration error) { wall_clock_error_ = error; }
-  void leave(NodeIndex node, const std::vector<std::byte>& farewell = {}) {
-    step(node, [farewell](Swim& swim, Outbox&) { swim.set_farewell(farewell); });
+  void leave(NodeIndex node, const std::vector<std::byte>& leave_reason = {}) {
+    step(node, [leave_reason](Swim& swim, Outbox&) { swim.set_leave_reason(leave_reason); });
     call(node, &Swim::leave);
   }
   void set_meta(NodeIndex node, std::vector<std::byte> meta) { call(node, &Swim::set_meta, meta); }

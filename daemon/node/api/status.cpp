@@ -314,9 +314,9 @@ http::MemberStatus NodeBackend::to_member_status(const membership::Member& membe
   if (const auto rtt = member.rtt.smoothed()) row.rtt_seconds = duration<double>(*rtt).count();
   row.since = to_wall_time(member.since);
   row.self = member.is_self;
-  if (const auto farewell = find_farewell(member)) {
-    row.exit_code = farewell->exit_code;
-    row.failure = farewell->reason;
+  if (const auto failure = find_failure_report(member)) {
+    row.exit_code = failure->exit_code;
+    row.failure = failure->reason;
   }
   if (const auto found = last_transitions_.find(member.short_id());
       found != last_transitions_.end()) {

@@ -6,7 +6,7 @@
 //                       and the background thread; every component holds a reference to it
 //   Transport           the UDP and TCP sockets to other nodes, and the cluster keys
 //   SeedJoiner          resolves the seed addresses and joins the cluster through them
-//   Farewell            tells the other members why this node has failed
+//   FailureReport       tells the other members why this node has failed
 //   make_run_options()  converts the command line to the options of a run
 //
 // Transport passes each incoming message to the core. Components call into the run with
@@ -30,7 +30,7 @@
 
 #include "daemon/core/node_core.hpp"
 #include "daemon/log/logging.hpp"
-#include "daemon/node/context/farewell.hpp"
+#include "daemon/node/context/failure_report.hpp"
 #include "daemon/options/options.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/process.hpp"
@@ -111,8 +111,8 @@ struct NodeContext {
   /// Sets the exit code, and the explanation that the other members receive when this node leaves.
   void set_failure(int code, std::string_view reason, std::optional<DataFault> fault = {}) {
     exit_code = code;
-    core->set_farewell(
-        encode_farewell({static_cast<std::uint8_t>(code), std::string(reason), fault}));
+    core->set_leave_reason(
+        encode_failure_report({static_cast<std::uint8_t>(code), std::string(reason), fault}));
   }
   /// Logs `reason` as a fatal error, and leaves the cluster with the exit code kFailed.
   void fail(const std::string& reason) {

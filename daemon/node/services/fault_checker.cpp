@@ -17,11 +17,11 @@ constexpr std::chrono::milliseconds kFaultReviewInterval{200};
 
 }  // namespace
 
-void FaultChecker::add_report(const std::string& name, const Farewell& farewell) {
+void FaultChecker::add_report(const std::string& name, const FailureReport& failure) {
   if (context_.options.mode == NodeMode::kIdle) return;
   for (std::vector<Report>* list : {&reports_, &pending_}) {
     if (list->size() == kMaxFaultReports) list->erase(list->begin());
-    list->push_back({name, farewell.reason, *farewell.fault});
+    list->push_back({name, failure.reason, *failure.fault});
   }
   review();
 }

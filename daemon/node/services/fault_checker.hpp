@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "daemon/load/training_data.hpp"
-#include "daemon/node/context/farewell.hpp"
+#include "daemon/node/context/failure_report.hpp"
 #include "daemon/node/context/node_context.hpp"
 #include "daemon/node/services/data_loader.hpp"
 
@@ -32,9 +32,9 @@ class FaultChecker {
   FaultChecker(NodeContext& context, const DataLoader& loader)
       : context_(context), loader_(loader) {}
 
-  /// Records that the member `name` has left with `farewell`, and acts on that as soon as this
-  /// node's data are loaded. REQUIRES: farewell.fault is set.
-  void add_report(const std::string& name, const Farewell& farewell);
+  /// Records that the member `name` has left with `failure`, and acts on that as soon as this
+  /// node's data are loaded. REQUIRES: failure report.fault is set.
+  void add_report(const std::string& name, const FailureReport& failure);
   /// Returns true while the dedicated thread reads files. It cannot be cancelled.
   [[nodiscard]] bool is_checking() const { return is_checking_; }
 

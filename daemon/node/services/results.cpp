@@ -62,9 +62,9 @@ NodeReport RunResults::build_report(std::string state,
     ReportedNode node{membership::to_string(member.profile.id), member.profile.name,
                       std::string(membership::to_string(member.state)),
                       membership::to_string(member.profile.gossip)};
-    if (const auto farewell = find_farewell(member)) {
-      node.exit_code = farewell->exit_code;
-      node.failure = farewell->reason;
+    if (const auto failure = find_failure_report(member)) {
+      node.exit_code = failure->exit_code;
+      node.failure = failure->reason;
     }
     report.add_node(std::move(node));
   }

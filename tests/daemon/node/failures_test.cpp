@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "daemon/load/read_retry.hpp"
-#include "daemon/node/context/farewell.hpp"
+#include "daemon/node/context/failure_report.hpp"
 
 namespace hogwild::daemon {
 
@@ -17,11 +17,11 @@ namespace {
 
 using namespace std::chrono_literals;
 
-std::optional<Farewell> send_and_receive(const Farewell& farewell) {
+std::optional<FailureReport> send_and_receive(const FailureReport& failure) {
   membership::Member member;
-  member.farewell = encode_farewell(farewell);
-  BOOST_TEST(member.farewell.size() <= membership::kMaxFarewellBytes);
-  return find_farewell(member);
+  member.leave_reason = encode_failure_report(failure);
+  BOOST_TEST(member.leave_reason.size() <= membership::kMaxLeaveReasonBytes);
+  return find_failure_report(member);
 }
 
 /// Reads a file that gives `errors` in order, and rows after that.
@@ -44,18 +44,19 @@ struct FlakyFile {
 
 }  // namespace
 
-BOOST_AUTO_TEST_CASE(farewell_arrives_with_its_fault_and_a_printable_reason_of_limited_length) {
-  const Farewell plain{3, "a.svm:7: invalid data", DataFault{.scope = 5, .share = {1, 4}}};
+BOOST_AUTO_TEST_CASE(
+    failure_report_arrives_with_its_fault_and_a_printable_reason_of_limited_length) {
+  const FailureReport plain{3, "a.svm:7: invalid data", DataFault{.scope = 5, .share = {1, 4}}};
   BOOST_CHECK(send_and_receive(plain) == plain);
   BOOST_TEST(send_and_receive({1, "a\n\x1b[2J"})->reason == "a??[2J");
   const auto shortened =
       send_and_receive({3, std::string(999, 'x') + ":7: invalid data", plain.fault});
-  BOOST_TEST(shortened->reason.size() == Farewell::kMaxReasonBytes);
+  BOOST_TEST(shortened->reason.size() == FailureReport::kMaxReasonBytes);
   BOOST_TEST(shortened->reason.ends_with("x:7: invalid data"));
 }
 
-BOOST_AUTO_TEST_CASE(missing_or_malformed_farewell_is_ignored) {
-  BOOST_TEST(!find_farewell({}).has_value());
+BOOST_AUTO_TEST_CASE(missing_or_malformed_failure_report_is_ignored) {
+  BOOST_TEST(!find_failure_report({}).has_value());
   BOOST_TEST(!send_and_receive({3, "", DataFault{.share = {.index = 0, .count = 0}}}).has_value());
 }
 

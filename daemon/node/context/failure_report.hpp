@@ -29,8 +29,8 @@ struct DataFault {
 };
 
 /// The explanation that a failing node sends to the other members when it leaves.
-struct Farewell {
-  /// The maximum length of `reason`. encode_farewell() shortens a longer one.
+struct FailureReport {
+  /// The maximum length of `reason`. encode_failure_report() shortens a longer one.
   static constexpr std::size_t kMaxReasonBytes = 200;
 
   std::uint8_t exit_code = 0;
@@ -41,16 +41,16 @@ struct Farewell {
   /// Returns a phrase such as "failed with exit code 3: a.svm:7: invalid data".
   [[nodiscard]] std::string describe() const;
 
-  friend bool operator==(const Farewell&, const Farewell&) = default;
+  friend bool operator==(const FailureReport&, const FailureReport&) = default;
 };
 
-/// Encodes `farewell` in at most membership::kMaxFarewellBytes. A long reason loses its middle,
+/// Encodes `failure` in at most membership::kMaxLeaveReasonBytes. A long reason loses its middle,
 /// because that is usually part of a path.
-[[nodiscard]] std::vector<std::byte> encode_farewell(Farewell farewell);
+[[nodiscard]] std::vector<std::byte> encode_failure_report(FailureReport failure);
 
-/// Returns the farewell of `member`, with a reason that is safe to print. Returns nullopt if the
-/// member has not left, has left without a failure, or has sent malformed bytes.
-[[nodiscard]] std::optional<Farewell> find_farewell(const membership::Member& member);
+/// Returns the failure report of `member`, with a reason that is safe to print. Returns nullopt if
+/// the member has not left, has left without a failure, or has sent malformed bytes.
+[[nodiscard]] std::optional<FailureReport> find_failure_report(const membership::Member& member);
 
 /// Returns the location and the kind of `error`, without any values from the rows.
 [[nodiscard]] std::string redact_data_error(const sgd::DataError& error);

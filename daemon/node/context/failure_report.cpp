@@ -1,4 +1,4 @@
-#include "daemon/node/context/farewell.hpp"
+#include "daemon/node/context/failure_report.hpp"
 
 #include <fmt/format.h>
 
@@ -13,14 +13,14 @@ namespace hogwild::daemon {
 
 // The wire format: exit_code:1 reason_len:varint reason flags:1, and then for a fault:
 // stage:1 scope:8 share_index:4 share_count:4 part:8.
-static_assert(1 + 2 + Farewell::kMaxReasonBytes + 1 + 25 <= membership::kMaxFarewellBytes);
+static_assert(1 + 2 + FailureReport::kMaxReasonBytes + 1 + 25 <= membership::kMaxLeaveReasonBytes);
 
-void code(sgd::Codec& codec, Farewell& farewell) {
-  codec.fixed(farewell.exit_code);
-  codec.array(farewell.reason, Farewell::kMaxReasonBytes);
-  codec.flags(farewell.fault);
-  if (!farewell.fault) return;
-  DataFault& fault = *farewell.fault;
+void code(sgd::Codec& codec, FailureReport& failure) {
+  codec.fixed(failure.exit_code);
+  codec.array(failure.reason, FailureReport::kMaxReasonBytes);
+  codec.flags(failure.fault);
+  if (!failure.fault) return;
+  DataFault& fault = *failure.fault;
   codec.bounded(fault.stage, DataFault::Stage::kRun);
   codec.fixed(fault.scope, fault.share.index, fault.share.count, fault.part);
   codec.check([&] {
@@ -29,24 +29,24 @@ void code(sgd::Codec& codec, Farewell& farewell) {
   });
 }
 
-std::string Farewell::describe() const {
+std::string FailureReport::describe() const {
   return fmt::format("failed with exit code {}: {}", exit_code, reason);
 }
 
-std::vector<std::byte> encode_farewell(Farewell farewell) {
+std::vector<std::byte> encode_failure_report(FailureReport failure) {
   constexpr std::size_t kHeadBytes = 40;
   constexpr std::string_view kEllipsis = "...";
-  if (std::string& reason = farewell.reason; reason.size() > Farewell::kMaxReasonBytes) {
-    reason.replace(kHeadBytes, reason.size() - Farewell::kMaxReasonBytes + kEllipsis.size(),
+  if (std::string& reason = failure.reason; reason.size() > FailureReport::kMaxReasonBytes) {
+    reason.replace(kHeadBytes, reason.size() - FailureReport::kMaxReasonBytes + kEllipsis.size(),
                    kEllipsis);
   }
-  return sgd::encode(farewell);
+  return sgd::encode(failure);
 }
 
-std::optional<Farewell> find_farewell(const membership::Member& member) {
-  auto farewell = sgd::decode<Farewell>(member.farewell);
-  if (farewell) farewell->reason = http::to_printable(farewell->reason);
-  return farewell;
+std::optional<FailureReport> find_failure_report(const membership::Member& member) {
+  auto failure = sgd::decode<FailureReport>(member.leave_reason);
+  if (failure) failure->reason = http::to_printable(failure->reason);
+  return failure;
 }
 
 std::string redact_data_error(const sgd::DataError& error) {
