@@ -460,6 +460,7 @@ DataResult<TrainingData> prepare_shard(const TrainingData& local, const LearnOpt
   if (!shard) return data_failure(kBadData, learn.train + ": " + shard.error());
   TrainingData data{
       .train = std::move(*shard), .summary = local.summary, .held_out = local.held_out};
+  data.read_handlers = learn.read_handlers;
   data.feature_warning = describe_outliers(constants.outliers, *data.train);
   auto done = check_memory(learn.train, *data.train, learn);
   if (done && data.held_out) done = add_held_out(learn.threads, data);
