@@ -10,7 +10,6 @@ namespace {
 constexpr std::size_t kMaxRangesPerOrigin = 64;
 constexpr std::size_t kMaxRecentRows = 16;
 constexpr std::size_t kMaxHeartbeatSettings = 40;
-constexpr std::size_t kMaxHeartbeatSettingBytes = 100;
 
 }  // namespace
 

@@ -66,6 +66,9 @@ struct StopOrder {
   friend bool operator==(const StopOrder&, const StopOrder&) = default;
 };
 
+/// The maximum length of a value in Heartbeat::settings.
+inline constexpr std::size_t kMaxHeartbeatSettingBytes = 100;
+
 /// The UDP message in which a member periodically sends its protocol state to every other member.
 /// It carries state and no events, so the next heartbeat makes up for a lost heartbeat.
 /// Timeouts::heartbeat_interval() gives the period.

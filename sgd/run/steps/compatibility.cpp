@@ -6,12 +6,10 @@
 namespace hogwild::sgd {
 namespace {
 
-constexpr std::size_t kMaxSettingTextBytes = 100;
-
 /// Returns `text`, or a prefix and a hash if it is too long for a heartbeat.
 std::string abbreviate_setting(const std::string& text) {
-  if (text.size() <= kMaxSettingTextBytes) return text;
-  return text.substr(0, kMaxSettingTextBytes - 20) + "... " + hash_text(text);
+  if (text.size() <= kMaxHeartbeatSettingBytes) return text;
+  return text.substr(0, kMaxHeartbeatSettingBytes - 20) + "... " + hash_text(text);
 }
 
 /// Formats the `value` of the setting `name` as on the command line.
