@@ -1,5 +1,5 @@
 sim_test = executable('sim_test',
-  ['main.cpp', 'sim_cluster.cpp', 'sim_node.cpp', 'message_log.cpp',
+  ['main.cpp', 'sim_cluster.cpp', 'sim_network.cpp', 'sim_node.cpp', 'message_log.cpp',
    'checkpoint_sim_test.cpp', 'faults_sim_test.cpp', 'healing_sim_test.cpp', 'isolation_sim_test.cpp', 'joining_sim_test.cpp',
    'leaving_sim_test.cpp', 'overload_sim_test.cpp', 'replication_sim_test.cpp', 'resources_sim_test.cpp', 'restarts_sim_test.cpp',
    'rounds_sim_test.cpp', 'shards_sim_test.cpp', 'split_sim_test.cpp', 'termination_sim_test.cpp', 'traces_sim_test.cpp',

@@ -1,0 +1,180 @@
+// The network of SimCluster: latency, loss and partitions, for datagrams and TCP requests.
+#include <algorithm>
+
+#include "tests/sim/sim_cluster.hpp"
+
+namespace hogwild::sim {
+namespace {
+
+using membership::TcpFailure;
+using std::chrono::microseconds;
+using std::chrono::milliseconds;
+using std::chrono::nanoseconds;
+using std::chrono::seconds;
+
+/// The UDP payload that fits IPv6's minimum MTU of 1,280 bytes. It includes the envelope.
+constexpr std::size_t kMaxDatagramBytes = 1232;
+
+}  // namespace
+
+void SimCluster::partition(std::uint64_t side) {
+  for (const std::size_t a : up_nodes()) {
+    for (const std::size_t b : up_nodes()) {
+      if (((side >> a ^ side >> b) & 1U) != 0) cut(a, b);
+    }
+  }
+}
+
+nanoseconds SimCluster::draw_latency() {
+  nanoseconds time =
+      options_.delay + nanoseconds(options_.delay) * static_cast<int>(random_() % 100) / 100;
+  if (draw_bernoulli(options_.reorder)) {
+    time += microseconds(random_() % static_cast<std::uint64_t>(std::max<std::int64_t>(
+                                         1, microseconds(options_.max_reorder_delay).count())));
+  }
+  return time;
+}
+
+bool SimCluster::draw_bernoulli(double probability) {
+  return probability > 0 && static_cast<double>(random_() >> 11U) * 0x1p-53 < probability;
+}
+
+std::optional<std::size_t> SimCluster::node_at(Endpoint endpoint) const {
+  const std::size_t index = std::size_t{endpoint.address[14]} << 8U | endpoint.address[15];
+  if (index >= nodes_.size() || node_endpoint(index, endpoint.port) != endpoint)
+    return std::nullopt;
+  return index;
+}
+
+void SimCluster::send_datagram(std::size_t from, const daemon::OutgoingDatagrams& datagrams,
+                               std::span<const std::byte> content, Instant sent_at) {
+  trace(content);
+  trace_ += from << 16U | datagrams.to.address.back();
+  if (content.size() > kMaxDatagramBytes) {
+    node(from).violations.push_back("a datagram of " + std::to_string(content.size()) + " bytes");
+  }
+  const auto departure =
+      hosts_[from].uplink.send_datagram(content.size(), sent_at, options_.limits);
+  if (!departure) {
+    ++drops_.link;
+    return;
+  }
+  const auto to = node_at(datagrams.to);
+  if (!to || is_cut(from, *to)) return;
+  const Endpoint source = node_endpoint(from, datagrams.is_data ? kDataPort : kGossipPort);
+  const int copies = draw_bernoulli(options_.duplicate) ? 2 : 1;
+  for (int copy = 0; copy < copies; ++copy) {
+    if (draw_bernoulli(options_.drop)) continue;
+    schedule(*departure - now() + draw_latency(),
+             [this, from, to = *to, is_data = datagrams.to.port == kDataPort,
+              datagram = Datagram{source, {content.begin(), content.end()}}]() mutable {
+               if (is_up(to) && !is_cut(from, to)) cross_downlink(to, is_data, std::move(datagram));
+             });
+  }
+}
+
+void SimCluster::cross_downlink(std::size_t to, bool is_data, Datagram datagram) {
+  const auto arrival =
+      hosts_[to].downlink.send_datagram(datagram.bytes.size(), now(), options_.limits);
+  if (!arrival) {
+    ++drops_.link;
+  } else if (*arrival == now()) {
+    enqueue_datagram(to, is_data, std::move(datagram));
+  } else {
+    schedule(*arrival - now(), [this, to, is_data, datagram = std::move(datagram)]() mutable {
+      enqueue_datagram(to, is_data, std::move(datagram));
+    });
+  }
+}
+
+void SimCluster::enqueue_datagram(std::size_t to, bool is_data, Datagram datagram) {
+  // Even with unlimited buffers, a stalled process receives only the datagrams of its last 200 ms.
+  if (!is_up(to) || now() + milliseconds(200) < node(to).stalled_until) return;
+  Host& host = hosts_[to];
+  const Limits& limits = options_.limits;
+  auto& socket = is_data ? host.data_socket : host.gossip_socket;
+  const auto capacity = is_data ? limits.data_buffer_datagrams : limits.gossip_buffer_datagrams;
+  if (capacity && socket.size() >= *capacity) {
+    ++(is_data ? drops_.data_buffer : drops_.gossip_buffer);
+    return;
+  }
+  socket.push_back(std::move(datagram));
+  scheduler_.wake(host.network_thread);
+}
+
+// The request fails if the server is down, cut off or too slow.
+void SimCluster::send_tcp_request(std::size_t from, const daemon::OutgoingRequest& request) {
+  trace(request.bytes);
+  const auto rpc = std::make_shared<TcpRequest>(TcpRequest{from, request.token});
+  fail_tcp_request_after(request.timeout, rpc, TcpFailure::kTimeout);
+  const auto to = node_at(request.to);
+  if (!to || is_cut(from, *to) || is_cut(*to, from)) {
+    return fail_tcp_request_after(seconds(2), rpc, TcpFailure::kTimeout);
+  }
+  const Duration with_handshake = draw_latency() * 3;
+  send_tcp_message(from, *to, request.bytes.size(), with_handshake,
+                   [this, rpc, to = *to, bytes = request.bytes]() mutable {
+                     if (!is_up(to))
+                       return fail_tcp_request_after(draw_latency(), rpc, TcpFailure::kRefused);
+                     if (!can_run(to))
+                       return fail_tcp_request_after(seconds(2), rpc, TcpFailure::kTimeout);
+                     post(to, [this, rpc, to, bytes = std::move(bytes)](NodeOutbox& out) mutable {
+                       return serve_tcp_request(rpc, to, bytes, out);
+                     });
+                   });
+}
+
+Duration SimCluster::serve_tcp_request(const std::shared_ptr<TcpRequest>& rpc, std::size_t server,
+                                       Bytes& request, NodeOutbox& out) {
+  const std::size_t client = rpc->client;
+  if (intercept) intercept(server, request);
+  if (log != nullptr) log->add_request(now(), client, server, request);
+  Bytes response = core(server).on_tcp_request(node_endpoint(client, 50000), request, now(), out);
+  const std::size_t size = response.size();
+  const CpuCosts& cpu = options_.limits.cpu;
+  const Duration cost = 2 * cpu.tcp_message + time_for_bytes(request.size(), cpu.receive_byte) +
+                        time_for_bytes(size, cpu.send_byte);
+  const milliseconds transfer = size >= 1'000 ? options_.transfer_time : milliseconds(0);
+  send_tcp_message(server, client, size, cost + draw_latency() + transfer,
+                   [this, rpc, server, response = std::move(response)]() mutable {
+                     if (response.empty() || !is_up(server) || is_cut(server, rpc->client)) {
+                       return complete_tcp_request(*rpc, std::unexpected(TcpFailure::kClosed));
+                     }
+                     complete_tcp_request(*rpc, std::move(response));
+                   });
+  return cost;
+}
+
+void SimCluster::send_tcp_message(std::size_t from, std::size_t to, std::size_t bytes,
+                                  Duration delay, std::function<void()> on_arrival) {
+  const Instant departure = hosts_[from].uplink.send_tcp_message(bytes, now(), options_.limits);
+  schedule(
+      departure - now() + delay, [this, to, bytes, on_arrival = std::move(on_arrival)]() mutable {
+        const Instant arrival = hosts_[to].downlink.send_tcp_message(bytes, now(), options_.limits);
+        schedule(arrival - now(), std::move(on_arrival));
+      });
+}
+
+void SimCluster::complete_tcp_request(TcpRequest& rpc, TcpResult result) {
+  if (std::exchange(rpc.has_ended, true)) return;
+  post(rpc.client, [this, rpc, result = std::move(result)](NodeOutbox& out) mutable {
+    const CpuCosts& cpu = options_.limits.cpu;
+    NodeCore& client = core(rpc.client);
+    if (!result) {
+      client.on_tcp_response(rpc.token, std::unexpected(result.error()), now(), out);
+      return cpu.tcp_message;
+    }
+    if (intercept) intercept(rpc.client, *result);
+    client.on_tcp_response(rpc.token, std::span<const std::byte>(*result), now(), out);
+    return cpu.tcp_message + time_for_bytes(result->size(), cpu.receive_byte);
+  });
+}
+
+void SimCluster::fail_tcp_request_after(Duration delay, std::shared_ptr<TcpRequest> rpc,
+                                        TcpFailure failure) {
+  schedule(delay, [this, rpc = std::move(rpc), failure] {
+    complete_tcp_request(*rpc, std::unexpected(failure));
+  });
+}
+
+}  // namespace hogwild::sim
