@@ -42,7 +42,7 @@ namespace hogwild::membership {
 //                       name_len:1 name meta_len:1 meta
 //       suspect       1 short_id:8 incarnation:4 count:1 (accuser:8 refused:1)*count
 //       dead          2 short_id:8 incarnation:4 declared_by:8
-//       left          3 short_id:8 incarnation:4 reason_len:1 leave reason
+//       left          3 short_id:8 incarnation:4 reason_len:1 reason
 //
 // The requester chooses seq, and the response echoes it. digest is MemberTable::view_digest().
 // family is 4 or 6. For example, a ping with sequence number 7 and no updates has 13 bytes:
