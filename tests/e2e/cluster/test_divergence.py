@@ -3,6 +3,7 @@
 tests/daemon/training/divergence_test.cpp tests the thresholds.
 """
 
+import itertools
 import json
 import random
 
@@ -56,8 +57,9 @@ class DivergedRun(SwarmTest):
         self.assertIn("values are too large", hogwild("train", rows, *DIVERGING, "--bias=false", code=1).stderr)
 
     def test_a_node_stops_if_the_sums_overflow_in_either_mode(self):
-        rows = self.write("huge.svm", random_rows(12000, random_target, lambda row, _: 1 if row % 301 else 3000))
-        for mode in ["async", "sync"]:
+        for scale, mode in itertools.product([3000, 1e9], ["async", "sync"]):
+            lines = random_rows(12000, random_target, lambda row, _, scale=scale: 1 if row % 301 else scale)
+            rows = self.write("huge.svm", lines)
             node = self.launch(mode, "--train", rows, *DIVERGING, "--bias=false", "--mode", mode)
             node.assert_ends(1, "values are too large")
             self.assertFalse((node.out / "model.bin").exists())

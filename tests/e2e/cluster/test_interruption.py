@@ -1,5 +1,7 @@
 """The last node out of an unfinished run writes the model so far, whatever ends it."""
 
+import signal
+
 from support import DATA, ENDLESS, FILES, IDLE, SIGINT, SIGTERM, TEST, SwarmTest, hogwild
 
 
@@ -66,6 +68,26 @@ class Interruption(SwarmTest):
             node.signal(SIGTERM)
             node.end()
         self.assert_has_model_so_far(idle)
+
+    def test_an_idle_member_that_cannot_write_the_only_copy_fails_and_keeps_its_checkpoint(self):
+        self.write("idle", "a file is where the output directory belongs")
+        state = self.directory / "state"
+        trainer = self.start("trainer", *DATA, *ENDLESS)
+        idle = self.start("idle", *IDLE, "--join", trainer.gossip, "--state", state)
+        self.await_some_training(idle)
+        trainer.signal(SIGTERM)
+        trainer.end()
+        idle.stop_run()
+        idle.assert_ends(1, "event=export_failed")
+        self.assertTrue(list(state.glob("checkpoint*")))
+
+    def test_a_leaving_node_refuses_to_stop_the_run(self):
+        leaver, other = self.start_swarm(2, *ENDLESS, "--log-level", 2)
+        self.await_some_training(leaver)
+        other.signal(signal.SIGSTOP)  # The leaver now waits for seconds for this node's acknowledgement.
+        leaver.text("/v1/leave", "POST", status=202)
+        leaver.await_log("event=leave_begins")
+        self.assertIn("is leaving", leaver.text("/v1/stop", "POST", status=409))
 
     def test_leaving_a_finished_run_is_a_success(self):
         node = self.start_finished()

@@ -36,7 +36,9 @@ class Isolation(SwarmTest):
         )
         second.await_own_updates()
         first.signal(SIGKILL)
-        second.await_status(lambda s: s["training"]["node_updates_total"] > scaled(7000), "the timeout has passed")
+        alone_since = second.await_alive(1)["node"]["uptime_seconds"]
+        end = max(alone_since, scaled(1.5)) + 2  # The node checks the timeout every second.
+        second.await_status(lambda s: s["node"]["uptime_seconds"] > end, "the timeout has passed")
 
     def test_the_join_timeout_limits_the_wait_for_expected_nodes(self):
         first = self.start("first", *DATA, "--expect", 3)
