@@ -17,7 +17,8 @@ from scipy import optimize, sparse
 from sklearn.datasets import load_svmlight_file
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "python"))
-from hogwild._program import read_model, write_rows
+from hogwild._data import Rows, write_csr
+from hogwild._model import parse_model
 
 LOSSES = {
     "hinge": lambda s, y: np.maximum(0, 1 - s * y),
@@ -33,7 +34,7 @@ def train_hogwild(X, y, days, l2, program, flags):
         for number, day in enumerate(days):
             rows, model = pathlib.Path(directory, "rows.csr"), pathlib.Path(directory, f"{number}.bin")
             with rows.open("wb") as file:
-                write_rows(file, X[day], y[day], np.ones(len(day)))
+                write_csr(file, Rows(X[day], y[day]))
             subprocess.run(
                 [
                     program,
@@ -51,8 +52,7 @@ def train_hogwild(X, y, days, l2, program, flags):
                 check=True,
             )
             start = ["--init", model]
-        parsed = read_model(model.read_bytes(), X.shape[1])
-        return np.append(parsed.coef, parsed.intercept)
+        return np.append(*parse_model(model.read_bytes()).to_coefficients(X.shape[1]))
 
 
 def train_exactly(X, y, days, l2, keeps_matrix):

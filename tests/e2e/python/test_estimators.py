@@ -43,7 +43,9 @@ class Package(unittest.TestCase):
             env=clean_environment(PYTHONPATH=str(REPOSITORY / "python")),
         )
         self.assertEqual(
-            completed.stdout, "['HogwildClassifier', 'HogwildClassifierCV', 'HogwildRegressor']\n", completed.stderr
+            completed.stdout,
+            "['HogwildClassifier', 'HogwildClassifierCV', 'HogwildRegressor', 'HogwildWarning']\n",
+            completed.stderr,
         )
 
 
@@ -62,8 +64,8 @@ class Estimator(SwarmTest):
     def test_the_classifier_passes_the_estimator_checks(self):
         self.run_estimator_checks(HogwildClassifier())
 
-    def test_the_logistic_classifier_passes_the_estimator_checks(self):
-        self.run_estimator_checks(HogwildClassifier("log_loss"))
+    def test_the_svm_passes_the_estimator_checks(self):
+        self.run_estimator_checks(HogwildClassifier("hinge"))
 
     @pytest.mark.slow
     def test_the_cv_classifier_passes_the_estimator_checks(self):
@@ -302,7 +304,7 @@ class Estimator(SwarmTest):
         for node in others:
             self.assertEqual(node.end(), 0, node.log)
             digests.add((node.out / "model.bin").read_bytes())
-        self.assertEqual(digests, {model._model})
+        self.assertEqual(digests, {model._model.content})
 
     def test_the_estimator_and_the_program_read_each_others_model_files(self):
         rows, file = self.directory / "rows.svm", self.directory / "model.bin"
@@ -372,11 +374,11 @@ class Estimator(SwarmTest):
             self.assertEqual([name for name in names(theirs) - names(ours) if f"`{name}`" not in differences], [])
 
     def test_an_invalid_parameter_raises_with_the_reason(self):
-        with self.assertRaisesRegex(ValueError, "--lambda"):
+        with self.assertRaisesRegex(ValueError, "alpha=-1"):
             HogwildClassifier(alpha=-1).fit(self.X, self.y)
         with self.assertRaisesRegex(ValueError, "alpha='best'; expected 'auto' or a number"):
             HogwildClassifier(alpha="best").fit(self.X, self.y)
-        with self.assertRaisesRegex(ValueError, "loss='log'; expected one of 'hinge'"):
+        with self.assertRaisesRegex(ValueError, "loss='log'; expected one of 'log_loss'"):
             HogwildClassifier("log").fit(self.X, self.y)
 
     def test_divergence_raises_an_exception(self):

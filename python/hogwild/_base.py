@@ -1,0 +1,278 @@
+"""The base classes of the estimators.
+
+`fit` validates the input (_validation.py), turns the parameters into flags (_options.py), hands the rows to the program
+(_data.py), runs it (_training.py), and keeps the model (_model.py). NumPy scores matrices, and the program scores tables.
+"""
+
+import os
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass, replace
+from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
+
+import numpy as np
+from numpy.typing import ArrayLike
+from sklearn.base import BaseEstimator
+from sklearn.exceptions import ConvergenceWarning
+from sklearn.utils.validation import check_is_fitted
+
+from . import _options, _validation
+from ._data import Rows, canonicalize_rows, open_rows
+from ._frames import make_unique_name
+from ._messages import warn
+from ._model import Model
+from ._model_files import load_model, save_model
+from ._prediction import score_table
+from ._training import TrainingResult, read_feature_names, train
+from ._validation import Features, NumberColumns
+
+if TYPE_CHECKING:
+    from dataclasses import dataclass as generate_init
+else:
+    # Generates __init__ from the annotated attributes. repr() and comparison remain those of BaseEstimator.
+    generate_init = dataclass(repr=False, eq=False)
+
+_Estimator = TypeVar("_Estimator", bound="SingleAlphaModel")
+
+
+def warn_if_unconverged(result: TrainingResult) -> None:
+    """Issue a ConvergenceWarning if the report of `hogwild train` says that training ended far from the optimum."""
+    if result.report.get("warning"):
+        message = f"training ended far from the optimum after {result.epochs:.0f} epochs; increase max_iter or alpha"
+        warn(message, ConvergenceWarning)
+
+
+@generate_init
+class LinearModel(BaseEstimator):
+    """Base class of all estimators: trains on validated rows, keeps the model and computes scores."""
+
+    loss: str = "log_loss"
+    _: KW_ONLY
+    fit_intercept: bool = True
+    max_iter: int | None = None
+    tol: float | None = None
+    n_jobs: int | None = None
+    random_state: int | np.random.RandomState | None = None
+    verbose: int = 0
+    column_kinds: Mapping[Any, str] | None = None
+    crosses: Sequence[tuple[Any, Any]] | None = None
+    ngrams: int = 1
+    hash_bits: int = 18
+
+    _losses: ClassVar[dict[str, str]]  # maps scikit-learn's names to the program's
+
+    def __sklearn_tags__(self) -> Any:
+        tags = super().__sklearn_tags__()
+        tags.input_tags.sparse = True
+        return tags
+
+    def __sklearn_is_fitted__(self) -> bool:
+        return hasattr(self, "_model")
+
+    # ── Training ──
+
+    def _validate_rows(
+        self, X: Features, y: ArrayLike, sample_weight: ArrayLike | None, reset: bool
+    ) -> tuple[Rows, np.ndarray]:
+        """Validate the parameters and the input. Return the rows whose weight is not 0, without labels, and their y.
+
+        With `reset`, the columns of X are recorded, and an earlier model is dropped. Otherwise X must fit the model.
+        """
+        _options.validate_parameters(self)
+        if reset:
+            vars(self).pop("_model", None)
+            self._number_columns: NumberColumns | None = None
+        return _validation.validate_rows(self, X, y, sample_weight, reset)
+
+    def _train(
+        self, rows: Rows, options: Sequence[str], initial_model: Model | None = None, keeps_rows: bool = False
+    ) -> TrainingResult:
+        """Train on labelled `rows` with the flags `options`, and set the fitted attributes.
+
+        `keeps_rows` forbids repeating rows for their weights, which would put copies of a row into several folds.
+        """
+        threads = _options.resolve_threads(self)
+        options = [*options, f"--threads={threads}"]
+        if rows.is_table and initial_model is not None:
+            initial_model = self._adapt_to_table(initial_model, has_weights=rows.weights is not None)
+        elif rows.is_table:
+            options += _options.make_recipe_options(self)
+            if not self.fit_intercept:
+                warn("the numbers of a table are centred, so fit_intercept=False gives the score 0 at their means")
+        recipe = initial_model.recipe if initial_model else None
+        rows = rows if keeps_rows else canonicalize_rows(rows)
+        with open_rows([rows], recipe, _options.resolve_column_kinds(self), threads) as data:
+            result = train(data, options, initial_model, self.join, self.key_file, bool(self.verbose))
+        known_names = self._feature_names if initial_model else {}
+        self._set_result(result._replace(feature_names=known_names | result.feature_names))
+        return result
+
+    def _adapt_to_table(self, model: Model, has_weights: bool = False) -> Model:
+        """Return `model` with a recipe that reads the columns of X, and sample weights if `has_weights`."""
+        if model.recipe is None and self._number_columns is not None:
+            model = model.with_columns(*self._number_columns)
+        recipe = model.recipe
+        if recipe is None or recipe.is_for_text or recipe.weight_column or not has_weights:
+            return model
+        name = make_unique_name("sample_weight", [recipe.label or "", *(column.name for column in recipe.columns)])
+        return replace(model, recipe=recipe.with_weight_column(name))
+
+    # ── The fitted state ──
+
+    def _set_result(self, result: TrainingResult) -> None:
+        """Set the fitted attributes. The columns of X, and the classes of a classifier, must have been recorded."""
+        self._set_model(result.model, result.feature_names)
+        self.n_iter_ = max(1, round(result.epochs))
+
+    def _set_model(self, model: Model, feature_names: dict[int, str]) -> None:
+        """Keep `model`, whose labels have no names, and derive the public attributes from it."""
+        self._model, self._feature_names = model, feature_names
+        self.coef_, self.intercept_ = self._extract_coefficients(model)
+        self.alpha_ = model.alpha
+
+    def _extract_coefficients(self, model: Model) -> tuple[np.ndarray, np.ndarray]:
+        """Return the values of `coef_` and `intercept_` for `model`."""
+        return model.to_coefficients(getattr(self, "n_features_in_", model.n_features))
+
+    def _insert_coefficients(self, coef: np.ndarray, intercept: np.ndarray) -> Model:
+        """Return the model with the values of `coef_` and `intercept_`, as arrays of 2 and 1 dimensions."""
+        return self._model.with_coefficients(coef, intercept)
+
+    def _get_model(self) -> Model:
+        """Return the model, with any changes that the user has made to `coef_` and `intercept_`."""
+        check_is_fitted(self)
+        coef, intercept = self._extract_coefficients(self._model)
+        if np.array_equal(coef, self.coef_) and np.array_equal(intercept, self.intercept_):
+            return self._model
+        if np.shape(self.coef_) != coef.shape:
+            raise ValueError(f"coef_ was changed to the shape {np.shape(self.coef_)}; expected {coef.shape}")
+        return self._insert_coefficients(np.atleast_2d(self.coef_), np.broadcast_to(self.intercept_, intercept.shape))
+
+    def _get_label_names(self) -> tuple[str, ...]:
+        """Return the names of the labels 1, 2, … for a model file."""
+        return ()
+
+    @property
+    def coef_names_(self) -> np.ndarray:
+        """The name of each weight in `coef_`."""
+        check_is_fitted(self)
+        features = self._model.list_coefficient_features(np.shape(self.coef_)[-1]).tolist()
+        if self._model.recipe is None:
+            names = list(self._number_columns.means) if self._number_columns else [f"x{i}" for i in features]
+            return np.array(names, dtype=object)
+        numbers = [column.name for column in self._model.recipe.number_columns]
+        known = self._feature_names | dict(enumerate([*numbers, *(f"{name}=" for name in numbers)]))
+        counts = Counter(known.values())  # the program truncates long names, so they may repeat
+        names = [known[i] if counts[known.get(i, "")] == 1 else f"{known.get(i, '')}#{i + 1}" for i in features]
+        return np.array(names, dtype=object)
+
+    def _name_weights(self, weights: np.ndarray) -> dict[str, float]:
+        return dict(zip(self.coef_names_.tolist(), weights.tolist()))
+
+    def save(self, path: str | os.PathLike) -> None:
+        """Write the model to a file for `load`, ``hogwild predict`` and ``hogwild train --init``.
+
+        The file has the weights, the names of the classes, and the recipe that converts a table to features. Use pickle
+        to keep the estimator's parameters and the names in `coef_names_` as well.
+
+        Parameters
+        ----------
+        path : str or path-like
+            File to create or replace. A name that ends in ``.bin`` selects the binary format, which is smaller. Other
+            names select LIBLINEAR's text format.
+
+        Raises
+        ------
+        OSError
+            If the file cannot be written.
+        ValueError
+            If the name has the ending of another format, such as ``.onnx``, or if a class is the empty string.
+        """
+        model, names = self._adapt_to_table(self._get_model()), self._get_label_names()
+        if "" in names:
+            raise ValueError("a model file cannot store the class ''; rename that class, or use pickle")
+        save_model(model.with_label_names(names), path)
+
+    # ── Prediction ──
+
+    def _compute_scores(self, X: Features) -> np.ndarray:
+        """Return the linear scores of X, with shape (n_samples, n_outputs) and the outputs in the order of `coef_`."""
+        check_is_fitted(self)
+        rows = Rows(_validation.validate_features(self, X))
+        if rows.is_table:
+            model = self._adapt_to_table(self._get_model())
+            return self._order_outputs(score_table(model, rows.X, _options.resolve_threads(self)))
+        coef = np.atleast_2d(self.coef_)
+        # A loaded model has no weights beyond the last feature seen in training.
+        matrix = rows.X[:, : coef.shape[1]] if rows.X.shape[1] > coef.shape[1] else rows.X
+        return matrix @ coef.T + self.intercept_
+
+    def _order_outputs(self, scores: np.ndarray) -> np.ndarray:
+        """Rearrange `scores`, which have a column per output of the model, to match the rows of `coef_`."""
+        return scores
+
+
+@generate_init
+class SingleAlphaModel(LinearModel):
+    """Base class of the estimators that train one model, with a given or an automatic `alpha`."""
+
+    _: KW_ONLY
+    penalty: str | None = "l2"
+    alpha: float | str = "auto"
+    l1_ratio: float = 0.15
+    join: str | None = None
+    key_file: str | os.PathLike | None = None
+
+    def _make_fit_options(self, initial_model: Model | None = None) -> list[str]:
+        """Return the flags of `fit`, apart from those for the classes, the recipe and the threads."""
+        alphas = _options.resolve_alphas(self, initial_model)
+        return _options.make_learning_options(self, alphas, _options.resolve_epochs(self))
+
+    def _make_partial_fit_options(self, rows: Rows, initial_model: Model | None) -> list[str]:
+        """Return the flags of `partial_fit` on `rows`, apart from those for the classes, the recipe and the threads."""
+        alphas = _options.resolve_alphas(self, initial_model, rows.total_weight)
+        return [*_options.make_learning_options(self, alphas, epochs=1), "--keep-state"]
+
+    @classmethod
+    def load(
+        cls: type[_Estimator], path: str | os.PathLike, weights_csv: str | os.PathLike | None = None
+    ) -> _Estimator:
+        """Create a fitted estimator from a model file.
+
+        Parameters
+        ----------
+        path : str or path-like
+            File written by `save`, by the program or by LIBLINEAR, in the binary or the text format.
+        weights_csv : str or path-like, default=None
+            The ``weights.csv`` of the same run. It has the names of categories, words and parts of dates, which a model
+            file lacks. Without it, `coef_names_` shows these features by number, as ``#123``.
+
+        Returns
+        -------
+        estimator : object
+            Estimator with the file's loss, weights, classes, columns and `alpha_`. Its other parameters have their
+            defaults. A model of a matrix ignores columns of X beyond the last feature seen in training.
+
+        Raises
+        ------
+        OSError
+            If a file cannot be read.
+        ValueError
+            If the file is corrupt, or if it holds a model for the other estimator.
+        """
+        model = load_model(path)
+        losses = {program_name: name for name, program_name in cls._losses.items()}
+        loss = losses.get(model.loss or "hinge")
+        if loss is None:
+            kind, other = ("classes", "Classifier") if len(model.labels) else ("numbers", "Regressor")
+            raise ValueError(f"{path}: the model predicts {kind}; use Hogwild{other}.load")
+        estimator = cls(loss, fit_intercept=model.intercept is not None)
+        estimator._number_columns = None
+        if model.recipe and not model.recipe.is_for_text:
+            _validation.record_columns(estimator, [column.name for column in model.recipe.input_columns])
+        estimator._set_loaded_model(model, read_feature_names(weights_csv) if weights_csv else {})
+        return estimator
+
+    def _set_loaded_model(self, model: Model, feature_names: dict[int, str]) -> None:
+        """Set the fitted attributes from a model file, whose labels may have names."""
+        self._set_model(model, feature_names)

@@ -1,0 +1,108 @@
+"""Maps the classes of y to the program's numeric labels, and back."""
+
+import re
+from dataclasses import dataclass
+from numbers import Number
+
+import numpy as np
+from sklearn.utils.multiclass import check_classification_targets
+
+from ._model import Model
+
+# From here on, distinct integers may be equal as float32, which is the type of the program's labels.
+_MIN_INEXACT_LABEL = 2**24
+
+
+def find_classes(y: np.ndarray) -> np.ndarray:
+    """Return the sorted distinct values of y. Raise ValueError if they cannot be classes."""
+    if y.dtype == object:
+        values = set(y.tolist())  # much faster than sorting all objects
+        if all(isinstance(value, str) for value in values):
+            return np.array(sorted(values), dtype=object)
+        if any(not isinstance(value, str | Number | np.bool_) or value != value for value in values):
+            raise ValueError("y has missing values, or others that are neither strings nor numbers; drop those rows")
+    check_classification_targets(y)
+    return np.unique(y)
+
+
+@dataclass(frozen=True, eq=False)
+class ClassEncoding:
+    """The program's label for each class.
+
+    Numbers that are exact in float32 are their own labels. Other classes have names, and the labels 1, 2, … in the
+    order of these names, as in a recipe. The program trains on the labels; only saved models carry the names.
+
+    Attributes
+    ----------
+    classes : ndarray of shape (n_classes,)
+        Sorted classes.
+    labels : ndarray of shape (n_classes,)
+        The float32 label of each class.
+    names : tuple of str
+        Names of the labels 1, 2, …. Empty if the classes are their own labels.
+    """
+
+    classes: np.ndarray
+    labels: np.ndarray
+    names: tuple[str, ...] = ()
+
+    @classmethod
+    def from_classes(cls, classes: np.ndarray) -> "ClassEncoding":
+        """Create the encoding of sorted distinct `classes`. Raise ValueError if there are fewer than two."""
+        if len(classes) < 2:
+            raise ValueError(f"training needs at least two classes, but got only 1 class: {classes}")
+        if classes.dtype.kind in "iuf":
+            labels = classes.astype(np.float32)
+            if np.all((np.abs(labels) < _MIN_INEXACT_LABEL) & (labels == classes)):
+                return cls(classes, labels)
+        names = [str(int(value) if classes.dtype.kind == "f" else value) for value in classes]
+        label_of_name = {name: index + 1 for index, name in enumerate(sorted(names))}
+        return cls(classes, np.array([label_of_name[name] for name in names], np.float32), tuple(label_of_name))
+
+    @classmethod
+    def from_model(cls, model: Model) -> "ClassEncoding":
+        """Create the encoding of the classes in a model file."""
+        labels = np.sort(model.labels)
+        if not model.label_names:
+            # The detour through text turns the float32 nearest to 0.1 into 0.1.
+            return cls(labels.astype(int) if np.all(labels % 1 == 0) else labels.astype(str).astype(float), labels)
+        classes = _parse_names([model.label_names[int(label) - 1] for label in labels])
+        order = classes.argsort()
+        return cls(classes[order], labels[order], model.label_names)
+
+    def find_indices(self, y: np.ndarray) -> np.ndarray:
+        """Return the index in `classes` of each element of y. Raise ValueError if one is not a class."""
+        if y.dtype.kind in "biuf" and self.classes.dtype.kind in "biuf":
+            indices = np.searchsorted(self.classes, y).clip(max=len(self.classes) - 1)
+            indices[self.classes[indices] != y] = -1
+        else:
+            index_of_class = {value: index for index, value in enumerate(self.classes.tolist())}
+            indices = np.array([index_of_class.get(value, -1) for value in y.tolist()], dtype=np.intp)
+        if np.any(indices < 0):
+            raise ValueError(
+                f"y has classes that the first call did not name, such as {y[indices < 0].tolist()[0]!r}; "
+                f"pass all in `classes` (known: {self.classes})"
+            )
+        return indices
+
+    def encode(self, y: np.ndarray) -> np.ndarray:
+        """Return the label of each element of y. Raise ValueError if one is not a class."""
+        return self.labels[self.find_indices(y)]
+
+    def match_outputs(self, model: Model) -> tuple[np.ndarray, float]:
+        """Return the output of `model` for each row of ``coef_``, and the sign by which their scores differ."""
+        if model.weights.shape[1] == 1:
+            return np.zeros(1, int), 1.0 if model.labels[0] == self.labels[1] else -1.0
+        order = model.labels.argsort()
+        return order[np.searchsorted(model.labels, self.labels, sorter=order)], 1.0
+
+
+def _parse_names(names: list[str]) -> np.ndarray:
+    """Return the classes that `names` stand for: booleans, integers that are too large for labels, or strings."""
+    if sorted(name.lower() for name in names) == ["false", "true"]:
+        return np.array([name.lower() == "true" for name in names])
+    if all(re.fullmatch(r"0|-?[1-9][0-9]{0,17}", name) for name in names):
+        integers = np.array([int(name) for name in names])
+        if np.abs(integers).max() >= _MIN_INEXACT_LABEL:
+            return integers
+    return np.array(names, dtype=object)

@@ -1,0 +1,361 @@
+"""HogwildClassifier, and the base class that it shares with HogwildClassifierCV."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import KW_ONLY, replace
+from typing import Any
+
+import numpy as np
+from numpy.typing import ArrayLike
+from scipy.special import expit, log_expit, log_softmax, softmax
+from sklearn.base import ClassifierMixin
+from sklearn.utils.metaestimators import available_if
+from sklearn.utils.validation import check_is_fitted
+
+from ._base import LinearModel, SingleAlphaModel, generate_init, warn_if_unconverged
+from ._classes import ClassEncoding, find_classes
+from ._data import Rows
+from ._model import Model
+from ._options import make_class_options
+from ._training import TrainingResult
+from ._validation import Features
+
+
+def _has_probabilities(classifier: "LinearClassifier") -> bool:
+    is_calibrated = hasattr(classifier, "_model") and classifier._model.sigmoids is not None
+    if classifier.loss != "log_loss" and not is_calibrated:
+        raise AttributeError(f'loss={classifier.loss!r} gives no probabilities; use loss="log_loss"')
+    return True
+
+
+@generate_init
+class LinearClassifier(ClassifierMixin, LinearModel):
+    """Base class of the classifiers: encodes the classes and predicts them."""
+
+    _: KW_ONLY
+    class_weight: Mapping | str | None = None
+
+    _losses = {"log_loss": "logistic", "hinge": "hinge", "squared_hinge": "squared-hinge"}
+
+    def _set_classes(self, encoding: ClassEncoding) -> None:
+        self._encoding, self.classes_ = encoding, encoding.classes
+
+    def _train_classes(
+        self,
+        rows: Rows,
+        y: np.ndarray,
+        options: Sequence[str],
+        initial_model: Model | None = None,
+        keeps_rows: bool = False,
+    ) -> TrainingResult:
+        """Label `rows` with the classes y, add the flags for the classes, and continue as `_train`."""
+        if initial_model is not None and initial_model.is_multilabel:
+            raise ValueError(
+                "a multi-label model can be trained further only by the program; see `hogwild train --init`"
+            )
+        indices = self._encoding.find_indices(y)
+        totals = np.bincount(indices, rows.weights, len(self.classes_))
+        options = [*options, *make_class_options(self, self._encoding, totals, initial_model)]
+        return self._train(replace(rows, labels=self._encoding.labels[indices]), options, initial_model, keeps_rows)
+
+    def _get_label_names(self) -> tuple[str, ...]:
+        return self._encoding.names
+
+    def _extract_coefficients(self, model: Model) -> tuple[np.ndarray, np.ndarray]:
+        coef, intercept = super()._extract_coefficients(model)
+        outputs, sign = self._encoding.match_outputs(model)
+        return sign * coef[outputs], sign * intercept[outputs]
+
+    def _insert_coefficients(self, coef: np.ndarray, intercept: np.ndarray) -> Model:
+        outputs, sign = self._encoding.match_outputs(self._model)
+        return super()._insert_coefficients(sign * coef[outputs.argsort()], sign * intercept[outputs.argsort()])
+
+    def _order_outputs(self, scores: np.ndarray) -> np.ndarray:
+        outputs, sign = self._encoding.match_outputs(self._model)
+        return sign * scores[:, outputs]
+
+    def _compute_log_odds(self, X: Features) -> np.ndarray:
+        """Return the scores after the model's calibration, if any. With two classes, each class gets a column."""
+        scores = self._compute_scores(X)
+        if self._model.sigmoids is not None:
+            outputs, sign = self._encoding.match_outputs(self._model)
+            slopes, offsets = self._model.sigmoids[outputs].T
+            scores = slopes * scores + sign * offsets
+        return np.hstack([-scores, scores]) if scores.shape[1] == 1 else scores
+
+    def _are_outputs_exclusive(self) -> bool:
+        """Return True if the probabilities are a softmax, and False if each is a sigmoid."""
+        return len(self.classes_) > 2 and not self._model.is_multilabel
+
+    def get_weights(self, label: Any = None) -> dict[str, float]:
+        """Return the weights by name.
+
+        A number or a date has the name of its column, and its weight applies per unit or per day. The other features of
+        a table are named ``COLUMN=VALUE`` for a category or a part of a date, ``COLUMN:WORD`` for a word, and
+        ``COLUMN=`` for a missing value. The columns of an array are named ``x0``, ``x1``, and so on.
+
+        Parameters
+        ----------
+        label : object, default=None
+            The class that positive weights favour. With two classes, None means ``classes_[1]``.
+
+        Returns
+        -------
+        weights : dict
+            Weight of each name in `coef_names_`.
+        """
+        check_is_fitted(self)
+        classes = self.classes_.tolist()
+        is_binary = len(self.coef_) == 1
+        if label not in classes and not (is_binary and label is None):
+            raise ValueError(f"label={label!r}; expected one of the classes {classes}")
+        if is_binary:
+            return self._name_weights(-self.coef_[0] if label == classes[0] else self.coef_[0])
+        return self._name_weights(self.coef_[classes.index(label)])
+
+    def decision_function(self, X: Features) -> np.ndarray:
+        """Compute the confidence scores of samples.
+
+        Parameters
+        ----------
+        X : {array-like, sparse matrix, table} of shape (n_samples, n_features)
+            Samples to score.
+
+        Returns
+        -------
+        scores : ndarray of shape (n_samples,) or (n_samples, n_classes)
+            Score of each class. With two classes there is one score, and a positive score predicts ``classes_[1]``.
+        """
+        scores = self._compute_scores(X)
+        return scores.ravel() if scores.shape[1] == 1 else scores
+
+    def predict(self, X: Features) -> np.ndarray:
+        """Predict the class of each sample.
+
+        Parameters
+        ----------
+        X : {array-like, sparse matrix, table} of shape (n_samples, n_features)
+            Samples to classify.
+
+        Returns
+        -------
+        y_pred : ndarray of shape (n_samples,)
+            Class with the highest score. A loaded multi-label model gives a matrix instead, with a column of 0 and 1
+            for each class.
+        """
+        scores = self._compute_scores(X)
+        if self._model.is_multilabel:
+            return (scores > 0).astype(int)
+        return self.classes_[(scores[:, 0] > 0).astype(int) if scores.shape[1] == 1 else scores.argmax(axis=1)]
+
+    @available_if(_has_probabilities)
+    def predict_proba(self, X: Features) -> np.ndarray:
+        """Estimate class probabilities. Needs ``loss="log_loss"``, or a loaded model that is calibrated.
+
+        Parameters
+        ----------
+        X : {array-like, sparse matrix, table} of shape (n_samples, n_features)
+            Samples to classify.
+
+        Returns
+        -------
+        probabilities : ndarray of shape (n_samples, n_classes)
+            Probability of each class, in the order of `classes_`.
+        """
+        log_odds = self._compute_log_odds(X)
+        return softmax(log_odds, axis=1) if self._are_outputs_exclusive() else expit(log_odds)
+
+    @available_if(_has_probabilities)
+    def predict_log_proba(self, X: Features) -> np.ndarray:
+        """Estimate the logarithms of class probabilities. Available together with `predict_proba`.
+
+        Parameters
+        ----------
+        X : {array-like, sparse matrix, table} of shape (n_samples, n_features)
+            Samples to classify.
+
+        Returns
+        -------
+        log_probabilities : ndarray of shape (n_samples, n_classes)
+            Natural logarithm of each class's probability, in the order of `classes_`.
+        """
+        log_odds = self._compute_log_odds(X)
+        return log_softmax(log_odds, axis=1) if self._are_outputs_exclusive() else log_expit(log_odds)
+
+
+@generate_init
+class HogwildClassifier(LinearClassifier, SingleAlphaModel):
+    """Logistic regression or linear SVM, trained by parallel stochastic gradient descent.
+
+    Use it in place of :class:`sklearn.linear_model.SGDClassifier`. It has no step size to tune, and it trains all
+    classes with one joint loss instead of one against the rest. docs/python.md lists all differences.
+
+    Parameters
+    ----------
+    loss : {"log_loss", "hinge", "squared_hinge"}, default="log_loss"
+        Loss function. "log_loss" gives logistic regression. The hinge losses give an SVM, without `predict_proba`.
+    penalty : {"l2", "l1", "elasticnet", None}, default="l2"
+        Regularisation term. "l1" and "elasticnet" can set weights to exactly zero.
+    alpha : float or "auto", default="auto"
+        Strength of the penalty. "auto" chooses an L2 penalty from the data or from the number of samples, and means
+        1e-4 if the penalty has an L1 term. `alpha_` holds the value that was used.
+    l1_ratio : float, default=0.15
+        Fraction of `alpha` that goes to the L1 term, from 0 to 1. Used only with ``penalty="elasticnet"``.
+    class_weight : dict or "balanced", default=None
+        Weight of each class, as ``{class: weight}``. "balanced" weights classes by their inverse frequency in y,
+        where each sample counts by its weight.
+    max_iter : int, default=None
+        Number of epochs in `fit`. None lets the program choose, and lets it finish small models with an exact solver.
+        A number means stochastic gradient descent alone, with a ConvergenceWarning if it ends far from the optimum.
+    tol : float, default=None
+        Exists for compatibility with scikit-learn, and its value is ignored. If it is not None, a `max_iter` of 1000
+        or more acts like ``max_iter=None``.
+    fit_intercept : bool, default=True
+        Whether to learn an intercept.
+    n_jobs : int, default=None
+        Number of threads. None means 1 outside a joblib context, and -1 means all CPUs.
+    random_state : int or RandomState instance, default=None
+        Seeds the shuffling. With an int and one thread on one machine, results are reproducible bit for bit.
+    verbose : int, default=0
+        If nonzero, the program's progress is printed.
+    warm_start : bool, default=False
+        Whether `fit` continues from the previous model. The classes must be the same. An automatic
+        `alpha` keeps its value.
+    join : str, default=None
+        ``HOST:PORT`` of a node that is waiting for a run. All nodes of its cluster then receive the data and train.
+    key_file : str, default=None
+        Path of that cluster's key file. Required if the nodes are on other machines.
+    column_kinds : dict, default=None
+        Kinds of columns of a table that override those of their types, as ``{column: kind}``. A kind is "numeric",
+        "date", "categorical", "text" or "ignored".
+    crosses : list of pairs of columns, default=None
+        Pairs of numeric, date or categorical columns of a table whose products are added as features.
+    ngrams : int, default=1
+        Maximum number of consecutive words in a feature of a text column, from 1 to 5.
+    hash_bits : int, default=18
+        Words and categories are hashed into ``2**hash_bits`` features, from 1 to 24. More bits give fewer collisions.
+
+    Attributes
+    ----------
+    alpha_ : float
+        Strength of the penalty in the last training run.
+    classes_ : ndarray of shape (n_classes,)
+        Class labels, sorted.
+    coef_ : ndarray of shape (1, n_coefs) or (n_classes, n_coefs)
+        Feature weights, in the units of X: one per column if all columns are numbers, and otherwise one per name in
+        `coef_names_`. There is a single row if there are two classes.
+    coef_names_ : ndarray of shape (n_coefs,)
+        Name of each weight, such as ``age``, ``city=Paris`` or ``review:good``. See `get_weights`.
+    intercept_ : ndarray of shape (1,) or (n_classes,)
+        Intercepts.
+    n_iter_ : int
+        Number of epochs of the last training run, without the passes of the exact solver.
+    n_features_in_ : int
+        Number of columns of X in training.
+    feature_names_in_ : ndarray of shape (n_features_in_,)
+        Names of these columns. Defined only if X was a table whose column names are all strings.
+
+    See Also
+    --------
+    HogwildClassifierCV : Chooses `alpha` by cross-validation.
+    HogwildRegressor : Linear regression.
+
+    Examples
+    --------
+    >>> from hogwild import HogwildClassifier
+    >>> X, y = [[-2, -1], [-1, -1], [1, 1], [2, 1]], ["no", "no", "yes", "yes"]
+    >>> HogwildClassifier(random_state=0).fit(X, y).predict([[-1, -2], [3, 2]]).tolist()
+    ['no', 'yes']
+
+    A table may have numbers, categories, text, dates and missing values:
+
+    >>> import pandas as pd
+    >>> X = pd.DataFrame({"plan": ["basic", "pro"] * 20, "age": [31, None, 45, 28] * 10})
+    >>> model = HogwildClassifier(random_state=0).fit(X, ["left", "stayed"] * 20)
+    >>> model.predict(X[:2]).tolist()
+    ['left', 'stayed']
+    >>> model.get_weights("stayed")["plan=pro"] > 0
+    True
+    """
+
+    _: KW_ONLY
+    warm_start: bool = False
+
+    def _set_loaded_model(self, model: Model, feature_names: dict[int, str]) -> None:
+        self._set_classes(ClassEncoding.from_model(model))
+        self._set_model(model.with_label_names(()), feature_names)
+
+    def fit(self, X: Features, y: ArrayLike, sample_weight: ArrayLike | None = None) -> "HogwildClassifier":
+        """Train a new model, or continue from the previous model if `warm_start` is True.
+
+        Parameters
+        ----------
+        X : {array-like, sparse matrix, table} of shape (n_samples, n_features)
+            Training samples.
+        y : array-like of shape (n_samples,)
+            Class labels.
+        sample_weight : array-like of shape (n_samples,), default=None
+            Weight of each sample. A weight of 3 counts as three copies. None gives every sample the weight 1.
+
+        Returns
+        -------
+        self : object
+            Fitted estimator.
+
+        Raises
+        ------
+        ValueError
+            If a parameter or the data is invalid.
+        RuntimeError
+            If training diverges or the program fails.
+        """
+        initial_model = self._get_model() if self.warm_start and self.__sklearn_is_fitted__() else None
+        rows, y = self._validate_rows(X, y, sample_weight, reset=initial_model is None)
+        classes, options = find_classes(y), self._make_fit_options(initial_model)
+        if initial_model is None:
+            self._set_classes(ClassEncoding.from_classes(classes))
+        elif classes.tolist() != self.classes_.tolist():
+            raise ValueError(
+                f"warm_start needs the same classes: the classes were {self.classes_}, but y has {classes}"
+            )
+        else:  # X may repeat the rows of the previous fit, so the old model gets only a tenth of the weight of X
+            options.append(f"--forget={1 + len(y) // 10}")
+        warn_if_unconverged(self._train_classes(rows, y, options, initial_model))
+        return self
+
+    def partial_fit(
+        self, X: Features, y: ArrayLike, classes: ArrayLike | None = None, sample_weight: ArrayLike | None = None
+    ) -> "HogwildClassifier":
+        """Update the model with one epoch over new samples.
+
+        Each call starts the program, and tiny batches learn poorly, so pass hundreds of samples at a time.
+        An automatic `alpha` falls in inverse proportion to the number of samples so far.
+
+        Parameters
+        ----------
+        X : {array-like, sparse matrix, table} of shape (n_samples, n_features)
+            New training samples.
+        y : array-like of shape (n_samples,)
+            Class labels.
+        classes : array-like of shape (n_classes,), default=None
+            All classes that this and later calls will see. None uses the classes in y. Ignored once a model exists.
+        sample_weight : array-like of shape (n_samples,), default=None
+            Weight of each sample. A weight of 3 counts as three copies. None gives every sample the weight 1.
+
+        Returns
+        -------
+        self : object
+            Fitted estimator.
+
+        Raises
+        ------
+        ValueError
+            If a parameter or the data is invalid.
+        RuntimeError
+            If training diverges or the program fails.
+        """
+        initial_model = self._get_model() if self.__sklearn_is_fitted__() else None
+        rows, y = self._validate_rows(X, y, sample_weight, reset=initial_model is None)
+        if initial_model is None:
+            self._set_classes(ClassEncoding.from_classes(find_classes(y if classes is None else np.asarray(classes))))
+        self._train_classes(rows, y, self._make_partial_fit_options(rows, initial_model), initial_model)
+        return self

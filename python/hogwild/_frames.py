@@ -1,0 +1,182 @@
+"""Gives pandas, Polars and Arrow tables one interface.
+
+A frame is a pandas DataFrame or an Arrow table; other tables are converted to Arrow. Only pandas frames of plain numbers
+work without pyarrow, so this module imports it on demand.
+"""
+
+import sys
+from collections import Counter
+from collections.abc import Sequence
+from typing import Any, TypeAlias
+
+import numpy as np
+from scipy import sparse
+
+from ._extras import import_optional
+
+Frame: TypeAlias = Any
+
+# The characters that the program trims from each field of a table.
+_PADDING = " \t\u00a0\u202f"
+_MAX_SAMPLE_ROWS = 10_000
+# The largest acceptable error of rounding a column to float32, relative to its standard deviation.
+_MAX_ROUNDING_ERROR = 1e-4
+
+
+def import_pyarrow() -> Any:
+    """Import pyarrow, or raise an ImportError that names the extra."""
+    return import_optional("pyarrow", "dataframe", "reading this table")
+
+
+def _is_pandas(X: object) -> bool:
+    return "pandas" in sys.modules and isinstance(X, sys.modules["pandas"].DataFrame)
+
+
+def is_table(X: object) -> bool:
+    """Return True for a pandas DataFrame, and for any table that Arrow can import, such as a Polars DataFrame."""
+    kind = type(X)
+    has_columns = hasattr(kind, "columns") or hasattr(kind, "schema")
+    return _is_pandas(X) or (has_columns and hasattr(kind, "__arrow_c_stream__"))
+
+
+def as_frame(table: Any) -> Frame:
+    """Return `table` as a frame, without copying its values."""
+    return table if _is_pandas(table) else import_pyarrow().table(table)
+
+
+def get_labels(frame: Frame) -> list:
+    """Return the column labels of `frame`. Those of pandas may have any type."""
+    return list(frame.columns if _is_pandas(frame) else frame.column_names)
+
+
+def to_name(label: object) -> str:
+    """Return the name under which the program knows the column `label`."""
+    return str(label).strip(_PADDING) or "(unnamed)"
+
+
+def get_names(frame: Frame) -> list[str]:
+    """Return the names under which the program knows the columns of `frame`. Raise ValueError if one is repeated."""
+    names = [to_name(label) for label in get_labels(frame)]
+    if repeated := [name for name, count in Counter(names).items() if count > 1]:
+        raise ValueError(f"X has several columns named {repeated[0]!r}; give each column its own name")
+    return names
+
+
+def make_unique_name(name: str, taken: Sequence[str]) -> str:
+    """Append underscores to `name` until it differs from all names in `taken`."""
+    while name in taken:
+        name += "_"
+    return name
+
+
+def select_columns(frame: Frame, names: Sequence[str]) -> Frame:
+    """Return the columns `names` of `frame`, in that order. Raise ValueError if some are missing."""
+    positions = {name: position for position, name in enumerate(get_names(frame))}
+    if list(positions) == list(names):
+        return frame
+    if missing := [name for name in names if name not in positions]:
+        raise ValueError(f"X lacks columns that the model was trained with: {', '.join(map(repr, missing[:20]))}")
+    selected = [positions[name] for name in names]
+    return frame.iloc[:, selected] if _is_pandas(frame) else frame.select(selected)
+
+
+def sample_rows(frame: Frame) -> Frame:
+    """Return up to 10,000 rows from all over `frame`, always the same ones."""
+    if len(frame) <= _MAX_SAMPLE_ROWS:
+        return frame
+    return frame.take(np.sort(np.random.default_rng(0).choice(len(frame), _MAX_SAMPLE_ROWS, replace=False)))
+
+
+def to_matrix(frame: Frame, dtype: type = np.float32) -> "np.ndarray | sparse.csr_matrix | None":
+    """Return the values of `frame` as a matrix, or None unless all are finite numbers or booleans."""
+    with np.errstate(over="ignore"):
+        matrix = _pandas_to_matrix(frame, dtype) if _is_pandas(frame) else _arrow_to_matrix(frame, dtype)
+    if matrix is None or not np.isfinite(matrix.data if sparse.issparse(matrix) else matrix).all():
+        return None
+    return matrix
+
+
+def _pandas_to_matrix(frame: Frame, dtype: type) -> Any:
+    types = set(frame.dtypes)
+    if not all(type_.kind in "biuf" for type_ in types):
+        return None
+    if types and all(getattr(type_, "fill_value", None) == 0 for type_ in types):
+        return frame.sparse.to_coo().tocsr().astype(dtype)
+    if all(isinstance(type_, np.dtype) for type_ in types):
+        return frame.to_numpy(dtype)
+    return frame.to_numpy(dtype, na_value=np.nan)
+
+
+def _arrow_to_matrix(frame: Frame, dtype: type) -> np.ndarray | None:
+    types = import_pyarrow().types
+    for column in frame.columns:
+        is_number = types.is_integer(column.type) or types.is_floating(column.type) or types.is_boolean(column.type)
+        if column.null_count or not is_number:
+            return None
+    matrix: np.ndarray = np.empty(frame.shape, dtype, order="F")
+    for position, column in enumerate(frame.columns):
+        matrix[:, position] = column.to_numpy()
+    return matrix
+
+
+def is_blurred_by_float32(values: "np.ndarray | sparse.csr_matrix") -> bool:
+    """Return True if a column of `values` varies too little for float32, as Unix times within an hour do."""
+    if sparse.issparse(values):  # its columns include 0
+        return False
+    deviations = values.std(axis=0)
+    errors = np.abs(values - values.astype(np.float32)).max(axis=0)
+    return bool(np.any((errors > _MAX_ROUNDING_ERROR * deviations) & (np.ptp(values, axis=0) > 0)))
+
+
+def to_arrow(table: Any) -> Any:
+    """Convert a table to a ``pyarrow.Table`` whose columns have the program's names. A pandas index is dropped."""
+    frame = as_frame(table)
+    names = get_names(frame)
+    if not _is_pandas(frame):
+        return frame.rename_columns(names)
+    return import_pyarrow().table([_convert_series(series) for _, series in frame.items()], names=names)
+
+
+def array_to_arrow(X: Any, names: Sequence[str]) -> Any:
+    """Convert a matrix, or a list of rows, to a ``pyarrow.Table`` with the columns `names`."""
+    values = X.toarray() if sparse.issparse(X) else np.asarray(X, dtype=None if hasattr(X, "dtype") else object)
+    if values.ndim != 2 or values.shape[1] != len(names):
+        raise ValueError(f"X has the shape {values.shape}, but the model was trained on {len(names)} columns")
+    return import_pyarrow().table([convert_values(column) for column in values.T], names=list(names))
+
+
+def _convert_series(series: Any) -> Any:
+    """Convert a pandas Series to an Arrow array, also if Arrow has no counterpart of its dtype."""
+    pandas, pyarrow = sys.modules["pandas"], import_pyarrow()
+    if isinstance(series.dtype, pandas.IntervalDtype):
+        series = series.astype("category")
+    if isinstance(series.dtype, pandas.CategoricalDtype):
+        categories, codes = series.cat.categories.to_series(), series.cat.codes.to_numpy()
+        if isinstance(categories.dtype, pandas.IntervalDtype | pandas.PeriodDtype):
+            categories = categories.astype(object).map(str).astype("string")
+        dictionary = pyarrow.chunked_array([_convert_series(categories)]).combine_chunks()
+        return pyarrow.DictionaryArray.from_arrays(pyarrow.array(codes, mask=codes < 0), dictionary)
+    if isinstance(series.dtype, pandas.PeriodDtype):
+        series = series.dt.to_timestamp()
+    if isinstance(series.dtype, pandas.SparseDtype):
+        series = series.sparse.to_dense()
+    return convert_values(series)
+
+
+def convert_values(values: Any) -> Any:
+    """Convert a sequence to an Arrow array. NaN and None are missing. Objects of mixed types become strings."""
+    pyarrow = import_pyarrow()
+    try:
+        return pyarrow.array(values, from_pandas=True)
+    except (pyarrow.ArrowInvalid, pyarrow.ArrowTypeError, OverflowError):
+        return pyarrow.array([_format_object(value) for value in values], pyarrow.large_string())
+
+
+def _format_object(value: object) -> str | None:
+    """Format one object of a mixed column as it would be in a column of its own type."""
+    pandas = sys.modules.get("pandas")
+    if value is None or (pandas and (value is pandas.NA or value is pandas.NaT)):
+        return None
+    if isinstance(value, float | np.floating):
+        return None if np.isnan(value) else str(value).removesuffix(".0")
+    return str(value)

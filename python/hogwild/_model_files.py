@@ -1,0 +1,28 @@
+"""Loads and saves model files. The program validates them, and converts between its formats."""
+
+import os
+import tempfile
+from pathlib import Path
+
+from ._model import Model, parse_model
+from ._program import run_program
+
+
+def load_model(path: str | os.PathLike) -> Model:
+    """Read a model file in any format of the program. Raise OSError if it is unreadable, and ValueError if invalid."""
+    os.stat(path)
+    with tempfile.TemporaryDirectory(prefix="hogwild-") as directory:
+        binary = Path(directory, "model.bin")
+        run_program(["model", "convert", os.path.abspath(path), str(binary)])
+        return parse_model(binary.read_bytes())
+
+
+def save_model(model: Model, path: str | os.PathLike) -> None:
+    """Replace the file `path` by `model`, in the format that its name selects. Raise OSError if that fails."""
+    with tempfile.TemporaryDirectory(prefix="hogwild-") as directory:
+        binary = Path(directory, "model.bin")
+        binary.write_bytes(model.content)
+        try:
+            run_program(["model", "convert", str(binary), os.path.abspath(path)])
+        except RuntimeError as error:
+            raise OSError(str(error)) from None

@@ -1,0 +1,180 @@
+"""Turns the parameters of an estimator into flags of the program. Nothing here runs the program."""
+
+from collections.abc import Mapping, Sequence
+from numbers import Integral, Real
+from typing import Any
+
+import numpy as np
+from joblib import effective_n_jobs
+from sklearn.utils import check_random_state
+
+from ._classes import ClassEncoding
+from ._frames import to_name
+from ._model import Model
+
+# The maximum number of epochs that the program chooses by itself.
+_MAX_AUTO_EPOCHS = 1000
+# Replaces a class weight of 0, which the program rejects.
+_MIN_CLASS_WEIGHT = 1e-12
+# The value of alpha="auto" if the penalty has an L1 term, for which the program has no rule. It is SGDClassifier's default.
+_DEFAULT_L1_ALPHA = 1e-4
+_PENALTIES = ("l2", "l1", "elasticnet", None)
+_COLUMN_KINDS = ("numeric", "date", "categorical", "text", "ignored")
+
+
+def _is_number(value: Any, low: float, high: float, kind: type = Real) -> bool:
+    return isinstance(value, kind) and low <= value <= high  # type: ignore[operator]
+
+
+def _is_list(value: Any) -> bool:
+    return isinstance(value, Sequence | np.ndarray) and not isinstance(value, str)
+
+
+def _are_class_weights(value: Any) -> bool:
+    return isinstance(value, Mapping) and all(_is_number(weight, 0, 1e6) for weight in value.values())
+
+
+def _are_column_kinds(value: Any) -> bool:
+    return isinstance(value, Mapping) and all(kind in _COLUMN_KINDS for kind in value.values())
+
+
+def _list_choices(choices: Any) -> str:
+    return "one of " + ", ".join(map(repr, choices))
+
+
+# The test of each parameter, and a description of its valid values. The limits are those of the program.
+_CONSTRAINTS = {
+    "alpha": (lambda value: _is_number(value, 0, 1e6) or value == "auto", "'auto' or a number from 0 to 1e6"),
+    "alphas": (
+        lambda value: _is_list(value) and len(value) > 0 and all(_is_number(alpha, 0, 1e6) for alpha in value),
+        "a list of numbers from 0 to 1e6",
+    ),
+    "class_weight": (
+        lambda value: value in (None, "balanced") or _are_class_weights(value),
+        "None, 'balanced' or a dict of weights from 0 to 1e6",
+    ),
+    "column_kinds": (
+        lambda value: value is None or _are_column_kinds(value),
+        f"None or a dict whose values are {_list_choices(_COLUMN_KINDS)}",
+    ),
+    "crosses": (
+        lambda value: value is None or (_is_list(value) and all(_is_list(pair) and len(pair) == 2 for pair in value)),
+        "None or a list of pairs of columns",
+    ),
+    "cv": (
+        lambda value: not isinstance(value, Real) or _is_number(value, 2, 1000, Integral),
+        "an integer from 2 to 1000, or a splitter",
+    ),
+    "hash_bits": (lambda value: _is_number(value, 1, 24, Integral), "an integer from 1 to 24"),
+    "l1_ratio": (lambda value: _is_number(value, 0, 1), "a number from 0 to 1"),
+    "max_iter": (lambda value: value is None or _is_number(value, 1e-6, 1e6), "None or a positive number up to 1e6"),
+    "ngrams": (lambda value: _is_number(value, 1, 5, Integral), "an integer from 1 to 5"),
+    "penalty": (lambda value: value in _PENALTIES, _list_choices(_PENALTIES)),
+}
+
+
+def validate_parameters(estimator: Any) -> None:
+    """Raise ValueError if a parameter of `estimator` is invalid."""
+    if estimator.loss not in list(estimator._losses):
+        raise ValueError(f"loss={estimator.loss!r}; expected {_list_choices(estimator._losses)}")
+    for name, (is_valid, expected) in _CONSTRAINTS.items():
+        if hasattr(estimator, name) and not is_valid(value := getattr(estimator, name)):
+            raise ValueError(f"{name}={value!r}; expected {expected}")
+
+
+def resolve_epochs(estimator: Any, default: int | None = None) -> int | None:
+    """Return the number of epochs that `max_iter` and `tol` request, or `default` if they leave it open."""
+    if estimator.max_iter is None or (estimator.tol is not None and estimator.max_iter >= _MAX_AUTO_EPOCHS):
+        return default
+    return estimator.max_iter
+
+
+def _resolve_l1_ratio(estimator: Any) -> float:
+    """Return the fraction of alpha that goes to the L1 term."""
+    return {"l1": 1, "elasticnet": estimator.l1_ratio}.get(estimator.penalty, 0)
+
+
+def resolve_alphas(estimator: Any, initial_model: Model | None = None, added_weight: float = 0) -> list[float] | None:
+    """Return a list with the alpha to train with, or None if the program chooses it.
+
+    `added_weight` is the total sample weight of the rows that `initial_model` has not seen.
+    """
+    if estimator.penalty is None:
+        return [0]
+    if estimator.alpha != "auto":
+        return [estimator.alpha]
+    if _resolve_l1_ratio(estimator) > 0:
+        return [_DEFAULT_L1_ALPHA]
+    if initial_model is None:
+        return None
+    # The program would keep the alpha of the first batch, which is far too strong for all batches together.
+    n_rows = initial_model.n_rows
+    if not initial_model.alpha or not n_rows:
+        return [1 / max(1, n_rows + added_weight)]
+    return [initial_model.alpha * (n_rows / (n_rows + added_weight))]
+
+
+def make_learning_options(estimator: Any, alphas: Sequence[float] | None, epochs: int | None) -> list[str]:
+    """Return the flags for the objective, the epochs and the seed. Draws the seed from `random_state`.
+
+    `alphas` has one element, except for a cross-validation. If `alphas` or `epochs` is None, the program chooses.
+    """
+    l1_ratio = _resolve_l1_ratio(estimator)
+    lambdas = "auto" if alphas is None else ",".join(repr(float(alpha * (1 - l1_ratio))) for alpha in alphas)
+    options = [
+        f"--loss={estimator._losses[estimator.loss]}",
+        f"--lambda={lambdas}",
+        f"--l1={0.0 if alphas is None else float(alphas[0] * l1_ratio)!r}",
+        f"--bias={'true' if estimator.fit_intercept else 'false'}",
+        f"--seed={check_random_state(estimator.random_state).randint(2**31)}",
+    ]
+    return options if epochs is None else [*options, f"--epochs={epochs}"]
+
+
+def resolve_threads(estimator: Any) -> int:
+    """Return the number of threads that `n_jobs` requests on this machine."""
+    return effective_n_jobs(estimator.n_jobs)
+
+
+def resolve_column_kinds(estimator: Any) -> dict[str, str]:
+    """Return `column_kinds`, keyed by the program's names of the columns."""
+    return {to_name(label): kind for label, kind in (estimator.column_kinds or {}).items()}
+
+
+def make_recipe_options(estimator: Any) -> list[str]:
+    """Return the flags for fitting a new recipe on a table."""
+    crosses = [] if estimator.crosses is None else estimator.crosses
+    cross_options = [f"--cross={to_name(first)}:{to_name(second)}" for first, second in crosses]
+    return [f"--hash={estimator.hash_bits}", f"--ngrams={estimator.ngrams}", *cross_options]
+
+
+def make_class_options(
+    estimator: Any, encoding: ClassEncoding, totals: np.ndarray, initial_model: Model | None = None
+) -> list[str]:
+    """Return the flags for the classes and their weights. `totals` has the total sample weight of each class."""
+    options = []
+    # The program keeps the class weights and the calibration of an initial model, unless flags replace them.
+    had_class_weights = initial_model and initial_model.settings and initial_model.settings.class_weights
+    if estimator.class_weight is not None or had_class_weights:
+        weights = _compute_class_weights(estimator.class_weight, encoding.classes.tolist(), totals)
+        options += [f"--class-weight={label}={w or _MIN_CLASS_WEIGHT}" for label, w in zip(encoding.labels, weights)]
+    if initial_model is not None:
+        options.append("--probabilities=false")
+    elif not totals.all():
+        options.append(make_labels_option(encoding))
+    return options
+
+
+def make_labels_option(encoding: ClassEncoding) -> str:
+    """Return the flag that declares all classes, for rows that lack some of them."""
+    return f"--labels={','.join(map(str, encoding.labels))}"
+
+
+def _compute_class_weights(class_weight: Mapping | str | None, classes: list, totals: np.ndarray) -> list[float]:
+    if class_weight == "balanced":
+        return [float(totals.sum() / (np.count_nonzero(totals) * total)) if total else 1.0 for total in totals]
+    weights = class_weight if isinstance(class_weight, Mapping) else {}
+    unknown = [key for key in weights if key not in classes]
+    if unknown and not all(value in weights for value in classes):  # a fold may lack a class that has a weight
+        raise ValueError(f"class_weight names {unknown[0]!r}, which is not among the classes {classes}")
+    return [float(weights.get(value, 1)) for value in classes]

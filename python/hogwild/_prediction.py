@@ -1,0 +1,55 @@
+"""Computes the scores of a table with ``hogwild predict``, because only the program builds features."""
+
+import tempfile
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from ._data import Rows, open_rows
+from ._frames import import_pyarrow
+from ._messages import reword, warn
+from ._model import Model
+from ._program import run_program
+
+
+def score_table(model: Model, table: Any, threads: int = 1) -> np.ndarray:
+    """Return the scores of the rows of a ``pyarrow.Table``, with shape (n_samples, n_outputs).
+
+    `model` has a recipe, and no names for its labels. The program's warnings, as of unknown categories, are issued.
+    """
+    if len(table) == 0:
+        return np.zeros((0, model.weights.shape[1]))
+    with (
+        tempfile.TemporaryDirectory(prefix="hogwild-") as directory,
+        open_rows([Rows(table)], model.recipe, threads=threads) as data,
+    ):
+        model_path, output_path = Path(directory, "model.bin"), Path(directory, "scores")
+        model_path.write_bytes(model.content)
+        command = ["predict", f"--model={model_path}", f"--output={output_path}", "--scores", f"--threads={threads}"]
+        messages = run_program([*command, f"--data={data.path}", *data.options], data.fds)
+        scores = _parse_scores(output_path.read_bytes(), model)
+    for message in messages.splitlines():
+        warn(reword(message))
+    if len(scores) != len(table):
+        raise RuntimeError(f"the program returned {len(scores)} predictions for {len(table)} rows")
+    return scores
+
+
+def _parse_scores(lines: bytes, model: Model) -> np.ndarray:
+    """Parse the output of ``--scores``: ``NUMBER``, ``LABEL SCORE``, or ``LABELS LABEL:SCORE LABEL:SCORE …``."""
+    pyarrow = import_pyarrow()
+    from pyarrow import csv
+
+    n_outputs = model.weights.shape[1]
+    if n_outputs > 1:
+        fields = [f"f{2 * output + 2}" for output in range(n_outputs)]
+    else:
+        fields = ["f1" if len(model.labels) else "f0"]
+    scores = csv.read_csv(
+        pyarrow.BufferReader(lines.replace(b":", b" ")),
+        csv.ReadOptions(autogenerate_column_names=True, use_threads=False, block_size=max(2**20, 100 * n_outputs)),
+        csv.ParseOptions(delimiter=" "),
+        csv.ConvertOptions(include_columns=fields, column_types=dict.fromkeys(fields, pyarrow.float64())),
+    )
+    return np.column_stack([column.to_numpy() for column in scores.columns])

@@ -1,0 +1,188 @@
+"""HogwildRegressor."""
+
+from dataclasses import replace
+
+import numpy as np
+from numpy.typing import ArrayLike
+from sklearn.base import RegressorMixin
+from sklearn.utils.validation import check_is_fitted
+
+from ._base import SingleAlphaModel, generate_init, warn_if_unconverged
+from ._model import Model
+from ._validation import Features
+
+
+@generate_init
+class HogwildRegressor(RegressorMixin, SingleAlphaModel):
+    """Linear regression, trained by parallel stochastic gradient descent.
+
+    Use it in place of :class:`sklearn.linear_model.SGDRegressor`. It has no step size to tune. docs/python.md lists
+    all differences.
+
+    Parameters
+    ----------
+    loss : {"squared_error", "huber"}, default="squared_error"
+        Loss function. "huber" is less sensitive to outliers in y.
+    penalty : {"l2", "l1", "elasticnet", None}, default="l2"
+        Regularisation term. "l1" and "elasticnet" can set weights to exactly zero.
+    alpha : float or "auto", default="auto"
+        Strength of the penalty. "auto" chooses an L2 penalty from the data or from the number of samples, and means
+        1e-4 if the penalty has an L1 term. `alpha_` holds the value that was used.
+    l1_ratio : float, default=0.15
+        Fraction of `alpha` that goes to the L1 term, from 0 to 1. Used only with ``penalty="elasticnet"``.
+    max_iter : int, default=None
+        Number of epochs in `fit`. None lets the program choose, and lets it finish small models with an exact solver.
+        A number means stochastic gradient descent alone, with a ConvergenceWarning if it ends far from the optimum.
+    tol : float, default=None
+        Exists for compatibility with scikit-learn, and its value is ignored. If it is not None, a `max_iter` of 1000
+        or more acts like ``max_iter=None``.
+    fit_intercept : bool, default=True
+        Whether to learn an intercept.
+    n_jobs : int, default=None
+        Number of threads. None means 1 outside a joblib context, and -1 means all CPUs.
+    random_state : int or RandomState instance, default=None
+        Seeds the shuffling. With an int and one thread on one machine, results are reproducible bit for bit.
+    verbose : int, default=0
+        If nonzero, the program's progress is printed.
+    join : str, default=None
+        ``HOST:PORT`` of a node that is waiting for a run. All nodes of its cluster then receive the data and train.
+    key_file : str, default=None
+        Path of that cluster's key file. Required if the nodes are on other machines.
+    column_kinds : dict, default=None
+        Kinds of columns of a table that override those of their types, as ``{column: kind}``. A kind is "numeric",
+        "date", "categorical", "text" or "ignored".
+    crosses : list of pairs of columns, default=None
+        Pairs of numeric, date or categorical columns of a table whose products are added as features.
+    ngrams : int, default=1
+        Maximum number of consecutive words in a feature of a text column, from 1 to 5.
+    hash_bits : int, default=18
+        Words and categories are hashed into ``2**hash_bits`` features, from 1 to 24. More bits give fewer collisions.
+
+    Attributes
+    ----------
+    alpha_ : float
+        Strength of the penalty in the last training run.
+    coef_ : ndarray of shape (n_coefs,)
+        Feature weights, in the units of X: one per column if all columns are numbers, and otherwise one per name in
+        `coef_names_`.
+    coef_names_ : ndarray of shape (n_coefs,)
+        Name of each weight, such as ``age``, ``city=Paris`` or ``review:good``. See `get_weights`.
+    intercept_ : ndarray of shape (1,)
+        Intercept.
+    n_iter_ : int
+        Number of epochs of the last training run, without the passes of the exact solver.
+    n_features_in_ : int
+        Number of columns of X in training.
+    feature_names_in_ : ndarray of shape (n_features_in_,)
+        Names of these columns. Defined only if X was a table whose column names are all strings.
+
+    See Also
+    --------
+    HogwildClassifier : Logistic regression or linear SVM.
+
+    Examples
+    --------
+    >>> from hogwild import HogwildRegressor
+    >>> from sklearn.datasets import make_regression
+    >>> X, y = make_regression(500, 5, random_state=0)
+    >>> round(HogwildRegressor(random_state=0).fit(X, y).score(X, y), 2)
+    1.0
+    """
+
+    loss: str = "squared_error"
+
+    _losses = {"squared_error": "squared", "huber": "huber"}
+
+    def _extract_coefficients(self, model: Model) -> tuple[np.ndarray, np.ndarray]:
+        coef, intercept = super()._extract_coefficients(model)
+        return coef[0], intercept
+
+    def fit(self, X: Features, y: ArrayLike, sample_weight: ArrayLike | None = None) -> "HogwildRegressor":
+        """Train a new model.
+
+        Parameters
+        ----------
+        X : {array-like, sparse matrix, table} of shape (n_samples, n_features)
+            Training samples.
+        y : array-like of shape (n_samples,)
+            Targets.
+        sample_weight : array-like of shape (n_samples,), default=None
+            Weight of each sample. A weight of 3 counts as three copies. None gives every sample the weight 1.
+
+        Returns
+        -------
+        self : object
+            Fitted estimator.
+
+        Raises
+        ------
+        ValueError
+            If a parameter or the data is invalid.
+        RuntimeError
+            If training diverges or the program fails.
+        """
+        rows, y = self._validate_rows(X, y, sample_weight, reset=True)
+        warn_if_unconverged(self._train(replace(rows, labels=y), self._make_fit_options()))
+        return self
+
+    def partial_fit(self, X: Features, y: ArrayLike, sample_weight: ArrayLike | None = None) -> "HogwildRegressor":
+        """Update the model with one epoch over new samples.
+
+        Each call starts the program, and tiny batches learn poorly, so pass hundreds of samples at a time.
+        An automatic `alpha` falls in inverse proportion to the number of samples so far.
+
+        Parameters
+        ----------
+        X : {array-like, sparse matrix, table} of shape (n_samples, n_features)
+            Training samples.
+        y : array-like of shape (n_samples,)
+            Targets.
+        sample_weight : array-like of shape (n_samples,), default=None
+            Weight of each sample. A weight of 3 counts as three copies. None gives every sample the weight 1.
+
+        Returns
+        -------
+        self : object
+            Fitted estimator.
+
+        Raises
+        ------
+        ValueError
+            If a parameter or the data is invalid.
+        RuntimeError
+            If training diverges or the program fails.
+        """
+        initial_model = self._get_model() if self.__sklearn_is_fitted__() else None
+        rows, y = self._validate_rows(X, y, sample_weight, reset=initial_model is None)
+        self._train(replace(rows, labels=y), self._make_partial_fit_options(rows, initial_model), initial_model)
+        return self
+
+    def predict(self, X: Features) -> np.ndarray:
+        """Predict the target of each sample.
+
+        Parameters
+        ----------
+        X : {array-like, sparse matrix, table} of shape (n_samples, n_features)
+            Samples to predict.
+
+        Returns
+        -------
+        y_pred : ndarray of shape (n_samples,)
+            Predicted targets.
+        """
+        return self._compute_scores(X).ravel()
+
+    def get_weights(self) -> dict[str, float]:
+        """Return the weights by name.
+
+        A number or a date has the name of its column, and its weight applies per unit or per day. The other features of
+        a table are named ``COLUMN=VALUE`` for a category or a part of a date, ``COLUMN:WORD`` for a word, and
+        ``COLUMN=`` for a missing value. The columns of an array are named ``x0``, ``x1``, and so on.
+
+        Returns
+        -------
+        weights : dict
+            Weight of each name in `coef_names_`.
+        """
+        check_is_fitted(self)
+        return self._name_weights(self.coef_)

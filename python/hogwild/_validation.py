@@ -1,0 +1,163 @@
+"""Validates X, y and the sample weights, and decides whether X goes to the program as a matrix or as a table.
+
+A table of finite numbers is a matrix with named columns, as in scikit-learn, and takes the faster way of a matrix. Its
+names and means are kept (NumberColumns), so that the model can still get a recipe: for a model file, and for a later
+table with missing values.
+"""
+
+from collections.abc import Sequence
+from typing import Any, NamedTuple, TypeAlias
+
+import numpy as np
+from numpy.typing import ArrayLike
+from scipy import sparse
+from sklearn.base import BaseEstimator, is_regressor
+from sklearn.utils import assert_all_finite, check_array, column_or_1d
+
+from . import _frames
+from ._data import Rows
+from ._messages import warn
+from ._recipe import Recipe
+
+try:
+    from sklearn.utils.validation import validate_data
+except ImportError:  # scikit-learn before 1.6
+    validate_data = BaseEstimator._validate_data
+
+# An array-like, a sparse matrix, or a pandas, Polars or Arrow table. These libraries are optional.
+Features: TypeAlias = Any
+
+
+class NumberColumns(NamedTuple):
+    """The columns of a table that was trained on as a matrix."""
+
+    means: dict[str, float]  # by name, in the order of the columns
+    label_name: str
+
+
+def record_columns(estimator: Any, labels: Sequence) -> None:
+    """Set `n_features_in_` and `feature_names_in_` from the column labels of a table."""
+    estimator.n_features_in_ = len(labels)
+    vars(estimator).pop("feature_names_in_", None)
+    if all(isinstance(label, str) for label in labels):
+        estimator.feature_names_in_ = np.array(labels, dtype=object)
+
+
+def validate_rows(
+    estimator: Any, X: Features, y: ArrayLike, sample_weight: ArrayLike | None, reset: bool
+) -> tuple[Rows, np.ndarray]:
+    """Return the rows whose weight is not 0, without labels, and their y. With `reset`, record the columns of X."""
+    if y is None:
+        raise ValueError(f"{type(estimator).__name__} requires y to be passed, but the target y is None")
+    targets, label_name = validate_targets(y, is_regressor(estimator)), get_label_name(y)
+    if not reset:
+        X = validate_features(estimator, X)
+    elif _frames.is_table(X):
+        X = _validate_new_table(estimator, _frames.as_frame(X), targets, label_name)
+    else:
+        X = validate_data(estimator, X, accept_sparse="csr", dtype=np.float32, reset=True)
+        if estimator.column_kinds or estimator.crosses:
+            raise ValueError("column_kinds and crosses need a table as X, such as a pandas DataFrame")
+    if X.shape[0] != len(targets):
+        raise ValueError(f"X and y have inconsistent numbers of samples: {X.shape[0]} and {len(targets)}")
+    if len(targets) == 0:
+        raise ValueError("X has no rows")
+    weights = validate_weights(sample_weight, len(targets))
+    if weights is not None and not weights.any():
+        raise ValueError("sample_weight must have at least one weight that is not zero")
+    return make_rows(X, targets, weights, label_name)
+
+
+def make_rows(X: Any, y: np.ndarray, weights: np.ndarray | None, label_name: str) -> tuple[Rows, np.ndarray]:
+    """Return the rows of a validated X whose weight is not 0, without labels, and their y."""
+    if sparse.issparse(X) and not X.has_canonical_format:
+        X = X.copy()
+        X.sum_duplicates()
+    if weights is not None and not weights.all():
+        kept = np.flatnonzero(weights)
+        X, y, weights = X.take(kept) if _frames.is_table(X) else X[kept], y[kept], weights[kept]
+    return Rows(X, None, weights, label_name), y
+
+
+def validate_targets(y: ArrayLike, are_numbers: bool) -> np.ndarray:
+    """Return y as a vector without NaN. If `are_numbers`, its dtype is float64."""
+    if isinstance(y, str):
+        raise ValueError(f"y={y!r}; expected the values of the target, such as X[{y!r}], and an X without that column")
+    # scikit-learn would convert pandas' nullable integers and booleans to floats.
+    targets = column_or_1d(y if sparse.issparse(y) else np.asarray(y), warn=True)
+    if are_numbers:
+        try:
+            targets = targets.astype(np.float64, copy=False)
+        except (TypeError, ValueError) as error:
+            raise ValueError(f"y must have numbers, and no missing values: {error}") from None
+    if targets.dtype.kind == "f":
+        assert_all_finite(targets, input_name="y")
+    return targets
+
+
+def get_label_name(y: ArrayLike) -> str:
+    """Return the name of the column y for a recipe, so that ``hogwild predict`` finds the labels in a file."""
+    name = getattr(y, "name", None)
+    # A header that ends in a number could equal a row, which the program would then skip.
+    return _frames.to_name(name) if isinstance(name, str) and any(map(str.isalpha, name)) else "label"
+
+
+def validate_weights(sample_weight: ArrayLike | None, n_samples: int) -> np.ndarray | None:
+    """Return the sample weights as a float32 vector, or None if there are none."""
+    if sample_weight is None:
+        return None
+    weights = np.full(n_samples, sample_weight) if np.isscalar(sample_weight) else sample_weight
+    weights = check_array(weights, ensure_2d=False, dtype=np.float32, input_name="sample_weight", ensure_min_samples=0)
+    if weights.shape != (n_samples,):
+        raise ValueError(f"sample_weight has the shape {weights.shape}; expected ({n_samples},)")
+    if np.any(weights < 0):
+        raise ValueError(f"sample_weight has negative values, such as {weights.min()}")
+    return weights
+
+
+def _validate_new_table(estimator: Any, frame: _frames.Frame, y: np.ndarray, label_name: str) -> Any:
+    """Record the columns of `frame`, and return it as a matrix or as a ``pyarrow.Table``."""
+    names = _frames.get_names(frame)
+    if 0 in frame.shape:
+        raise ValueError(f"X has the shape {frame.shape}; expected at least one row and one column")
+    record_columns(estimator, _frames.get_labels(frame))
+    matrix = None if estimator.column_kinds or estimator.crosses else _frames.to_matrix(frame)
+    if matrix is None:
+        return _frames.to_arrow(frame)
+    sample = _frames.to_matrix(_frames.sample_rows(frame), np.float64)
+    if _frames.is_blurred_by_float32(sample) or (is_regressor(estimator) and _frames.is_blurred_by_float32(y)):
+        return _frames.to_arrow(frame)  # a recipe subtracts the means before it rounds
+    means = np.asarray(sample.mean(axis=0)).ravel().tolist()
+    estimator._number_columns = NumberColumns(dict(zip(names, means)), _frames.make_unique_name(label_name, names))
+    return matrix
+
+
+def validate_features(estimator: Any, X: Features) -> Any:
+    """Check X against the columns of a fitted estimator, and return it as a matrix or as a ``pyarrow.Table``."""
+    model = estimator._model
+    if model.recipe:
+        return _to_table(estimator, X, model.recipe)
+    if estimator._number_columns and _frames.is_table(X):
+        frame = _frames.select_columns(_frames.as_frame(X), list(estimator._number_columns.means))
+        matrix = _frames.to_matrix(frame)
+        return _frames.to_arrow(frame) if matrix is None else matrix
+    X = validate_data(estimator, X, accept_sparse="csr", dtype=np.float32, reset=False)
+    if X.shape[1] < model.n_features:  # a loaded model has no n_features_in_
+        raise ValueError(f"X has {X.shape[1]} features, but the model has {model.n_features}")
+    return X
+
+
+def _to_table(estimator: Any, X: Features, recipe: Recipe) -> Any:
+    """Convert X to a ``pyarrow.Table`` with the columns that `recipe` uses."""
+    if recipe.is_for_text:
+        return _frames.array_to_arrow(np.array(X, dtype=object).reshape(len(X), -1), ["text"])
+    if _frames.is_table(X):
+        names = [column.name for column in recipe.input_columns if column.kind != "ignored"]
+        return _frames.to_arrow(_frames.select_columns(_frames.as_frame(X), names))
+    table = _frames.array_to_arrow(X, [column.name for column in recipe.input_columns])
+    if hasattr(estimator, "feature_names_in_"):
+        warn(
+            f"X does not have valid feature names, but {type(estimator).__name__} was fitted with feature names",
+            UserWarning,
+        )
+    return table
