@@ -6,7 +6,8 @@
 // functions below. Each runs its command to completion and returns an ExitCode. Results go to
 // standard output, and errors to standard error through report_error().
 //
-//   train, predict, data    work on local files, without a network
+//   train, predict,         work on local files, without a network
+//   export, data
 //   node                    runs one cluster member (daemon/node/)
 //   local, demo             fork several nodes on this machine and follow their run
 //   status, members,        are HTTP clients of a running node
@@ -24,6 +25,8 @@ namespace hogwild::daemon {
 int run_train(const Options& options);
 /// Runs `hogwild predict`, which applies a saved model to a data set. Returns the exit code.
 int run_predict(const Options& options);
+/// Runs `hogwild export`, which writes a saved model in another format. Returns the exit code.
+int run_export(const Options& options);
 /// Runs `hogwild data info`, `data convert` or `data synth`. Returns the exit code.
 int run_data(const Options& options);
 /// Runs `hogwild status`, `members`, `stop` or `leave` against one node. Returns the exit code.

@@ -119,6 +119,8 @@ int run(const Options& options) {
       return with_memory_watchdog(run_train);
     case kPredictCommand:
       return with_memory_watchdog(run_predict);
+    case kExportCommand:
+      return with_memory_watchdog(run_export);
     case kDataInfoCommand:
     case kDataConvertCommand:
     case kDataSynthCommand:

@@ -157,7 +157,7 @@ int run_predict(const Options& options) {
   }
   const auto report = OutputFile::open_optional(options.report);
   if (!report) return report_error("predict", report.error(), kFailed);
-  std::vector<std::string> classes;
+  std::vector<std::string> classes = model->class_names;
   if (source->format && recipe) {
     classes = recipe->classes;
   } else if (source->format) {

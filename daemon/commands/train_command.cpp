@@ -316,6 +316,8 @@ TrainResult make_result(const TrainJob& job, const TrainingOutcome& trained) {
       sgd::to_linear_model(weights, job.spec, sigmoids, &train.feature_index, job.learn.threads);
   result.model.settings->lambda =
       job.spec.final_lambda(trained.solution ? &*trained.solution : nullptr);
+  if (job.initial && result.model.recipe.empty())
+    result.model.class_names = job.initial->model.class_names;
   result.feature_info = sgd::make_feature_info(result.model, job.spec);
   return result;
 }

@@ -385,6 +385,13 @@ constexpr OptionSpec kSynthArguments[] = {
     positional(kDataValue, "synth:rcv1[?n=ROWS&seed=S&part=train|test].",
                parsed_target<parse_synthetic_source, &Options::data>(), kData),
     positional(kOutValue, "Output file [standard output].", member_target<&Options::output>())};
+constexpr OptionSpec kExportArguments[] = {
+    positional({"MODEL", ValueKind::kFile}, "Model file in either format; may be compressed.",
+               member_target<&Options::model>(), kExportCommand),
+    positional(kOutValue,
+               "Output file. A name ending in .bin selects the binary format. Any other name "
+               "selects LIBLINEAR's text format.",
+               member_target<&Options::output>(), kExportCommand)};
 constexpr OptionSpec kReportArguments[] = {
     positional("DIR", "The --out directory of a finished run.", member_target<&Options::out>(),
                kReportCommand)};
@@ -445,6 +452,9 @@ constexpr CommandSpec kCommands[] = {
      "hogwild predict test.csv --model my.model --report metrics.json\n"
      "hogwild predict new.csv --model my.model --probabilities\n",
      "data"},
+    {kExportCommand, "export", "write a model in the binary or the text format", kExportArguments,
+     "hogwild export my.model my.bin\n"
+     "hogwild export hogwild-out/node-1/model.bin my.model\n"},
     {kDataInfoCommand, "data info", "describe a data set", kInfoArguments},
     {kDataConvertCommand, "data convert", "convert a data set to another format",
      kConvertArguments},

@@ -165,7 +165,7 @@ void validate_files(const std::vector<RawOption>& raw_options, Command command,
     const FileArgument file{source, option->name, values[0], is_written};
     const std::string extension = sgd::to_lower(file.path.extension().string());
     const bool is_foreign_table = is_in(extension, {".xlsx", ".xls", ".ods", ".parquet"});
-    if (is_written && option->name == "model") {
+    if (is_written && (option->name == "model" || command == kExportCommand)) {
       const bool is_foreign_model =
           is_in(extension, {".onnx", ".json", ".pkl", ".pickle", ".joblib", ".pmml", ".npy", ".npz",
                             ".pt", ".h5", ".safetensors", ".csv"});

@@ -67,6 +67,7 @@ enum Command : CommandMask {
   kReportCommand = 1U << 12U,
   kLocalCommand = 1U << 13U,
   kDemoCommand = 1U << 14U,
+  kExportCommand = 1U << 15U,
 };
 
 /// Maps each option that the user set (`lambda`) to the place where it was set: `--lambda`,

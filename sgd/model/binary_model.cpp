@@ -28,7 +28,8 @@ constexpr std::uint32_t kRecipeFlag = 8;
 constexpr std::uint32_t kRowsFlag = 16;
 constexpr std::uint32_t kStateFlag = 32;
 constexpr std::uint32_t kSettingsFlag = 64;
-constexpr std::uint32_t kAutomaticLambdaFlag = 128;  // the highest flag
+constexpr std::uint32_t kAutomaticLambdaFlag = 128;
+constexpr std::uint32_t kClassNamesFlag = 256;  // the highest flag
 constexpr std::uint32_t kNoLoss = 255;
 constexpr std::uint32_t kMaxFeatureId = 0x7fffffff;
 
@@ -69,6 +70,7 @@ BinaryHeader make_binary_header(const LinearModel& model) {
                (model.recipe.empty() ? 0U : kRecipeFlag) | (model.rows == 0 ? 0U : kRowsFlag) |
                (model.state.feature.empty() ? 0U : kStateFlag) |
                (model.settings ? kSettingsFlag : 0U) |
+               (model.class_names.empty() ? 0U : kClassNamesFlag) |
                (model.settings && model.settings->is_lambda_automatic ? kAutomaticLambdaFlag : 0U),
       .loss = model.loss ? static_cast<std::uint32_t>(*model.loss) : kNoLoss,
       .labels = static_cast<std::uint32_t>(model.labels.size()),
@@ -86,6 +88,16 @@ bool has_valid_labels(const LinearModel& model) {
   if (labels.size() < 2 || !std::ranges::all_of(labels, is_exact)) return false;
   std::ranges::sort(labels);
   return std::ranges::adjacent_find(labels) == labels.end();
+}
+
+void code_class_names(Codec& codec, LinearModel& model) {
+  if (codec.is_reading()) model.class_names.resize(model.labels.size());
+  for (std::string& name : model.class_names) {
+    std::uint64_t size = name.size();
+    codec.fixed(size);
+    codec.raw(name, size);
+  }
+  codec.check([&] { return !model.class_names.empty() && model.has_valid_class_names(); });
 }
 
 void code_features(Codec& codec, const BinaryHeader& header, std::vector<std::uint32_t>& features) {
@@ -147,7 +159,7 @@ static void code(Codec& codec, LinearModel& model) {
   BinaryHeader header = make_binary_header(model);
   codec.fixed(header);
   codec.check([&] {
-    return header.flags < 2 * kAutomaticLambdaFlag &&
+    return header.flags < 2 * kClassNamesFlag &&
            (header.has(kSettingsFlag) || !header.has(kAutomaticLambdaFlag)) &&
            (header.loss == kNoLoss || header.loss < kLossNames.size()) &&
            header.labels <= kMaxOutputs && header.max_feature_id <= kMaxFeatureId;
@@ -180,6 +192,7 @@ static void code(Codec& codec, LinearModel& model) {
     if (codec.is_reading()) settings.is_lambda_automatic = header.has(kAutomaticLambdaFlag);
     codec.check([&] { return settings.is_valid(); });
   }
+  if (header.has(kClassNamesFlag)) code_class_names(codec, model);
   code_features(codec, header, model.feature);
   code_weights(codec, header, model.weight);
   if (header.has(kStateFlag)) code_state(codec, header, model.state);

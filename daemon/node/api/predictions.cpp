@@ -99,7 +99,7 @@ http::PredictResult CachedModel::predict(const http::PredictionQuery& query) {
     predictor.emplace(*model,
                       query.with_probabilities ? sgd::PredictionFormat::kProbabilities
                                                : sgd::PredictionFormat::kScores,
-                      uses_recipe ? recipe->classes : std::vector<std::string>());
+                      uses_recipe ? recipe->classes : model->class_names);
   }
   auto predictions = predict_rows(query.rows, uses_recipe ? &*converter : nullptr, *predictor);
   if (!predictions && !uses_recipe && !model->recipe.empty()) {
