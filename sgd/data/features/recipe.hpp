@@ -91,13 +91,14 @@ struct RecipeColumn {
   [[nodiscard]] bool is_number() const {
     return kind == ColumnKind::kNumeric || kind == ColumnKind::kDate;
   }
-  /// Parses `value` as a number, or for a date column as days since 1970. Returns nullopt if it is
-  /// missing or invalid. `decimal_separator` is '.' or ','.
+  /// Parses `value` as a number or a boolean, or for a date column as days since 1970. Returns
+  /// nullopt if it is missing or invalid. `decimal_separator` is '.' or ','.
   [[nodiscard]] std::optional<double> parse_value(std::string_view value,
                                                   char decimal_separator) const {
     if (kind == ColumnKind::kDate) return parse_date(value, date_order);
-    return parse_formatted_number(unit.empty() ? value : strip_unit(value, unit),
-                                  decimal_separator);
+    const auto number =
+        parse_formatted_number(unit.empty() ? value : strip_unit(value, unit), decimal_separator);
+    return number ? number : parse_boolean(value);
   }
 
   friend bool operator==(const RecipeColumn&, const RecipeColumn&) = default;
