@@ -43,6 +43,14 @@ std::string describe_objective(const TrainJob& job) {
   return text;
 }
 
+/// Returns the warnings about the training and test data, for the report.
+boost::json::array list_data_warnings(const TrainingData& data) {
+  boost::json::array warnings;
+  for (const SensitiveText& warning : data.warnings) warnings.emplace_back(warning.text);
+  if (!data.feature_warning.text.empty()) warnings.emplace_back(data.feature_warning.text);
+  return warnings;
+}
+
 }  // namespace
 
 ProgressFormat select_progress_format(const Options& options) {
@@ -193,6 +201,7 @@ boost::json::object make_report(const TrainJob& job, const TrainingOutcome& trai
       {"exact_passes", trained.solution ? trained.solution->passes : 0},
       {"optimality_gap", optimality_gap(trained)},
       {"warning", sgd::describe_excess(job.spec, trained.excess)},
+      {"data_warnings", list_data_warnings(job.data)},
       {"diverged", trained.has_diverged},
       {"nonzero_weights", result.model.nonzero_weights()},
       {"search", job.search},

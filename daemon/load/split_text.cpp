@@ -88,7 +88,8 @@ sgd::Result<void> prepare_recipe(const LearnOptions& learn, TrainingData& data) 
   data.recipe = sgd::format_recipe(fitter.make_provisional_recipe());
   for (const std::string& note : sample->chunks.front().file->notes)
     data.notes.emplace_back(learn.train + ": " + note);
-  std::ranges::move(fitter.notes(), std::back_inserter(data.notes));
+  std::ranges::move(fitter.summary(), std::back_inserter(data.notes));
+  std::ranges::move(fitter.warnings(), std::back_inserter(data.notes));
   choose_loss(learn, fitter.label_kind() == sgd::LabelKind::kRegression, data);
   return {};
 }

@@ -329,6 +329,9 @@ DataResult<InputData> read_input_data(const LearnOptions& learn, sgd::LoadProgre
   if (learn.is_shard && recipe_context.recipe) sgd::forget_ranges(*recipe_context.recipe);
   if (recipe_context.recipe) input.recipe = sgd::format_recipe(*recipe_context.recipe);
   input.notes.assign(recipe_context.notes.begin(), recipe_context.notes.end());
+  input.warnings.assign(
+      input.notes.begin() + static_cast<std::ptrdiff_t>(recipe_context.first_warning),
+      input.notes.end());
   return input;
 }
 
@@ -340,6 +343,7 @@ DataResult<TrainingData> load_training_data(const LearnOptions& learn,
   TrainingData data{.train = std::move(input->train),
                     .recipe = std::move(input->recipe),
                     .notes = std::move(input->notes),
+                    .warnings = std::move(input->warnings),
                     .read_handlers = learn.read_handlers};
   sgd::TrainingSet& train = *data.train;
   if (auto declared = sgd::apply_schema(learn.schema, train); !declared) {

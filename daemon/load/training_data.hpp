@@ -91,6 +91,7 @@ struct InputData {
   std::string recipe{};
   /// Lines for the user that explain how CSV or text input was converted to features.
   std::vector<SensitiveText> notes{};
+  std::vector<SensitiveText> warnings{};  ///< The notes that point to a possible mistake.
 };
 
 /// Reads the training and test data named in `learn`, in any supported format. If --test is a
@@ -128,6 +129,7 @@ struct TrainingData {
   std::string recipe{};
   /// Lines for the user that explain how CSV or text input was converted to features.
   std::vector<SensitiveText> notes{};
+  std::vector<SensitiveText> warnings{};  ///< The notes that point to a possible mistake.
   /// With --split, the byte ranges of the text files, which are read one by one.
   std::vector<sgd::TextSegment> segments{};
   /// The counts of rows, labels and features in this node's share of the data (--shard or --split).

@@ -191,6 +191,10 @@ void DataLoader::on_loaded(std::expected<TrainingData, DataFailure> loaded,
     const auto valid = sgd::validate_test_data(loaded->test_fingerprint, *run);
     if (!valid) return reject_data({kRefused, valid.error()});
   }
+  // People see the warnings among the notes. This event lets a program tell them apart.
+  for (const SensitiveText& warning : loaded->warnings) {
+    context_.log.log_sensitive(LogLevel::kMembership, "data_warning", "reason", warning);
+  }
   for (const SensitiveText& note : loaded->notes) {
     if (!context_.options.log.is_watched) {
       context_.log.log_sensitive(LogLevel::kEvaluations, "raw_data", "note", note);

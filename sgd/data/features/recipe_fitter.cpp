@@ -550,7 +550,7 @@ Recipe RecipeFitter::make_provisional_recipe() const {
   return recipe;
 }
 
-std::vector<std::string> RecipeFitter::notes() const {
+std::vector<std::string> RecipeFitter::summary() const {
   std::vector<std::string> notes;
   if (recipe_.format == InputFormat::kCsv && recipe_.label_column.empty()) {
     notes.emplace_back(
@@ -569,6 +569,11 @@ std::vector<std::string> RecipeFitter::notes() const {
   if (!unnamed_columns_.empty())
     notes.push_back("ignored columns without a name: " + format_name_list(unnamed_columns_));
   if (recipe_.decimal_separator == ',') notes.emplace_back("numbers have a decimal comma");
+  return notes;
+}
+
+std::vector<std::string> RecipeFitter::warnings() const {
+  std::vector<std::string> notes;
   std::ranges::remove_copy(column_notes_, std::back_inserter(notes), std::string());
   add_label_notes(notes);
   return notes;

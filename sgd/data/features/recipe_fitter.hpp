@@ -44,8 +44,10 @@ class RecipeFitter {
   }
   /// Returns the options with which to convert rows for confirm().
   [[nodiscard]] ConversionOptions conversion_options() const;
-  /// Returns one line per decision, for the user.
-  [[nodiscard]] std::vector<std::string> notes() const;
+  /// Returns lines for the user that list the columns by kind.
+  [[nodiscard]] std::vector<std::string> summary() const;
+  /// Returns one line for the user per decision or value that may be a mistake.
+  [[nodiscard]] std::vector<std::string> warnings() const;
 
  private:
   class SampledColumns;

@@ -92,7 +92,9 @@ Result<TablePass> fit_and_convert(TableInput& input, RecipeContext& context,
       continue;
     }
     context.recipe = fitter.recipe();
-    std::ranges::move(fitter.notes(), std::back_inserter(context.notes));
+    std::ranges::move(fitter.summary(), std::back_inserter(context.notes));
+    context.first_warning = context.notes.size();
+    std::ranges::move(fitter.warnings(), std::back_inserter(context.notes));
     return pass;
   }
   return file_error(input.name,

@@ -27,6 +27,7 @@ struct RecipeContext {
       options{};  ///< With a given recipe, only `csv`, `needs_labels` and `label_kind` apply.
   TableUse use = TableUse::kTrain;   ///< The purpose of the next input. Never kFit or kPredict.
   std::vector<std::string> notes{};  ///< Output: notes for the user, one line each.
+  std::size_t first_warning = 0;     ///< Output: the notes before this one only list the columns.
 };
 
 /// Returns an empty sink for the rows of an input, and discards the sink of any earlier call.
