@@ -103,6 +103,8 @@ class LinearModel(BaseEstimator):
         rows = rows if keeps_rows else canonicalize_rows(rows)
         with open_rows([rows], recipe, _options.resolve_column_kinds(self), threads) as data:
             result = train(data, options, initial_model, self.join, self.key_file, bool(self.verbose))
+        if not rows.is_table:
+            self.n_features_in_ = rows.X.shape[1]  # a loaded model did not know it
         known_names = self._feature_names if initial_model else {}
         self._set_result(result._replace(feature_names=known_names | result.feature_names))
         return result
@@ -262,7 +264,7 @@ class SingleAlphaModel(LinearModel):
         """
         model = load_model(path)
         losses = {program_name: name for name, program_name in cls._losses.items()}
-        loss = losses.get(model.loss or "hinge")
+        loss = losses.get(model.loss)
         if loss is None:
             kind, other = ("classes", "Classifier") if len(model.labels) else ("numbers", "Regressor")
             raise ValueError(f"{path}: the model predicts {kind}; use Hogwild{other}.load")

@@ -79,7 +79,7 @@ class LinearClassifier(ClassifierMixin, LinearModel):
         if self._model.sigmoids is not None:
             outputs, sign = self._encoding.match_outputs(self._model)
             slopes, offsets = self._model.sigmoids[outputs].T
-            scores = slopes * scores + sign * offsets
+            scores = -(slopes * scores + sign * offsets)
         return np.hstack([-scores, scores]) if scores.shape[1] == 1 else scores
 
     def _are_outputs_exclusive(self) -> bool:

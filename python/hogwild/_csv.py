@@ -4,7 +4,6 @@ CSV has no types, so they travel separately: as ``--columns`` when a recipe is f
 This module needs pyarrow; call _frames.import_pyarrow() before you import it.
 """
 
-import re
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from typing import BinaryIO
@@ -14,18 +13,17 @@ import pyarrow.compute as pc
 import pyarrow.csv
 from pyarrow import types
 
-from ._frames import sample_rows
+from ._frames import MIN_ROWS_FOR_ADVICE, sample_rows, warn_of_integer_ids
 from ._messages import warn
 
 # The syntax of the files. Declaring it keeps the program from guessing.
 SYNTAX_OPTIONS = ("--from=csv", "--delimiter=,", "--quoting=standard", "--header=true")
 
 _VALUES_PER_BATCH = 1_000_000
-# Strings that the program would take for numbers or for missing values, such as "02134", "1.10" and "+".
-_CODE_PATTERN = r"^\s*[-+]?[\d.]+([eE][-+]?\d+)?\s*$|^[[:punct:][:space:]]*$"
-_ID_NAME_PATTERN = re.compile(r"(^|[-_. ])(?i:id)$|[a-z]I[dD]$")
-# With fewer values, it means nothing that they do or do not repeat.
-_MIN_VALUES_FOR_ADVICE = 100
+# Strings that the program would take for plain numbers, such as "02134", "1.10" and "true".
+_CODE_PATTERN = r"(?i)^\s*([-+]?\d*\.?\d+\.?(e[-+]?\d+)?|true|false)\s*$"
+# Strings that say nothing about the kind of their column. The program would ignore a column that has no others.
+_BLANK_PATTERN = r"(?i)^[[:punct:][:space:]]*(n/?a|nan|nat|null|none)?[[:punct:][:space:]]*$"
 _UNITS_PER_SECOND = {"s": 1, "ms": 1e3, "us": 1e6, "ns": 1e9}
 
 
@@ -39,8 +37,6 @@ def choose_kinds(table: pa.Table, declared: Mapping[str, str]) -> dict[str, str 
 
     The kind is None for strings that the program should examine, to tell categories from text.
     """
-    if unknown := [name for name in declared if name not in table.column_names]:
-        raise ValueError(f"column_kinds names {unknown[0]!r}, which is not a column of X")
     return {
         name: declared.get(name) or _choose_kind(name, column)
         for name, column in zip(table.column_names, table.columns)
@@ -56,7 +52,7 @@ def _choose_kind(name: str, column: pa.ChunkedArray) -> str | None:
     if types.is_timestamp(type_) or types.is_date(type_) or types.is_time(type_):
         return "date"
     if types.is_integer(type_):
-        warn_of_integer_ids(name, column)
+        warn_of_integer_ids(name, len(column))
         return "numeric"
     if types.is_floating(type_) or types.is_decimal(type_) or types.is_boolean(type_) or types.is_duration(type_):
         return "numeric"
@@ -67,24 +63,15 @@ def _choose_kind(name: str, column: pa.ChunkedArray) -> str | None:
 
 def _choose_string_kind(name: str, sample: pa.ChunkedArray) -> str | None:
     """Return "categorical" for strings such as zip codes, which must not become numbers, and None for all others."""
-    sample = sample.filter(pc.not_equal(sample, ""))
+    sample = sample.filter(pc.invert(pc.match_substring_regex(sample, _BLANK_PATTERN)))
     if 2 * len(sample.filter(pc.match_substring_regex(sample, _CODE_PATTERN))) < len(sample):
         return None
-    if len(sample) >= _MIN_VALUES_FOR_ADVICE and 2 * len(sample.unique()) > len(sample):
+    if len(sample) >= MIN_ROWS_FOR_ADVICE and 2 * len(sample.unique()) > len(sample):
         warn(
             f'column "{name}" has strings such as "{sample[0]}", which are read as categories, but rarely repeat; '
             "if they are numbers, convert the column to a numeric type"
         )
     return "categorical"
-
-
-def warn_of_integer_ids(name: str, column: pa.ChunkedArray) -> None:
-    """Warn if an integer column is named like an id, which the program would read as categories in a file."""
-    if _ID_NAME_PATTERN.search(name) and len(column) >= _MIN_VALUES_FOR_ADVICE:
-        warn(
-            f'column "{name}" is named like an id, but is read as a number; '
-            f'column_kinds={{"{name}": "categorical"}} learns a weight for each id'
-        )
 
 
 def _convert_column(name: str, column: pa.Array, kind: str | None, has_decimal_comma: bool) -> pa.Array:

@@ -8,8 +8,9 @@ from types import FrameType
 
 # Each pattern of the command line, with its counterpart in Python.
 _REPLACEMENTS = (
-    (r"(?m)^hogwild[a-z ]*: |^/dev/fd/\d+[:\d]*: |^see hogwild .*--help$", ""),
-    (r"/dev/fd/\d+[:\d]*(?=[: ,;]|$)", "X"),
+    (r"(?m)^hogwild[a-z ]*: |^see hogwild .*--help$", ""),
+    (r"(?m)^/dev/fd/\d+[:\d]*: ", ""),
+    (r"/dev/fd/\d+(:\d+)*", "X"),
     (r" in line \d+", ""),  # lines are not rows, because a value may contain line breaks
     (r"--columns '(.*?)=(\w+)'", r'column_kinds={"\1": "\2"}'),
     (r"--loss logistic\b", 'loss="log_loss"'),

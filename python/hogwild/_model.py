@@ -17,7 +17,7 @@ import numpy as np
 from ._recipe import Recipe
 
 _PREFIX = b"\x89HWM\r\n\x1a\n" + struct.pack("<2I", 1, 0x01020304)  # magic number, version, byte order mark
-_LOSSES = {0: "hinge", 1: "logistic", 2: "squared-hinge", 3: "squared", 4: "huber", 255: None}
+_LOSSES = {0: "hinge", 1: "logistic", 2: "squared-hinge", 3: "squared", 4: "huber"}
 
 
 class _Flag(enum.IntEnum):
@@ -49,8 +49,8 @@ class Model:
 
     Attributes
     ----------
-    loss : str or None
-        The program's name of the loss. None for LIBLINEAR's Crammer-Singer models.
+    loss : str
+        The program's name of the loss.
     labels : ndarray of shape (n_labels,)
         Numeric class labels, in the order of the outputs. A single output favours the first. Empty for regression.
     is_multilabel : bool
@@ -64,7 +64,7 @@ class Model:
     intercept : ndarray of shape (n_outputs,) or None
         Intercepts.
     sigmoids : ndarray of shape (n_outputs, 2) or None
-        Slope and offset that map each score to log-odds, if the model is calibrated.
+        If the model is calibrated, the log-odds of each output are −(slope·score + offset).
     recipe : Recipe or None
         Conversion of tables or text to features.
     n_rows : int
@@ -77,7 +77,7 @@ class Model:
         Serialized state of the optimizer. Empty unless the model was trained with ``--keep-state``.
     """
 
-    loss: str | None
+    loss: str
     labels: np.ndarray
     is_multilabel: bool
     n_features: int

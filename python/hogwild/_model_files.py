@@ -13,7 +13,7 @@ def load_model(path: str | os.PathLike) -> Model:
     os.stat(path)
     with tempfile.TemporaryDirectory(prefix="hogwild-") as directory:
         binary = Path(directory, "model.bin")
-        run_program(["model", "convert", os.path.abspath(path), str(binary)])
+        run_program(["export", os.path.abspath(path), str(binary)])
         return parse_model(binary.read_bytes())
 
 
@@ -23,6 +23,6 @@ def save_model(model: Model, path: str | os.PathLike) -> None:
         binary = Path(directory, "model.bin")
         binary.write_bytes(model.content)
         try:
-            run_program(["model", "convert", str(binary), os.path.abspath(path)])
+            run_program(["export", str(binary), os.path.abspath(path)])
         except RuntimeError as error:
             raise OSError(str(error)) from None

@@ -143,8 +143,7 @@ def resolve_column_kinds(estimator: Any) -> dict[str, str]:
 
 def make_recipe_options(estimator: Any) -> list[str]:
     """Return the flags for fitting a new recipe on a table."""
-    crosses = [] if estimator.crosses is None else estimator.crosses
-    cross_options = [f"--cross={to_name(first)}:{to_name(second)}" for first, second in crosses]
+    cross_options = [f"--cross={to_name(first)}:{to_name(second)}" for first, second in estimator.crosses or ()]
     return [f"--hash={estimator.hash_bits}", f"--ngrams={estimator.ngrams}", *cross_options]
 
 

@@ -15,8 +15,6 @@ from ._program import run_program
 from ._recipe import Recipe
 
 JOIN_TIMEOUT_S = 30
-# The events of level 0 whose `reason` is not a problem.
-_ROUTINE_EVENTS = ("result", "left")
 
 
 class TrainingResult(NamedTuple):
@@ -95,7 +93,7 @@ def train(
             raise_if_diverged(directory)
             raise
         result = TrainingResult.read(directory)
-    for message in result.report.get("warnings", []):
+    for message in result.report.get("data_warnings", []):
         warn(reword(message))
     return result
 
@@ -118,7 +116,7 @@ def _train_in_cluster(
     options: list[str], data: ProgramInput, directory: str, join: str, key_file: Any, verbose: bool
 ) -> None:
     command = ["node", f"--join={join}", f"--join-timeout={JOIN_TIMEOUT_S}s", f"--out={directory}"]
-    command += ["--http=127.0.0.1:0", "--log-format=json", "--log-level=1"]
+    command += ["--http=127.0.0.1:0", "--log-format=json", "--log-level=2"]
     command += [f"--key-file={key_file}", "--gossip=0.0.0.0:0"] if key_file else ["--gossip=127.0.0.1:0"]
     run_program([*command, *options], data.fds, _NodeLog(join, verbose).handle_line)
 
@@ -135,7 +133,7 @@ class _NodeLog:
         if not line.startswith("{"):
             return line
         event = json.loads(line)
-        if self._verbose:
+        if self._verbose and event["level"] <= 1:
             print(*(f"{key}={value}" for key, value in event.items() if key != "level"), flush=True)
         if event["event"] == "error":
             return event["reason"] + "\n"
@@ -154,7 +152,8 @@ class _NodeLog:
         if event["event"] == "waiting":  # a node repeats this event while a wait lasts
             is_repeated, self._awaited = self._awaited == event["for"], event["for"]
             return f"the run at {self._join} is still waiting for {self._awaited}" if is_repeated else None
-        return event.get("reason") if event["level"] == 0 and event["event"] not in _ROUTINE_EVENTS else None
+        is_warning = event["event"] == "data_warning" or (event["level"] == 0 and event["event"] != "result")
+        return event.get("reason", event.get("hint")) if is_warning else None
 
 
 def raise_if_diverged(directory: str | os.PathLike) -> None:

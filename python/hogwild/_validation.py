@@ -115,11 +115,20 @@ def validate_weights(sample_weight: ArrayLike | None, n_samples: int) -> np.ndar
     return weights
 
 
+def validate_column_parameters(estimator: Any, names: Sequence[str]) -> None:
+    """Raise ValueError if `column_kinds` or `crosses` has a column that is not among `names`."""
+    crossed = [label for pair in estimator.crosses or () for label in pair]
+    for parameter, labels in ("column_kinds", estimator.column_kinds or ()), ("crosses", crossed):
+        if unknown := [label for label in labels if _frames.to_name(label) not in names]:
+            raise ValueError(f"{parameter} names {unknown[0]!r}, which is not a column of X")
+
+
 def _validate_new_table(estimator: Any, frame: _frames.Frame, y: np.ndarray, label_name: str) -> Any:
     """Record the columns of `frame`, and return it as a matrix or as a ``pyarrow.Table``."""
     names = _frames.get_names(frame)
     if 0 in frame.shape:
         raise ValueError(f"X has the shape {frame.shape}; expected at least one row and one column")
+    validate_column_parameters(estimator, names)
     record_columns(estimator, _frames.get_labels(frame))
     matrix = None if estimator.column_kinds or estimator.crosses else _frames.to_matrix(frame)
     if matrix is None:
@@ -127,6 +136,9 @@ def _validate_new_table(estimator: Any, frame: _frames.Frame, y: np.ndarray, lab
     sample = _frames.to_matrix(_frames.sample_rows(frame), np.float64)
     if _frames.is_blurred_by_float32(sample) or (is_regressor(estimator) and _frames.is_blurred_by_float32(y)):
         return _frames.to_arrow(frame)  # a recipe subtracts the means before it rounds
+    if not sparse.issparse(sample):
+        for position in np.flatnonzero(np.all(sample % 1 == 0, axis=0)):
+            _frames.warn_of_integer_ids(names[position], len(frame))
     means = np.asarray(sample.mean(axis=0)).ravel().tolist()
     estimator._number_columns = NumberColumns(dict(zip(names, means)), _frames.make_unique_name(label_name, names))
     return matrix

@@ -3,6 +3,7 @@
 import hashlib
 import json
 import platform
+import re
 import shutil
 import zipfile
 
@@ -58,13 +59,13 @@ def test_the_wheel_holds_the_same_program_and_its_licence_notices(wheel, program
     assert "\nLicense-File: copyright\n" in metadata
 
 
-def test_the_wheel_trains_and_its_estimators_pass_the_checks_of_a_recent_scikit_learn(wheel, tmp_path):
+def test_the_wheel_trains_on_a_dataframe_and_passes_the_checks_of_a_recent_scikit_learn(wheel, tmp_path):
     scripts = create_venv(tmp_path)
     check_output(scripts / "pip", "install", "--no-index", wheel)
     assert_trains(scripts / "hogwild")
     check_output(scripts / "python", "-I", "-c", "import hogwild")
 
-    check_output(scripts / "pip", "install", "--no-compile", "scikit-learn==1.9.*")
+    check_output(scripts / "pip", "install", "--no-compile", f"{wheel}[dataframe]", "scikit-learn==1.9.*", "pandas")
     checks = """
 from hogwild import HogwildClassifier, HogwildClassifierCV, HogwildRegressor
 from sklearn.utils.estimator_checks import check_estimator
@@ -72,3 +73,13 @@ for estimator in HogwildClassifier, HogwildClassifierCV, HogwildRegressor:
     check_estimator(estimator())
 """
     check_output(scripts / "python", "-I", "-W", "ignore", "-c", checks, PATH="")  # the wheel's own program
+
+    # The five lines of the README, on the same rows as the command line.
+    example = re.search(r"(?s)```python\n(.*?)```", (REPOSITORY / "README.md").read_text())[1]
+    table = REPOSITORY / "docs/examples/penguins.csv"
+    example = example.replace("docs/examples/penguins.csv", str(table))
+    accuracy = check_output(scripts / "python", "-I", "-W", "error", "-c", example, PATH="")
+    report = json.loads(check_output(scripts / "hogwild", "train", table, "--label=species", "--report=-"))
+    assert float(accuracy) == pytest.approx(report["train_accuracy"], abs=0.003)
+    code = "import hogwild, importlib.resources as r; assert (r.files(hogwild) / 'py.typed').is_file()"
+    check_output(scripts / "python", "-I", "-c", code)

@@ -3,6 +3,7 @@
 import contextlib
 import csv
 import gzip
+import importlib.util
 import os
 import re
 import sys
@@ -10,7 +11,6 @@ import unittest
 from unittest import mock
 
 from support import (
-    HAS_SKLEARN,
     HOGWILD,
     REPOSITORY,
     SIGTERM,
@@ -23,6 +23,10 @@ from support import (
 )
 from support.terminal import Terminal, strip_ansi_escapes
 from support.wordnet import needs_wordnet
+
+needs_python_packages = unittest.skipUnless(
+    all(map(importlib.util.find_spec, ["sklearn", "pandas", "pyarrow"])), "needs scikit-learn, pandas and pyarrow"
+)
 
 # Prefixes of indented blocks that are not commands.
 NON_COMMAND_BLOCKS = ("LABEL ID:VALUE", "scrape_configs:", "Look at it:")
@@ -126,6 +130,7 @@ class Guides(SwarmTest):
         self.screens = {}
         self.running = []
         self.python_globals = {}  # shared by the Python blocks of a guide
+        self.enterContext(mock.patch.object(sys, "path", [str(REPOSITORY / "python"), *sys.path]))
 
     def write_data(self):
         """Creates the input files that the guides refer to."""
@@ -249,6 +254,7 @@ class Guides(SwarmTest):
         self.assertRegex(strip_ansi_escapes(example.read()), to_screen_regex(expected))
         self.stop_running_commands()
 
+    @needs_python_packages
     def test_readme(self):
         def check_predictions():
             with (self.directory / "predicted.csv").open() as table:
@@ -350,10 +356,10 @@ class Guides(SwarmTest):
             },
         )
 
-    @unittest.skipUnless(HAS_SKLEARN, "scikit-learn is not installed")
+    @needs_python_packages
     def test_python(self):
         self.environment["HOGWILD_SEED"] = ""  # the estimator chooses the seed
-        self.enterContext(mock.patch.object(sys, "path", [str(REPOSITORY / "python"), *sys.path]))
+        (self.directory / "docs").symlink_to(REPOSITORY / "docs")
 
         def fit_on_all_machines():
             rows, labels = self.python_globals["rows"], self.python_globals["labels"]

@@ -2,21 +2,15 @@
 
 import inspect
 import os
-import pathlib
 import pickle
-import subprocess
-import sys
+import socket
 import unittest
 import warnings
 from unittest import mock
 
 import pytest
 
-from support import HOGWILD, REPOSITORY, SwarmTest, clean_environment, run
-
-sys.path.insert(0, str(REPOSITORY / "python"))
-os.environ["PATH"] = f"{pathlib.Path(HOGWILD).parent}:{os.environ['PATH']}"
-os.environ["PYTHONPATH"] = f"{REPOSITORY / 'python'}:{os.environ.get('PYTHONPATH', '')}"  # for joblib's workers
+from support import REPOSITORY, SwarmTest, clean_environment, run
 
 try:
     import numpy as np
@@ -24,29 +18,11 @@ try:
     from sklearn.datasets import dump_svmlight_file, make_classification
     from sklearn.linear_model import SGDClassifier
 
-    from hogwild import HogwildClassifier, HogwildClassifierCV, HogwildRegressor
+    from hogwild import HogwildClassifier, HogwildClassifierCV, HogwildRegressor, HogwildWarning
 
     HAS_SKLEARN = True
 except ImportError:
     HAS_SKLEARN = False
-
-
-class Package(unittest.TestCase):
-    def test_importing_the_package_needs_no_dependencies(self):
-        code = "import hogwild, sys; assert 'numpy' not in sys.modules; print(hogwild.__all__)"
-        completed = subprocess.run(
-            [sys.executable, "-S", "-c", code],
-            capture_output=True,
-            text=True,
-            timeout=60,
-            check=False,
-            env=clean_environment(PYTHONPATH=str(REPOSITORY / "python")),
-        )
-        self.assertEqual(
-            completed.stdout,
-            "['HogwildClassifier', 'HogwildClassifierCV', 'HogwildRegressor', 'HogwildWarning']\n",
-            completed.stderr,
-        )
 
 
 @unittest.skipUnless(HAS_SKLEARN, "scikit-learn is not installed")
@@ -305,6 +281,40 @@ class Estimator(SwarmTest):
             self.assertEqual(node.end(), 0, node.log)
             digests.add((node.out / "model.bin").read_bytes())
         self.assertEqual(digests, {model._model.content})
+
+    def test_join_trains_on_a_table_and_passes_on_the_warnings(self):
+        from customers import make_customers, to_classes
+
+        X, score = make_customers()
+        node = self.start("node-1", env={"HOGWILD_SEED": ""})
+        with (
+            mock.patch.dict(os.environ, clean_environment()),
+            self.assertWarnsRegex(HogwildWarning, '"key" has a diff'),
+        ):
+            model = HogwildClassifier(join=node.gossip).fit(X.assign(key=[f"k{i}" for i in X.index]), to_classes(score))
+        self.assertGreater(model.score(X, to_classes(score)), 0.85)
+        self.assertGreater(model.get_weights()["review:great"], 0)
+
+    def test_join_without_waiting_nodes_warns_and_then_gives_up(self):
+        with socket.socket(type=socket.SOCK_DGRAM) as silent, mock.patch("hogwild._training.JOIN_TIMEOUT_S", 3):
+            silent.bind(("127.0.0.1", 0))
+            model = HogwildClassifier(join=f"127.0.0.1:{silent.getsockname()[1]}")
+            with self.assertWarnsRegex(HogwildWarning, "no response"):
+                with self.assertRaisesRegex(RuntimeError, "cannot join .* start them again for each fit"):
+                    model.fit(self.X, self.y)
+
+    def test_a_warning_of_the_program_becomes_a_python_warning(self):
+        X = self.X.copy()
+        X[0, 3] = 1e9
+        with self.assertWarnsRegex(HogwildWarning, "^a few values of feature 4 dwarf"):
+            HogwildClassifier().fit(X, self.y)
+
+    def test_dense_and_sparse_rows_give_the_same_model_in_any_order(self):
+        dense, reversed_sparse = (
+            HogwildClassifier(max_iter=20, random_state=0).fit(X, y).coef_
+            for X, y in ((self.X, self.y), (sparse.csr_matrix(self.X[::-1]), self.y[::-1]))
+        )
+        np.testing.assert_allclose(dense, reversed_sparse, atol=1e-3)
 
     def test_the_estimator_and_the_program_read_each_others_model_files(self):
         rows, file = self.directory / "rows.svm", self.directory / "model.bin"

@@ -1,0 +1,37 @@
+"""A generated table in which each kind of column says something about the label."""
+
+import pytest
+
+np = pytest.importorskip("numpy")
+pd = pytest.importorskip("pandas")
+pytest.importorskip("pyarrow")
+pytest.importorskip("sklearn")
+
+
+def make_customers(n_rows=1500, seed=0):
+    """Returns a DataFrame with numbers, categories, text, dates, booleans and missing values, and a score per row."""
+    rng = np.random.default_rng(seed)
+    age, plan, shop = rng.normal(40, 12, n_rows), rng.integers(0, 3, n_rows), rng.integers(0, 20, n_rows)
+    is_happy, is_member = rng.random(n_rows) < 0.5, rng.random(n_rows) < 0.3
+    joined = pd.Timestamp("2025-01-01") + pd.to_timedelta(rng.integers(0, 365 * 24, n_rows), unit="h")
+    X = pd.DataFrame(
+        {
+            "age": np.where(rng.random(n_rows) < 0.1, np.nan, age.round(1)),
+            "plan": pd.Categorical.from_codes(plan, ["basic", "plus", "pro"]),
+            "zip": [f"{number:05}" for number in 1000 + shop],
+            "review": [
+                f"the {'great' if happy else 'poor'} service of day {i % 90}" for i, happy in enumerate(is_happy)
+            ],
+            "joined": joined,
+            "member": is_member,
+        }
+    )
+    effects = (
+        (age - 40) / 12 + (plan == 1) + 1.5 * (shop % 2) + 2 * is_happy + 1.5 * (joined.day_of_week >= 5) - is_member
+    )
+    return X, pd.Series(effects - 2.2 + rng.logistic(0, 0.3, n_rows), name="score")
+
+
+def to_classes(score):
+    """Returns the two classes of `score`, in a column named `status`."""
+    return pd.Series(np.where(score > 0, "stays", "leaves"), name="status")

@@ -1,0 +1,285 @@
+"""The estimators on pandas, Polars and Arrow tables."""
+
+import datetime
+import decimal
+import pickle
+import re
+
+import pytest
+from customers import make_customers, np, pd, to_classes
+
+from hogwild import HogwildClassifier, HogwildClassifierCV, HogwildRegressor, HogwildWarning
+from support import trained
+
+pa = pytest.importorskip("pyarrow")
+pl = pytest.importorskip("polars")
+
+pytestmark = pytest.mark.filterwarnings("error::hogwild.HogwildWarning")
+
+X, SCORE = make_customers()
+Y = to_classes(SCORE)
+NEW_X, NEW_SCORE = make_customers(500, seed=1)
+NEW_Y = to_classes(NEW_SCORE)
+
+
+@pytest.fixture(scope="module")
+def model():
+    return HogwildClassifier(random_state=0).fit(X, Y)
+
+
+def get_kinds(estimator):
+    return {column.name: column.kind for column in estimator._model.recipe.columns}
+
+
+def test_a_mixed_table_is_learned_as_well_as_by_the_command_line(model, tmp_path):
+    from sklearn.metrics import log_loss
+
+    X.join(Y).to_csv(tmp_path / "train.csv", index=False)
+    NEW_X.join(NEW_Y).to_csv(tmp_path / "test.csv", index=False)
+    report = trained(tmp_path / "train.csv", "--label", "status", "--test", tmp_path / "test.csv")
+    assert report["test_accuracy"] > 0.85
+    assert model.score(NEW_X, NEW_Y) == pytest.approx(report["test_accuracy"], abs=0.005)
+    assert log_loss(NEW_Y, model.predict_proba(NEW_X)) == pytest.approx(report["test_loss"], rel=0.005)
+    assert model.feature_names_in_.tolist() == list(X)
+    assert model.classes_.tolist() == ["leaves", "stays"]
+
+
+@pytest.mark.parametrize("convert", [pl.from_pandas, pa.Table.from_pandas], ids=["polars", "arrow"])
+def test_all_libraries_give_the_same_model(model, convert):
+    table = convert(X.join(Y))
+    other = HogwildClassifier(random_state=0).fit(table.drop(["status"]), table["status"])
+    assert other.get_weights() == model.get_weights()
+    assert other.score(table, table["status"]) == model.score(X, Y)
+    np.testing.assert_array_equal(model.predict_proba(convert(NEW_X)), model.predict_proba(NEW_X))
+
+
+def test_the_weights_by_name_give_the_predictions():
+    table = X[["age", "plan", "member"]]
+    model = HogwildRegressor(random_state=0).fit(table, SCORE)
+    weights = model.get_weights()
+    assert list(weights) == model.coef_names_.tolist()
+    expected = (
+        model.intercept_
+        + weights["age"] * table.age.fillna(table.age.mean())
+        + weights["age="] * table.age.isna()
+        + weights["member"] * table.member
+        + [weights[f"plan={plan}"] for plan in table.plan]
+    )
+    np.testing.assert_allclose(model.predict(table), expected, atol=1e-5)
+
+
+def test_the_weights_favour_the_class_that_is_asked_for(model):
+    weights = model.get_weights()
+    assert weights["review:great"] > 0 > weights["review:poor"]
+    assert weights["joined=Sunday"] > weights["joined=Monday"]
+    assert model.get_weights("leaves") == {name: -weight for name, weight in model.get_weights("stays").items()}
+    levels = HogwildClassifier(random_state=0).fit(X, pd.qcut(SCORE, 3, ["low", "middle", "high"]))
+    assert levels.get_weights("high")["age"] > 0 > levels.get_weights("low")["age"]
+    with pytest.raises(ValueError, match="label=None; expected one of the classes"):
+        levels.get_weights()
+
+
+DAYS = [datetime.datetime(2026, 1, day, 12) for day in (1, 2, 9)]
+# Three values of each type, and the kind that the type implies.
+TYPED_VALUES = {
+    "category of integers": (pd.Categorical([1, 2, 3]), "categorical"),
+    "category of sentences": (pd.Categorical(["a b c d e", "e d c b a", "a a b c d e"]), "categorical"),
+    "category of intervals": (pd.cut([1, 5, 9], 3), "categorical"),
+    "category of dates": (pd.Categorical(DAYS), "categorical"),
+    "digits": (["1", "01", "2"], "categorical"),
+    "versions": (["1.1", "1.10", "2"], "categorical"),
+    "signs": (["+", "-", None], "categorical"),
+    "words for missing": (["NA", "null", ""], "categorical"),
+    "syntax of CSV": (['a "b"', "a,b", "a\r\nb"], "categorical"),
+    "mixed objects": (pd.Series([1, "a", 2.5], dtype=object), "categorical"),
+    "bytes": ([b"a", b"b", None], "categorical"),
+    "sentences": (['one, "two"\nthree and four', "five and six and seven", "just a few more words"], "text"),
+    "nullable integers": (pd.array([1, 2, None], "Int64"), "numeric"),
+    "nullable booleans": (pd.array([True, False, None], "boolean"), "numeric"),
+    "floats that differ late": ([1e9 + 1e-3, 1e9 + 2e-3, np.nan], "numeric"),
+    "tiny floats": ([1e-60, 2e-60, np.nan], "numeric"),
+    "half floats": (np.array([1, 2, np.nan], np.float16), "numeric"),
+    "sparse": (pd.arrays.SparseArray([1, 2, np.nan]), "numeric"),
+    "decimals": ([decimal.Decimal("1.25"), decimal.Decimal("2.50"), None], "numeric"),
+    "durations": (pd.to_timedelta(["1s", "2s", None]), "numeric"),
+    "timestamps": (pd.to_datetime([*DAYS[:2], None]).as_unit("ns"), "date"),
+    "dates": ([DAYS[0].date(), DAYS[1].date(), None], "date"),
+    "dates as strings": (["2026-01-01", "2026-01-02", None], "date"),
+    "times": ([datetime.time(8), datetime.time(9, 30), None], "date"),
+    "periods": (pd.PeriodIndex(["2026-01", "2026-02", None], freq="M"), "date"),
+}
+
+
+@pytest.mark.parametrize("name", TYPED_VALUES)
+def test_the_type_decides_the_kind_and_distinct_values_stay_distinct(name):
+    values, kind = TYPED_VALUES[name]
+    table = pd.DataFrame({"x": values}).iloc[[0, 1, 2] * 30]
+    model = HogwildRegressor(alpha=1e-6, random_state=0).fit(table, [0, 10, -20] * 30)
+    assert get_kinds(model) == {"x": kind}
+    np.testing.assert_allclose(model.predict(table[:3]), [0, 10, -20], atol=0.01)
+
+
+def test_nan_is_missing_in_polars_too():
+    table = pl.DataFrame({"x": [1.0, 2.0, float("nan"), None] * 20})
+    predicted = HogwildRegressor(alpha=1e-6).fit(table, [0, 10, -20, -20] * 20).predict(table[:4])
+    np.testing.assert_allclose(predicted, [0, 10, -20, -20], atol=0.01)
+
+
+def test_an_instant_is_the_same_in_each_time_zone(model):
+    local = NEW_X.assign(joined=NEW_X.joined.dt.tz_localize("UTC").dt.tz_convert("Asia/Kolkata"))
+    np.testing.assert_array_equal(model.decision_function(local), model.decision_function(NEW_X))
+
+
+def test_ids_stay_the_same_categories_when_pandas_turns_them_into_floats():
+    table = pd.DataFrame({"shop": [12345678901, 7, 8] * 20})
+    model = HogwildRegressor(alpha=1e-6, column_kinds={"shop": "categorical"}).fit(table, [0, 10, -20] * 20)
+    np.testing.assert_allclose(model.predict(table[:3].astype(float)), [0, 10, -20], atol=0.01)
+
+
+@pytest.mark.parametrize(
+    "names",
+    [
+        ["a,b=c", 'say "hi"\nthere', " padded ", "größe;|\t%41", "", "--lambda=1"],
+        ["label", "status", "sample_weight", "label_", "last", "NA"],
+        [0, 1, 2.5, ("a", 1), None, "5"],
+    ],
+    ids=["syntax", "reserved", "not strings"],
+)
+def test_columns_may_have_any_names(model, names):
+    labels = pd.Index(names, dtype=object, tupleize_cols=False)
+    renamed = HogwildClassifier(random_state=0).fit(X.set_axis(labels, axis=1), Y, np.ones(len(Y)))
+    assert hasattr(renamed, "feature_names_in_") == all(isinstance(name, str) for name in names)
+    scores = renamed.decision_function(NEW_X.set_axis(labels, axis=1).iloc[:, ::-1])
+    np.testing.assert_allclose(scores, model.decision_function(NEW_X), atol=0.02)
+
+
+def test_prediction_finds_columns_by_name_and_keeps_every_row(model):
+    expected = model.decision_function(NEW_X)
+    np.testing.assert_array_equal(model.decision_function(NEW_X.iloc[:, ::-1].assign(extra=[[]] * 500)), expected)
+    with pytest.warns(UserWarning, match="X does not have valid feature names"):
+        np.testing.assert_array_equal(model.decision_function(NEW_X.to_numpy()), expected)
+    with pytest.raises(ValueError, match="X lacks columns that the model was trained with: 'zip'"):
+        model.predict(NEW_X.drop(columns="zip"))
+    assert model.predict_proba(NEW_X[:0]).shape == (0, 2)
+    table = pd.DataFrame({"a;b": ["a;b", None, "c"] * 10})  # a row that equals the header, and an empty one
+    assert HogwildClassifier().fit(table, [1, 2, 3] * 10).predict(table).tolist() == [1, 2, 3] * 10
+
+
+def test_a_table_of_several_batches_keeps_its_order():
+    rng = np.random.default_rng(0)
+    table = pd.DataFrame(rng.integers(0, 9, (2500, 999))).assign(kind=rng.choice(["a", 'b"'], 2500))
+    model = HogwildRegressor(n_jobs=2, max_iter=5, random_state=0).fit(table[:300], table[0][:300])
+    weights = model.get_weights()
+    expected = table.iloc[:, :999] @ model.coef_[:999] + [weights[f"kind={kind}"] for kind in table.kind]
+    np.testing.assert_allclose(model.predict(table), expected + model.intercept_, atol=1e-4)
+
+
+class TestTableOfNumbers:
+    table = pd.DataFrame(
+        {"size": np.arange(200) % 17 + 100.0, "rooms": np.arange(200) % 5, "lift": np.arange(200) < 70}
+    )
+    price = 3 * table["size"] - 2 * table.rooms + table.lift
+
+    def test_gives_the_model_of_the_array(self):
+        from_table = HogwildRegressor(random_state=0).fit(self.table, self.price)
+        from_array = HogwildRegressor(random_state=0).fit(self.table.to_numpy(float), self.price)
+        np.testing.assert_array_equal(from_table.coef_, from_array.coef_)
+        assert from_table.get_weights() == pytest.approx({"size": 3, "rooms": -2, "lift": 1}, abs=0.01)
+        np.testing.assert_allclose(from_table.predict(self.table.iloc[:, ::-1]), self.price, atol=0.01)
+
+    def test_takes_a_later_missing_value_for_the_mean(self):
+        model, gaps = HogwildRegressor().fit(self.table, self.price), self.table.copy()
+        gaps.loc[0, "size"] = np.nan
+        expected = model.predict(gaps.fillna(self.table.mean()))
+        np.testing.assert_allclose(model.predict(gaps), expected, atol=1e-3)
+        assert model.partial_fit(gaps, self.price).score(self.table, self.price) > 0.99
+
+    def test_keeps_digits_that_float32_would_lose(self):
+        far = self.table.assign(size=self.table["size"] + 1.7e9)
+        assert HogwildRegressor().fit(far, self.price).score(far, self.price) > 0.999
+        assert HogwildRegressor().fit(self.table, self.price + 1.7e9).score(self.table, self.price + 1.7e9) > 0.999
+
+
+def test_sample_weights_count_also_if_the_first_batch_had_none():
+    table, y = pd.DataFrame({"x": ["a"] * 300}), [0.0, 10.0, 1e6] * 100
+    weights = [1, 9, 0] * 100
+    assert HogwildRegressor().fit(table, y, weights).predict(table[:1]) == pytest.approx(9, abs=0.01)
+    model = HogwildRegressor(random_state=0).partial_fit(table[:2], y[:2])
+    assert model.partial_fit(table, y, weights).predict(table[:1]) == pytest.approx(9, abs=1)
+
+
+def test_partial_fit_learns_new_classes_of_the_list_and_new_categories():
+    model = HogwildClassifier(class_weight={"a,b": 2}, random_state=0)
+    model.partial_fit(pd.DataFrame({"x": ["p", "q"] * 100}), ["a,b", "c"] * 100, classes=["a,b", "c", " d"])
+    table = pd.DataFrame({"x": ["p", "q", "r"] * 300})
+    assert model.partial_fit(table, ["a,b", "c", " d"] * 300).predict(table[:3]).tolist() == ["a,b", "c", " d"]
+    assert sorted(model.coef_names_) == ["x=p", "x=q", "x=r"]
+
+
+def test_the_parameters_for_tables_reach_the_recipe():
+    kinds = {"zip": "ignored", "age": "categorical"}
+    model = HogwildClassifier(column_kinds=kinds, crosses=[("plan", "member")], ngrams=2, hash_bits=20).fit(X, Y)
+    assert {"review:great service", "plan*member=pro", "age=40"} <= set(model.coef_names_)
+    assert model._model.n_features > 2**19
+    assert model.score(X.drop(columns="zip"), Y) > 0.8
+
+
+@pytest.mark.filterwarnings("ignore::sklearn.exceptions.ConvergenceWarning")
+def test_searches_and_pickles_take_tables(model):
+    from sklearn.model_selection import KFold
+
+    for cv in 3, KFold(2):
+        assert HogwildClassifierCV(alphas=[1e-3, 1e3], cv=cv, random_state=0).fit(X, Y).alpha_ == 1e-3
+    again = pickle.loads(pickle.dumps(model))
+    assert again.get_weights() == model.get_weights()
+    np.testing.assert_array_equal(again.predict_proba(NEW_X), model.predict_proba(NEW_X))
+
+
+@pytest.mark.parametrize(
+    "changes, expected",
+    [
+        ({"plan": "gold"}, 'column "plan": 500 of 500 values did not occur in training, such as "gold"'),
+        ({"age": "old"}, 'column "age": 500 of 500 values are not numbers and count as missing, such as "old"'),
+    ],
+)
+def test_prediction_warns_of_strange_values_at_the_line_of_the_caller(model, changes, expected):
+    with pytest.warns(HogwildWarning) as caught:
+        model.predict(NEW_X.assign(**changes))
+    assert [(str(warning.message), warning.filename) for warning in caught] == [(expected, __file__)]
+
+
+@pytest.mark.parametrize(
+    "column, expected",
+    [
+        ({"key": [f"k{i}" for i in range(1500)]}, 'so it is ignored; column_kinds={"key": "categorical"} uses it'),
+        ({"price": X.index.astype(str)}, "convert the column to a numeric type"),
+        ({"shop_id": X.index % 7}, 'column_kinds={"shop_id": "categorical"} learns'),
+    ],
+)
+def test_training_warns_of_columns_that_may_be_misread(column, expected):
+    for table in X[["age"]], X[["member"]]:
+        with pytest.warns(HogwildWarning, match=re.escape(expected)):
+            HogwildClassifier().fit(table.assign(**column), Y)
+
+
+@pytest.mark.parametrize(
+    "parameters, table, y, expected",
+    [
+        ({}, X.assign(age=np.inf), Y, "column 'age' of X contains infinity"),
+        ({}, X.assign(age=[[1]] * 1500), Y, "column 'age' of X has the type list"),
+        ({}, X.rename(columns={"zip": "age "}), Y, "X has several columns named 'age'"),
+        ({}, X, Y.where(SCORE > -2), "y has missing values"),
+        ({}, X, Y[:5], "inconsistent numbers of samples: 1500 and 5"),
+        ({}, X, "status", "expected the values of the target"),
+        ({}, X[:0], Y[:0], "expected at least one row"),
+        ({"column_kinds": {"city": "text"}}, X, Y, "column_kinds names 'city', which is not a column"),
+        ({"column_kinds": {"plan": "numeric"}}, X, Y, '^found "[a-z]+" in the numeric column "plan"'),
+        ({"crosses": [("plan", "city")]}, X, Y, "crosses names 'city', which is not a column"),
+        ({"crosses": [("plan", "review")]}, X, Y, "^crosses plan:review"),
+        ({"class_weight": {"stay": 2}}, X, Y, "class_weight names 'stay'"),
+    ],
+)
+def test_errors_speak_of_parameters_and_columns(parameters, table, y, expected):
+    with pytest.raises((ValueError, TypeError), match=expected) as caught:
+        HogwildClassifier(**parameters).fit(table, y)
+    assert not re.search("--|/dev/fd", str(caught.value))

@@ -1,0 +1,200 @@
+"""Python and the program read each other's model files, and predict the same with them."""
+
+import gzip
+import json
+
+import pytest
+from customers import make_customers, np, pd, to_classes
+
+from hogwild import HogwildClassifier, HogwildRegressor
+from support import hogwild
+
+pytestmark = pytest.mark.filterwarnings("error::hogwild.HogwildWarning")
+
+X, SCORE = make_customers(600)
+TARGETS = {
+    "two classes": to_classes(SCORE),
+    "three classes": pd.qcut(SCORE, 3, ["low", "so so", "high: 1"]).astype(str),
+    "booleans": SCORE > 0,
+    "numbered classes": SCORE.round().clip(-1, 2).astype(int),
+    "numbers": SCORE + 1.7e9,
+}
+MATRIX = np.random.default_rng(0).normal(size=(300, 4)).round(3)
+
+
+@pytest.fixture(autouse=True)
+def directory(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    return tmp_path
+
+
+def write_svmlight(labels):
+    with open("rows.svm", "w") as file:
+        for label, row in zip(labels, MATRIX):
+            print(label, *(f"{index + 1}:{value}" for index, value in enumerate(row)), file=file)
+
+
+def predict_lines(*arguments):
+    return hogwild("predict", *arguments).stdout.splitlines()
+
+
+def assert_predicts_as_the_program(estimator, model_file, table, **csv_syntax):
+    """Compares `estimator` on `table` with the program on table.csv."""
+    has_probabilities = hasattr(estimator, "predict_proba")
+    flags = ["--probabilities"] if has_probabilities else []
+    hogwild("predict", "table.csv", "--model", model_file, "--output", "out.csv", *flags)
+    theirs = pd.read_csv("out.csv", **csv_syntax)
+    predicted = theirs.filter(like="predicted_").iloc[:, 0]
+    if isinstance(estimator, HogwildRegressor):
+        np.testing.assert_allclose(estimator.predict(table), predicted, rtol=0, atol=1e-4)
+    else:
+        assert estimator.predict(table).tolist() == predicted.tolist()
+    if has_probabilities:
+        columns = [f"probability_{name}" for name in estimator.classes_]
+        np.testing.assert_allclose(estimator.predict_proba(table), theirs[columns], atol=1e-4)
+
+
+@pytest.mark.parametrize("target", TARGETS)
+def test_the_program_reads_a_model_of_a_table(target):
+    y = TARGETS[target].rename("y")
+    estimator = (HogwildRegressor if target == "numbers" else HogwildClassifier)(random_state=0).fit(X, y)
+    X.join(y).to_csv("table.csv", index=False)
+    for name in "m.bin", "m.model":
+        estimator.save(name)
+        assert_predicts_as_the_program(estimator, name, X)
+        loaded = type(estimator).load(name)
+        assert loaded.predict(X).tolist() == estimator.predict(X).tolist()
+        assert loaded.predict(X).dtype == estimator.predict(X).dtype
+        assert loaded.feature_names_in_.tolist() == list(X)
+    assert json.loads(hogwild("predict", "table.csv", "--model", name, "--report", "-", "--output", "o").stdout)[
+        "labelled_rows"
+    ] == len(X)
+
+
+@pytest.mark.parametrize(
+    "target, flags",
+    [
+        *((target, []) for target in TARGETS),
+        ("two classes", ["--loss=hinge", "--probabilities", "--cross=plan:age", "--ngrams=2"]),
+        ("three classes", ["--loss=squared-hinge", "--probabilities", "--columns=zip=ignored"]),
+        ("numbers", ["--loss=huber", "--columns=member=categorical"]),
+    ],
+)
+def test_python_reads_a_model_of_a_table(target, flags):
+    X.assign(y=TARGETS[target]).to_csv("table.csv", index=False)
+    hogwild("train", "table.csv", "--label=y", "--model=my.model", *flags)
+    loaded = (HogwildRegressor if target == "numbers" else HogwildClassifier).load("my.model")
+    assert hasattr(loaded, "predict_proba") == (target != "numbers")
+    assert_predicts_as_the_program(loaded, "my.model", X)
+
+
+def test_python_reads_a_model_of_a_spreadsheet():
+    table = X.assign(member=np.where(X.member, "TRUE", "FALSE"), share=SCORE.abs() + 0.5, y=TARGETS["two classes"])
+    table.to_csv("table.csv", index=False, sep=";", decimal=",", date_format="%d.%m.%Y %H:%M")
+    hogwild("train", "table.csv", "--label=y", "--columns=share=weight", "--model=m.bin", "--weights-csv=weights.csv")
+    loaded = HogwildClassifier.load("m.bin", weights_csv="weights.csv")
+    assert loaded.feature_names_in_.tolist() == list(X)
+    assert loaded.get_weights()["review:great"] > 0
+    assert_predicts_as_the_program(loaded, "m.bin", X, sep=";", decimal=",")
+
+
+def test_a_model_of_a_table_of_numbers_reads_files_of_that_table():
+    table = pd.DataFrame(MATRIX + 50, columns=list("abcd")).assign(e=MATRIX[:, 0] > 1)
+    for fit_intercept in True, False:
+        estimator = HogwildClassifier(fit_intercept=fit_intercept).fit(table, MATRIX[:, 0] > MATRIX[:, 1])
+        estimator.save("m.bin")
+        table.iloc[:, ::-1].to_csv("table.csv", index=False)
+        assert_predicts_as_the_program(estimator, "m.bin", table)
+        np.testing.assert_allclose(HogwildClassifier.load("m.bin").coef_, estimator.coef_)
+
+
+def test_both_sides_continue_the_other_ones_model_with_its_class_weights():
+    y = TARGETS["two classes"]
+    X.join(y).to_csv("table.csv", index=False)
+    HogwildClassifier(class_weight={"stays": 3}, random_state=0).fit(X, y).save("m.bin")
+    assert "class weights leaves=1,stays=3" in hogwild("train", "table.csv", "--init=m.bin", "--model=m.bin").stdout
+    assert HogwildClassifier.load("m.bin").partial_fit(X, y).score(X, y) > 0.85
+
+
+@pytest.mark.parametrize(
+    "classes",
+    [["ham", "spam"], ["10", "9", "a b%"], [False, True], [9, 10**10], [-1, 3, 10**10, 9 * 10**9], [-1, 3, 7]],
+)
+def test_a_model_of_a_matrix_keeps_its_classes(classes):
+    y = np.array(classes)[MATRIX[:, : len(classes)].argmax(axis=1)]
+    estimator = HogwildClassifier().fit(MATRIX, y)
+    assert estimator.score(MATRIX, y) > 0.9
+    write_svmlight([1] * len(y))
+    for name in "m.bin", "m.model":
+        estimator.save(name)
+        assert predict_lines("rows.svm", "--model", name) == list(map(str, estimator.predict(MATRIX)))
+        loaded = HogwildClassifier.load(name)
+        assert list(map(repr, loaded.classes_.tolist())) == list(map(repr, sorted(classes)))
+        np.testing.assert_array_equal(loaded.predict_proba(MATRIX), estimator.predict_proba(MATRIX))
+
+
+def test_the_program_keeps_the_class_names_when_it_continues_a_model():
+    HogwildClassifier().fit(MATRIX, np.where(MATRIX[:, 0] > 0, "spam", "ham")).save("m.bin")
+    write_svmlight(1 + (MATRIX[:, 0] > 0))
+    hogwild("train", "rows.svm", "--init=m.bin", "--model=m.bin")
+    assert HogwildClassifier.load("m.bin").predict([[3, 0, 0, 0], [-3, 0, 0, 0]]).tolist() == ["spam", "ham"]
+
+
+@pytest.mark.parametrize(
+    "header, weights, classes, coef",
+    [
+        ("solver_type L2R_LR\nnr_class 2\nlabel 0 1", "2\n", [0, 1], [[-2]]),
+        ("solver_type MCSVM_CS\nnr_class 3\nlabel 7 0.1 3", "1 2 3\n", [0.1, 3, 7], [[2], [3], [1]]),
+    ],
+)
+def test_python_reads_compressed_models_of_liblinear_whose_labels_are_not_sorted(header, weights, classes, coef):
+    with gzip.open("m.gz", "wt") as file:
+        file.write(f"{header}\nnr_feature 1\nbias -1\nw\n{weights}")
+    loaded = HogwildClassifier.load("m.gz")
+    assert (loaded.classes_.tolist(), loaded.coef_.tolist()) == (classes, coef)
+    loaded.coef_[0] += 1
+    loaded.save("changed.bin")
+    assert HogwildClassifier.load("changed.bin").coef_.tolist() == loaded.coef_.tolist()
+
+
+def test_python_reads_a_multi_label_model():
+    write_svmlight(",".join(map(str, np.flatnonzero(row[:3] > 0) + 5)) for row in MATRIX)
+    hogwild("train", "rows.svm", "--loss=logistic", "--model=m.bin")
+    loaded = HogwildClassifier.load("m.bin")
+    ours = [",".join(map(str, loaded.classes_[row == 1])) for row in loaded.predict(MATRIX)]
+    assert ours == predict_lines("rows.svm", "--model=m.bin")
+    np.testing.assert_array_equal(loaded.predict_proba(MATRIX) > 0.5, loaded.predict(MATRIX))
+
+
+def test_python_reads_a_model_of_lines_of_text(directory):
+    y = TARGETS["two classes"]
+    (directory / "texts.txt").write_text("".join(f"{label}\t{text}\n" for label, text in zip(y, X.review)))
+    hogwild("train", "texts.txt", "--from=text", "--model=m.bin")
+    loaded = HogwildClassifier.load("m.bin")
+    assert loaded.predict(X.review).tolist() == predict_lines("texts.txt", "--from=text", "--model=m.bin")
+    assert loaded.predict(["so\tgreat\nreally", "poor"]).tolist() == ["stays", "leaves"]
+
+
+@pytest.mark.parametrize("rows", [X, MATRIX], ids=["table", "matrix"])
+def test_changed_coefficients_are_used_and_saved(rows):
+    estimator = HogwildRegressor().fit(rows, SCORE[: len(rows)])
+    expected = 2 * (estimator.predict(rows) - estimator.intercept_) + 5
+    estimator.coef_, estimator.intercept_ = 2 * estimator.coef_, 5
+    np.testing.assert_allclose(estimator.predict(rows), expected, atol=1e-4)
+    estimator.save("m.bin")
+    np.testing.assert_allclose(HogwildRegressor.load("m.bin").predict(rows), expected, atol=1e-4)
+
+
+def test_files_that_do_not_fit_are_refused():
+    regressor = HogwildRegressor().fit(MATRIX, MATRIX[:, 0])
+    regressor.save("m.bin")
+    with pytest.raises(ValueError, match="the model predicts numbers; use HogwildRegressor.load"):
+        HogwildClassifier.load("m.bin")
+    with pytest.raises(FileNotFoundError):
+        HogwildRegressor.load("other.bin")
+    with pytest.raises(OSError, match="nowhere/m.bin"):
+        regressor.save("nowhere/m.bin")
+    with pytest.raises(ValueError, match="cannot write this format"):
+        regressor.save("m.onnx")
+    with pytest.raises(ValueError, match="X has 2 features, but the model has 4"):
+        HogwildRegressor.load("m.bin").predict(MATRIX[:, :2])
