@@ -36,7 +36,9 @@ struct Reading {
         continue;
       }
       if (invalid++ == 0) first_invalid = &value;
-      if (invalid > kMinInvalidToGiveUp + 10 * parsed.size()) break;
+      if (invalid <= kMinInvalidToGiveUp + 10 * parsed.size()) continue;
+      invalid = values.size() - parsed.size();  // The unread values must not count as valid.
+      break;
     }
   }
 };
