@@ -80,7 +80,7 @@ class LinearModel(BaseEstimator):
         """
         _options.validate_parameters(self)
         if reset:
-            vars(self).pop("_model", None)
+            self.__dict__.pop("_model", None)
             self._number_columns: NumberColumns | None = None
         return _validation.validate_rows(self, X, y, sample_weight, reset)
 

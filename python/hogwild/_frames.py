@@ -101,8 +101,8 @@ def sample_rows(frame: Frame) -> Frame:
     return frame.take(np.sort(np.random.default_rng(0).choice(len(frame), _MAX_SAMPLE_ROWS, replace=False)))
 
 
-def to_matrix(frame: Frame, dtype: type = np.float32) -> "np.ndarray | sparse.csr_matrix | None":
-    """Return the values of `frame` as a matrix, or None unless all are finite numbers or booleans."""
+def to_matrix(frame: Frame, dtype: type = np.float32) -> Any:
+    """Return the values of `frame` as an array or a CSR matrix, or None unless all are finite numbers or booleans."""
     with np.errstate(over="ignore"):
         matrix = _pandas_to_matrix(frame, dtype) if _is_pandas(frame) else _arrow_to_matrix(frame, dtype)
     if matrix is None or not np.isfinite(matrix.data if sparse.issparse(matrix) else matrix).all():

@@ -4,14 +4,16 @@ import os
 import re
 import sys
 import warnings
+from collections.abc import Callable
 from types import FrameType
 
 # Each pattern of the command line, with its counterpart in Python.
-_REPLACEMENTS = (
+_REPLACEMENTS: tuple[tuple[str, str | Callable[[re.Match], str]], ...] = (
     (r"(?m)^hogwild[a-z ]*: |^see hogwild .*--help$", ""),
     (r"(?m)^/dev/fd/\d+[:\d]*: ", ""),
     (r"/dev/fd/\d+(:\d+)*", "X"),
     (r" in line \d+", ""),  # lines are not rows, because a value may contain line breaks
+    (r"\bof feature (\d+)", lambda match: f"of the column with index {int(match[1]) - 1}"),
     (r"--columns '(.*?)=(\w+)'", r'column_kinds={"\1": "\2"}'),
     (r"--loss logistic\b", 'loss="log_loss"'),
     (r"--loss squared(?![\w-])", "HogwildRegressor"),

@@ -141,7 +141,8 @@ class Model:
         """
         if self.recipe is None:
             return np.arange(n_columns)
-        return np.union1d(np.arange(len(self.recipe.number_columns)), self.features)
+        n_numbers = len(self.recipe.number_columns)
+        return np.append(np.arange(n_numbers), self.features[self.features >= n_numbers])
 
     def to_coefficients(self, n_columns: int) -> tuple[np.ndarray, np.ndarray]:
         """Return the coefficients, of shape (n_outputs, n_coefficients), and the intercepts, in the units of X."""

@@ -26,6 +26,10 @@ def _is_number(value: Any, low: float, high: float, kind: type = Real) -> bool:
     return isinstance(value, kind) and low <= value <= high  # type: ignore[operator]
 
 
+def _is_word(value: Any, word: str) -> bool:
+    return isinstance(value, str) and value == word
+
+
 def _is_list(value: Any) -> bool:
     return isinstance(value, Sequence | np.ndarray) and not isinstance(value, str)
 
@@ -44,13 +48,13 @@ def _list_choices(choices: Any) -> str:
 
 # The test of each parameter, and a description of its valid values. The limits are those of the program.
 _CONSTRAINTS = {
-    "alpha": (lambda value: _is_number(value, 0, 1e6) or value == "auto", "'auto' or a number from 0 to 1e6"),
+    "alpha": (lambda value: _is_number(value, 0, 1e6) or _is_word(value, "auto"), "'auto' or a number from 0 to 1e6"),
     "alphas": (
         lambda value: _is_list(value) and len(value) > 0 and all(_is_number(alpha, 0, 1e6) for alpha in value),
         "a list of numbers from 0 to 1e6",
     ),
     "class_weight": (
-        lambda value: value in (None, "balanced") or _are_class_weights(value),
+        lambda value: value is None or _is_word(value, "balanced") or _are_class_weights(value),
         "None, 'balanced' or a dict of weights from 0 to 1e6",
     ),
     "column_kinds": (

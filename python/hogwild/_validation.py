@@ -55,9 +55,7 @@ def validate_rows(
     elif _frames.is_table(X):
         X = _validate_new_table(estimator, _frames.as_frame(X), targets, label_name)
     else:
-        X = validate_data(estimator, X, accept_sparse="csr", dtype=np.float32, reset=True)
-        if estimator.column_kinds or estimator.crosses:
-            raise ValueError("column_kinds and crosses need a table as X, such as a pandas DataFrame")
+        X = _validate_new_matrix(estimator, X)
     if X.shape[0] != len(targets):
         raise ValueError(f"X and y have inconsistent numbers of samples: {X.shape[0]} and {len(targets)}")
     if len(targets) == 0:
@@ -121,6 +119,20 @@ def validate_column_parameters(estimator: Any, names: Sequence[str]) -> None:
     for parameter, labels in ("column_kinds", estimator.column_kinds or ()), ("crosses", crossed):
         if unknown := [label for label in labels if _frames.to_name(label) not in names]:
             raise ValueError(f"{parameter} names {unknown[0]!r}, which is not a column of X")
+
+
+def _validate_new_matrix(estimator: Any, X: Features) -> Any:
+    """Record the number of columns of X, and return it as an array or a CSR matrix."""
+    if estimator.column_kinds or estimator.crosses:
+        raise ValueError("column_kinds and crosses need a table as X, such as a pandas DataFrame")
+    if hasattr(X, "collect"):
+        raise TypeError(f"X is a {type(X).__name__}, whose rows are not in memory; expected a DataFrame or a matrix")
+    try:
+        return validate_data(estimator, X, accept_sparse="csr", dtype=np.float32, reset=True)
+    except ValueError as error:
+        if getattr(getattr(X, "dtype", None), "kind", "f") not in "OUS":
+            raise
+        raise ValueError(f"{error}; for categories, text or missing values, pass X as a DataFrame") from None
 
 
 def _validate_new_table(estimator: Any, frame: _frames.Frame, y: np.ndarray, label_name: str) -> Any:

@@ -6,9 +6,7 @@ import gzip
 import importlib.util
 import os
 import re
-import sys
 import unittest
-from unittest import mock
 
 from support import (
     HOGWILD,
@@ -130,7 +128,6 @@ class Guides(SwarmTest):
         self.screens = {}
         self.running = []
         self.python_globals = {}  # shared by the Python blocks of a guide
-        self.enterContext(mock.patch.object(sys, "path", [str(REPOSITORY / "python"), *sys.path]))
 
     def write_data(self):
         """Creates the input files that the guides refer to."""

@@ -271,6 +271,8 @@ def test_training_warns_of_columns_that_may_be_misread(column, expected):
         ({}, X, Y.where(SCORE > -2), "y has missing values"),
         ({}, X, Y[:5], "inconsistent numbers of samples: 1500 and 5"),
         ({}, X, "status", "expected the values of the target"),
+        ({}, X.to_numpy(), Y, "pass X as a DataFrame"),
+        ({}, pl.from_pandas(X).lazy(), Y, "X is a LazyFrame"),
         ({}, X[:0], Y[:0], "expected at least one row"),
         ({"column_kinds": {"city": "text"}}, X, Y, "column_kinds names 'city', which is not a column"),
         ({"column_kinds": {"plan": "numeric"}}, X, Y, '^found "[a-z]+" in the numeric column "plan"'),

@@ -306,7 +306,7 @@ class Estimator(SwarmTest):
     def test_a_warning_of_the_program_becomes_a_python_warning(self):
         X = self.X.copy()
         X[0, 3] = 1e9
-        with self.assertWarnsRegex(HogwildWarning, "^a few values of feature 4 dwarf"):
+        with self.assertWarnsRegex(HogwildWarning, "^a few values of the column with index 3 dwarf"):
             HogwildClassifier().fit(X, self.y)
 
     def test_dense_and_sparse_rows_give_the_same_model_in_any_order(self):
