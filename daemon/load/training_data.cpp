@@ -449,8 +449,9 @@ DataResult<TrainingData> load_shard(LearnOptions learn, sgd::LoadProgress* progr
     return TrainingData{.notes = {learn.train + " has no rows, so this node does not train"}};
   }
   if (!data) return data;
-  data->summary = std::make_shared<const sgd::DataSummary>(
-      sgd::summarize_shard(*data->train, data->test_fingerprint, data->held_out.get()));
+  auto summary = sgd::summarize_shard(*data->train, data->test_fingerprint, data->held_out.get());
+  summary.fingerprint += learn.shard_id.value_or(0);
+  data->summary = std::make_shared<const sgd::DataSummary>(std::move(summary));
   return data;
 }
 

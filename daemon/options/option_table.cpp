@@ -223,6 +223,10 @@ constexpr OptionSpec kOptions[] = {
      "N%, each node holds out that share of its own rows. A second node with the same rows is "
      "refused.",
      member_target<&Options::shard>()},
+    {"shard-id", "N", kNodeCommand, {}, "a shard is identified by its rows alone",
+     "A number that identifies this shard together with its rows. Shards with different numbers "
+     "may have the same rows, which then count once for each shard.",
+     member_target<&Options::learn, &LearnOptions::shard_id>()},
     {"split", {}, kNodes, {}, "every node holds all rows",
      "Partition the data across nodes: all name the same files, and each loads only its share. Use "
      "it if the data does not fit in one machine's memory. Set --expect to the number of nodes.",

@@ -312,6 +312,7 @@ void validate_combinations(const Options& options, UsageErrors& errors) {
     validate_learning(options, errors);
     validate_network(options, errors);
     if (options.shard) validate_shard(options, errors);
+    errors.add_if(options.learn.shard_id && !options.shard, "--shard-id: expected --shard too");
     validate_model_files(options, errors);
     validate_termination(options, errors);
   } else if (options.command == kTrainCommand && !options.learn.train.empty()) {

@@ -148,6 +148,8 @@ struct LearnOptions {
   std::string recipe_text{};
   /// True if `train` is only this node's shard of the training data. It is set when loading starts.
   bool is_shard = false;
+  /// Distinguishes shards whose rows are equal (--shard-id). It becomes part of the fingerprint.
+  std::optional<std::uint64_t> shard_id{};
   /// A node sets these. Without them, a read error ends the process with code 3.
   ReadHandlers read_handlers{};
   bool exits_with_parent = false;  ///< True to exit when the parent process exits.

@@ -154,6 +154,8 @@ $ train x --cv 2 --init m
 --init: expected one --lambda and no --cv with it
 $ node --test 10%
 --test 10%: a percentage needs training data; add --train
+$ node --shard-id 1 --train a.svm
+--shard-id: expected --shard too
 $ node --shard --train a.csv
 --shard: each node would fit its own recipe for CSV or text; use --recipe with one recipe for all
 $ data convert --hash 9 in out.svm

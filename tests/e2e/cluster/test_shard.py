@@ -77,6 +77,12 @@ class Shard(SwarmTest):
         twin = self.launch("twin", "--shard", "--train", self.directory / "part-1.svm", "--join", first.gossip)
         twin.assert_ends(4, "the node node-2 has the same shard")
 
+    def test_shards_with_different_ids_may_have_the_same_rows(self):
+        common = ["--shard", "--train", self.write("part.svm", ROWS[:3000]), "--epochs", 3]
+        nodes = self.start_together([*common, "--shard-id", 1], [*common, "--shard-id", 2])
+        report = self.assert_same_result(nodes, accuracy=None)
+        self.assertEqual([shard["rows"] for shard in report["result"]["shards"]], [3000, 3000])
+
     def test_a_late_shard_may_use_declared_features_and_labels(self):
         (first,) = self.start_shards(
             [[f"{1 + i % 2} {1 + i % 2}:1 {3 + i % 7}:0.5\n" for i in range(400)]],
