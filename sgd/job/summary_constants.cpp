@@ -3,6 +3,7 @@
 #include <cmath>
 #include <map>
 #include <numeric>
+#include <optional>
 #include <ranges>
 #include <set>
 #include <utility>
@@ -15,13 +16,37 @@
 namespace hogwild::sgd {
 namespace {
 
+/// The size of the simulated table from which the median row norm is estimated. The sum of further
+/// columns varies little in comparison.
+constexpr std::size_t kSimulatedRows = 4096;
+constexpr std::size_t kMaxSimulatedColumns = 32;
+
+/// Returns kSimulatedRows values that are distributed like `sketch`, in an order that `seed` picks.
+/// REQUIRES: `sketch` is not empty.
+std::vector<double> simulate_column(const ValueSketch& sketch, std::uint64_t seed) {
+  const double weight_per_row = measure_moments(sketch).weight() / kSimulatedRows;
+  std::vector<double> values(kSimulatedRows);
+  std::size_t next = 0;
+  double passed = sketch.front().weight;
+  for (std::size_t row = 0; row < kSimulatedRows; ++row) {
+    const double quantile = (static_cast<double>(row) + 0.5) * weight_per_row;
+    while (passed < quantile && next + 1 < sketch.size()) passed += sketch[++next].weight;
+    values[row] = sketch[next].value;
+    // std::shuffle differs between libraries, but all members must get the same result.
+    std::swap(values[row], values[mix64(seed * kSimulatedRows + row) % (row + 1)]);
+  }
+  return values;
+}
+
 /// The columns of a summary in the feature order of a run, and in the units of the input.
 class SummaryColumns final : public ColumnStatistics {
  public:
   /// Orders the features of `summary` by descending frequency, and appends the other ids below
-  /// `declared_features`. `summary` must outlive this object.
-  SummaryColumns(const DataSummary& summary, std::uint32_t declared_features)
-      : summary_(summary), positions_(summary.features.size()) {
+  /// `declared_features`. `summary` must outlive this object. For `numeric_ids`, see
+  /// StandardizationOptions.
+  SummaryColumns(const DataSummary& summary, std::uint32_t declared_features,
+                 std::optional<std::uint32_t> numeric_ids)
+      : summary_(summary), numeric_ids_(numeric_ids), positions_(summary.features.size()) {
     std::iota(positions_.begin(), positions_.end(), 0U);
     std::ranges::stable_sort(positions_, std::ranges::greater{},
                              [&](std::uint32_t i) { return summary.frequency[i]; });
@@ -64,16 +89,34 @@ class SummaryColumns final : public ColumnStatistics {
     return largest;
   }
 
-  // The median norm is unknown. The root mean square is close to it, if outliers and rows without
-  // weight are discounted.
+  // Estimates the median norm from simulated rows, in which the numeric columns are independent.
+  // Categories and words add nearly the same amount to every row, so their mean stands for them.
+  // The root mean square would be simpler, but it exceeds the median of skewed columns, and a run
+  // on shards would then often take steps of half the size that one node takes.
   [[nodiscard]] double measure_typical_norm(const Standardization& standardization) const override {
-    double squared_norm = 0.0;
+    std::vector<double> squared_norms(kSimulatedRows);
+    double common_part = 0.0;
+    std::size_t simulated_columns = 0;
     for (std::uint32_t j = 0; j < ids_.size(); ++j) {
       const auto centre = static_cast<double>(standardization.mean[j]);
       const auto factor = static_cast<double>(standardization.factor[j]);
-      squared_norm += factor * factor * typical_square(j, centre);
+      const ValueSketch* const sketch = summary_.find_sketch(ids_[j]);
+      const bool is_numeric = !numeric_ids_ || ids_[j] < *numeric_ids_;
+      if (sketch == nullptr || sketch->empty() || !is_numeric ||
+          simulated_columns == kMaxSimulatedColumns) {
+        common_part += factor * factor * typical_square(j, centre);
+        continue;
+      }
+      const std::vector<double> values = simulate_column(*sketch, ++simulated_columns);
+      for (std::size_t row = 0; row < kSimulatedRows; ++row)
+        squared_norms[row] += std::pow(factor * (values[row] - centre), 2);
     }
-    return std::sqrt(squared_norm);
+    // Rows without entries do not count. Only a forged summary leads to NaN.
+    std::erase_if(squared_norms, [&](double square) { return !(square + common_part > 0.0); });
+    if (squared_norms.empty()) return 0.0;
+    const auto median = squared_norms.begin() + std::ssize(squared_norms) / 2;
+    std::ranges::nth_element(squared_norms, median);
+    return std::sqrt(*median + common_part);
   }
 
   /// Returns the mean of (x − centre)² in column `j`, over all rows.
@@ -100,6 +143,7 @@ class SummaryColumns final : public ColumnStatistics {
   }
 
   const DataSummary& summary_;
+  std::optional<std::uint32_t> numeric_ids_;
   std::vector<std::uint32_t>
       positions_;                   ///< The position in the summary of each column that occurs.
   std::vector<std::uint32_t> ids_;  ///< The feature id of each column.
@@ -290,11 +334,12 @@ std::expected<RunConstants, std::string> merge_summaries(std::span<const DataSum
     return std::unexpected("a shard has features beyond --features " +
                            std::to_string(schema.features));
   }
-  const SummaryColumns columns(all, schema.features);
+  const StandardizationOptions options = make_standardization_options(settings, recipe);
+  const SummaryColumns columns(all, schema.features, options.numeric_ids);
   const auto fits =
       validate_model_size(columns.shape().feature_ids.size(), constants.labels.output_count());
   if (!fits) return std::unexpected(fits.error());
-  set_features(all, columns, make_standardization_options(settings, recipe), constants);
+  set_features(all, columns, options, constants);
   if (!has_usable_scales(constants)) return impossible;
   return constants;
 }

@@ -130,6 +130,24 @@ BOOST_AUTO_TEST_CASE(outliers_in_all_columns_do_not_shrink_the_other_rows) {
   BOOST_TEST(merged.scale_exponent == 2);  // Without outliers, each column has the deviation 1/8.
 }
 
+BOOST_AUTO_TEST_CASE(skewed_columns_get_the_scale_of_the_median_row) {
+  // After standardization, the root mean square of the row norms is 3, and their median is below
+  // 2.84, where the scale doubles.
+  std::mt19937 engine(11);
+  SourceRows table;
+  for (std::size_t row = 0; row < kTableRows; ++row) {
+    std::string& line = table.lines.emplace_back(std::to_string(row % 2));
+    for (int id = 1; id <= 9; ++id) {
+      const auto value = static_cast<float>(1000 + 10 * std::exp(4 * draw_noise(engine)));
+      line += " " + std::to_string(id) + ":" + format_number(value);
+    }
+  }
+  TrainingSet whole = table.whole();
+  standardize(whole, fit_standardization(whole, {.has_intercept = true}), 1);
+  BOOST_TEST(whole.scale.factor == 0.5F);
+  BOOST_TEST(table.merge().scale_exponent == -1);
+}
+
 BOOST_AUTO_TEST_CASE(sample_weights_count_in_scales_class_shares_and_the_mean_weight) {
   SourceRows table = make_sorted_table();
   for (std::size_t row = 0; row < kTableRows; ++row)
