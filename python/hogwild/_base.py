@@ -17,6 +17,7 @@ from sklearn.exceptions import ConvergenceWarning
 from sklearn.utils.validation import check_is_fitted
 
 from . import _options, _validation
+from ._cluster.dispatch import reject_distributed
 from ._data import Rows, canonicalize_rows, open_rows
 from ._frames import make_unique_name
 from ._messages import warn
@@ -79,6 +80,7 @@ class LinearModel(BaseEstimator):
         With `reset`, the columns of X are recorded, and an earlier model is dropped. Otherwise X must fit the model.
         """
         _options.validate_parameters(self)
+        reject_distributed(X)
         if reset:
             self.__dict__.pop("_model", None)
             self._number_columns: NumberColumns | None = None
@@ -224,6 +226,7 @@ class SingleAlphaModel(LinearModel):
     l1_ratio: float = 0.15
     join: str | None = None
     key_file: str | os.PathLike | None = None
+    timeout: float = 120
 
     def _make_fit_options(self, initial_model: Model | None = None) -> list[str]:
         """Return the flags of `fit`, apart from those for the classes, the recipe and the threads."""

@@ -13,6 +13,7 @@ from sklearn.utils.validation import check_is_fitted
 
 from ._base import LinearModel, SingleAlphaModel, generate_init, warn_if_unconverged
 from ._classes import ClassEncoding, find_classes
+from ._cluster.dispatch import import_dask_engine, is_dask, per_partition
 from ._data import Rows
 from ._model import Model
 from ._options import make_class_options
@@ -112,6 +113,7 @@ class LinearClassifier(ClassifierMixin, LinearModel):
             return self._name_weights(-self.coef_[0] if label == classes[0] else self.coef_[0])
         return self._name_weights(self.coef_[classes.index(label)])
 
+    @per_partition
     def decision_function(self, X: Features) -> np.ndarray:
         """Compute the confidence scores of samples.
 
@@ -128,6 +130,7 @@ class LinearClassifier(ClassifierMixin, LinearModel):
         scores = self._compute_scores(X)
         return scores.ravel() if scores.shape[1] == 1 else scores
 
+    @per_partition
     def predict(self, X: Features) -> np.ndarray:
         """Predict the class of each sample.
 
@@ -148,6 +151,7 @@ class LinearClassifier(ClassifierMixin, LinearModel):
         return self.classes_[(scores[:, 0] > 0).astype(int) if scores.shape[1] == 1 else scores.argmax(axis=1)]
 
     @available_if(_has_probabilities)
+    @per_partition
     def predict_proba(self, X: Features) -> np.ndarray:
         """Estimate class probabilities. Needs ``loss="log_loss"``, or a loaded model that is calibrated.
 
@@ -165,6 +169,7 @@ class LinearClassifier(ClassifierMixin, LinearModel):
         return softmax(log_odds, axis=1) if self._are_outputs_exclusive() else expit(log_odds)
 
     @available_if(_has_probabilities)
+    @per_partition
     def predict_log_proba(self, X: Features) -> np.ndarray:
         """Estimate the logarithms of class probabilities. Available together with `predict_proba`.
 
@@ -180,6 +185,27 @@ class LinearClassifier(ClassifierMixin, LinearModel):
         """
         log_odds = self._compute_log_odds(X)
         return log_softmax(log_odds, axis=1) if self._are_outputs_exclusive() else log_expit(log_odds)
+
+    def score(self, X: Features, y: ArrayLike, sample_weight: ArrayLike | None = None) -> float:
+        """Return the accuracy of `predict`.
+
+        Parameters
+        ----------
+        X : {array-like, sparse matrix, table} of shape (n_samples, n_features)
+            Test samples. A Dask DataFrame or array stays on its workers.
+        y : array-like of shape (n_samples,)
+            True classes.
+        sample_weight : array-like of shape (n_samples,), default=None
+            Weight of each sample.
+
+        Returns
+        -------
+        score : float
+            Weighted share of the samples whose class is predicted.
+        """
+        if is_dask(X):
+            return import_dask_engine().score(self, X, y, sample_weight)
+        return super().score(X, y, sample_weight)
 
 
 @generate_init
@@ -212,7 +238,8 @@ class HogwildClassifier(LinearClassifier, SingleAlphaModel):
     fit_intercept : bool, default=True
         Whether to learn an intercept.
     n_jobs : int, default=None
-        Number of threads. None means 1 outside a joblib context, and -1 means all CPUs.
+        Number of threads. None means 1 outside a joblib context, and -1 means all CPUs. On Dask it applies to each
+        worker, and None means the threads of that worker.
     random_state : int or RandomState instance, default=None
         Seeds the shuffling. With an int and one thread on one machine, results are reproducible bit for bit.
     verbose : int, default=0
@@ -224,6 +251,8 @@ class HogwildClassifier(LinearClassifier, SingleAlphaModel):
         ``HOST:PORT`` of a node that is waiting for a run. All nodes of its cluster then receive the data and train.
     key_file : str, default=None
         Path of that cluster's key file. Required if the nodes are on other machines.
+    timeout : float, default=120
+        Seconds for which a fit on Dask waits for the task of a lost worker, before it raises a TimeoutError.
     column_kinds : dict, default=None
         Kinds of columns of a table that override those of their types, as ``{column: kind}``. A kind is "numeric",
         "date", "categorical", "text" or "ignored".
@@ -290,7 +319,7 @@ class HogwildClassifier(LinearClassifier, SingleAlphaModel):
         Parameters
         ----------
         X : {array-like, sparse matrix, table} of shape (n_samples, n_features)
-            Training samples.
+            Training samples. A Dask DataFrame or array is trained on by its workers; see docs/clusters.md.
         y : array-like of shape (n_samples,)
             Class labels.
         sample_weight : array-like of shape (n_samples,), default=None
@@ -308,6 +337,8 @@ class HogwildClassifier(LinearClassifier, SingleAlphaModel):
         RuntimeError
             If training diverges or the program fails.
         """
+        if is_dask(X):
+            return import_dask_engine().fit(self, X, y, sample_weight)
         initial_model = self._get_model() if self.warm_start and self.__sklearn_is_fitted__() else None
         rows, y = self._validate_rows(X, y, sample_weight, reset=initial_model is None)
         classes, options = find_classes(y), self._make_fit_options(initial_model)

@@ -5,7 +5,7 @@ table as CSV.
 """
 
 import struct
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from itertools import chain
@@ -69,6 +69,7 @@ def open_rows(
     recipe: Recipe | None = None,
     column_kinds: Mapping[str, str] | None = None,
     threads: int = 1,
+    create_file: Callable[[], BinaryIO] = create_memory_file,
 ) -> Iterator[ProgramInput]:
     """Make rows readable for the program, for the duration of the block.
 
@@ -83,10 +84,12 @@ def open_rows(
         Kinds that override those of the types, by column name. Used only without a recipe.
     threads : int, default=1
         Number of threads that format tables.
+    create_file : callable, default=create_memory_file
+        Creates the temporary file for the rows.
     """
     parts = iter(parts)
     first = next(parts)
-    with create_memory_file() as file:
+    with create_file() as file:
         if not first.is_table:
             options = []
             write_csr(file, _concatenate_matrices([first, *parts]))

@@ -74,6 +74,7 @@ _CONSTRAINTS = {
     "max_iter": (lambda value: value is None or _is_number(value, 1e-6, 1e6), "None or a positive number up to 1e6"),
     "ngrams": (lambda value: _is_number(value, 1, 5, Integral), "an integer from 1 to 5"),
     "penalty": (lambda value: value in _PENALTIES, _list_choices(_PENALTIES)),
+    "timeout": (lambda value: _is_number(value, 1, 1e7), "a number of seconds from 1 to 1e7"),
 }
 
 

@@ -8,6 +8,7 @@ from sklearn.base import RegressorMixin
 from sklearn.utils.validation import check_is_fitted
 
 from ._base import SingleAlphaModel, generate_init, warn_if_unconverged
+from ._cluster.dispatch import import_dask_engine, is_dask, per_partition
 from ._model import Model
 from ._validation import Features
 
@@ -39,7 +40,8 @@ class HogwildRegressor(RegressorMixin, SingleAlphaModel):
     fit_intercept : bool, default=True
         Whether to learn an intercept.
     n_jobs : int, default=None
-        Number of threads. None means 1 outside a joblib context, and -1 means all CPUs.
+        Number of threads. None means 1 outside a joblib context, and -1 means all CPUs. On Dask it applies to each
+        worker, and None means the threads of that worker.
     random_state : int or RandomState instance, default=None
         Seeds the shuffling. With an int and one thread on one machine, results are reproducible bit for bit.
     verbose : int, default=0
@@ -48,6 +50,8 @@ class HogwildRegressor(RegressorMixin, SingleAlphaModel):
         ``HOST:PORT`` of a node that is waiting for a run. All nodes of its cluster then receive the data and train.
     key_file : str, default=None
         Path of that cluster's key file. Required if the nodes are on other machines.
+    timeout : float, default=120
+        Seconds for which a fit on Dask waits for the task of a lost worker, before it raises a TimeoutError.
     column_kinds : dict, default=None
         Kinds of columns of a table that override those of their types, as ``{column: kind}``. A kind is "numeric",
         "date", "categorical", "text" or "ignored".
@@ -103,7 +107,7 @@ class HogwildRegressor(RegressorMixin, SingleAlphaModel):
         Parameters
         ----------
         X : {array-like, sparse matrix, table} of shape (n_samples, n_features)
-            Training samples.
+            Training samples. A Dask DataFrame or array is trained on by its workers; see docs/clusters.md.
         y : array-like of shape (n_samples,)
             Targets.
         sample_weight : array-like of shape (n_samples,), default=None
@@ -121,6 +125,8 @@ class HogwildRegressor(RegressorMixin, SingleAlphaModel):
         RuntimeError
             If training diverges or the program fails.
         """
+        if is_dask(X):
+            return import_dask_engine().fit(self, X, y, sample_weight)
         rows, y = self._validate_rows(X, y, sample_weight, reset=True)
         warn_if_unconverged(self._train(replace(rows, labels=y), self._make_fit_options()))
         return self
@@ -157,6 +163,7 @@ class HogwildRegressor(RegressorMixin, SingleAlphaModel):
         self._train(replace(rows, labels=y), self._make_partial_fit_options(rows, initial_model), initial_model)
         return self
 
+    @per_partition
     def predict(self, X: Features) -> np.ndarray:
         """Predict the target of each sample.
 
@@ -171,6 +178,27 @@ class HogwildRegressor(RegressorMixin, SingleAlphaModel):
             Predicted targets.
         """
         return self._compute_scores(X).ravel()
+
+    def score(self, X: Features, y: ArrayLike, sample_weight: ArrayLike | None = None) -> float:
+        """Return the coefficient of determination of `predict`.
+
+        Parameters
+        ----------
+        X : {array-like, sparse matrix, table} of shape (n_samples, n_features)
+            Test samples. A Dask DataFrame or array stays on its workers.
+        y : array-like of shape (n_samples,)
+            True targets.
+        sample_weight : array-like of shape (n_samples,), default=None
+            Weight of each sample.
+
+        Returns
+        -------
+        score : float
+            R², which is 1 for perfect predictions and 0 for always predicting the mean.
+        """
+        if is_dask(X):
+            return import_dask_engine().score(self, X, y, sample_weight)
+        return super().score(X, y, sample_weight)
 
     def get_weights(self) -> dict[str, float]:
         """Return the weights by name.

@@ -4,15 +4,14 @@ import csv
 import json
 import os
 import tempfile
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ._data import ProgramInput, Rows, open_rows
+from ._data import ProgramInput
 from ._messages import reword, warn
 from ._model import Model, parse_model
 from ._program import run_program
-from ._recipe import Recipe
 
 JOIN_TIMEOUT_S = 30
 
@@ -165,15 +164,3 @@ def raise_if_diverged(directory: str | os.PathLike) -> None:
             "training diverged: the model fits X and y far worse than no model; "
             "try a larger max_iter, or clip extreme values in X"
         ) from None
-
-
-def fit_recipe(sample: Rows, options: Sequence[str], column_kinds: Mapping[str, str]) -> Recipe:
-    """Fit a recipe on the table `sample`, for a run whose rows are on several machines.
-
-    `options` has the flags of the run and those of `make_recipe_options`. For classes, it must declare all labels.
-    """
-    # Unlike `data convert`, training also chooses an offset for large targets, and reports its warnings.
-    with open_rows([sample], column_kinds=column_kinds) as data:
-        recipe = train(data, [*options, "--updates=1", "--threads=1"]).model.recipe
-    assert recipe is not None
-    return recipe

@@ -1,0 +1,262 @@
+"""Decides what each task of a fit does next."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from . import messages
+from .messages import Command, Exited, Report
+
+if TYPE_CHECKING:
+    from .plan import Plan
+    from .summary import ShardSummary
+
+logger = logging.getLogger("hogwild")
+
+# Runs that are abandoned for a repeated task do not count, because the engine limits its repetitions.
+MAX_FAILED_RUNS = 5
+# The user hears of a missing shard after this time.
+_NOTICE_AFTER_S = 10
+# Two tasks send the model, so that the fit does not depend on one worker at its very end.
+_MODEL_SENDERS = 2
+
+
+@dataclass
+class _Node:
+    """The state of one node in the current run."""
+
+    is_late: bool  # it replaces a lost node
+    address: str | None = None
+    has_entered_run: bool = False
+    has_model: bool = False
+    is_sending_model: bool = False
+
+
+@dataclass
+class _Task:
+    """The latest task of a shard."""
+
+    id: str
+    last_seen: float
+    summary: ShardSummary | None = None
+    is_ready: bool = False
+    is_reported_missing: bool = False
+    node: _Node | None = None
+
+
+class Coordinator:
+    """Leads the tasks through runs, until a run has trained on all shards. It does no I/O and reads no clock.
+
+    A task counts as lost when another task reports for its shard. Silence only starts the timeout, so a worker that
+    is merely busy does no harm.
+
+    Parameters
+    ----------
+    shard_count : int
+        Number of shards.
+    make_plan : callable
+        Returns the plan for the summaries of all shards that have rows.
+    send : callable
+        Sends a command to the task with the given id.
+    timeout : float
+        Seconds for which a shard may be without a task. The time counts from the start of the first task, because
+        the engine may have other work to do before that.
+
+    Attributes
+    ----------
+    plan : Plan or None
+        Set when all shards have been summarized.
+    model : messages.Model or None
+        Set when the fit is complete.
+    """
+
+    def __init__(
+        self,
+        shard_count: int,
+        make_plan: Callable[[list[ShardSummary]], Plan],
+        send: Callable[[str, Command], None],
+        timeout: float,
+    ) -> None:
+        self.plan: Plan | None = None
+        self.model: messages.Model | None = None
+        self._shard_count = shard_count
+        self._make_plan = make_plan
+        self._send = send
+        self._timeout = timeout
+        self._tasks: dict[int, _Task] = {}
+        self._empty_shards: set[int] = set()
+        self._dismissed_ids: set[str] = set()
+        self._first_report_at: float | None = None
+        self._has_reported_slots = False
+        self._run = 0
+        self._failed_runs = 0
+        self._has_run_begun = False
+
+    def handle(self, report: Report, now: float) -> None:
+        """Process a task's report, and send the commands that follow from it.
+
+        Raises
+        ------
+        Exception
+            The error of a task or a node, if another run would repeat it. RuntimeError after `MAX_FAILED_RUNS` runs.
+        """
+        if report.task in self._dismissed_ids:
+            return
+        if report.shard in self._empty_shards:
+            self._dismiss(report.task)
+            return
+        if self._first_report_at is None:
+            self._first_report_at = now
+        task = self._tasks.get(report.shard)
+        if task is None or task.id != report.task:
+            task = self._add_task(report.shard, report.task, now)
+        task.last_seen, task.is_reported_missing = now, False
+        self._handle_event(report.shard, task, report.event)
+        self._advance()
+
+    def check_timeout(self, now: float) -> None:
+        """Raise a TimeoutError if a shard has been without a task for too long. Log a warning before that."""
+        if self._first_report_at is None:
+            return
+        for shard, task in self._tasks.items():
+            if now - task.last_seen > self._timeout:
+                raise TimeoutError(
+                    f"the worker with shard {shard + 1} of {self._shard_count} is lost, and its task has not started "
+                    f"again within {self._timeout:g} s; replace the worker, or increase timeout"
+                )
+            if now - task.last_seen > _NOTICE_AFTER_S and not task.is_reported_missing:
+                task.is_reported_missing = True
+                logger.warning("shard %d is missing; waiting up to %g s for it", shard + 1, self._timeout)
+        if self._have_all_started():
+            return
+        started = f"only {len(self._tasks)} of {self._shard_count} training tasks have started"
+        if now - self._first_report_at > self._timeout:
+            raise TimeoutError(
+                f"{started} within {self._timeout:g} s, but all must run at the same time; the cluster has too few "
+                "free slots, so use fewer workers for the fit, or increase timeout"
+            )
+        if now - self._first_report_at > _NOTICE_AFTER_S and not self._has_reported_slots:
+            self._has_reported_slots = True
+            logger.warning("%s; waiting up to %g s for free slots", started, self._timeout)
+
+    def _have_all_started(self) -> bool:
+        return len(self._tasks) + len(self._empty_shards) == self._shard_count
+
+    def _dismiss(self, task_id: str) -> None:
+        self._dismissed_ids.add(task_id)
+        self._send(task_id, messages.Close())
+
+    def _add_task(self, shard: int, task_id: str, now: float) -> _Task:
+        """Register the first task of a shard, or the replacement of a lost task."""
+        previous = self._tasks.get(shard)
+        self._tasks[shard] = task = _Task(task_id, now)
+        if previous is not None:
+            logger.warning("the worker with shard %d was lost, and its task has started again", shard + 1)
+            self._dismiss(previous.id)
+            if self._has_run_begun and not self._can_run_continue():
+                self._abandon_run(f"the worker with shard {shard + 1} was lost")
+        return task
+
+    def _can_run_continue(self) -> bool:
+        """Return True if the run can still give a good model after the loss of a node."""
+        nodes = self._list_nodes()
+        if any(node.has_model for node in nodes):
+            return True
+        # If the shards differ in their labels, even a short absence leaves its mark on the model.
+        return not self.plan.has_uneven_labels and any(node.has_entered_run for node in nodes)
+
+    def _handle_event(self, shard: int, task: _Task, event: messages.Event) -> None:
+        match event:
+            case messages.Failed(error):
+                raise error
+            case messages.Summary(summary):
+                task.summary = summary
+                if self.plan is not None:
+                    self._send(task.id, messages.Prepare(self.plan))
+            case messages.Ready():
+                task.is_ready = True
+            case messages.Heartbeat() | messages.Progress() | messages.Closed():
+                pass
+            case _ if task.node is None or event.run != self._run:
+                pass  # from an abandoned run
+            case messages.Listening(address=address):
+                task.node.address = address
+            case messages.Training():
+                task.node.has_entered_run = True
+            case messages.Exited():
+                self._handle_exit(shard, task.node, event)
+            case messages.Model():
+                self.model = event
+
+    def _handle_exit(self, shard: int, node: _Node, exited: Exited) -> None:
+        if exited.error is None and not exited.lacks_rows:
+            node.has_model = True
+        elif any(other.has_model for other in self._list_nodes()):
+            pass
+        elif exited.was_killed:
+            self._fail_run(f"the node of shard {shard + 1} was killed, possibly for lack of memory")
+        elif exited.lacks_rows:  # such a model may also count as diverged
+            self._fail_run("a shard missed too much of the run")
+        elif node.is_late:  # the engine may have computed other rows this time
+            self._fail_run(f"shard {shard + 1} could not join the run again")
+        else:
+            raise exited.error
+
+    def _list_nodes(self) -> list[_Node]:
+        return [task.node for task in self._tasks.values() if task.node is not None]
+
+    def _fail_run(self, reason: str) -> None:
+        self._failed_runs += 1
+        if self._failed_runs == MAX_FAILED_RUNS:
+            raise RuntimeError(f"training has failed {MAX_FAILED_RUNS} times; the last time, {reason}")
+        self._abandon_run(reason)
+
+    def _abandon_run(self, reason: str) -> None:
+        logger.warning("%s; training starts again when all shards are ready", reason)
+        self._has_run_begun = False
+        for task in self._tasks.values():
+            if task.node is not None:
+                task.node = None
+                self._send(task.id, messages.Abort())
+
+    def _advance(self) -> None:
+        """Send the commands whose preconditions now hold."""
+        if not self._have_all_started():
+            return
+        tasks = [task for _, task in sorted(self._tasks.items())]
+        if self.plan is None:
+            if all(task.summary is not None for task in tasks):
+                self._prepare_tasks()
+        elif not self._has_run_begun:
+            if all(task.is_ready for task in tasks):
+                self._run += 1
+                self._has_run_begun = True
+                self._start_node(tasks[0], seeds=())
+        elif finished := [task for task in tasks if task.node is not None and task.node.has_model]:
+            self._request_model(finished)
+        elif seeds := tuple(node.address for node in self._list_nodes() if node.address is not None):
+            for task in tasks:
+                if task.is_ready and task.node is None:
+                    self._start_node(task, seeds)
+
+    def _prepare_tasks(self) -> None:
+        """Make the plan and send it. Tasks without rows end, which frees their slots."""
+        self._empty_shards = {shard for shard, task in self._tasks.items() if task.summary.n_rows == 0}
+        for shard in self._empty_shards:
+            self._dismiss(self._tasks.pop(shard).id)
+        self.plan = self._make_plan([task.summary for _, task in sorted(self._tasks.items())])
+        for task in self._tasks.values():
+            self._send(task.id, messages.Prepare(self.plan))
+
+    def _start_node(self, task: _Task, seeds: tuple[str, ...]) -> None:
+        task.node = _Node(is_late=any(node.has_entered_run for node in self._list_nodes()))
+        self._send(task.id, messages.Start(self._run, seeds))
+
+    def _request_model(self, finished: list[_Task]) -> None:
+        idle = [task for task in finished if not task.node.is_sending_model]
+        for task in idle[: _MODEL_SENDERS - (len(finished) - len(idle))]:
+            task.node.is_sending_model = True
+            self._send(task.id, messages.SendModel())

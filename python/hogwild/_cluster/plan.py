@@ -1,0 +1,157 @@
+"""Derives the settings that all nodes share from the estimator's parameters and the summaries of the shards."""
+
+import base64
+import math
+import secrets
+from dataclasses import dataclass, field
+from typing import Any
+
+import numpy as np
+from sklearn.base import is_regressor
+
+from .. import _options, _validation
+from .._classes import ClassEncoding, find_classes
+from .._data import Rows, open_rows
+from .._messages import warn
+from .._recipe import Recipe
+from .._training import TrainingResult, train
+from .summary import ShardSummary, concatenate_samples
+
+# The nodes train in synchronous rounds of a fixed number of rows, so the model does not depend on the speeds of the
+# workers. If the shards differ in their labels, each round pulls the nodes apart, and the rounds must be shorter.
+_ROUNDS, _ROUNDS_WITH_UNEVEN_LABELS = 300, 3000
+_MAX_ROUND_ROWS = 100_000
+# The labels are uneven if this share of a class would have to move to other shards to spread it evenly, or if the
+# shard explains this share of the variance of the targets.
+_MAX_CLASS_DISPLACEMENT = 0.1
+_MAX_EXPLAINED_VARIANCE = 0.01
+# The program's rule for the number of epochs (docs/algorithm.md), which must be known to size the rounds.
+_WORK_BUDGET, _MIN_EPOCHS, _MAX_EPOCHS = 5e7, 5, 1000
+# The driver reports a missing shard first, because it knows the reason.
+_NODE_TIMEOUT_MARGIN_S = 5
+
+
+@dataclass(frozen=True)
+class Plan:
+    """The settings of a fit, which are the same for all tasks and runs.
+
+    Attributes
+    ----------
+    options : list of str
+        Flags for all nodes.
+    key : bytes
+        Content of the key file.
+    encoding : ClassEncoding or None
+        Labels of the classes. None for regression.
+    recipe : Recipe or None
+        Conversion of a table to features. None for a matrix.
+    feature_names : dict
+        Names of the features that occur in the sample. Nodes with --shard keep no names.
+    n_features : int
+        Number of columns of X.
+    has_uneven_labels : bool
+        Whether the shards differ clearly in their labels, as after sorting by them.
+    """
+
+    options: list[str]
+    key: bytes = field(repr=False)
+    encoding: ClassEncoding | None
+    recipe: Recipe | None
+    feature_names: dict[int, str] = field(repr=False)
+    n_features: int
+    has_uneven_labels: bool
+
+
+def make_plan(estimator: Any, label_name: str, summaries: list[ShardSummary]) -> Plan:
+    """Plan the fit of `estimator` on shards that all have rows. Raise ValueError if they cannot be trained on."""
+    if not summaries:
+        raise ValueError("X has no rows, or all have the weight 0")
+    widths = sorted(set().union(*(summary.widths for summary in summaries)))
+    if len(widths) > 1:
+        raise ValueError(f"the rows of X have different numbers of features, such as {widths[0]} and {widths[1]}")
+
+    if is_regressor(estimator):
+        encoding, label_options, has_uneven_labels = None, [], _are_targets_uneven(summaries)
+    else:
+        classes = np.concatenate([classes for summary in summaries for classes in summary.classes])
+        encoding = ClassEncoding.from_classes(find_classes(classes))
+        totals = np.array([[summary.class_totals[name] for name in encoding.classes.tolist()] for summary in summaries])
+        label_options = _options.make_class_options(estimator, encoding, totals.sum(axis=0))
+        label_options.append(_options.make_labels_option(encoding))
+        has_uneven_labels = _are_classes_uneven(totals)
+
+    epochs = _choose_epochs(estimator, summaries, encoding)
+    options = [*_options.make_learning_options(estimator, _options.resolve_alphas(estimator), None), *label_options]
+    if summaries[0].sample is not None:
+        trial = _train_on_sample(estimator, _pool_samples(summaries, encoding, label_name), encoding)
+        recipe, feature_names = trial.model.recipe, trial.feature_names
+    elif estimator.column_kinds or estimator.crosses:
+        raise ValueError("column_kinds and crosses need a table as X, not an array or a column of vectors")
+    else:
+        recipe, feature_names = None, {}
+
+    rounds = _ROUNDS_WITH_UNEVEN_LABELS if has_uneven_labels else _ROUNDS
+    updates_per_node = epochs * sum(summary.n_rows for summary in summaries) / len(summaries)
+    options += [
+        f"--epochs={epochs!r}",
+        "--mode=sync",
+        f"--broadcast-interval={min(math.ceil(updates_per_node / rounds), _MAX_ROUND_ROWS)}i",
+        f"--expect={len(summaries)}",
+        f"--join-timeout={math.ceil(estimator.timeout) + _NODE_TIMEOUT_MARGIN_S}s",
+    ]
+    key = base64.b64encode(secrets.token_bytes(32)) + b"\n"
+    return Plan(options, key, encoding, recipe, feature_names, widths[0], has_uneven_labels)
+
+
+def _are_classes_uneven(totals: np.ndarray) -> bool:
+    """Compare the spread of each class with that of all rows. `totals` has the shape (n_shards, n_classes)."""
+    shard_shares = totals.sum(axis=1, keepdims=True) / totals.sum()
+    displacements = np.abs(totals / totals.sum(axis=0) - shard_shares).sum(axis=0) / 2
+    return bool(displacements.max() > _MAX_CLASS_DISPLACEMENT)
+
+
+def _are_targets_uneven(summaries: list[ShardSummary]) -> bool:
+    moments = [np.array(summary.target_moments).T for summary in summaries]
+    counts, means, variances = np.hstack(moments)
+    mean = np.average(means, weights=counts)
+    total = np.sum(counts * (variances + (means - mean) ** 2))
+    between = sum(counts.sum() * (np.average(means, weights=counts) - mean) ** 2 for counts, means, _ in moments)
+    return bool(between > _MAX_EXPLAINED_VARIANCE * total)
+
+
+def _choose_epochs(estimator: Any, summaries: list[ShardSummary], encoding: ClassEncoding | None) -> float:
+    outputs = len(encoding.classes) if encoding and len(encoding.classes) > 2 else 1
+    work_per_epoch = max(1, outputs * sum(summary.n_values for summary in summaries))
+    default = min(max(round(_WORK_BUDGET / work_per_epoch), _MIN_EPOCHS), _MAX_EPOCHS)
+    epochs = _options.resolve_epochs(estimator, default)
+    # All nodes train on equally many rows. The node with the largest shard must get through it at least once.
+    rows = [summary.n_rows for summary in summaries]
+    return float(max(epochs, min(epochs, 1) * max(rows) * len(rows) / sum(rows)))
+
+
+def _pool_samples(summaries: list[ShardSummary], encoding: ClassEncoding | None, label_name: str) -> Rows:
+    """Return a sample of all rows, to which each shard contributes in proportion to its size."""
+    rate = min(len(summary.sample.y) / summary.n_rows for summary in summaries)
+    samples = [summary.sample.take(np.arange(max(1, round(rate * summary.n_rows)))) for summary in summaries]
+    if rate < 1:
+        samples += [witness for summary in summaries for witness in summary.witnesses]
+    table, y, weights = concatenate_samples(samples)
+    has_weights = any(summary.has_weights for summary in summaries)
+    return Rows(table, encoding.encode(y) if encoding else y, weights if has_weights else None, label_name)
+
+
+def _train_on_sample(estimator: Any, sample: Rows, encoding: ClassEncoding | None) -> TrainingResult:
+    """Train briefly on `sample`, for the recipe and the names of the features.
+
+    Unlike `data convert`, training also chooses an offset for large targets, and reports its warnings. It names the
+    features that have a weight. The strong penalty gives all of them one, and rules out divergence.
+    """
+    _validation.validate_column_parameters(estimator, sample.X.column_names)
+    if not estimator.fit_intercept:
+        warn("the numbers of a table are centred, so fit_intercept=False gives the score 0 at their means")
+    options = [f"--loss={estimator._losses[estimator.loss]}", "--lambda=1000", "--epochs=1", "--threads=1", "--seed=1"]
+    options += _options.make_recipe_options(estimator)
+    if encoding:
+        options.append(_options.make_labels_option(encoding))
+    with open_rows([sample], column_kinds=_options.resolve_column_kinds(estimator)) as data:
+        return train(data, options)

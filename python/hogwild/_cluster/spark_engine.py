@@ -1,0 +1,274 @@
+"""Trains and predicts on Spark DataFrames. hogwild.spark wraps this in the interfaces of ``pyspark.ml``.
+
+The rows reach Python as Arrow batches, in which the columns have positions instead of names.
+"""
+
+import os
+import tempfile
+import threading
+import uuid
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import closing
+from dataclasses import dataclass
+from functools import partial
+from types import SimpleNamespace
+from typing import Any, BinaryIO
+
+import numpy as np
+import pyarrow as pa
+import pyarrow.compute as pc
+from pyspark import InheritableThread, SparkContext, TaskContext
+from pyspark.ml.linalg import VectorUDT
+from pyspark.sql import Column, DataFrame, functions, types
+from scipy import sparse
+
+from .. import _validation
+from . import driver
+from .socket_link import Endpoint, SocketDriverLink, SocketTaskLink
+from .summary import Partition
+from .task import ShardTask, TaskSettings, Worker
+
+# Every node sends its updates to all others, so more nodes rarely help.
+MAX_DEFAULT_WORKERS = 16
+# Spark's batches are joined up to this size, because each table has fixed costs.
+_TABLE_BYTES = 32 * 2**20
+_JOB_END_TIMEOUT_S = 10
+
+
+# ── Columns ──
+
+
+def get_column(name: str) -> Column:
+    """Return the column with exactly this name, which may contain dots."""
+    return functions.col("`" + name.replace("`", "``") + "`")
+
+
+def get_type(frame: DataFrame, name: str) -> types.DataType:
+    """Return the type of a column. Raise ValueError if it does not exist."""
+    if name not in frame.columns:
+        raise ValueError(f"the DataFrame has no column {name!r}; its columns are {frame.columns[:20]}")
+    return frame.schema[name].dataType
+
+
+@dataclass(frozen=True)
+class FeatureColumns:
+    """The columns that make up X: those of a table, or one column of vectors or of arrays of numbers."""
+
+    names: tuple[str, ...]
+    is_table: bool
+
+    def select(self, frame: DataFrame) -> list[Column]:
+        """Return the expressions whose values `convert` expects. Raise an error if `frame` does not fit."""
+        if self.is_table:
+            for name in self.names:
+                if not isinstance(get_type(frame, name), types.AtomicType | types.NullType):
+                    raise TypeError(
+                        f"column {name!r} has the type {get_type(frame, name).simpleString()}; featuresCols takes "
+                        "numbers, booleans, strings and dates, and featuresCol takes one column of vectors"
+                    )
+            return [get_column(name) for name in self.names]
+        (name,) = self.names
+        type_ = get_type(frame, name)
+        if isinstance(type_, VectorUDT):
+            return [functions.unwrap_udt(get_column(name))]
+        if isinstance(type_, types.ArrayType) and isinstance(type_.elementType, types.NumericType):
+            return [get_column(name).cast("array<double>")]
+        raise TypeError(f"featuresCol={name!r} has the type {type_.simpleString()}; for such columns, use featuresCols")
+
+    def convert(self, columns: list[pa.ChunkedArray]) -> Any:
+        """Return X for the values of the selected expressions, which have at least one row."""
+        return pa.table(columns, names=self.names) if self.is_table else _to_matrix(columns[0], self.names[0])
+
+
+def _to_matrix(column: pa.ChunkedArray, name: str) -> np.ndarray | sparse.csr_matrix:
+    """Convert arrays, or vectors in Spark's layout of type, size, indices and values, to a matrix."""
+    if column.null_count:
+        raise ValueError(f"column {name!r} has rows that are null")
+    is_vector = pa.types.is_struct(column.type)
+    lists = pc.struct_field(column, "values") if is_vector else column
+    lengths = pc.list_value_length(lists).to_numpy().astype(np.int64)
+    values = pc.list_flatten(lists).to_numpy()
+    is_sparse = pc.struct_field(column, "type").to_numpy() == 0 if is_vector else np.zeros(len(lengths), bool)
+    sizes = (
+        np.where(is_sparse, pc.struct_field(column, "size").fill_null(0).to_numpy(), lengths) if is_vector else lengths
+    )
+    if sizes.min() != sizes.max():
+        raise ValueError(f"the rows of X have different numbers of features, such as {sizes.min()} and {sizes.max()}")
+    if not is_sparse.any():
+        return values.reshape(len(sizes), sizes[0])
+    starts = np.append(0, lengths.cumsum())
+    indices = np.arange(len(values)) - np.repeat(starts[:-1], lengths)  # right for the dense rows
+    sparse_indices = pc.struct_field(column, "indices").filter(pa.array(is_sparse))
+    indices[np.repeat(is_sparse, lengths)] = pc.list_flatten(sparse_indices).to_numpy()
+    return sparse.csr_matrix((values, indices, starts), shape=(len(sizes), sizes[0]))
+
+
+def _join_batches(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.Table]:
+    """Yield tables that have at least one row."""
+    group, size = [], 0
+    for batch in batches:
+        if batch.num_rows > 0:
+            group.append(batch)
+            size += batch.nbytes
+        if size >= _TABLE_BYTES:
+            yield pa.Table.from_batches(group)
+            group, size = [], 0
+    if group:
+        yield pa.Table.from_batches(group)
+
+
+def _number_columns(frame: DataFrame) -> DataFrame:
+    """Rename the columns to their positions, because mapInArrow() stumbles over dots and repeated names."""
+    return frame.toDF(*(f"c{position}" for position in range(len(frame.columns))))
+
+
+# ── Training ──
+
+
+class _Spool:
+    """Keeps a task's batches in a file, because Spark delivers them only once. Iterating yields partitions."""
+
+    def __init__(self, file: BinaryIO, features: FeatureColumns) -> None:
+        self._file, self._features = file, features
+
+    def fill(self, batches: Iterator[pa.RecordBatch]) -> "Iterable[Partition]":
+        """Store all `batches`, and return the partitions."""
+        first = next(batches, None)
+        if first is None:
+            return []
+        with pa.ipc.new_stream(self._file, first.schema) as writer:
+            writer.write_batch(first)
+            for batch in batches:
+                writer.write_batch(batch)
+        return self
+
+    def __iter__(self) -> Iterator[Partition]:
+        self._file.seek(0)
+        count = len(self._features.names)
+        for table in _join_batches(pa.ipc.open_stream(self._file)):
+            columns = table.columns
+            yield Partition(self._features.convert(columns[:count]), *(column.to_numpy() for column in columns[count:]))
+
+
+def _train_shard(
+    batches: Iterator[pa.RecordBatch], features: FeatureColumns, settings: TaskSettings, endpoint: Endpoint
+) -> Iterator[pa.RecordBatch]:
+    context = TaskContext.get()
+    directory = os.environ.get("SPARK_LOCAL_DIRS", "").split(",")[0] or None
+    with closing(SocketTaskLink(endpoint)) as link, tempfile.TemporaryFile(dir=directory) as file:
+        task = ShardTask(context.partitionId(), settings, Worker(link.host, context.cpus(), directory), link)
+        task.run(partial(_Spool(file, features).fill, iter(batches)))
+    yield from ()
+
+
+class _Job:
+    """Runs a Spark action on another thread."""
+
+    def __init__(self, context: SparkContext, action: Callable[[], object]) -> None:
+        self._context, self._tag = context, f"hogwild-{uuid.uuid4().hex}"
+        self._error: Exception | None = None
+        self._has_ended = threading.Event()
+        InheritableThread(self._run, args=[action], daemon=True).start()
+
+    def raise_if_failed(self) -> None:
+        if self._error is not None:
+            raise self._error
+
+    def wait(self) -> None:
+        """Give the tasks time to return, so that Spark does not show the job as cancelled."""
+        self._has_ended.wait(_JOB_END_TIMEOUT_S)
+
+    def close(self) -> None:
+        if not self._has_ended.is_set():
+            self._context.cancelJobsWithTag(self._tag)
+
+    def _run(self, action: Callable[[], object]) -> None:
+        try:
+            self._context.addJobTag(self._tag)
+            action()
+        except Exception as error:
+            self._error = error
+        finally:
+            self._has_ended.set()
+
+
+def _get_context(frame: DataFrame) -> SparkContext:
+    if type(frame).__module__.startswith("pyspark.sql.connect"):
+        raise RuntimeError("hogwild cannot train through Spark Connect, because the executors must reach this process")
+    return frame.sparkSession.sparkContext
+
+
+def _count_slots(context: SparkContext) -> int:
+    """Return the number of tasks that can run at once. PySpark has no public way to ask."""
+    scala_context = context._jsc.sc()
+    return scala_context.maxNumConcurrentTasks(scala_context.resourceProfileManager().defaultResourceProfile())
+
+
+def _choose_worker_count(context: SparkContext) -> int:
+    if _count_slots(context) == 0:  # a new application has no executors yet, and a job waits for the first one
+        context._jsc.emptyRDD().repartition(1).count()
+    return max(1, min(_count_slots(context), MAX_DEFAULT_WORKERS))
+
+
+def _check_local_slots(context: SparkContext, shard_count: int) -> None:
+    """Raise ValueError if Spark runs in one process, and thus will never have more slots than now."""
+    if context._jsc.isLocal() and shard_count > _count_slots(context):
+        raise ValueError(
+            f"{shard_count} training tasks must run at the same time, but {context.master} has too few slots; "
+            f"use num_workers={_count_slots(context)} or less"
+        )
+
+
+def fit(
+    estimator: Any, frame: DataFrame, features: FeatureColumns, label: str, weight: str | None, num_workers: int | None
+) -> None:
+    """Fit the scikit-learn `estimator` with up to `num_workers` tasks, each on some partitions of `frame`."""
+    context = _get_context(frame)
+    driver.begin_fit(estimator)
+    columns = features.select(frame)
+    for name in [label] if weight is None else [label, weight]:
+        is_number = isinstance(get_type(frame, name), types.NumericType)
+        columns.append(get_column(name).cast("double") if is_number else get_column(name))
+    num_workers = num_workers or _choose_worker_count(context)
+
+    host = context.getConf().get("spark.driver.host")
+    with closing(SocketDriverLink(host, context.getConf().get("spark.driver.bindAddress", host))) as link:
+        settings = driver.make_task_settings(estimator, num_workers)
+        train = partial(_train_shard, features=features, settings=settings, endpoint=link.endpoint)
+        # coalesce() groups the partitions by their location, and moves no rows if it can.
+        tasks = _number_columns(frame.select(columns)).coalesce(num_workers).mapInArrow(train, "unused int").rdd
+        shard_count = tasks.getNumPartitions()
+        if shard_count == 0:
+            raise ValueError("X has no rows")
+        _check_local_slots(context, shard_count)
+        with closing(_Job(context, tasks.collect)) as job:
+            names = features.names if features.is_table else None
+            label_name = _validation.get_label_name(SimpleNamespace(name=label))
+            driver.fit_shards(estimator, shard_count, names, label_name, link, job.raise_if_failed)
+            job.wait()
+
+
+# ── Prediction ──
+
+
+def append_columns(
+    frame: DataFrame,
+    features: FeatureColumns,
+    fields: list[types.StructField],
+    compute: Callable[[Any], list[pa.Array]],
+) -> DataFrame:
+    """Return `frame` with the columns `fields`. On the executors, `compute` returns their values for a part of X."""
+    count = len(frame.columns)
+    selected = _number_columns(frame.select("*", *features.select(frame)))
+
+    def transform(batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
+        for table in _join_batches(batches):
+            outputs = compute(features.convert(table.columns[count:]))
+            table = table.select(range(count))
+            for values in outputs:
+                table = table.append_column(f"c{table.num_columns}", values)
+            yield from table.to_batches()
+
+    added = [types.StructField(f"c{count + index}", field.dataType) for index, field in enumerate(fields)]
+    output = selected.mapInArrow(transform, types.StructType([*selected.schema.fields[:count], *added]))
+    return output.toDF(*frame.columns, *(field.name for field in fields))

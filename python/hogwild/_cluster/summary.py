@@ -1,0 +1,204 @@
+"""Validates the partitions of a shard, and summarizes them for the driver."""
+
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+import numpy as np
+from scipy import sparse
+from sklearn.utils import check_array
+
+from .. import _frames, _validation
+from .._classes import ClassEncoding, find_classes
+from .._data import Rows
+
+# The size of the sample of all shards together, and the least that one shard contributes if it can.
+_SAMPLE_ROWS, _MIN_SHARD_SAMPLE_ROWS = 30_000, 500
+_SAMPLE_BYTES = 16 * 2**20
+
+
+class Partition(NamedTuple):
+    """Rows as the engine provides them. X is a table or a matrix."""
+
+    X: Any
+    y: Any
+    weights: Any = None
+
+
+def validate_partitions(partitions: Iterable[Partition], is_regression: bool) -> Iterator[tuple[Rows, np.ndarray]]:
+    """Yield the rows whose weight is not 0, without labels, and their y. Partitions without such rows are skipped."""
+    for X, y, weights in partitions:
+        if X.shape[0] != len(y):
+            raise ValueError(
+                f"a partition of X has {X.shape[0]} rows, but that of y has {len(y)}; partition them in the same way"
+            )
+        if len(y) == 0:
+            continue
+        # A table stays a table even if it has only numbers, because another partition may have missing values.
+        X = _frames.to_arrow(X) if _frames.is_table(X) else check_array(X, "csr", dtype=np.float32, input_name="X")
+        targets = _validation.validate_targets(y, is_regression)
+        rows, targets = _validation.make_rows(X, targets, _validation.validate_weights(weights, len(y)), "label")
+        if len(targets) > 0:
+            yield rows, targets
+
+
+class Sample(NamedTuple):
+    """Some rows of a table, with their targets and weights."""
+
+    table: Any
+    y: np.ndarray
+    weights: np.ndarray
+
+    def take(self, indices: np.ndarray) -> "Sample":
+        """Return a copy of the rows at `indices`, which shares no memory with the table."""
+        table = self.table.take(indices)
+        columns = [_simplify_column(column) for column in table.columns]
+        return Sample(
+            _frames.import_pyarrow().table(columns, table.column_names), self.y[indices], self.weights[indices]
+        )
+
+
+def _simplify_column(column: Any) -> Any:
+    """Remove what may differ between partitions: the type of a column without values, and unused categories."""
+    pyarrow = _frames.import_pyarrow()
+    if column.null_count == len(column):
+        return pyarrow.nulls(len(column))
+    if pyarrow.types.is_dictionary(column.type):
+        return column.cast(column.type.value_type).dictionary_encode()
+    return column
+
+
+def concatenate_samples(samples: list[Sample]) -> Sample:
+    """Return the rows of all `samples`. Raise TypeError if the types of their columns contradict each other."""
+    pyarrow = _frames.import_pyarrow()
+    tables, targets, weights = zip(*samples)
+    try:
+        table = pyarrow.concat_tables(tables, promote_options="permissive")
+    except (pyarrow.ArrowInvalid, pyarrow.ArrowTypeError) as error:
+        raise TypeError(f"the partitions of X have different types; cast them to one type ({error})") from None
+    return Sample(table, np.concatenate(targets), np.concatenate(weights))
+
+
+class _Sampler:
+    """Draws a uniform sample from a stream of tables, by keeping the rows with the smallest random keys."""
+
+    def __init__(self, max_rows: int, seed: int) -> None:
+        self._max_rows = max_rows
+        self._random = np.random.default_rng(seed)
+        self._keys = np.zeros(0)
+        self.sample: Sample | None = None  # in random order
+
+    def add(self, rows: Sample) -> None:
+        keys = self._random.random(len(rows.y))
+        all_keys = np.concatenate([self._keys, keys])
+        last_rank = min(self._max_rows, len(all_keys)) - 1
+        chosen = np.flatnonzero(keys <= np.partition(all_keys, last_rank)[last_rank])
+        if len(chosen) == 0:
+            return
+        merged = concatenate_samples([*([self.sample] if self.sample else []), rows.take(chosen)])
+        keys = np.concatenate([self._keys, keys[chosen]])
+        order = keys.argsort()[: self._max_rows]
+        self._keys, self.sample = keys[order], merged.take(order)
+
+
+class _Witnesses:
+    """Collects rows that show two different values of each column.
+
+    A recipe gives no weight to a column that is constant or empty in its sample, as a rare flag easily is.
+    """
+
+    def __init__(self) -> None:
+        self._first_values: dict[str, Any] = {}
+        self._varying: set[str] = set()
+        self.samples: list[Sample] = []
+
+    def add(self, rows: Sample) -> None:
+        from pyarrow import compute, types
+
+        indices = set()
+        for name, column in zip(rows.table.column_names, rows.table.columns):
+            if name in self._varying or types.is_nested(column.type):  # the recipe rejects nested types
+                continue
+            if types.is_dictionary(column.type):
+                column = column.cast(column.type.value_type)
+            positions = np.flatnonzero(~compute.is_null(column, nan_is_null=True).to_numpy())
+            values = column.take(positions).to_numpy()
+            if len(values) > 0 and name not in self._first_values:
+                self._first_values[name] = values[0]
+                indices.add(positions[0])
+            if len(values) > 0 and len(others := positions[values != self._first_values[name]]) > 0:
+                self._varying.add(name)
+                indices.add(others[0])
+        if indices:
+            self.samples.append(rows.take(np.array(sorted(indices))))
+
+
+@dataclass
+class ShardSummary:
+    """What the driver needs to know of a shard.
+
+    Attributes
+    ----------
+    n_rows : int
+        Number of rows whose weight is not 0.
+    n_values : int
+        Number of nonzero features in these rows. For a table it is an estimate.
+    widths : set of int
+        Numbers of columns in the partitions.
+    has_weights : bool
+        Whether the rows have sample weights.
+    classes : list of ndarray
+        Classes of each partition, with their dtype.
+    class_totals : Counter
+        Total weight of each class.
+    target_moments : list of tuple
+        Row count, mean and variance of the regression targets of each partition.
+    sample : Sample or None
+        Random rows of a table, in random order.
+    witnesses : list of Sample
+        Rows of a table that show which columns vary.
+    """
+
+    n_rows: int = 0
+    n_values: int = 0
+    widths: set[int] = field(default_factory=set)
+    has_weights: bool = False
+    classes: list[np.ndarray] = field(default_factory=list)
+    class_totals: Counter = field(default_factory=Counter)
+    target_moments: list[tuple[int, float, float]] = field(default_factory=list)
+    sample: Sample | None = None
+    witnesses: list[Sample] = field(default_factory=list)
+
+
+def summarize_shard(partitions: Iterable[Partition], is_regression: bool, shard: int, shard_count: int) -> ShardSummary:
+    """Read the partitions of one of `shard_count` shards. Raise ValueError if their rows are invalid."""
+    summary, witnesses = ShardSummary(), _Witnesses()
+    sampler = _Sampler(max(_MIN_SHARD_SAMPLE_ROWS, _SAMPLE_ROWS // shard_count), seed=shard)
+    for rows, y in validate_partitions(partitions, is_regression):
+        summary.n_rows += len(y)
+        summary.n_values += _count_values(rows)
+        summary.widths.add(rows.X.shape[1])
+        summary.has_weights |= rows.weights is not None
+        if is_regression:
+            summary.target_moments.append((len(y), y.mean(), y.var()))
+        else:
+            classes = find_classes(y)
+            indices = ClassEncoding(classes, np.arange(len(classes))).find_indices(y)
+            summary.classes.append(classes)
+            summary.class_totals.update(dict(zip(classes.tolist(), np.bincount(indices, rows.weights).tolist())))
+        if rows.is_table:
+            table = Sample(rows.X, y, np.ones(len(y), np.float32) if rows.weights is None else rows.weights)
+            sampler.add(table)
+            witnesses.add(table)
+    if sample := sampler.sample:
+        fitting_rows = len(sample.y) * _SAMPLE_BYTES // (shard_count * max(1, sample.table.nbytes))
+        summary.sample = sample.take(np.arange(min(len(sample.y), max(_MIN_SHARD_SAMPLE_ROWS, fitting_rows))))
+        summary.witnesses = witnesses.samples
+    return summary
+
+
+def _count_values(rows: Rows) -> int:
+    if rows.is_table:  # a word takes about as many bytes as a number
+        return max(rows.X.shape[0] * rows.X.shape[1], rows.X.nbytes // 8)
+    return rows.X.nnz if sparse.issparse(rows.X) else np.count_nonzero(rows.X)
