@@ -19,6 +19,7 @@ from support import (
     synthetic_rows,
     wait_until,
 )
+from support.markdown import parse_sections
 from support.terminal import Terminal, strip_ansi_escapes
 from support.wordnet import needs_wordnet
 
@@ -43,12 +44,11 @@ NOT_RUN = {
     "podman load": "tests/release",
     "sudo systemctl": "needs systemd; tests/release runs the command of the service",
     "hogwild report hogwild-out/node-1 --upload": "test_upload.py has servers that take uploads",
-    "set -o pipefail": "belongs to the pipes below",
-    "duckdb": "needs DuckDB",
-    "curl -fsSL https://example.org": "needs a web server",
-    "rclone": "needs rclone and an object store",
 }
-TESTED_ELSEWHERE = {"kubernetes": "test_kubernetes.py"}
+TESTED_ELSEWHERE = {
+    "kubernetes": "test_kubernetes.py",
+    "clusters": "test_cluster_guide.py, test_dask.py and test_spark.py",
+}
 THIRD_PARTY_OPTIONS = {
     "--ignore-errors",
     "--tail",
@@ -60,7 +60,8 @@ THIRD_PARTY_OPTIONS = {
     "--daemon",
     "--buffer-size",
     "--vfs-read-chunk-size",
-}  # curl, kubectl, systemctl, rclone
+    "--cpus-per-task",
+}  # curl, kubectl, systemctl, rclone, sbatch
 
 ROW = r"(?m)^ +\d+\.\d+ +\d+\.\d\d +\d+ "  # a row of the evaluation table
 # Prefixes of long-running commands, with the output that shows that the next command can start.
@@ -72,21 +73,6 @@ LONG_RUNNING = {
     "curl -N": "data",
 }
 ROWS = synthetic_rows(10000)
-
-
-def parse_sections(document):
-    """Returns the code blocks of a Markdown file as {heading: [(language, text)]}."""
-    found = {}
-    for section in re.split(r"(?m)^#+ (?=.*\n\n)", (REPOSITORY / document).read_text())[1:]:
-        heading, text = section.split("\n", 1)
-        blocks = re.findall(r"(?m)^```python\n((?:.*\n)*?)```|((?:^ {4}.*\n|^\n(?= {4}))+)", text)
-        blocks = [
-            ("python", python) if python else ("sh", re.sub("(?m)^    ", "", lines).strip("\n"))
-            for python, lines in blocks
-        ]
-        if blocks:
-            found[heading] = blocks
-    return found
 
 
 def to_screen_regex(expected):

@@ -1,7 +1,7 @@
 """Shared helpers for the end-to-end tests.
 
 `process` runs the program, `node` starts nodes and clusters, and `host` provides namespaces and cgroups. Import
-`terminal`, `upload_server` and `wordnet` directly.
+`markdown`, `terminal`, `upload_server` and `wordnet` directly.
 """
 
 from .host import HAS_SKLEARN, cpu_limit, enter_own_network, memory_limit, needs_root, needs_tool
