@@ -6,7 +6,7 @@ import signal
 import pytest
 
 TIER_OF_FOLDER = {"system": "system", "integration": "system", "kubernetes": "kubernetes", "release": "release"}
-TIERS = {"default", "long", "real_data", *TIER_OF_FOLDER.values()}
+TIERS = {"default", "engines", "long", "real_data", *TIER_OF_FOLDER.values()}
 
 
 def pytest_configure(config):

@@ -1,0 +1,270 @@
+"""The estimators on a Dask cluster with three worker processes."""
+
+import glob
+import importlib
+import os
+import pickle
+
+import pytest
+from customers import np, pd
+from engines import (
+    NEW_SCORE,
+    NEW_X,
+    NEW_Y,
+    SCORE,
+    SETTINGS,
+    Nodes,
+    X,
+    Y,
+    assert_as_good_as_one_machine,
+    get_parent,
+    interrupt,
+    kill,
+    run_guide,
+    write_clicks,
+)
+from scipy import sparse
+
+from hogwild import HogwildClassifier, HogwildClassifierCV, HogwildRegressor, HogwildWarning
+from support import wait_until
+
+pytestmark = pytest.mark.filterwarnings("error::hogwild.HogwildWarning")
+engines = pytest.mark.engines
+
+WORKERS = 3
+
+
+# All tiers collect this file, so Dask is imported only when a test runs.
+@pytest.fixture(scope="module")
+def dd():
+    return pytest.importorskip("dask.dataframe")
+
+
+@pytest.fixture(scope="module")
+def da():
+    return pytest.importorskip("dask.array")
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    distributed = pytest.importorskip("distributed")
+    nodes = Nodes(tmp_path_factory.mktemp("dask"))
+    options = {"local_directory": nodes.directory, "env": {"PATH": f"{nodes.directory}:{os.environ['PATH']}"}}
+    with distributed.Client(n_workers=WORKERS, threads_per_worker=1, dashboard_address=None, **options) as client:
+        yield client, nodes
+
+
+@pytest.fixture
+def client(cluster):
+    return cluster[0]
+
+
+@pytest.fixture
+def nodes(cluster):
+    """Yields the nodes of a test, and checks that it leaves no process, file or task behind."""
+    client, nodes = cluster
+    client.wait_for_workers(WORKERS)
+    # On a new worker, these imports could take longer than a test's timeout.
+    client.run(lambda: importlib.import_module("hogwild._cluster.dask_engine").__name__)
+    nodes.reset()
+    yield nodes
+    wait_until(lambda: not nodes.list_running(), "the nodes have ended")  # that of a killed worker ends by itself
+    files = client.run(lambda dask_worker: glob.glob(f"{dask_worker.local_directory}/hogwild-*"))
+    assert not any(files.values())
+    wait_until(lambda: not any(client.processing().values()), "the tasks have ended")
+
+
+@pytest.fixture
+def distribute(client, dd):
+    """Returns a function that makes a DataFrame of pandas frames, and puts them on the workers in turn."""
+
+    def distribute(*frames):
+        workers = sorted(client.nthreads())
+        placements = [{"workers": [workers[i % WORKERS]], "allow_other_workers": True} for i in range(len(frames))]
+        futures = [
+            client.submit(pd.DataFrame.copy, frame, pure=False, **placement)
+            for frame, placement in zip(frames, placements)
+        ]
+        return dd.from_delayed(futures, meta=frames[0][:0], verify_meta=False)
+
+    return distribute
+
+
+def cut(frame, *ends):
+    return [frame[start:end] for start, end in zip([0, *ends], [*ends, len(frame)])]
+
+
+@pytest.fixture
+def table(distribute):
+    return distribute(*cut(X.assign(status=Y), 2000, 4000, 6000, 8000, 10_000))
+
+
+def fit(table, **parameters):
+    return HogwildClassifier(**SETTINGS | parameters).fit(table.drop(columns="status"), table["status"])
+
+
+@engines
+def test_a_mixed_table_trains_on_all_workers_and_predicts_on_them(nodes, table, dd):
+    model = fit(table)
+    assert len(nodes.list_started()) == WORKERS
+    assert_as_good_as_one_machine(model)
+    assert model.feature_names_in_.tolist() == list(X.columns)
+    assert pickle.loads(pickle.dumps(model)).get_weights()["review:great"] > 0
+
+    new = dd.from_map(pd.DataFrame.copy, cut(NEW_X.assign(status=NEW_Y), 1000, 1000))
+    predictions = model.predict(new).compute()
+    assert (predictions.tolist(), predictions.index.tolist()) == (model.predict(NEW_X).tolist(), list(NEW_X.index))
+    np.testing.assert_array_equal(model.predict_proba(new).compute(), model.predict_proba(NEW_X))
+    assert model.score(new, new["status"]) == pytest.approx(model.score(NEW_X, NEW_Y))
+
+
+@engines
+def test_sorted_skewed_and_empty_partitions_and_a_class_in_one_of_them(nodes, distribute):
+    def classify(score):
+        return pd.cut(score, [-np.inf, 0, 4, np.inf], labels=["low", "middle", "top"]).astype(str)
+
+    frame = X.assign(status=classify(SCORE)).sort_values("status")
+    parts = cut(frame, 0, 500, 9000, 9000, 9000)
+    assert [set(part["status"]) for part in parts] == [
+        set(),
+        {"low"},
+        {"low", "middle"},
+        set(),
+        set(),
+        {"middle", "top"},
+    ]
+    model = fit(distribute(*parts[:4], parts[5]))
+    assert len(nodes.list_started()) == WORKERS - 1
+    assert_as_good_as_one_machine(model, y=classify(SCORE), new_y=classify(NEW_SCORE))
+
+
+@engines
+def test_equal_partitions_all_count(nodes, distribute):
+    part = X[:3000].assign(status=Y)
+    model = fit(distribute(part, part, part))
+    assert_as_good_as_one_machine(model, pd.concat([X[:3000]] * 3), pd.concat([Y[:3000]] * 3))
+
+
+@engines
+def test_a_column_counts_although_the_sample_misses_its_values(nodes, distribute):
+    count = 600_000
+    frame = pd.DataFrame({"flag": np.zeros(count), "note": pd.Series([None] * count, dtype=object), "y": 0.0})
+    frame.loc[count - 1, ["flag", "y"]] = 1, 100
+    frame.loc[count - 2, ["note", "y"]] = "rare", -100
+    table = distribute(*cut(frame, 200_000, 400_000))
+    with pytest.warns(HogwildWarning, match='"y" has an extreme value'):
+        weights = HogwildRegressor(max_iter=2).fit(table[["flag", "note"]], table["y"]).get_weights()
+    assert weights["flag"] > 0 > weights["note=rare"]
+
+
+@engines
+def test_weights_of_rows_and_of_classes_apply_across_workers(nodes, distribute):
+    weights = pd.Series(np.where(X.index < 4000, 0, np.where(Y == "leaves", 3, 0.5)))
+    table = distribute(*cut(X.assign(status=Y, weight=weights), 4000, 8000))
+    for class_weight, new_weights in [(None, np.where(NEW_Y == "leaves", 3, 0.5)), ("balanced", None)]:
+        model = HogwildClassifier(**SETTINGS, class_weight=class_weight)
+        model.fit(table[list(X.columns)], table["status"], sample_weight=table["weight"])
+        assert_as_good_as_one_machine(model, weights=weights, new_weights=new_weights)
+
+
+@engines
+def test_the_regressor_trains_on_rows_sorted_by_a_large_target(nodes, distribute):
+    table = distribute(*cut(X.assign(score=SCORE + 1e9).sort_values("score"), 4000, 8000))
+    features = table.drop(columns="score")
+    model, local = HogwildRegressor(**SETTINGS).fit(features, table["score"]), HogwildRegressor(**SETTINGS)
+    local.fit(X, SCORE + 1e9)
+    assert model.score(NEW_X, NEW_SCORE + 1e9) == pytest.approx(local.score(NEW_X, NEW_SCORE + 1e9), abs=0.002)
+    assert model.score(features, table["score"]) == pytest.approx(model.score(X, SCORE + 1e9))
+
+
+@engines
+@pytest.mark.parametrize("convert", [np.asarray, sparse.csr_matrix])
+def test_arrays_train_and_predict(nodes, da, convert):
+    random = np.random.default_rng(0)
+    matrix = random.normal(size=(15_000, 6)) * [1, 1, 100, 0.01, 1, 1]
+    y = (matrix[:, :3] / [1, 1, 100] + random.gumbel(size=(15_000, 3))).argmax(axis=1)
+    array = da.from_array(matrix, chunks=(2000, 4)).rechunk({1: -1}).map_blocks(convert).persist()
+    model = HogwildClassifier(**SETTINGS).fit(array, da.from_array(y, chunks=700))
+    assert_as_good_as_one_machine(model, matrix, y, matrix, y)
+    np.testing.assert_array_equal(model.predict(array).compute(), model.predict(matrix))
+    assert model.predict_proba(array).shape == (15_000, 3)
+    assert model.score(array, y) == pytest.approx(model.score(matrix, y))
+
+
+@engines
+def test_the_rows_of_x_and_y_stay_together_after_a_shuffle(nodes, table):
+    assert_as_good_as_one_machine(fit(table.shuffle("zip")))
+
+
+@engines
+def test_invalid_input_raises_the_errors_of_a_local_fit(nodes, table, distribute):
+    features, y = table.drop(columns="status"), table["status"]
+    with pytest.raises(ValueError, match="'age' of X contains infinity"):
+        fit(distribute(X.assign(status=Y), X.assign(status=Y, age=np.inf)))
+    with pytest.raises(ValueError, match="only 1 class"):
+        fit(table[y == "stays"])
+    with pytest.raises(ValueError, match="X has no rows"):
+        fit(table[y == "neither"])
+    with pytest.raises(ValueError, match="a partition of X has 2000 rows, but that of y has"):
+        HogwildClassifier().fit(features, y[y == "stays"])
+    with pytest.raises(ValueError, match="column_kinds names 'height'"):
+        fit(table, column_kinds={"height": "numeric"})
+    for method in [HogwildClassifier().partial_fit, HogwildClassifierCV().fit]:
+        with pytest.raises(TypeError, match=r"pass X.compute\(\)"):
+            method(features, y)
+
+
+@engines
+def test_an_interrupt_stops_all_nodes(nodes, table):
+    with nodes.while_training(WORKERS, interrupt, rate=2000), pytest.raises(KeyboardInterrupt):
+        fit(table, max_iter=1000)
+    assert nodes.list_running() == []
+
+
+@engines
+def test_a_killed_worker_does_not_harm_the_model(nodes, table, caplog):
+    with nodes.while_training(WORKERS, lambda pids: kill(get_parent(pids[0])), rate=8000):
+        model = fit(table)
+    assert "was lost, and its task has started again" in caplog.text
+    assert_as_good_as_one_machine(model)
+
+
+@pytest.mark.long
+def test_the_shard_of_a_killed_worker_joins_a_long_run_again(nodes, table, caplog):
+    with nodes.while_training(WORKERS, lambda pids: kill(get_parent(pids[0])), rate=2000):
+        model = fit(table, max_iter=30)
+    assert (len(nodes.list_started()), "training starts again" in caplog.text) == (WORKERS + 1, False)
+    assert_as_good_as_one_machine(model)
+
+
+@engines
+def test_a_shard_that_stays_missing_raises_an_error(nodes, distribute):
+    from distributed import Event
+
+    may_compute = Event()
+    may_compute.set()
+
+    def compute_if_allowed(frame):
+        may_compute.wait()
+        return frame
+
+    def lose_worker(pids):
+        may_compute.clear()
+        kill(get_parent(pids[0]))
+
+    frames = cut(X.assign(status=Y), 4000, 8000)
+    table = distribute(*frames).map_partitions(compute_if_allowed, meta=frames[0][:0])
+    try:
+        with nodes.while_training(WORKERS, lose_worker), pytest.raises(TimeoutError, match="shard . of 3 is lost"):
+            fit(table, timeout=8)
+    finally:
+        may_compute.set()
+
+
+@engines
+def test_the_example_of_the_guide(client, nodes, tmp_path, monkeypatch):
+    write_clicks(tmp_path)
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("dask.distributed.Client", lambda: client)  # saves the start of another cluster
+    variables = run_guide("Dask")
+    assert variables["model"].score(variables["X"], variables["y"]) == 1

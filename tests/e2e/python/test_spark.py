@@ -1,0 +1,200 @@
+"""The Spark estimators on a cluster with two executor processes."""
+
+import os
+import shutil
+import sys
+
+import pytest
+from customers import np
+from engines import (
+    NEW_SCORE,
+    NEW_X,
+    SCORE,
+    SETTINGS,
+    Nodes,
+    X,
+    Y,
+    assert_as_good_as_one_machine,
+    get_parent,
+    interrupt,
+    kill,
+    read_arguments,
+    run_guide,
+    write_clicks,
+)
+
+from hogwild import HogwildRegressor
+from support import wait_until
+
+pytestmark = [
+    pytest.mark.engines,
+    pytest.mark.filterwarnings("error::hogwild.HogwildWarning"),
+    pytest.mark.filterwarnings("ignore:PySpark does not yet fully support pandas"),
+]
+
+EXECUTORS = 2
+# These tests are short, so the optimizing compiler and a parallel garbage collector would only cost time.
+JVM_OPTIONS = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    """All tiers collect this file, so PySpark is imported only when a test runs."""
+    sql = pytest.importorskip("pyspark.sql")
+    if shutil.which("java") is None:
+        pytest.skip("java is not installed")
+    nodes = Nodes(tmp_path_factory.mktemp("spark"))
+    settings = {
+        "spark.master": f"local-cluster[{EXECUTORS},1,1024]",
+        "spark.driver.extraJavaOptions": JVM_OPTIONS,
+        "spark.executor.extraJavaOptions": JVM_OPTIONS,
+        "spark.scheduler.minRegisteredResourcesRatio": 1,
+        "spark.scheduler.maxRegisteredResourcesWaitingTime": "300s",
+        "spark.cores.max": EXECUTORS,
+        "spark.local.dir": nodes.directory,
+        "spark.sql.session.timeZone": "UTC",
+        "spark.sql.shuffle.partitions": EXECUTORS,
+        "spark.ui.enabled": False,
+        "spark.ui.showConsoleProgress": False,
+    }
+    with pytest.MonkeyPatch.context() as patch:
+        patch.chdir(nodes.directory)
+        patch.setenv("PATH", f"{nodes.directory}:{os.environ['PATH']}")
+        patch.setenv("PYSPARK_PYTHON", sys.executable)
+        patch.setenv("SPARK_LOCAL_IP", "127.0.0.1")
+        with sql.SparkSession.builder.config(map=settings).getOrCreate() as session:
+            yield session, nodes
+
+
+@pytest.fixture
+def spark(cluster):
+    return cluster[0]
+
+
+@pytest.fixture
+def api(cluster):
+    return pytest.importorskip("hogwild.spark")
+
+
+@pytest.fixture
+def nodes(cluster):
+    """Yields the nodes of a test, and checks that it leaves no process or job behind."""
+    session, nodes = cluster
+    nodes.reset()
+    yield nodes
+    wait_until(lambda: not nodes.list_running(), "the nodes have ended")  # that of a killed executor ends by itself
+    wait_until(lambda: not session.sparkContext.statusTracker().getActiveJobsIds(), "the job has ended")
+
+
+@pytest.fixture(scope="module")
+def distribute(cluster, tmp_path_factory):
+    """Returns a function that makes a DataFrame with one partition for each pandas frame."""
+
+    def distribute(*frames):
+        directory = tmp_path_factory.mktemp("table")
+        for index, frame in enumerate(frames):
+            frame.to_parquet(directory / f"{index}.parquet", index=False, coerce_timestamps="us")
+        return cluster[0].read.parquet(str(directory))
+
+    return distribute
+
+
+@pytest.fixture(scope="module")
+def table(distribute):
+    frame = X.assign(status=Y)
+    return distribute(frame[:6000], frame[6000:])
+
+
+def fit(api, table, **parameters):
+    return api.SparkHogwildClassifier(labelCol="status", **SETTINGS | parameters).fit(table)
+
+
+def test_a_mixed_table_sorted_by_label_trains_and_predicts_on_the_executors(api, nodes, distribute):
+    frame = X.assign(status=Y).sort_values("status")
+    model = fit(api, distribute(frame[:3000], frame[3000:]))
+    assert len(nodes.list_started()) == EXECUTORS
+    local = model.to_sklearn()
+    assert_as_good_as_one_machine(local)
+
+    new = NEW_X[:300].assign(**{"row.id": range(300)})
+    rows = sorted(model.transform(distribute(new[:100], new[100:])).collect(), key=lambda row: row["row.id"])
+    assert [row.prediction for row in rows] == local.predict(new).tolist()
+    np.testing.assert_allclose([row.probability.toArray() for row in rows], local.predict_proba(new))
+    np.testing.assert_allclose([row.rawPrediction[1] for row in rows], local.decision_function(new))
+
+
+def test_a_pipeline_with_vectors_is_saved_loaded_and_evaluated(api, nodes, distribute, tmp_path):
+    from pyspark.ml import Pipeline, PipelineModel
+    from pyspark.ml.evaluation import MulticlassClassificationEvaluator
+    from pyspark.ml.feature import VectorAssembler
+    from sklearn.metrics import log_loss
+
+    # The assembler makes a sparse or a dense vector of each row, whichever is smaller.
+    random = np.random.default_rng(0)
+    matrix = random.normal(size=(9000, 8)) * (random.random((9000, 8)) < 0.5)
+    y = (matrix[:, :3] + random.gumbel(size=(9000, 3))).argmax(axis=1)
+    frame = X[:9000][[]].assign(**{f"x{column}": matrix[:, column] for column in range(8)})
+    table = distribute(frame.assign(label=y)[:4000], frame.assign(label=y)[4000:])
+    classifier = api.SparkHogwildClassifier(**SETTINGS, class_weight={0: 1, 1: 1, 2: 2})
+    Pipeline(stages=[VectorAssembler(inputCols=list(frame), outputCol="features"), classifier]).fit(table).save(
+        str(tmp_path / "model")
+    )
+    model = PipelineModel.load(str(tmp_path / "model"))
+    local = model.stages[-1].to_sklearn()
+    assert local.class_weight == {0: 1, 1: 1, 2: 2}
+    assert_as_good_as_one_machine(local, matrix, y, matrix, y)
+    loss = MulticlassClassificationEvaluator(metricName="logLoss").evaluate(model.transform(table))
+    assert loss == pytest.approx(log_loss(y, local.predict_proba(matrix)), rel=1e-5)
+
+
+def test_the_regressor_takes_weights_and_an_empty_partition(api, nodes, distribute):
+    weights = np.where(SCORE > 0, 5.0, 1.0)
+    frame = X.assign(score=SCORE, weight=weights, is_used=True)
+    table = distribute(frame, frame.assign(is_used=False)).filter("is_used")
+    regressor = api.SparkHogwildRegressor(featuresCols=list(X), labelCol="score", weightCol="weight", **SETTINGS)
+    model = regressor.fit(table)
+    assert len(nodes.list_started()) == 1
+    local = HogwildRegressor(**SETTINGS).fit(X, SCORE, weights)
+    assert model.to_sklearn().score(NEW_X, NEW_SCORE) == pytest.approx(local.score(NEW_X, NEW_SCORE), abs=0.002)
+    row = model.transform(distribute(NEW_X[:1])).first()
+    assert row.prediction == pytest.approx(model.to_sklearn().predict(NEW_X[:1])[0])
+
+
+def test_invalid_input_raises_plain_errors(api, nodes, table):
+    with pytest.raises(ValueError, match="y has missing values"):
+        fit(api, table.replace("stays", None, "status"))
+    with pytest.raises(ValueError, match="has no column 'label'"):
+        api.SparkHogwildClassifier().fit(table)
+    with pytest.raises(TypeError, match="no parameter 'regParam'"):
+        api.SparkHogwildClassifier(regParam=1)
+    with pytest.raises(TypeError, match="use the estimators in hogwild.spark"):
+        HogwildRegressor().fit(table, [])
+
+
+def test_the_example_of_the_guide(nodes):
+    write_clicks(nodes.directory)
+    assert run_guide("Spark")["model"].stages[0].to_sklearn().get_weights()["plan=plus"] > 0
+
+
+def test_too_few_slots_raise_an_error(api, nodes, table):
+    with pytest.raises(TimeoutError, match="only [12] of 3 training tasks .* too few free slots"):
+        fit(api, table.repartition(3), num_workers=3, timeout=6)
+
+
+def test_an_interrupt_stops_all_nodes(api, nodes, table):
+    with nodes.while_training(EXECUTORS, interrupt, rate=2000), pytest.raises(KeyboardInterrupt):
+        fit(api, table, max_iter=1000)
+    assert nodes.list_running() == []
+
+
+def test_a_killed_executor_does_not_harm_the_model(api, nodes, table, caplog):
+    def kill_executor(pids):
+        pid = pids[0]
+        while not any(argument.endswith("ExecutorBackend") for argument in read_arguments(pid)):
+            pid = get_parent(pid)
+        kill(pid)
+
+    with nodes.while_training(EXECUTORS, kill_executor, rate=10_000):
+        model = fit(api, table)
+    assert "was lost, and its task has started again" in caplog.text
+    assert_as_good_as_one_machine(model.to_sklearn())
