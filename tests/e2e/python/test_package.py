@@ -41,6 +41,18 @@ hogwild.HogwildClassifier().fit(pandas.DataFrame({"x": ["a", "b"]}), [1, 2])
     assert completed.stderr.endswith("pip install 'hogwild[dataframe]'\n")
 
 
+@pytest.mark.parametrize(
+    ("extra", "code"),
+    [
+        ("dask", "from hogwild._cluster.dispatch import import_dask_engine; import_dask_engine()"),
+        ("spark", "import hogwild.spark"),
+    ],
+)
+def test_a_missing_engine_names_its_extra(extra, code):
+    completed = run_python("-c", f"import sys; sys.modules['dask'] = sys.modules['pyspark'] = None; {code}")
+    assert completed.stderr.endswith(f"pip install 'hogwild[{extra}]'\n")
+
+
 def list_documented(docstring, section):
     text = inspect.cleandoc(docstring).partition(f"{section}\n{'-' * len(section)}\n")[2].partition("\n\n")[0]
     return set(re.findall(r"(?m)^(\w+) : ", text))
