@@ -24,9 +24,9 @@ namespace {
 
 double time_read_only_pass(const sgd::TrainingRows& rows, const sgd::Kernels& kernels) {
   const std::vector<float> u(rows.feature_count(), 1.0F);
-  const auto feature = rows.sparse().all_features();
+  const auto feature = rows.matrix().all_features();
   const auto start = std::chrono::steady_clock::now();
-  kernels.sparse_dot(feature.data(), rows.sparse().all_values().data(), feature.size() - 8,
+  kernels.sparse_dot(feature.data(), rows.matrix().all_values().data(), feature.size() - 8,
                      u.data());
   return std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
 }

@@ -131,7 +131,7 @@ bool has_oversized_values(const TrainingRows& shard, const RunConstants& run) {
   double run_mean_square = 0.0;
   for (const float root : run.preconditioner)
     run_mean_square += std::pow(static_cast<double>(root), 2);
-  const CsrMatrix& rows = shard.sparse();
+  const RowMatrix& rows = shard.matrix();
   const double scale = std::ldexp(1.0, run.scale_exponent);
   double squares = 0.0;
   for (std::size_t i = 0; i < rows.nonzero_count(); ++i) {
@@ -251,15 +251,15 @@ std::expected<TrainingSet, std::string> remap_shard(const TrainingSet& shard,
   for (const std::uint32_t feature : shard.feature_index.features()) {
     index_in_run.push_back(set.feature_index.to_index(feature));
   }
-  for (const std::uint32_t index : shard.rows.sparse().all_features()) {
+  for (const std::uint32_t index : shard.rows.matrix().all_features()) {
     if (index_in_run[index] == FeatureIndex::kNoIndex) {
       return std::unexpected("feature " +
                              std::to_string(shard.feature_index.to_feature(index) + 1) + remedy);
     }
   }
   set.scale.factor = std::ldexp(1.0F, run.scale_exponent);
-  const CsrMatrix& source = shard.rows.sparse();
-  CsrMatrix rows = allocate_rows(source.row_count(), source.nonzero_count(), create_file);
+  const RowMatrix& source = shard.rows.matrix();
+  RowMatrix rows = allocate_rows(source.row_count(), source.nonzero_count(), create_file);
   std::ranges::copy(source.starts(), rows.starts().begin());
   std::ranges::transform(source.all_features(), rows.all_features().begin(),
                          [&](std::uint32_t index) { return index_in_run[index]; });

@@ -159,7 +159,7 @@ std::vector<ColumnSketch> SummaryCollector::sketch_columns() const {
 double SummaryCollector::measure_residuals(double median) const {
   const std::vector<std::uint32_t> slots = find_frequent_slots(kResidualFitFeatures);
   const std::size_t count = std::min<std::size_t>(sample_.size(), kResidualFitRows);
-  CsrMatrix rows(count, count * slots.size());
+  RowMatrix rows(count, count * slots.size());
   std::vector<float> targets;
   std::size_t end = 0;
   for (const SampledRow& row : std::span(sample_).first(count)) {

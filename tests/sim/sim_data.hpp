@@ -47,7 +47,7 @@ class SimData {
   SimData(SimTask task, std::uint64_t rows, std::uint32_t features)
       : train_(generate(task, rows, features, 1)), test_(generate(task, kTestRows, features, 2)) {
     std::vector<double> mean_square(features);
-    for (const std::uint32_t feature : train_.sparse().all_features()) {
+    for (const std::uint32_t feature : train_.matrix().all_features()) {
       mean_square[feature] += static_cast<double>(kValue * kValue) / static_cast<double>(rows);
     }
     preconditioner_ = sgd::compute_preconditioner(mean_square, rows);
@@ -85,7 +85,7 @@ class SimData {
 
   static sgd::TrainingRows generate_one_feature_per_row(std::uint64_t count,
                                                         std::uint32_t features) {
-    sgd::CsrMatrix rows(count, count);
+    sgd::RowMatrix rows(count, count);
     std::ranges::fill(rows.all_values(), kValue);
     for (std::uint64_t row = 0; row < count; ++row) {
       rows.starts()[row + 1] = row + 1;
@@ -114,7 +114,7 @@ class SimData {
     assert(features >= 2 * kRowEntries);
     std::mt19937_64 random(seed);
     const auto octaves = static_cast<std::uint64_t>(std::bit_width(features - 1));
-    sgd::CsrMatrix rows(count, count * kRowEntries);
+    sgd::RowMatrix rows(count, count * kRowEntries);
     std::ranges::fill(rows.all_values(), kValue);
     std::vector<float> targets;
     for (std::uint64_t row = 0; row < count; ++row) {

@@ -3,7 +3,7 @@
 // sgd/data/dataset/ represents labeled sparse rows as their source provides them: in source order,
 // with the source's feature ids and label values.
 //
-// A Dataset is a CsrMatrix plus labels, row weights and line numbers for error messages. Readers
+// A Dataset is a RowMatrix plus labels, row weights and line numbers for error messages. Readers
 // (sgd/data/formats/, sgd/data/features/) parse their input in parallel and push small Datasets,
 // called batches, into a RowSink. The choice of sink decides what is built:
 //
@@ -27,7 +27,7 @@
 #include <vector>
 
 #include "sgd/base/error.hpp"
-#include "sgd/data/dataset/csr_matrix.hpp"
+#include "sgd/data/dataset/row_matrix.hpp"
 
 namespace hogwild::sgd {
 
@@ -88,7 +88,7 @@ struct ExtraLabel {
 /// into the layout that is used for training.
 struct Dataset {
   std::string name{};                      ///< the path, "-" or synth:…, for messages
-  CsrMatrix rows{};                        ///< feature j is svmlight id j + 1
+  RowMatrix rows{};                        ///< feature j is svmlight id j + 1
   std::vector<float> label{};              ///< first label of each row, or kNoLabel
   std::vector<ExtraLabel> extra_labels{};  ///< sorted by row; empty unless multilabel
   /// The hash of each row's CSV or text record. Set only in batches, for TrainTestSplitter.

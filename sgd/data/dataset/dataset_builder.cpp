@@ -21,7 +21,7 @@ Dataset select_rows(const Dataset& dataset, std::size_t first, std::size_t last,
   for (std::size_t row = first; row < last; ++row) {
     if (is_wanted(row)) entries += dataset.rows.features(rows.emplace_back(row)).size();
   }
-  Dataset batch{.rows = CsrMatrix(rows.size(), entries), .feature_count = dataset.feature_count};
+  Dataset batch{.rows = RowMatrix(rows.size(), entries), .feature_count = dataset.feature_count};
   // A batch extends up to the line of the next batch's first row.
   std::uint64_t line = first == 0 ? 0 : dataset.lines.line_number(first) - 1;
   const auto skip_to = [&](std::size_t row) {
@@ -81,10 +81,10 @@ Dataset MetadataCollector::finish(std::string name) && {
 void DatasetBuilder::take(Dataset batch, std::uint64_t first_row) {
   metadata_.add(batch, first_row);
   if (batch.row_count() == 0) return;
-  CsrMatrix rows = keeps_entries_ ? std::move(batch.rows) : std::move(batch.rows).without_entries();
+  RowMatrix rows = keeps_entries_ ? std::move(batch.rows) : std::move(batch.rows).without_entries();
   if (const TempFileFactory create_file =
           spill_.factory_if_too_large(taken_bytes_ += rows.byte_count())) {
-    CsrMatrix spilled = allocate_rows(rows.row_count(), rows.nonzero_count(), create_file);
+    RowMatrix spilled = allocate_rows(rows.row_count(), rows.nonzero_count(), create_file);
     std::ranges::copy(rows.starts(), spilled.starts().begin());
     std::ranges::copy(rows.all_features(), spilled.all_features().begin());
     std::ranges::copy(rows.all_values(), spilled.all_values().begin());
@@ -96,7 +96,7 @@ void DatasetBuilder::take(Dataset batch, std::uint64_t first_row) {
 
 Dataset DatasetBuilder::finish(std::string name, unsigned threads) && {
   Dataset dataset = std::move(metadata_).finish(std::move(name));
-  std::vector<std::tuple<std::uint64_t, std::uint64_t, CsrMatrix*>> offsets;
+  std::vector<std::tuple<std::uint64_t, std::uint64_t, RowMatrix*>> offsets;
   std::uint64_t entries = 0;
   for (auto& [first_row, rows] : batches_) {
     offsets.emplace_back(first_row, std::exchange(entries, entries + rows.starts().back()), &rows);
@@ -105,7 +105,7 @@ Dataset DatasetBuilder::finish(std::string name, unsigned threads) && {
                                spill_.factory_if_too_large(taken_bytes_));
   parallel_for(offsets.size(), threads, [&](std::size_t i) {
     const auto [first_row, first_entry, rows] = offsets[i];
-    const CsrMatrix batch = std::move(*rows);
+    const RowMatrix batch = std::move(*rows);
     for (std::size_t row = 1; row <= batch.row_count(); ++row) {
       dataset.rows.starts()[first_row + row] = first_entry + batch.starts()[row];
     }

@@ -55,7 +55,7 @@ class DatasetBuilder : public RowSink {
   MetadataCollector metadata_;
   std::atomic<std::uint64_t> taken_bytes_{0};
   std::mutex mutex_;                            ///< guards batches_
-  std::map<std::uint64_t, CsrMatrix> batches_;  ///< keyed by first row
+  std::map<std::uint64_t, RowMatrix> batches_;  ///< keyed by first row
 };
 
 /// A RowSink that routes each row to either a training sink or a test sink.

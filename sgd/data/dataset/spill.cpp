@@ -33,7 +33,7 @@ void write_at(int file, std::uint64_t offset, std::span<const std::byte> bytes) 
   }
 }
 
-CsrMatrix allocate_rows_in_file(int file, std::uint64_t rows, std::uint64_t nonzeros) {
+RowMatrix allocate_rows_in_file(int file, std::uint64_t rows, std::uint64_t nonzeros) {
   const std::uint64_t features_at = kCachePage + padded_section_bytes(8 * (rows + 1));
   const std::uint64_t values_at = features_at + padded_section_bytes(4 * nonzeros);
   const std::uint64_t bytes = values_at + padded_section_bytes(4 * nonzeros);
@@ -52,7 +52,7 @@ CsrMatrix allocate_rows_in_file(int file, std::uint64_t rows, std::uint64_t nonz
           view(values_at, nonzeros, float{})};
 }
 
-CsrMatrix allocate_rows(std::uint64_t rows, std::uint64_t nonzeros,
+RowMatrix allocate_rows(std::uint64_t rows, std::uint64_t nonzeros,
                         const TempFileFactory& create_file) {
   if (!create_file) return {rows, nonzeros};
   struct ScopedFile {

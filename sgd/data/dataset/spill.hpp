@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "sgd/base/error.hpp"
-#include "sgd/data/dataset/csr_matrix.hpp"
+#include "sgd/data/dataset/row_matrix.hpp"
 
 namespace hogwild::sgd {
 
@@ -54,15 +54,15 @@ inline constexpr std::size_t kCachePadding = 64;
   return (bytes + kCachePadding + kCachePage - 1) / kCachePage * kCachePage;
 }
 
-/// Allocates an uninitialized CsrMatrix in a writable mapping of `file`. The arrays lie at the
+/// Allocates an uninitialized RowMatrix in a writable mapping of `file`. The arrays lie at the
 /// offsets that the cache format uses, so complete_cache() can later turn the file into a cache.
 /// The caller may close `file` afterwards. Throws std::system_error if the disk is full, and
 /// std::bad_alloc if the mapping fails.
-[[nodiscard]] CsrMatrix allocate_rows_in_file(int file, std::uint64_t rows, std::uint64_t nonzeros);
+[[nodiscard]] RowMatrix allocate_rows_in_file(int file, std::uint64_t rows, std::uint64_t nonzeros);
 
-/// Allocates an uninitialized CsrMatrix: on the heap if `create_file` is empty, and otherwise in a
+/// Allocates an uninitialized RowMatrix: on the heap if `create_file` is empty, and otherwise in a
 /// new memory-mapped temporary file. Throws std::bad_alloc or std::system_error.
-[[nodiscard]] CsrMatrix allocate_rows(std::uint64_t rows, std::uint64_t nonzeros,
+[[nodiscard]] RowMatrix allocate_rows(std::uint64_t rows, std::uint64_t nonzeros,
                                       const TempFileFactory& create_file);
 
 /// An append-only byte buffer that grows without copying and can spill to a temporary file.

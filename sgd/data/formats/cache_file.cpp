@@ -111,7 +111,7 @@ struct MappedCache {
   [[nodiscard]] std::vector<T> copy(CacheSection section) const {
     return {array<T>(section).begin(), array<T>(section).end()};
   }
-  [[nodiscard]] CsrMatrix rows() const { return layout.view_rows(file->data(), file); }
+  [[nodiscard]] RowMatrix rows() const { return layout.view_rows(file->data(), file); }
 
   [[nodiscard]] bool has_valid_features() const {
     const auto features = array<std::uint32_t>(kFeatures);
@@ -147,7 +147,7 @@ struct MappedCache {
 
   /// Checks a block's checksum, indices and values. REQUIRES: the row offsets are valid.
   [[nodiscard]] bool is_block_valid(std::uint64_t index) const {
-    const CsrMatrix all = rows();
+    const RowMatrix all = rows();
     const auto [first, count] = all.entry_range(index * kChecksumBlockRows, kChecksumBlockRows);
     return hash_checksum_block(all, index) == array<std::uint64_t>(kBlockHashes)[index] &&
            all_below(all.all_features().subspan(first, count), header.index_count) &&
@@ -185,7 +185,7 @@ std::span<const std::byte> as_byte_span(const T& array) {
 /// Returns the bytes of each section, in CacheSection order.
 std::array<std::span<const std::byte>, kCacheSections> list_sections(
     const TrainingSet& set, std::string_view names, std::span<const std::uint64_t> block_hashes) {
-  const CsrMatrix& rows = set.rows.unverified();
+  const RowMatrix& rows = set.rows.unverified();
   const RowLabels& labels = set.rows.labels();
   return {as_byte_span(rows.starts()),
           as_byte_span(rows.all_features()),
@@ -280,13 +280,13 @@ std::uint64_t hash_header(const CacheHeader& header) {
   return hash_chunk(std::as_bytes(std::span(&header, 1)).first(offsetof(CacheHeader, header_hash)));
 }
 
-CsrMatrix CacheLayout::view_rows(const char* file, const std::shared_ptr<const void>& owner) const {
+RowMatrix CacheLayout::view_rows(const char* file, const std::shared_ptr<const void>& owner) const {
   return {Array<std::uint64_t>::view(array<std::uint64_t>(file, CacheSection::kStarts), owner),
           Array<std::uint32_t>::view(array<std::uint32_t>(file, CacheSection::kIndices), owner),
           Array<float>::view(array<float>(file, CacheSection::kValues), owner)};
 }
 
-std::uint64_t hash_checksum_block(const CsrMatrix& rows, std::uint64_t index) {
+std::uint64_t hash_checksum_block(const RowMatrix& rows, std::uint64_t index) {
   const auto [first, count] = rows.entry_range(index * kChecksumBlockRows, kChecksumBlockRows);
   return mix64(hash_chunk(as_byte_span(rows.all_features().subspan(first, count)))) +
          hash_chunk(as_byte_span(rows.all_values().subspan(first, count)));

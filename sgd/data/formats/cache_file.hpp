@@ -111,7 +111,7 @@ struct CacheLayout {
   }
   /// Returns a view of the rows in the cache that is mapped at `file`. The view keeps `owner`
   /// alive.
-  [[nodiscard]] CsrMatrix view_rows(const char* file,
+  [[nodiscard]] RowMatrix view_rows(const char* file,
                                     const std::shared_ptr<const void>& owner) const;
 };
 
@@ -119,7 +119,7 @@ struct CacheLayout {
 [[nodiscard]] std::uint64_t hash_header(const CacheHeader& header);
 
 /// Returns the checksum of the entries in block `index` of `rows` (kChecksumBlockRows rows each).
-[[nodiscard]] std::uint64_t hash_checksum_block(const CsrMatrix& rows, std::uint64_t index);
+[[nodiscard]] std::uint64_t hash_checksum_block(const RowMatrix& rows, std::uint64_t index);
 
 /// Maps and validates a cache file (`.hwd`), and returns the exact TrainingSet that was stored.
 ///

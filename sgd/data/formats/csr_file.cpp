@@ -76,7 +76,7 @@ struct CsrArrays {
       if (starts[row] == starts[row + 1]) continue;
       batch.feature_count = std::max(batch.feature_count, features[starts[row + 1] - 1] + 1);
     }
-    batch.rows = CsrMatrix(std::move(batch_starts),
+    batch.rows = RowMatrix(std::move(batch_starts),
                            Array<std::uint32_t>::view(features.subspan(begin, size), file),
                            Array<float>::view(values.subspan(begin, size), file));
     batch.label.assign(labels.data() + first, labels.data() + last);

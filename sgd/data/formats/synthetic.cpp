@@ -321,7 +321,7 @@ void feed_synthetic_rcv1(std::uint64_t row_count, std::uint64_t seed, DataSplit 
     for (std::size_t row = first; row < last; ++row) {
       terms += documents.emplace_back(begin_document(seed, stream, row)).terms;
     }
-    Dataset batch{.rows = CsrMatrix(documents.size(), terms)};
+    Dataset batch{.rows = RowMatrix(documents.size(), terms)};
     FeatureSet seen;
     Array<float> weight(kTerms);
     std::uint64_t entry = 0;

@@ -368,7 +368,7 @@ class ValueTransform {
 bool standardize_in_place(TrainingRows& rows, const ValueTransform& transform_value,
                           unsigned threads) {
   constexpr std::size_t kStep = std::size_t{1} << 16U;
-  const std::span<const std::uint32_t> features = rows.sparse().all_features();
+  const std::span<const std::uint32_t> features = rows.matrix().all_features();
   std::atomic<std::uint64_t> centred{0};
   parallel_for_ranges(features.size(), kStep, threads, [&](std::size_t first, std::size_t last) {
     centred += transform_value.count_centred(features.subspan(first, last - first));
@@ -406,7 +406,7 @@ TrainingRows copy_standardized(const TrainingRows& rows, std::span<const std::si
         }
       });
   const auto entries = std::accumulate(lengths.begin(), lengths.end(), std::uint64_t{0});
-  CsrMatrix changed = allocate_rows(selected.size(), entries, create_file);
+  RowMatrix changed = allocate_rows(selected.size(), entries, create_file);
   std::inclusive_scan(lengths.begin(), lengths.end(), changed.starts().begin() + 1);
   parallel_for_ranges(
       selected.size(), kRowsPerTask, threads, [&](std::size_t first, std::size_t last) {

@@ -16,7 +16,7 @@ namespace hogwild::sgd {
 namespace {
 
 /// Removes all entries whose index is kNoIndex, and compacts the matrix in place.
-void drop_unknown(CsrMatrix& rows) {
+void drop_unknown(RowMatrix& rows) {
   std::uint64_t kept = 0;
   std::uint64_t entry = 0;
   for (std::size_t row = 0; row < rows.row_count(); ++row) {
@@ -89,9 +89,9 @@ struct TrainingRows::Segments {
   }
 };
 
-TrainingRows::TrainingRows(CsrMatrix rows, RowLabels labels, std::uint32_t feature_count,
+TrainingRows::TrainingRows(RowMatrix rows, RowLabels labels, std::uint32_t feature_count,
                            std::shared_ptr<const RowVerifier> verifier)
-    : rows_(std::make_shared<CsrMatrix>(std::move(rows))),
+    : rows_(std::make_shared<RowMatrix>(std::move(rows))),
       labels_(std::make_shared<const RowLabels>(std::move(labels))),
       row_count_(rows_->row_count()),
       nonzero_count_(rows_->nonzero_count()),
@@ -198,7 +198,7 @@ Dataset to_dataset_without_entries(const TrainingSet& set) {
 
 Dataset to_dataset(const TrainingSet& set, unsigned threads, const SpillPolicy& spill) {
   constexpr std::size_t kStep = 4096;
-  const CsrMatrix& from = set.rows.sparse();
+  const RowMatrix& from = set.rows.matrix();
   const std::vector<std::size_t> source = training_order(from.row_count());
   std::vector<std::size_t> position(source.size());  // training row of each source row
   for (std::size_t row = 0; row < source.size(); ++row) position[source[row]] = row;
@@ -235,7 +235,7 @@ Result<TrainingRows> prepare_scoring(Dataset dataset, const TrainingSet& referen
   constexpr std::size_t kStep = std::size_t{1} << 17U;
   auto labels = encode_labels(dataset, reference.labels);
   if (!labels) return std::unexpected(labels.error());
-  CsrMatrix& rows = dataset.rows;
+  RowMatrix& rows = dataset.rows;
   std::atomic<bool> has_unknown{false};
   parallel_for_ranges(rows.nonzero_count(), kStep, threads,
                       [&](std::size_t first, std::size_t last) {

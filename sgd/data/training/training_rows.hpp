@@ -33,9 +33,9 @@
 
 #include "sgd/base/error.hpp"
 #include "sgd/base/mix64.hpp"
-#include "sgd/data/dataset/csr_matrix.hpp"
 #include "sgd/data/dataset/dataset.hpp"
 #include "sgd/data/dataset/labels.hpp"
+#include "sgd/data/dataset/row_matrix.hpp"
 #include "sgd/data/dataset/spill.hpp"
 #include "sgd/data/training/feature_index.hpp"
 
@@ -63,7 +63,7 @@ struct RowVerifier {
 /// outputs; labels are not multiplied into the values. Copies share the entries and the labels.
 ///
 /// The entries are stored in one of two ways:
-///  * In a single CsrMatrix. If it maps a cache file, each block is verified on first access.
+///  * In a single RowMatrix. If it maps a cache file, each block is verified on first access.
 ///  * Lazily, in segments, so that a node loads only the rows that it trains on. The first thread
 ///    to access a segment loads it, and other readers of that segment block until it is ready.
 ///
@@ -82,13 +82,13 @@ class TrainingRows {
       const SpillPolicy& spill, const std::function<TrainingRows(const TempFileFactory&)>& build);
 
   /// Creates an empty set of rows.
-  TrainingRows() : TrainingRows(CsrMatrix(), RowLabels(), 0) {}
+  TrainingRows() : TrainingRows(RowMatrix(), RowLabels(), 0) {}
   /// Wraps a matrix of feature indices. `verifier` is given only for the rows of a cache file.
   /// REQUIRES: `labels` has one entry per row, and every index is below `feature_count`.
-  TrainingRows(CsrMatrix rows, RowLabels labels, std::uint32_t feature_count,
+  TrainingRows(RowMatrix rows, RowLabels labels, std::uint32_t feature_count,
                std::shared_ptr<const RowVerifier> verifier = {});
   /// Wraps a matrix for a single-output model, with one target per row.
-  TrainingRows(CsrMatrix rows, std::vector<float> target, std::uint32_t feature_count)
+  TrainingRows(RowMatrix rows, std::vector<float> target, std::uint32_t feature_count)
       : TrainingRows(std::move(rows), RowLabels(std::move(target)), feature_count) {}
   /// Creates rows that are loaded on first access, in segments. Segment i has segment_rows[i] rows
   /// and is loaded by `loader`. `nonzeros` is the number of entries in all segments.
@@ -146,13 +146,13 @@ class TrainingRows {
   [[nodiscard]] std::span<const float> weights() const { return labels_->weights(); }
   /// Returns the underlying matrix. For a cache, it first verifies all rows, which reads the whole
   /// file. REQUIRES: the rows are not lazy.
-  [[nodiscard]] const CsrMatrix& sparse() const {
+  [[nodiscard]] const RowMatrix& matrix() const {
     verify(0, row_count());
     return unverified();
   }
   /// Returns the underlying matrix without verifying checksums. Use it after verify(), or to read
   /// only the row offsets. REQUIRES: the rows are not lazy.
-  [[nodiscard]] const CsrMatrix& unverified() const {
+  [[nodiscard]] const RowMatrix& unverified() const {
     assert(!lazy_);
     return *rows_;
   }
@@ -200,7 +200,7 @@ class TrainingRows {
     return lazy_ ? find(row) : Location{*this, row};
   }
 
-  std::shared_ptr<CsrMatrix> rows_;  ///< null if the rows are lazy
+  std::shared_ptr<RowMatrix> rows_;  ///< null if the rows are lazy
   std::shared_ptr<Segments> lazy_;   ///< null unless the rows are lazy
   std::shared_ptr<const RowLabels> labels_;
   std::uint64_t row_count_;

@@ -91,7 +91,7 @@ unsigned bucket_bits(const SpillPolicy& spill) {
 
 }  // namespace
 
-void TrainingSetBuilder::Bucket::copy_shuffled(CsrMatrix& rows, std::span<std::size_t> source) {
+void TrainingSetBuilder::Bucket::copy_shuffled(RowMatrix& rows, std::span<std::size_t> source) {
   struct Keyed {
     std::uint64_t key;
     std::uint64_t index;
@@ -143,7 +143,7 @@ void TrainingSetBuilder::take(Dataset batch, std::uint64_t first_row) {
   for (std::size_t row = 0; row < batch.row_count(); ++row)
     by_bucket[ends[bucket_index(row)]++] = row;
 
-  const CsrMatrix& rows = batch.rows;
+  const RowMatrix& rows = batch.rows;
   const std::uint64_t taken = taken_bytes_ +=
       rows.nonzero_count() * (sizeof(std::uint32_t) + sizeof(float)) +
       rows.row_count() * sizeof(Bucket::Row);
@@ -231,7 +231,7 @@ Result<TrainingSet> TrainingSetBuilder::finish(std::string name, unsigned thread
                   .fingerprint = metadata.fingerprint,
                   .feature_count = metadata.feature_count};
   FeatureIndex::Builder index_builder = make_index_builder(metadata, threads);
-  CsrMatrix rows =
+  RowMatrix rows =
       file ? allocate_rows_in_file(*file, row_count, entries)
            : allocate_rows(row_count, entries, spill_.factory_if_too_large(taken_bytes_));
   // The arrays will receive the buckets' pages, which are not huge pages.

@@ -69,7 +69,7 @@ class TrainingSetBuilder : public RowSink {
     [[nodiscard]] std::array<SpillBuffer*, 3> buffers() { return {&feature, &value, &row}; }
     /// Copies the bucket's rows into `rows` in key order, and stores their source indices at the
     /// same positions in `source`.
-    void copy_shuffled(CsrMatrix& rows, std::span<std::size_t> source);
+    void copy_shuffled(RowMatrix& rows, std::span<std::size_t> source);
   };
 
   [[nodiscard]] RowScale find_scale() const;

@@ -63,7 +63,7 @@ struct RowArrays {
 };
 
 RowArrays get_row_arrays(const TrainingRows& rows) {
-  const CsrMatrix& sparse = rows.unverified();  // the worker has verified the checksums
+  const RowMatrix& sparse = rows.unverified();  // the worker has verified the checksums
   return {sparse.starts().data(), sparse.all_features().data(), sparse.all_values().data(),
           rows.row_count()};
 }

@@ -44,7 +44,7 @@ inline std::string with_header(std::string cache, const std::function<void(Cache
 
 /// Recomputes the block checksums, unless forged row offsets would lead out of bounds.
 inline void set_block_hashes(std::string& cache, const CacheLayout& layout) {
-  const CsrMatrix rows = layout.view_rows(cache.data(), std::make_shared<int>());
+  const RowMatrix rows = layout.view_rows(cache.data(), std::make_shared<int>());
   if (rows.starts().back() != rows.nonzero_count() || !std::ranges::is_sorted(rows.starts()))
     return;
   const auto [offset, bytes] = layout[CacheSection::kBlockHashes];
@@ -69,7 +69,7 @@ inline std::string with_valid_hashes(std::string cache) {
 }
 
 inline bool equal_sets(const TrainingSet& a, const TrainingSet& b) {
-  return equal_rows(a.rows.sparse(), b.rows.sparse()) && a.rows.labels() == b.rows.labels() &&
+  return equal_rows(a.rows.matrix(), b.rows.matrix()) && a.rows.labels() == b.rows.labels() &&
          a.rows.feature_count() == b.rows.feature_count() &&
          equal_bits(a.feature_index.features(), b.feature_index.features()) &&
          a.labels == b.labels && a.scale.factor == b.scale.factor &&

@@ -13,7 +13,7 @@ namespace {
 
 /// Returns the scale of a column of `values`. Rows with the value 0 have no entry.
 ColumnScale measure(const std::vector<float>& values, const std::vector<float>& weights = {}) {
-  CsrMatrix matrix(values.size(),
+  RowMatrix matrix(values.size(),
                    values.size() - static_cast<std::size_t>(std::ranges::count(values, 0.0F)));
   for (std::size_t row = 0, at = 0; row < values.size(); matrix.starts()[++row] = at) {
     if (values[row] == 0.0F) continue;

@@ -86,7 +86,7 @@ bool equal_bits(std::span<const T> a, std::span<const T> b) {
          (a.empty() || std::memcmp(a.data(), b.data(), a.size_bytes()) == 0);
 }
 
-inline bool equal_rows(const CsrMatrix& a, const CsrMatrix& b) {
+inline bool equal_rows(const RowMatrix& a, const RowMatrix& b) {
   return equal_bits(a.starts(), b.starts()) && equal_bits(a.all_features(), b.all_features()) &&
          equal_bits(a.all_values(), b.all_values());
 }

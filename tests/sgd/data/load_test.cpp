@@ -176,7 +176,7 @@ BOOST_AUTO_TEST_CASE(corrupt_csr_file_is_rejected_with_the_reason) {
   for (std::size_t size = 1; size < original.size(); ++size) {
     BOOST_TEST(load_error(original.substr(0, size)) != "accepted");
   }
-  BOOST_TEST(load_error(to_csr_bytes({.rows = CsrMatrix(0, 0)})) ==
+  BOOST_TEST(load_error(to_csr_bytes({.rows = RowMatrix(0, 0)})) ==
              "no rows; expected at least one");
   BOOST_TEST(load_error(original + "x") ==
              "has 97 bytes, which does not match 2 rows with 4 nonzeros");

@@ -87,7 +87,7 @@ void check_standardization(const RunConstants& merged, TrainingSet whole, bool b
   BOOST_TEST(std::abs(merged.scale_exponent - std::ilogb(whole.scale.factor)) <= 1);
   BOOST_TEST(merged.outliers.size() == expected.outliers.size());
   std::vector<double> squares(whole.rows.feature_count());
-  const CsrMatrix& rows = whole.rows.sparse();
+  const RowMatrix& rows = whole.rows.matrix();
   for (std::size_t i = 0; i < rows.nonzero_count(); ++i)
     squares[rows.all_features()[i]] += std::pow(static_cast<double>(rows.all_values()[i]), 2);
   for (std::uint32_t j = 0; j < merged.feature_ids.size(); ++j) {

@@ -18,7 +18,7 @@ inline TrainingRows make_rows(const std::vector<Entries>& rows, RowLabels labels
                               std::uint32_t feature_count) {
   std::size_t size = 0;
   for (const Entries& row : rows) size += row.size();
-  CsrMatrix sparse(rows.size(), size);
+  RowMatrix sparse(rows.size(), size);
   for (std::size_t row = 0, at = 0; row < rows.size(); sparse.starts()[++row] = at) {
     for (const auto& [feature, value] : rows[row]) {
       sparse.all_features()[at] = feature;

@@ -18,18 +18,18 @@ namespace hogwild::sgd {
 /// Invariant, once filled: starts() ascends from 0 to nonzero_count(), and no feature occurs twice
 /// in a row. In a Dataset, the features of a row ascend; in TrainingRows they do not.
 /// Thread safety: any thread may read, and several threads may fill different rows concurrently.
-class CsrMatrix {
+class RowMatrix {
  public:
   /// Creates a matrix with no rows.
-  CsrMatrix() = default;
+  RowMatrix() = default;
   /// Allocates an uninitialized matrix of `rows` rows and `nonzeros` entries in total. The caller
   /// fills it through starts(), all_features() and all_values().
-  CsrMatrix(std::size_t rows, std::size_t nonzeros)
+  RowMatrix(std::size_t rows, std::size_t nonzeros)
       : start_(rows + 1), feature_(nonzeros), value_(nonzeros) {
     start_[0] = 0;
   }
   /// Adopts existing CSR arrays. REQUIRES: they satisfy the class invariant.
-  CsrMatrix(Array<std::uint64_t> starts, Array<std::uint32_t> features, Array<float> values)
+  RowMatrix(Array<std::uint64_t> starts, Array<std::uint32_t> features, Array<float> values)
       : start_(std::move(starts)), feature_(std::move(features)), value_(std::move(values)) {}
 
   [[nodiscard]] std::size_t row_count() const { return start_.size() == 0 ? 0 : start_.size() - 1; }
@@ -74,7 +74,7 @@ class CsrMatrix {
   /// Returns true if the arrays are on the heap, and false if they view a mapped file.
   [[nodiscard]] bool owns_memory() const { return value_.owns_memory(); }
   /// Returns a matrix that keeps only the row offsets and drops all features and values.
-  [[nodiscard]] CsrMatrix without_entries() && { return {std::move(start_), {}, {}}; }
+  [[nodiscard]] RowMatrix without_entries() && { return {std::move(start_), {}, {}}; }
   /// Shrinks the matrix to its first `rows` rows and first `nonzeros` entries.
   /// REQUIRES: rows <= row_count(), nonzeros <= nonzero_count().
   void truncate(std::size_t rows, std::size_t nonzeros) {
