@@ -189,8 +189,9 @@ void repair_as_operator(SimCluster& cluster) {
 
 }  // namespace
 
+// Seed 7182: a partition began as members entered the run, and both sides counted a majority.
 BOOST_AUTO_TEST_CASE(every_async_seed_ends_with_identical_states) {
-  for_each_seed(seeds_to_run(200), [](FaultInjector& faults) {
+  for_each_seed(seeds_to_run(200, {7182}), [](FaultInjector& faults) {
     SimOptions options = faults.bad_network();
     options.epochs = static_cast<double>(2 + faults.random_below(8));
     if (faults.random_below(4) == 0) options.delta_log_bytes = 8'000 << faults.random_below(4);
@@ -211,8 +212,9 @@ BOOST_AUTO_TEST_CASE(every_async_seed_ends_with_identical_states) {
   });
 }
 
+// Seed 2966: a member had lost another before it entered the run, and finished as if it were alone.
 BOOST_AUTO_TEST_CASE(every_sync_seed_ends_with_identical_states) {
-  for_each_seed(seeds_to_run(200), [](FaultInjector& faults) {
+  for_each_seed(seeds_to_run(200, {2966}), [](FaultInjector& faults) {
     SimOptions options = faults.bad_network();
     options.is_sync = true;
     options.epochs = static_cast<double>(4 + faults.random_below(300));

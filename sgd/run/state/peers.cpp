@@ -29,6 +29,7 @@ bool Peers::is_fresh(const Peer& peer, Instant now) const {
 Peers::Changes Peers::set_members(const std::vector<MemberView>& members, Instant now) {
   Changes change{.joined = {}, .departed = std::exchange(live_, {})};
   is_lost_member_expected_ = false;
+  silent_.clear();
   for (const MemberView& member : members) {
     if (member.has_left) {
       lost_.erase(member.id);
@@ -36,11 +37,8 @@ Peers::Changes Peers::set_members(const std::vector<MemberView>& members, Instan
     }
     auto known = change.departed.extract(member.id);
     if (member.is_lost) {
-      // An initial member may have entered the run before any of its heartbeats said so.
-      const bool was_in_run =
-          !known.empty() &&
-          (is_in_run(known.mapped()) || is_missing_initial_member(member.id, known.mapped()));
-      if (was_in_run) add_lost({member.id, member.name});
+      silent_.push_back({member.id, member.name});
+      if (!known.empty()) on_fallen_silent(member, known.mapped());
       is_lost_member_expected_ = is_lost_member_expected_ || lost_.contains(member.id);
       if (!known.empty()) change.departed.insert(std::move(known));
       continue;
@@ -57,6 +55,9 @@ Peers::Changes Peers::set_members(const std::vector<MemberView>& members, Instan
       live_.insert(std::move(known));
     }
   }
+  std::erase_if(silent_without_run_, [this](PeerId id) {
+    return std::ranges::count(silent_, id, &LostMember::id) == 0;
+  });
   // A successor under the same name may have appeared before its predecessor was declared dead.
   for (const auto& [id, peer] : live_) forget_returned(peer);
   std::erase_if(owners_, [this](const auto& entry) { return !contains(entry.second); });
@@ -72,6 +73,10 @@ void Peers::enter_run(RunId run, std::vector<PeerId> initial_members,
   for (LostMember& member : lost) {
     if (!contains(member.id)) add_lost(std::move(member));
   }
+  // The donor may still reach a member that this member has lost before it entered.
+  for (const LostMember& member : silent_) {
+    if (std::ranges::binary_search(initial_members_, member.id)) add_lost(member);
+  }
   for (const auto& [id, peer] : live_) forget_returned(peer);
 }
 
@@ -86,6 +91,24 @@ void Peers::drop_all() {
 }
 
 // ── Lost members ──
+
+void Peers::on_fallen_silent(const MemberView& member, const Peer& peer) {
+  // An initial member may have entered the run before any of its heartbeats said so.
+  if (is_in_run(peer) || is_missing_initial_member(member.id, peer)) {
+    add_lost({member.id, member.name});
+  } else if (peer.heartbeat.run == 0) {
+    silent_without_run_.insert(member.id);
+  }
+}
+
+std::size_t Peers::count_possible_members() const {
+  const auto is_uncounted = [this](PeerId id) { return !lost_.contains(id); };
+  const auto is_about_to_join = [](const Peer& peer) {
+    return peer.heartbeat.run == 0 && peer.heartbeat.is_loaded;
+  };
+  return static_cast<std::size_t>(std::ranges::count_if(silent_without_run_, is_uncounted)) +
+         filter(is_about_to_join).size();
+}
 
 void Peers::add_lost(LostMember member) {
   if (lost_.size() < kMaxLostMembers) lost_.emplace(member.id, std::move(member));

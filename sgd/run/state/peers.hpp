@@ -166,6 +166,9 @@ class Peers {
   /// Returns the members of the run that have fallen silent, and have neither been removed nor
   /// returned under their name. They may be training on the other side of a partition.
   [[nodiscard]] const std::map<PeerId, LostMember>& lost() const { return lost_; }
+  /// Returns the number of members that were last seen in no run, but may have entered this one
+  /// behind a partition: the silent ones, and the live ones that were ready to enter.
+  [[nodiscard]] std::size_t count_possible_members() const;
   /// Returns true if the run was resumed without a member that may have finished it meanwhile.
   [[nodiscard]] bool may_have_ended() const;
   /// Returns the list of lost members for a snapshot. A checkpoint also lists the live members of
@@ -195,6 +198,7 @@ class Peers {
   [[nodiscard]] RejectionCounts rejections_from(PeerId id) const;
 
  private:
+  void on_fallen_silent(const MemberView& member, const Peer& peer);
   void add_lost(LostMember member);
   void forget_returned(const Peer& peer);
   void measure_round_trip(Peer& peer, const Heartbeat& heartbeat, Instant now);
@@ -204,7 +208,9 @@ class Peers {
   std::map<OriginId, PeerId> owners_;
   Timeouts timeouts_;
   std::map<PeerId, LostMember> lost_;
-  std::vector<LostMember> dropped_;  ///< The members of the run at the time of drop_all().
+  std::vector<LostMember> silent_;  ///< All members that have fallen silent, in the run or not.
+  std::set<PeerId> silent_without_run_;  ///< The part of silent_ that was last seen in no run.
+  std::vector<LostMember> dropped_;      ///< The members of the run at the time of drop_all().
   std::map<ShardKey, std::string> shard_holders_;
   bool is_lost_member_expected_ = false;
   RunId run_ = 0;

@@ -251,7 +251,8 @@ void Termination::finish_if_confirmed(Instant now, RunOutbox& out) {
   confirmation_ = {.confirmed = in_run - late.size(), .lost = {}, .unreached = std::move(late)};
   // At most one side of a partition has a majority. A member from before a restart may have had
   // one.
-  const bool has_majority = 2 * confirmation_.confirmed > in_run + peers.lost().size();
+  const bool has_majority =
+      2 * confirmation_.confirmed > in_run + peers.lost().size() + peers.count_possible_members();
   for (const auto& [id, member] : peers.lost()) {
     confirmation_.lost.push_back(member.name);
     if (!has_majority || member.is_from_checkpoint) confirmation_.unreached.push_back(member.name);
