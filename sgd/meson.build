@@ -6,11 +6,12 @@ sgd_rows_lib = static_library('hogwild_sgd_rows',
   files(
     'base/array.cpp', 'base/byte_io.cpp', 'base/decimal.cpp', 'base/strings.cpp', 'base/text_buffer.cpp',
     'data/io/input_file.cpp', 'data/io/line_reader.cpp',
-    'data/dataset/dataset.cpp', 'data/dataset/dataset_builder.cpp', 'data/dataset/labels.cpp', 'data/dataset/spill.cpp',
+    'data/dataset/dataset.cpp', 'data/dataset/dataset_builder.cpp', 'data/dataset/labels.cpp', 'data/dataset/row_matrix.cpp',
+    'data/dataset/spill.cpp',
     'data/training/column_scale.cpp', 'data/training/declared_schema.cpp', 'data/training/feature_index.cpp', 'data/training/standardization.cpp',
-    'data/training/training_rows.cpp', 'data/training/training_set_builder.cpp', 'data/training/value_sketch.cpp',
-    'data/formats/cache_file.cpp', 'data/formats/csr_file.cpp', 'data/formats/rcv1.cpp', 'data/formats/svmlight.cpp',
-    'data/formats/svmlight_files.cpp', 'data/formats/synthetic.cpp'),
+    'data/training/row_buckets.cpp', 'data/training/training_rows.cpp', 'data/training/training_set_builder.cpp', 'data/training/value_sketch.cpp',
+    'data/formats/cache_file.cpp', 'data/formats/csr_file.cpp', 'data/formats/npy_array.cpp', 'data/formats/npy_file.cpp',
+    'data/formats/rcv1.cpp', 'data/formats/svmlight.cpp', 'data/formats/svmlight_files.cpp', 'data/formats/synthetic.cpp'),
   include_directories: root_include, dependencies: data_deps, cpp_args: data_args, override_options: ['unity_size=30'])
 sgd_data_lib = static_library('hogwild_sgd_data',
   files(
@@ -31,10 +32,21 @@ learn_args = ['-O3', '-fno-math-errno', '-fno-trapping-math']
 # These files compile the same code for different instruction sets, so they must not share a unit.
 sgd_kernels_lib = static_library('hogwild_sgd_kernels', 'learn/kernels/avx2.cpp', 'learn/kernels/portable.cpp',
   include_directories: root_include, dependencies: [eigen, sgd_data_dep], cpp_args: learn_args, override_options: ['unity=off'])
+# Eigen's products for dense rows, once for each instruction set. The file says why it needs libraries of its own.
+dense_variants = {'Portable': []}
+if host_machine.cpu_family() == 'x86_64'
+  dense_variants += {'Avx2': ['-mavx2', '-mfma']}
+endif
+sgd_dense_libs = []
+foreach name, flags : dense_variants
+  sgd_dense_libs += static_library('hogwild_sgd_dense_' + name.to_lower(), 'learn/kernels/dense_products.cpp',
+    include_directories: root_include, dependencies: eigen, override_options: ['unity=off'],
+    cpp_args: data_args + flags + ['-DHOGWILD_DENSE_KERNELS=k@0@DenseKernels'.format(name)])
+endforeach
 sgd_learn_lib = static_library('hogwild_sgd_learn',
   files(
     'learn/rule/class_weight.cpp', 'learn/rule/shared_sums.cpp', 'learn/rule/target_scale.cpp', 'learn/rule/update_rule.cpp',
-    'learn/kernels/kernels.cpp',
+    'learn/kernels/kernels.cpp', 'learn/kernels/row_products.cpp',
     'learn/workers/local_model.cpp', 'learn/workers/pending_delta.cpp', 'learn/workers/round_barrier.cpp',
     'learn/workers/row_queue.cpp', 'learn/workers/worker.cpp',
     'learn/metrics/calibration.cpp', 'learn/metrics/evaluate.cpp', 'learn/metrics/evaluation_report.cpp',
@@ -42,10 +54,11 @@ sgd_learn_lib = static_library('hogwild_sgd_learn',
   include_directories: root_include, dependencies: [eigen, sgd_data_dep], cpp_args: learn_args)
 sgd_solver_lib = static_library('hogwild_sgd_solver',
   files(
-    'learn/solver/mean_loss.cpp', 'learn/solver/problem_size.cpp', 'learn/solver/quadratic_model.cpp',
-    'learn/solver/row_loss.cpp', 'learn/solver/solver.cpp'),
+    'learn/solver/kronecker_hessian.cpp', 'learn/solver/mean_loss.cpp', 'learn/solver/problem_size.cpp',
+    'learn/solver/quadratic_model.cpp', 'learn/solver/row_loss.cpp', 'learn/solver/solver.cpp'),
   include_directories: root_include, dependencies: [eigen, sgd_data_dep], cpp_args: data_args)
-sgd_learn_dep = declare_dependency(link_with: [sgd_solver_lib, sgd_learn_lib, sgd_kernels_lib, sgd_weights_lib], dependencies: sgd_data_dep)
+sgd_learn_dep = declare_dependency(link_with: [sgd_solver_lib, sgd_learn_lib, sgd_kernels_lib, sgd_weights_lib] + sgd_dense_libs,
+  dependencies: sgd_data_dep)
 
 sgd_model_lib = static_library('hogwild_sgd_model',
   files(

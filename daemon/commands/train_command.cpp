@@ -95,6 +95,7 @@ StageResult load_data(TrainJob& job) {
   const sgd::RunSettings& settings = job.spec.settings =
       make_run_settings(completed, job.initial ? job.initial->id : "", std::random_device{}());
   job.explicit_settings = find_explicit_settings(completed, settings);
+  learn.needs_fingerprint = false;
   LoadDisplay display;
   auto data = load_full_training_data(learn, display.progress());
   if (!data) return std::unexpected(data.error());
@@ -230,9 +231,9 @@ DataResult<TrainingOutcome> train_and_evaluate(const TrainJob& job, LocalTrainer
 /// Replaces the weights of SGD by the result of the exact finish.
 void finish(const TrainJob& job, TrainingOutcome& trained) {
   const auto start = std::chrono::steady_clock::now();
-  trained.solution =
-      sgd::finish_exactly(job.spec, job.data.train->rows, calibration_rows(job.spec),
-                          trained.weights, job.learn.threads, Interruption::is_requested);
+  trained.solution = sgd::finish_exactly(
+      job.spec, job.data.train->rows, calibration_rows(job.spec), trained.weights,
+      {job.learn.threads, job.learn.instructions, Interruption::is_requested});
   trained.progress.train_s +=
       std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
   trained.weights = trained.solution->weights;
@@ -257,9 +258,12 @@ void evaluate_final_model(const TrainJob& job, const sgd::UpdateRule& rule,
                            .loss = {trained.train_evaluation.mean_loss, rows}};
     trained.has_diverged = has_diverged(model, job.spec, rule, &job.data, job.learn.threads);
   };
+  const bool is_reported =
+      job.progress_format != ProgressFormat::kNone || (job.report && job.options.has_train_metrics);
+  if (!is_reported && trained.solution && trained.solution->has_converged) return;
   // If the metrics are not reported, a sample suffices, unless it suggests divergence.
   constexpr std::uint64_t kSampleRows = 10'000;
-  if (job.progress_format == ProgressFormat::kNone && !job.report && rows > kSampleRows) {
+  if (!is_reported && rows > kSampleRows) {
     trained.train_evaluation.mean_loss =
         std::max(evaluate(kSampleRows).mean_loss, trained.progress.train_loss);
     check_divergence();

@@ -209,6 +209,10 @@ boost::json::object make_report(const TrainJob& job, const TrainingOutcome& trai
   };
   if (trained.train_evaluation.regression)
     report["train_rmse"] = trained.train_evaluation.regression->rmse;
+  if (!job.options.has_train_metrics) {
+    for (const auto* key : {"objective", "train_accuracy", "train_loss", "train_rmse"})
+      report.erase(key);
+  }
   if (train.labels.is_multilabel) {
     report["micro_f1"] = test ? test->f1->micro : sgd::kUnknown;
     report["macro_f1"] = test ? test->f1->macro : sgd::kUnknown;

@@ -292,7 +292,7 @@ struct SegmentReader {
         rows.row_count() != summaries[index].rows) {
       return mismatch;
     }
-    auto remapped = sgd::prepare_scoring(std::move(rows), layout, 1);
+    auto remapped = sgd::prepare_scoring(std::move(rows), layout, 1, limit);
     if (!remapped || !remapped->labels().unseen().empty()) return mismatch;
     return remapped;
   }

@@ -80,7 +80,8 @@ DataResult<OpenedSource> open_data(const LearnOptions& learn, sgd::DataSplit spl
                        .recipe_context = &recipe_context,
                        .spill = with_read_handlers(*spill, learn.read_handlers),
                        .kind = learn.label_kind(),
-                       .allows_empty_holdout = learn.is_shard}};
+                       .allows_empty_holdout = learn.is_shard,
+                       .needs_fingerprint = learn.needs_fingerprint}};
 }
 
 DataResult<sgd::Dataset> read_test_with_recipe(const LearnOptions& learn,
@@ -109,7 +110,7 @@ DataResult<void> add_test(DataResult<sgd::Dataset> test, const sgd::TrainingSet&
   data.test_fingerprint = test->fingerprint;
   data.test_source = test->shared_source;
   const std::uint64_t entries = test->rows.nonzero_count();
-  auto rows = sgd::prepare_scoring(std::move(*test), reference, threads);
+  auto rows = sgd::prepare_scoring(std::move(*test), reference, threads, make_spill_policy());
   if (!rows) return bad_data(rows.error());
   data.unknown_test_entries = entries - rows->nonzero_count();
   data.unknown_test_labels = rows->labels().unseen_count();
@@ -258,7 +259,9 @@ DataResult<void> check_memory(const std::string& data_name, const sgd::TrainingS
 }
 
 void choose_loss(const LearnOptions& learn, bool is_regression, TrainingData& data) {
-  data.loss = learn.loss.value_or(sgd::default_loss(is_regression, !data.recipe.empty()));
+  const bool is_array = sgd::parse_npy_paths(learn.train).has_value();
+  data.loss =
+      learn.loss.value_or(sgd::default_loss(is_regression, is_array || !data.recipe.empty()));
   if (learn.loss || data.loss == sgd::Loss::kHinge) return;
   data.notes.emplace_back(
       is_regression ? "the labels are many different numbers, so this is a regression with the "
@@ -459,9 +462,7 @@ DataResult<TrainingData> prepare_shard(const TrainingData& local, const LearnOpt
                                        const sgd::RunConstants& constants,
                                        sgd::LoadProgress* progress) {
   const Clock::time_point start = Clock::now();
-  const sgd::TempFileFactory new_file =
-      make_spill_policy().factory_if_too_large(local.train->rows.unverified().byte_count());
-  auto shard = sgd::remap_shard(*local.train, constants, new_file);
+  auto shard = sgd::remap_shard(*local.train, constants, learn.threads, make_spill_policy());
   if (!shard) return data_failure(kBadData, learn.train + ": " + shard.error());
   TrainingData data{
       .train = std::move(*shard), .summary = local.summary, .held_out = local.held_out};

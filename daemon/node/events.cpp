@@ -91,14 +91,16 @@ void Node::handle(const sgd::command::Evaluate& command) {
   context_.run_in_background(
       [request = command.request, spec = run.shared_spec(), rule = run.rule(),
        data = run.has_indexed_rows() ? loader_.run_data() : nullptr,
-       all_threads = context_.options.learn.threads, &cancels_finish = context_.cancels_finish] {
+       all_threads = context_.options.learn.threads,
+       instructions = context_.options.learn.instructions,
+       &cancels_finish = context_.cancels_finish] {
         // Evaluation yields to training and gossip. On Linux, this call affects only one thread.
         static_cast<void>(::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), 10));
         const auto start = Clock::now();
         const unsigned threads = request.is_final ? all_threads : 1;
-        auto report = evaluate_state(request, *spec, *rule, data.get(), threads, [&] {
-          return cancels_finish.load(std::memory_order_relaxed);
-        });
+        const auto is_cancelled = [&] { return cancels_finish.load(std::memory_order_relaxed); };
+        auto report = evaluate_state(request, *spec, *rule, data.get(),
+                                     {threads, instructions, is_cancelled});
         return std::pair(std::move(report), sgd::seconds_between(start, Clock::now()));
       },
       [this](const auto& result) {

@@ -37,7 +37,8 @@ constexpr OptionSpec kOptions[] = {
     // Data.
     {"train", kDataValue, kLearning, {}, "none",
      "Training data: a file (CSV with --label, svmlight, cache or CSR; may be compressed), several "
-     "files ('part-*.gz' or a directory), - for standard input, synth:rcv1[?n=ROWS&seed=S&part=P] "
+     "files ('part-*.gz' or a directory), - for standard input, NumPy arrays (X.npy,y.npy or "
+     "X.npy,y.npy,weights.npy), synth:rcv1[?n=ROWS&seed=S&part=P] "
      "or lyrl2004:DIR[?topic=T&part=P] (RCV1-v2).",
      member_target<&Options::learn, &LearnOptions::train>(), {}, kTrainCommand},
     {"test", kDataValue, kLearning, {}, "none",
@@ -292,6 +293,10 @@ constexpr OptionSpec kOptions[] = {
      "Write statistics and results to this JSON file, including accuracy and other metrics if "
      "available.",
      member_target<&Options::report>()},
+    {"train-metrics", {}, kTrainCommand, {}, "on",
+     "Include the objective and the training loss and accuracy in --report. With --log-level 0, "
+     "--train-metrics=false saves a pass over the rows.",
+     member_target<&Options::has_train_metrics>()},
     {"data", kDataValue, kPredictCommand, {}, {},
      "Data to predict. If it has labels, the accuracy is also printed.",
      member_target<&Options::data>(), {}, kPredictCommand},

@@ -141,7 +141,7 @@ bool is_conflict(const FileArgument& a, const FileArgument& b) {
   if (a.is_written && b.is_written) return is_same_file(a.path, b.path);
   const std::filesystem::path& output = a.is_written ? a.path : b.path;
   return std::ranges::any_of(
-      sgd::list_files(a.is_written ? b.path : a.path), [&](const auto& file) {
+      sgd::list_source_files(a.is_written ? b.path : a.path), [&](const auto& file) {
         return is_same_file(file, output) ||
                (output.extension() == sgd::kWeightSuffix &&
                 is_same_file(file + std::string(sgd::kWeightSuffix), output));
@@ -201,6 +201,13 @@ bool is_csv_or_text(const std::string& data, const LearnOptions& learn) {
 void validate_recipe(const Options& options, const std::string& data, UsageErrors& errors) {
   const LearnOptions& learn = options.learn;
   if (data.empty() || (is_csv_or_text(data, learn) && learn.recipe.empty())) return;
+  if (const auto arrays = sgd::parse_npy_paths(data);
+      arrays && !options.option_source("label").empty()) {
+    return errors.add_if(
+        true,
+        "--label: applies only to CSV; name the labels of a NumPy array after a comma: {},y.npy",
+        sanitize_for_message(arrays->values));
+  }
   // For an unsupported file format, the loader gives a more helpful error.
   const std::string prefix = sgd::read_file_prefix(sgd::list_files(data).front(), 512);
   if (!sgd::describe_unsupported_format(prefix).empty()) return;

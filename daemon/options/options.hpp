@@ -150,6 +150,7 @@ struct LearnOptions {
   bool is_shard = false;
   /// Distinguishes shards whose rows are equal (--shard-id). It becomes part of the fingerprint.
   std::optional<std::uint64_t> shard_id{};
+  bool needs_fingerprint = true;  ///< False if no other node will compare its rows with these.
   /// A node sets these. Without them, a read error ends the process with code 3.
   ReadHandlers read_handlers{};
   bool exits_with_parent = false;  ///< True to exit when the parent process exits.
@@ -257,8 +258,9 @@ struct Options : NodeOptions {
   std::filesystem::path report;  ///< The JSON report to write; may be empty.
   /// The file to write the fitted conversion of CSV or text to features to; may be empty.
   std::filesystem::path fit;
-  unsigned folds = 0;   ///< The number of cross-validation folds; 0 disables it.
-  bool scores = false;  ///< True if `predict` also prints the scores.
+  unsigned folds = 0;             ///< The number of cross-validation folds; 0 disables it.
+  bool has_train_metrics = true;  ///< False if the report of `train` omits them.
+  bool scores = false;            ///< True if `predict` also prints the scores.
   OutputFormat format = OutputFormat::kText;
   // status, members, stop, leave, watch
   std::vector<HostPort> nodes;  ///< HTTP endpoints. If empty, find_local_node() chooses one.

@@ -6,6 +6,7 @@
 #include "sgd/base/parallel.hpp"
 #include "sgd/job/defaults.hpp"
 #include "sgd/job/exact_finish.hpp"
+#include "sgd/learn/kernels/row_products.hpp"
 #include "sgd/learn/metrics/metrics.hpp"
 
 namespace hogwild::daemon {
@@ -25,7 +26,9 @@ std::optional<sgd::Weights> train_without(const TrainingData& data, const sgd::R
   if (progress.has_overflowed) return std::nullopt;
   sgd::Weights weights = sgd::compute_weights(trainer.snapshot(), trainer.rule());
   if (spec.settings.finish == sgd::Finish::kNone) return weights;
-  return sgd::finish_exactly(spec, rows, excluded, weights, 1).weights;
+  return sgd::finish_exactly(spec, rows, excluded, weights,
+                             {.instruction_set = kernels.instruction_set})
+      .weights;
 }
 
 sgd::Sigmoids calibrate(const TrainingData& data, const sgd::RunSpec& spec,
@@ -36,11 +39,14 @@ sgd::Sigmoids calibrate(const TrainingData& data, const sgd::RunSpec& spec,
   const sgd::RowSpan reserved = calibration_rows(spec);
   const sgd::RowSpan scored = reserved.count() > 0 ? reserved : sgd::RowSpan{0, rows.row_count()};
   const std::size_t outputs = rows.output_count();
+  const sgd::Kernels& kernels = sgd::get_kernels(sgd::InstructionSet::kPortable);
   std::vector<double> scores(scored.count() * outputs);
   const auto score = [&](const sgd::Weights& model, sgd::RowSpan span) {
-    for (std::uint64_t row = span.first; row < span.last; ++row) {
-      sgd::compute_scores(model, rows, row, {&scores[(row - scored.first) * outputs], outputs});
-    }
+    const auto keep = [&](std::uint64_t row, std::span<const double> row_scores) {
+      std::ranges::copy(row_scores, &scores[(row - scored.first) * outputs]);
+    };
+    sgd::RowScorer(model.w, model.bias, {kernels.instruction_set})
+        .for_each_row(rows, span.first, span.last, keep);
   };
   if (reserved.count() > 0) {
     score(weights, reserved);
@@ -52,7 +58,6 @@ sgd::Sigmoids calibrate(const TrainingData& data, const sgd::RunSpec& spec,
     limits.epochs =
         std::min(limits.epochs, spec.max_updates() / static_cast<double>(rows.row_count()));
   }
-  const sgd::Kernels& kernels = sgd::get_kernels(sgd::InstructionSet::kPortable);
   sgd::parallel_for(kFolds, threads, [&](std::size_t index) {
     const sgd::RowSpan fold = fold_rows(rows.row_count(), kFolds, static_cast<unsigned>(index));
     score(train_without(data, spec, fold, limits, kernels).value_or(weights), fold);

@@ -11,7 +11,8 @@ namespace {
 /// Does the work of evaluate_state(). Throws sgd::UnreadableRows if it reaches such rows.
 sgd::EvaluationReport evaluate_on(const sgd::EvaluationRequest& request, const sgd::RunSpec& spec,
                                   const sgd::UpdateRule& rule, const TrainingData* data,
-                                  unsigned threads, const sgd::CancelCheck& is_cancelled) {
+                                  const sgd::FinishOptions& resources) {
+  const unsigned threads = resources.threads;
   sgd::EvaluationReport report{.number = request.number};
   const bool has_test = data != nullptr && data->test;
   if (!has_test && !request.is_final) return report;
@@ -19,8 +20,8 @@ sgd::EvaluationReport evaluate_on(const sgd::EvaluationRequest& request, const s
   const bool has_train = data != nullptr && data->train && !request.is_test_only;
   if (request.is_final && has_train && spec.settings.finish != sgd::Finish::kNone &&
       !request.skips_finish) {
-    report.solution = std::make_shared<const sgd::Solution>(sgd::finish_exactly(
-        spec, data->train->rows, calibration_rows(spec), weights, threads, is_cancelled));
+    report.solution = std::make_shared<const sgd::Solution>(
+        sgd::finish_exactly(spec, data->train->rows, calibration_rows(spec), weights, resources));
     weights = report.solution->weights;
   }
   if (has_test) {
@@ -55,15 +56,15 @@ sgd::EvaluationReport evaluate_on(const sgd::EvaluationRequest& request, const s
 
 sgd::EvaluationReport evaluate_state(const sgd::EvaluationRequest& request,
                                      const sgd::RunSpec& spec, const sgd::UpdateRule& rule,
-                                     const TrainingData* data, unsigned threads,
-                                     const sgd::CancelCheck& is_cancelled) {
+                                     const TrainingData* data,
+                                     const sgd::FinishOptions& resources) {
   try {
-    return evaluate_on(request, spec, rule, data, threads, is_cancelled);
+    return evaluate_on(request, spec, rule, data, resources);
   } catch (const sgd::UnreadableRows&) {
     // The model is still worth having. Do without the training rows, and then without any rows.
-    if (!data->train) return evaluate_on(request, spec, rule, nullptr, threads, is_cancelled);
+    if (!data->train) return evaluate_on(request, spec, rule, nullptr, resources);
     const TrainingData test_only{.test = data->test};
-    return evaluate_state(request, spec, rule, &test_only, threads, is_cancelled);
+    return evaluate_state(request, spec, rule, &test_only, resources);
   }
 }
 

@@ -3,6 +3,7 @@
 #include <memory>
 
 #include "daemon/load/training_data.hpp"
+#include "sgd/job/exact_finish.hpp"
 #include "sgd/job/run_spec.hpp"
 #include "sgd/learn/metrics/evaluation_report.hpp"
 
@@ -14,12 +15,11 @@ namespace hogwild::daemon {
 /// calibrates probabilities.
 ///
 /// `data` has this node's rows, and may be null. Metrics that need missing rows are left unknown.
-/// Makes passes over the rows with `threads` threads, so do not call it on the network thread.
-/// `is_cancelled` ends the exact finish early.
+/// Makes passes over the rows with `resources`, so do not call it on the network thread.
 [[nodiscard]] sgd::EvaluationReport evaluate_state(const sgd::EvaluationRequest& request,
                                                    const sgd::RunSpec& spec,
                                                    const sgd::UpdateRule& rule,
-                                                   const TrainingData* data, unsigned threads,
-                                                   const sgd::CancelCheck& is_cancelled);
+                                                   const TrainingData* data,
+                                                   const sgd::FinishOptions& resources);
 
 }  // namespace hogwild::daemon

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <iterator>
 #include <set>
 
 #include "sgd/base/decimal.hpp"
@@ -75,6 +76,9 @@ std::expected<void, std::string> parse_settings(std::string_view text, DataSourc
 }
 
 DataSource file_source(const std::string& path, std::optional<InputFormat> format) {
+  if (auto arrays = parse_npy_paths(path)) {
+    return {.kind = Kind::kNpy, .text = path, .path = arrays->values, .arrays = *arrays};
+  }
   const std::string lower = to_lower(list_files(path).front());
   std::string_view name = lower;
   for (const std::string_view suffix : {".gz", ".bz2", ".xz", ".zst"}) {
@@ -98,6 +102,7 @@ std::string DataSource::name() const {
   const char* const split_name = split == DataSplit::kTrain ? "train" : "test";
   if (kind == Kind::kSynthetic)
     return fmt::format("synth:rcv1?n={}&seed={}&part={}", rows, seed, split_name);
+  if (kind == Kind::kNpy) return text;
   if (kind != Kind::kLyrl2004) return path;
   return fmt::format("lyrl2004:{}?{}part={}", path, topic.empty() ? "" : "topic=" + topic + "&",
                      split_name);
@@ -122,6 +127,15 @@ std::expected<DataSource, std::string> parse_data_source(std::string_view text,
   return source;
 }
 
+std::vector<std::string> list_source_files(const std::string& text) {
+  const NpyPaths paths = parse_npy_paths(text).value_or(NpyPaths{.values = text});
+  std::vector<std::string> files;
+  for (const std::string& path : {paths.values, paths.labels, paths.weights}) {
+    if (!path.empty()) std::ranges::move(list_files(path), std::back_inserter(files));
+  }
+  return files;
+}
+
 bool is_cache_file(const std::string& path) { return file_source(path, {}).kind == Kind::kCache; }
 
 std::string explain_error(const DataError& error, const DataSource& source) {
@@ -132,6 +146,10 @@ std::string explain_error(const DataError& error, const DataSource& source) {
       pattern /= "*" + std::filesystem::path(error.file).extension().string();
     }
     return error.file + ": " + describe_parquet_pipe(pattern.string());
+  }
+  if (source.kind == Kind::kNpy && source.arrays.labels.empty() &&
+      error.cause == DataError::Cause::kMissingLabel) {
+    return fmt::format("{0}: no labels; name their file after a comma: {0},y.npy", source.path);
   }
   if (source.kind != Kind::kSvmlight) return error.message();
   if (error.cause == DataError::Cause::kMissingLabel) return error.message() + kWeightHint;

@@ -5,10 +5,12 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "sgd/base/error.hpp"
 #include "sgd/data/dataset/dataset.hpp"
 #include "sgd/data/features/recipe.hpp"
+#include "sgd/data/formats/npy_file.hpp"
 
 namespace hogwild::sgd {
 
@@ -20,6 +22,7 @@ struct DataSource {
     kCsvOrText,  ///< CSV or plain-text files, which need a Recipe
     kCache,      ///< a binary cache file (`.hwd`)
     kCsr,        ///< a binary CSR file (`.csr`)
+    kNpy,        ///< NumPy arrays: `X.npy[,y.npy[,weights.npy]]`
     kSynthetic,  ///< `synth:rcv1`, which every node can generate by itself
     kLyrl2004,   ///< a directory with the RCV1-v2 corpus
   };
@@ -30,6 +33,7 @@ struct DataSource {
   /// The format that --from or the file extension indicates, if any. It may be set for a cache,
   /// too.
   std::optional<InputFormat> format{};
+  NpyPaths arrays{};  ///< the files of a NumPy source; `path` is that of its values
   // Parameters of `synth:` and `lyrl2004:` sources.
   DataSplit split = DataSplit::kTrain;
   std::uint64_t rows = 0;  ///< `synth:` only; defaults to 200,000 (train) or 23,149 (test)
@@ -40,8 +44,9 @@ struct DataSource {
   [[nodiscard]] std::string name() const;
 };
 
-/// Parses a DATA argument: `PATH`, `-`, `synth:rcv1[?n=N&seed=S&part=train|test]` or
-/// `lyrl2004:DIR[?topic=T&part=train|test]`. An error message says what was expected.
+/// Parses a DATA argument: `PATH`, `-`, `X.npy[,y.npy[,weights.npy]]`,
+/// `synth:rcv1[?n=N&seed=S&part=train|test]` or `lyrl2004:DIR[?topic=T&part=train|test]`. An error
+/// message says what was expected.
 ///
 /// Files are read as `format` if it is given. Otherwise, names that end in `.csv` or `.tsv`
 /// (optionally followed by `.gz`, `.bz2`, `.xz` or `.zst`) are CSV; the first of several files
@@ -50,6 +55,9 @@ struct DataSource {
 [[nodiscard]] std::expected<DataSource, std::string> parse_data_source(
     std::string_view text, std::optional<InputFormat> format = {},
     DataSplit default_split = DataSplit::kTrain);
+
+/// Returns all files that the DATA argument `text` names.
+[[nodiscard]] std::vector<std::string> list_source_files(const std::string& text);
 
 /// Returns true if `path` is a cache file, judging by its magic number or `.hwd` extension.
 [[nodiscard]] bool is_cache_file(const std::string& path);

@@ -10,6 +10,7 @@
 #include "sgd/data/dataset/dataset_builder.hpp"
 #include "sgd/data/formats/cache_file.hpp"
 #include "sgd/data/formats/csr_file.hpp"
+#include "sgd/data/formats/npy_file.hpp"
 #include "sgd/data/formats/rcv1.hpp"
 #include "sgd/data/formats/svmlight.hpp"
 #include "sgd/data/formats/svmlight_files.hpp"
@@ -35,6 +36,8 @@ class SourceLoader {
     RowSink& sink = make_sink();
     if (source_.kind == kSvmlight) return feed_svmlight(sink);
     if (source_.kind == kCsr) return feed_csr_file(source_.path, threads_, options_.progress, sink);
+    if (source_.kind == kNpy)
+      return feed_npy_files(source_.arrays, threads_, options_.progress, sink);
     if (source_.kind == kLyrl2004)
       return feed_lyrl2004(source_.path, source_.split, source_.topic, threads_, options_.progress,
                            sink);
@@ -119,13 +122,15 @@ std::uint64_t estimate_row_bytes(const DataSource& source, std::uint64_t memory_
   constexpr std::uint64_t kMaxSampleBytes = std::uint64_t{1} << 23U;
   constexpr std::uint64_t kMaxExpansion = 16;  // bytes of rows per byte of input
   const bool is_table = source.kind == DataSource::Kind::kCsvOrText;
-  if ((source.kind != DataSource::Kind::kSvmlight && !is_table) || source.path == "-") return 0;
+  const bool is_array = source.kind == DataSource::Kind::kNpy;
+  const bool is_svmlight = source.kind == DataSource::Kind::kSvmlight;
+  if ((!is_svmlight && !is_table && !is_array) || source.path == "-") return 0;
   std::uint64_t bytes = 0;
   const std::vector<std::string> files = list_files(source.path);
   for (const std::string& file : files) bytes += regular_file_size(file);
   if (bytes == 0 || bytes < memory_bytes / kMaxExpansion) return 0;
   // A field or a word takes about as many bytes as its entry, but nothing is known before fitting.
-  if (is_table) return bytes;
+  if (!is_svmlight) return bytes;
   LoadProgress read;
   LineReader reader(files.front(), &read);
   std::uint64_t row_bytes = 0;
@@ -189,7 +194,7 @@ Result<TrainingSet> load_training(const DataSource& source, unsigned threads,
   SourceLoader loader(source, threads, options);
   std::optional<TrainingSetBuilder> builder;
   const auto make_sink = [&]() -> RowSink& {
-    return builder.emplace(loader.label_kind(), options.spill);
+    return builder.emplace(loader.label_kind(), options.spill, options.needs_fingerprint);
   };
   if (const auto fed = loader.feed(make_sink, {.finds_names = true}); !fed)
     return std::unexpected(fed.error());
@@ -214,7 +219,8 @@ Result<std::pair<TrainingSet, Dataset>> load_with_holdout(const DataSource& sour
   std::optional<TrainTestSplitter> splitter;
   const auto make_sink = [&]() -> RowSink& {
     return splitter.emplace(test_fraction,
-                            train.emplace(loader.label_kind(), scaled_policy(1 - test_fraction)),
+                            train.emplace(loader.label_kind(), scaled_policy(1 - test_fraction),
+                                          options.needs_fingerprint),
                             test.emplace(scaled_policy(test_fraction)));
   };
   const auto fed = loader.feed(make_sink, {.finds_names = true, .hashes_records = true});

@@ -8,7 +8,7 @@
 //     v
 //   io/         lists, opens and decompresses the files
 //     v
-//   formats/    parses svmlight, CSR and RCV1, or generates synthetic rows
+//   formats/    parses svmlight, NumPy, CSR and RCV1, or generates synthetic rows
 //   features/   or, for CSV and plain text, extracts features with a Recipe
 //     | batches of rows, pushed into a RowSink from several threads
 //     v
@@ -51,12 +51,14 @@ struct LoadOptions {
   std::optional<int> file{};
   /// If true, load_with_holdout() succeeds even if no row is held out.
   bool allows_empty_holdout = false;
+  /// If false, the fingerprint of a training set may be 0. Only nodes and caches need it.
+  bool needs_fingerprint = true;
 };
 
 /// Estimates the in-memory size in bytes of the rows of an svmlight source, by parsing the first
 /// 8 MiB of text, which takes milliseconds. Returns 0 if the rows certainly fit in `memory_bytes`,
-/// or if no estimate is possible, as for binary formats and standard input. For CSV and text, the
-/// estimate is the size of the files.
+/// or if no estimate is possible, as for caches and standard input. For CSV, text and NumPy
+/// arrays, the estimate is the size of the files.
 [[nodiscard]] std::uint64_t estimate_row_bytes(const DataSource& source,
                                                std::uint64_t memory_bytes);
 

@@ -134,14 +134,27 @@ bool has_oversized_values(const TrainingRows& shard, const RunConstants& run) {
   const RowMatrix& rows = shard.matrix();
   const double scale = std::ldexp(1.0, run.scale_exponent);
   double squares = 0.0;
-  for (std::size_t i = 0; i < rows.nonzero_count(); ++i) {
-    const std::uint32_t index = rows.all_features()[i];
-    double value = static_cast<double>(rows.all_values()[i]) - scale * run.subtracted_mean(index);
-    if (run.is_standardized()) value *= static_cast<double>(run.feature_scale[index]);
-    squares += value * value;
+  for (std::size_t row = 0; row < rows.row_count(); ++row) {
+    rows.for_each_nonzero(row, [&](std::uint32_t index, float stored) {
+      double value = static_cast<double>(stored) - scale * run.subtracted_mean(index);
+      if (run.is_standardized()) value *= static_cast<double>(run.feature_scale[index]);
+      squares += value * value;
+    });
   }
   const auto count = static_cast<double>(std::max<std::uint64_t>(run.rows, rows.row_count()));
   return squares > kMaxSquaresRatio * count * std::max(1.0, run_mean_square);
+}
+
+/// Returns the mapping whose "features" are the indices of `from`, and whose indices are those of
+/// `to`. Features that `from` lacks get numbers that it does not use.
+FeatureIndex map_indices(const FeatureIndex& from, const FeatureIndex& to) {
+  std::vector<std::uint32_t> from_indices;
+  std::uint32_t unused = from.size();
+  for (const std::uint32_t feature : to.features()) {
+    const std::uint32_t index = from.to_index(feature);
+    from_indices.push_back(index != FeatureIndex::kNoIndex ? index : unused++);
+  }
+  return FeatureIndex::from_features(from_indices);
 }
 
 }  // namespace
@@ -222,8 +235,8 @@ DataSummary combine_summaries(std::span<const DataSummary* const> parts) {
 }
 
 std::expected<TrainingSet, std::string> remap_shard(const TrainingSet& shard,
-                                                    const RunConstants& run,
-                                                    const TempFileFactory& create_file) {
+                                                    const RunConstants& run, unsigned threads,
+                                                    const SpillPolicy& spill) {
   if (shard.labels.is_regression() != run.labels.is_regression()) {
     return std::unexpected(std::string("the run predicts ") +
                            (run.labels.is_regression() ? "numbers" : "classes") +
@@ -246,26 +259,19 @@ std::expected<TrainingSet, std::string> remap_shard(const TrainingSet& shard,
   if (shard.labels.is_multilabel && !run.labels.is_multilabel) {
     return std::unexpected("rows with several labels" + remedy);
   }
-  std::vector<std::uint32_t> index_in_run;
-  index_in_run.reserve(shard.feature_index.size());
-  for (const std::uint32_t feature : shard.feature_index.features()) {
-    index_in_run.push_back(set.feature_index.to_index(feature));
-  }
-  for (const std::uint32_t index : shard.rows.matrix().all_features()) {
-    if (index_in_run[index] == FeatureIndex::kNoIndex) {
+  const RowMatrix& source = shard.rows.matrix();
+  const auto index_in_run = [&](std::uint32_t index) {
+    return set.feature_index.to_index(shard.feature_index.to_feature(index));
+  };
+  for (const std::uint32_t index : source.all_features()) {
+    if (index_in_run(index) == FeatureIndex::kNoIndex) {
       return std::unexpected("feature " +
                              std::to_string(shard.feature_index.to_feature(index) + 1) + remedy);
     }
   }
   set.scale.factor = std::ldexp(1.0F, run.scale_exponent);
-  const RowMatrix& source = shard.rows.matrix();
-  RowMatrix rows = allocate_rows(source.row_count(), source.nonzero_count(), create_file);
-  std::ranges::copy(source.starts(), rows.starts().begin());
-  std::ranges::transform(source.all_features(), rows.all_features().begin(),
-                         [&](std::uint32_t index) { return index_in_run[index]; });
-  const float factor = std::ldexp(1.0F, shift);
-  std::ranges::transform(source.all_values(), rows.all_values().begin(),
-                         [factor](float value) { return value * factor; });
+  RowMatrix rows = copy_renumbered(source, map_indices(shard.feature_index, set.feature_index),
+                                   std::ldexp(1.0F, shift), threads, spill);
   RowLabels labels = remap_labels(shard.rows.labels(), shard.labels, run.labels);
   labels.set_mean_weight(run.mean_weight);
   set.rows = TrainingRows(std::move(rows), std::move(labels), set.feature_index.size());

@@ -124,11 +124,13 @@ void code(Codec& codec, DataSummary& summary);
 /// Returns a copy of `shard`, one member's private rows, converted to the feature order, global
 /// scale, label encoding and mean weight that all members share in `run`. Its columns are not yet
 /// standardized, and the order of the rows is unchanged. The copy is in memory, or on disk if
-/// `create_file` is given.
+/// it exceeds the limit of `spill`.
 ///
 /// Returns an error if the shard has a label or feature that the run lacks, or far larger values.
 /// The shards whose summaries were merged into `run` never cause these errors.
-[[nodiscard]] std::expected<TrainingSet, std::string> remap_shard(
-    const TrainingSet& shard, const RunConstants& run, const TempFileFactory& create_file = {});
+[[nodiscard]] std::expected<TrainingSet, std::string> remap_shard(const TrainingSet& shard,
+                                                                  const RunConstants& run,
+                                                                  unsigned threads = 1,
+                                                                  const SpillPolicy& spill = {});
 
 }  // namespace hogwild::sgd

@@ -44,16 +44,22 @@ FeatureKinds find_feature_kinds(const RunSpec& spec) {
   return kinds;
 }
 
+/// Returns true if the solver's 240 bytes per weight are few, or fewer than the dense rows take.
+bool can_afford_solver(const ProblemSize& size) {
+  constexpr std::uint64_t kFewWeights = 1U << 19U;
+  constexpr std::uint64_t kValuesPerWeight = 60;
+  return size.features * size.outputs <= kFewWeights ||
+         kValuesPerWeight * size.outputs <= size.rows;
+}
+
 Finish choose_finish(const RunSpec& spec, const SettingValues& explicit_settings,
-                     std::uint64_t nonzeros) {
+                     const ProblemSize& size) {
   const RunSettings& settings = spec.settings;
-  if (settings.has_limit() || explicit_settings.contains("early-stopping") || nonzeros == 0 ||
+  if (settings.has_limit() || explicit_settings.contains("early-stopping") || size.nonzeros == 0 ||
       !settings.init.empty() || settings.is_split || settings.is_sharded) {
     return Finish::kNone;
   }
   const LabelEncoding& labels = spec.constants.labels;
-  const ProblemSize size{spec.trained_rows(), nonzeros, spec.layout().features(),
-                         labels.output_count()};
   const bool has_smooth_loss = is_smooth(settings.loss, size.outputs > 1 && !labels.is_multilabel);
   // The passes that each kind of problem typically needs.
   constexpr std::uint64_t kRoundedHingePasses = 100;
@@ -65,18 +71,37 @@ Finish choose_finish(const RunSpec& spec, const SettingValues& explicit_settings
     if (!has_smooth_loss && passes < kRoundedHingePasses) return Finish::kNone;
     return may_choose_lambda ? Finish::kExactWithLambda : Finish::kExact;
   }
+  if (is_large_and_dense(size)) {
+    if (settings.l1 > 0 || !can_afford_solver(size)) return Finish::kNone;
+    return may_choose_lambda ? Finish::kExactWithLambda : Finish::kExact;
+  }
   // On text, SGD gets as close as matters.
   if (!has_smooth_loss || settings.l1 > 0 || passes < kLbfgsPasses ||
-      size.outputs > kMaxLbfgsOutputs || !find_feature_kinds(spec).has_columns) {
+      size.outputs > kMaxLbfgsOutputs ||
+      !(size.is_dense() || find_feature_kinds(spec).has_columns)) {
     return Finish::kNone;
   }
   return may_choose_lambda && passes >= kPassesPerFold ? Finish::kExactWithLambda : Finish::kExact;
 }
 
-double choose_epochs(const RunSpec& spec, std::uint64_t nonzeros) {
-  if (spec.settings.finish != Finish::kNone) return kMinDefaultEpochs;
+/// Returns the epochs that SGD alone gets at least. Those over dense rows are cheap, and SGD needs
+/// more of them, because dense columns are usually correlated.
+double min_epochs(const ProblemSize& size) {
+  constexpr double kDenseWorkBudget = 2e10;  // multiplications, which take about a second
+  constexpr double kDenseEpochs = 20;
+  if (!size.is_dense()) return kMinDefaultEpochs;
+  return std::clamp(std::round(2 * kDenseWorkBudget / size.pass_cost()), kMinDefaultEpochs,
+                    kDenseEpochs);
+}
+
+double choose_epochs(const RunSpec& spec, const ProblemSize& size) {
+  if (spec.settings.finish != Finish::kNone) {
+    // On many dense rows, a pass of the finish costs as much as an epoch and achieves more.
+    return size.is_dense() && max_finish_passes(size) < kPassesPerFold ? 1 : kMinDefaultEpochs;
+  }
   const double epochs =
-      default_epochs(spec.extrapolate_nonzeros(nonzeros), spec.constants.labels.output_count());
+      std::max(min_epochs(size), default_epochs(spec.extrapolate_nonzeros(size.nonzeros),
+                                                spec.constants.labels.output_count()));
   const auto prior_rows = static_cast<double>(spec.settings.init_rows().value_or(0));
   if (prior_rows == 0) return epochs;
   // More epochs would outweigh the rows of the --init model, whose anchoring is capped.
@@ -119,11 +144,13 @@ void apply_defaults(const SettingValues& explicit_settings, std::uint64_t nonzer
   if (settings.is_sync() && !explicit_settings.contains("broadcast-interval")) {
     settings.broadcast_interval = kDefaultRoundLength;
   }
-  settings.finish = choose_finish(spec, explicit_settings, nonzeros);
+  const ProblemSize size{spec.trained_rows(), nonzeros, spec.layout().features(),
+                         spec.constants.labels.output_count()};
+  settings.finish = choose_finish(spec, explicit_settings, size);
   settings.is_lambda_automatic = settings.lambda == kAutomaticLambda;
   if (settings.is_lambda_automatic) settings.lambda = default_lambda(spec, initial);
   const bool is_unlimited = !settings.has_limit() && nonzeros > 0;
-  if (is_unlimited) settings.epochs = choose_epochs(spec, nonzeros);
+  if (is_unlimited) settings.epochs = choose_epochs(spec, size);
   if (explicit_settings.contains("early-stopping") || settings.finish != Finish::kNone) return;
   if (is_unlimited && settings.has_private_test) {
     settings.early_stopping =

@@ -9,9 +9,9 @@
 namespace hogwild::sgd {
 
 /// Returns the loss for data whose labels are numbers to predict if `is_regression`, and which come
-/// from a table or from plain text if `has_recipe`.
-[[nodiscard]] constexpr Loss default_loss(bool is_regression, bool has_recipe) {
-  return is_regression ? Loss::kSquared : has_recipe ? Loss::kLogistic : Loss::kHinge;
+/// from a table, a NumPy array or plain text if `is_raw`.
+[[nodiscard]] constexpr Loss default_loss(bool is_regression, bool is_raw) {
+  return is_regression ? Loss::kSquared : is_raw ? Loss::kLogistic : Loss::kHinge;
 }
 
 /// Returns the λ of the rule in the number of rows n: 1/n, which is C = 1 in LIBLINEAR and

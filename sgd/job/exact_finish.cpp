@@ -79,6 +79,7 @@ double cross_validate_lambda(const TrainingRows& rows, UpdateRule rule,
                         {.max_passes = kMaxPassesPerLambda,
                          .is_rough = true,
                          .threads = folds == 1 ? options.threads : 1,
+                         .instruction_set = options.instruction_set,
                          .is_cancelled = options.is_cancelled})
                       .weights;
       models[i].unit = rule.target.unit;  // All must be measured with the same Huber width.
@@ -95,13 +96,13 @@ double cross_validate_lambda(const TrainingRows& rows, UpdateRule rule,
   return best_factor;
 }
 
-/// Returns the factor for the λ of `spec` that the evidence rule chooses for the logistic loss. A
-/// hinge loss has no likelihood, and so no evidence, but its best weights are of similar size.
-double borrow_logistic_lambda(RunSpec spec, const TrainingRows& rows, RowSelection selected,
-                              const Weights& start, SolverOptions options) {
+/// Returns the solution for the logistic loss, with the λ that the evidence rule chooses. A hinge
+/// loss has no likelihood, and so no evidence, but its best weights are of similar size.
+Solution solve_as_logistic(RunSpec spec, const TrainingRows& rows, RowSelection selected,
+                           const Weights& start, SolverOptions options) {
   spec.settings.loss = Loss::kLogistic;
   options.chooses_lambda = options.is_rough = true;
-  return solve(rows, selected, spec.rule(), start, options).lambda_ratio;
+  return solve(rows, selected, spec.rule(), start, options);
 }
 
 }  // namespace
@@ -111,8 +112,13 @@ std::uint64_t max_finish_passes(const ProblemSize& size) {
   return static_cast<std::uint64_t>(std::clamp(kWorkBudget / size.pass_cost(), 6.0, 500.0));
 }
 
+bool is_large_and_dense(const ProblemSize& size) {
+  return size.is_dense() && !size.is_small() && max_finish_passes(size) < kPassesPerFold;
+}
+
 Solution finish_exactly(const RunSpec& spec, const TrainingRows& rows, RowSpan excluded,
-                        const Weights& start, unsigned threads, const CancelCheck& is_cancelled) {
+                        const Weights& start, const FinishOptions& resources) {
+  constexpr std::uint64_t kMaxApproximatePasses = 100;  // It usually needs 10 to 20.
   assert(spec.settings.finish != Finish::kNone);
   const ProblemSize size{rows.row_count(), rows.nonzero_count(), rows.feature_count(),
                          rows.output_count()};
@@ -120,16 +126,21 @@ Solution finish_exactly(const RunSpec& spec, const TrainingRows& rows, RowSpan e
   const bool has_likelihood =
       spec.settings.loss == Loss::kLogistic || is_regression(spec.settings.loss);
   const RowSelection selected{rows.row_count(), excluded};
-  const SolverOptions options{.max_passes = max_finish_passes(size),
-                              .chooses_lambda = chooses_lambda && size.is_small() && has_likelihood,
-                              .mean_class_weight = mean_class_weight(spec),
-                              .threads = threads,
-                              .is_cancelled = is_cancelled};
+  const bool is_approximate = is_large_and_dense(size);
+  const bool has_evidence = size.is_small() || is_approximate;
+  const SolverOptions options{
+      .max_passes = is_approximate ? kMaxApproximatePasses : max_finish_passes(size),
+      .chooses_lambda = chooses_lambda && has_evidence && has_likelihood,
+      .mean_class_weight = mean_class_weight(spec),
+      .is_approximate = is_approximate,
+      .threads = resources.threads,
+      .instruction_set = resources.instruction_set,
+      .is_cancelled = resources.is_cancelled};
   UpdateRule rule = spec.rule();
   double factor = 1.0;
   if (chooses_lambda && !options.chooses_lambda) {
-    factor = size.is_small() ? borrow_logistic_lambda(spec, rows, selected, start, options)
-                             : cross_validate_lambda(rows, rule, options);
+    factor = has_evidence ? solve_as_logistic(spec, rows, selected, start, options).lambda_ratio
+                          : cross_validate_lambda(rows, rule, options);
   }
   rule.lambda *= factor;
   Solution solution = solve(rows, selected, rule, start, options);

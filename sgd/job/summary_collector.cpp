@@ -38,11 +38,10 @@ EntryStats SummaryCollector::FeatureSums::stats() const {
 void SummaryCollector::add(const Dataset& batch) {
   std::vector<Entry> entries;
   for (std::size_t row = 0; row < batch.row_count(); ++row) {
-    const auto features = batch.rows.features(row);
-    const auto values = batch.rows.values(row);
-    entries.resize(features.size());
-    for (std::size_t i = 0; i < features.size(); ++i)
-      entries[i] = {find_slot(features[i]), values[i]};
+    entries.clear();
+    batch.rows.for_each_nonzero(row, [&](std::uint32_t feature, float value) {
+      entries.push_back({find_slot(feature), value});
+    });
     add_row(entries, batch, row);
   }
 }
@@ -55,11 +54,10 @@ void SummaryCollector::add(const TrainingSet& set) {
   is_multilabel_ |= set.labels.is_multilabel;
   std::vector<Entry> entries;
   for (std::size_t row = 0; row < set.rows.row_count(); ++row) {
-    const auto indices = set.rows.features(row);
-    const auto values = set.rows.values(row);
-    entries.resize(indices.size());
-    for (std::size_t i = 0; i < indices.size(); ++i)
-      entries[i] = {slots[indices[i]], values[i] / set.scale.factor};
+    entries.clear();
+    set.rows.for_each_nonzero(row, [&](std::uint32_t index, float value) {
+      entries.push_back({slots[index], value / set.scale.factor});
+    });
     add_row(entries, metadata, row);
   }
 }

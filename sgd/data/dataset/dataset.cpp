@@ -44,12 +44,12 @@ std::vector<std::uint64_t> hash_rows(const Dataset& dataset) {
   std::vector<std::uint64_t> hashes(dataset.row_count());
   for (const auto [row, label] : dataset.extra_labels) hashes[row] += label_hash(label);
   for (std::size_t row = 0; row < hashes.size(); ++row) {
-    const auto features = dataset.rows.features(row);
-    const auto values = dataset.rows.values(row);
-    std::uint64_t sum = hashes[row] + features.size();
+    std::uint64_t sum = hashes[row];
     if (!std::isnan(dataset.label[row])) sum += label_hash(dataset.label[row]);
-    for (std::size_t i = 0; i < features.size(); ++i) {
-      sum += mix64(std::uint64_t{features[i]} << 32U | bits(values[i]));
+    const std::uint32_t* feature = dataset.rows.features(row).data();
+    for (const float value : dataset.rows.values(row)) {
+      const std::uint64_t hash = mix64(std::uint64_t{*feature++} << 32U | bits(value)) + 1;
+      sum += hash * (bits(value) << 33U != 0 ? 1U : 0U);  // branch-free: zeros are unpredictable
     }
     hashes[row] = mix64(sum);
   }

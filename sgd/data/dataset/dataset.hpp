@@ -1,6 +1,6 @@
 #pragma once
 
-// sgd/data/dataset/ represents labeled sparse rows as their source provides them: in source order,
+// sgd/data/dataset/ represents labeled rows as their source provides them: in source order,
 // with the source's feature ids and label values.
 //
 // A Dataset is a RowMatrix plus labels, row weights and line numbers for error messages. Readers
@@ -82,7 +82,7 @@ struct ExtraLabel {
   friend bool operator==(const ExtraLabel&, const ExtraLabel&) = default;
 };
 
-/// Labeled sparse rows in the order of their source, with the source's feature ids and labels.
+/// Labeled rows in the order of their source, with the source's feature ids and labels.
 ///
 /// It is move-only. LabelEncoding interprets the labels, and prepare_training() converts a Dataset
 /// into the layout that is used for training.
@@ -110,10 +110,10 @@ struct Dataset {
   }
 };
 
-/// Returns one hash per row, which covers its labels and entries but not its weight:
+/// Returns one hash per row, which covers its labels and nonzeros but not its weight:
 ///
-///   mix64(Σ over entries mix64(feature·2³² + bits of value)
-///         + Σ over labels mix64(~(bits of label)) + number of entries)
+///   mix64(Σ over nonzeros mix64(feature·2³² + bits of value)
+///         + Σ over labels mix64(~(bits of label)) + number of nonzeros)
 [[nodiscard]] std::vector<std::uint64_t> hash_rows(const Dataset& dataset);
 
 /// Returns the contribution of `batch`, which starts at row `first_row`, to Dataset::fingerprint.
@@ -132,7 +132,8 @@ class RowSink {
   /// Receives a batch of consecutive rows, the first of which is row `first_row` of the source.
   ///
   /// Line numbers in `batch` are relative to the batch; its name and fingerprint are unused. Each
-  /// row is delivered exactly once. May throw std::bad_alloc.
+  /// row is delivered exactly once. Either all batches are sparse, or all are dense and have the
+  /// same features. May throw std::bad_alloc.
   /// Thread safety: it is called concurrently, with batches in any order.
   virtual void take(Dataset batch, std::uint64_t first_row) = 0;
 };

@@ -17,11 +17,12 @@ namespace {
 Dataset select_rows(const Dataset& dataset, std::size_t first, std::size_t last,
                     const std::function<bool(std::size_t)>& is_wanted) {
   std::vector<std::size_t> rows;
-  std::size_t entries = 0;
+  std::size_t nonzeros = 0;
   for (std::size_t row = first; row < last; ++row) {
-    if (is_wanted(row)) entries += dataset.rows.features(rows.emplace_back(row)).size();
+    if (is_wanted(row)) nonzeros += dataset.rows.nonzero_count(rows.emplace_back(row));
   }
-  Dataset batch{.rows = RowMatrix(rows.size(), entries), .feature_count = dataset.feature_count};
+  Dataset batch{.rows = allocate_rows(RowShape::like(dataset.rows, rows.size(), nonzeros), {}),
+                .feature_count = dataset.feature_count};
   // A batch extends up to the line of the next batch's first row.
   std::uint64_t line = first == 0 ? 0 : dataset.lines.line_number(first) - 1;
   const auto skip_to = [&](std::size_t row) {
@@ -31,10 +32,7 @@ Dataset select_rows(const Dataset& dataset, std::size_t first, std::size_t last,
   for (const std::size_t row : rows) {
     skip_to(row);
     const std::size_t index = batch.label.size();
-    const std::uint64_t entry = batch.rows.starts()[index];
-    std::ranges::copy(dataset.rows.features(row), batch.rows.all_features().data() + entry);
-    std::ranges::copy(dataset.rows.values(row), batch.rows.all_values().data() + entry);
-    batch.rows.starts()[index + 1] = entry + dataset.rows.features(row).size();
+    batch.rows.copy_rows(dataset.rows, row, 1, index, batch.rows.offset(index));
     batch.label.push_back(dataset.label[row]);
     for (const ExtraLabel& extra : dataset.find_extra_labels(row)) {
       batch.extra_labels.push_back({.row = index, .label = extra.label});
@@ -48,7 +46,7 @@ Dataset select_rows(const Dataset& dataset, std::size_t first, std::size_t last,
 }  // namespace
 
 void MetadataCollector::add(const Dataset& batch, std::uint64_t first_row) {
-  const std::uint64_t terms = partial_fingerprint(batch, first_row);
+  const std::uint64_t terms = hashes_rows_ ? partial_fingerprint(batch, first_row) : 0;
   const auto put = [first_row](const std::vector<float>& values, std::vector<float>& all) {
     if (values.empty()) return;
     all.resize(std::max<std::size_t>(all.size(), first_row + values.size()), 1.0F);
@@ -73,7 +71,7 @@ Dataset MetadataCollector::finish(std::string name) && {
   // A stable sort preserves the order of the labels within a row.
   std::ranges::stable_sort(collected_.extra_labels, {}, &ExtraLabel::row);
   for (const auto& [key, lines] : lines_) collected_.lines.append(lines, key.first);
-  collected_.fingerprint += mix64(rows);
+  if (hashes_rows_) collected_.fingerprint += mix64(rows);
   collected_.name = std::move(name);
   return std::move(collected_);
 }
@@ -81,13 +79,12 @@ Dataset MetadataCollector::finish(std::string name) && {
 void DatasetBuilder::take(Dataset batch, std::uint64_t first_row) {
   metadata_.add(batch, first_row);
   if (batch.row_count() == 0) return;
-  RowMatrix rows = keeps_entries_ ? std::move(batch.rows) : std::move(batch.rows).without_entries();
+  RowMatrix rows = keeps_entries_ ? std::move(batch.rows) : batch.rows.without_entries();
   if (const TempFileFactory create_file =
           spill_.factory_if_too_large(taken_bytes_ += rows.byte_count())) {
-    RowMatrix spilled = allocate_rows(rows.row_count(), rows.nonzero_count(), create_file);
-    std::ranges::copy(rows.starts(), spilled.starts().begin());
-    std::ranges::copy(rows.all_features(), spilled.all_features().begin());
-    std::ranges::copy(rows.all_values(), spilled.all_values().begin());
+    RowMatrix spilled =
+        allocate_rows(RowShape::like(rows, rows.row_count(), rows.nonzero_count()), create_file);
+    spilled.copy_rows(rows, 0, rows.row_count(), 0, 0);
     rows = std::move(spilled);
   }
   const std::lock_guard lock(mutex_);
@@ -98,20 +95,20 @@ Dataset DatasetBuilder::finish(std::string name, unsigned threads) && {
   Dataset dataset = std::move(metadata_).finish(std::move(name));
   std::vector<std::tuple<std::uint64_t, std::uint64_t, RowMatrix*>> offsets;
   std::uint64_t entries = 0;
+  std::uint64_t nonzeros = 0;
   for (auto& [first_row, rows] : batches_) {
-    offsets.emplace_back(first_row, std::exchange(entries, entries + rows.starts().back()), &rows);
+    offsets.emplace_back(first_row, entries, &rows);
+    entries += rows.offset(rows.row_count());
+    nonzeros += rows.nonzero_count();
   }
-  dataset.rows = allocate_rows(dataset.label.size(), keeps_entries_ ? entries : 0,
-                               spill_.factory_if_too_large(taken_bytes_));
+  dataset.rows = allocate_rows(
+      batches_.empty() ? RowShape()
+                       : RowShape::like(batches_.begin()->second, dataset.label.size(), nonzeros),
+      spill_.factory_if_too_large(taken_bytes_));
   parallel_for(offsets.size(), threads, [&](std::size_t i) {
     const auto [first_row, first_entry, rows] = offsets[i];
     const RowMatrix batch = std::move(*rows);
-    for (std::size_t row = 1; row <= batch.row_count(); ++row) {
-      dataset.rows.starts()[first_row + row] = first_entry + batch.starts()[row];
-    }
-    if (!keeps_entries_) return;
-    std::ranges::copy(batch.all_features(), dataset.rows.all_features().data() + first_entry);
-    std::ranges::copy(batch.all_values(), dataset.rows.all_values().data() + first_entry);
+    dataset.rows.copy_rows(batch, 0, batch.row_count(), first_row, first_entry);
   });
   return dataset;
 }

@@ -18,13 +18,17 @@ namespace hogwild::sgd {
 /// Thread safety: add() may be called concurrently. Call finish() after all calls have returned.
 class MetadataCollector {
  public:
-  /// Records a batch that starts at source row `first_row`. Hashes each entry (0.6 ns per entry).
+  /// Without `hashes_rows`, the fingerprint is 0, which saves about 1 ns per entry.
+  explicit MetadataCollector(bool hashes_rows = true) : hashes_rows_(hashes_rows) {}
+
+  /// Records a batch that starts at source row `first_row`.
   void add(const Dataset& batch, std::uint64_t first_row);
   /// Returns the collected metadata as a Dataset whose `rows` matrix is empty.
   /// REQUIRES: the batches covered the rows from 0 on without gaps.
   [[nodiscard]] Dataset finish(std::string name) &&;
 
  private:
+  bool hashes_rows_;
   std::mutex mutex_;  ///< guards all members below
   Dataset collected_;
   /// The line numbers of each batch, keyed by (first row, has rows). An empty batch has the same
@@ -32,7 +36,7 @@ class MetadataCollector {
   std::multimap<std::pair<std::uint64_t, bool>, LineNumbers> lines_;
 };
 
-/// A RowSink that assembles batches into a single Dataset in source order.
+/// A RowSink that assembles batches into a single Dataset in source order, and in their layout.
 class DatasetBuilder : public RowSink {
  public:
   /// Creates a builder whose memory `spill` limits. If `keeps_entries` is false, it drops the

@@ -12,18 +12,36 @@
 
 namespace hogwild::sgd {
 
-/// A move-only sparse matrix of floats in compressed sparse row (CSR) format.
+/// Returns the largest number of columns with which a matrix belongs in the dense layout: at least
+/// a quarter of its values must be nonzero. It then takes at most twice the memory of the sparse
+/// layout, and products with it are several times as fast.
+[[nodiscard]] constexpr std::uint64_t max_dense_columns(std::uint64_t nonzeros,
+                                                        std::uint64_t rows) {
+  return rows == 0 ? 0 : 4 * nonzeros / rows;
+}
+/// Returns true if a matrix of this size belongs in the dense layout; see max_dense_columns().
+[[nodiscard]] constexpr bool is_dense_enough(std::uint64_t nonzeros, std::uint64_t rows,
+                                             std::uint64_t columns) {
+  return columns > 0 && columns <= max_dense_columns(nonzeros, rows);
+}
+
+/// A move-only matrix of floats that is stored by rows, in one of two layouts:
 ///
-/// It takes 8 bytes per nonzero and 8 bytes per row.
-/// Invariant, once filled: starts() ascends from 0 to nonzero_count(), and no feature occurs twice
-/// in a row. In a Dataset, the features of a row ascend; in TrainingRows they do not.
+///   sparse   compressed sparse rows (CSR), with 8 bytes per nonzero and 8 bytes per row
+///   dense    one list of features that all rows share, and 4 bytes per value, zeros included
+///
+/// Both present a row as two parallel arrays, features() and values(), so only code that allocates
+/// a matrix or multiplies whole blocks of rows needs to know the layout.
+///
+/// Invariant, once filled: no feature occurs twice in a row, and in the sparse layout starts()
+/// ascends from 0 to entry_count(). In a Dataset, the features of a row ascend.
 /// Thread safety: any thread may read, and several threads may fill different rows concurrently.
 class RowMatrix {
  public:
   /// Creates a matrix with no rows.
   RowMatrix() = default;
-  /// Allocates an uninitialized matrix of `rows` rows and `nonzeros` entries in total. The caller
-  /// fills it through starts(), all_features() and all_values().
+  /// Allocates an uninitialized sparse matrix of `rows` rows and `nonzeros` entries in total. The
+  /// caller fills it through starts(), all_features() and all_values().
   RowMatrix(std::size_t rows, std::size_t nonzeros)
       : start_(rows + 1), feature_(nonzeros), value_(nonzeros) {
     start_[0] = 0;
@@ -31,64 +49,152 @@ class RowMatrix {
   /// Adopts existing CSR arrays. REQUIRES: they satisfy the class invariant.
   RowMatrix(Array<std::uint64_t> starts, Array<std::uint32_t> features, Array<float> values)
       : start_(std::move(starts)), feature_(std::move(features)), value_(std::move(values)) {}
+  /// Returns a dense matrix that adopts `values`, which has the shape (rows, features.size()) in
+  /// row-major order. `nonzeros` becomes nonzero_count(). REQUIRES: `features` is not empty.
+  [[nodiscard]] static RowMatrix dense(std::span<const std::uint32_t> features, Array<float> values,
+                                       std::size_t nonzeros) {
+    assert(!features.empty() && values.size() % features.size() == 0);
+    RowMatrix matrix({}, Array<std::uint32_t>::copy_of(features), std::move(values));
+    matrix.dense_nonzeros_ = nonzeros;
+    return matrix;
+  }
 
-  [[nodiscard]] std::size_t row_count() const { return start_.size() == 0 ? 0 : start_.size() - 1; }
-  [[nodiscard]] std::size_t nonzero_count() const { return feature_.size(); }
-  /// Returns the total size of the three arrays in bytes.
+  [[nodiscard]] bool is_dense() const { return start_.size() == 0 && feature_.size() != 0; }
+  /// Returns the number of values in each row of a dense matrix, or 0 for a sparse one.
+  [[nodiscard]] std::size_t dense_columns() const { return is_dense() ? feature_.size() : 0; }
+  [[nodiscard]] std::size_t row_count() const {
+    if (start_.size() != 0) return start_.size() - 1;
+    return is_dense() ? value_.size() / feature_.size() : 0;
+  }
+  /// Returns the number of stored values.
+  [[nodiscard]] std::size_t entry_count() const { return value_.size(); }
+  /// Returns the number of entries that the matrix has, or would have, in the sparse layout.
+  [[nodiscard]] std::size_t nonzero_count() const {
+    return is_dense() ? dense_nonzeros_ : value_.size();
+  }
+  /// Sets nonzero_count() after the values have been written. REQUIRES: is_dense().
+  void set_nonzero_count(std::size_t nonzeros) {
+    assert(is_dense());
+    dense_nonzeros_ = nonzeros;
+  }
+  /// Returns the total size of the arrays in bytes.
   [[nodiscard]] std::size_t byte_count() const {
-    return start_.size() * sizeof(std::uint64_t) +
-           nonzero_count() * (sizeof(std::uint32_t) + sizeof(float));
+    return start_.span().size_bytes() + feature_.span().size_bytes() + value_.span().size_bytes();
   }
 
   /// Returns the 0-based features of `row`. In a Dataset, feature j is svmlight id j + 1.
   /// REQUIRES: row < row_count().
   [[nodiscard]] std::span<const std::uint32_t> features(std::size_t row) const {
+    if (is_dense()) return feature_.span();
     return feature_.span().subspan(start_[row], start_[row + 1] - start_[row]);
   }
   /// Returns the values of `row`, parallel to features(row). REQUIRES: row < row_count().
   [[nodiscard]] std::span<const float> values(std::size_t row) const {
-    return value_.span().subspan(start_[row], start_[row + 1] - start_[row]);
+    return value_.span().subspan(offset(row), offset(row + 1) - offset(row));
   }
+  /// Returns the values of `row` for writing. REQUIRES: the offsets of the row are set.
+  [[nodiscard]] std::span<float> mutable_values(std::size_t row) {
+    return value_.span().subspan(offset(row), offset(row + 1) - offset(row));
+  }
+  /// Calls visit(feature, value) for each entry that `row` has in the sparse layout, so that the
+  /// result does not depend on the layout. The zeros of a dense matrix are skipped, unless its
+  /// source listed all values.
+  template <class Visit>
+  void for_each_nonzero(std::size_t row, const Visit& visit) const {
+    const bool visits_all = nonzero_count() == entry_count();
+    const std::uint32_t* feature = features(row).data();
+    for (const float value : values(row)) {
+      if (visits_all || value != 0.0F) visit(*feature, value);
+      ++feature;
+    }
+  }
+  /// Returns the number of entries of `row` that for_each_nonzero() visits.
+  [[nodiscard]] std::size_t nonzero_count(std::size_t row) const;
 
-  /// Returns the row_count() + 1 row offsets: row i occupies [starts()[i], starts()[i + 1]) of
-  /// all_features() and all_values().
+  /// Returns the position of the first value of `row` in all_values().
+  /// REQUIRES: row <= row_count().
+  [[nodiscard]] std::size_t offset(std::size_t row) const {
+    return start_.size() == 0 ? row * feature_.size() : start_[row];
+  }
+  /// Returns the row_count() + 1 values of offset() of a sparse matrix. A dense one has none.
   [[nodiscard]] std::span<const std::uint64_t> starts() const { return start_.span(); }
-  /// Returns the features of all rows, concatenated.
+  /// Returns the concatenated features of all sparse rows, or the shared features of dense rows.
   [[nodiscard]] std::span<const std::uint32_t> all_features() const { return feature_.span(); }
   /// Returns the values of all rows, concatenated.
   [[nodiscard]] std::span<const float> all_values() const { return value_.span(); }
-  /// Returns the row_count() + 1 row offsets, for filling the matrix.
+  /// Returns the row offsets, for filling a sparse matrix.
   [[nodiscard]] std::span<std::uint64_t> starts() { return start_.span(); }
-  /// Returns the concatenated features of all rows, for filling the matrix.
+  /// Returns all_features() for filling a sparse matrix.
   [[nodiscard]] std::span<std::uint32_t> all_features() { return feature_.span(); }
   /// Returns the concatenated values of all rows, for filling the matrix.
   [[nodiscard]] std::span<float> all_values() { return value_.span(); }
 
-  /// Returns the offset and the number of the entries that belong to rows [first, first + count).
+  /// Returns the offset and the number of the values that belong to rows [first, first + count).
   /// The range is clipped to the last row. REQUIRES: first <= row_count().
   [[nodiscard]] std::pair<std::size_t, std::size_t> entry_range(std::size_t first,
                                                                 std::size_t count) const {
-    return {start_[first], start_[std::min(first + count, row_count())] - start_[first]};
+    return {offset(first), offset(std::min(first + count, row_count())) - offset(first)};
   }
 
-  /// Returns true if the arrays are on the heap, and false if they view a mapped file.
+  /// Copies `count` rows of `source`, from `source_row` on, to the rows from `row` on. `entry` is
+  /// the offset() of `row`. REQUIRES: both matrices have the same layout, and if that is dense, the
+  /// same features.
+  void copy_rows(const RowMatrix& source, std::size_t source_row, std::size_t count,
+                 std::size_t row, std::size_t entry);
+
+  /// Returns true if the values are on the heap, and false if they view a mapped file.
   [[nodiscard]] bool owns_memory() const { return value_.owns_memory(); }
-  /// Returns a matrix that keeps only the row offsets and drops all features and values.
-  [[nodiscard]] RowMatrix without_entries() && { return {std::move(start_), {}, {}}; }
-  /// Shrinks the matrix to its first `rows` rows and first `nonzeros` entries.
+  /// Returns a sparse matrix that has only the row offsets of these rows, and no features or
+  /// values. Reads all values of a dense matrix.
+  [[nodiscard]] RowMatrix without_entries() const;
+  /// Shrinks a sparse matrix to its first `rows` rows and first `nonzeros` entries.
   /// REQUIRES: rows <= row_count(), nonzeros <= nonzero_count().
   void truncate(std::size_t rows, std::size_t nonzeros) {
-    assert(rows <= row_count());
+    assert(!is_dense() && rows <= row_count());
     start_.truncate(rows + 1);
     feature_.truncate(nonzeros);
     value_.truncate(nonzeros);
   }
 
  private:
-  Array<std::uint64_t> start_;
+  Array<std::uint64_t> start_;  ///< empty in the dense layout
   Array<std::uint32_t> feature_;
   Array<float> value_;
+  std::size_t dense_nonzeros_ = 0;
 };
+
+/// The size and the layout of a RowMatrix that is yet to be allocated.
+struct RowShape {
+  std::uint64_t rows = 0;
+  std::uint64_t nonzeros = 0;
+  /// The features of all rows in the dense layout. If there are none, the layout is sparse.
+  std::span<const std::uint32_t> dense_features{};
+
+  /// Returns the shape of `rows` rows with `nonzeros` nonzeros in the layout of `model`, which must
+  /// outlive it.
+  [[nodiscard]] static RowShape like(const RowMatrix& model, std::uint64_t rows,
+                                     std::uint64_t nonzeros) {
+    return {rows, nonzeros, model.all_features().first(model.dense_columns())};
+  }
+  [[nodiscard]] bool is_dense() const { return !dense_features.empty(); }
+  /// Returns the number of stored values.
+  [[nodiscard]] std::uint64_t entry_count() const {
+    return is_dense() ? rows * dense_features.size() : nonzeros;
+  }
+  /// Returns the approximate size of the matrix in bytes.
+  [[nodiscard]] std::uint64_t byte_count() const {
+    return is_dense() ? 4 * entry_count() : 8 * (rows + nonzeros);
+  }
+};
+
+/// Returns the features 0, 1, …, count − 1.
+[[nodiscard]] Array<std::uint32_t> make_consecutive_features(std::size_t count);
+
+/// Returns the number of `values` that are not 0.
+[[nodiscard]] std::size_t count_nonzeros(std::span<const float> values);
+
+/// Returns true if no element of `values` is infinite or NaN.
+[[nodiscard]] bool all_finite(std::span<const float> values);
 
 /// Returns the Euclidean norm of `values`, computed in double precision.
 [[nodiscard]] inline double l2_norm(std::span<const float> values) {

@@ -33,10 +33,12 @@ void write_at(int file, std::uint64_t offset, std::span<const std::byte> bytes) 
   }
 }
 
-RowMatrix allocate_rows_in_file(int file, std::uint64_t rows, std::uint64_t nonzeros) {
-  const std::uint64_t features_at = kCachePage + padded_section_bytes(8 * (rows + 1));
-  const std::uint64_t values_at = features_at + padded_section_bytes(4 * nonzeros);
-  const std::uint64_t bytes = values_at + padded_section_bytes(4 * nonzeros);
+RowMatrix allocate_rows_in_file(int file, const RowShape& shape) {
+  const std::uint64_t starts = shape.is_dense() ? 0 : shape.rows + 1;
+  const std::uint64_t features = shape.is_dense() ? 0 : shape.nonzeros;
+  const std::uint64_t features_at = kCachePage + padded_section_bytes(8 * starts);
+  const std::uint64_t values_at = features_at + padded_section_bytes(4 * features);
+  const std::uint64_t bytes = values_at + padded_section_bytes(4 * shape.entry_count());
   // Reserve the disk space now: writing to a mapped page on a full disk would raise SIGBUS.
   if (const int error = posix_fallocate(file, 0, static_cast<off_t>(bytes)); error != 0) {
     throw_disk_error(error, bytes);
@@ -48,19 +50,25 @@ RowMatrix allocate_rows_in_file(int file, std::uint64_t rows, std::uint64_t nonz
     const auto* const first = reinterpret_cast<const T*>(static_cast<const char*>(memory) + offset);
     return Array<T>::view({first, count}, owner);
   };
-  return {view(kCachePage, rows + 1, std::uint64_t{}), view(features_at, nonzeros, std::uint32_t{}),
-          view(values_at, nonzeros, float{})};
+  Array<float> values = view(values_at, shape.entry_count(), float{});
+  if (shape.is_dense())
+    return RowMatrix::dense(shape.dense_features, std::move(values), shape.nonzeros);
+  return {view(kCachePage, starts, std::uint64_t{}), view(features_at, features, std::uint32_t{}),
+          std::move(values)};
 }
 
-RowMatrix allocate_rows(std::uint64_t rows, std::uint64_t nonzeros,
-                        const TempFileFactory& create_file) {
-  if (!create_file) return {rows, nonzeros};
+RowMatrix allocate_rows(const RowShape& shape, const TempFileFactory& create_file) {
+  if (!create_file) {
+    if (!shape.is_dense()) return {shape.rows, shape.nonzeros};
+    return RowMatrix::dense(shape.dense_features, Array<float>(shape.entry_count()),
+                            shape.nonzeros);
+  }
   struct ScopedFile {
     int descriptor;
     ~ScopedFile() { close(descriptor); }
   };
   const ScopedFile file{create_file()};
-  return allocate_rows_in_file(file.descriptor, rows, nonzeros);
+  return allocate_rows_in_file(file.descriptor, shape);
 }
 
 void SpillBuffer::grow(std::size_t bytes) {

@@ -58,12 +58,11 @@ inline constexpr std::size_t kCachePadding = 64;
 /// offsets that the cache format uses, so complete_cache() can later turn the file into a cache.
 /// The caller may close `file` afterwards. Throws std::system_error if the disk is full, and
 /// std::bad_alloc if the mapping fails.
-[[nodiscard]] RowMatrix allocate_rows_in_file(int file, std::uint64_t rows, std::uint64_t nonzeros);
+[[nodiscard]] RowMatrix allocate_rows_in_file(int file, const RowShape& shape);
 
 /// Allocates an uninitialized RowMatrix: on the heap if `create_file` is empty, and otherwise in a
 /// new memory-mapped temporary file. Throws std::bad_alloc or std::system_error.
-[[nodiscard]] RowMatrix allocate_rows(std::uint64_t rows, std::uint64_t nonzeros,
-                                      const TempFileFactory& create_file);
+[[nodiscard]] RowMatrix allocate_rows(const RowShape& shape, const TempFileFactory& create_file);
 
 /// An append-only byte buffer that grows without copying and can spill to a temporary file.
 ///

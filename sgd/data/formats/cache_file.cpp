@@ -38,13 +38,6 @@ bool all_below(std::span<const std::uint32_t> numbers, std::uint32_t limit) {
   return all_of_branchless(numbers, [limit](std::uint32_t number) { return number < limit; });
 }
 
-bool all_finite(std::span<const float> values) {
-  constexpr std::uint32_t kExponent = 0x7f800000U;
-  return all_of_branchless(values, [](float value) {
-    return (std::bit_cast<std::uint32_t>(value) & kExponent) != kExponent;
-  });
-}
-
 template <class T>
 bool is_strictly_ascending(std::span<const T> values) {
   return std::ranges::adjacent_find(values, std::greater_equal()) == values.end();
@@ -54,6 +47,16 @@ bool is_valid_offset_array(std::span<const std::uint64_t> starts, std::uint64_t 
   return starts.front() == 0 && starts.back() == size && std::ranges::is_sorted(starts);
 }
 
+/// Returns the stored feature indices and values of checksum block `index`. Dense rows store no
+/// indices.
+std::pair<std::span<const std::uint32_t>, std::span<const float>> find_block_entries(
+    const RowMatrix& rows, std::uint64_t index) {
+  const auto [first, count] = rows.entry_range(index * kChecksumBlockRows, kChecksumBlockRows);
+  const auto values = rows.all_values().subspan(first, count);
+  if (rows.is_dense()) return {{}, values};
+  return {rows.all_features().subspan(first, count), values};
+}
+
 /// Checks the header fields that the file size does not already constrain.
 bool has_valid_counts(const CacheHeader& header) {
   const bool is_scale = header.scale > 0.0F && header.scale <= 1.0F &&
@@ -61,6 +64,8 @@ bool has_valid_counts(const CacheHeader& header) {
   return header.rows > 0 && header.index_count > 0 && header.index_count <= header.feature_count &&
          header.feature_count <= 0x7fffffffU && header.labels != 1 &&
          header.labels <= kMaxOutputs && header.is_multilabel <= (header.labels > 0 ? 1 : 0) &&
+         header.dense_columns <= header.index_count &&
+         (header.dense_columns == 0 || header.nonzeros <= header.rows * header.dense_columns) &&
          header.has_weights <= 1 && is_scale && std::isfinite(header.median_norm) &&
          std::isfinite(header.max_norm);
 }
@@ -111,7 +116,7 @@ struct MappedCache {
   [[nodiscard]] std::vector<T> copy(CacheSection section) const {
     return {array<T>(section).begin(), array<T>(section).end()};
   }
-  [[nodiscard]] RowMatrix rows() const { return layout.view_rows(file->data(), file); }
+  [[nodiscard]] RowMatrix rows() const { return layout.view_rows(header, file->data(), file); }
 
   [[nodiscard]] bool has_valid_features() const {
     const auto features = array<std::uint32_t>(kFeatures);
@@ -148,10 +153,9 @@ struct MappedCache {
   /// Checks a block's checksum, indices and values. REQUIRES: the row offsets are valid.
   [[nodiscard]] bool is_block_valid(std::uint64_t index) const {
     const RowMatrix all = rows();
-    const auto [first, count] = all.entry_range(index * kChecksumBlockRows, kChecksumBlockRows);
+    const auto [features, values] = find_block_entries(all, index);
     return hash_checksum_block(all, index) == array<std::uint64_t>(kBlockHashes)[index] &&
-           all_below(all.all_features().subspan(first, count), header.index_count) &&
-           all_finite(all.all_values().subspan(first, count));
+           all_below(features, header.index_count) && all_finite(values);
   }
 
   /// Returns the stored TrainingSet. REQUIRES: has_valid_features() and has_valid_labels().
@@ -188,7 +192,7 @@ std::array<std::span<const std::byte>, kCacheSections> list_sections(
   const RowMatrix& rows = set.rows.unverified();
   const RowLabels& labels = set.rows.labels();
   return {as_byte_span(rows.starts()),
-          as_byte_span(rows.all_features()),
+          as_byte_span(rows.all_features().subspan(rows.dense_columns())),
           as_byte_span(rows.all_values()),
           as_byte_span(set.feature_index.features()),
           as_byte_span(set.mean_square),
@@ -207,6 +211,7 @@ CacheHeader make_header(const TrainingSet& set, std::uint32_t feature_count,
   return {.fingerprint = set.fingerprint,
           .rows = set.rows.row_count(),
           .nonzeros = set.rows.nonzero_count(),
+          .dense_columns = set.rows.unverified().dense_columns(),
           .positives = set.rows.labels().all_positives().size(),
           .source_bytes = set.shared_source.size(),
           .names_bytes = names.size(),
@@ -248,24 +253,27 @@ std::optional<CacheLayout> CacheLayout::from_header(const CacheHeader& header) {
   // This bound keeps the sums and products below from overflowing.
   constexpr std::uint64_t kMaxCount = std::uint64_t{1} << 48U;
   if (std::max({header.rows, header.nonzeros, header.positives, header.source_bytes,
-                header.names_bytes}) > kMaxCount) {
+                header.names_bytes}) > kMaxCount ||
+      header.dense_columns > kMaxCount / std::max<std::uint64_t>(header.rows, 1)) {
     return std::nullopt;
   }
+  const bool is_dense = header.dense_columns != 0;
   const bool has_weights = header.has_weights != 0;
   const bool has_targets = header.is_multilabel == 0 && (header.labels == 2 || header.labels == 0);
-  const std::array<std::uint64_t, kCacheSections> bytes = {8 * (header.rows + 1),
-                                                           4 * header.nonzeros,
-                                                           4 * header.nonzeros,
-                                                           4 * std::uint64_t{header.index_count},
-                                                           8 * std::uint64_t{header.index_count},
-                                                           4 * std::uint64_t{header.labels},
-                                                           has_targets ? 4 * header.rows : 0,
-                                                           has_targets ? 0 : 8 * (header.rows + 1),
-                                                           4 * header.positives,
-                                                           has_weights ? 4 * header.rows : 0,
-                                                           header.source_bytes,
-                                                           header.names_bytes,
-                                                           8 * count_checksum_blocks(header.rows)};
+  const std::array<std::uint64_t, kCacheSections> bytes = {
+      is_dense ? 0 : 8 * (header.rows + 1),
+      is_dense ? 0 : 4 * header.nonzeros,
+      4 * (is_dense ? header.rows * header.dense_columns : header.nonzeros),
+      4 * std::uint64_t{header.index_count},
+      8 * std::uint64_t{header.index_count},
+      4 * std::uint64_t{header.labels},
+      has_targets ? 4 * header.rows : 0,
+      has_targets ? 0 : 8 * (header.rows + 1),
+      4 * header.positives,
+      has_weights ? 4 * header.rows : 0,
+      header.source_bytes,
+      header.names_bytes,
+      8 * count_checksum_blocks(header.rows)};
   CacheLayout layout;
   std::uint64_t at = kCachePage;
   for (std::size_t section = 0; section < kCacheSections; ++section) {
@@ -280,16 +288,21 @@ std::uint64_t hash_header(const CacheHeader& header) {
   return hash_chunk(std::as_bytes(std::span(&header, 1)).first(offsetof(CacheHeader, header_hash)));
 }
 
-RowMatrix CacheLayout::view_rows(const char* file, const std::shared_ptr<const void>& owner) const {
+RowMatrix CacheLayout::view_rows(const CacheHeader& header, const char* file,
+                                 const std::shared_ptr<const void>& owner) const {
+  auto values = Array<float>::view(array<float>(file, CacheSection::kValues), owner);
+  if (header.dense_columns != 0) {
+    return RowMatrix::dense(make_consecutive_features(header.dense_columns).span(),
+                            std::move(values), header.nonzeros);
+  }
   return {Array<std::uint64_t>::view(array<std::uint64_t>(file, CacheSection::kStarts), owner),
           Array<std::uint32_t>::view(array<std::uint32_t>(file, CacheSection::kIndices), owner),
-          Array<float>::view(array<float>(file, CacheSection::kValues), owner)};
+          std::move(values)};
 }
 
 std::uint64_t hash_checksum_block(const RowMatrix& rows, std::uint64_t index) {
-  const auto [first, count] = rows.entry_range(index * kChecksumBlockRows, kChecksumBlockRows);
-  return mix64(hash_chunk(as_byte_span(rows.all_features().subspan(first, count)))) +
-         hash_chunk(as_byte_span(rows.all_values().subspan(first, count)));
+  const auto [features, values] = find_block_entries(rows, index);
+  return mix64(hash_chunk(as_byte_span(features))) + hash_chunk(as_byte_span(values));
 }
 
 Result<TrainingSet> open_cache(const std::string& path, unsigned threads, LoadProgress* progress,
@@ -315,8 +328,9 @@ Result<TrainingSet> open_cache(const std::string& path, unsigned threads, LoadPr
   }
   const auto invalid_contents = file_error(
       path, "the checksums match, but the contents are invalid; hogwild did not write this file");
-  if (!is_valid_offset_array(cache.rows().starts(), header->nonzeros) ||
-      !cache.has_valid_features() || !cache.has_valid_labels()) {
+  const bool has_valid_offsets =
+      header->dense_columns != 0 || is_valid_offset_array(cache.rows().starts(), header->nonzeros);
+  if (!has_valid_offsets || !cache.has_valid_features() || !cache.has_valid_labels()) {
     return invalid_contents;
   }
   const auto block_error = [path](std::uint64_t index) {
@@ -338,7 +352,8 @@ Result<TrainingSet> open_cache(const std::string& path, unsigned threads, LoadPr
                  [&](std::size_t i) { is_valid[i] = cache.is_block_valid(i); });
     const auto bad = std::find(is_valid.begin(), is_valid.end(), false);
     if (bad != is_valid.end()) return block_error(static_cast<std::size_t>(bad - is_valid.begin()));
-    progress->bytes += 8 * header->nonzeros;
+    progress->bytes +=
+        cache.layout[CacheSection::kIndices].bytes + cache.layout[CacheSection::kValues].bytes;
   }
   progress->rows += header->rows;
   TrainingSet set = cache.training_set(verifier);

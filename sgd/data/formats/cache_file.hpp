@@ -31,9 +31,9 @@ namespace hogwild::sgd {
 /// rows so that they can be verified lazily. Any change to this layout, the training order, the
 /// feature numbering or a hash function requires a new kCacheVersion.
 enum class CacheSection : std::size_t {
-  kStarts,       ///< u64[rows + 1]: row offsets into kIndices and kValues
-  kIndices,      ///< u32[nonzeros]: feature indices, per row in source feature order
-  kValues,       ///< f32[nonzeros]: scaled values
+  kStarts,       ///< u64[rows + 1]: row offsets into kIndices and kValues; empty if dense
+  kIndices,      ///< u32[nonzeros]: feature indices, per row in source order; empty if dense
+  kValues,       ///< f32[nonzeros], or f32[rows × dense_columns]: scaled values
   kFeatures,     ///< u32[index_count]: the source feature of each index
   kMeanSquares,  ///< f64[index_count]: TrainingSet::mean_square
   kLabels,       ///< f32[labels]: the label value of each class
@@ -52,7 +52,7 @@ inline constexpr std::size_t kCacheSections = static_cast<std::size_t>(CacheSect
 /// A marker that reveals a cache written on a machine with a different byte order.
 inline constexpr std::uint32_t kCacheByteOrder = 0x01020304U;
 /// The version of the cache format. A file with any other version is rejected.
-inline constexpr std::uint32_t kCacheVersion = 7;
+inline constexpr std::uint32_t kCacheVersion = 8;
 /// The header at the start of a cache file. Its counts determine the CacheLayout.
 struct CacheHeader {
   std::array<char, 8> magic{'\x89', 'H', 'W', 'D', '\r', '\n', '\x1a', '\n'};
@@ -62,6 +62,7 @@ struct CacheHeader {
   std::uint64_t fingerprint{};  ///< the content hash of the source rows
   std::uint64_t rows{};
   std::uint64_t nonzeros{};
+  std::uint64_t dense_columns{};  ///< the number of values in each dense row; 0 if sparse
   std::uint64_t positives{};      ///< the number of elements in the kPositives section
   std::uint64_t source_bytes{};   ///< the size of the kSource section
   std::uint64_t names_bytes{};    ///< the size of the kNames section
@@ -77,7 +78,7 @@ struct CacheHeader {
   std::uint64_t header_hash{};  ///< checksum of all preceding fields
 };
 static_assert(std::is_trivially_copyable_v<CacheHeader>);
-static_assert(sizeof(CacheHeader) == 112 + 8 * kCacheSections + 8);
+static_assert(sizeof(CacheHeader) == 120 + 8 * kCacheSections + 8);
 
 /// Returns true if the CacheSection with this number is checksummed per block of rows. Its entry in
 /// CacheHeader::section_hash is then 0.
@@ -109,9 +110,9 @@ struct CacheLayout {
     const auto [offset, bytes] = (*this)[section];
     return {reinterpret_cast<const T*>(file + offset), bytes / sizeof(T)};
   }
-  /// Returns a view of the rows in the cache that is mapped at `file`. The view keeps `owner`
-  /// alive.
-  [[nodiscard]] RowMatrix view_rows(const char* file,
+  /// Returns a view of the rows in the cache with `header` that is mapped at `file`. The view keeps
+  /// `owner` alive.
+  [[nodiscard]] RowMatrix view_rows(const CacheHeader& header, const char* file,
                                     const std::shared_ptr<const void>& owner) const;
 };
 

@@ -273,13 +273,12 @@ void append_line(const Dataset& dataset, std::size_t row, std::string& out) {
   for (const ExtraLabel& extra : dataset.find_extra_labels(row)) {
     append_number(extra.label, out += ',', kFormat);
   }
-  const auto features = dataset.rows.features(row);
-  const auto values = dataset.rows.values(row);
-  for (std::size_t i = 0; i < features.size(); ++i) {
-    append_number(features[i] + 1, out += ' ');
-    append_number(values[i], out += ':', kFormat);
-  }
-  out += has_label || !features.empty() ? "\n" : " 1:0\n";  // a blank line would be skipped
+  dataset.rows.for_each_nonzero(row, [&](std::uint32_t feature, float value) {
+    append_number(feature + 1, out += ' ');
+    append_number(value, out += ':', kFormat);
+  });
+  const bool is_blank = !has_label && dataset.rows.nonzero_count(row) == 0;
+  out += is_blank ? " 1:0\n" : "\n";  // a blank line would be skipped
 }
 
 }  // namespace
@@ -312,8 +311,7 @@ WriteResult write_svmlight(const Dataset& dataset, unsigned threads, const ByteS
   };
   // Each thread holds the text of one range, so wide rows get short ranges.
   constexpr std::size_t kEntriesPerRange = 1 << 17;
-  const std::size_t row_entries =
-      1 + dataset.rows.all_features().size() / (1 + dataset.row_count());
+  const std::size_t row_entries = 1 + dataset.rows.nonzero_count() / (1 + dataset.row_count());
   const auto rows = std::clamp<std::size_t>(kEntriesPerRange / row_entries, 1, 1024);
   return parallel_for_ranges_ordered(dataset.row_count(), rows, threads, write_rows);
 }

@@ -24,6 +24,14 @@ inline constexpr std::string_view kCacheMagic = "\x89HWD\r\n\x1a\n";
 /// formats.
 inline constexpr std::string_view kCsrMagic = "\x89HWR\r\n\x1a\n";
 
+/// The first bytes of a NumPy file (`.npy`).
+inline constexpr std::string_view kNpyMagic = "\x93NUMPY";
+
+/// Returns true if a file that starts with `bytes` is a NumPy file. Needs 6 bytes.
+[[nodiscard]] inline bool looks_like_npy(std::string_view bytes) {
+  return bytes.starts_with(kNpyMagic);
+}
+
 /// Returns true if a file that starts with `bytes` is a cache, possibly a corrupt one.
 [[nodiscard]] inline bool looks_like_cache(std::string_view bytes) {
   return bytes.starts_with(kCacheMagic.substr(0, 4));

@@ -165,6 +165,14 @@ std::string describe_unsupported_format(std::string_view prefix) {
   const auto suggest_iconv = [](std::string_view name) {
     return fmt::format("the text is {0}; convert it: iconv -f {0} -t UTF-8 OLD >NEW", name);
   };
+  if (looks_like_npy(prefix)) {
+    return "the file is a NumPy array; name it uncompressed, without --from and with its labels, "
+           "as in X.npy,y.npy";
+  }
+  if (has("PK\x03\x04") && prefix.contains(".npy")) {
+    return "the file is an archive of NumPy arrays (.npz); unzip it, and name the arrays as in "
+           "X.npy,y.npy";
+  }
   if (has("PK\x03\x04") || has("\xd0\xcf\x11\xe0")) {
     return "the file is a workbook or a zip archive; save the sheet as \"CSV UTF-8\", or unzip it";
   }

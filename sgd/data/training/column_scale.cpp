@@ -83,13 +83,11 @@ std::vector<ColumnScale> measure_column_scales(const TrainingRows& rows, std::ui
       const double weight = rows.weights().empty() ? 1.0 : static_cast<double>(rows.weights()[row]);
       if (weight == 0.0) continue;
       total += weight;
-      const auto features = rows.features(row);
-      const auto values = rows.values(row);
-      for (std::size_t i = 0; i < features.size(); ++i) {
-        if (features[i] >= columns) continue;
-        present[features[i]] += weight;
-        add(surveys[features[i]], static_cast<double>(values[i]), weight);
-      }
+      rows.for_each_nonzero(row, [&](std::uint32_t j, float value) {
+        if (j >= columns) return;
+        present[j] += weight;
+        add(surveys[j], static_cast<double>(value), weight);
+      });
     }
     for (std::uint32_t j = 0; j < columns; ++j) {
       if (total == 0.0 || present[j] < total)

@@ -13,14 +13,16 @@ namespace hogwild::sgd {
 
 class OrderedTicket;
 
-/// Maps between a data set's sparse feature ids and the dense feature indices used in training.
+/// Maps between a data set's sparse feature ids and the consecutive feature indices used in
+/// training.
 ///
 /// A "feature" here is a 0-based source id (the svmlight id minus 1), and an "index" is a position
 /// in the weight vector. Features that occur at least twice in a sample of the rows come first, by
 /// descending frequency, so their weights share cache lines and the index gaps in deltas are small.
 /// The rest follow in order of first appearance, so the rare features of a row are adjacent. A
-/// feature that occurs in no training row has no index. The mapping is fixed for a whole run.
-/// Invariant: to_index() and to_feature() are inverses.
+/// feature that occurs in no training row has no index. In dense rows all features are frequent,
+/// and keep the order of their ids. The mapping is fixed for a whole run. Invariant: to_index() and
+/// to_feature() are inverses.
 class FeatureIndex {
  public:
   /// The approximate number of rows in the sample whose feature frequencies are counted. Smaller

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <atomic>
 #include <cmath>
+#include <functional>
 #include <map>
 #include <numeric>
 #include <ranges>
@@ -27,6 +28,8 @@ constexpr double kMinCentredFraction = 0.999;
 constexpr double kMaxUnitNorm = 1.42;
 /// With a sample of this many rows, a mean's standard error is about σ/90.
 constexpr std::uint64_t kSampleRows = 8192;
+/// Long rows get a smaller sample, but with this many rows the error is still only σ/32.
+constexpr std::uint64_t kMinSampleRows = 1024;
 constexpr std::size_t kRowsPerTask = 2048;
 /// Sets of up to this many rows are cheap enough to scan in full for huge values.
 constexpr std::uint64_t kMaxFullScanRows = 1'000'000;
@@ -44,19 +47,23 @@ double nearest_power_of_two(double value) {
   return std::exp2(std::min(100.0, std::nearbyint(std::log2(value))));
 }
 
-std::uint64_t sample_size(const TrainingRows& rows) {
-  return std::min<std::uint64_t>(rows.row_count(), kSampleRows);
+/// Returns the number of rows that hold about `values` values, within the given limits.
+std::uint64_t count_sample_rows(std::uint64_t rows, std::uint64_t nonzeros, std::uint64_t values,
+                                std::uint64_t max_rows) {
+  return std::min(rows, std::clamp(values / (nonzeros / std::max<std::uint64_t>(rows, 1) + 1),
+                                   kMinSampleRows, max_rows));
 }
 
-/// Calls visit(feature, value) for each entry of the first `sample` rows.
+std::uint64_t sample_size(const TrainingRows& rows) {
+  constexpr std::uint64_t kMaxSampleValues = 2'000'000;
+  return count_sample_rows(rows.row_count(), rows.nonzero_count(), kMaxSampleValues, kSampleRows);
+}
+
+/// Calls visit(feature, value) for each nonzero of the first `sample` rows.
 template <class Visit>
 void for_each_value(const TrainingRows& rows, std::uint64_t sample, const Visit& visit) {
   for (std::uint64_t row = 0; row < sample; ++row) {
-    const auto features = rows.features(row);
-    const auto values = rows.values(row);
-    for (std::size_t i = 0; i < features.size(); ++i) {
-      visit(features[i], static_cast<double>(values[i]));
-    }
+    rows.for_each_nonzero(row, [&](std::uint32_t j, float x) { visit(j, static_cast<double>(x)); });
   }
 }
 
@@ -189,6 +196,7 @@ class RowStatistics final : public ColumnStatistics {
   // norm.
   [[nodiscard]] std::map<std::uint32_t, double> find_huge_values(
       double limit, const ColumnFilter& is_rare) const override {
+    if (std::ranges::none_of(std::views::iota(0U, rows_.feature_count()), is_rare)) return {};
     // Scan a very large set only if the feature also stands out by its mean square.
     const double norm = limit / kMaxScaleRatio;
     const auto stands_out = [&](std::uint32_t j) {
@@ -267,9 +275,12 @@ class StandardizationFitter {
 
   void scale_numeric_columns() {
     constexpr std::uint64_t kMaxMeasuredValues = 4'000'000;
-    const std::uint64_t sample =
-        std::min(std::max(kMaxMeasuredValues / (shape_.nonzeros / shape_.rows + 1), kSampleRows),
-                 shape_.rows);
+    // Training on that many dense values takes less time than measuring them.
+    const bool is_large_and_dense =
+        shape_.nonzeros > kMaxMeasuredValues &&
+        is_dense_enough(shape_.nonzeros, shape_.rows, shape_.feature_ids.size());
+    const std::uint64_t values = kMaxMeasuredValues / (is_large_and_dense ? 4 : 1);
+    const std::uint64_t sample = count_sample_rows(shape_.rows, shape_.nonzeros, values, values);
     // A change within the error of the measurement is not worth a copy of the rows.
     const double tolerance = options_.is_warm_start ? 3.0 : sample < shape_.rows ? 1.25 : 1.001;
     auto count = static_cast<std::uint32_t>(columns_.size());
@@ -356,6 +367,16 @@ class ValueTransform {
     return (value - standardization_.mean[column]) * standardization_.factor[column];
   }
 
+  /// Transforms the dense row `values` into `out`, which may be the same array.
+  void apply(std::span<const float> values, std::span<float> out) const {
+    const std::size_t individual = std::min<std::size_t>(uniform_from_, values.size());
+    const float* const mean = standardization_.mean.data();
+    const float* const factor = standardization_.factor.data();
+    const float common_factor = standardization_.common_factor;
+    for (std::size_t j = 0; j < individual; ++j) out[j] = (values[j] - mean[j]) * factor[j];
+    for (std::size_t j = individual; j < values.size(); ++j) out[j] = values[j] * common_factor;
+  }
+
  private:
   static inline const Standardization kNone{.mean = {0.0F}, .factor = {1.0F}};
 
@@ -364,38 +385,52 @@ class ValueTransform {
   std::uint32_t uniform_from_ = 0;  ///< all features from this index on have the same transform
 };
 
+/// Sets each row i of `target` to the transformed row source_row(i) of `source`. Both matrices are
+/// dense, and may be the same.
+template <class SourceRow>
+void standardize_dense(const RowMatrix& source, const SourceRow& source_row,
+                       const ValueTransform& transform_value, unsigned threads, RowMatrix& target) {
+  const bool has_zeros = source.nonzero_count() < source.entry_count();
+  std::atomic<std::uint64_t> nonzeros{0};
+  const auto transform_rows = [&](std::size_t first, std::size_t last) {
+    std::uint64_t count = 0;
+    for (std::size_t row = first; row < last; ++row) {
+      const std::span<float> values = target.mutable_values(row);
+      transform_value.apply(source.values(source_row(row)), values);
+      count += has_zeros ? count_nonzeros(values) : values.size();
+    }
+    nonzeros += count;
+  };
+  parallel_for_ranges(target.row_count(), kRowsPerTask, threads, transform_rows);
+  target.set_nonzero_count(nonzeros);
+}
+
 /// Transforms the values in place. Returns false and does nothing if a row lacks a centred column.
-bool standardize_in_place(TrainingRows& rows, const ValueTransform& transform_value,
+bool standardize_in_place(RowMatrix& rows, const ValueTransform& transform_value,
                           unsigned threads) {
+  if (rows.is_dense()) {
+    standardize_dense(rows, std::identity(), transform_value, threads, rows);
+    return true;
+  }
   constexpr std::size_t kStep = std::size_t{1} << 16U;
-  const std::span<const std::uint32_t> features = rows.matrix().all_features();
+  const std::span<const std::uint32_t> features = rows.all_features();
   std::atomic<std::uint64_t> centred{0};
   parallel_for_ranges(features.size(), kStep, threads, [&](std::size_t first, std::size_t last) {
     centred += transform_value.count_centred(features.subspan(first, last - first));
   });
   if (centred != rows.row_count() * transform_value.centred().size()) return false;
-  const std::span<float> values = rows.mutable_values();
+  const std::span<float> values = rows.all_values();
   parallel_for_ranges(features.size(), kStep, threads, [&](std::size_t first, std::size_t last) {
     for (std::size_t i = first; i < last; ++i) values[i] = transform_value(features[i], values[i]);
   });
   return true;
 }
 
-}  // namespace
-
-Standardization fit_standardization(const TrainingSet& set, const StandardizationOptions& options) {
-  return fit_standardization(RowStatistics(set), options);
-}
-
-Standardization fit_standardization(const ColumnStatistics& statistics,
-                                    const StandardizationOptions& options) {
-  return StandardizationFitter(statistics, options).fit();
-}
-
-TrainingRows copy_standardized(const TrainingRows& rows, std::span<const std::size_t> selected,
-                               const Standardization& standardization, unsigned threads,
-                               const TempFileFactory& create_file) {
-  const ValueTransform transform_value(standardization);
+/// Does the work of copy_standardized() for sparse rows, which get an entry for each centred
+/// column.
+RowMatrix copy_standardized_sparse(const RowMatrix& rows, std::span<const std::size_t> selected,
+                                   const ValueTransform& transform_value, unsigned threads,
+                                   const TempFileFactory& create_file) {
   const std::vector<std::uint32_t> centred = transform_value.centred();
   std::vector<std::uint64_t> lengths(selected.size());  // including all centred columns
   parallel_for_ranges(
@@ -406,7 +441,7 @@ TrainingRows copy_standardized(const TrainingRows& rows, std::span<const std::si
         }
       });
   const auto entries = std::accumulate(lengths.begin(), lengths.end(), std::uint64_t{0});
-  RowMatrix changed = allocate_rows(selected.size(), entries, create_file);
+  RowMatrix changed = allocate_rows({selected.size(), entries}, create_file);
   std::inclusive_scan(lengths.begin(), lengths.end(), changed.starts().begin() + 1);
   parallel_for_ranges(
       selected.size(), kRowsPerTask, threads, [&](std::size_t first, std::size_t last) {
@@ -431,12 +466,41 @@ TrainingRows copy_standardized(const TrainingRows& rows, std::span<const std::si
           }
         }
       });
+  return changed;
+}
+
+}  // namespace
+
+Standardization fit_standardization(const TrainingSet& set, const StandardizationOptions& options) {
+  return fit_standardization(RowStatistics(set), options);
+}
+
+Standardization fit_standardization(const ColumnStatistics& statistics,
+                                    const StandardizationOptions& options) {
+  return StandardizationFitter(statistics, options).fit();
+}
+
+TrainingRows copy_standardized(const TrainingRows& rows, std::span<const std::size_t> selected,
+                               const Standardization& standardization, unsigned threads,
+                               const TempFileFactory& create_file) {
+  const ValueTransform transform_value(standardization);
+  for (const std::size_t row : selected) rows.verify(row, 1);
+  const RowMatrix& source = rows.unverified();
+  RowMatrix changed;
+  if (source.is_dense()) {
+    changed = allocate_rows(RowShape::like(source, selected.size(), 0), create_file);
+    const auto source_row = [selected](std::size_t row) { return selected[row]; };
+    standardize_dense(source, source_row, transform_value, threads, changed);
+  } else {
+    changed = copy_standardized_sparse(source, selected, transform_value, threads, create_file);
+  }
   return {std::move(changed), rows.labels().select_rows(selected), rows.feature_count()};
 }
 
 void standardize(TrainingRows& rows, const Standardization& standardization, unsigned threads,
                  const SpillPolicy& spill) {
-  if (rows.owns_memory() && standardize_in_place(rows, ValueTransform(standardization), threads))
+  if (rows.owns_memory() &&
+      standardize_in_place(rows.mutable_matrix(), ValueTransform(standardization), threads))
     return;
   if (rows.unverified().byte_count() <= spill.memory_bytes) {
     rows = copy_standardized(rows, make_index_range(0, rows.row_count()), standardization, threads);

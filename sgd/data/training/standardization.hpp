@@ -58,8 +58,9 @@ struct StandardizationOptions {
                                                   const StandardizationOptions& options);
 
 /// Returns a centred and rescaled copy of those `rows` whose indices are in `selected`, in the
-/// given order. The copy is on the heap, or in a temporary file if `create_file` is set. It grows
-/// by 8 bytes for each row and centred feature that had no entry.
+/// given order. The copy is on the heap, or in a temporary file if `create_file` is set. It has
+/// the layout of `rows`. Sparse rows grow by 8 bytes for each centred feature that they lacked.
+/// REQUIRES: `rows` are not lazy.
 [[nodiscard]] TrainingRows copy_standardized(const TrainingRows& rows,
                                              std::span<const std::size_t> selected,
                                              const Standardization& standardization,

@@ -7,6 +7,7 @@
 #include <expected>
 #include <iterator>
 #include <mutex>
+#include <numeric>
 #include <system_error>
 
 #include "sgd/base/parallel.hpp"
@@ -28,6 +29,22 @@ void drop_unknown(RowMatrix& rows) {
     rows.starts()[row + 1] = kept;
   }
   rows.truncate(rows.row_count(), kept);
+}
+
+/// Replaces the features of `rows` by their indices, drops those without one, and scales the
+/// values.
+void renumber_sparse_rows(RowMatrix& rows, const FeatureIndex& index, float factor,
+                          unsigned threads) {
+  constexpr std::size_t kStep = std::size_t{1} << 17U;
+  std::atomic<bool> has_unknown{false};
+  const auto renumber = [&](std::size_t first, std::size_t last) {
+    const std::span features = rows.all_features().subspan(first, last - first);
+    for (std::uint32_t& feature : features) feature = index.to_index(feature);
+    for (float& value : rows.all_values().subspan(first, last - first)) value *= factor;
+    if (std::ranges::count(features, FeatureIndex::kNoIndex) > 0) has_unknown = true;
+  };
+  parallel_for_ranges(rows.entry_count(), kStep, threads, renumber);
+  if (has_unknown) drop_unknown(rows);
 }
 
 /// Returns a Dataset with the decoded `labels` and the metadata of `set`, but no rows.
@@ -94,7 +111,6 @@ TrainingRows::TrainingRows(RowMatrix rows, RowLabels labels, std::uint32_t featu
     : rows_(std::make_shared<RowMatrix>(std::move(rows))),
       labels_(std::make_shared<const RowLabels>(std::move(labels))),
       row_count_(rows_->row_count()),
-      nonzero_count_(rows_->nonzero_count()),
       feature_count_(feature_count),
       verifier_(std::move(verifier)) {
   assert(labels_->row_count() == row_count_);
@@ -107,7 +123,7 @@ TrainingRows::TrainingRows(const TrainingRows& reference,
                                        std::move(loader), std::move(on_corruption))),
       labels_(reference.labels_),
       row_count_(0),
-      nonzero_count_(nonzeros),
+      lazy_nonzeros_(nonzeros),
       feature_count_(reference.feature_count_) {
   for (std::size_t i = 0; i < segment_rows.size(); ++i) {
     lazy_->all[i].first_row = std::exchange(row_count_, row_count_ + segment_rows[i]);
@@ -191,8 +207,7 @@ Result<TrainingSet> prepare_training(const Dataset& dataset, unsigned threads, L
 
 Dataset to_dataset_without_entries(const TrainingSet& set) {
   Dataset dataset = make_label_dataset(set, set.rows.labels());
-  const auto owner = std::make_shared<const TrainingRows>(set.rows);
-  dataset.rows = {Array<std::uint64_t>::view(set.rows.unverified().starts(), owner), {}, {}};
+  dataset.rows = set.rows.unverified().without_entries();
   return dataset;
 }
 
@@ -204,10 +219,11 @@ Dataset to_dataset(const TrainingSet& set, unsigned threads, const SpillPolicy& 
   for (std::size_t row = 0; row < source.size(); ++row) position[source[row]] = row;
   Dataset dataset = make_label_dataset(set, set.rows.labels().select_rows(position));
   const TempFileFactory create_file = spill.factory_if_too_large(from.byte_count());
-  dataset.rows = allocate_rows(from.row_count(), from.nonzero_count(), create_file);
-  const auto starts = dataset.rows.starts();
-  for (std::size_t row = 0; row < position.size(); ++row) {
-    starts[row + 1] = starts[row] + from.features(position[row]).size();
+  RowShape shape = RowShape::like(from, from.row_count(), from.nonzero_count());
+  shape.dense_features = set.feature_index.features().first(from.dense_columns());
+  RowMatrix& to = dataset.rows = allocate_rows(shape, create_file);
+  for (std::size_t row = 0; row < position.size() && !to.is_dense(); ++row) {
+    to.starts()[row + 1] = to.starts()[row] + from.features(position[row]).size();
   }
   // Rows are read sequentially but written at random, so each pass writes a range of rows that fits
   // in half of the memory limit.
@@ -217,38 +233,74 @@ Dataset to_dataset(const TrainingSet& set, unsigned threads, const SpillPolicy& 
     parallel_for_ranges(source.size(), kStep, threads, [&](std::size_t first, std::size_t last) {
       for (std::size_t row = first; row < last; ++row) {
         if (source[row] * passes / source.size() != pass) continue;
-        const std::uint64_t entry = starts[source[row]];
+        std::ranges::transform(from.values(row), to.mutable_values(source[row]).begin(),
+                               [factor = set.scale.factor](float value) { return value / factor; });
+        if (to.is_dense()) continue;
         // Renumbering kept the order of the entries, so the restored features ascend again.
         std::ranges::transform(
-            from.features(row), dataset.rows.all_features().data() + entry,
+            from.features(row), to.all_features().data() + to.offset(source[row]),
             [&](std::uint32_t index) { return set.feature_index.to_feature(index); });
-        std::ranges::transform(from.values(row), dataset.rows.all_values().data() + entry,
-                               [factor = set.scale.factor](float value) { return value / factor; });
       }
     });
   }
   return dataset;
 }
 
+RowMatrix copy_renumbered(const RowMatrix& source, const FeatureIndex& index, float factor,
+                          unsigned threads, const SpillPolicy& spill) {
+  constexpr std::size_t kStep = 1024;
+  const std::size_t rows = source.row_count();
+  const auto for_each_row = [&](const auto& work) {
+    parallel_for_ranges(rows, kStep, threads, [&](std::size_t first, std::size_t last) {
+      for (std::size_t row = first; row < last; ++row) work(row);
+    });
+  };
+  const auto for_each_kept = [&](std::size_t row, const auto& visit) {
+    source.for_each_nonzero(row, [&](std::uint32_t feature, float value) {
+      if (const std::uint32_t j = index.to_index(feature); j != FeatureIndex::kNoIndex)
+        visit(j, value * factor);
+    });
+  };
+  std::vector<std::uint64_t> starts(rows + 1);
+  for_each_row([&](std::size_t row) {
+    for_each_kept(row, [&](std::uint32_t, float) { ++starts[row + 1]; });
+  });
+  std::partial_sum(starts.begin(), starts.end(), starts.begin());
+  const Array<std::uint32_t> dense_features = make_consecutive_features(
+      is_dense_enough(starts.back(), rows, index.size()) ? index.size() : 0);
+  const RowShape shape{rows, starts.back(), dense_features.span()};
+  RowMatrix copy = allocate_rows(shape, spill.factory_if_too_large(shape.byte_count()));
+  if (copy.is_dense()) {
+    for_each_row([&](std::size_t row) {
+      const std::span<float> values = copy.mutable_values(row);
+      std::ranges::fill(values, 0.0F);
+      for_each_kept(row, [&](std::uint32_t j, float value) { values[j] = value; });
+    });
+    return copy;
+  }
+  std::ranges::copy(starts, copy.starts().begin());
+  for_each_row([&](std::size_t row) {
+    std::uint64_t entry = starts[row];
+    for_each_kept(row, [&](std::uint32_t j, float value) {
+      copy.all_features()[entry] = j;
+      copy.all_values()[entry++] = value;
+    });
+  });
+  return copy;
+}
+
 Result<TrainingRows> prepare_scoring(Dataset dataset, const TrainingSet& reference,
-                                     unsigned threads) {
-  constexpr std::size_t kStep = std::size_t{1} << 17U;
+                                     unsigned threads, const SpillPolicy& spill) {
   auto labels = encode_labels(dataset, reference.labels);
   if (!labels) return std::unexpected(labels.error());
   RowMatrix& rows = dataset.rows;
-  std::atomic<bool> has_unknown{false};
-  parallel_for_ranges(rows.nonzero_count(), kStep, threads,
-                      [&](std::size_t first, std::size_t last) {
-                        const std::span features = rows.all_features().subspan(first, last - first);
-                        for (std::uint32_t& feature : features)
-                          feature = reference.feature_index.to_index(feature);
-                        for (float& value : rows.all_values().subspan(first, last - first))
-                          value *= reference.scale.factor;
-                        if (std::ranges::count(features, FeatureIndex::kNoIndex) > 0)
-                          has_unknown = true;
-                      });
-  if (has_unknown) drop_unknown(rows);
-  return TrainingRows(std::move(rows), std::move(*labels), reference.feature_index.size());
+  const FeatureIndex& index = reference.feature_index;
+  if (rows.is_dense() || is_dense_enough(rows.nonzero_count(), rows.row_count(), index.size())) {
+    rows = copy_renumbered(rows, index, reference.scale.factor, threads, spill);
+  } else {
+    renumber_sparse_rows(rows, index, reference.scale.factor, threads);
+  }
+  return TrainingRows(std::move(rows), std::move(*labels), index.size());
 }
 
 }  // namespace hogwild::sgd

@@ -5,7 +5,8 @@
 // TrainingSetBuilder receives batches from a reader and produces a TrainingSet. On the way, it
 //
 //   1. shuffles the rows into a fixed pseudo-random order (row_key()),
-//   2. renumbers the features densely, frequent ones first (FeatureIndex),
+//   2. chooses the layout by density (RowMatrix), and numbers the features without gaps
+//      (FeatureIndex),
 //   3. scales all values by a power of two, so that row norms are about 1 at most (RowScale),
 //   4. encodes the labels, and computes the mean square of each feature for the preconditioner.
 //
@@ -57,9 +58,10 @@ struct RowVerifier {
       std::vector<std::atomic<bool>>(hashes.size());
 };
 
-/// The labeled sparse rows that the learner reads, with dense feature indices and scaled values.
+/// The labeled rows that the learner reads, with feature indices and scaled values.
 ///
-/// Indices within a row are not sorted. Each row has either one target or a list of positive
+/// The indices within a sparse row are not sorted. A dense row has the indices 0, 1, 2, …, but may
+/// lack the last features, which are then 0. Each row has either one target or a list of positive
 /// outputs; labels are not multiplied into the values. Copies share the entries and the labels.
 ///
 /// The entries are stored in one of two ways:
@@ -100,7 +102,9 @@ class TrainingRows {
                std::uint64_t nonzeros, SegmentLoader loader, CorruptionHandler on_corruption);
 
   [[nodiscard]] std::uint64_t row_count() const { return row_count_; }
-  [[nodiscard]] std::uint64_t nonzero_count() const { return nonzero_count_; }
+  [[nodiscard]] std::uint64_t nonzero_count() const {
+    return lazy_ ? lazy_nonzeros_ : rows_->nonzero_count();
+  }
   /// Returns the number of feature indices (weights per output), including any that no row uses.
   [[nodiscard]] std::uint32_t feature_count() const { return feature_count_; }
 
@@ -133,6 +137,12 @@ class TrainingRows {
     const Location location = find_verified(row);
     return location.rows.rows_->values(location.row);
   }
+  /// Calls visit(index, value) for each nonzero of `row`; see RowMatrix::for_each_nonzero().
+  template <class Visit>
+  void for_each_nonzero(std::uint64_t row, const Visit& visit) const {
+    const Location location = find_verified(row);
+    location.rows.rows_->for_each_nonzero(location.row, visit);
+  }
   /// Returns the number of model outputs: 1 for binary and regression, otherwise one per label.
   [[nodiscard]] std::uint32_t output_count() const { return labels_->output_count(); }
   /// Returns the target of `row`: +1 or −1, or a regression target. REQUIRES: output_count() == 1.
@@ -158,10 +168,10 @@ class TrainingRows {
   }
   /// Returns true if the entries are on the heap and not shared with a copy, so may be modified.
   [[nodiscard]] bool owns_memory() const { return rows_.use_count() == 1 && rows_->owns_memory(); }
-  /// Returns the values of all rows for modification in place. REQUIRES: owns_memory().
-  [[nodiscard]] std::span<float> mutable_values() {
+  /// Returns the matrix for changing its values in place. REQUIRES: owns_memory().
+  [[nodiscard]] RowMatrix& mutable_matrix() {
     assert(owns_memory());
-    return rows_->all_values();
+    return *rows_;
   }
   /// Verifies the checksums of rows [first, first + count) if they come from a cache and have not
   /// been verified yet. Does not return if they are corrupt; see CorruptionHandler.
@@ -204,7 +214,7 @@ class TrainingRows {
   std::shared_ptr<Segments> lazy_;   ///< null unless the rows are lazy
   std::shared_ptr<const RowLabels> labels_;
   std::uint64_t row_count_;
-  std::uint64_t nonzero_count_;
+  std::uint64_t lazy_nonzeros_ = 0;
   std::uint32_t feature_count_;
   std::shared_ptr<const RowVerifier> verifier_;  ///< null unless the rows come from a cache
   bool is_transient_ = false;                    ///< true for a segment that is dropped after use
@@ -240,7 +250,7 @@ struct RowScale {
   return mix64(index ^ 0x726f775f6f726465U);
 }
 
-/// A data set prepared for training: shuffled, with dense feature indices and scaled values.
+/// A data set prepared for training: shuffled, with feature indices and scaled values.
 ///
 /// It depends only on the source rows, so it is bit-identical on all nodes that load the same data.
 struct TrainingSet {
@@ -278,14 +288,21 @@ struct TrainingSet {
 [[nodiscard]] Dataset to_dataset(const TrainingSet& set, unsigned threads,
                                  const SpillPolicy& spill = {});
 /// Returns a Dataset with only the labels, weights and row offsets of `set`, in training order. It
-/// reads no entries, so it is fast even for a large cache.
+/// reads no entries of sparse rows, so it is fast even for a large cache.
 [[nodiscard]] Dataset to_dataset_without_entries(const TrainingSet& set);
 
+/// Returns a copy of `source` in which each feature is replaced by its index, and all values are
+/// multiplied by `factor`. Features without an index are dropped. The copy has the layout that
+/// suits its density, and is in a temporary file if it exceeds the limit of `spill`.
+[[nodiscard]] RowMatrix copy_renumbered(const RowMatrix& source, const FeatureIndex& index,
+                                        float factor, unsigned threads, const SpillPolicy& spill);
+
 /// Prepares the test rows in `dataset` for scoring by a model that was trained on `reference`, by
-/// converting them in place to its feature indices, label encoding and scale. The rows keep their
-/// order, and entries of features that `reference` lacks are dropped. Fails if their labels or
-/// weights are invalid or do not fit that encoding.
+/// converting them to its feature indices, label encoding and scale. The rows keep their order, and
+/// entries of features that `reference` lacks are dropped. Sparse rows are converted in place, and
+/// dense ones are copied within the limit of `spill`. Fails if their labels or weights are invalid
+/// or do not fit that encoding.
 [[nodiscard]] Result<TrainingRows> prepare_scoring(Dataset dataset, const TrainingSet& reference,
-                                                   unsigned threads);
+                                                   unsigned threads, const SpillPolicy& spill = {});
 
 }  // namespace hogwild::sgd

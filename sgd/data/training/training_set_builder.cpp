@@ -3,12 +3,14 @@
 #include <sys/mman.h>
 
 #include <algorithm>
-#include <bit>
+#include <atomic>
 #include <cmath>
 #include <expected>
+#include <functional>
 #include <limits>
 #include <span>
 #include <utility>
+#include <vector>
 
 #include "sgd/base/array.hpp"
 #include "sgd/base/parallel.hpp"
@@ -79,102 +81,13 @@ bool scale_exactly(std::span<float> values, float factor) {
   return inexact == 0;
 }
 
-/// Returns log2 of the number of buckets. There are 64, or up to 256 if that is needed to keep a
-/// bucket well below the memory limit.
-unsigned bucket_bits(const SpillPolicy& spill) {
-  const std::uint64_t wanted =
-      4 * (spill.expected_bytes / std::max<std::uint64_t>(spill.memory_bytes, 1));
-  const std::uint64_t max_buckets = spill.memory_bytes >> 20U;  // each bucket takes a few pages
-  return static_cast<unsigned>(
-      std::bit_width(std::clamp<std::uint64_t>(std::min(wanted, max_buckets), 64, 256)) - 1);
-}
-
-}  // namespace
-
-void TrainingSetBuilder::Bucket::copy_shuffled(RowMatrix& rows, std::span<std::size_t> source) {
-  struct Keyed {
-    std::uint64_t key;
-    std::uint64_t index;
-    std::uint64_t first;  ///< offset of the row's entries in the bucket
-    std::uint64_t entries;
-  };
-  for (SpillBuffer* buffer : buffers()) buffer->load_into_memory();
-  std::vector<Keyed> keyed;
-  keyed.reserve(row.size());
-  for (std::uint64_t first = 0; const auto& [index, norm, entries] : row.span()) {
-    keyed.push_back({row_key(index), index, std::exchange(first, first + entries), entries});
-  }
-  std::ranges::sort(keyed, {}, &Keyed::key);
-  const std::uint32_t* const features = feature.span().data();
-  const float* const values = value.span().data();
-  for (std::uint64_t i = 0, entry = first_entry; i < keyed.size(); ++i) {
-    // Prefetch, because the shuffled rows are scattered over the bucket.
-    const Keyed& upcoming = keyed[std::min<std::size_t>(i + 6, keyed.size() - 1)];
-    for (std::size_t at = upcoming.first; at < upcoming.first + upcoming.entries;
-         at += 64 / sizeof(float)) {
-      __builtin_prefetch(features + at);
-      __builtin_prefetch(values + at);
-    }
-    // std::ranges::copy would be slower: GCC 12 copies spans element by element.
-    std::copy_n(features + keyed[i].first, keyed[i].entries, rows.all_features().data() + entry);
-    std::copy_n(values + keyed[i].first, keyed[i].entries, rows.all_values().data() + entry);
-    entry += keyed[i].entries;
-    rows.starts()[first_row + i + 1] = entry;
-    source[first_row + i] = keyed[i].index;
-  }
-}
-
-TrainingSetBuilder::TrainingSetBuilder(std::optional<LabelKind> kind, SpillPolicy spill)
-    : kind_(kind),
-      spill_(std::move(spill)),
-      bucket_bits_(bucket_bits(spill_)),
-      buckets_(std::size_t{1} << bucket_bits_) {}
-
-void TrainingSetBuilder::take(Dataset batch, std::uint64_t first_row) {
-  metadata_.add(batch, first_row);
-  const auto bucket_index = [&](std::size_t row) {
-    return row_key(first_row + row) >> (64U - bucket_bits_);
-  };
-  // Counting-sort the rows by bucket, so that each bucket is locked only once.
-  std::vector<std::size_t> ends(buckets_.size() + 1);
-  for (std::size_t row = 0; row < batch.row_count(); ++row) ++ends[bucket_index(row) + 1];
-  for (std::size_t i = 0; i < buckets_.size(); ++i) ends[i + 1] += ends[i];
-  std::vector<std::size_t> by_bucket(batch.row_count());
-  for (std::size_t row = 0; row < batch.row_count(); ++row)
-    by_bucket[ends[bucket_index(row)]++] = row;
-
-  const RowMatrix& rows = batch.rows;
-  const std::uint64_t taken = taken_bytes_ +=
-      rows.nonzero_count() * (sizeof(std::uint32_t) + sizeof(float)) +
-      rows.row_count() * sizeof(Bucket::Row);
-  // Half of the memory holds the first buckets, and the other half buffers writes for the rest.
-  const std::size_t resident = taken <= spill_.memory_bytes
-                                   ? buckets_.size()
-                                   : buckets_.size() * (spill_.memory_bytes / 2) / taken;
-  const std::size_t spill_threshold =
-      std::max(spill_.min_write_bytes, spill_.memory_bytes / (4 * buckets_.size()));
-  std::size_t next = 0;
-  for (std::size_t i = 0; i < buckets_.size(); ++i) {
-    if (next == ends[i]) continue;
-    Bucket& bucket = buckets_[i];
-    const std::lock_guard lock(bucket.mutex);
-    for (; next < ends[i]; ++next) {
-      const std::size_t row = by_bucket[next];
-      bucket.row.append({{{first_row + row, l2_norm(rows.values(row)), rows.values(row).size()}}});
-      bucket.feature.append(rows.features(row));
-      bucket.value.append(rows.values(row));
-    }
-    if (i < resident || bucket.feature.resident_bytes() < spill_threshold / 2) continue;
-    for (SpillBuffer* buffer : bucket.buffers()) buffer->spill_to_file(spill_.create_file);
-  }
-}
-
 /// Returns the factor 1 if no row norm exceeds 1.001. Otherwise returns the power of two, at most
 /// 1, that brings the median norm of the non-empty rows into [0.5005, 1.001).
-RowScale TrainingSetBuilder::find_scale() const {
+RowScale find_scale(const RowBuckets& buckets) {
   std::vector<double> norms;
-  for (const Bucket& bucket : buckets_) {
-    for (const Bucket::Row& row : bucket.row.span()) {
+  norms.reserve(buckets.row_count());
+  for (const RowBucket& bucket : buckets.all()) {
+    for (const RowBucket::Row& row : bucket.row.span()) {
       if (row.norm > 0.0) norms.push_back(row.norm);
     }
   }
@@ -187,24 +100,226 @@ RowScale TrainingSetBuilder::find_scale() const {
   return scale;
 }
 
-FeatureIndex::Builder TrainingSetBuilder::make_index_builder(const Dataset& metadata,
-                                                             unsigned threads) const {
-  const std::uint64_t rows = metadata.label.size();
+FeatureIndex::Builder make_index_builder(const RowBuckets& buckets, std::uint32_t feature_count,
+                                         unsigned threads) {
+  const std::uint64_t rows = buckets.row_count();
   // Keys are uniformly distributed, so about kSampleRows rows have a key up to last_key.
   constexpr auto kLastKey = std::numeric_limits<std::uint64_t>::max();
   const std::uint64_t last_key =
       rows <= FeatureIndex::kSampleRows ? kLastKey : kLastKey / rows * FeatureIndex::kSampleRows;
   std::vector<FeatureIndex::Features> sample;
   std::vector<FeatureIndex::Features> all;
-  for (std::size_t i = 0; i < buckets_.size(); ++i) {
-    FeatureIndex::Features remaining = all.emplace_back(buckets_[i].feature.span());
-    if (i > last_key >> (64U - bucket_bits_)) continue;
-    for (const Bucket::Row& row : buckets_[i].row.span()) {
+  for (const RowBucket& bucket : buckets.all()) {
+    const bool has_sampled_rows = all.size() <= buckets.find_bucket(last_key);
+    FeatureIndex::Features remaining = all.emplace_back(bucket.feature.span());
+    if (!has_sampled_rows) continue;
+    for (const RowBucket::Row& row : bucket.row.span()) {
       if (row_key(row.index) <= last_key) sample.push_back(remaining.first(row.entries));
       remaining = remaining.subspan(row.entries);
     }
   }
-  return {sample, all, metadata.feature_count, threads};
+  return {sample, all, feature_count, threads};
+}
+
+/// Returns the mean square of each column of the dense `rows`. Fixed ranges of rows are added in a
+/// fixed order, so the result does not depend on `threads`.
+std::vector<double> compute_dense_mean_squares(const RowMatrix& rows, unsigned threads) {
+  constexpr std::size_t kStep = 2048;
+  std::vector<double> means(rows.dense_columns());
+  const auto add = [&](std::size_t first, std::size_t last, OrderedTicket& ticket) {
+    std::vector<double> sums(means.size());
+    for (std::size_t row = first; row < last; ++row) {
+      const float* const values = rows.values(row).data();
+      for (std::size_t j = 0; j < sums.size(); ++j) {
+        sums[j] += static_cast<double>(values[j]) * static_cast<double>(values[j]);
+      }
+    }
+    if (ticket.wait()) std::ranges::transform(means, sums, means.begin(), std::plus());
+    return Result<void>();
+  };
+  parallel_for_ranges_ordered(rows.row_count(), kStep, threads, add).value();
+  for (double& mean : means) mean /= static_cast<double>(rows.row_count());
+  return means;
+}
+
+/// Moves the rows from their buckets into one shuffled and scaled matrix. Its two entry points also
+/// set the feature index and the mean squares of the TrainingSet.
+class RowArranger {
+ public:
+  /// `set` must have its scale and its feature count. See TrainingSetBuilder::finish() for the
+  /// rest.
+  RowArranger(RowBuckets& buckets, TrainingSet& set, const SpillPolicy& spill,
+              std::optional<int> file, LoadProgress* progress)
+      : buckets_(buckets), set_(set), spill_(spill), file_(file), progress_(progress) {}
+
+  /// Returns the rows in the sparse layout. REQUIRES: the buckets hold sparse rows.
+  RowMatrix arrange_sparse(unsigned threads) {
+    const std::uint64_t entries = buckets_.nonzero_count();
+    FeatureIndex::Builder index_builder = make_index_builder(buckets_, set_.feature_count, threads);
+    allocate({buckets_.row_count(), entries});
+    // Limit the number of threads, so that their sums of squares together are no larger than the
+    // rows.
+    const unsigned lanes = limit_threads(
+        std::min<std::uint64_t>(threads, 2 * entries / (index_builder.expected_size() + 1)));
+    SquareSums squares(buckets_.row_count(),
+                       set_.scale.max_norm * static_cast<double>(set_.scale.factor), lanes,
+                       index_builder.expected_size());
+    for_each_bucket(lanes, [&](RowBucket& bucket, RowBucket* finished, OrderedTicket& ticket) {
+      const std::size_t size = bucket.value.size();
+      const std::span features = rows_.all_features().subspan(bucket.first_entry, size);
+      const std::span values = rows_.all_values().subspan(bucket.first_entry, size);
+      if (finished != nullptr) {
+        reuse_pages(finished->feature, std::as_writable_bytes(features));
+        reuse_pages(finished->value, std::as_writable_bytes(values));
+      }
+      copy_sparse(bucket);
+      scale(values);
+      if (const auto index_count = index_builder.assign_indices(features, ticket)) {
+        squares.add(ticket.thread(), features, values.data(), *index_count);
+      }
+    });
+    set_.feature_index = std::move(index_builder).finish();
+    set_.mean_square = squares.means(set_.feature_index.size(), buckets_.row_count(), threads);
+    return std::move(rows_);
+  }
+
+  /// Returns the rows in the dense layout. `columns` are the features that occur, ascending.
+  RowMatrix arrange_dense(std::span<const std::uint32_t> columns, unsigned threads) {
+    set_.feature_index = FeatureIndex::from_features(columns);
+    allocate({buckets_.row_count(), buckets_.nonzero_count(),
+              make_consecutive_features(columns.size()).span()});
+    const auto arrange = [&](RowBucket& bucket, RowBucket* finished, OrderedTicket& /*ticket*/) {
+      const auto [first, size] = rows_.entry_range(bucket.first_row, bucket.row.size());
+      if (finished != nullptr) {
+        finished->feature.clear();
+        reuse_pages(finished->value,
+                    std::as_writable_bytes(rows_.all_values().subspan(first, size)));
+      }
+      copy_dense(bucket);
+    };
+    for_each_bucket(limit_threads(threads), arrange);
+    set_.mean_square = compute_dense_mean_squares(rows_, threads);
+    return std::move(rows_);
+  }
+
+  /// Returns the position in the source of each arranged row.
+  [[nodiscard]] std::span<const std::size_t> source_rows() const { return source_; }
+  /// Returns false if scaling has cost any value digits.
+  [[nodiscard]] bool is_exact() const { return is_exact_; }
+
+ private:
+  void allocate(const RowShape& shape) {
+    const std::uint64_t bytes = std::max(shape.byte_count(), buckets_.byte_count());
+    rows_ = file_ ? allocate_rows_in_file(*file_, shape)
+                  : allocate_rows(shape, spill_.factory_if_too_large(bytes));
+    // The arrays will receive the buckets' pages, which are not huge pages.
+    advise_pages(std::as_bytes(rows_.all_features()), MADV_NOHUGEPAGE);
+    advise_pages(std::as_bytes(rows_.all_values()), MADV_NOHUGEPAGE);
+  }
+
+  /// Returns how many of `threads` threads may run, so that the buckets in progress fit in memory.
+  [[nodiscard]] unsigned limit_threads(std::uint64_t threads) const {
+    const std::uint64_t bucket_bytes = buckets_.byte_count() / buckets_.all().size() + 1;
+    return static_cast<unsigned>(
+        std::max<std::uint64_t>(1, std::min(threads, spill_.memory_bytes / bucket_bytes / 2)));
+  }
+
+  /// Calls arrange(bucket, finished, ticket) for each bucket in parallel, and then frees all.
+  /// `finished` is the bucket that the same thread arranged before, or null.
+  template <class Arrange>
+  void for_each_bucket(unsigned threads, const Arrange& arrange) {
+    std::vector<RowBucket*> finished(threads);
+    const auto work = [&](std::size_t i, std::size_t /*last*/, OrderedTicket& ticket) {
+      RowBucket& bucket = buckets_.all()[i];
+      arrange(bucket, std::exchange(finished[ticket.thread()], &bucket), ticket);
+      if (progress_ != nullptr) progress_->laid_out_rows += bucket.row.size();
+      bucket.row.clear();
+      return Result<void>();
+    };
+    parallel_for_ranges_ordered(buckets_.all().size(), 1, threads, work).value();
+    for (RowBucket& bucket : buckets_.all()) {
+      for (SpillBuffer* buffer : bucket.buffers()) buffer->clear();
+    }
+    if (progress_ != nullptr) progress_->laid_out_rows = 0;  // reset for the next data set
+  }
+
+  void reuse_pages(SpillBuffer& buffer, std::span<std::byte> destination) const {
+    // Files cannot adopt pages.
+    buffer.donate_pages(destination.first(rows_.owns_memory() ? destination.size() : 0));
+  }
+
+  void scale(std::span<float> values) {
+    if (set_.scale.factor != 1.0F && !scale_exactly(values, set_.scale.factor)) is_exact_ = false;
+  }
+
+  void copy_sparse(RowBucket& bucket) {
+    const std::vector<RowBucket::KeyedRow> keyed = bucket.load_in_key_order();
+    const std::uint32_t* const features = bucket.feature.span().data();
+    const float* const values = bucket.value.span().data();
+    for (std::uint64_t i = 0, entry = bucket.first_entry; i < keyed.size(); ++i) {
+      // Prefetch, because the shuffled rows are scattered over the bucket.
+      const RowBucket::KeyedRow& upcoming = keyed[std::min<std::size_t>(i + 6, keyed.size() - 1)];
+      for (std::size_t at = upcoming.first; at < upcoming.first + upcoming.entries;
+           at += 64 / sizeof(float)) {
+        __builtin_prefetch(features + at);
+        __builtin_prefetch(values + at);
+      }
+      // std::ranges::copy would be slower: GCC 12 copies spans element by element.
+      std::copy_n(features + keyed[i].first, keyed[i].entries, rows_.all_features().data() + entry);
+      std::copy_n(values + keyed[i].first, keyed[i].entries, rows_.all_values().data() + entry);
+      entry += keyed[i].entries;
+      rows_.starts()[bucket.first_row + i + 1] = entry;
+      source_[bucket.first_row + i] = keyed[i].index;
+    }
+  }
+
+  void copy_dense(RowBucket& bucket) {
+    const std::span<const std::uint32_t> dense_features = buckets_.dense_features();
+    const std::vector<RowBucket::KeyedRow> shuffled = bucket.load_in_key_order();
+    for (std::uint64_t row = bucket.first_row; const RowBucket::KeyedRow& keyed : shuffled) {
+      const float* const values = bucket.value.span().data() + keyed.first;
+      // Prefetch, because the shuffled rows are scattered over the bucket.
+      const std::size_t upcoming = std::min(row - bucket.first_row + 6, shuffled.size() - 1);
+      __builtin_prefetch(bucket.value.span().data() + shuffled[upcoming].first);
+      const std::span<float> target = rows_.mutable_values(row);
+      if (dense_features.size() == target.size()) {
+        std::copy_n(values, target.size(), target.data());
+      } else {
+        const std::uint32_t* const features = dense_features.empty()
+                                                  ? bucket.feature.span().data() + keyed.first
+                                                  : dense_features.data();
+        std::ranges::fill(target, 0.0F);
+        for (std::size_t i = 0; i < keyed.entries; ++i) {
+          const std::uint32_t index = set_.feature_index.to_index(features[i]);
+          if (index != FeatureIndex::kNoIndex) target[index] = values[i];
+        }
+      }
+      scale(target);
+      source_[row++] = keyed.index;
+    }
+  }
+
+  // Fixed after construction.
+  RowBuckets& buckets_;
+  TrainingSet& set_;
+  const SpillPolicy& spill_;
+  std::optional<int> file_;
+  LoadProgress* progress_;
+  // Each thread writes the rows of its own bucket.
+  RowMatrix rows_;
+  std::vector<std::size_t> source_ = std::vector<std::size_t>(buckets_.row_count());
+  std::atomic<bool> is_exact_{true};
+};
+
+}  // namespace
+
+TrainingSetBuilder::TrainingSetBuilder(std::optional<LabelKind> kind, SpillPolicy spill,
+                                       bool hashes_rows)
+    : kind_(kind), spill_(std::move(spill)), metadata_(hashes_rows), buckets_(spill_) {}
+
+void TrainingSetBuilder::take(Dataset batch, std::uint64_t first_row) {
+  metadata_.add(batch, first_row);
+  buckets_.add(batch.rows, first_row);
 }
 
 Result<TrainingSet> TrainingSetBuilder::finish(std::string name, unsigned threads,
@@ -214,73 +329,26 @@ Result<TrainingSet> TrainingSetBuilder::finish(std::string name, unsigned thread
   if (!labels) return std::unexpected(labels.error());
   const auto file_labels = encode_labels(metadata, *labels);
   if (!file_labels) return std::unexpected(file_labels.error());
-  std::uint64_t row_count = 0;
-  std::uint64_t entries = 0;
-  for (Bucket& bucket : buckets_) {
-    for (SpillBuffer* buffer : bucket.buffers()) buffer->map_all();
-    bucket.first_row = std::exchange(row_count, row_count + bucket.row.size());
-    bucket.first_entry = std::exchange(entries, entries + bucket.feature.size());
-  }
-  if (entries == 0) {
+  buckets_.seal();
+  if (buckets_.nonzero_count() == 0) {
     return std::unexpected(DataError{.file = metadata.name,
                                      .reason = "no row has a feature; expected some to learn from",
                                      .cause = DataError::Cause::kNoFeatures});
   }
   TrainingSet set{.labels = std::move(*labels),
-                  .scale = find_scale(),
+                  .scale = find_scale(buckets_),
                   .fingerprint = metadata.fingerprint,
                   .feature_count = metadata.feature_count};
-  FeatureIndex::Builder index_builder = make_index_builder(metadata, threads);
-  RowMatrix rows =
-      file ? allocate_rows_in_file(*file, row_count, entries)
-           : allocate_rows(row_count, entries, spill_.factory_if_too_large(taken_bytes_));
-  // The arrays will receive the buckets' pages, which are not huge pages.
-  advise_pages(std::as_bytes(rows.all_features()), MADV_NOHUGEPAGE);
-  advise_pages(std::as_bytes(rows.all_values()), MADV_NOHUGEPAGE);
-  std::vector<std::size_t> source(row_count);
-
-  // Limit the number of threads, so that their sums of squares together are no larger than the
-  // rows, and the buckets in progress fit in memory.
-  const std::uint64_t bucket_bytes = taken_bytes_ / buckets_.size() + 1;
-  const auto lanes = static_cast<unsigned>(
-      std::clamp<std::uint64_t>(std::min(2 * entries / (index_builder.expected_size() + 1),
-                                         spill_.memory_bytes / bucket_bytes / 2),
-                                1, threads));
-  SquareSums squares(row_count, set.scale.max_norm * static_cast<double>(set.scale.factor), lanes,
-                     index_builder.expected_size());
-  std::atomic<bool> is_exact{true};
-  std::vector<Bucket*> used(lanes);  // the bucket that each thread processed last
-  const auto lay_out = [&](std::size_t i, std::size_t /*last*/,
-                           OrderedTicket& ticket) -> Result<void> {
-    Bucket& bucket = buckets_[i];
-    const std::span features =
-        rows.all_features().subspan(bucket.first_entry, bucket.feature.size());
-    const std::span values = rows.all_values().subspan(bucket.first_entry, bucket.value.size());
-    if (Bucket* const before = std::exchange(used[ticket.thread()], &bucket)) {
-      const std::size_t reused =
-          rows.owns_memory() ? values.size() : 0;  // files cannot adopt pages
-      before->feature.donate_pages(std::as_writable_bytes(features.first(reused)));
-      before->value.donate_pages(std::as_writable_bytes(values.first(reused)));
-    }
-    bucket.copy_shuffled(rows, source);
-    if (set.scale.factor != 1.0F && !scale_exactly(values, set.scale.factor)) is_exact = false;
-    if (const auto index_count = index_builder.assign_indices(features, ticket)) {
-      squares.add(ticket.thread(), features, values.data(), *index_count);
-    }
-    if (progress != nullptr) progress->laid_out_rows += bucket.row.size();
-    bucket.row.clear();
-    return {};
-  };
-  parallel_for_ranges_ordered(buckets_.size(), 1, lanes, lay_out).value();
-  buckets_.clear();
-  set.feature_index = std::move(index_builder).finish();
+  const std::vector<std::uint32_t> dense_columns = buckets_.find_dense_columns(threads);
+  if (dense_columns.empty()) buckets_.make_sparse(threads);
+  RowArranger arranger(buckets_, set, spill_, file, progress);
+  RowMatrix rows = dense_columns.empty() ? arranger.arrange_sparse(threads)
+                                         : arranger.arrange_dense(dense_columns, threads);
   const auto valid = validate_model_size(set.feature_index.size(), set.labels.output_count());
   if (!valid) return file_error(metadata.name, valid.error());
-  if (progress != nullptr) progress->laid_out_rows = 0;  // reset for the next data set
-  set.scale.is_exact = is_exact;
-  set.mean_square = squares.means(set.feature_index.size(), row_count, threads);
-  set.rows =
-      TrainingRows(std::move(rows), file_labels->select_rows(source), set.feature_index.size());
+  set.scale.is_exact = arranger.is_exact();
+  set.rows = TrainingRows(std::move(rows), file_labels->select_rows(arranger.source_rows()),
+                          set.feature_index.size());
   return set;
 }
 

@@ -25,6 +25,8 @@ namespace hogwild::sgd {
 namespace {
 
 struct Avx2 : X86DotProducts {
+  static constexpr const DenseKernels& kDense = kAvx2DenseKernels;
+
   // On x86, each aligned 32-bit element of a vector load is read atomically.
   static void load_sums(const std::int32_t* from, std::int32_t* to) {
     for (std::size_t i = 0; i < kTileSize; i += 8) {

@@ -7,6 +7,7 @@
 #include <cstdlib>
 
 #include "sgd/learn/kernels/kernels.hpp"
+#include "sgd/learn/kernels/row_groups.hpp"
 #include "sgd/learn/rule/shared_sums.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
 
@@ -14,6 +15,7 @@
 // template parameter Isa, which the including file defines in an unnamed namespace:
 //
 //     struct Isa {
+//       static constexpr const DenseKernels& kDense;
 //       /// Returns Σ value[i]·u[feature[i]]. May read and ignore kMaxOverread further entries.
 //       static float sparse_dot(const std::uint32_t* feature, const float* value, std::size_t size,
 //                               const float* u);
@@ -38,35 +40,6 @@ constexpr float kMaxMergeUnits = 1 << 22;
 /// Adding and subtracting 1.5·2²³ rounds a float of magnitude up to 2²² to the nearest integer,
 /// because floats of that size are 1 apart. A call to nearbyint() would prevent vectorization.
 constexpr float kRoundingConstant = 0x1.8p23F;
-/// The prefetch distance in rows. It exceeds the reach of the hardware prefetcher.
-constexpr std::uint64_t kPrefetchRows = 20;
-
-/// The number of entries past the end of a row that a dot product may read.
-constexpr std::uint64_t kMaxOverread = 8;
-
-/// The CSR arrays of the training rows, as raw pointers.
-struct RowArrays {
-  const std::uint64_t* start;
-  const std::uint32_t* feature;
-  const float* value;
-  std::uint64_t row_count;
-
-  [[nodiscard]] std::size_t size(std::uint64_t row) const { return start[row + 1] - start[row]; }
-
-  void prefetch(std::uint64_t row) const {
-    if (row >= row_count) return;
-    for (std::uint64_t i = start[row]; i < start[row + 1]; i += 64 / sizeof(float)) {
-      __builtin_prefetch(feature + i);
-      __builtin_prefetch(value + i);
-    }
-  }
-};
-
-RowArrays get_row_arrays(const TrainingRows& rows) {
-  const RowMatrix& sparse = rows.unverified();  // the worker has verified the checksums
-  return {sparse.starts().data(), sparse.all_features().data(), sparse.all_values().data(),
-          rows.row_count()};
-}
 
 /// Returns −ℓ′(margin)·class_weight. For the squared hinge loss, it is clipped at `max_slope`.
 inline float margin_slope(Loss loss, float margin, float class_weight, float max_slope) {
@@ -99,80 +72,16 @@ inline float residual_loss_float(Loss loss, float residual) {
                                                     : residual * residual / 2;
 }
 
-/// Returns sign(u)·max(0, |u| − threshold).
-inline float soft_threshold(float u, float threshold) {
-  return std::copysign(std::max(std::abs(u) - threshold, 0.0F), u);
-}
-
-/// Returns Σ x_j·u_j for `row`. With kL1, each u_j is first soft-thresholded by threshold·im_j.
-/// The last rows use a scalar loop, because the Isa functions could read past the arrays.
-template <class Isa, bool kL1>
-inline float row_dot(const RowArrays& arrays, std::uint64_t row, const LocalModelView& model,
-                     float threshold) {
-  const std::uint32_t* const feature = arrays.feature + arrays.start[row];
-  const float* const value = arrays.value + arrays.start[row];
-  const std::size_t size = arrays.size(row);
-  if (arrays.start[row + 1] + kMaxOverread <= arrays.start[arrays.row_count]) {
-    if constexpr (kL1) {
-      return Isa::soft_dot(feature, value, size, model.u, model.inverse_scale, threshold);
-    } else {
-      return Isa::sparse_dot(feature, value, size, model.u);
-    }
-  }
-  float sum = 0.0F;
-  for (std::size_t i = 0; i < size; ++i) {
-    const std::uint32_t j = feature[i];
-    const float u =
-        kL1 ? soft_threshold(model.u[j], threshold * model.inverse_scale[j]) : model.u[j];
-    sum += value[i] * u;
-  }
-  return sum;
-}
-
-/// Adds step·im_j·x_j to u_j for each entry of a row. With kMarkDirty, also flags the changed
-/// tiles.
-///
-/// Four entries are read before any is written, which is safe because a row has no duplicate
-/// features. Otherwise each load waits until the CPU knows that it does not alias the previous
-/// store, and the loop takes 1.9 times as long.
-template <bool kMarkDirty>
-inline void add_row(const std::uint32_t* feature, const float* value, std::size_t size, float step,
-                    LocalModelView model) {
-  float* const u = model.u;
-  const float* const inverse_scale = model.inverse_scale;
-  std::size_t i = 0;
-  for (; i + 4 <= size; i += 4) {
-    float updated[4];
-    for (std::size_t k = 0; k < 4; ++k) {
-      const std::uint32_t j = feature[i + k];
-      updated[k] = u[j] + step * inverse_scale[j] * value[i + k];
-    }
-    for (std::size_t k = 0; k < 4; ++k) {
-      u[feature[i + k]] = updated[k];
-      if constexpr (kMarkDirty) model.is_dirty[feature[i + k] / kTileSize] = 1;
-    }
-  }
-  for (; i < size; ++i) {
-    u[feature[i]] += step * inverse_scale[feature[i]] * value[i];
-    if constexpr (kMarkDirty) model.is_dirty[feature[i] / kTileSize] = 1;
-  }
-}
-
 /// Returns the sample weight `weight`, limited so that the step of this row cannot overshoot.
 ///
 /// A heavy row should act like repeated copies, which would stop at their best score
 /// (Karampatziakis and Langford 2011). Steps shrink over time, so later in a run the full weight
 /// applies.
-inline float limit_row_weight(Loss loss, float weight, const RowArrays& arrays, std::uint64_t row,
-                              const WindowParams& params, const LocalModelView& model,
-                              std::size_t output, float denominator) {
+template <class Groups>
+inline float limit_row_weight(Loss loss, float weight, const Groups& groups, std::uint64_t row,
+                              const WindowParams& params, std::size_t output, float denominator) {
   if (weight <= 1.0F) return weight;
-  const std::size_t outputs = params.bias.size();
-  float squares = 0.0F;
-  for (std::uint64_t i = arrays.start[row]; i < arrays.start[row + 1]; ++i) {
-    squares += arrays.value[i] * arrays.value[i] *
-               model.inverse_scale[arrays.feature[i] * outputs + output];
-  }
+  const float squares = groups.scaled_square(row, output);
   // The change of the row's score that a slope of 1 causes.
   const float score_change =
       static_cast<float>(params.lookahead) * (squares / denominator + params.bias_step[output]);
@@ -187,13 +96,13 @@ inline float l1_threshold(const WindowParams& params, double weight) {
 
 /// Trains a model with one output. Computes all margins of a group of rows first, without branches,
 /// so that the loads of different rows overlap. Then updates the rows that have a nonzero slope.
-template <class Isa, Loss kLoss, bool kMarkDirty, bool kL1>
+template <class Groups, Loss kLoss, bool kL1>
 void train_single_output(const TrainingRows& rows, RowRange range, const WindowParams& params,
                          LocalModelView model, WindowStats& stats) {
   // The logistic loss updates every row, so a small group keeps the rows in the L1 cache. With the
   // squared losses, similar rows in one group overshoot together, and more so in a larger group.
   constexpr std::uint32_t kGroup = kLoss == Loss::kHinge ? 16 : 4;
-  const RowArrays arrays = get_row_arrays(rows);
+  const Groups groups(rows.unverified(), model, stats);  // the worker has verified the checksums
   const float* const row_targets = rows.targets().data();
   const float* const sample_weights = rows.weights().empty() ? nullptr : rows.weights().data();
   const auto lookahead = static_cast<float>(params.lookahead);
@@ -204,13 +113,8 @@ void train_single_output(const TrainingRows& rows, RowRange range, const WindowP
     const auto size = static_cast<std::uint32_t>(std::min<std::uint64_t>(kGroup, end - first));
     float dot[kGroup] = {};
     float target[kGroup] = {};
-    const float threshold = l1_threshold(params, stats.weight);
-    for (std::uint32_t r = 0; r < size; ++r) {
-      const std::uint64_t row = first + r;
-      arrays.prefetch(row + kPrefetchRows);
-      dot[r] = row_dot<Isa, kL1>(arrays, row, model, threshold);
-      target[r] = row_targets[row];
-    }
+    groups.template dot_one<kL1>({first, size}, l1_threshold(params, stats.weight), dot);
+    for (std::uint32_t r = 0; r < size; ++r) target[r] = row_targets[first + r];
     const auto denominator = static_cast<float>(params.denominator + growth * stats.weight);
     const double update_weight = params.weight_after(stats.updates);
     const auto row_weight = static_cast<float>(update_weight);
@@ -239,13 +143,12 @@ void train_single_output(const TrainingRows& rows, RowRange range, const WindowP
     for (std::uint32_t r = 0; sample_weights != nullptr && r < size; ++r) {
       const float sample_weight = sample_weights[first + r] * params.inverse_mean_weight;
       if (slope[r] != 0.0F) {
-        slope[r] *= limit_row_weight(kLoss, sample_weight, arrays, first + r, params, model, 0,
+        slope[r] *= limit_row_weight(kLoss, sample_weight, groups, first + r, params, 0,
                                      denominator + row_growth * static_cast<float>(r));
       }
       loss[r] *= sample_weight;
     }
-    std::uint32_t active[kGroup];
-    std::uint32_t active_count = 0;
+    float step[kGroup];
     float loss_sum = 0.0F;
     float squared_gradients = 0.0F;
     float bias_slopes = 0.0F;
@@ -255,22 +158,16 @@ void train_single_output(const TrainingRows& rows, RowRange range, const WindowP
       squared_gradients += slope[r] * slope[r];
       bias_slopes += target[r] * slope[r];
       errors += is_error[r];
-      active[active_count] = r;
-      active_count += slope[r] != 0.0F ? 1U : 0U;
+      step[r] = lookahead * target[r] * slope[r];
     }
     stats.updates += size;
     stats.weight += update_weight * size;
-    stats.nonzeros += arrays.start[first + size] - arrays.start[first];
+    stats.nonzeros += groups.count_entries({first, size});
     stats.errors[0] += errors;
     stats.loss[0] += static_cast<double>(loss_sum);
     stats.squared_gradients[0] += static_cast<double>(squared_gradients);
     stats.bias[0] += static_cast<double>(bias_slopes);
-    for (std::uint32_t k = 0; k < active_count; ++k) {
-      const std::uint64_t row = first + active[k];
-      const float step = lookahead * target[active[k]] * slope[active[k]];
-      add_row<kMarkDirty>(arrays.feature + arrays.start[row], arrays.value + arrays.start[row],
-                          arrays.size(row), step, model);
-    }
+    groups.template update_one<kGroup>({first, size}, step);
   }
 }
 
@@ -308,146 +205,122 @@ inline float multiclass_loss(const float* score, std::size_t classes, std::size_
   }
 }
 
-/// Trains a model with several outputs. One pass over a row computes all its scores. A second pass
-/// updates the weights, and skips the outputs with a zero slope if at most 1 in 8 is nonzero.
-template <class Isa, Loss kLoss, bool kL1>
-void train_multi_output(const TrainingRows& rows, RowRange range, const WindowParams& params,
-                        LocalModelView model, WindowStats& stats) {
-  const RowArrays arrays = get_row_arrays(rows);
+/// Turns the dot products of `row`, in `margin`, into its scores. Then writes the step of each
+/// output to `step`, and adds the row to `stats`.
+template <Loss kLoss, class Groups>
+inline void compute_row_steps(const TrainingRows& rows, const Groups& groups, std::uint64_t row,
+                              const WindowParams& params, float* margin, float* step,
+                              WindowStats& stats) {
   const std::size_t outputs = params.bias.size();
-  float* const margin = stats.scratch.data();
-  float* const target = margin + outputs;
-  float* const step = target + outputs;
   const auto lookahead = static_cast<float>(params.lookahead);
   const bool is_multiclass = !rows.labels().is_multilabel();
-  const float one_vs_rest = one_vs_rest_weight(rows.feature_count(), outputs);
-  for (std::uint64_t row = range.first; row < range.first + range.count; ++row) {
-    arrays.prefetch(row + kPrefetchRows);
-    const std::uint32_t* const feature = arrays.feature + arrays.start[row];
-    const float* const value = arrays.value + arrays.start[row];
-    const std::size_t nonzeros = arrays.size(row);
-    std::fill(margin, margin + outputs, 0.0F);
-    std::fill(target, target + outputs, -1.0F);
-    for (const std::uint32_t output : rows.positives(row)) target[output] = 1.0F;
-    const float threshold = l1_threshold(params, stats.weight);
-    for (std::size_t i = 0; i < nonzeros; ++i) {
-      const float* const cell = model.u + std::size_t{feature[i]} * outputs;
-      if constexpr (kL1) {
-        const float* const inverse_scale = model.inverse_scale + std::size_t{feature[i]} * outputs;
-        for (std::size_t c = 0; c < outputs; ++c) {
-          margin[c] += value[i] * soft_threshold(cell[c], threshold * inverse_scale[c]);
-        }
-      } else {
-        for (std::size_t c = 0; c < outputs; ++c) margin[c] += value[i] * cell[c];
-      }
+  float* const target = stats.scratch.data();
+  std::fill(target, target + outputs, -1.0F);
+  for (const std::uint32_t output : rows.positives(row)) target[output] = 1.0F;
+  const double row_weight = params.weight_after(stats.updates);
+  const float sample_weight =
+      rows.weights().empty() ? 1.0F : rows.weights()[row] * params.inverse_mean_weight;
+  const double growth = params.lambda * params.lookahead;
+  const auto inverse = static_cast<float>(1.0 / (params.denominator + growth * stats.weight));
+  const std::size_t true_class = is_multiclass ? rows.positives(row)[0] : 0;
+  const float step_weight =
+      static_cast<float>(row_weight) *
+      limit_row_weight(kLoss, sample_weight, groups, row, params, true_class, 1.0F / inverse);
+  for (std::size_t c = 0; c < outputs; ++c) {
+    const float bias =
+        params.bias[c] + bias_increment(stats.bias[c], params.bias_step[c], lookahead);
+    margin[c] = margin[c] * inverse + bias;
+  }
+  bool is_wrong = false;  // a multiclass error is counted for every output
+  if (is_multiclass) {
+    is_wrong = std::max_element(margin, margin + outputs) != margin + true_class;
+    const float weight = params.class_weight[true_class].positive;
+    const float one_vs_rest = one_vs_rest_weight(rows.feature_count(), outputs);
+    stats.loss[true_class] += static_cast<double>(
+        sample_weight * multiclass_loss<kLoss>(margin, outputs, true_class, weight, one_vs_rest,
+                                               params.max_slope, step));
+  }
+  for (std::size_t c = 0; c < outputs; ++c) {
+    const float m = target[c] * margin[c];
+    const ClassWeight weight = params.class_weight[c];
+    const float class_weight = target[c] > 0.0F ? weight.positive : weight.negative;
+    const float slope =
+        step_weight *
+        (is_multiclass ? step[c] : margin_slope(kLoss, m, class_weight, params.max_slope));
+    if (!is_multiclass)
+      stats.loss[c] += static_cast<double>(sample_weight * class_weight * margin_loss(kLoss, m));
+    stats.squared_gradients[c] += static_cast<double>(slope * slope);
+    stats.bias[c] += static_cast<double>(target[c] * slope);
+    stats.errors[c] += (is_multiclass ? is_wrong : !(m > 0.0F)) ? 1U : 0U;
+    step[c] = lookahead * target[c] * slope;
+  }
+  stats.updates += 1;
+  stats.weight += row_weight;
+}
+
+/// Trains a model with several outputs. One pass over a group of rows computes all their scores,
+/// and a second pass updates the weights.
+template <class Groups, Loss kLoss, bool kL1>
+void train_multi_output(const TrainingRows& rows, RowRange range, const WindowParams& params,
+                        LocalModelView model, WindowStats& stats) {
+  const Groups groups(rows.unverified(), model, stats);  // the worker has verified the checksums
+  const std::size_t outputs = params.bias.size();
+  const std::uint32_t group_size = groups.group_size();
+  float* const dots = stats.scratch.data() + outputs;
+  float* const steps = dots + group_size * outputs;
+  for (std::uint32_t done = 0; done < range.count; done += group_size) {
+    const RowRange group{range.first + done, std::min(group_size, range.count - done)};
+    groups.template dot_many<kL1>(group, l1_threshold(params, stats.weight), dots);
+    for (std::uint32_t r = 0; r < group.count; ++r) {
+      compute_row_steps<kLoss>(rows, groups, group.first + r, params, dots + r * outputs,
+                               steps + r * outputs, stats);
     }
-    const double row_weight = params.weight_after(stats.updates);
-    const float sample_weight =
-        rows.weights().empty() ? 1.0F : rows.weights()[row] * params.inverse_mean_weight;
-    std::size_t active = 0;
-    const double growth = params.lambda * params.lookahead;
-    const auto inverse = static_cast<float>(1.0 / (params.denominator + growth * stats.weight));
-    const std::size_t true_class = is_multiclass ? rows.positives(row)[0] : 0;
-    const float step_weight =
-        static_cast<float>(row_weight) * limit_row_weight(kLoss, sample_weight, arrays, row, params,
-                                                          model, true_class, 1.0F / inverse);
-    for (std::size_t c = 0; c < outputs; ++c) {
-      const float bias =
-          params.bias[c] + bias_increment(stats.bias[c], params.bias_step[c], lookahead);
-      margin[c] = margin[c] * inverse + bias;
-    }
-    bool is_wrong = false;  // a multiclass error is counted for every output
-    if (is_multiclass) {
-      is_wrong = std::max_element(margin, margin + outputs) != margin + true_class;
-      const float weight = params.class_weight[true_class].positive;
-      stats.loss[true_class] += static_cast<double>(
-          sample_weight * multiclass_loss<kLoss>(margin, outputs, true_class, weight, one_vs_rest,
-                                                 params.max_slope, step));
-    }
-    for (std::size_t c = 0; c < outputs; ++c) {
-      const float m = target[c] * margin[c];
-      const ClassWeight weight = params.class_weight[c];
-      const float class_weight = target[c] > 0.0F ? weight.positive : weight.negative;
-      const float slope =
-          step_weight *
-          (is_multiclass ? step[c] : margin_slope(kLoss, m, class_weight, params.max_slope));
-      if (!is_multiclass)
-        stats.loss[c] += static_cast<double>(sample_weight * class_weight * margin_loss(kLoss, m));
-      stats.squared_gradients[c] += static_cast<double>(slope * slope);
-      stats.bias[c] += static_cast<double>(target[c] * slope);
-      stats.errors[c] += (is_multiclass ? is_wrong : !(m > 0.0F)) ? 1U : 0U;
-      step[c] = lookahead * target[c] * slope;
-      active += slope != 0.0F ? 1U : 0U;
-    }
-    stats.updates += 1;
-    stats.weight += row_weight;
-    stats.nonzeros += nonzeros;
-    if (active == 0) continue;
-    const bool is_sparse = active * 8 <= outputs;
-    if (is_sparse) {
-      std::size_t count = 0;
-      for (std::uint32_t c = 0; c < outputs; ++c) {
-        if (step[c] != 0.0F) stats.active[count++] = c;
-      }
-    }
-    for (std::size_t i = 0; i < nonzeros; ++i) {
-      const std::size_t begin = std::size_t{feature[i]} * outputs;
-      float* const cell = model.u + begin;
-      const float* const inverse_scale = model.inverse_scale + begin;
-      if (is_sparse) {
-        for (std::size_t k = 0; k < active; ++k) {
-          const std::uint32_t c = stats.active[k];
-          cell[c] += step[c] * inverse_scale[c] * value[i];
-          if (model.is_dirty != nullptr) model.is_dirty[(begin + c) / kTileSize] = 1;
-        }
-      } else {
-        for (std::size_t c = 0; c < outputs; ++c) cell[c] += step[c] * inverse_scale[c] * value[i];
-        if (model.is_dirty == nullptr) continue;
-        for (std::size_t b = begin / kTileSize; b <= (begin + outputs - 1) / kTileSize; ++b) {
-          model.is_dirty[b] = 1;
-        }
-      }
-    }
+    stats.nonzeros += groups.count_entries(group);
+    groups.update_many(group, steps);
   }
 }
 
-template <class Isa, Loss kLoss, bool kL1>
+template <class Groups, Loss kLoss, bool kL1>
 void dispatch_by_outputs(const TrainingRows& rows, RowRange range, const WindowParams& params,
                          LocalModelView model, WindowStats& stats) {
   if constexpr (!is_regression(kLoss)) {  // a regression has one output
     if (params.bias.size() > 1) {
-      return train_multi_output<Isa, kLoss, kL1>(rows, range, params, model, stats);
+      return train_multi_output<Groups, kLoss, kL1>(rows, range, params, model, stats);
     }
   }
-  if (model.is_dirty != nullptr) {
-    train_single_output<Isa, kLoss, true, kL1>(rows, range, params, model, stats);
-  } else {
-    train_single_output<Isa, kLoss, false, kL1>(rows, range, params, model, stats);
-  }
+  train_single_output<Groups, kLoss, kL1>(rows, range, params, model, stats);
 }
 
-template <class Isa, Loss kLoss>
+template <class Groups, Loss kLoss>
 void dispatch_by_l1(const TrainingRows& rows, RowRange range, const WindowParams& params,
                     LocalModelView model, WindowStats& stats) {
-  (params.l1 > 0.0 ? dispatch_by_outputs<Isa, kLoss, true>
-                   : dispatch_by_outputs<Isa, kLoss, false>)(rows, range, params, model, stats);
+  (params.l1 > 0.0 ? dispatch_by_outputs<Groups, kLoss, true>
+                   : dispatch_by_outputs<Groups, kLoss, false>)(rows, range, params, model, stats);
+}
+
+template <class Groups>
+void dispatch_by_loss(const TrainingRows& rows, RowRange range, Loss loss,
+                      const WindowParams& params, LocalModelView model, WindowStats& stats) {
+  switch (loss) {
+    case Loss::kHinge:
+      return dispatch_by_l1<Groups, Loss::kHinge>(rows, range, params, model, stats);
+    case Loss::kLogistic:
+      return dispatch_by_l1<Groups, Loss::kLogistic>(rows, range, params, model, stats);
+    case Loss::kSquaredHinge:
+      return dispatch_by_l1<Groups, Loss::kSquaredHinge>(rows, range, params, model, stats);
+    case Loss::kSquared:
+      return dispatch_by_l1<Groups, Loss::kSquared>(rows, range, params, model, stats);
+    case Loss::kHuber:
+      return dispatch_by_l1<Groups, Loss::kHuber>(rows, range, params, model, stats);
+  }
 }
 
 template <class Isa>
 void train_window(const TrainingRows& rows, RowRange range, Loss loss, const WindowParams& params,
                   LocalModelView model, WindowStats& stats) {
-  switch (loss) {
-    case Loss::kHinge:
-      return dispatch_by_l1<Isa, Loss::kHinge>(rows, range, params, model, stats);
-    case Loss::kLogistic:
-      return dispatch_by_l1<Isa, Loss::kLogistic>(rows, range, params, model, stats);
-    case Loss::kSquaredHinge:
-      return dispatch_by_l1<Isa, Loss::kSquaredHinge>(rows, range, params, model, stats);
-    case Loss::kSquared:
-      return dispatch_by_l1<Isa, Loss::kSquared>(rows, range, params, model, stats);
-    case Loss::kHuber:
-      return dispatch_by_l1<Isa, Loss::kHuber>(rows, range, params, model, stats);
-  }
+  (rows.unverified().is_dense()
+       ? dispatch_by_loss<DenseGroups<Isa>>
+       : dispatch_by_loss<SparseGroups<Isa>>)(rows, range, loss, params, model, stats);
 }
 
 /// Implements exchange_tile(). The arrays do not alias and no branch depends on the data, so the
@@ -501,7 +374,7 @@ TileResult exchange_tile(const TileExchange& tile) {
 
 template <class Isa>
 constexpr Kernels make_kernels(InstructionSet instruction_set) {
-  return {instruction_set, Isa::sparse_dot, train_window<Isa>, exchange_tile<Isa>};
+  return {instruction_set, Isa::kDense, Isa::sparse_dot, train_window<Isa>, exchange_tile<Isa>};
 }
 
 }  // namespace

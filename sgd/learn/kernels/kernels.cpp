@@ -46,6 +46,11 @@ InstructionSet best_instruction_set() {
       ->first;
 }
 
+float* WindowStats::get_dense_buffer(std::size_t size) {
+  if (dense_buffer.size() < size) dense_buffer.resize(size);
+  return dense_buffer.data();
+}
+
 const Kernels& get_kernels(InstructionSet instruction_set) {
   assert(is_available(instruction_set));
 #if defined(__x86_64__)

@@ -8,10 +8,15 @@
 //
 // A worker alternates between the two. The rows between two exchanges are called a window.
 // WindowParams is the input of a window, WindowStats its output, and LocalModelView the model that
-// it updates. The kernels take no locks and do not allocate.
+// it updates. The kernels take no locks, and allocate only for their first dense rows and for very
+// large products.
 //
 // kernel_body.hpp has the loops as templates. portable.cpp and avx2.cpp instantiate them, and
 // get_kernels() returns the function table for the CPU at run time.
+//
+// This is the only folder of the learner that knows how rows are stored. row_groups.hpp has what
+// training does with sparse and with dense rows, and row_products.hpp what evaluation and the exact
+// solver do. For dense rows, both call Eigen through dense_products.hpp.
 //
 // Symbols, in addition to those in sgd/learn/rule/update_rule.hpp:
 //
@@ -31,6 +36,7 @@
 
 #include "sgd/base/row_range.hpp"
 #include "sgd/data/training/training_rows.hpp"
+#include "sgd/learn/kernels/dense_products.hpp"
 #include "sgd/learn/rule/class_weight.hpp"
 #include "sgd/learn/rule/loss.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
@@ -110,7 +116,7 @@ struct WindowParams {
 /// Losses and errors are measured before each row's own update.
 struct WindowStats {
   std::uint64_t updates = 0;              ///< The number of rows processed.
-  std::uint64_t nonzeros = 0;             ///< The number of nonzero feature values in these rows.
+  std::uint64_t nonzeros = 0;             ///< The number of stored feature values in these rows.
   double weight = 0.0;                    ///< The sum of the rows' end-of-run decay factors.
   std::vector<std::uint64_t> errors;      ///< The number of misclassified rows.
   std::vector<double> squared_gradients;  ///< The sum of the squared derivatives of the loss.
@@ -118,9 +124,13 @@ struct WindowStats {
   std::vector<double> bias;               ///< The summed negative gradient of the intercept.
   std::vector<float> scratch;             ///< Kernel scratch: kScratchPerOutput floats per output.
   std::vector<std::uint32_t> active;      ///< Kernel scratch: the outputs that a row updates.
+  std::vector<float> dense_buffer{};      ///< Kernel scratch; see get_dense_buffer().
 
-  /// The number of floats of temporary storage that the training kernel needs per output.
-  static constexpr std::size_t kScratchPerOutput = 3;
+  /// The maximum number of rows whose scores are computed before any of them is learned.
+  static constexpr std::uint32_t kMaxGroupRows = 32;
+  /// The number of floats of temporary storage that the training kernel needs per output: the
+  /// targets of one row, and the scores and steps of a group.
+  static constexpr std::size_t kScratchPerOutput = 1 + 2 * kMaxGroupRows;
 
   /// Creates zeroed statistics for a model with `outputs` scores per row.
   explicit WindowStats(std::uint32_t outputs)
@@ -130,6 +140,9 @@ struct WindowStats {
         bias(outputs),
         scratch(kScratchPerOutput * outputs),
         active(outputs) {}
+
+  /// Returns temporary storage for `size` floats. Allocates only if no earlier call needed as many.
+  [[nodiscard]] float* get_dense_buffer(std::size_t size);
 };
 
 /// Non-owning pointers to the arrays of a LocalModel that the training kernel uses. The float
@@ -170,6 +183,7 @@ struct TileResult {
 /// A table of the inner loops of training, compiled for one instruction set.
 struct Kernels {
   InstructionSet instruction_set;
+  const DenseKernels& dense;
   /// Returns the dot product of a sparse row (`size` pairs of `feature` index and `value`) with the
   /// dense weights `u`. This product dominates training time.
   /// REQUIRES: 8 entries after the last one are readable and hold valid feature indices.
@@ -189,10 +203,12 @@ struct Kernels {
   ///     g      = −ℓ′·θ·class weight·sample weight (limited so that the step cannot overshoot)
   ///     u_j   += s·y·g·im_j·x_j
   ///
-  /// Rows are processed in groups: 16 for the hinge loss, 4 for other losses, and 1 with several
-  /// outputs. All margins of a group are computed before its updates, with the τ of its first row.
+  /// Rows are processed in groups: 16 for the hinge loss, and 4 for other losses. With several
+  /// outputs, a group has 1 sparse row, or 4 or 32 dense rows. All margins of a group are computed
+  /// before its updates, with the τ of its first row.
   /// A margin differs from the exact sum by at most nonzeros·2⁻²³·Σ|x_j·u_j|/d.
-  /// Cost: one random read per nonzero, plus one read and one write if g is not 0.
+  /// Cost: for sparse rows, one random read per nonzero, plus one read and one write if g is not 0.
+  /// For dense rows, two matrix products per group.
   void (*train_window)(const TrainingRows& rows, RowRange range, Loss loss,
                        const WindowParams& params, LocalModelView model, WindowStats& stats);
   /// Hands over what a worker has learned for one tile (kTileSize consecutive weights), and

@@ -6,6 +6,8 @@ namespace hogwild::sgd {
 namespace {
 
 struct Portable {
+  static constexpr const DenseKernels& kDense = kPortableDenseKernels;
+
   static float sparse_dot(const std::uint32_t* feature, const float* value, std::size_t size,
                           const float* u) {
     float sum0 = 0.0F;

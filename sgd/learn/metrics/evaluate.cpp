@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "sgd/base/parallel.hpp"
+#include "sgd/learn/kernels/row_products.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -38,13 +39,12 @@ class RowEvaluator {
         loss_(loss),
         class_weight_(class_weight),
         is_multiclass_(rows.output_count() > 1 && !rows.labels().is_multilabel()),
-        score_(rows.output_count()),
         counts_(is_multiclass_ ? 0 : rows.output_count() + rows.labels().unseen().size()) {}
 
   ScoreSums evaluate(std::uint64_t first, std::uint64_t last) {
     ScoreSums chunk{.regression = RegressionAccumulator(weights_.bias[0])};
-    for (std::uint64_t row = first; row < last; ++row) {
-      compute_scores(weights_, rows_, row, score_);
+    const auto add_row = [&](std::uint64_t row, std::span<const double> scores) {
+      score_ = scores;
       const auto weight =
           static_cast<double>(rows_.weights().empty() ? 1.0F : rows_.weights()[row]);
       if (is_regression(loss_)) {
@@ -52,14 +52,15 @@ class RowEvaluator {
         const double unit = weights_.unit;
         chunk.add_loss(unit * unit * residual_loss(loss_, (target - score_[0]) / unit), weight);
         chunk.regression.add(target, score_[0]);
-        continue;
+        return;
       }
       const auto positives = positive_outputs(rows_, row);
       chunk.add_loss(is_multiclass_ ? multiclass_loss(positives) : binary_losses(positives),
                      weight);
       chunk.correct +=
           (is_multiclass_ ? is_best_class(positives) : count_predictions(positives)) ? 1U : 0U;
-    }
+    };
+    RowScorer(weights_.w, weights_.bias).for_each_row(rows_, first, last, add_row);
     return chunk;
   }
 
@@ -77,6 +78,7 @@ class RowEvaluator {
     double one_vs_rest = 0.0;
     for (std::size_t c = 0; c < score_.size(); ++c) {
       if (c != true_class) best_other = std::max(best_other, score_[c]);
+      if (loss_ == Loss::kLogistic) continue;
       one_vs_rest += loss_value(loss_, c == true_class ? score_[c] : -score_[c]);
     }
     const float weight = is_known ? class_weight_[true_class].positive : 1.0F;
@@ -139,33 +141,12 @@ class RowEvaluator {
   double one_vs_rest_weight_ =
       one_vs_rest_weight(weights_.w.size() / weights_.output_count(), weights_.output_count());
   // The scores of the current row.
-  std::vector<double> score_;
+  std::span<const double> score_;
   // Accumulated over all rows.
   std::vector<LabelCounts> counts_;
 };
 
 }  // namespace
-
-void compute_scores(const Weights& weights, const TrainingRows& rows, std::uint64_t row,
-                    std::span<double> score) {
-  const auto feature = rows.features(row);
-  const auto value = rows.values(row);
-  const std::size_t outputs = score.size();
-  if (outputs == 1) {  // the sum stays in a register
-    double sum = weights.bias[0];
-    for (std::size_t i = 0; i < feature.size(); ++i) {
-      sum += static_cast<double>(value[i]) * weights.w[feature[i]];
-    }
-    score[0] = sum;
-    return;
-  }
-  std::ranges::copy(weights.bias, score.begin());
-  for (std::size_t i = 0; i < feature.size(); ++i) {
-    const auto x = static_cast<double>(value[i]);
-    const double* const w = weights.w.data() + feature[i] * outputs;
-    for (std::size_t c = 0; c < outputs; ++c) score[c] += x * w[c];
-  }
-}
 
 std::span<const std::uint32_t> positive_outputs(const TrainingRows& rows, std::uint64_t row) {
   static constexpr std::uint32_t kOnlyOutput = 0;
@@ -225,7 +206,7 @@ Evaluation evaluate(const Weights& weights, const TrainingRows& rows, RowSpan sp
   const std::vector<ClassWeight> ones(class_weight.empty() ? rows.output_count() : 0);
   if (class_weight.empty()) class_weight = ones;
   // Chunks are smaller if rows have many outputs, so that the threads stay balanced.
-  const std::uint64_t step = std::max<std::uint64_t>(16, 4096 / rows.output_count());
+  const std::uint64_t step = std::max<std::uint64_t>(48, 4096 / rows.output_count());
   ScoreSums all;
   std::vector<LabelCounts> counts(rows.output_count() + rows.labels().unseen().size());
   const auto add = [&](std::size_t first, std::size_t last, OrderedTicket& turn) {

@@ -32,11 +32,6 @@
 
 namespace hogwild::sgd {
 
-/// Writes the model's scores (weights · values + intercept) for row number `row` of `rows` to
-/// `score`, one per output.
-/// REQUIRES: score.size() == weights.output_count().
-void compute_scores(const Weights& weights, const TrainingRows& rows, std::uint64_t row,
-                    std::span<double> score);
 /// Returns the outputs for which `row` is positive, in ascending order. With two classes,
 /// the result is {0} for a positive row and empty for a negative row.
 [[nodiscard]] std::span<const std::uint32_t> positive_outputs(const TrainingRows& rows,

@@ -6,6 +6,7 @@
 #include <memory>
 
 #include "sgd/base/parallel.hpp"
+#include "sgd/learn/kernels/row_products.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -241,11 +242,10 @@ Metrics compute_metrics(const Weights& weights, const TrainingRows& rows, const 
   MetricsAccumulator all = empty;
   const auto add = [&](std::size_t first, std::size_t last, OrderedTicket& turn) {
     MetricsAccumulator accumulator = empty;
-    std::vector<double> score(rows.output_count());
-    for (std::uint64_t row = first; row < last; ++row) {
-      compute_scores(weights, rows, row, score);
-      add_row_metrics(rows, row, sigmoids, score, accumulator);
-    }
+    RowScorer(weights.w, weights.bias)
+        .for_each_row(rows, first, last, [&](std::uint64_t row, std::span<double> scores) {
+          add_row_metrics(rows, row, sigmoids, scores, accumulator);
+        });
     if (turn.wait()) all += std::move(accumulator);
     return Result<void>();
   };

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/base/parallel.hpp"
+#include "sgd/learn/solver/ordered_sum.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -14,8 +14,6 @@ namespace {
 /// One row and its loss, as a pass sees it.
 struct ScoredRow {
   std::uint64_t row;
-  std::span<const std::uint32_t> features;
-  std::span<const float> values;
   double weight;
   double loss;
   const Eigen::VectorXd& scores;
@@ -36,15 +34,19 @@ constexpr std::size_t packed_index(std::size_t a, std::size_t b) {
 /// A column of the head of the Hessian, and a row's value in it. Column 0 is the intercept.
 using HeadEntry = std::pair<std::size_t, double>;
 
-/// Adds x_a·x_b·by_scores to the block of each pair of the first `columns` columns. `entries` is
-/// scratch space, whose first element is the entry of the intercept.
-void add_sparse_row(const ScoredRow& row, std::span<const double> by_scores, std::size_t columns,
-                    std::vector<HeadEntry>& entries, double* blocks) {
-  entries.resize(1);
-  for (std::size_t k = 0; k < row.features.size(); ++k) {
-    const std::size_t column = row.features[k] + std::size_t{1};
-    if (column < columns) entries.emplace_back(column, row.values[k]);
+/// Sets `by_scores` to the lower triangle of the weighted Hessian of `row` by its scores. Returns
+/// false if that is all 0.
+bool pack_hessian(const ScoredRow& row, std::span<double> by_scores) {
+  auto next = by_scores.begin();
+  for (Eigen::Index a = 0; a < row.scores.size(); ++a) {
+    for (Eigen::Index b = 0; b <= a; ++b) *next++ = row.weight * row.derivatives.hessian(a, b);
   }
+  return std::ranges::any_of(by_scores, [](double entry) { return entry != 0.0; });
+}
+
+/// Adds x_a·x_b·by_scores to the block of each pair of `entries`, which it sorts.
+void add_entry_pairs(std::span<HeadEntry> entries, std::span<const double> by_scores,
+                     double* blocks) {
   std::ranges::sort(entries);
   const std::size_t block = by_scores.size();
   for (std::size_t a = 0; a < entries.size(); ++a) {
@@ -56,29 +58,14 @@ void add_sparse_row(const ScoredRow& row, std::span<const double> by_scores, std
   }
 }
 
-/// Does the work of add_sparse_row() for one output, with loops that the compiler can vectorize.
-/// `dense` is scratch space with one element per column, of which the first is set.
-void add_dense_row(const ScoredRow& row, double curvature, std::span<double> dense,
-                   double* blocks) {
-  std::ranges::fill(dense.subspan(1), 0.0);
-  for (std::size_t k = 0; k < row.features.size(); ++k) {
-    const std::size_t column = row.features[k] + std::size_t{1};
-    if (column < dense.size()) dense[column] = row.values[k];
-  }
-  for (std::size_t a = 0; a < dense.size(); ++a) {
-    const auto length = static_cast<Eigen::Index>(a + 1);
-    Eigen::VectorXd::Map(blocks + triangle_size(a), length) +=
-        curvature * dense[a] * Eigen::VectorXd::Map(dense.data(), length);
-  }
-}
-
 }  // namespace
 
 MeanLoss::MeanLoss(const TrainingRows& rows, RowSelection selected, const UpdateRule& rule,
-                   unsigned threads)
+                   unsigned threads, const ProductOptions& products)
     : rows_(rows),
       selected_(selected),
       threads_(threads),
+      products_(products),
       size_{.rows = selected.count(),
             .nonzeros = static_cast<std::uint64_t>(static_cast<double>(rows.nonzero_count()) *
                                                    static_cast<double>(selected.count()) /
@@ -99,33 +86,56 @@ double MeanLoss::total_weight(std::uint64_t rows) const {
   return total > 0.0 ? total : 1.0;
 }
 
-template <class Visit>
+// Calls visit_row(scored_row) for the selected rows at `positions`, and end_block(first_row, count)
+// after each block of consecutive rows.
+template <class VisitRow, class EndBlock>
 void MeanLoss::for_each_row(const Eigen::VectorXd& parameters, RowSpan positions,
-                            const Visit& visit) const {
+                            const VisitRow& visit_row, const EndBlock& end_block) const {
   const std::size_t outputs = size_.outputs;
-  const double* const weights = parameters.data() + outputs;
+  const std::size_t block = choose_block_rows(size_.features, outputs);
+  const std::span<const double> all(parameters.data(), (size_.features + 1) * outputs);
+  RowScorer scorer(all.subspan(outputs), all.first(outputs), products_);
+  std::vector<double> block_scores(block * outputs);
   Eigen::VectorXd scores(outputs);
   RowDerivatives derivatives(scores.size());
-  for (std::uint64_t i = positions.first; i < positions.last; ++i) {
-    const std::uint64_t row = selected_[i];
-    const auto features = rows_.features(row);
-    const auto values = rows_.values(row);
-    if (outputs == 1) {  // the sum stays in a register
-      double score = parameters[0];
-      for (std::size_t k = 0; k < features.size(); ++k) {
-        score += static_cast<double>(values[k]) * weights[features[k]];
-      }
-      scores[0] = score;
-    } else {
-      scores = parameters.head(scores.size());
-      for (std::size_t k = 0; k < features.size(); ++k) {
-        add_scaled(scores.data(), values[k], weights + features[k] * outputs, outputs);
-      }
+  while (positions.count() > 0) {
+    const std::uint64_t first = selected_[positions.first];
+    std::size_t count = std::min<std::uint64_t>(block, positions.count());
+    if (first < selected_.excluded.first) count = std::min(count, selected_.excluded.first - first);
+    scorer.score(rows_, first, count, block_scores.data());
+    for (std::uint64_t row = first; row < first + count; ++row) {
+      for (std::uint32_t c = 0; c < outputs; ++c)
+        scores[c] = block_scores[(row - first) * outputs + c];
+      const double weight =
+          rows_.weights().empty() ? 1.0 : static_cast<double>(rows_.weights()[row]);
+      const double loss = row_loss_.evaluate(row, scores, derivatives);
+      visit_row(ScoredRow{row, weight, loss, scores, derivatives});
     }
-    const double weight = rows_.weights().empty() ? 1.0 : static_cast<double>(rows_.weights()[row]);
-    const double loss = row_loss_.evaluate(row, scores, derivatives);
-    visit(ScoredRow{row, features, values, weight, loss, scores, derivatives});
+    end_block(first, count);
+    positions.first += count;
   }
+}
+
+// Adds the terms of the rows at `positions` to `sums`, which has the order of the parameters. Each
+// row is multiplied by the factors, one per output, that set_factors(scored_row, factors) writes.
+template <class SetFactors>
+void MeanLoss::add_columns(const Eigen::VectorXd& parameters, RowSpan positions,
+                           ColumnAccumulator::Terms terms, double* sums,
+                           const SetFactors& set_factors) const {
+  const std::size_t outputs = size_.outputs;
+  ColumnAccumulator accumulator(sums + outputs, outputs, terms, products_);
+  std::vector<double> factors(choose_block_rows(size_.features, outputs) * outputs);
+  double* next = factors.data();
+  const auto visit_row = [&](const ScoredRow& row) {
+    set_factors(row, next);
+    add_scaled(sums, constant_, next, outputs);
+    next += outputs;
+  };
+  for_each_row(parameters, positions, visit_row, [&](std::uint64_t first, std::size_t count) {
+    next = factors.data();
+    accumulator.add(rows_, first, count, next);
+  });
+  accumulator.flush();
 }
 
 // Calls add_rows(positions, sums) for ranges that cover the first `rows` selected rows, and returns
@@ -136,41 +146,94 @@ Eigen::VectorXd MeanLoss::sum_over_rows(std::uint64_t rows, double cost, Eigen::
   // A range must be worth starting a thread, and clearing and adding a vector of its own.
   constexpr double kMinRangeCost = 3e5;
   constexpr double kMaxRanges = 32;
-  const double range_cost = std::max(kMinRangeCost, 40.0 * static_cast<double>(size));
+  constexpr double kDenseSpeedup = 8;
+  const double range_cost = std::max(kMinRangeCost, 40.0 * static_cast<double>(size)) *
+                            (size_.is_dense() ? kDenseSpeedup : 1.0);
   const auto ranges = static_cast<std::size_t>(std::clamp(cost / range_cost, 1.0, kMaxRanges));
-  std::vector<Eigen::VectorXd> sums(ranges);
-  parallel_for(ranges, threads_, [&](std::size_t i) {
-    sums[i].setZero(size);
-    add_rows(RowSpan{rows * i / ranges, rows * (i + 1) / ranges}, sums[i].data());
-  });
-  for (std::size_t i = 1; i < ranges; ++i) sums[0] += sums[i];
-  return std::move(sums[0]);
+  return sum_in_order({0, rows}, ranges, threads_, size, add_rows);
 }
 
 LossPoint MeanLoss::evaluate(Eigen::VectorXd parameters) const {
-  const std::size_t outputs = size_.outputs;
+  const auto outputs = static_cast<Eigen::Index>(size_.outputs);
   const Eigen::Index count = parameters.size();
-  const auto add_rows = [&](RowSpan positions, double* gradient) {
-    Eigen::Vector3d totals = Eigen::Vector3d::Zero();
-    for_each_row(parameters, positions, [&](const ScoredRow& row) {
-      const double* const slopes = row.derivatives.gradient.data();
-      totals += row.weight *
-                Eigen::Vector3d(row.loss, slopes[0] * slopes[0], row.derivatives.diagonal[0]);
-      add_scaled(gradient, row.weight * constant_, slopes, outputs);
-      for (std::size_t k = 0; k < row.features.size(); ++k) {
-        add_scaled(gradient + (row.features[k] + std::size_t{1}) * outputs,
-                   row.weight * static_cast<double>(row.values[k]), slopes, outputs);
+  // The sums are the gradient, the curvatures, the loss and the squared slope.
+  const auto add_rows = [&](RowSpan positions, double* sums) {
+    double* const curvatures = sums + count;
+    Eigen::Vector2d totals = Eigen::Vector2d::Zero();
+    const auto set_slopes = [&](const ScoredRow& row, double* slopes) {
+      const Eigen::VectorXd& gradient = row.derivatives.gradient;
+      totals += row.weight * Eigen::Vector2d(row.loss, gradient[0] * gradient[0]);
+      for (Eigen::Index c = 0; c < outputs; ++c) {
+        slopes[c] = row.weight * gradient[c];
+        curvatures[c] += row.weight * row.derivatives.hessian(c, c);
       }
-    });
-    std::ranges::copy(totals, gradient + count);
+    };
+    add_columns(parameters, positions, ColumnAccumulator::Terms::kValues, sums, set_slopes);
+    std::ranges::copy(totals, curvatures + outputs);
   };
   const Eigen::VectorXd means =
-      sum_over_rows(size_.rows, size_.pass_cost(), count + 3, add_rows) / total_weight_;
+      sum_over_rows(size_.rows, size_.pass_cost(), count + outputs + 2, add_rows) / total_weight_;
   return {.parameters = std::move(parameters),
-          .loss = means[count],
+          .loss = means[count + outputs],
           .gradient = means.head(count),
-          .mean_squared_slope = means[count + 1],
-          .mean_curvature = means[count + 2]};
+          .mean_squared_slope = means[count + outputs + 1],
+          .mean_curvatures = means.segment(count, outputs)};
+}
+
+// Visits the pairs of each row's own entries, which is fastest if the rows lack most of the head.
+void MeanLoss::add_to_head_by_rows(const Eigen::VectorXd& parameters, RowSpan positions,
+                                   double* blocks) const {
+  const std::size_t features = size_.head_features();
+  std::vector<HeadEntry> entries;
+  std::vector<double> by_scores(triangle_size(size_.outputs));
+  const auto add_row = [&](const ScoredRow& row) {
+    if (!pack_hessian(row, by_scores)) return;
+    entries.assign(1, {0, constant_});
+    rows_.for_each_nonzero(row.row, [&](std::size_t index, float value) {
+      if (index < features) entries.emplace_back(index + 1, value);
+    });
+    add_entry_pairs(entries, by_scores, blocks);
+  };
+  for_each_row(parameters, positions, add_row, [](std::uint64_t, std::size_t) {});
+}
+
+// Multiplies blocks of the head's columns by copies of them that are scaled by the rows' Hessians.
+void MeanLoss::add_to_head_by_products(const Eigen::VectorXd& parameters, RowSpan positions,
+                                       double* blocks) const {
+  constexpr std::size_t kRowsPerProduct = 64;
+  const std::size_t columns = size_.head_features() + 1;
+  const std::size_t block = triangle_size(size_.outputs);
+  std::vector<double> by_scores(block);
+  std::vector<double> values(kRowsPerProduct * columns);  // (rows, columns)
+  std::vector<double> scaled(values.size() * block);      // (rows, block, columns)
+  std::vector<double> sums(block * columns * columns);    // (block, columns, columns)
+  std::size_t count = 0;
+  const auto multiply = [&] {
+    get_kernels(products_.instruction_set)
+        .dense.doubles.add_transposed({values.data(), std::exchange(count, 0), columns},
+                                      scaled.data(), block * columns, sums.data());
+  };
+  const auto add_row = [&](const ScoredRow& row) {
+    if (!pack_hessian(row, by_scores)) return;
+    double* const x = values.data() + count * columns;
+    std::fill_n(x, columns, 0.0);
+    x[0] = constant_;
+    rows_.for_each_nonzero(row.row, [&](std::size_t index, float value) {
+      if (index + 1 < columns) x[index + 1] = value;
+    });
+    for (double* out = scaled.data() + count * block * columns; const double entry : by_scores) {
+      for (std::size_t a = 0; a < columns; ++a) *out++ = entry * x[a];
+    }
+    if (++count == kRowsPerProduct) multiply();
+  };
+  for_each_row(parameters, positions, add_row, [](std::uint64_t, std::size_t) {});
+  multiply();
+  for (std::size_t k = 0; k < block; ++k) {
+    for (std::size_t a = 0; a < columns; ++a) {
+      const double* const line = sums.data() + (k * columns + a) * columns;
+      for (std::size_t b = 0; b <= a; ++b) blocks[packed_index(a, b) * block + k] += line[b];
+    }
+  }
 }
 
 // The block of a pair of features is the sum of x_a·x_b times the row's Hessian by scores. Both the
@@ -179,22 +242,10 @@ Eigen::MatrixXd MeanLoss::compute_head(const Eigen::VectorXd& parameters) const 
   const std::size_t outputs = size_.outputs;
   const std::size_t columns = size_.head_features() + 1;
   const std::size_t block = triangle_size(outputs);
+  const bool has_dense_head = is_dense_enough(size_.nonzeros, size_.rows, columns - 1);
   const auto add_rows = [&](RowSpan positions, double* blocks) {
-    std::vector<HeadEntry> entries{{0, constant_}};
-    std::vector<double> dense(columns, constant_);
-    std::vector<double> by_scores(block);
-    for_each_row(parameters, positions, [&](const ScoredRow& row) {
-      auto next = by_scores.begin();
-      for (Eigen::Index a = 0; a < row.scores.size(); ++a) {
-        for (Eigen::Index b = 0; b <= a; ++b) *next++ = row.weight * row.derivatives.hessian(a, b);
-      }
-      if (std::ranges::all_of(by_scores, [](double entry) { return entry == 0.0; })) return;
-      if (outputs == 1 && 2 * row.features.size() >= columns) {
-        add_dense_row(row, by_scores[0], dense, blocks);
-      } else {
-        add_sparse_row(row, by_scores, columns, entries, blocks);
-      }
-    });
+    if (has_dense_head) return add_to_head_by_products(parameters, positions, blocks);
+    add_to_head_by_rows(parameters, positions, blocks);
   };
   const std::uint64_t rows = size_.hessian_rows();
   const Eigen::VectorXd packed =
@@ -217,18 +268,14 @@ LossHessian MeanLoss::compute_hessian(const Eigen::VectorXd& parameters) const {
     hessian.diagonal = hessian.head.diagonal();
     return hessian;
   }
-  const std::size_t outputs = size_.outputs;
+  const auto set_curvatures = [](const ScoredRow& row, double* curvatures) {
+    for (Eigen::Index c = 0; c < row.scores.size(); ++c) {
+      curvatures[c] = row.weight * row.derivatives.hessian(c, c);
+    }
+  };
   const auto add_rows = [&](RowSpan positions, double* diagonal) {
-    std::vector<double> by_scores(outputs);
-    for_each_row(parameters, positions, [&](const ScoredRow& row) {
-      for (std::uint32_t c = 0; c < outputs; ++c) by_scores[c] = row.derivatives.hessian(c, c);
-      add_scaled(diagonal, row.weight * constant_, by_scores.data(), outputs);
-      for (std::size_t k = 0; k < row.features.size(); ++k) {
-        const auto value = static_cast<double>(row.values[k]);
-        add_scaled(diagonal + (row.features[k] + std::size_t{1}) * outputs,
-                   row.weight * value * value, by_scores.data(), outputs);
-      }
-    });
+    add_columns(parameters, positions, ColumnAccumulator::Terms::kSquares, diagonal,
+                set_curvatures);
   };
   hessian.diagonal =
       sum_over_rows(size_.rows, size_.pass_cost(), parameters.size(), add_rows) / total_weight_;
@@ -243,9 +290,11 @@ LossHessian MeanLoss::compute_hessian(const Eigen::VectorXd& parameters) const {
 double MeanLoss::median_residual(const Eigen::VectorXd& parameters) const {
   constexpr std::uint64_t kMaxRows = 20'000;
   std::vector<double> residuals;
-  for_each_row(parameters, {0, std::min(size_.rows, kMaxRows)}, [&](const ScoredRow& row) {
+  const auto add_row = [&](const ScoredRow& row) {
     if (row.weight > 0.0) residuals.push_back(std::abs(row.scores[0] - row_loss_.target(row.row)));
-  });
+  };
+  for_each_row(parameters, {0, std::min(size_.rows, kMaxRows)}, add_row,
+               [](std::uint64_t, std::size_t) {});
   if (residuals.empty()) return 0.0;
   const auto median = residuals.begin() + std::ssize(residuals) / 2;
   std::ranges::nth_element(residuals, median);

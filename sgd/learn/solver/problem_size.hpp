@@ -31,6 +31,8 @@ struct ProblemSize {
 
   /// Returns true if the model is small enough for Newton's method with the full Hessian.
   [[nodiscard]] bool is_small() const { return is_small_model(features, outputs); }
+  /// Returns true if the rows are dense enough for the dense layout.
+  [[nodiscard]] bool is_dense() const { return is_dense_enough(nonzeros, rows, features); }
   /// Returns the cost of one pass over the rows, in multiplications.
   [[nodiscard]] double pass_cost() const;
   /// Returns the number of leading features, the most frequent ones, that get a full Hessian.

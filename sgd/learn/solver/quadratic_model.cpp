@@ -95,7 +95,7 @@ void QuadraticModel::set_l2(double l2) {
     step.gradient.tail(weights) += (l2 - l2_) * step.parameters.tail(weights);
   }
   l2_ = l2;
-  factors_.compute(regularized_head());
+  if (!kronecker_) factors_.compute(regularized_head());
 }
 
 void QuadraticModel::add_step(const LossPoint& before, const LossPoint& after) {
@@ -115,6 +115,7 @@ Eigen::MatrixXd QuadraticModel::regularized_head() const {
 }
 
 Eigen::VectorXd QuadraticModel::precondition(const Eigen::VectorXd& vector) const {
+  if (kronecker_) return kronecker_->solve(vector, l2_);
   Eigen::VectorXd result = vector.array() / (hessian_.diagonal.array() + l2_ + kDamping);
   result.head(factors_.rows()) = factors_.solve(vector.head(factors_.rows()));
   return result;
@@ -147,6 +148,7 @@ Eigen::VectorXd QuadraticModel::find_sparse_step(const Eigen::VectorXd& paramete
 }
 
 double QuadraticModel::count_effective_weights() const {
+  if (kronecker_) return kronecker_->count_effective_weights(l2_);
   // H = L·Lᵀ, so (H⁻¹)_jj is the squared norm of column j of L⁻¹.
   Eigen::MatrixXd inverse = Eigen::MatrixXd::Identity(factors_.rows(), factors_.rows());
   factors_.matrixL().solveInPlace(inverse);

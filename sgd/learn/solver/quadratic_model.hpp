@@ -3,15 +3,18 @@
 #include <Eigen/Cholesky>
 #include <Eigen/Core>
 #include <deque>
+#include <optional>
 
+#include "sgd/learn/solver/kronecker_hessian.hpp"
 #include "sgd/learn/solver/mean_loss.hpp"
 
 namespace hogwild::sgd {
 
 /// The second-order model of the mean loss plus l2/2·‖w‖², from which the solver takes its steps.
 ///
-/// It starts from a measured LossHessian, and corrects that with the steps since, as L-BFGS does
-/// (Nocedal 1980). With a full Hessian and no steps, it gives the steps of Newton's method.
+/// It starts from a measured LossHessian or a KroneckerHessian, and corrects that with the steps
+/// since, as L-BFGS does (Nocedal 1980). With a full Hessian and no steps, it gives the steps of
+/// Newton's method.
 class QuadraticModel {
  public:
   /// Creates a model without a Hessian. The first `intercepts` parameters are not regularized.
@@ -19,6 +22,8 @@ class QuadraticModel {
 
   /// Replaces the Hessian. If `is_exact`, it supersedes all steps so far.
   void set_hessian(LossHessian hessian, bool is_exact);
+  /// Replaces the Hessian by an approximation. A model must not be given both kinds of Hessian.
+  void set_hessian(KroneckerHessian hessian) { kronecker_ = std::move(hessian); }
   /// Changes the regularization. The Hessian and the steps stay valid.
   void set_l2(double l2);
   /// Records how the gradient of the loss changed from `before` to `after`.
@@ -33,7 +38,8 @@ class QuadraticModel {
   [[nodiscard]] Eigen::VectorXd find_sparse_step(const Eigen::VectorXd& parameters,
                                                  const Eigen::VectorXd& gradient, double l1) const;
   /// Returns the number of weights that the rows, and not the regularization, determine: the sum of
-  /// 1 − l2·(H⁻¹)_jj (MacKay 1992). REQUIRES: the head of the Hessian covers all parameters.
+  /// 1 − l2·(H⁻¹)_jj (MacKay 1992). REQUIRES: the Hessian is a KroneckerHessian, or its head
+  /// covers all parameters.
   [[nodiscard]] double count_effective_weights() const;
 
  private:
@@ -48,8 +54,9 @@ class QuadraticModel {
   Eigen::Index intercepts_;
   double l2_;
   LossHessian hessian_;
-  Eigen::LLT<Eigen::MatrixXd> factors_;  ///< Of regularized_head().
-  std::deque<Step> steps_;               ///< The newest one is last.
+  Eigen::LLT<Eigen::MatrixXd> factors_;        ///< Of regularized_head().
+  std::optional<KroneckerHessian> kronecker_;  ///< If set, it replaces the two members above.
+  std::deque<Step> steps_;                     ///< The newest one is last.
 };
 
 }  // namespace hogwild::sgd

@@ -20,6 +20,12 @@ constexpr double kMinRevisionFactor = 1.1;
 constexpr int kMaxRevisions = 30;
 /// The corners of a hinge are rounded less and less, down to this width.
 constexpr double kMinHingeWidth = 1.0 / 64;
+/// An approximate solution is final once two steps in a row promise less than this fraction of the
+/// statistical error. Further steps change the test accuracy by no more than chance.
+constexpr double kStatisticalTolerance = 3e-3;
+/// With very many weights the statistical error is huge, so this fraction of the objective caps it.
+constexpr double kMaxApproximateTolerance = 1e-3;
+constexpr double kMinApproximateHingeWidth = 1.0 / 4;
 /// An objective below this is rounding noise, since normalized losses start near 1.
 constexpr double kNegligibleLoss = 1e-14;
 
@@ -35,7 +41,9 @@ class Solver {
          const SolverOptions& options)
       : rule_(rule),
         options_(options),
-        loss_(rows, selected, rule, options.threads),
+        rows_(rows),
+        products_{options.instruction_set, options.is_approximate},
+        loss_(rows, selected, rule, options.threads, products_),
         outputs_(rows.output_count()),
         weights_(outputs_ * rows.feature_count()),
         row_count_(static_cast<double>(selected.count()) *
@@ -44,7 +52,9 @@ class Solver {
         l1_(rule.l1 * rule.loss_scale / (rule.target.unit * rule.target.unit)),
         l2_(initial_l2_),
         model_(outputs_, l2_) {
-    assert(loss_.size().is_small() || (l1_ == 0.0 && !options.chooses_lambda));
+    assert(options.is_approximate
+               ? l1_ == 0.0
+               : loss_.size().is_small() || (l1_ == 0.0 && !options.chooses_lambda));
   }
 
   Solution run(const Weights& start) && {
@@ -52,7 +62,7 @@ class Solver {
     if (!std::isfinite(objective(point_))) {  // SGD has diverged
       point_ = evaluate(Eigen::VectorXd::Zero(outputs_ + weights_));
     }
-    const bool has_converged = minimize();
+    const bool has_converged = options_.is_approximate ? approximate() : minimize();
     const double relative_gap = gap() / std::max(objective(point_), kNegligibleLoss);
     return {.weights = to_weights(),
             .lambda_ratio = options_.chooses_lambda ? l2_ / initial_l2_ : 1.0,
@@ -86,6 +96,32 @@ class Solver {
       }
     }
     return true;
+  }
+
+  /// Takes steps until they no longer matter, and returns false if the passes run out before.
+  ///
+  /// Even the exact minimum is only an estimate from these rows: on new rows, its loss exceeds the
+  /// best possible by about noise·(effective weights)/rows. An optimization error far below that is
+  /// invisible (Bottou and Bousquet 2008). Passes are too costly to settle at each λ, so λ is
+  /// revised before each step.
+  bool approximate() {
+    covariance_ = estimate_covariance(rows_, rule_.has_bias, products_, options_.threads);
+    const auto rows = static_cast<double>(loss_.size().rows);
+    for (int small_steps = 0; can_continue();) {
+      model_.set_hessian(KroneckerHessian(covariance_, point_.mean_curvatures, rows));
+      const double effective = model_.count_effective_weights();
+      const bool has_new_l2 = revise_l2(effective);
+      const Eigen::VectorXd step = find_step();
+      const double statistical_error = estimate_noise(effective) * (effective + 1.0) / row_count_;
+      const double tolerance =
+          std::min(kStatisticalTolerance * statistical_error, kMaxApproximateTolerance * scale());
+      small_steps = -linear_change(step) < tolerance && !has_new_l2 ? small_steps + 1 : 0;
+      if (small_steps < 2 && scale() > kNegligibleLoss && search_line(step)) continue;
+      if (!can_continue()) return false;
+      if (!revise_width(effective)) return true;
+      small_steps = 0;
+    }
+    return false;
   }
 
   [[nodiscard]] bool can_continue() const {
@@ -162,6 +198,9 @@ class Solver {
       const bool is_due = l1_ > 0.0 || !is_smooth() || budget >= size.hessian_cost();
       const std::uint64_t min_age = size.is_small() ? 1 : kMinPassesPerDiagonal;
       if (rule_.loss == Loss::kSquared || age < min_age || !is_due) return;
+      // A sampled Hessian that predicts well is as good as the next sample.
+      const bool is_sampled = size.is_small() && size.hessian_rows() < size.rows;
+      if (is_sampled && has_predicted_well_ && l1_ == 0.0 && is_smooth()) return;
     }
     model_.set_hessian(loss_.compute_hessian(point_.parameters),
                        size.is_small() && size.hessian_rows() == size.rows);
@@ -188,6 +227,8 @@ class Solver {
       LossPoint next = evaluate(point_.parameters + step);
       const double change = objective(next) - before;
       if (change <= kSufficientDecrease * promised) {
+        // A step to the minimum of a quadratic function gains half of what its slope promises.
+        has_predicted_well_ = trial == 0 && std::abs(2.0 * change / promised - 1.0) < 0.1;
         model_.add_step(point_, next);
         point_ = std::move(next);
         return true;
@@ -205,14 +246,24 @@ class Solver {
   bool revise() {
     const bool is_small = loss_.size().is_small();
     const double effective = is_small && is_smooth() ? model_.count_effective_weights() : 0.0;
-    const double l2 = options_.chooses_lambda ? estimate_l2(effective) : l2_;
+    const bool has_new_l2 = revise_l2(effective);
+    return revise_width(effective) || has_new_l2;
+  }
+
+  bool revise_l2(double effective_weights) {
+    const double l2 = options_.chooses_lambda ? estimate_l2(effective_weights) : l2_;
+    if (!differs(l2, l2_)) return false;
+    model_.set_l2(l2_ = l2);
+    return true;
+  }
+
+  bool revise_width(double effective_weights) {
     double& width = loss_.row_loss().width;
-    const double new_width = !is_smooth()                 ? std::max(width / 4.0, kMinHingeWidth)
-                             : rule_.loss == Loss::kHuber ? estimate_huber_width(effective)
+    const double min_width = options_.is_approximate ? kMinApproximateHingeWidth : kMinHingeWidth;
+    const double new_width = !is_smooth()                 ? std::max(width / 4.0, min_width)
+                             : rule_.loss == Loss::kHuber ? estimate_huber_width(effective_weights)
                                                           : width;
-    const bool has_new_l2 = differs(l2, l2_);
-    if (has_new_l2) model_.set_l2(l2_ = l2);
-    if (!differs(new_width, width)) return has_new_l2;
+    if (!differs(new_width, width)) return false;
     width = new_width;
     model_.clear_steps();
     hessian_pass_.reset();
@@ -220,13 +271,22 @@ class Solver {
     return true;
   }
 
+  /// Returns the variance of the residuals of new rows, or for classes the mean class weight.
+  [[nodiscard]] double estimate_noise(double effective_weights) const {
+    if (!is_regression(rule_.loss)) return options_.mean_class_weight;
+    const double freedom = row_count_ * point_.mean_curvatures[0] - effective_weights - 1.0;
+    return row_count_ * point_.mean_squared_slope / std::max(1.0, freedom);
+  }
+
   /// Returns the next value of MacKay's iteration, whose fixed point maximizes the evidence:
   /// rows·l2·‖w‖² = noise·(the number of effective weights).
   [[nodiscard]] double estimate_l2(double effective_weights) const {
-    double noise = options_.mean_class_weight;
-    if (is_regression(rule_.loss)) {
-      const double freedom = row_count_ * point_.mean_curvature - effective_weights - 1.0;
-      noise = row_count_ * point_.mean_squared_slope / std::max(1.0, freedom);
+    double noise = estimate_noise(effective_weights);
+    if (options_.is_approximate && !is_regression(rule_.loss)) {
+      // The rule treats the loss as quadratic. For classes, that makes l2 too large unless there
+      // are many rows per weight (Kuss and Rasmussen 2005). This correction is empirical. It is
+      // bounded, because a smaller l2 gives more effective weights, and so a still smaller l2.
+      noise /= 1.0 + std::min(1.0, effective_weights / row_count_) / 2.0;
     }
     const double squares = point_.parameters.tail(weights_).squaredNorm();
     if (squares == 0.0) return l2_;
@@ -279,17 +339,21 @@ class Solver {
   // Fixed after construction.
   const UpdateRule& rule_;
   const SolverOptions& options_;
+  const TrainingRows& rows_;
+  ProductOptions products_;
   MeanLoss loss_;
   Eigen::Index outputs_;
   Eigen::Index weights_;  ///< The number of parameters after the intercepts.
   double row_count_;      ///< A row with the sample weight 3 counts as three rows.
   double initial_l2_;
   double l1_;
+  ColumnCovariance covariance_;  ///< Set only for an approximate solution.
   // The search so far.
   double l2_;
   QuadraticModel model_;
   LossPoint point_;
   std::uint64_t passes_ = 0;
+  bool has_predicted_well_ = false;  ///< True if the last step gained what the model promised.
   std::optional<std::uint64_t> hessian_pass_;  ///< The value of passes_ at the last Hessian.
 };
 

@@ -7,6 +7,7 @@
 //
 //   solve()          the main loop: steps, line search, the choice of λ, and the optimality gap
 //   QuadraticModel   turns a gradient into a step: Newton's method, or preconditioned L-BFGS
+//   KroneckerHessian the preconditioner for large dense problems
 //   MeanLoss         the passes over the rows, which give the loss, gradient and Hessian
 //   RowLoss          the loss of one row and its derivatives
 //   ProblemSize      the cost of a pass and of a Hessian, which decides between the methods
@@ -17,6 +18,7 @@
 #include <cstdint>
 
 #include "sgd/base/error.hpp"
+#include "sgd/learn/kernels/kernels.hpp"
 #include "sgd/learn/rule/solution.hpp"
 #include "sgd/learn/solver/problem_size.hpp"
 
@@ -29,13 +31,18 @@ inline constexpr double kGapTolerance = 1e-6;
 struct SolverOptions {
   std::uint64_t max_passes = 100;
   /// If true, λ is chosen by maximizing the evidence (MacKay 1992), starting from the rule's λ.
-  /// REQUIRES: a small problem (ProblemSize::is_small()), a positive λ, no L1, and no hinge loss.
+  /// REQUIRES: a small problem (ProblemSize::is_small()) or `is_approximate`; a positive λ, no L1,
+  /// and no hinge loss.
   bool chooses_lambda = false;
   /// The mean class weight of the rows. A common factor of these weights says nothing about λ.
   double mean_class_weight = 1.0;
   /// If true, it stops near the minimum, close enough to compare one λ with another.
   bool is_rough = false;
+  /// If true, it stops once the remaining error is far below the statistical error of the model.
+  /// This is for large dense problems, on which it also takes much cheaper steps. REQUIRES: no L1.
+  bool is_approximate = false;
   unsigned threads = 1;
+  InstructionSet instruction_set = best_instruction_set();  ///< For products with dense rows.
   CancelCheck is_cancelled{};  ///< Called before each pass. May be empty.
 };
 

@@ -125,9 +125,12 @@ bool Worker::is_alone() const {
 }
 
 // The rare features of a wide model touch nearly as many tiles in a short window as in a long one,
-// and seldom matter to other workers. So they are exchanged less often, unless the node has peers.
+// and seldom matter to other workers. So they are exchanged less often, unless the node has peers
+// or the rows are dense, so that no feature is rare.
 bool Worker::is_full_exchange_due() const {
+  const TrainingRows& rows = context_.rows;
   return !is_alone() ||
+         is_dense_enough(rows.nonzero_count(), rows.row_count(), rows.feature_count()) ||
          rows_since_full_exchange_ >= std::min(kFullExchangeIntervalRows,
                                                context_.rows.row_count() / (4 * context_.workers));
 }

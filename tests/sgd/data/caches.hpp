@@ -44,8 +44,9 @@ inline std::string with_header(std::string cache, const std::function<void(Cache
 
 /// Recomputes the block checksums, unless forged row offsets would lead out of bounds.
 inline void set_block_hashes(std::string& cache, const CacheLayout& layout) {
-  const RowMatrix rows = layout.view_rows(cache.data(), std::make_shared<int>());
-  if (rows.starts().back() != rows.nonzero_count() || !std::ranges::is_sorted(rows.starts()))
+  const RowMatrix rows =
+      layout.view_rows(extract_header(cache), cache.data(), std::make_shared<int>());
+  if (rows.offset(rows.row_count()) != rows.entry_count() || !std::ranges::is_sorted(rows.starts()))
     return;
   const auto [offset, bytes] = layout[CacheSection::kBlockHashes];
   for (std::size_t i = 0; i < bytes / 8; ++i) {

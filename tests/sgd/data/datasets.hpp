@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
@@ -91,9 +92,30 @@ inline bool equal_rows(const RowMatrix& a, const RowMatrix& b) {
          equal_bits(a.all_values(), b.all_values());
 }
 
-/// Returns true if the rows, labels, weights and fingerprints are bit-identical.
+/// Returns true if the rows have the same nonzeros, whatever their layouts.
+inline bool equal_nonzeros(const RowMatrix& a, const RowMatrix& b) {
+  if (!a.is_dense() && !b.is_dense()) return equal_rows(a, b);
+  const auto list = [](const RowMatrix& rows) {
+    std::vector<std::vector<std::pair<std::uint32_t, float>>> all(rows.row_count());
+    for (std::size_t row = 0; row < all.size(); ++row) {
+      rows.for_each_nonzero(row, [&](std::uint32_t feature, float value) {
+        if (value != 0.0F) all[row].emplace_back(feature, value);
+      });
+    }
+    return all;
+  };
+  return list(a) == list(b);
+}
+
+/// Returns the svmlight `text`, followed by enough rows without features to make it sparse.
+inline std::string with_empty_rows(std::string text, std::string_view label) {
+  for (auto count = 8 * std::ranges::count(text, '\n'); count > 0; --count) (text += label) += '\n';
+  return text;
+}
+
+/// Returns true if the nonzeros, labels, weights and fingerprints are bit-identical.
 inline bool equal_contents(const Dataset& a, const Dataset& b) {
-  return equal_rows(a.rows, b.rows) &&
+  return equal_nonzeros(a.rows, b.rows) &&
          equal_bits(std::span<const float>(a.label), std::span<const float>(b.label)) &&
          equal_bits(std::span<const float>(a.weight), std::span<const float>(b.weight)) &&
          a.extra_labels == b.extra_labels && a.feature_count == b.feature_count &&

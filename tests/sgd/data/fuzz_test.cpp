@@ -23,6 +23,7 @@
 #include "sgd/data/features/tokenizer.hpp"
 #include "sgd/data/formats/cache_file.hpp"
 #include "sgd/data/formats/svmlight.hpp"
+#include "tests/sgd/data/arrays.hpp"
 #include "tests/sgd/data/caches.hpp"
 #include "tests/sgd/data/datasets.hpp"
 #include "tests/sgd/data/files.hpp"
@@ -189,6 +190,19 @@ BOOST_AUTO_TEST_CASE(mutated_csr_files_are_rejected_or_give_valid_rows) {
       std::memcpy(file.data() + 8 + 4 * random.below((file.size() - 12) / 4), &number, size);
     }
     const auto dataset = load(write_file("f.csr", file));
+    return dataset ? find_violation(*dataset) : dataset.error().reason.empty() ? "no reason" : "";
+  });
+}
+
+BOOST_AUTO_TEST_CASE(mutated_numpy_files_are_rejected_or_give_valid_rows) {
+  const std::vector<float> values{1, 0, 3, 4, 5, 6, 0, 8, 9, 10, 11, 12};
+  fuzz(3000, [&](FuzzRandom& random) -> std::string {
+    std::string files[] = {to_npy_bytes(values, "(4, 3)"),
+                           to_npy_bytes(std::span(values).first(4), "(4,)")};
+    std::string& file = files[random.one_in(4) ? 1 : 0];
+    if (random.one_in(3)) file.replace(file.find("False"), 5, "True ");
+    mutate(random, {"(", ")", ",", "0", "6", "4294967296", "f8", "i2", ">", "'shape': "}, file);
+    const auto dataset = load(write_file("X.npy", files[0]) + "," + write_file("y.npy", files[1]));
     return dataset ? find_violation(*dataset) : dataset.error().reason.empty() ? "no reason" : "";
   });
 }

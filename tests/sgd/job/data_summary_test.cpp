@@ -43,10 +43,9 @@ std::vector<PlainRow> to_plain_rows(const TrainingSet& set) {
         one.first.push_back(set.labels.labels[output]);
       }
     }
-    for (std::size_t i = 0; i < set.rows.features(row).size(); ++i) {
-      const std::uint32_t feature = set.feature_index.to_feature(set.rows.features(row)[i]);
-      one.second[feature + 1] = set.rows.values(row)[i] / set.scale.factor;
-    }
+    set.rows.for_each_nonzero(row, [&](std::uint32_t index, float value) {
+      one.second[set.feature_index.to_feature(index) + 1] = value / set.scale.factor;
+    });
   }
   return rows;
 }

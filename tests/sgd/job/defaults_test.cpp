@@ -30,6 +30,12 @@ RunSpec make_spec(std::uint32_t features, double squared_norm) {
 RunSpec make_table(std::uint32_t features = 10) { return make_spec(features, features); }
 RunSpec make_text() { return make_spec(5'000, 1.0); }
 
+/// Returns `spec` with `rows` rows.
+RunSpec with_rows(RunSpec spec, std::uint64_t rows) {
+  spec.constants.rows = rows;
+  return spec;
+}
+
 RunSettings complete(RunSpec spec, const SettingValues& explicit_settings = {},
                      std::uint64_t nonzeros = kNonzeros) {
   apply_defaults(explicit_settings, nonzeros, spec);
@@ -103,7 +109,8 @@ BOOST_AUTO_TEST_CASE(
     the_finish_chooses_lambda_unless_it_is_given_or_there_is_l1_or_that_is_too_costly) {
   BOOST_TEST(find_finish(make_table(511)) == "exact-with-lambda");
   BOOST_TEST(find_finish(make_table(512)) == "exact-with-lambda");
-  BOOST_CHECK(complete(make_table(512), {}, 10'000'000).finish == Finish::kExact);
+  BOOST_CHECK(complete(with_rows(make_table(512), 100'000), {}, 10'000'000).finish ==
+              Finish::kExact);
   BOOST_TEST(find_finish(make_table(), [](auto& s) { s.lambda = 0; }) == "exact");
   BOOST_TEST(find_finish(make_table(), [](auto& s) { s.l1 = 0.1; }) == "exact");
   BOOST_TEST(find_finish(make_table(), [](auto& s) { s.loss = Loss::kHinge; }) ==
@@ -116,7 +123,21 @@ BOOST_AUTO_TEST_CASE(a_wide_model_gets_no_finish_for_text_l1_or_the_hinge_loss) 
   BOOST_TEST(find_finish(make_text()) == "none");
   BOOST_TEST(find_finish(make_table(512), [](auto& s) { s.l1 = 0.1; }) == "none");
   BOOST_TEST(find_finish(make_table(512), [](auto& s) { s.loss = Loss::kHinge; }) == "none");
-  BOOST_CHECK(complete(make_table(512), {}, 1'000'000'000).finish == Finish::kNone);
+  BOOST_CHECK(complete(with_rows(make_table(512), 10'000'000), {}, 1'000'000'000).finish ==
+              Finish::kNone);
+}
+
+BOOST_AUTO_TEST_CASE(large_dense_rows_get_one_epoch_and_a_finish_or_else_more_epochs) {
+  RunSpec spec = with_rows(make_table(1'000), 100'000);
+  for (const Loss loss : {Loss::kLogistic, Loss::kHinge}) {
+    spec.settings.loss = loss;
+    BOOST_CHECK(complete(spec, {}, 100'000'000).finish == Finish::kExactWithLambda);
+    BOOST_TEST(complete(spec, {}, 100'000'000).epochs == 1.0);
+  }
+  spec.settings.l1 = 0.1;
+  BOOST_CHECK(complete(spec, {}, 100'000'000).finish == Finish::kNone);
+  BOOST_TEST(complete(spec, {}, 100'000'000).epochs == 20.0);
+  BOOST_TEST(complete(with_rows(spec, 10'000'000), {}, 10'000'000'000).epochs == 5.0);
 }
 
 BOOST_AUTO_TEST_CASE(a_limit_a_warm_start_or_divided_data_turn_the_finish_off) {
@@ -134,7 +155,7 @@ BOOST_AUTO_TEST_CASE(without_a_finish_smaller_data_get_more_epochs) {
   BOOST_TEST(complete(make_text()).epochs == 500.0);
   BOOST_TEST(complete(make_text()).early_stopping == 300U);
   BOOST_TEST(complete(make_text(), {}, 1'000).epochs == 1'000.0);
-  BOOST_TEST(complete(make_text(), {}, 1'000'000'000).epochs == 5.0);
+  BOOST_TEST(complete(with_rows(make_text(), 10'000'000), {}, 1'000'000'000).epochs == 5.0);
 }
 
 BOOST_AUTO_TEST_CASE(private_test_rows_neither_stop_a_run_nor_choose_its_model_by_default) {

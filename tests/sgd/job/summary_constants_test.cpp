@@ -87,9 +87,10 @@ void check_standardization(const RunConstants& merged, TrainingSet whole, bool b
   BOOST_TEST(std::abs(merged.scale_exponent - std::ilogb(whole.scale.factor)) <= 1);
   BOOST_TEST(merged.outliers.size() == expected.outliers.size());
   std::vector<double> squares(whole.rows.feature_count());
-  const RowMatrix& rows = whole.rows.matrix();
-  for (std::size_t i = 0; i < rows.nonzero_count(); ++i)
-    squares[rows.all_features()[i]] += std::pow(static_cast<double>(rows.all_values()[i]), 2);
+  for (std::uint64_t row = 0; row < whole.rows.row_count(); ++row) {
+    whole.rows.for_each_nonzero(row,
+                                [&](std::uint32_t index, double x) { squares[index] += x * x; });
+  }
   for (std::uint32_t j = 0; j < merged.feature_ids.size(); ++j) {
     BOOST_TEST_INFO_SCOPE("feature " << merged.feature_ids[j] + 1);
     const std::uint32_t index = whole.feature_index.to_index(merged.feature_ids[j]);

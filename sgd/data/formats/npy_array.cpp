@@ -1,0 +1,200 @@
+#include "sgd/data/formats/npy_array.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <array>
+#include <bit>
+#include <cmath>
+#include <cstring>
+#include <limits>
+#include <optional>
+#include <string_view>
+
+#include "sgd/base/decimal.hpp"
+#include "sgd/base/text_buffer.hpp"
+#include "sgd/data/io/file_type.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// An IEEE 754 number of 16 bits, NumPy's float16.
+struct Half {
+  std::uint16_t bits;
+
+  explicit operator float() const {
+    constexpr std::uint32_t kInfinity = 0x7c00U;
+    // Shifting puts the bits where a float has them, and the factor corrects the exponent's bias.
+    const std::uint32_t magnitude = bits & 0x7fffU;
+    const float value = magnitude < kInfinity    ? std::bit_cast<float>(magnitude << 13U) * 0x1p112F
+                        : magnitude == kInfinity ? std::numeric_limits<float>::infinity()
+                                                 : std::numeric_limits<float>::quiet_NaN();
+    return bits == magnitude ? value : -value;
+  }
+};
+
+template <class Element, bool kIsBigEndian>
+void convert_elements(const char* elements, std::size_t stride, std::size_t count, float* out) {
+  for (std::size_t i = 0; i < count; ++i) {
+    std::array<char, sizeof(Element)> bytes;
+    std::memcpy(bytes.data(), elements + i * stride, sizeof(Element));
+    if constexpr (kIsBigEndian) std::ranges::reverse(bytes);
+    out[i] = static_cast<float>(std::bit_cast<Element>(bytes));
+  }
+}
+
+/// An element type: NumPy's code for it, and its converters.
+struct ElementType {
+  std::string_view code;
+  std::size_t bytes;
+  NpyArray::Converter from_little_endian;
+  NpyArray::Converter from_big_endian;
+};
+
+template <class Element>
+constexpr ElementType make_element_type(std::string_view code) {
+  return {code, sizeof(Element), convert_elements<Element, false>, convert_elements<Element, true>};
+}
+
+constexpr std::array kElementTypes{
+    make_element_type<Half>("f2"),          make_element_type<float>("f4"),
+    make_element_type<double>("f8"),        make_element_type<std::uint8_t>("b1"),
+    make_element_type<std::int8_t>("i1"),   make_element_type<std::int16_t>("i2"),
+    make_element_type<std::int32_t>("i4"),  make_element_type<std::int64_t>("i8"),
+    make_element_type<std::uint8_t>("u1"),  make_element_type<std::uint16_t>("u2"),
+    make_element_type<std::uint32_t>("u4"), make_element_type<std::uint64_t>("u8")};
+
+std::string_view skip_spaces(std::string_view text) {
+  return text.substr(std::min(text.find_first_not_of(' '), text.size()));
+}
+
+/// Returns the rest of the Python dictionary `text` from the value of `key` on, or "".
+std::string_view find_dictionary_value(std::string_view text, std::string_view key) {
+  const std::size_t colon = text.find(':', text.find(key));
+  return colon == std::string_view::npos ? std::string_view() : skip_spaces(text.substr(colon + 1));
+}
+
+/// Parses the Python tuple of integers at the start of `text`.
+std::optional<std::vector<std::uint64_t>> parse_shape(std::string_view text) {
+  if (!text.starts_with('(') || !text.contains(')')) return std::nullopt;
+  std::vector<std::uint64_t> shape;
+  for (text = text.substr(1, text.find(')') - 1); !(text = skip_spaces(text)).empty();) {
+    const std::string_view item = take_until(text, ',');
+    // Python 2 ends long integers with an L.
+    const auto size = parse_number<std::uint64_t>(item.substr(0, item.find_first_of("L ")));
+    if (!size) return std::nullopt;
+    shape.push_back(*size);
+  }
+  return shape;
+}
+
+}  // namespace
+
+std::string NpyArray::format_shape() const {
+  return fmt::format("({}{})", fmt::join(shape_, ", "), shape_.size() == 1 ? "," : "");
+}
+
+Result<void> NpyArray::read_exactly(std::span<char> buffer) {
+  while (!buffer.empty()) {
+    const std::size_t count = input_.read(buffer);
+    if (count == 0) {
+      input_.fail(fmt::format("ends after {} bytes; expected a complete array", input_.offset()));
+      break;
+    }
+    buffer = buffer.subspan(count);
+  }
+  return input_.status();
+}
+
+Result<void> NpyArray::read_header() {
+  constexpr std::uint32_t kMaxHeaderBytes = 1U << 16U;
+  if (!looks_like_npy(input_.peek(kNpyMagic.size()))) {
+    input_.fail("is not a NumPy array; expected a file that numpy.save() wrote");
+  }
+  std::array<char, kNpyMagic.size() + 2> start{};  // the magic number and the version
+  if (const auto done = read_exactly(start); !done) return done;
+  const int version = start[kNpyMagic.size()];
+  if (version < 1 || version > 3) {
+    return file_error(name(), fmt::format("has the format version {}; expected 1 to 3", version));
+  }
+  std::array<char, 4> length{};
+  if (const auto done = read_exactly({length.data(), version == 1 ? 2U : 4U}); !done) return done;
+  std::string text(std::min(std::bit_cast<std::uint32_t>(length), kMaxHeaderBytes), ' ');
+  if (const auto done = read_exactly(text); !done) return done;
+  if (const auto parsed = parse_dictionary(text); !parsed) return parsed;
+  return locate_elements();
+}
+
+Result<void> NpyArray::parse_dictionary(std::string_view text) {
+  const std::string_view type = find_dictionary_value(text, "descr");
+  const std::string_view order = find_dictionary_value(text, "fortran_order");
+  auto shape = parse_shape(find_dictionary_value(text, "shape"));
+  is_fortran_order_ = order.starts_with("True");
+  if (type.size() < 5 || !shape || !text.ends_with('\n') ||
+      (!is_fortran_order_ && !order.starts_with("False"))) {
+    return file_error(name(), "the header is damaged; expected a file that numpy.save() wrote");
+  }
+  shape_ = std::move(*shape);
+  // A plain type is a quoted byte order and code, such as '<f4'.
+  const auto found = std::ranges::find(kElementTypes, type.substr(2, 2), &ElementType::code);
+  if (found == kElementTypes.end() || type[4] != type[0]) {
+    return file_error(name(),
+                      "the elements are not plain numbers; convert values with "
+                      "X.astype(\"float32\"), and class names with "
+                      "numpy.unique(y, return_inverse=True)[1]");
+  }
+  const bool is_big_endian = type[1] == '>';
+  convert_ = is_big_endian ? found->from_big_endian : found->from_little_endian;
+  element_bytes_ = found->bytes;
+  is_native_float_ = found->code == "f4" && !is_big_endian;
+  return {};
+}
+
+Result<void> NpyArray::locate_elements() {
+  constexpr double kMaxBytes = 0x1p52;  // so that the product below is exact
+  auto bytes = static_cast<double>(element_bytes_);
+  for (const std::uint64_t size : shape_) bytes *= static_cast<double>(size);
+  const std::uint64_t file_bytes = name() == "-" ? 0 : regular_file_size(name());
+  if (!(bytes < kMaxBytes) ||
+      (file_bytes != 0 && file_bytes != input_.offset() + static_cast<std::uint64_t>(bytes))) {
+    return file_error(name(), fmt::format("has {} bytes, which does not match the shape {}",
+                                          file_bytes, format_shape()));
+  }
+  if (!is_fortran_order_ || column_count() <= 1) return {};
+  if (file_bytes == 0) {
+    return file_error(name(),
+                      "an array in Fortran order cannot come through a pipe; "
+                      "write numpy.ascontiguousarray(X)");
+  }
+  auto mapped = input_.map();
+  if (!mapped) return std::unexpected(mapped.error());
+  if ((*mapped)->size() != file_bytes) return file_error(name(), "changed while it was read");
+  mapped_ = std::move(*mapped);
+  return {};
+}
+
+Result<Array<float>> NpyArray::read_rows(std::uint64_t rows) {
+  const std::uint64_t columns = column_count();
+  const std::uint64_t first = std::exchange(next_row_, next_row_ + rows);
+  Array<float> values(rows * columns);
+  if (mapped_) {
+    const char* const elements = mapped_->data() + input_.offset();
+    for (std::uint64_t row = 0; row < rows; ++row) {
+      convert_(elements + (first + row) * element_bytes_, shape_[0] * element_bytes_, columns,
+               values.data() + row * columns);
+    }
+    return values;
+  }
+  const std::size_t bytes = values.size() * element_bytes_;
+  if (!is_native_float_) buffer_.resize(bytes);
+  char* const target = is_native_float_ ? reinterpret_cast<char*>(values.data()) : buffer_.data();
+  if (const auto done = read_exactly({target, bytes}); !done) return std::unexpected(done.error());
+  if (!is_native_float_) convert_(target, element_bytes_, values.size(), values.data());
+  if (next_row_ == shape_[0] && !input_.peek(1).empty()) {
+    return file_error(name(), "goes on after the array; expected only one array");
+  }
+  return values;
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,60 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "sgd/base/array.hpp"
+#include "sgd/base/error.hpp"
+#include "sgd/data/io/input_file.hpp"
+
+namespace hogwild::sgd {
+
+/// Reads the elements of one NumPy file (`.npy`) as floats, in row-major order.
+///
+/// Thread safety: not thread-safe.
+class NpyArray {
+ public:
+  /// Converts `count` elements, which lie `stride` bytes apart, to consecutive floats.
+  using Converter = void (*)(const char* elements, std::size_t stride, std::size_t count,
+                             float* out);
+
+  /// Opens `path`, which may be a pipe or "-". `progress` may be null.
+  NpyArray(std::string path, LoadProgress* progress) : input_(std::move(path), progress) {}
+
+  /// Reads the header. Fails if it is malformed, if the elements are not numbers, or if the size of
+  /// a regular file does not match it. Call it once, before all other members.
+  [[nodiscard]] Result<void> read_header();
+
+  [[nodiscard]] const std::string& name() const { return input_.name(); }
+  [[nodiscard]] std::span<const std::uint64_t> shape() const { return shape_; }
+  /// Returns the shape as NumPy prints it, such as "(3,)".
+  [[nodiscard]] std::string format_shape() const;
+
+  /// Returns the next `rows` rows. A value beyond the range of floats becomes infinite. Fails if
+  /// the input ends early, or goes on after the last row.
+  /// REQUIRES: the array has one or two dimensions, and at least `rows` rows are left.
+  [[nodiscard]] Result<Array<float>> read_rows(std::uint64_t rows);
+
+ private:
+  [[nodiscard]] Result<void> parse_dictionary(std::string_view text);
+  [[nodiscard]] Result<void> locate_elements();
+  [[nodiscard]] Result<void> read_exactly(std::span<char> buffer);
+  [[nodiscard]] std::uint64_t column_count() const { return shape_.size() > 1 ? shape_[1] : 1; }
+
+  InputFile input_;
+  // Set by read_header().
+  std::vector<std::uint64_t> shape_;
+  Converter convert_ = nullptr;
+  std::size_t element_bytes_ = 0;
+  bool is_native_float_ = false;  ///< true if the elements need no conversion
+  bool is_fortran_order_ = false;
+  MappedFile mapped_;  ///< set only for a matrix in Fortran order
+
+  std::uint64_t next_row_ = 0;
+  std::vector<char> buffer_;
+};
+
+}  // namespace hogwild::sgd

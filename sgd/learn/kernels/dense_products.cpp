@@ -1,0 +1,62 @@
+// The build compiles this file once for each instruction set, and defines HOGWILD_DENSE_KERNELS as
+// the name of the table.
+//
+// Eigen selects its instructions by compiler flags, so the whole file is compiled for AVX2. If the
+// rest of the program shared an inline function with it, the linker could choose this file's copy,
+// which would crash on older CPUs. So the file uses nothing but Eigen, and gives Eigen a namespace
+// of its own. tests/e2e/learning/test_dense.py checks the symbols.
+
+#include "sgd/learn/kernels/dense_products.hpp"
+
+#define HOGWILD_JOIN_TOKENS(a, b) a##b
+#define HOGWILD_JOIN(a, b) HOGWILD_JOIN_TOKENS(a, b)
+#define Eigen HOGWILD_JOIN(EigenFor_, HOGWILD_DENSE_KERNELS)
+
+// Without these two, the order of the additions would depend on the size of the CPU's caches, and
+// for tiny products on the alignment of the result.
+#define EIGEN_NO_CPUID
+#define EIGEN_GEMM_TO_COEFFBASED_THRESHOLD 0
+// Eigen's temporary blocks up to this size are on the stack, so that a worker does not allocate.
+#define EIGEN_STACK_ALLOCATION_LIMIT 524288
+#define EIGEN_NO_IO
+
+#include <Eigen/Core>
+
+namespace hogwild::sgd {
+namespace {
+
+template <class Scalar>
+using ColumnMajor = Eigen::Matrix<Scalar, Eigen::Dynamic, Eigen::Dynamic>;
+
+/// Returns the transpose of the row-major array `values` (rows, columns), as Eigen's default type.
+template <class Scalar>
+auto view_transposed(Scalar* values, std::size_t rows, std::size_t columns) {
+  return ColumnMajor<std::remove_const_t<Scalar>>::Map(values, static_cast<Eigen::Index>(columns),
+                                                       static_cast<Eigen::Index>(rows));
+}
+
+template <class Scalar>
+void multiply(DenseBlock<Scalar> x, const Scalar* weights, std::size_t outputs, Scalar* scores) {
+  view_transposed(scores, x.rows, outputs).noalias() =
+      view_transposed(weights, x.columns, outputs) * view_transposed(x.values, x.rows, x.columns);
+}
+
+template <class Scalar>
+void add_transposed(DenseBlock<Scalar> x, const Scalar* slopes, std::size_t outputs, Scalar* sums) {
+  view_transposed(sums, outputs, x.columns).noalias() +=
+      view_transposed(x.values, x.rows, x.columns) *
+      view_transposed(slopes, x.rows, outputs).transpose();
+}
+
+void widen(const float* values, std::size_t count, double* out) {
+  for (std::size_t i = 0; i < count; ++i) out[i] = values[i];
+}
+
+}  // namespace
+
+constinit const DenseKernels HOGWILD_DENSE_KERNELS{
+    .floats = {multiply<float>, add_transposed<float>},
+    .doubles = {multiply<double>, add_transposed<double>},
+    .widen = widen};
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,43 @@
+#pragma once
+
+#include <cstddef>
+
+namespace hogwild::sgd {
+
+/// Consecutive dense rows: `values` has the shape (rows, columns), in row-major order.
+template <class Scalar>
+struct DenseBlock {
+  const Scalar* values;
+  std::size_t rows;
+  std::size_t columns;
+};
+
+/// The two matrix products of a linear model with a block X of dense rows. All arrays are in
+/// row-major order. The results depend only on the arguments and the instruction set.
+template <class Scalar>
+struct DenseProducts {
+  /// Sets `scores` (rows, outputs) to X·`weights` (columns, outputs).
+  void (*multiply)(DenseBlock<Scalar> x, const Scalar* weights, std::size_t outputs,
+                   Scalar* scores);
+  /// Adds `slopes`ᵀ·X to `sums` (outputs, columns), for `slopes` (rows, outputs). The sums are the
+  /// transpose of a gradient, because with few outputs that product is twice as fast.
+  void (*add_transposed)(DenseBlock<Scalar> x, const Scalar* slopes, std::size_t outputs,
+                         Scalar* sums);
+};
+
+/// The dense products in both precisions, compiled for one instruction set.
+struct DenseKernels {
+  DenseProducts<float> floats;
+  DenseProducts<double> doubles;
+  /// Converts `count` floats to doubles.
+  void (*widen)(const float* values, std::size_t count, double* out);
+};
+
+/// The tables of dense products. Use Kernels::dense to select one.
+extern const DenseKernels kPortableDenseKernels;
+#if defined(__x86_64__)
+/// The dense products for AVX2 and FMA.
+extern const DenseKernels kAvx2DenseKernels;
+#endif
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,292 @@
+#pragma once
+
+#include <algorithm>
+#include <cmath>
+#include <cstddef>
+#include <cstdint>
+
+#include "sgd/learn/kernels/kernels.hpp"
+
+// What the training kernel does with the values of a group of consecutive rows, for each layout.
+// SparseGroups and DenseGroups have the same members, and the kernel is a template on either:
+//
+//   group_size()      the number of rows in a group of a model with several outputs
+//   dot_one()         sets dot[r] = Σ x_j·u_j for each row r; with kL1, u_j is soft-thresholded
+//   dot_many()        does that for each row and output
+//   update_one()      adds step[r]·im_j·x_j to u_j for each row r, and flags the changed tiles
+//   update_many()     does that for each row and output
+//   scaled_square()   returns Σ x_j²·im_j for one row and output
+//   count_entries()   returns the number of values in the rows
+//
+// Like kernel_body.hpp, this header must be included after the pragma that selects the target.
+
+namespace hogwild::sgd {
+namespace {
+
+/// The prefetch distance in rows. It exceeds the reach of the hardware prefetcher.
+constexpr std::uint64_t kPrefetchRows = 20;
+/// The number of entries past the end of a row that a dot product may read.
+constexpr std::uint64_t kMaxOverread = 8;
+
+/// Returns sign(u)·max(0, |u| − threshold).
+inline float soft_threshold(float u, float threshold) {
+  return std::copysign(std::max(std::abs(u) - threshold, 0.0F), u);
+}
+
+/// Trains on sparse rows, one at a time, and touches only the weights of their features.
+template <class Isa>
+class SparseGroups {
+ public:
+  SparseGroups(const RowMatrix& rows, LocalModelView model, WindowStats& stats)
+      : start_(rows.starts().data()),
+        feature_(rows.all_features().data()),
+        value_(rows.all_values().data()),
+        row_count_(rows.row_count()),
+        model_(model),
+        outputs_(stats.bias.size()),
+        active_(stats.active.data()) {}
+
+  [[nodiscard]] static constexpr std::uint32_t group_size() { return 1; }
+
+  template <bool kL1>
+  void dot_one(RowRange group, float threshold, float* dot) const {
+    for (std::uint32_t r = 0; r < group.count; ++r) {
+      prefetch(group.first + r + kPrefetchRows);
+      dot[r] = row_dot<kL1>(group.first + r, threshold);
+    }
+  }
+
+  template <bool kL1>
+  void dot_many(RowRange group, float threshold, float* dot) const {
+    const std::size_t outputs = outputs_;
+    prefetch(group.first + kPrefetchRows);
+    std::fill(dot, dot + outputs, 0.0F);
+    for (std::uint64_t i = start_[group.first], end = start_[group.first + 1]; i < end; ++i) {
+      const float value = value_[i];
+      const float* const cell = model_.u + std::size_t{feature_[i]} * outputs;
+      if constexpr (kL1) {
+        const float* const inverse_scale = model_.inverse_scale + (cell - model_.u);
+        for (std::size_t c = 0; c < outputs; ++c) {
+          dot[c] += value * soft_threshold(cell[c], threshold * inverse_scale[c]);
+        }
+      } else {
+        for (std::size_t c = 0; c < outputs; ++c) dot[c] += value * cell[c];
+      }
+    }
+  }
+
+  /// Lists the rows with a nonzero step first, so that the loop has no unpredictable branch.
+  template <std::uint32_t kMaxRows>
+  void update_one(RowRange group, const float* step) const {
+    std::uint32_t active[kMaxRows];
+    std::uint32_t count = 0;
+    for (std::uint32_t r = 0; r < group.count; ++r) {
+      active[count] = r;
+      count += step[r] != 0.0F ? 1U : 0U;
+    }
+    for (std::uint32_t k = 0; k < count; ++k) {
+      if (model_.is_dirty != nullptr) {
+        add_row<true>(group.first + active[k], step[active[k]]);
+      } else {
+        add_row<false>(group.first + active[k], step[active[k]]);
+      }
+    }
+  }
+
+  /// Skips the outputs with a zero step if at most 1 in 8 is nonzero.
+  void update_many(RowRange group, const float* step) const {
+    const std::size_t outputs = outputs_;
+    const LocalModelView model = model_;
+    std::size_t active = 0;
+    for (std::size_t c = 0; c < outputs; ++c) active += step[c] != 0.0F ? 1U : 0U;
+    if (active == 0) return;
+    const bool has_few = active * 8 <= outputs;
+    for (std::uint32_t c = 0, count = 0; has_few && c < outputs; ++c) {
+      if (step[c] != 0.0F) active_[count++] = c;
+    }
+    for (std::uint64_t i = start_[group.first], end = start_[group.first + 1]; i < end; ++i) {
+      const float value = value_[i];
+      const std::size_t begin = std::size_t{feature_[i]} * outputs;
+      float* const cell = model.u + begin;
+      const float* const inverse_scale = model.inverse_scale + begin;
+      if (has_few) {
+        for (std::size_t k = 0; k < active; ++k) {
+          const std::uint32_t c = active_[k];
+          cell[c] += step[c] * inverse_scale[c] * value;
+          if (model.is_dirty != nullptr) model.is_dirty[(begin + c) / kTileSize] = 1;
+        }
+        continue;
+      }
+      for (std::size_t c = 0; c < outputs; ++c) cell[c] += step[c] * inverse_scale[c] * value;
+      if (model.is_dirty == nullptr) continue;
+      for (std::size_t b = begin / kTileSize; b <= (begin + outputs - 1) / kTileSize; ++b) {
+        model.is_dirty[b] = 1;
+      }
+    }
+  }
+
+  [[nodiscard]] float scaled_square(std::uint64_t row, std::size_t output) const {
+    float sum = 0.0F;
+    for (std::uint64_t i = start_[row]; i < start_[row + 1]; ++i) {
+      sum += value_[i] * value_[i] * model_.inverse_scale[feature_[i] * outputs_ + output];
+    }
+    return sum;
+  }
+
+  [[nodiscard]] std::uint64_t count_entries(RowRange group) const {
+    return start_[group.first + group.count] - start_[group.first];
+  }
+
+ private:
+  void prefetch(std::uint64_t row) const {
+    if (row >= row_count_) return;
+    for (std::uint64_t i = start_[row]; i < start_[row + 1]; i += 64 / sizeof(float)) {
+      __builtin_prefetch(feature_ + i);
+      __builtin_prefetch(value_ + i);
+    }
+  }
+
+  /// The last rows use a scalar loop, because the Isa functions could read past the arrays.
+  template <bool kL1>
+  [[nodiscard]] float row_dot(std::uint64_t row, float threshold) const {
+    const std::uint32_t* const feature = feature_ + start_[row];
+    const float* const value = value_ + start_[row];
+    const std::size_t size = start_[row + 1] - start_[row];
+    if (start_[row + 1] + kMaxOverread <= start_[row_count_]) {
+      if constexpr (kL1) {
+        return Isa::soft_dot(feature, value, size, model_.u, model_.inverse_scale, threshold);
+      } else {
+        return Isa::sparse_dot(feature, value, size, model_.u);
+      }
+    }
+    float sum = 0.0F;
+    for (std::size_t i = 0; i < size; ++i) {
+      const std::uint32_t j = feature[i];
+      const float u =
+          kL1 ? soft_threshold(model_.u[j], threshold * model_.inverse_scale[j]) : model_.u[j];
+      sum += value[i] * u;
+    }
+    return sum;
+  }
+
+  /// Four entries are read before any is written, which is safe because a row has no duplicate
+  /// features. Otherwise each load waits until the CPU knows that it does not alias the previous
+  /// store, and the loop takes 1.9 times as long.
+  template <bool kMarkDirty>
+  void add_row(std::uint64_t row, float step) const {
+    const std::uint32_t* const feature = feature_ + start_[row];
+    const float* const value = value_ + start_[row];
+    const std::size_t size = start_[row + 1] - start_[row];
+    const auto [u, inverse_scale, is_dirty] = model_;
+    std::size_t i = 0;
+    for (; i + 4 <= size; i += 4) {
+      float updated[4];
+      for (std::size_t k = 0; k < 4; ++k) {
+        const std::uint32_t j = feature[i + k];
+        updated[k] = u[j] + step * inverse_scale[j] * value[i + k];
+      }
+      for (std::size_t k = 0; k < 4; ++k) {
+        u[feature[i + k]] = updated[k];
+        if constexpr (kMarkDirty) is_dirty[feature[i + k] / kTileSize] = 1;
+      }
+    }
+    for (; i < size; ++i) {
+      u[feature[i]] += step * inverse_scale[feature[i]] * value[i];
+      if constexpr (kMarkDirty) is_dirty[feature[i] / kTileSize] = 1;
+    }
+  }
+
+  const std::uint64_t* start_;
+  const std::uint32_t* feature_;
+  const float* value_;
+  std::uint64_t row_count_;
+  LocalModelView model_;
+  std::size_t outputs_;
+  std::uint32_t* active_;
+};
+
+/// Trains on dense rows, with one matrix product for the scores of a group and one for its update.
+template <class Isa>
+class DenseGroups {
+ public:
+  DenseGroups(const RowMatrix& rows, LocalModelView model, WindowStats& stats)
+      : value_(rows.all_values().data()),
+        columns_(rows.dense_columns()),
+        model_(model),
+        outputs_(stats.bias.size()),
+        buffer_(stats.get_dense_buffer(columns_ * outputs_)) {}
+
+  /// Rows of one group do not see each other's updates, so similar rows overshoot together. Small
+  /// models gain little from large products, and tend to have similar rows.
+  [[nodiscard]] std::uint32_t group_size() const {
+    return is_small_model(columns_, outputs_) ? 4 : WindowStats::kMaxGroupRows;
+  }
+
+  template <bool kL1>
+  void dot_one(RowRange group, float threshold, float* dot) const {
+    dot_many<kL1>(group, threshold, dot);
+  }
+
+  template <bool kL1>
+  void dot_many(RowRange group, float threshold, float* dot) const {
+    for (std::size_t i = 0; kL1 && i < columns_ * outputs_; ++i) {
+      buffer_[i] = soft_threshold(model_.u[i], threshold * model_.inverse_scale[i]);
+    }
+    Isa::kDense.floats.multiply(view(group), kL1 ? buffer_ : model_.u, outputs_, dot);
+  }
+
+  template <std::uint32_t kMaxRows>
+  void update_one(RowRange group, const float* step) const {
+    if (!sum_steps(group, step)) return;
+    for (std::size_t j = 0; j < columns_; ++j) model_.u[j] += model_.inverse_scale[j] * buffer_[j];
+  }
+
+  void update_many(RowRange group, const float* step) const {
+    if (!sum_steps(group, step)) return;
+    for (std::size_t j = 0, i = 0; j < columns_; ++j) {
+      for (std::size_t c = 0; c < outputs_; ++c, ++i) {
+        model_.u[i] += model_.inverse_scale[i] * buffer_[c * columns_ + j];
+      }
+    }
+  }
+
+  [[nodiscard]] float scaled_square(std::uint64_t row, std::size_t output) const {
+    const float* const value = value_ + row * columns_;
+    float sum = 0.0F;
+    for (std::size_t j = 0; j < columns_; ++j) {
+      sum += value[j] * value[j] * model_.inverse_scale[j * outputs_ + output];
+    }
+    return sum;
+  }
+
+  [[nodiscard]] std::uint64_t count_entries(RowRange group) const { return group.count * columns_; }
+
+ private:
+  [[nodiscard]] DenseBlock<float> view(RowRange group) const {
+    return {value_ + group.first * columns_, group.count, columns_};
+  }
+
+  /// Sets the buffer (outputs, columns) to stepᵀ·X, and flags all tiles. Returns false and does
+  /// nothing if all steps are 0.
+  bool sum_steps(RowRange group, const float* step) const {
+    const std::size_t cells = columns_ * outputs_;
+    if (std::all_of(step, step + group.count * outputs_, [](float x) { return x == 0.0F; })) {
+      return false;
+    }
+    std::fill_n(buffer_, cells, 0.0F);
+    Isa::kDense.floats.add_transposed(view(group), step, outputs_, buffer_);
+    if (model_.is_dirty != nullptr) {
+      std::fill_n(model_.is_dirty, (cells + kTileSize - 1) / kTileSize, std::uint8_t{1});
+    }
+    return true;
+  }
+
+  const float* value_;
+  std::size_t columns_;
+  LocalModelView model_;
+  std::size_t outputs_;
+  float* buffer_;  ///< One float for each weight of the columns.
+};
+
+}  // namespace
+}  // namespace hogwild::sgd

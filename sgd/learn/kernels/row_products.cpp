@@ -1,0 +1,170 @@
+#include "sgd/learn/kernels/row_products.hpp"
+
+#include <utility>
+
+namespace hogwild::sgd {
+namespace {
+
+/// Calls visit(matrix, first, count, done) for the parts of `count` rows that are contiguous in
+/// memory. `done` is the number of rows in earlier parts.
+template <class Visit>
+void for_each_part(const TrainingRows& rows, std::uint64_t first, std::size_t count,
+                   const Visit& visit) {
+  for (std::size_t done = 0; done < count;) {
+    const auto [segment, row] = rows.find(first + done);
+    const std::size_t size = std::min<std::uint64_t>(count - done, segment.row_count() - row);
+    segment.verify(row, size);
+    visit(segment.unverified(), row, size, std::exchange(done, done + size));
+  }
+}
+
+DenseBlock<float> view_block(const RowMatrix& rows, std::size_t first, std::size_t count) {
+  return {rows.all_values().data() + rows.offset(first), count, rows.dense_columns()};
+}
+
+/// Returns a copy of `block` in double precision, which is stored in `buffer`.
+DenseBlock<double> widen(const DenseKernels& kernels, DenseBlock<float> block,
+                         std::vector<double>& buffer) {
+  buffer.resize(block.rows * block.columns);
+  kernels.widen(block.values, buffer.size(), buffer.data());
+  return {buffer.data(), block.rows, block.columns};
+}
+
+void narrow(std::span<const double> values, std::vector<float>& buffer) {
+  buffer.resize(values.size());
+  for (std::size_t i = 0; i < values.size(); ++i) buffer[i] = static_cast<float>(values[i]);
+}
+
+/// Adds the transpose of `pending` (outputs, columns) to `sums`, and clears `pending`.
+template <class Scalar>
+void move_transposed(std::vector<Scalar>& pending, std::size_t outputs, double* sums) {
+  const std::size_t columns = pending.size() / outputs;
+  for (std::size_t j = 0; j < columns; ++j) {
+    for (std::size_t c = 0; c < outputs; ++c) {
+      sums[j * outputs + c] += static_cast<double>(pending[c * columns + j]);
+    }
+  }
+  pending.clear();
+}
+
+}  // namespace
+
+std::size_t choose_block_rows(std::size_t features, std::size_t outputs) {
+  constexpr std::size_t kValuesPerBlock = 8192;
+  return std::clamp<std::size_t>(kValuesPerBlock / (features + outputs), outputs == 1 ? 16 : 48,
+                                 256);
+}
+
+RowScorer::RowScorer(std::span<const double> weights, std::span<const double> bias,
+                     const ProductOptions& options)
+    : weights_(weights), bias_(bias), options_(options) {}
+
+void RowScorer::score(const TrainingRows& rows, std::uint64_t first, std::size_t count,
+                      double* scores) {
+  for_each_part(rows, first, count,
+                [&](const RowMatrix& matrix, std::size_t row, std::size_t size, std::size_t done) {
+                  score(matrix, row, size, scores + done * bias_.size());
+                });
+}
+
+void RowScorer::score(const RowMatrix& rows, std::size_t first, std::size_t count, double* scores) {
+  const std::size_t outputs = bias_.size();
+  if (!rows.is_dense()) {
+    for (std::size_t i = 0; i < count; ++i) score_sparse(rows, first + i, scores + i * outputs);
+    return;
+  }
+  const DenseKernels& kernels = get_kernels(options_.instruction_set).dense;
+  const DenseBlock<float> block = view_block(rows, first, count);
+  if (options_.uses_floats) {
+    if (float_weights_.empty()) narrow(weights_, float_weights_);
+    float_scores_.resize(count * outputs);
+    kernels.floats.multiply(block, float_weights_.data(), outputs, float_scores_.data());
+    std::copy_n(float_scores_.data(), float_scores_.size(), scores);
+  } else {
+    kernels.doubles.multiply(widen(kernels, block, double_values_), weights_.data(), outputs,
+                             scores);
+  }
+  for (std::size_t i = 0; i < count; ++i) {
+    for (std::size_t c = 0; c < outputs; ++c) scores[i * outputs + c] += bias_[c];
+  }
+}
+
+void RowScorer::score_sparse(const RowMatrix& rows, std::size_t row, double* scores) const {
+  const auto features = rows.features(row);
+  const auto values = rows.values(row);
+  const std::size_t outputs = bias_.size();
+  if (outputs == 1) {  // the sum stays in a register
+    double sum = bias_[0];
+    for (std::size_t i = 0; i < features.size(); ++i) {
+      sum += static_cast<double>(values[i]) * weights_[features[i]];
+    }
+    *scores = sum;
+    return;
+  }
+  std::copy_n(bias_.data(), outputs, scores);
+  for (std::size_t i = 0; i < features.size(); ++i) {
+    const auto value = static_cast<double>(values[i]);
+    const double* const weights = weights_.data() + features[i] * outputs;
+    for (std::size_t c = 0; c < outputs; ++c) scores[c] += value * weights[c];
+  }
+}
+
+void ColumnAccumulator::add(const TrainingRows& rows, std::uint64_t first, std::size_t count,
+                            const double* factors) {
+  const auto add_part = [&](const RowMatrix& matrix, std::size_t row, std::size_t size,
+                            std::size_t done) {
+    if (matrix.is_dense())
+      return add_dense(view_block(matrix, row, size), factors + done * outputs_);
+    for (std::size_t i = 0; i < size; ++i) {
+      add_sparse(matrix, row + i, factors + (done + i) * outputs_);
+    }
+  };
+  for_each_part(rows, first, count, add_part);
+}
+
+void ColumnAccumulator::add_sparse(const RowMatrix& rows, std::size_t row, const double* factors) {
+  const auto features = rows.features(row);
+  const auto values = rows.values(row);
+  const auto term = [&](std::size_t i) {
+    const auto value = static_cast<double>(values[i]);
+    return terms_ == Terms::kSquares ? value * value : value;
+  };
+  if (outputs_ == 1) {  // the factor stays in a register
+    const double factor = *factors;
+    for (std::size_t i = 0; i < features.size(); ++i) sums_[features[i]] += term(i) * factor;
+    return;
+  }
+  for (std::size_t i = 0; i < features.size(); ++i) {
+    const double value = term(i);
+    double* const sums = sums_ + features[i] * outputs_;
+    for (std::size_t c = 0; c < outputs_; ++c) sums[c] += value * factors[c];
+  }
+}
+
+void ColumnAccumulator::add_dense(DenseBlock<float> block, const double* factors) {
+  constexpr std::size_t kMaxPendingRows = 4096;  // limits the rounding error of float sums
+  if (pending_columns_ != block.columns || pending_rows_ >= kMaxPendingRows) flush();
+  pending_columns_ = block.columns;
+  pending_rows_ += block.rows;
+  const DenseKernels& kernels = get_kernels(options_.instruction_set).dense;
+  if (options_.uses_floats && terms_ == Terms::kValues) {
+    narrow({factors, block.rows * outputs_}, float_factors_);
+    float_sums_.resize(outputs_ * block.columns);
+    return kernels.floats.add_transposed(block, float_factors_.data(), outputs_,
+                                         float_sums_.data());
+  }
+  const DenseBlock<double> terms = widen(kernels, block, double_values_);
+  if (terms_ == Terms::kSquares) {
+    for (double& value : double_values_) value *= value;
+  }
+  double_sums_.resize(outputs_ * block.columns);
+  kernels.doubles.add_transposed(terms, factors, outputs_, double_sums_.data());
+}
+
+void ColumnAccumulator::flush() {
+  move_transposed(float_sums_, outputs_, sums_);
+  move_transposed(double_sums_, outputs_, sums_);
+  pending_rows_ = 0;
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,247 @@
+// The learner must compute the same from dense rows as from the same rows in the sparse layout,
+// which the other tests compare with the definitions.
+#include <Eigen/Cholesky>
+#include <boost/test/unit_test.hpp>
+#include <cmath>
+#include <vector>
+
+#include "sgd/learn/kernels/kernels.hpp"
+#include "sgd/learn/solver/kronecker_hessian.hpp"
+#include "sgd/learn/solver/mean_loss.hpp"
+#include "sgd/learn/solver/solver.hpp"
+#include "tests/sgd/learn/dense_problem.hpp"
+
+namespace hogwild::sgd {
+
+BOOST_AUTO_TEST_SUITE(dense_rows)
+
+namespace {
+
+constexpr std::pair<Task, Loss> kProblems[] = {
+    {Task::kBinary, Loss::kHinge},        {Task::kBinary, Loss::kLogistic},
+    {Task::kBinary, Loss::kSquaredHinge}, {Task::kRegression, Loss::kSquared},
+    {Task::kRegression, Loss::kHuber},    {Task::kMulticlass, Loss::kLogistic},
+    {Task::kMulticlass, Loss::kHinge},    {Task::kMultilabel, Loss::kSquaredHinge}};
+
+std::vector<InstructionSet> list_instruction_sets() {
+  if (best_instruction_set() == InstructionSet::kPortable) return {InstructionSet::kPortable};
+  return {InstructionSet::kPortable, best_instruction_set()};
+}
+
+/// Returns `rows`, which list all their features in order, in the dense layout. The model has
+/// `unused` more features than the matrix.
+TrainingRows to_dense_layout(const TrainingRows& rows, std::uint32_t unused = 0) {
+  return {RowMatrix::dense(rows.features(0), Array<float>::copy_of(rows.matrix().all_values()),
+                           rows.nonzero_count()),
+          rows.labels(), rows.feature_count() + unused};
+}
+
+double max_difference(const auto& a, const auto& b) {
+  BOOST_TEST_REQUIRE(std::size(a) == std::size(b));
+  double largest = 0.0;
+  for (decltype(a.size()) i = 0; i < a.size(); ++i) {
+    const double difference = std::abs(static_cast<double>(a[i]) - static_cast<double>(b[i]));
+    if (!(difference <= largest)) largest = difference;
+  }
+  return largest;
+}
+
+/// A worker's model and statistics, which start at arbitrary values.
+struct KernelState {
+  explicit KernelState(const TrainingRows& rows, double l1)
+      : params(rows.output_count()), stats(rows.output_count()) {
+    params.lookahead = 2.0;
+    params.denominator = 300.0;
+    params.l1 = l1;
+    params.threshold = l1 > 0 ? 0.3 : 0.0;
+    for (std::uint32_t i = 0; i < rows.feature_count() * rows.output_count(); ++i) {
+      u.push_back(std::sin(static_cast<float>(i)));
+      inverse_scale.push_back(0.75F + std::cos(static_cast<float>(i)) / 4);
+    }
+    is_dirty.resize((u.size() + kTileSize - 1) / kTileSize);
+  }
+
+  void train(InstructionSet set, const TrainingRows& rows, RowRange range, Loss loss) {
+    get_kernels(set).train_window(rows, range, loss, params,
+                                  {u.data(), inverse_scale.data(), is_dirty.data()}, stats);
+  }
+
+  WindowParams params;
+  WindowStats stats;
+  std::vector<float> u{};
+  std::vector<float> inverse_scale{};
+  std::vector<std::uint8_t> is_dirty{};
+};
+
+/// Returns rows of `columns` columns that share four strong factors and have a common offset.
+Eigen::MatrixXd make_correlated_matrix(Eigen::Index rows, Eigen::Index columns) {
+  Eigen::MatrixXd x = random_matrix(rows, columns, 3).array() + 0.5;
+  const Eigen::MatrixXd factors = random_matrix(rows, 4, 4);
+  const Eigen::MatrixXd loadings = random_matrix(4, columns, 5);
+  x.rightCols(columns - 3) += 2 * factors.lazyProduct(loadings.rightCols(columns - 3));
+  return x;
+}
+
+UpdateRule make_l2_rule(Loss loss, double lambda) {
+  return {.loss = loss, .has_bias = true, .lambda = lambda, .preconditioner = {}};
+}
+
+Weights make_zero_weights(const TrainingRows& rows) {
+  return {.w = std::vector<double>(std::size_t{rows.feature_count()} * rows.output_count()),
+          .bias = std::vector<double>(rows.output_count())};
+}
+
+}  // namespace
+
+BOOST_AUTO_TEST_CASE(training_takes_the_same_steps_in_both_layouts) {
+  for (const auto& [task, loss] : kProblems) {
+    const TrainingRows sparse = make_dense_rows(random_matrix(75, 37), task, true);
+    const TrainingRows dense = to_dense_layout(sparse);
+    // With several outputs, dense groups are larger, so only single rows give the same steps.
+    const std::uint32_t step = sparse.output_count() == 1 ? 35 : 1;
+    for (const InstructionSet set : list_instruction_sets()) {
+      for (const double l1 : {0.0, 1e-3}) {
+        KernelState expected(sparse, l1);
+        KernelState actual(dense, l1);
+        for (std::uint32_t first = 5; first < 75; first += step) {
+          expected.train(set, sparse, {first, step}, loss);
+          actual.train(set, dense, {first, step}, loss);
+        }
+        BOOST_TEST_CONTEXT(to_string(loss) << ", " << to_string(set) << ", L1 " << l1) {
+          BOOST_TEST(max_difference(actual.u, KernelState(dense, l1).u) > 1.0);
+          BOOST_TEST(max_difference(actual.u, expected.u) < 1e-3);
+          BOOST_TEST(max_difference(actual.stats.loss, expected.stats.loss) < 1e-3);
+          BOOST_TEST(actual.stats.errors == expected.stats.errors);
+          BOOST_TEST(actual.stats.nonzeros == expected.stats.nonzeros);
+          BOOST_TEST(actual.is_dirty == expected.is_dirty);
+        }
+      }
+    }
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_group_with_several_outputs_adds_the_steps_of_its_rows) {
+  constexpr std::uint32_t kRows = WindowStats::kMaxGroupRows;
+  const TrainingRows sparse = make_dense_rows(random_matrix(kRows + 3, 200), Task::kMulticlass);
+  const KernelState start(sparse, 0.0);
+  for (const InstructionSet set : list_instruction_sets()) {
+    std::vector<float> expected = start.u;
+    for (std::uint32_t row = 3; row < kRows + 3; ++row) {
+      KernelState alone = start;
+      alone.train(set, sparse, {row, 1}, Loss::kLogistic);
+      for (std::size_t i = 0; i < expected.size(); ++i) expected[i] += alone.u[i] - start.u[i];
+    }
+    KernelState group = start;
+    group.train(set, to_dense_layout(sparse), {3, kRows}, Loss::kLogistic);
+    BOOST_TEST(max_difference(group.u, expected) < 1e-4);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(the_loss_and_its_derivatives_are_the_same_in_both_layouts) {
+  for (const auto& [task, loss] : kProblems) {
+    TrainingRows sparse = make_dense_rows(random_matrix(700, 9), task, true);
+    const TrainingRows dense = to_dense_layout(sparse, 2);
+    sparse.reshape(dense.feature_count());
+    const UpdateRule rule = make_l2_rule(loss, 0.0);
+    const RowSelection selected{700, {100, 130}};
+    const Eigen::VectorXd point = random_matrix(12 * dense.output_count(), 1);
+    const MeanLoss expected(sparse, selected, rule, 1);
+    for (const InstructionSet set : list_instruction_sets()) {
+      for (const auto& [uses_floats, tolerance] : {std::pair(false, 1e-12), {true, 1e-4}}) {
+        const LossPoint actual =
+            MeanLoss(dense, selected, rule, 2, {set, uses_floats}).evaluate(point);
+        BOOST_TEST(std::abs(actual.loss - expected.evaluate(point).loss) < tolerance);
+        BOOST_TEST(max_difference(actual.gradient, expected.evaluate(point).gradient) < tolerance);
+      }
+    }
+    const Weights weights = toy_weights(dense.feature_count(), dense.output_count());
+    const Evaluation result = evaluate(weights, dense, loss, 2);
+    BOOST_TEST(result.correct == evaluate(weights, sparse, loss, 1).correct);
+    BOOST_TEST(std::abs(result.mean_loss - evaluate(weights, sparse, loss, 1).mean_loss) < 1e-12);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(squares_are_summed_across_segments_of_different_layouts) {
+  const TrainingRows sparse = make_dense_rows(random_matrix(10, 3), Task::kBinary);
+  const auto load = [&](std::size_t segment, const CancelCheck&) -> Result<TrainingRows> {
+    return segment == 0 ? sparse : to_dense_layout(sparse);
+  };
+  const TrainingRows both(sparse, std::vector<std::uint64_t>{10, 10}, 60, load, {});
+  std::vector<double> sums(3);
+  ColumnAccumulator accumulator(sums.data(), 1, ColumnAccumulator::Terms::kSquares, {});
+  accumulator.add(both, 9, 3, std::vector{1.0, 10.0, 100.0}.data());
+  accumulator.flush();
+  for (std::size_t j = 0; j < 3; ++j) {
+    const auto square = [&](std::size_t row) { return std::pow(double{sparse.values(row)[j]}, 2); };
+    BOOST_TEST(sums[j] == square(9) + 10 * square(0) + 100 * square(1));
+  }
+}
+
+BOOST_AUTO_TEST_CASE(with_few_columns_the_kronecker_hessian_of_a_regression_is_exact) {
+  const TrainingRows rows =
+      to_dense_layout(make_dense_rows(make_correlated_matrix(300, 12), Task::kRegression, true));
+  const MeanLoss loss(rows, {300}, make_l2_rule(Loss::kSquared, 0.0), 1);
+  Eigen::MatrixXd hessian = loss.compute_hessian(Eigen::VectorXd::Zero(13)).head;
+  hessian.diagonal().tail(12).array() += 0.2;
+  const Eigen::VectorXd vector = random_matrix(13, 1);
+  const ColumnCovariance covariance = estimate_covariance(rows, true, {}, 2);
+  const KroneckerHessian kronecker(covariance, Eigen::VectorXd::Ones(1), 1e9);
+  const Eigen::VectorXd expected = hessian.llt().solve(vector);
+  BOOST_TEST(max_difference(kronecker.solve(vector, 0.2), expected) < 1e-6);
+  double effective = 12.0;
+  for (Eigen::Index j = 1; j <= 12; ++j) {
+    effective -= 0.2 * Eigen::VectorXd(hessian.llt().solve(Eigen::VectorXd::Unit(13, j)))[j];
+  }
+  BOOST_TEST(std::abs(kronecker.count_effective_weights(0.2) - effective) < 0.02);
+  BOOST_TEST(
+      KroneckerHessian(covariance, Eigen::VectorXd::Ones(1), 5).count_effective_weights(1e-6) <= 5);
+}
+
+BOOST_AUTO_TEST_CASE(an_approximate_solution_is_close_to_the_minimum_after_few_passes) {
+  for (const auto& [task, loss] : {kProblems[1], kProblems[3], kProblems[5]}) {
+    const TrainingRows rows =
+        to_dense_layout(make_dense_rows(make_correlated_matrix(1500, 100), task));
+    const UpdateRule rule = make_l2_rule(loss, 1e-3);
+    const auto solve_with = [&](const SolverOptions& options) {
+      return solve(rows, {rows.row_count()}, rule, make_zero_weights(rows), options);
+    };
+    const auto measure = [&](const Solution& solution) {
+      return objective(solution.weights, rule, evaluate(solution.weights, rows, loss, 1).mean_loss);
+    };
+    const Solution approximate = solve_with({.is_approximate = true});
+    BOOST_TEST(approximate.has_converged);
+    BOOST_TEST(approximate.passes <= 14U);
+    BOOST_TEST(measure(approximate) < 1.001 * measure(solve_with({})));
+    BOOST_TEST(solve_with({.is_approximate = true, .threads = 3}).weights.w ==
+               approximate.weights.w);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(an_approximate_solution_has_about_the_lambda_of_the_exact_evidence) {
+  for (const auto& [task, loss] : {kProblems[1], kProblems[3]}) {
+    const TrainingRows rows =
+        to_dense_layout(make_dense_rows(make_correlated_matrix(1500, 100), task));
+    const auto choose = [&](bool is_approximate) {
+      return solve(rows, {rows.row_count()}, make_l2_rule(loss, 1e-5), make_zero_weights(rows),
+                   {.chooses_lambda = true, .is_approximate = is_approximate})
+          .lambda_ratio;
+    };
+    const double exact = choose(false);
+    BOOST_TEST(exact > 100.0);
+    BOOST_TEST(std::abs(std::log(choose(true) / exact)) < std::log(1.5));
+  }
+}
+
+BOOST_AUTO_TEST_CASE(constant_columns_leave_an_approximate_solution_only_the_intercept) {
+  const TrainingRows rows =
+      to_dense_layout(make_dense_rows(Eigen::MatrixXd::Ones(200, 5), Task::kRegression));
+  const Solution solution = solve(rows, {200}, make_l2_rule(Loss::kSquared, 1e-3),
+                                  make_zero_weights(rows), {.is_approximate = true});
+  double mean = 0.0;
+  for (const double target : rows.targets()) mean += target / 200;
+  BOOST_TEST(std::abs(naive_score(solution.weights, rows, 0) - mean) < 1e-3);
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace hogwild::sgd
