@@ -23,7 +23,7 @@ from ._frames import make_unique_name
 from ._messages import warn
 from ._model import Model
 from ._model_files import load_model, save_model
-from ._prediction import score_table
+from ._prediction import score_matrix, score_table
 from ._training import TrainingResult, read_feature_names, train
 from ._validation import Features, NumberColumns
 
@@ -209,7 +209,7 @@ class LinearModel(BaseEstimator):
         coef = np.atleast_2d(self.coef_)
         # A loaded model has no weights beyond the last feature seen in training.
         matrix = rows.X[:, : coef.shape[1]] if rows.X.shape[1] > coef.shape[1] else rows.X
-        return matrix @ coef.T + self.intercept_
+        return score_matrix(matrix, coef) + self.intercept_
 
     def _order_outputs(self, scores: np.ndarray) -> np.ndarray:
         """Rearrange `scores`, which have a column per output of the model, to match the rows of `coef_`."""

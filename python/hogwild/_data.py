@@ -1,25 +1,28 @@
 """Hands X, y and the sample weights to the program.
 
-The rows go into a file in memory, which the program inherits: a matrix in the CSR format (docs/formats.md), and a
-table as CSV.
+The program inherits a descriptor from which it reads them: a dense array in NumPy's format, a sparse matrix in the CSR
+format (docs/formats.md), and a table as CSV.
 """
 
 import struct
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
 from itertools import chain
 from typing import Any, BinaryIO, NamedTuple
 
 import numpy as np
 from scipy import sparse
+from sklearn.utils import assert_all_finite
 
 from ._frames import import_pyarrow, make_unique_name, select_columns
+from ._npy import stream_npy, write_npy
 from ._program import create_memory_file, get_path
 from ._recipe import Recipe
 
-# Matrices up to this total weight go through canonicalize_rows().
+# Matrices up to this total weight, and with up to this many stored values, go through canonicalize_rows().
 _MAX_CANONICAL_ROWS = 10_000
+_MAX_CANONICAL_VALUES = 1_000_000
 
 
 @dataclass(frozen=True)
@@ -29,7 +32,8 @@ class Rows:
     Attributes
     ----------
     X : ndarray, CSR matrix or pyarrow.Table of shape (n_samples, n_features)
-        A matrix has finite values, and is in canonical format if it is sparse. A table comes from _frames.to_arrow().
+        A sparse matrix is float32, finite and in canonical format. An array has any numeric dtype, and the program checks
+        its values. A table comes from _frames.to_arrow().
     labels : ndarray of shape (n_samples,) or None
         Numeric class labels (see ClassEncoding) or regression targets. None for prediction.
     weights : ndarray of shape (n_samples,) or None
@@ -69,7 +73,7 @@ def open_rows(
     recipe: Recipe | None = None,
     column_kinds: Mapping[str, str] | None = None,
     threads: int = 1,
-    create_file: Callable[[], BinaryIO] = create_memory_file,
+    create_file: Callable[[], BinaryIO] | None = None,
 ) -> Iterator[ProgramInput]:
     """Make rows readable for the program, for the duration of the block.
 
@@ -84,15 +88,21 @@ def open_rows(
         Kinds that override those of the types, by column name. Used only without a recipe.
     threads : int, default=1
         Number of threads that format tables.
-    create_file : callable, default=create_memory_file
-        Creates the temporary file for the rows.
+    create_file : callable, default=None
+        Creates a temporary file for the rows, which can then be read any number of times. With None, they can be read
+        only once: a dense array goes through a pipe, and other rows into a file in memory.
     """
     parts = iter(parts)
     first = next(parts)
-    with create_file() as file:
-        if not first.is_table:
+    matrices = [] if first.is_table else [first, *parts]
+    if _are_dense(matrices):
+        with _open_arrays(matrices, create_file) as data:
+            yield data
+        return
+    with (create_file or create_memory_file)() as file:
+        if matrices:
             options = []
-            write_csr(file, _concatenate_matrices([first, *parts]))
+            write_csr(file, _concatenate_matrices(matrices))
         elif recipe and recipe.is_for_text:
             options = _write_texts(file, chain([first], parts))
         else:
@@ -105,18 +115,52 @@ def open_rows(
 # ── Matrices ──
 
 
+def _are_dense(parts: list[Rows]) -> bool:
+    """Return True if all `parts` are arrays, and some value is not 0. Only the CSR format can list an explicit 0."""
+    if any(sparse.issparse(part.X) for part in parts):
+        return False
+    return any(part.X[:1].any() or part.X.any() for part in parts)
+
+
+@contextmanager
+def _open_arrays(parts: list[Rows], create_file: Callable[[], BinaryIO] | None) -> Iterator[ProgramInput]:
+    """Do the work of open_rows() for dense arrays."""
+    with ExitStack() as stack:
+
+        def write_file(arrays: list[np.ndarray]) -> BinaryIO:
+            file = stack.enter_context((create_file or create_memory_file)())
+            write_npy(file, arrays)
+            return file
+
+        matrices = [part.X for part in parts]
+        files = [write_file(matrices) if create_file else stack.enter_context(stream_npy(matrices))]
+        files.append(write_file([part.labels for part in parts]))
+        if any(part.weights is not None for part in parts):
+            files.append(write_file([_get_weights(part) for part in parts]))
+        try:
+            yield ProgramInput(",".join(map(get_path, files)), [], [file.fileno() for file in files], False)
+        except ValueError:
+            for X in matrices:  # if that was the cause, scikit-learn's message is the familiar one
+                assert_all_finite(X, input_name="X")
+            raise
+
+
+def _get_weights(rows: Rows) -> np.ndarray:
+    return np.ones(rows.X.shape[0], np.float32) if rows.weights is None else rows.weights
+
+
 def _concatenate_matrices(parts: list[Rows]) -> Rows:
     if len(parts) == 1:
         return parts[0]
     matrices = [part.X for part in parts]
     X = sparse.vstack(matrices, format="csr") if any(map(sparse.issparse, matrices)) else np.concatenate(matrices)
-    weights = [np.ones(part.X.shape[0]) if part.weights is None else part.weights for part in parts]
+    weights = [_get_weights(part) for part in parts]
     return Rows(X, np.concatenate([part.labels for part in parts]), np.concatenate(weights))
 
 
 def write_csr(file: BinaryIO, rows: Rows) -> None:
     """Write a matrix and its labels in the CSR format. Arrays that have the format's dtype are not copied."""
-    X = sparse.csr_matrix(rows.X)
+    X = sparse.csr_matrix(rows.X.astype(np.float32, copy=False))
     if X.nnz == 0 and X.shape[0] > 0:  # the program needs at least one entry, even to fit only the intercept
         X = sparse.csr_matrix(([0.0], ([0], [0])), shape=X.shape)
     has_weights = rows.weights is not None and bool(np.any(rows.weights != 1))
@@ -138,14 +182,19 @@ def _hash_uint64(bits: np.ndarray) -> np.ndarray:
     return bits
 
 
+def _hash_entries(columns: np.ndarray, values: np.ndarray) -> np.ndarray:
+    """Return a hash of each pair of a column and its value as float32, and 0 for the value 0."""
+    with np.errstate(over="ignore"):
+        values = values.astype(np.float32, copy=False)
+    hashes = _hash_uint64((columns.astype(np.uint64) + np.uint64(1)) << np.uint64(32) | values.view(np.uint32))
+    return hashes * (values != 0)
+
+
 def _hash_rows(X: Any) -> np.ndarray:
-    """Return the sum of the hashes of each row's nonzero entries, which is the same for dense and sparse float32 rows."""
-    columns, values = (X.indices, X.data) if sparse.issparse(X) else (np.arange(X.shape[1]), X)
-    entries = _hash_uint64((columns.astype(np.uint64) + np.uint64(1)) << np.uint64(32) | values.view(np.uint32))
-    entries *= values != 0
+    """Return the sum of the hashes of each row's nonzero entries, which is the same for dense and sparse rows."""
     if sparse.issparse(X):
-        return np.diff(np.append(np.uint64(0), entries.cumsum())[X.indptr])
-    return entries.sum(axis=1)
+        return np.diff(np.append(np.uint64(0), _hash_entries(X.indices, X.data).cumsum())[X.indptr])
+    return _hash_entries(np.arange(X.shape[1]), X).sum(axis=1)
 
 
 def canonicalize_rows(rows: Rows) -> Rows:
@@ -156,6 +205,8 @@ def canonicalize_rows(rows: Rows) -> Rows:
     """
     has_fractions = rows.weights is not None and np.any(rows.weights % 1 != 0)
     if rows.is_table or rows.labels is None or rows.total_weight > _MAX_CANONICAL_ROWS or has_fractions:
+        return rows
+    if rows.X.size > _MAX_CANONICAL_VALUES:  # hashing and copying would take longer than training
         return rows
     label_bits = rows.labels.astype(np.float32).view(np.uint32).astype(np.uint64)
     order = (_hash_rows(rows.X) + _hash_uint64(label_bits)).argsort()

@@ -10,6 +10,7 @@ from types import FrameType
 # Each pattern of the command line, with its counterpart in Python.
 _REPLACEMENTS: tuple[tuple[str, str | Callable[[re.Match], str]], ...] = (
     (r"(?m)^hogwild[a-z ]*: |^see hogwild .*--help$", ""),
+    (r"(?:,/dev/fd/\d+)+", ""),  # the labels and the weights of an array
     (r"(?m)^/dev/fd/\d+[:\d]*: ", ""),
     (r"/dev/fd/\d+(:\d+)*", "X"),
     (r" in line \d+", ""),  # lines are not rows, because a value may contain line breaks

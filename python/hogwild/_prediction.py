@@ -5,12 +5,31 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
+from scipy import sparse
+from sklearn.utils import assert_all_finite
 
 from ._data import Rows, open_rows
 from ._frames import import_pyarrow
 from ._messages import reword, warn
 from ._model import Model
+from ._npy import iterate_blocks
 from ._program import run_program
+
+
+def score_matrix(X: Any, coef: np.ndarray) -> np.ndarray:
+    """Return ``X @ coef.T`` for the values of X as float32, as the program reads them.
+
+    An array is converted and checked block by block. Raises ValueError if it has a value that is not finite.
+    """
+    if sparse.issparse(X):
+        return X @ coef.T
+    scores = [np.empty((0, len(coef)))]
+    for block in iterate_blocks(X):
+        with np.errstate(over="ignore"):
+            rounded = block.astype(np.float32, copy=False)
+        assert_all_finite(rounded, input_name="X")
+        scores.append(rounded @ coef.T)
+    return np.concatenate(scores)
 
 
 def score_table(model: Model, table: Any, threads: int = 1) -> np.ndarray:

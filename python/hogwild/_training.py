@@ -5,13 +5,14 @@ import json
 import os
 import tempfile
 from collections.abc import Sequence
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from ._data import ProgramInput
 from ._messages import reword, warn
 from ._model import Model, parse_model
-from ._program import run_program
+from ._program import create_memory_file, get_path, run_program
 
 JOIN_TIMEOUT_S = 30
 
@@ -78,14 +79,14 @@ def train(
     RuntimeError
         If training diverges or fails for another reason.
     """
-    with tempfile.TemporaryDirectory(prefix="hogwild-") as directory:
+    with tempfile.TemporaryDirectory(prefix="hogwild-") as directory, ExitStack() as files:
         options = [*options, f"--train={data.path}", *data.options, "--exit-with-parent"]
         if initial_model is not None:
             Path(directory, "start.bin").write_bytes(initial_model.content)
             options.append(f"--init={directory}/start.bin")
         try:
             if join is None:
-                _train_alone(options, data, directory, verbose)
+                _train_alone(options, data, directory, files, verbose)
             else:
                 _train_in_cluster(options, data, directory, join, key_file, verbose)
         except RuntimeError:
@@ -102,13 +103,19 @@ def _print_line(line: str) -> str:
     return line
 
 
-def _train_alone(options: list[str], data: ProgramInput, directory: str, verbose: bool) -> None:
-    outputs = [f"--model={directory}/model.bin", f"--report={directory}/report.json"]
-    if data.is_table:
-        outputs.append(f"--weights-csv={directory}/weights.csv")
-    run_program(
-        ["train", *outputs, *options, f"--log-level={int(verbose)}"], data.fds, _print_line if verbose else None
+def _train_alone(options: list[str], data: ProgramInput, directory: str, files: ExitStack, verbose: bool) -> None:
+    """Run ``hogwild train``. Its outputs appear in `directory`, and can be read until `files` is closed."""
+    outputs = {"model": "model.bin", "report": "report.json"} | (
+        {"weights-csv": "weights.csv"} if data.is_table else {}
     )
+    command, fds = ["train", "--train-metrics=false", f"--log-level={int(verbose)}"], [*data.fds]
+    for option, name in outputs.items():
+        # The program would wait until a regular file is on the disk, which takes longer than a small fit.
+        file = files.enter_context(create_memory_file())
+        os.symlink(get_path(file), f"{directory}/{name}")
+        command.append(f"--{option}={directory}/{name}")
+        fds.append(file.fileno())
+    run_program([*command, *options], fds, _print_line if verbose else None)
 
 
 def _train_in_cluster(
@@ -158,7 +165,7 @@ class _NodeLog:
 def raise_if_diverged(directory: str | os.PathLike) -> None:
     """Raise RuntimeError if `directory` has a report.json that marks the model as diverged."""
     path = Path(directory, "report.json")
-    report = json.loads(path.read_bytes()) if path.exists() else {}
+    report = json.loads(path.read_bytes()) if path.exists() and path.stat().st_size else {}
     if report.get("result", report).get("diverged", False):
         raise RuntimeError(
             "training diverged: the model fits X and y far worse than no model; "

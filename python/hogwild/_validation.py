@@ -11,6 +11,7 @@ from typing import Any, NamedTuple, TypeAlias
 import numpy as np
 from numpy.typing import ArrayLike
 from scipy import sparse
+from sklearn import config_context
 from sklearn.base import BaseEstimator, is_regressor
 from sklearn.utils import assert_all_finite, check_array, column_or_1d
 
@@ -64,6 +65,17 @@ def validate_rows(
     if weights is not None and not weights.any():
         raise ValueError("sample_weight must have at least one weight that is not zero")
     return make_rows(X, targets, weights, label_name)
+
+
+def _validate_matrix(estimator: Any, X: Features, reset: bool) -> Any:
+    """Return X as a float32 CSR matrix, or as an array of numbers.
+
+    A NumPy array is not copied. Nor is it checked for NaN, which its reader can do without a pass of its own.
+    """
+    if not isinstance(X, np.ndarray) or X.dtype.kind not in "biuf":
+        return validate_data(estimator, X, accept_sparse="csr", dtype=np.float32, reset=reset)
+    with config_context(assume_finite=True):
+        return validate_data(estimator, X, dtype=None, reset=reset)
 
 
 def make_rows(X: Any, y: np.ndarray, weights: np.ndarray | None, label_name: str) -> tuple[Rows, np.ndarray]:
@@ -128,7 +140,7 @@ def _validate_new_matrix(estimator: Any, X: Features) -> Any:
     if hasattr(X, "collect"):
         raise TypeError(f"X is a {type(X).__name__}, whose rows are not in memory; expected a DataFrame or a matrix")
     try:
-        return validate_data(estimator, X, accept_sparse="csr", dtype=np.float32, reset=True)
+        return _validate_matrix(estimator, X, reset=True)
     except ValueError as error:
         if getattr(getattr(X, "dtype", None), "kind", "f") not in "OUS":
             raise
@@ -165,7 +177,7 @@ def validate_features(estimator: Any, X: Features) -> Any:
         frame = _frames.select_columns(_frames.as_frame(X), list(estimator._number_columns.means))
         matrix = _frames.to_matrix(frame)
         return _frames.to_arrow(frame) if matrix is None else matrix
-    X = validate_data(estimator, X, accept_sparse="csr", dtype=np.float32, reset=False)
+    X = _validate_matrix(estimator, X, reset=False)
     if X.shape[1] < model.n_features:  # a loaded model has no n_features_in_
         raise ValueError(f"X has {X.shape[1]} features, but the model has {model.n_features}")
     return X

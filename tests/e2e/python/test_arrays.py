@@ -1,0 +1,69 @@
+"""The estimators on dense arrays, which reach the program without a copy in Python."""
+
+import threading
+import tracemalloc
+
+import pytest
+
+np = pytest.importorskip("numpy")
+sparse = pytest.importorskip("scipy.sparse")
+hogwild = pytest.importorskip("hogwild")
+
+RANDOM = np.random.default_rng(0)
+# Too many rows to be sorted in Python, and too many bytes for the pipe.
+X = RANDOM.integers(0, 9, size=(40_000, 100)).astype(np.float32)
+Y = X[:, 0] - X[:, 1] + RANDOM.normal(size=len(X)) > 0
+WEIGHTS = RANDOM.uniform(0.5, 2, size=len(X))
+
+
+def fit(features, **options):
+    return hogwild.HogwildClassifier(random_state=0).fit(features, Y, **options)
+
+
+@pytest.fixture(scope="module")
+def model():
+    return fit(X, sample_weight=WEIGHTS)
+
+
+@pytest.mark.parametrize(
+    "convert",
+    [
+        lambda X: X.astype(np.float64),
+        lambda X: X.astype(np.float16),
+        lambda X: X.astype(">i2"),
+        np.asfortranarray,
+        lambda X: np.repeat(X, 2, axis=1)[:, ::2],
+        lambda X: sparse.csr_matrix(X),
+    ],
+    ids=["float64", "float16", "big-endian", "fortran", "strided", "sparse"],
+)
+def test_the_form_of_an_array_does_not_change_the_model(model, convert):
+    other = fit(convert(X), sample_weight=WEIGHTS)
+    np.testing.assert_array_equal(other.coef_, model.coef_)
+    np.testing.assert_allclose(other.decision_function(convert(X)), model.decision_function(X), atol=1e-9)
+    assert other.score(X, Y) > 0.88
+
+
+@pytest.mark.parametrize("dtype", [np.float32, np.float64])
+def test_neither_fit_nor_predict_copies_the_array(dtype):
+    features = np.asfortranarray(X, dtype)
+    tracemalloc.start()
+    try:
+        fit(features).predict(features)
+        peak = tracemalloc.get_traced_memory()[1]
+    finally:
+        tracemalloc.stop()
+    assert peak < X.nbytes / 3
+
+
+@pytest.mark.parametrize(("value", "message"), [(np.nan, "X contains NaN"), (np.inf, "infinity"), (1e300, "too large")])
+@pytest.mark.parametrize("row", [0, -1])
+def test_a_value_that_is_not_finite_is_an_error_and_leaves_no_thread(model, value, message, row):
+    features = X.astype(np.float64)
+    features[row, 5] = value
+    threads = threading.active_count()
+    with pytest.raises(ValueError, match=message):
+        fit(features)
+    with pytest.raises(ValueError, match=message):
+        model.predict(features)
+    assert threading.active_count() == threads
