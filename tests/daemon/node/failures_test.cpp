@@ -88,7 +88,7 @@ BOOST_AUTO_TEST_CASE(segment_without_room_on_disk_stays_in_memory_or_is_read_aga
     const auto load = [&](std::size_t, const sgd::CancelCheck&) {
       ++reads;
       return sgd::TrainingRows::build_segment(spill, [](const sgd::TempFileFactory& create_file) {
-        return sgd::TrainingRows(sgd::allocate_rows(2, 0, create_file), std::vector{1.0F, -1.0F},
+        return sgd::TrainingRows(sgd::allocate_rows({2, 0}, create_file), std::vector{1.0F, -1.0F},
                                  0);
       });
     };

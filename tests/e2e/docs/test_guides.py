@@ -255,7 +255,13 @@ class Guides(SwarmTest):
         (self.directory / "docs").symlink_to(REPOSITORY / "docs")
         self.run_guide("README.md", after={"Train on a table": check_predictions, "Start nodes yourself": check_nodes})
 
+    @needs_python_packages
     def test_data(self):
+        import numpy as np
+
+        X = np.random.default_rng(0).normal(size=(400, 8))
+        np.save(self.directory / "X.npy", X)
+        np.save(self.directory / "y.npy", X[:, 0] > 0)
         others = [
             "hogwild node --name a --shard --train monday.svm --expect 3",
             "hogwild node --name b --shard --train tuesday.svm --expect 3 --join alpha",
