@@ -1,43 +1,18 @@
+#include "daemon/options/help_text.hpp"
+
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
+#include <cctype>
 #include <iterator>
-#include <string_view>
 #include <utility>
+#include <vector>
 
-#include "daemon/options/option_table.hpp"
 #include "http/util/strings.hpp"
 
 namespace hogwild::daemon {
 namespace {
-
-constexpr std::size_t kWidth = 90;
-constexpr std::size_t kIndent = 28;
-
-/// Wraps `text` to kWidth columns. Assumes that it starts at column kIndent, and indents to match.
-std::string wrap_text(std::string_view text) {
-  std::string lines;
-  std::size_t column = kIndent;
-  while (!text.empty()) {
-    const auto word = http::take_until(text, ' ');
-    if (column > kIndent && column + 1 + word.size() > kWidth) {
-      lines += fmt::format("\n{:{}}", "", kIndent);
-      column = kIndent;
-    }
-    if (column > kIndent) lines += ' ', ++column;
-    lines += word;
-    column += word.size();
-  }
-  return lines;
-}
-
-/// Formats a two-column help entry. If `head` is too long, `text` starts on the next line.
-std::string format_entry(std::string_view head, std::string_view text) {
-  const auto left = fmt::format("  {}", head);
-  if (left.size() + 2 > kIndent)
-    return fmt::format("{}\n{:{}}{}\n", left, "", kIndent, wrap_text(text));
-  return fmt::format("{:{}}{}\n", left, kIndent, wrap_text(text));
-}
 
 /// The option groups in --help: the name of each group's first option, and the group's heading.
 constexpr std::pair<std::string_view, std::string_view> kGroups[] = {
@@ -45,22 +20,170 @@ constexpr std::pair<std::string_view, std::string_view> kGroups[] = {
     {"loss", "Learning"},        {"epochs", "Stopping"},
     {"name", "Cluster"},         {"on-finish", "Results"},
     {"http-token-file", "HTTP"}, {"log-level", "Logging"},
-    {"fault", "Other"}};
+    {"add-to", "Other"}};
+/// The options that few users need. --help lists them last, whatever their group.
+constexpr std::string_view kTuningOptions[] = {
+    "instructions",  "pin",       "shard-id",         "loss-interval",    "broadcast-interval",
+    "train-metrics", "bandwidth", "metrics-per-peer", "exit-with-parent", "checkpoint-interval",
+    "fault"};
 /// A command with at most this many options lists them without group headings.
 constexpr int kMaxUngroupedOptions = 15;
+/// The commands that `hogwild -h` explains. It only names the others.
+constexpr Command kMainCommands[] = {kTrainCommand, kPredictCommand, kDemoCommand,  kLocalCommand,
+                                     kNodeCommand,  kStatusCommand,  kWatchCommand, kStopCommand};
 
-std::string format_usage_line(const CommandSpec& command) {
-  std::string line = fmt::format("hogwild {}", command.name);
-  for (const auto& positional : command.positionals) {
-    line += positional.is_required_by(command.command)
-                ? fmt::format(" {}", positional.value.placeholder)
-                : fmt::format(" [{}]", positional.value.placeholder);
+/// Builds a help text from paragraphs, examples and two-column entries, wrapped to a terminal.
+class HelpWriter {
+ public:
+  explicit HelpWriter(std::size_t columns) : width_(std::clamp(columns, kMinWidth, kMaxWidth)) {}
+
+  /// Adds `text`, wrapped between words.
+  void add_paragraph(std::string_view text) { add_wrapped("", text, 0); }
+
+  /// Adds an entry whose `text` is aligned with that of the other entries. If `head` is too long,
+  /// or the terminal is narrow, `text` starts on the next line.
+  void add_entry(std::string_view head, std::string_view text) {
+    const std::size_t indent = width_ < kMinTwoColumnWidth ? kNarrowIndent : kIndent;
+    std::string line = fmt::format("  {}", head);
+    if (line.size() + 2 > indent) text_ += std::exchange(line, {}) + '\n';
+    add_wrapped(std::move(line), text, indent);
   }
-  if (!command.data_option.empty()) line += " [DATA]";
-  return line;
+
+  /// Adds each line of `examples`, indented but not wrapped.
+  void add_examples(std::string_view examples) {
+    while (!examples.empty()) text_ += fmt::format("    {}\n", http::take_until(examples, '\n'));
+  }
+
+  /// Adds an empty line, unless the last line is empty.
+  void separate() {
+    if (!text_.ends_with("\n\n")) text_ += '\n';
+  }
+
+  [[nodiscard]] std::string text() && { return std::move(text_); }
+
+ private:
+  static constexpr std::size_t kMinWidth = 40;
+  static constexpr std::size_t kMaxWidth = 120;  ///< Longer lines are hard to read.
+  static constexpr std::size_t kMinTwoColumnWidth = 64;
+  static constexpr std::size_t kIndent = 26;
+  static constexpr std::size_t kNarrowIndent = 6;
+
+  /// Adds `line`, followed by the words of `text`, which begin at column `indent` in every line.
+  void add_wrapped(std::string line, std::string_view text, std::size_t indent) {
+    line.resize(indent, ' ');
+    while (!text.empty()) {
+      const std::string_view word = http::take_until(text, ' ');
+      if (line.size() > indent && line.size() + 1 + word.size() > width_) {
+        text_ += std::exchange(line, std::string(indent, ' ')) + '\n';
+      }
+      if (line.size() > indent) line += ' ';
+      line += word;
+    }
+    text_ += line + '\n';
+  }
+
+  std::size_t width_;
+  std::string text_;
+};
+
+/// Returns the name by which a positional argument stands for `option`: `DATA` or `MODEL`.
+std::string format_shorthand(std::string_view option) {
+  if (find_option(option)->value.kind == ValueKind::kData) return "DATA";
+  std::string name;
+  for (const char c : option) name += static_cast<char>(std::toupper(c));
+  return name;
+}
+
+std::string format_flag(const OptionSpec& option) {
+  return option.is_switch() ? fmt::format("--{}", option.name)
+                            : fmt::format("--{} {}", option.name, option.value.placeholder);
+}
+
+const ShortHelp* find_short_help(std::string_view name, Command command) {
+  const auto found = std::ranges::find_if(short_help_table(), [&](const ShortHelp& line) {
+    return line.name == name && (line.commands & command) != 0;
+  });
+  return found == short_help_table().end() ? nullptr : &*found;
+}
+
+void add_arguments(HelpWriter& help, const CommandSpec& command, HelpLength length) {
+  for (const OptionSpec& positional : command.positionals) {
+    const std::string_view name = positional.value.placeholder;
+    const ShortHelp* const line = find_short_help(name, command.command);
+    help.add_entry(name, length == HelpLength::kShort && line ? line->text : positional.help);
+  }
+  for (const Shorthand& shorthand : command.shorthands) {
+    help.add_entry(format_shorthand(shorthand.option),
+                   length == HelpLength::kShort
+                       ? std::string(shorthand.help)
+                       : fmt::format("The same as --{}.", shorthand.option));
+  }
+}
+
+void add_common_options(HelpWriter& help, Command command) {
+  for (const ShortHelp& line : short_help_table()) {
+    const OptionSpec* const option = find_option(line.name);
+    if (option && (line.commands & command) != 0) help.add_entry(format_flag(*option), line.text);
+  }
+}
+
+void add_all_options(HelpWriter& help, Command command) {
+  const bool has_groups = std::ranges::count_if(option_table(), [&](const OptionSpec& option) {
+                            return option.belongs_to(command);
+                          }) > kMaxUngroupedOptions;
+  std::string_view heading;  // Not printed yet, because its group may have no option to show.
+  const auto add = [&](const OptionSpec& option) {
+    if (has_groups && !heading.empty()) {
+      help.separate();
+      help.add_paragraph(std::exchange(heading, {}));
+    }
+    help.add_entry(format_flag(option), format_option_help(option, command));
+  };
+  std::vector<const OptionSpec*> tuning;
+  for (const OptionSpec& option : option_table()) {
+    for (const auto& [first_option, group] : kGroups) {
+      if (first_option == option.name) heading = group;
+    }
+    if (!option.belongs_to(command)) continue;
+    if (std::ranges::count(kTuningOptions, option.name) > 0) {
+      tuning.push_back(&option);
+    } else {
+      add(option);
+    }
+  }
+  heading = "Tuning and testing";
+  for (const OptionSpec* option : tuning) add(*option);
+}
+
+void add_main_commands(HelpWriter& help) {
+  for (const Command main : kMainCommands) {
+    const CommandSpec& command = *std::ranges::find(command_table(), main, &CommandSpec::command);
+    help.add_entry(command.name, command.summary);
+  }
+  std::vector<std::string_view> others;
+  for (const CommandSpec& command : command_table()) {
+    if (std::ranges::count(kMainCommands, command.command) == 0) others.push_back(command.name);
+  }
+  help.separate();
+  help.add_paragraph(fmt::format("Other commands: {}, version.", fmt::join(others, ", ")));
 }
 
 }  // namespace
+
+std::string format_usage(const CommandSpec& command) {
+  std::string line(command.name);
+  const auto add = [&](std::string_view name, bool is_required) {
+    line += is_required ? fmt::format(" {}", name) : fmt::format(" [{}]", name);
+  };
+  for (const OptionSpec& positional : command.positionals) {
+    add(positional.value.placeholder, positional.is_required_by(command.command));
+  }
+  for (const Shorthand& shorthand : command.shorthands) {
+    add(format_shorthand(shorthand.option),
+        find_option(shorthand.option)->is_required_by(command.command));
+  }
+  return line;
+}
 
 std::string format_option_help(const OptionSpec& option, Command command) {
   const auto default_value =
@@ -74,51 +197,54 @@ std::string format_option_help(const OptionSpec& option, Command command) {
   return text + (option.target.repeatable ? "; repeatable]" : "]");
 }
 
-std::string format_general_help() {
-  std::string text =
-      "hogwild trains linear models on one machine or on many.\n\n"
-      "usage: hogwild COMMAND [OPTION]...\n\n";
-  for (const auto& command : command_table()) {
-    text += format_entry(format_usage_line(command).substr(8), command.summary);
+std::string format_general_help(HelpLength length, std::size_t columns) {
+  HelpWriter help(columns);
+  help.add_paragraph("usage: hogwild COMMAND [OPTION]...");
+  help.add_paragraph("Train linear models on one machine or on many.");
+  help.separate();
+  help.add_examples(
+      "hogwild train customers.csv --label churned --test 10% --model my.model\n"
+      "hogwild predict my.model new.csv\n"
+      "hogwild demo\n");
+  help.separate();
+  if (length == HelpLength::kShort) {
+    add_main_commands(help);
+  } else {
+    for (const auto& command : command_table()) help.add_entry(command.name, command.summary);
+    help.add_entry("version", "print the version, as --version does");
+    help.separate();
+    help.add_paragraph(
+        "You can also set each option in the environment (HOGWILD_MAX_TIME=60s), or in a TOML "
+        "file (--config). Flags override the environment, which overrides the file.");
+    help.separate();
+    help.add_paragraph(
+        "Exit codes: 0 success, 1 failure or diverged model, 2 usage error, 3 invalid data, "
+        "4 rejected by the cluster, 130 interrupted, 143 terminated before completion.");
   }
-  text +=
-      "\n  hogwild COMMAND --help    list the options of a command\n"
-      "  hogwild --version\n\n"
-      "You can also set each option in the environment (HOGWILD_MAX_TIME=60s), or in a TOML file\n"
-      "(--config). Flags override the environment, which overrides the file.\n"
-      "Exit codes: 0 success, 1 failure or diverged model, 2 usage error, 3 invalid data,\n"
-      "4 rejected by the cluster, 130 interrupted, 143 terminated before completion.\n";
-  return text;
+  help.separate();
+  help.add_paragraph("`hogwild COMMAND -h` shows the common options, and --help shows all.");
+  return std::move(help).text();
 }
 
-std::string format_command_help(const CommandSpec& command) {
-  std::string text =
-      fmt::format("usage: {} [OPTION]...\n\n{}\n\n", format_usage_line(command), command.summary);
-  std::string_view examples = command.examples;
-  while (!examples.empty()) text += fmt::format("    {}\n", http::take_until(examples, '\n'));
-  if (!command.examples.empty()) text += '\n';
-  for (const auto& positional : command.positionals)
-    text += format_entry(positional.value.placeholder, positional.help);
-  if (!command.data_option.empty()) {
-    text += format_entry("DATA", fmt::format("Shorthand for --{} DATA.", command.data_option));
+std::string format_command_help(const CommandSpec& command, HelpLength length,
+                                std::size_t columns) {
+  HelpWriter help(columns);
+  help.add_paragraph(fmt::format("usage: hogwild {} [OPTION]...", format_usage(command)));
+  std::string summary = fmt::format("{}.", command.summary);
+  summary.front() = static_cast<char>(std::toupper(summary.front()));
+  help.add_paragraph(summary);
+  help.separate();
+  help.add_examples(command.examples);
+  help.separate();
+  add_arguments(help, command, length);
+  if (length == HelpLength::kShort) {
+    add_common_options(help, command.command);
+    help.separate();
+    help.add_paragraph(fmt::format("`hogwild {} --help` shows all options.", command.name));
+  } else {
+    add_all_options(help, command.command);
   }
-  const auto count = std::ranges::count_if(
-      option_table(), [&](const auto& option) { return option.belongs_to(command.command); });
-  std::string_view heading;
-  for (const auto& option : option_table()) {
-    const auto group =
-        std::ranges::find(kGroups, option.name, [](auto& each) { return each.first; });
-    if (group != std::end(kGroups) && count > kMaxUngroupedOptions) heading = group->second;
-    if (!option.belongs_to(command.command)) continue;
-    if (!heading.empty()) {
-      text += fmt::format("{}{}\n", text.ends_with("\n\n") ? "" : "\n", std::exchange(heading, {}));
-    }
-    const auto head = option.is_switch()
-                          ? fmt::format("--{}", option.name)
-                          : fmt::format("--{} {}", option.name, option.value.placeholder);
-    text += format_entry(head, format_option_help(option, command.command));
-  }
-  return text;
+  return std::move(help).text();
 }
 
 }  // namespace hogwild::daemon

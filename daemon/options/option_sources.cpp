@@ -10,7 +10,9 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <utility>
 
+#include "http/util/format.hpp"
 #include "http/util/strings.hpp"
 #include "sgd/base/strings.hpp"
 
@@ -68,6 +70,26 @@ bool is_from_unquoted_pattern(const std::string& argument, const std::vector<Raw
   };
   std::error_code error;
   return std::ranges::any_of(given, is_data) && std::filesystem::is_regular_file(argument, error);
+}
+
+/// Returns true if `argument` has the form that `positional` expects: a number, or one of its
+/// choices. Does not check the range.
+bool has_expected_form(const OptionSpec& positional, std::string_view argument) {
+  if (positional.range) return http::parse_finite_double(argument).has_value();
+  const auto choices = positional.target.choices;
+  return choices.empty() || std::ranges::count(choices, argument) > 0;
+}
+
+/// Returns true if `argument` is meant for a shorthand of `command`. If the command has positional
+/// arguments of its own, a mere word is taken for one of these, so that `local asnyc` is a typo and
+/// not a missing file.
+bool is_for_shorthand(const CommandSpec& command, const std::string& argument) {
+  if (command.positionals.empty()) return true;
+  const auto fits = [&](const OptionSpec& each) { return has_expected_form(each, argument); };
+  if (std::ranges::any_of(command.positionals, fits)) return false;
+  std::error_code error;
+  return argument == "-" || argument.find_first_of("./:*") != std::string::npos ||
+         std::filesystem::exists(argument, error);
 }
 
 /// Reads the sources from highest to lowest priority. The first source to set an option wins.
@@ -139,12 +161,23 @@ struct OptionCollector {
     }
   }
 
-  /// Treats `hogwild train DATA` as `hogwild train --train DATA`, and likewise for `predict`.
-  void take_data_argument() {
-    const OptionSpec* const option = find_option(command.data_option);
-    if (option == nullptr || positionals.empty() || options.contains(option->name)) return;
-    options[option->name] = {option, fmt::format("--{}", option->name), {positionals.front()}};
-    positionals.erase(positionals.begin());
+  /// Treats `hogwild train DATA` as `hogwild train --train DATA`, and likewise for the other
+  /// shorthands that no flag has set. If there are too few arguments, the first shorthands stay
+  /// unset, so `hogwild predict DATA` can take its model from the environment.
+  void take_shorthands() {
+    std::vector<const OptionSpec*> unset;
+    for (const Shorthand& shorthand : command.shorthands) {
+      if (!options.contains(shorthand.option)) unset.push_back(find_option(shorthand.option));
+    }
+    std::vector<std::string> taken;
+    for (std::string& argument : std::exchange(positionals, {})) {
+      const bool is_taken = taken.size() < unset.size() && is_for_shorthand(command, argument);
+      (is_taken ? taken : positionals).push_back(std::move(argument));
+    }
+    for (std::size_t i = 0; i < taken.size(); ++i) {
+      const OptionSpec* const option = unset[unset.size() - taken.size() + i];
+      options[option->name] = {option, fmt::format("--{}", option->name), {taken[i]}};
+    }
   }
 
   /// Returns the options that lower-priority sources can no longer set. --scores and
@@ -214,11 +247,13 @@ struct OptionCollector {
     }
   }
 
-  /// Returns the options sorted by name, then the positionals. Reports missing or extra ones.
+  /// Returns the options sorted by name, then the positionals. Reports missing or extra ones. An
+  /// argument goes to the first open positional whose form it has, so `local 4` skips MODE.
   std::vector<RawOption> finish() {
     std::vector<RawOption> raw_options;
     for (const auto& [name, each] : options) raw_options.push_back(each);
-    auto expected = command.positionals;
+    std::vector<const OptionSpec*> expected;
+    for (const OptionSpec& each : command.positionals) expected.push_back(&each);
     for (const std::string& positional : positionals) {
       if (expected.empty()) {
         if (is_from_unquoted_pattern(positional, raw_options)) {
@@ -234,13 +269,15 @@ struct OptionCollector {
         errors.add_if(!has_unknown_flag, "'{}': unexpected argument", shown);
         continue;
       }
-      raw_options.push_back(
-          {&expected[0], std::string(expected[0].value.placeholder), {positional}});
-      if (!expected[0].target.repeatable) expected = expected.subspan(1);
+      auto match = std::ranges::find_if(
+          expected, [&](const OptionSpec* each) { return has_expected_form(*each, positional); });
+      if (match == expected.end()) match = expected.begin();  // Its parser explains the mistake.
+      raw_options.push_back({*match, std::string((*match)->value.placeholder), {positional}});
+      if (!(*match)->target.repeatable) expected.erase(match);
     }
-    for (const OptionSpec& positional : expected) {
-      errors.add_if(positional.is_required_by(command.command) && !has_unknown_flag,
-                    "{} is missing: {}", positional.value.placeholder, positional.help);
+    for (const OptionSpec* positional : expected) {
+      errors.add_if(positional->is_required_by(command.command) && !has_unknown_flag,
+                    "{} is missing: {}", positional->value.placeholder, positional->help);
     }
     return raw_options;
   }
@@ -260,7 +297,7 @@ std::vector<RawOption> collect_options(const CommandSpec& command,
   OptionCollector collector{command, errors};
   collector.read_arguments(arguments);
   collector.reject_repeated_options();
-  collector.take_data_argument();
+  collector.take_shorthands();
   collector.read_environment(environment);
   if (const auto config = collector.options.find("config"); config != collector.options.end()) {
     for (const std::string& path : config->second.values) {

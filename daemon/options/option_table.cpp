@@ -205,7 +205,8 @@ constexpr OptionSpec kOptions[] = {
      "members of --expect.",
      member_target<&Options::join_timeout>(), ValueRange{0.1, kSecondsPerYear}},
     {"cluster", "NAME", kNodes, "hogwild", {},
-     "Cluster name. A node only joins nodes with the same cluster name.",
+     "Cluster name. A node only joins nodes with the same name. Without this option, a node with "
+     "--join adopts the name of the node that it joins.",
      parsed_target<parse_name, &Options::cluster>()},
     {"key-file", kFileValue, kNodes, {}, "none",
      "Encrypt traffic between nodes with the keys in this file (see `hogwild keygen`). The first "
@@ -415,10 +416,11 @@ constexpr OptionSpec kWatchArguments[] = {positional(
     "HOST:PORT...",
     "HTTP endpoints to try in order; other members are discovered [a node on this machine].",
     {add_node, {}, true})};
+constexpr std::string_view kTrainingModes[] = {"async", "sync"};
 constexpr OptionSpec kLocalArguments[] = {
     positional("MODE",
                "async: nodes do not wait for each other. sync: nodes train in rounds [async].",
-               parsed_target<parse_training_mode, &Options::mode>()),
+               {set_option<parse_training_mode, &Options::mode>, kTrainingModes}),
     positional("NODES", "Number of nodes, 1 to 1000 [4].", member_target<&Options::node_count>(), 0,
                ValueRange{1, 1000}),
     positional(
@@ -427,24 +429,31 @@ constexpr OptionSpec kLocalArguments[] = {
         "changes and elections. 3: also rounds, and every send and receive [1].",
         member_target<&Options::log, &LogOptions::level>(), 0, ValueRange{0, 3})};
 
+constexpr Shorthand kTrainShorthands[] = {{"train", "a CSV or svmlight file, a directory, or -"}};
+constexpr Shorthand kNodeShorthands[] = {{"train", "training data; a node that joins needs none"}};
+constexpr Shorthand kLocalShorthands[] = {{"train", "a CSV or svmlight file [generated data]"}};
+constexpr Shorthand kPredictShorthands[] = {{"model", "the model file"},
+                                            {"data", "the rows to predict: a file, or -"}};
+
 constexpr CommandSpec kCommands[] = {
     {kNodeCommand,
      "node",
-     "run a cluster node that trains and serves the HTTP API",
+     "run one node of a cluster",
      {},
-     "hogwild node --train train.svm --test test.svm            # start a run\n"
-     "hogwild node --join 10.0.0.1:7420 --key-file cluster.key  # join it; fetch settings and "
-     "data\n"
-     "hogwild node --mode idle --join 10.0.0.1:7420             # join without training\n"},
+     "hogwild node train.svm --test 10% --key-file cluster.key --expect 3\n"
+     "hogwild node --join alpha --key-file cluster.key  # on the other machines\n"
+     "hogwild node --join localhost                     # on the same machine\n",
+     kNodeShorthands},
     {kLocalCommand, "local", "run a cluster on this machine and print the result", kLocalArguments,
-     "hogwild local                                        # four nodes, generated data\n"
-     "hogwild local sync 8 --train train.svm --test test.svm\n"
-     "hogwild local async 4 2 --max-time 60s --rate 20000  # slow; log membership changes\n"},
-    {kDemoCommand, "demo", "run a slowed-down local cluster to watch, until Ctrl-C",
-     kLocalArguments,
+     "hogwild local 4                                # generated data\n"
+     "hogwild local sync 8 train.svm --test test.svm\n"
+     "hogwild local 4 2 --max-time 60s --rate 20000  # slow, with more logs\n",
+     kLocalShorthands},
+    {kDemoCommand, "demo", "run a slow local cluster to watch, until Ctrl-C", kLocalArguments,
      "hogwild demo\n"
-     "hogwild demo sync 8 --max-time 300s\n"
-     "hogwild demo --train customers.csv --label churned --test 10%\n"},
+     "hogwild demo 8 --max-time 300s\n"
+     "hogwild demo customers.csv --label churned --test 10%\n",
+     kLocalShorthands},
     {kTrainCommand,
      "train",
      "train a model on this machine, without a network",
@@ -452,34 +461,54 @@ constexpr CommandSpec kCommands[] = {
      "hogwild train customers.csv --label churned --test 10% --model my.model\n"
      "hogwild train train.svm --cv 5 --lambda 1e-5,1e-4,1e-3 --model my.model\n"
      "hogwild train houses.csv --label price --test 10% --model my.model\n",
-     "train"},
+     kTrainShorthands},
     {kPredictCommand,
      "predict",
      "predict labels, scores or probabilities with a model",
      {},
-     "hogwild predict new.csv --model my.model --output labels.txt\n"
-     "hogwild predict test.csv --model my.model --report metrics.json\n"
-     "hogwild predict new.csv --model my.model --probabilities\n",
-     "data"},
+     "hogwild predict my.model new.csv\n"
+     "hogwild predict my.model new.csv --probabilities --output predicted.csv\n"
+     "hogwild predict my.model test.csv --report metrics.json\n",
+     kPredictShorthands},
     {kExportCommand, "export", "write a model in the binary or the text format", kExportArguments,
      "hogwild export my.model my.bin\n"
      "hogwild export hogwild-out/node-1/model.bin my.model\n"},
-    {kDataInfoCommand, "data info", "describe a data set", kInfoArguments},
-    {kDataConvertCommand, "data convert", "convert a data set to another format",
-     kConvertArguments},
+    {kDataInfoCommand, "data info", "describe a data set", kInfoArguments,
+     "hogwild data info customers.csv --label churned\n"
+     "hogwild data info 'part-*.svm.gz' --json\n"},
+    {kDataConvertCommand, "data convert", "convert a data set to another format", kConvertArguments,
+     "hogwild data convert train.svm.gz train.hwd\n"
+     "hogwild data convert train.csv train.svm --label churned --fit my.recipe\n"
+     "hogwild data convert test.csv test.svm --recipe my.recipe\n"},
     {kDataSynthCommand, "data synth", "generate a synthetic data set in svmlight format",
-     kSynthArguments},
-    {kStatusCommand, "status", "show the status of a node", kClientArguments},
-    {kMembersCommand, "members", "list the cluster members known to a node", kClientArguments},
+     kSynthArguments,
+     "hogwild data synth 'synth:rcv1?n=100000' train.svm\n"
+     "hogwild data synth 'synth:rcv1?n=10000&part=test' test.svm\n"},
+    {kStatusCommand, "status", "show the status of a node", kClientArguments,
+     "hogwild status\n"
+     "hogwild status 10.0.0.1:7421 --format json\n"},
+    {kMembersCommand, "members", "list the cluster members known to a node", kClientArguments,
+     "hogwild members\n"
+     "hogwild members 10.0.0.1:7421 --format json\n"},
     {kWatchCommand, "watch", "follow a run's progress until it ends", kWatchArguments,
      "hogwild watch                              # a run on this machine\n"
-     "hogwild watch 10.0.0.1:7421 10.0.0.2:7421  # use the first node that responds\n"
+     "hogwild watch 10.0.0.1:7421 10.0.0.2:7421  # the first node that responds\n"
      "hogwild watch https://node-1:7421 --ca-file ca.pem\n"},
-    {kStopCommand, "stop", "stop the cluster's run and save its result", kClientArguments},
-    {kLeaveCommand, "leave", "make a node leave its cluster", kLeaveArguments},
-    {kReportCommand, "report", "show a finished run's result and files, or upload them",
-     kReportArguments},
-    {kKeygenCommand, "keygen", "generate a cluster key, or rotate the keys in a key file"},
+    {kStopCommand, "stop", "stop the cluster's run and save its result", kClientArguments,
+     "hogwild stop\n"
+     "hogwild stop 10.0.0.1:7421 --http-token-file token --reason 'good enough'\n"},
+    {kLeaveCommand, "leave", "make a node leave its cluster", kLeaveArguments,
+     "hogwild leave 127.0.0.1:7423\n"
+     "hogwild leave 10.0.0.2:7421 --http-token-file token\n"},
+    {kReportCommand, "report", "show the result of a finished run, or upload it", kReportArguments,
+     "hogwild report hogwild-out/node-1\n"
+     "hogwild report hogwild-out/node-1 --upload https://files.example.org\n"},
+    {kKeygenCommand,
+     "keygen",
+     "generate a cluster key, or rotate the keys in a file",
+     {},
+     "(umask 077; hogwild keygen > cluster.key)\n"
+     "hogwild keygen --add-to cluster.key\n"},
 };
 
 std::string format_bound(const OptionSpec& option, double bound) {

@@ -82,15 +82,20 @@ struct OptionSpec {
   [[nodiscard]] bool is_required_by(Command command) const { return (required_by & command) != 0; }
 };
 
+/// An option whose value may also be given as a positional argument, as in `hogwild train DATA`.
+struct Shorthand {
+  std::string_view option;  ///< The option's name, without dashes.
+  std::string_view help;    ///< Describes the argument in `-h`.
+};
+
 /// Declares one subcommand: its name, its help text and its positional arguments.
 struct CommandSpec {
   Command command;
   std::string_view name;  ///< The name as typed, such as `data info`.
   std::string_view summary;
   std::span<const OptionSpec> positionals = {};  ///< The positional arguments, in order.
-  std::string_view examples = {};                ///< Example commands for --help, one per line.
-  /// The option whose value may also be given as a positional argument; may be empty.
-  std::string_view data_option = {};
+  std::string_view examples = {};                ///< Example commands, one per line.
+  std::span<const Shorthand> shorthands = {};    ///< In the order of their arguments.
 };
 
 /// Returns all options of all commands, in the order in which --help lists them.
@@ -113,12 +118,5 @@ struct CommandSpec {
 [[nodiscard]] std::string format_range(const OptionSpec& option);
 /// Formats the option's valid values, such as `text or json`. Returns "" if it is not an enum.
 [[nodiscard]] std::string format_choices(const OptionSpec& option);
-/// Returns the option's help text for `command`, with its default and range: `... [default: 1e-4; 0
-/// to 1000]`.
-[[nodiscard]] std::string format_option_help(const OptionSpec& option, Command command);
-/// Returns the text of `hogwild --help`.
-[[nodiscard]] std::string format_general_help();
-/// Returns the text of `hogwild COMMAND --help`.
-[[nodiscard]] std::string format_command_help(const CommandSpec& command);
 
 }  // namespace hogwild::daemon

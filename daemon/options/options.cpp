@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <array>
 
+#include "daemon/options/help_text.hpp"
 #include "daemon/options/option_sources.hpp"
 #include "daemon/options/option_table.hpp"
 #include "daemon/os/output_file.hpp"
@@ -344,6 +345,8 @@ void apply_dependent_defaults(Options& options) {
     options.notices.emplace_back(
         "only nodes on this machine can join (127.0.0.1); --key-file allows others");
   }
+  options.adopts_cluster_name =
+      !options.join.empty() && !options.explicit_options.contains("cluster");
   // `leave` does not search for a node: which node exits must not depend on which others are up.
   if (options.command == kLeaveCommand && options.nodes.empty()) {
     options.nodes = {{"127.0.0.1", kDefaultHttpPort}};
@@ -412,24 +415,27 @@ std::optional<double> LearnOptions::holdout_fraction() const {
 
 std::expected<Options, std::string> parse_options(std::span<const std::string> arguments,
                                                   std::span<const std::string> environment,
-                                                  unsigned cpus) {
+                                                  unsigned cpus, std::size_t columns) {
+  const auto flags = std::span(arguments.begin(), std::ranges::find(arguments, "--"));
   const bool is_help_command = !arguments.empty() && arguments[0] == "help";
+  const bool wants_full_help = is_help_command || std::ranges::count(flags, "--help") > 0;
+  const bool wants_help = is_help_command || std::ranges::any_of(flags, is_help);
+  const HelpLength length = wants_full_help ? HelpLength::kFull : HelpLength::kShort;
   if (is_help_command) arguments = arguments.subspan(1);
-  if (arguments.empty() || is_help(arguments[0])) return make_print_command(format_general_help());
-  if (arguments[0] == "--version") {
+  if (arguments.empty() || is_help(arguments[0])) {
+    return make_print_command(format_general_help(length, columns));
+  }
+  if (arguments[0] == "version" || arguments[0] == "--version" || arguments[0] == "-V") {
     const std::string built_from = git_commit().empty() ? "" : fmt::format(" ({})", git_commit());
     return make_print_command(fmt::format("hogwild {}{}\n", version(), built_from));
   }
-  const CommandSpec* const command = take_command(arguments);
-  const bool wants_help =
-      is_help_command ||
-      std::any_of(arguments.begin(), std::ranges::find(arguments, "--"), is_help);
-  if (command != nullptr) {
-    return wants_help ? make_print_command(format_command_help(*command))
+  if (const CommandSpec* const command = take_command(arguments)) {
+    return wants_help ? make_print_command(format_command_help(*command, length, columns))
                       : parse_command(*command, arguments, environment, cpus);
   }
-  if (is_help_command || (wants_help && arguments[0] == "data"))
-    return make_print_command(format_general_help());
+  if (is_help_command || (wants_help && arguments[0] == "data")) {
+    return make_print_command(format_general_help(HelpLength::kFull, columns));
+  }
   return usage_error(std::array{describe_unknown_command(arguments[0])}, "");
 }
 

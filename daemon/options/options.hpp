@@ -15,7 +15,7 @@
 //   4. Combinations are validated, for example that no output file overwrites an input.
 //
 // Errors are accumulated, so the user sees all of them at once. To add an option, add a member to a
-// struct below and a row to the table.
+// struct below and a row to the table. If most users need it, also add it to short_help.cpp.
 
 #include <cstdint>
 #include <expected>
@@ -191,6 +191,8 @@ struct NodeOptions {
   std::vector<HostPort> join;  ///< The seed nodes to join the cluster through.
   /// The name of the cluster. Messages from clusters with other names are refused.
   std::string cluster;
+  /// True if `cluster` is only a default, which gives way to the name of a seed in `join`.
+  bool adopts_cluster_name = false;
   std::filesystem::path key_file;  ///< If empty, traffic between nodes is not encrypted.
   bool insecure = false;           ///< True to let other machines join without a key.
   NodeMode mode = NodeMode::kAsync;
@@ -239,7 +241,7 @@ struct NodeOptions {
   }
   /// Messages about defaults that were chosen automatically. The node logs them at startup.
   std::vector<std::string> notices;
-  /// Called once the node is listening, with its actual name and ports filled in.
+  /// Called once the node is listening, with its actual name, ports and `advertise` filled in.
   std::function<void(const NodeOptions&)> on_start{};
 };
 
@@ -280,10 +282,11 @@ struct Options : NodeOptions {
 /// Parses and validates a command line, together with HOGWILD_* variables and the --config file.
 ///
 /// `arguments` excludes the program name, `environment` holds `KEY=VALUE` entries, and `cpus` is
-/// the default for --threads. On failure, returns the text for standard error, with all errors.
+/// the default for --threads. Help is wrapped to `columns`. On failure, returns the text for
+/// standard error, with all errors.
 [[nodiscard]] std::expected<Options, std::string> parse_options(
-    std::span<const std::string> arguments, std::span<const std::string> environment,
-    unsigned cpus);
+    std::span<const std::string> arguments, std::span<const std::string> environment, unsigned cpus,
+    std::size_t columns = 80);
 
 /// Returns `host_name` as a valid node name: truncated, and with invalid characters replaced by
 /// `-`. Appends `-PORT` unless `gossip_port` is the default port.

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "daemon/options/help_text.hpp"
 #include "daemon/options/option_table.hpp"
 #include "daemon/os/version.hpp"
 
@@ -38,12 +39,7 @@ std::string render_man_page() {
       "hogwild \\- train linear models on sparse data, on one machine or a cluster\n.SH SYNOPSIS\n",
       version());
   for (const CommandSpec& command : command_table()) {
-    page += fmt::format(".B hogwild {}\n", command.name);
-    for (const OptionSpec& positional : command.positionals) {
-      const std::string value = escape_roff(positional.value.placeholder);
-      page += positional.is_required_by(command.command) ? ".I " + value + "\n"
-                                                         : ".RI [ " + value + " ]\n";
-    }
+    page += fmt::format(".B hogwild {}\n", escape_roff(format_usage(command)));
     page += ".RI [ OPTION ...]\n.br\n";
   }
   page +=
@@ -56,6 +52,7 @@ std::string render_man_page() {
       "Flags override the environment, which overrides the file.\n";
   for (const CommandSpec& command : command_table()) {
     page += fmt::format(".SH HOGWILD {}\n{}\n", command.name, escape_roff(command.summary));
+    page += fmt::format(".PP\n.RS\n.nf\n{}.fi\n.RE\n", escape_roff(command.examples));
     for (const OptionSpec& positional : command.positionals) {
       page += fmt::format(".TP\n.I {}\n{}\n", escape_roff(positional.value.placeholder),
                           escape_roff(positional.help));
@@ -111,7 +108,7 @@ _hogwild() {{
   local word=${{COMP_WORDS[COMP_CWORD]}} previous=${{COMP_WORDS[COMP_CWORD - 1]}} command=${{COMP_WORDS[1]}} words=''
   COMPREPLY=()
   if [ "$COMP_CWORD" -eq 1 ]; then
-    COMPREPLY=($(compgen -W '{} --help --version' -- "$word"))
+    COMPREPLY=($(compgen -W '{} version --help --version' -- "$word"))
     return
   fi
   if [ "$command" = data ]; then

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "daemon/options/help_text.hpp"
 #include "daemon/options/option_sources.hpp"
 #include "http/util/json.hpp"
 #include "http/util/strings.hpp"
@@ -75,40 +76,59 @@ BOOST_AUTO_TEST_CASE(each_option_has_a_unique_name_a_help_sentence_and_a_valid_d
   BOOST_TEST(format_range(*find_option("bandwidth")) == "100kbit to 1000Gbit");
 }
 
-BOOST_AUTO_TEST_CASE(help_shows_the_options_of_the_command_and_fits_a_terminal) {
-  for (const CommandSpec& command : command_table()) {
-    const std::string help = format_command_help(command) + format_general_help();
-    for (const OptionSpec& option : option_table()) {
-      const auto head = "\n  --" + std::string(option.name) + (option.is_switch() ? "" : " ");
-      BOOST_TEST(help.contains(head) == option.belongs_to(command.command), option.name);
-    }
-    BOOST_TEST(format_general_help().contains("\n  " + std::string(command.name)));
-    for (std::string_view rest = help; !rest.empty();) {
-      const auto line = http::take_until(rest, '\n');
-      BOOST_TEST(line.size() <= 96U, line);
-    }
-  }
-}
-
-BOOST_AUTO_TEST_CASE(help_shows_options_below_the_heading_of_their_group) {
-  const auto& train = *std::ranges::find(command_table(), kTrainCommand, &CommandSpec::command);
-  const auto help = format_command_help(train);
-  const auto at = [&](std::string_view text) { return help.find(text); };
-  BOOST_TEST(at("\n\nData\n  --train") < at("\n\nCSV and text input\n  --from"));
-  BOOST_TEST(at("  --recipe") < at("\n\nLearning\n  --loss"));
-  BOOST_TEST(at("  --lambda") < at("\n\nStopping\n  --epochs"));
-  BOOST_TEST(at("\n\n\n") == std::string::npos);
-}
-
 BOOST_AUTO_TEST_CASE(help_and_version_take_precedence_over_usage_errors) {
-  for (const std::string line : {"", "--help", "-h", "help", "help nonsense", "data --help"}) {
-    BOOST_TEST(parse_or_fail("HOGWILD_NONSENSE=1 " + line).text == format_general_help(), line);
+  for (const std::string line : {"", "-h", "--help", "help", "help nonsense", "data --help"}) {
+    const auto length = line.contains("help") ? HelpLength::kFull : HelpLength::kShort;
+    BOOST_TEST(parse_or_fail("HOGWILD_NONSENSE=1 " + line).text == format_general_help(length, 80),
+               line);
   }
   for (const std::string line : {"node --help", "node --lambda x -h", "help node"}) {
     BOOST_TEST(parse_or_fail(line).text.starts_with("usage: hogwild node"), line);
+    BOOST_TEST(parse_or_fail(line).text.contains("--fault") == line.contains("help"), line);
   }
   BOOST_TEST(parse_or_fail("data synth --help").text.starts_with("usage: hogwild data synth"));
-  BOOST_TEST(parse_or_fail("--version").text.starts_with("hogwild "));
+  for (const std::string line : {"version", "--version", "-V"}) {
+    BOOST_TEST(parse_or_fail(line).text.starts_with("hogwild "), line);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(the_arguments_of_a_local_cluster_are_recognized_by_their_form) {
+  write("rows", "");
+  write("sync", "");
+  const auto describe = [](const std::string& line) {
+    const Options got = parse_or_fail(line);
+    return fmt::format("{} {} {} {}", got.mode == NodeMode::kSync ? "sync" : "async",
+                       got.node_count, static_cast<int>(got.log.level), got.learn.train);
+  };
+  BOOST_TEST(describe("local 3") == "async 3 1 synth:rcv1");
+  BOOST_TEST(describe("demo 8 2") == "async 8 2 synth:rcv1");
+  BOOST_TEST(describe("local sync 8 0") == "sync 8 0 synth:rcv1");
+  BOOST_TEST(describe("local 8 sync rows") == "sync 8 1 rows");
+  BOOST_TEST(describe("local 8 --mode sync") == "sync 8 1 synth:rcv1");
+  BOOST_TEST(describe("HOGWILD_TRAIN=b demo a.csv 2") == "async 2 1 a.csv");
+  check_rejected("local asnyc 4", "MODE 'asnyc': expected async or sync");
+  check_rejected("local 0", "NODES '0': out of range");
+  check_rejected("local 2.5", "NODES '2.5'");
+}
+
+BOOST_AUTO_TEST_CASE(the_model_and_the_data_may_be_arguments_or_options) {
+  for (const std::string line :
+       {"predict m d", "predict d --model m", "predict m --data d", "predict --data d --model m",
+        "HOGWILD_MODEL=m predict d", "HOGWILD_MODEL=x HOGWILD_DATA=y predict m d"}) {
+    const Options got = parse_or_fail(line);
+    BOOST_TEST((got.model == "m" && got.data == "d"), line);
+  }
+  check_rejected("predict d", "--model FILE is missing");
+  check_rejected("predict m d --output m", "--model and --output name the same file");
+  BOOST_TEST(parse_or_fail("node a.csv --label y").learn.train == "a.csv");
+}
+
+BOOST_AUTO_TEST_CASE(only_a_joiner_without_a_cluster_name_adopts_one) {
+  BOOST_TEST(parse_or_fail("node --join a").adopts_cluster_name);
+  for (const std::string line :
+       {"node", "local", "node --join a --cluster hogwild", "HOGWILD_CLUSTER=c node --join a"}) {
+    BOOST_TEST(!parse_or_fail(line).adopts_cluster_name, line);
+  }
 }
 
 // ── Values ──

@@ -52,7 +52,7 @@ $ train a https://user:secret@host/a.svm
 'URL': unexpected argument
 $ train --train a hard link
 'hard': unexpected argument; to read several files, put the pattern in quotes
-$ node async
+$ node a async
 'async': unexpected argument
 $ data info
 DATA is missing
