@@ -13,12 +13,14 @@
 #include <optional>
 #include <string>
 #include <thread>
+#include <utility>
 
 #include "daemon/commands/commands.hpp"
 #include "daemon/load/training_data.hpp"
 #include "daemon/load/warm_start.hpp"
 #include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
+#include "daemon/node/context/join_command.hpp"
 #include "daemon/node/node.hpp"
 #include "daemon/node/services/checkpoint_file.hpp"
 #include "daemon/os/exit_code.hpp"
@@ -41,14 +43,15 @@ void warn_if_not_private(const std::filesystem::path& path, Logging& log) {
 }
 
 /// Loads the checkpoint from the --state directory, or returns nullopt if there is none. Fails if
-/// it is unreadable or belongs to another cluster.
-std::expected<std::optional<sgd::Snapshot>, DataFailure> load_checkpoint(
-    const NodeOptions& options) {
+/// it is unreadable or belongs to another cluster. A node that would adopt the cluster name of a
+/// seed takes that of the checkpoint instead, so that its run cannot reach another cluster.
+std::expected<std::optional<sgd::Snapshot>, DataFailure> load_checkpoint(NodeOptions& options) {
   if (options.state.empty()) return std::nullopt;
   const auto path = checkpoint_path(options.state);
   auto file = read_checkpoint(path);
   if (!file) return std::unexpected(DataFailure{kBadData, file.error()});
   if (!*file) return std::nullopt;
+  if (std::exchange(options.adopts_cluster_name, false)) options.cluster = (*file)->cluster;
   if ((*file)->cluster != options.cluster) {
     return std::unexpected(
         DataFailure{kRefused, fmt::format("{0} belongs to cluster {1}, but this is cluster {2}; "
@@ -131,8 +134,15 @@ class TerminalView {
 
  private:
   static void print_addresses(const NodeOptions& started) {
-    print_to(stdout, "{}  {}   more nodes join with --join {}\n", started.name, started.http_url(),
-             started.gossip.text());
+    print_to(stdout, "{}  {}\n", started.name, started.http_url());
+    print_to(stdout, "Add a node: hogwild {}\n",
+             format_join_arguments(started, started.advertise->text()));
+    if (!started.advertise->is_loopback()) {
+      if (!started.key_file.empty()) print_to(stdout, "On another machine, copy the key first.\n");
+    } else if (!started.explicit_options.contains("gossip") && !started.insecure &&
+               started.key_file.empty()) {
+      print_to(stdout, "To add other machines, start all nodes with the same --key-file.\n");
+    }
     if (!started.join.empty() || started.explicit_options.contains("gossip") ||
         started.gossip.port == kDefaultGossipPort) {
       return;

@@ -59,6 +59,8 @@ bool is_repair(const sgd::PeerDatagram& datagram) {
 NodeCore::NodeCore(NodeCoreOptions options, Instant now)
     : self_(options.self.id.short_id()),
       channel_(options.cluster, self_, options.keys),
+      name_channel_("", self_, options.keys),
+      is_name_open_(options.adopts_cluster_name),
       swim_(options.swim, options.self, options.random_seed, now),
       run_(with_name(options.run, options.self.name), sgd::PeerId(self_),
            options.self.start_time_unix_ms, options.random_seed ^ 0x5bd1e9955bd1e995U, now),
@@ -80,6 +82,7 @@ void NodeCore::on_datagram(Endpoint from, std::span<const std::byte> datagram, I
   const std::uint64_t sender = decrypted->envelope.sender;
   traffic_.received_bytes_total += datagram.size();
   if (sender == self_) return;
+  fix_cluster_name(now, out);
   if (decrypted->envelope.channel == Channel::kMembership) {
     return call_swim(now, out, &Swim::on_packet, from, sender, decrypted->payload);
   }
@@ -109,9 +112,14 @@ Bytes NodeCore::on_tcp_request(Endpoint from, std::span<const std::byte> request
                                NodeOutbox& out) {
   const auto decrypted = channel_.decrypt_request(request);
   if (!decrypted) {
-    record_refusal(decrypted.error(), from, now, out);
-    return encode_hint(request, decrypted.error(), now);
+    auto name = decrypted.error() == RefusalReason::kOtherCluster
+                    ? answer_name_request(request)
+                    : std::unexpected(decrypted.error());
+    if (name) return std::move(*name);
+    record_refusal(name.error(), from, now, out);
+    return encode_hint(request, name.error(), now);
   }
+  if (decrypted->envelope.sender != self_) fix_cluster_name(now, out);
   const Channel channel = decrypted->envelope.channel;
   Bytes response;
   if (channel == Channel::kReplication) {
@@ -137,12 +145,17 @@ void NodeCore::on_tcp_response(
   const auto entry = pending_tcp_.extract(token);
   if (entry.empty()) return;
   const InFlightRequest& request = entry.mapped();
+  if (request.asks_for_name) {
+    if (response) on_name_response(request, *response, now, out);
+    return;
+  }
   if (response) {
     const auto hint = decode_hint(*response);
     const auto decrypted = channel_.decrypt_response(request.header, *response);
     if (decrypted && decrypted->envelope.channel == request.channel) {
       response = decrypted->payload;
       forget_refusal(request.to);
+      if (decrypted->envelope.sender != self_) fix_cluster_name(now, out);
     } else {
       if (hint && hint->requester == self_) {
         on_hint(*hint, request.to, now, out);
@@ -213,6 +226,7 @@ void NodeCore::on_host_resumed(Instant now, NodeOutbox& out) {
 void NodeCore::on_tick(Instant now, NodeOutbox& out) {
   std::erase_if(refused_by_,
                 [&](const RefusedBy& entry) { return now - entry.last > kRefusedByLifetime; });
+  if (run_.spec() != nullptr) fix_cluster_name(now, out);
   if (now >= swim_.next_deadline()) {
     call_swim(now, out, &Swim::on_tick);
   }
@@ -244,6 +258,7 @@ bool NodeCore::remove(std::uint64_t short_id, Instant now, NodeOutbox& out) {
 }
 
 void NodeCore::set_keys(KeyRing keys, std::vector<std::byte> meta, Instant now, NodeOutbox& out) {
+  name_channel_.set_keys(keys);
   channel_.set_keys(std::move(keys));
   if (is_leaving_) return;
   call_swim(now, out, &Swim::set_meta, std::move(meta));

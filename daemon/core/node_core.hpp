@@ -48,6 +48,8 @@ struct NodeCoreOptions {
   membership::Profile self;
   std::string cluster = "hogwild";  ///< The cluster name. Other clusters' messages are refused.
   KeyRing keys;                     ///< If empty, messages are not encrypted.
+  /// True if join_and_adopt_name() may replace `cluster`.
+  bool adopts_cluster_name = false;
   sgd::RunOptions run;
   double max_bytes_per_second = 125e6;  ///< Upper bound of the UDP send rate.
   std::uint64_t random_seed = 0;        ///< Seeds protocol jitter and ids, but not the training.
@@ -89,6 +91,12 @@ struct RefusalEvent {
   std::uint8_t version = 0;  ///< If is_remote, the protocol version of the other node.
 };
 
+/// A notification that this node has adopted the cluster name of a seed.
+struct AdoptionEvent {
+  std::string cluster;
+  Endpoint seed;
+};
+
 /// Collects the output of NodeCore: messages to send, events to handle, and data to store. The
 /// caller processes each list in order, and then calls clear().
 struct NodeOutbox {
@@ -99,6 +107,7 @@ struct NodeOutbox {
   std::vector<sgd::RunEvent> run_events;
   std::vector<sgd::RunJob> jobs;  ///< Pass the result of each to NodeCore::complete_job().
   std::vector<RefusalEvent> refusals;
+  std::vector<AdoptionEvent> adoptions;
   std::vector<sgd::FetchResult> chunks;  ///< Downloaded chunks of the run's data set.
 
   /// Returns the bytes of a batch in `datagrams`. They are valid until the outbox changes.
@@ -107,7 +116,8 @@ struct NodeOutbox {
   }
   [[nodiscard]] bool empty() const {
     return datagrams.empty() && tcp_requests.empty() && member_events.empty() &&
-           run_events.empty() && jobs.empty() && refusals.empty() && chunks.empty();
+           run_events.empty() && jobs.empty() && refusals.empty() && adoptions.empty() &&
+           chunks.empty();
   }
   /// Empties all lists and keeps their capacity, so that sending does not allocate.
   void clear() {
@@ -118,6 +128,7 @@ struct NodeOutbox {
     run_events.clear();
     jobs.clear();
     refusals.clear();
+    adoptions.clear();
     chunks.clear();
   }
 };
@@ -202,6 +213,10 @@ class NodeCore {
   /// Starts to join the cluster through the node at `seed`, by appending a TCP request to `out`. It
   /// is safe to call this repeatedly.
   void join(Endpoint seed, Instant now, NodeOutbox& out);
+  /// Like join(), but first asks `seed` for the name of its cluster, and adopts that name. That
+  /// happens only with `adopts_cluster_name`, and only until this node has accepted a message from
+  /// another node or has a run. After that, a seed with another name refuses this node as usual.
+  void join_and_adopt_name(Endpoint seed, Instant now, NodeOutbox& out);
   /// Replaces the cluster keys. `meta` is this node's encoded MemberMeta with the new key ids;
   /// gossip packets that announce it are appended to `out`.
   void set_keys(KeyRing keys, std::vector<std::byte> meta, Instant now, NodeOutbox& out);
@@ -269,6 +284,15 @@ class NodeCore {
   [[nodiscard]] std::string member_name(sgd::PeerId peer) const;
 
  private:
+  /// A TCP request whose response has not arrived yet.
+  struct InFlightRequest {
+    Channel channel;
+    std::uint64_t token;  ///< The token that Swim or Run gave to the request.
+    Endpoint to;
+    SecureChannel::RequestHeader header;
+    bool asks_for_name = false;  ///< True if it went through `name_channel_`.
+  };
+
   /// Calls `swim.step(arguments..., now, outbox)`, and routes the resulting outbox into `out`.
   void call_swim(Instant now, NodeOutbox& out, auto step, auto&&... arguments);
   void route(membership::Outbox& actions, Instant now, NodeOutbox& out);
@@ -299,20 +323,23 @@ class NodeCore {
                                   Instant now);
   void forget_refusal(Endpoint at);
   void on_hint(const RefusalHint& hint, Endpoint from, Instant now, NodeOutbox& out);
+  // The adoption of a cluster name (node_core_join.cpp).
+  [[nodiscard]] std::expected<Bytes, RefusalReason> answer_name_request(
+      std::span<const std::byte> request);
+  void on_name_response(const InFlightRequest& request, std::span<const std::byte> response,
+                        Instant now, NodeOutbox& out);
+  /// Makes the current cluster name final. Does nothing if it is final already.
+  void fix_cluster_name(Instant now, NodeOutbox& out);
 
   // Fixed after construction.
   std::uint64_t self_;
   // Network thread only.
   SecureChannel channel_;
+  SecureChannel name_channel_;  ///< Carries only the requests for a cluster's name, and responses.
+  bool is_name_open_;           ///< True while this node may adopt another cluster name.
+  std::vector<Endpoint> open_seeds_;  ///< The seeds that were asked while the name was open.
   membership::Swim swim_;
   sgd::Run run_;
-  /// A TCP request whose response has not arrived yet.
-  struct InFlightRequest {
-    Channel channel;
-    std::uint64_t token;  ///< The token that Swim or Run gave to the request.
-    Endpoint to;
-    SecureChannel::RequestHeader header;
-  };
   std::unordered_map<std::uint64_t, InFlightRequest> pending_tcp_;
   std::uint64_t last_token_ = 0;
   std::map<std::uint64_t, PeerTraffic> peers_;

@@ -61,7 +61,7 @@ SecureChannel::CipherContext SecureChannel::new_context(bool encrypts, const Der
 
 SecureChannel::SecureChannel(std::string cluster, std::uint64_t self, KeyRing keys,
                              std::uint64_t first_number)
-    : cluster_(std::move(cluster)), cluster_hash_(hash_cluster_name(cluster_)), self_(self) {
+    : self_(self), cluster_(std::move(cluster)), cluster_hash_(hash_cluster_name(cluster_)) {
   assert(self != 0);
   for (SendLane& lane : sending_) lane.next_number = first_number;
   set_keys(std::move(keys));
@@ -69,7 +69,16 @@ SecureChannel::SecureChannel(std::string cluster, std::uint64_t self, KeyRing ke
 
 void SecureChannel::set_keys(KeyRing keys) {
   keys_ = std::move(keys);
-  // Drop all contexts and derived keys, so that no old key material stays in memory.
+  forget_derived_keys();
+}
+
+void SecureChannel::set_cluster(std::string cluster) {
+  cluster_ = std::move(cluster);
+  cluster_hash_ = hash_cluster_name(cluster_);
+  forget_derived_keys();
+}
+
+void SecureChannel::forget_derived_keys() {
   decrypt_context_ = new_context(/*encrypts=*/false, nullptr);
   for (SendLane& lane : sending_) lane.context.reset();
   for (auto& [id, sender] : senders_) {

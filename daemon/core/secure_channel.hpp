@@ -113,6 +113,10 @@ class SecureChannel {
   /// Replaces the cluster keys. The message numbers and the records that detect replays are
   /// preserved.
   void set_keys(KeyRing keys);
+  /// Replaces the cluster name. The message numbers continue, so no nonce repeats even if an
+  /// earlier name returns.
+  void set_cluster(std::string cluster);
+  [[nodiscard]] const std::string& cluster() const { return cluster_; }
   [[nodiscard]] const KeyRing& keys() const { return keys_; }
   /// Returns true if the channel has a key, and so encrypts all messages.
   [[nodiscard]] bool is_encrypted() const { return !keys_.empty(); }
@@ -196,6 +200,8 @@ class SecureChannel {
     std::uint64_t last_used = 0;  ///< decrypted_count_ at the last message, for LRU eviction.
   };
 
+  /// Drops all cipher contexts and derived keys, so that no old key material stays in memory.
+  void forget_derived_keys();
   [[nodiscard]] static CipherContext new_context(bool encrypts, const DerivedKey* key);
   // `request` is the header of the request for a response, and is empty for other messages.
   [[nodiscard]] bool encrypt(Lane lane, Channel channel, std::uint64_t recipient, ByteView payload,
@@ -207,10 +213,10 @@ class SecureChannel {
                                       std::uint32_t generation) const;
 
   // Fixed after construction.
-  std::string cluster_;
-  std::uint32_t cluster_hash_;
   std::uint64_t self_;
   // Mutable state.
+  std::string cluster_;
+  std::uint32_t cluster_hash_;
   KeyRing keys_;
   std::array<SendLane, kLaneCount> sending_;
   CipherContext decrypt_context_;

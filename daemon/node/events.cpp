@@ -58,6 +58,13 @@ void Node::on_member_event(membership::MemberEvent event) {
   }
 }
 
+void Node::on_adoption(const AdoptionEvent& adoption) {
+  context_.options.cluster = adoption.cluster;
+  context_.log.event(
+      LogLevel::kEvaluations, "cluster_adopted",
+      {{"cluster", adoption.cluster}, {"seed", membership::to_string(adoption.seed)}});
+}
+
 void Node::on_refusal(const RefusalEvent& refusal) {
   const auto from = membership::to_string(refusal.from);
   if (refusal.is_remote) {

@@ -10,7 +10,9 @@
 #include <cstdio>
 #include <random>
 
+#include "daemon/net/addresses.hpp"
 #include "daemon/node/api/backend.hpp"
+#include "daemon/node/context/join_command.hpp"
 #include "daemon/node/context/run_options.hpp"
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/exit_code.hpp"
@@ -130,6 +132,7 @@ void Node::create_core(KeyRing keys, const std::string& init_fingerprint) {
   core.self.start_time_unix_ms = static_cast<std::uint64_t>(wall_now().time_since_epoch().count());
   core.self.meta = transport_.member_meta(keys);
   core.cluster = context_.options.cluster;
+  core.adopts_cluster_name = context_.options.adopts_cluster_name;
   core.keys = std::move(keys);
   core.max_bytes_per_second = static_cast<double>(context_.options.bandwidth_bits_per_second) / 8;
   core.random_seed = random_uint64();
@@ -163,8 +166,12 @@ int Node::run() {
 }
 
 void Node::log_start() {
-  if (context_.options.on_start) context_.options.on_start(context_.options);
   const auto& self = context_.members().self().profile;
+  if (context_.options.on_start) {
+    NodeOptions started = context_.options;
+    started.advertise = HostPort{to_address(self.gossip).to_string(), self.gossip.port};
+    context_.options.on_start(started);
+  }
   context_.log.event(
       LogLevel::kMinimal, "started",
       {{"name", context_.options.name},
@@ -176,7 +183,9 @@ void Node::log_start() {
        {"process", ::getpid()},
        {"sealed_with", context_.core->channel().is_encrypted()
                            ? format_key_id(context_.core->channel().keys().front().id)
-                           : "nothing"}});
+                           : "nothing"},
+       {"join_with",
+        "hogwild " + format_join_arguments(context_.options, membership::to_string(self.gossip))}});
   if (!backend_->generated_token_file().empty()) {
     context_.log.event(LogLevel::kEvaluations, "token_made",
                        {{"file", backend_->generated_token_file().string()}});
@@ -232,6 +241,7 @@ void Node::drain_outbox() {
     std::swap(context_.outbox, spare_outbox_);
     NodeOutbox& outbox = spare_outbox_;
     transport_.send(outbox);
+    for (const AdoptionEvent& adoption : outbox.adoptions) on_adoption(adoption);
     for (const membership::MemberEvent& event : outbox.member_events) on_member_event(event);
     for (const sgd::RunEvent& event : outbox.run_events)
       std::visit([this](const auto& content) { handle(content); }, event);

@@ -90,6 +90,7 @@ class Node {
 
   // Handlers for the events of the core (events.cpp).
   void on_member_event(membership::MemberEvent event);
+  void on_adoption(const AdoptionEvent& adoption);
   void on_refusal(const RefusalEvent& refusal);
   void handle(const sgd::command::ComputeStatistics& command);
   void handle(const sgd::command::IndexRows&);

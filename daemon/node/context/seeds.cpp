@@ -49,6 +49,12 @@ std::expected<std::vector<HostPort>, std::string> read_saved_members(
   return members;
 }
 
+bool is_on_other_machine(const IpAddress& address) {
+  const IpAddress plain = to_address(to_endpoint(address, 0));  // Not v4-mapped.
+  return !plain.is_loopback() && !plain.is_unspecified() &&
+         local_address_toward(plain, plain.is_v6()) != plain;
+}
+
 }  // namespace
 
 void SeedJoiner::start() {
@@ -95,7 +101,7 @@ void SeedJoiner::schedule_retry(milliseconds delay) {
 
 void SeedJoiner::on_resolved(Seed& seed, const http::ResolveResult& found) {
   seed.is_resolving = false;
-  lookup_error_ = found ? "" : found.error();
+  error_ = found ? "" : found.error();
   const auto is_local = [this](const auto& endpoint) {
     return to_endpoint(endpoint) == context_.members().self().profile.gossip;
   };
@@ -104,9 +110,18 @@ void SeedJoiner::on_resolved(Seed& seed, const http::ResolveResult& found) {
   seed.self_resolutions = is_self ? seed.self_resolutions + 1 : 0;
   seed.may_resolve_to_others = found && !is_self;
   if (!found) return;
+  const NodeOptions& options = context_.options;
+  const bool is_confined = options.key_file.empty() && !options.insecure && !options.advertise;
+  const bool is_from_join = std::ranges::count(options.join, seed.address) > 0;
   for (const auto& endpoint : *found) {
-    if (!context_.core->swim().is_joined_via(to_endpoint(endpoint)))
-      transport_.join(to_endpoint(endpoint));
+    if (is_confined && is_on_other_machine(endpoint.address())) {
+      // Even if the seed accepted this node, it could never reach it.
+      error_ =
+          "it is on another machine, and this node has no key; give all nodes the same --key-file "
+          "(see hogwild keygen -h), or --insecure if you trust the network";
+    } else if (!context_.core->swim().is_joined_via(to_endpoint(endpoint))) {
+      transport_.join(to_endpoint(endpoint), /*may_adopt_name=*/is_from_join);
+    }
   }
 }
 

@@ -40,8 +40,9 @@ class SeedJoiner {
   /// another node, or if the first seed has resolved only to this node for about 10 s. Among nodes
   /// with the same list of seeds, at most one qualifies.
   [[nodiscard]] bool is_first_node() const;
-  /// Returns the error of the most recent DNS lookup, or an empty string if it succeeded.
-  [[nodiscard]] const std::string& lookup_error() const { return lookup_error_; }
+  /// Returns why the most recently resolved seed was not contacted: its lookup failed, or it needs
+  /// a key that this node lacks. Returns an empty string if it was contacted.
+  [[nodiscard]] const std::string& error() const { return error_; }
 
  private:
   struct Seed {
@@ -60,7 +61,7 @@ class SeedJoiner {
   NodeContext& context_;
   Transport& transport_;
   std::vector<Seed> seeds_;  ///< Never shrinks, so indices stay valid during lookups.
-  std::string lookup_error_;
+  std::string error_;
   bool is_saving_ = false;
   bool should_save_again_ = false;  ///< True if the members changed during a write.
 };

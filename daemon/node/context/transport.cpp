@@ -97,7 +97,7 @@ void Transport::start() {
   if (!context_.options.key_file.empty()) watch_key_file();
 }
 
-void Transport::join(const Endpoint& seed) {
+void Transport::join(const Endpoint& seed, bool may_adopt_name) {
   if (context_.is_leaving) return;
   const auto local = is_address_guessed_
                          ? local_address_toward(to_address(seed), gossip_socket_->is_v6())
@@ -107,7 +107,9 @@ void Transport::join(const Endpoint& seed) {
     context_.core->set_address(to_endpoint(*local, address_.port), NodeContext::Clock::now(),
                                context_.outbox);
   }
-  context_.core->join(seed, NodeContext::Clock::now(), context_.outbox);
+  const Instant now = NodeContext::Clock::now();
+  may_adopt_name ? context_.core->join_and_adopt_name(seed, now, context_.outbox)
+                 : context_.core->join(seed, now, context_.outbox);
 }
 
 void Transport::send(NodeOutbox& outbox) {

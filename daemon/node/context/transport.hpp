@@ -37,7 +37,8 @@ class Transport {
   /// Starts to pass incoming messages to the core, and to watch --key-file for changes.
   void start();
   /// Sends a join request to the node at `seed`. Does nothing if this node is leaving.
-  void join(const Endpoint& seed);
+  /// With `may_adopt_name`, a node without --cluster takes the cluster name of `seed`.
+  void join(const Endpoint& seed, bool may_adopt_name);
   /// Sends the datagrams and TCP requests in `outbox`. The caller clears `outbox` afterwards.
   void send(NodeOutbox& outbox);
   /// Logs the datagram totals since the previous such log line. The output is rate-limited.

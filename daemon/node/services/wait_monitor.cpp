@@ -49,11 +49,16 @@ std::string WaitMonitor::describe_join_failure() const {
   if (const auto& refused_by = context_.core->refused_by(); !refused_by.empty()) {
     return describe_refusal(refused_by.back().reason, refused_by.back().version);
   }
-  if (!seeds_.lookup_error().empty()) return seeds_.lookup_error();
-  if (context_.options.join.front().port != kDefaultHttpPort) return "no response";
-  return fmt::format(
-      "no response; this is the default HTTP port, but --join needs the gossip port, usually {}",
-      kDefaultGossipPort);
+  if (!seeds_.error().empty()) return seeds_.error();
+  const HostPort& seed = context_.options.join.front();
+  if (seed.port == kDefaultHttpPort) {
+    return fmt::format(
+        "no response; this is the default HTTP port, but --join needs the gossip port, usually {}",
+        kDefaultGossipPort);
+  }
+  if (seed.is_loopback()) return "no response";
+  return "no response; it may be down, behind a firewall, or listen on 127.0.0.1 only because it "
+         "has no --key-file";
 }
 
 std::optional<WaitStatus> WaitMonitor::status() const {
@@ -78,7 +83,7 @@ std::optional<WaitStatus> WaitMonitor::status() const {
   if (is_joining()) {
     const std::string error = options.join.front().text() + ": " + describe_join_failure();
     return WaitStatus{
-        .reason = Reason::kJoin, .text = "a node that it can join; " + error, .join_error = error};
+        .reason = Reason::kJoin, .text = "a cluster to join; " + error, .join_error = error};
   }
   if (const auto [present, expected] = run.attendance(NodeContext::Clock::now());
       present < expected) {

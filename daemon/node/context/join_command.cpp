@@ -1,0 +1,38 @@
+#include "daemon/node/context/join_command.hpp"
+
+#include <algorithm>
+#include <cmath>
+
+#include "http/util/strings.hpp"
+
+namespace hogwild::daemon {
+
+std::string format_join_arguments(const NodeOptions& options, std::string_view address) {
+  std::string command = "node --join " + shell_quote(std::string(address));
+  if (const std::string key = options.key_file.string(); !key.empty()) {
+    // A pipe or a descriptor of this process means nothing to another process.
+    std::error_code error;
+    const bool is_file = is_regular_file(options.key_file, error) && !key.starts_with("/dev/fd/") &&
+                         !key.starts_with("/proc/") && key != "/dev/stdin";
+    command += " --key-file " + (is_file ? shell_quote(key) : "KEY_FILE");
+  } else if (options.insecure) {
+    command += " --insecure";
+  }
+  if (options.shard) command += " --shard --train DATA";
+  if (options.split) command += " --split --train DATA";
+  // Without the same rate limit, a new node would finish a slow run immediately.
+  if (options.rate) command += " --rate " + http::format_rounded(std::ceil(*options.rate));
+  return command;
+}
+
+std::string shell_quote(const std::string& text) {
+  const auto is_plain = [](char c) {
+    return http::is_name_char(c) || std::string_view("/:@%+=,").contains(c);
+  };
+  if (!text.empty() && std::ranges::all_of(text, is_plain)) return text;
+  std::string word = "'";
+  for (const char c : text) word += c == '\'' ? "'\\''" : std::string(1, c);
+  return word + "'";
+}
+
+}  // namespace hogwild::daemon
