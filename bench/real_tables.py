@@ -187,7 +187,7 @@ def predict_with_hogwild(hogwild: str, table: Table, train: Path, test: Path) ->
     model = train.with_suffix(".bin")
     trained = run(hogwild, "train", train, "--label", table.label, "--loss", table.loss, "--model", model)
     predicted = run(hogwild, "predict", test, "--model", model)
-    notes = list(itertools.takewhile(lambda line: "time_s" not in line, trained.stdout.splitlines()))
+    notes = list(itertools.takewhile(lambda line: "rows/s" not in line, trained.stdout.splitlines()))
     notes += trained.stderr.splitlines()
     # predict prints its warnings first, and then its metrics.
     notes += itertools.takewhile(lambda line: not re.match("accuracy|RMSE", line), predicted.stderr.splitlines())

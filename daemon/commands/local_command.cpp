@@ -21,6 +21,7 @@
 #include "daemon/load/warm_start.hpp"
 #include "daemon/log/errors.hpp"
 #include "daemon/log/load_display.hpp"
+#include "daemon/node/context/join_command.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
@@ -122,17 +123,6 @@ class ChildProcesses {
 };
 
 // ── The cluster ──
-
-/// Quotes `text` as one word for a POSIX shell, if necessary.
-std::string shell_quote(const std::string& text) {
-  const auto is_plain = [](char c) {
-    return http::is_name_char(c) || std::string_view("/:@%+=,").contains(c);
-  };
-  if (!text.empty() && std::ranges::all_of(text, is_plain)) return text;
-  std::string word = "'";
-  for (const char c : text) word += c == '\'' ? "'\\''" : std::string(1, c);
-  return word + "'";
-}
 
 /// The ports that a node listens on. The node sends them to this process through a pipe.
 struct ListenPorts {
@@ -273,6 +263,7 @@ class LocalCluster {
     const auto initial = load_warm_start_model(loaded, options_.explicit_options);
     if (!initial) return report_error("local", initial.error().message, initial.error().exit_code);
     const auto data = read_input_data(loaded, display.progress());
+    display.finish();
     if (!data) return report_error("local", data.error().message, data.error().exit_code);
     if (options_.log.level > 0) {
       for (const SensitiveText& note : data->notes) print_to(stdout, "{}\n", note.text);
@@ -390,14 +381,13 @@ class LocalCluster {
     }
     std::error_code error;
     const auto program = std::filesystem::read_symlink("/proc/self/exe", error);
-    std::string join = fmt::format("{} node --cluster {} --join 127.0.0.1:{}",
-                                   shell_quote(error ? "hogwild" : program.string()),
-                                   shell_quote(options_.cluster), nodes_[0].ports.gossip);
-    if (!options_.key_file.empty()) {
-      join += " --key-file " + shell_quote(std::filesystem::absolute(options_.key_file).string());
-    }
-    // Without the same rate limit, a new node would finish a slow run immediately.
-    if (options_.rate) join += fmt::format(" --rate {:g}", std::round(*options_.rate));
+    // The command must work as it is, in any directory, so the new node gets its rows from a peer.
+    NodeOptions shared = options_;
+    shared.split = false;
+    if (!shared.key_file.empty()) shared.key_file = std::filesystem::absolute(shared.key_file);
+    const std::string join =
+        shell_quote(error ? "hogwild" : program.string()) + ' ' +
+        format_join_arguments(shared, fmt::format("127.0.0.1:{}", nodes_[0].ports.gossip));
     if (!options_.rate) return print_to(stdout, "More nodes join with: {}\n", join);
     // With a rate limit, the run is slow enough for the user to interact with it.
     const std::string url = fmt::format("{}://127.0.0.1:{}", scheme, nodes_[0].ports.http);

@@ -1,4 +1,5 @@
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <boost/json.hpp>
 #include <expected>
@@ -12,6 +13,7 @@
 
 #include "daemon/commands/commands.hpp"
 #include "daemon/log/errors.hpp"
+#include "daemon/log/load_display.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
@@ -80,11 +82,15 @@ PredictionResult to_prediction_failure(const sgd::DataError& error) {
 
 /// Predicts the numeric rows of `source`. Streams svmlight files, and loads other sources first.
 PredictionResult predict_rows(const sgd::DataSource& source, const sgd::Predictor& predictor,
-                              unsigned threads, const sgd::ByteSink& write) {
+                              unsigned threads, const sgd::ByteSink& write,
+                              sgd::LoadProgress* progress) {
   if (source.kind == sgd::DataSource::Kind::kSvmlight) {
     sgd::PredictionStats sum;
-    for (const std::string& path : sgd::list_files(source.path)) {
-      auto stats = predictor.predict(sgd::LineReader(path), threads, write);
+    const std::vector<std::string> paths = sgd::list_files(source.path);
+    for (const std::string& path : paths) progress->total_bytes += sgd::regular_file_size(path);
+    for (const std::string& path : paths) {
+      progress->total_bytes -= sgd::regular_file_size(path);  // Opening the file adds it again.
+      auto stats = predictor.predict(sgd::LineReader(path, progress), threads, write);
       if (!stats) return stats;
       sum += std::move(*stats);
     }
@@ -93,7 +99,7 @@ PredictionResult predict_rows(const sgd::DataSource& source, const sgd::Predicto
   }
   auto spill = make_spill_policy(source);
   if (!spill) return std::unexpected(sgd::PredictionError{.message = std::move(spill.error())});
-  const auto dataset = sgd::load_data(source, threads, {.spill = *spill});
+  const auto dataset = sgd::load_data(source, threads, {.progress = progress, .spill = *spill});
   if (!dataset) return to_prediction_failure(dataset.error());
   return predictor.predict(*dataset, threads, write);
 }
@@ -102,7 +108,8 @@ PredictionResult predict_rows(const sgd::DataSource& source, const sgd::Predicto
 /// label that the model does not know, appends its name to `classes`.
 PredictionResult predict_records(const Options& options, const sgd::DataSource& source,
                                  const sgd::LinearModel& model, const sgd::Recipe& recipe,
-                                 const sgd::ByteSink& write, std::vector<std::string>& classes) {
+                                 const sgd::ByteSink& write, std::vector<std::string>& classes,
+                                 LoadDisplay& display) {
   if (const auto valid = sgd::validate_input_format(source.path, *source.format, recipe); !valid)
     return to_prediction_failure(valid.error());
   const auto output = sgd::parse_data_source(options.output.string());
@@ -116,19 +123,37 @@ PredictionResult predict_records(const Options& options, const sgd::DataSource& 
                                    {.format = select_prediction_format(options),
                                     .appends_to_table = writes_table,
                                     .csv = options.learn.recipe_options.csv,
-                                    .threads = options.learn.threads},
+                                    .threads = options.learn.threads,
+                                    .progress = display.progress()},
                                    write);
+  display.finish();
   if (!result) return std::unexpected(result.error());
   for (const std::string& warning : result->warnings) print_to(stderr, "{}\n", warning);
   if (result->unknown_labels.size() == 1) classes.push_back(result->unknown_labels.front());
   return std::move(result->stats);
 }
 
+/// Returns true if the --output `path` leads to a terminal.
+bool is_terminal(const std::filesystem::path& path) {
+  const bool is_stdout = path.empty() || path == "-" || path == "/dev/stdout";
+  return is_stdout ? ::isatty(STDOUT_FILENO) != 0 : path == "/dev/tty" || path == "/dev/stderr";
+}
+
+/// Returns a hint if the model's file is named like a table, which suggests swapped arguments.
+std::string describe_swapped_arguments(const Options& options) {
+  const auto source = sgd::parse_data_source(options.model.string());
+  const bool is_data = (source && source->format) || options.model.extension() == ".svm";
+  return is_data ? "; the model comes first: hogwild predict MODEL DATA" : "";
+}
+
 }  // namespace
 
 int run_predict(const Options& options) {
   const auto model = sgd::load_model(options.model.string());
-  if (!model) return report_error("predict", model.error().message(), kBadData);
+  if (!model) {
+    return report_error("predict", model.error().message() + describe_swapped_arguments(options),
+                        kBadData);
+  }
   std::optional<sgd::Recipe> recipe;
   if (!model->recipe.empty()) {
     auto parsed = sgd::parse_recipe(model->recipe, options.model.string());
@@ -171,9 +196,13 @@ int run_predict(const Options& options) {
   const auto output = OutputFile::open(options.output, OutputFile::CompressionMode::kByExtension);
   if (!output) return report_error("predict", output.error(), kFailed);
   const sgd::ByteSink write = [&output](std::string_view lines) { return (*output)->write(lines); };
-  auto stats = source->kind == sgd::DataSource::Kind::kCsvOrText
-                   ? predict_records(options, *source, *model, *recipe, write, classes)
-                   : predict_rows(*source, predictor, options.learn.threads, write);
+  LoadDisplay display("predicting");
+  if (is_terminal(options.output)) display.finish();  // The predictions show the progress.
+  auto stats =
+      source->kind == sgd::DataSource::Kind::kCsvOrText
+          ? predict_records(options, *source, *model, *recipe, write, classes, display)
+          : predict_rows(*source, predictor, options.learn.threads, write, display.progress());
+  display.finish();
   if (!stats) {
     const bool may_be_csv_or_text = stats.error().is_data_error && !source->format && recipe;
     return report_error(

@@ -191,7 +191,7 @@ DataResult<TrainingOutcome> train_and_evaluate(const TrainJob& job, LocalTrainer
   sgd::EarlyStoppingState improvement;
   std::pair<sgd::Weights, std::optional<sgd::Evaluation>> best;
   do {
-    const bool is_first = trained.progress.updates == 0;
+    const LocalProgress before = trained.progress;
     trained.progress = trainer.train_to_next_evaluation();
     trained.weights = sgd::compute_weights(trainer.snapshot(), trainer.rule());
     if (job.data.test) {
@@ -199,7 +199,7 @@ DataResult<TrainingOutcome> train_and_evaluate(const TrainJob& job, LocalTrainer
                                    job.learn.threads, trainer.rule().class_weight);
     }
     trained.losses.add(trained.progress.train_loss, trained.test_loss());
-    print_evaluation(job, trained, is_first);
+    print_evaluation(job, trained, before);
     if (trained.progress.has_overflowed) {
       return data_failure(
           kFailed,

@@ -71,8 +71,9 @@ struct TrainResult {
 /// Prints a summary of the data and settings before training, if the progress format is text.
 void print_start(const TrainJob& job);
 /// Prints the progress and the losses in `trained` as a table row or a JSON event, in the job's
-/// progress format. `is_first` adds the table's header.
-void print_evaluation(const TrainJob& job, const TrainingOutcome& trained, bool is_first);
+/// progress format. `before` is the progress at the previous evaluation.
+void print_evaluation(const TrainJob& job, const TrainingOutcome& trained,
+                      const LocalProgress& before);
 /// Prints the final summary of `hogwild train` on standard output, in the job's progress format.
 /// `trained` supplies the figures of training: the objective, the accuracies and the time. `result`
 /// supplies the exported model, for the detailed test metrics and the most important features,

@@ -92,7 +92,8 @@ void print_start(const TrainJob& job) {
   }
 }
 
-void print_evaluation(const TrainJob& job, const TrainingOutcome& trained, bool is_first) {
+void print_evaluation(const TrainJob& job, const TrainingOutcome& trained,
+                      const LocalProgress& before) {
   const LocalProgress& progress = trained.progress;
   if (job.progress_format == ProgressFormat::kJson) {
     print_json_event(stdout, LogLevel::kEvaluations, "evaluation",
@@ -107,12 +108,14 @@ void print_evaluation(const TrainJob& job, const TrainingOutcome& trained, bool 
   http::HistoryRow row{progress.train_s,        progress.updates,
                        progress.train_loss,     trained.test_loss(),
                        trained.test_accuracy(), job.to_epochs(progress.updates)};
-  row.nonzeros_per_second = static_cast<double>(progress.nonzeros) / progress.train_s;
+  http::HistoryRow previous;
+  previous.t_seconds = before.train_s;
+  previous.updates = before.updates;
   if (trained.test && trained.test->regression) row.test_rmse = trained.test->regression->rmse;
   const auto f1 =
       trained.test && trained.test->f1 ? std::optional(trained.test->f1->micro) : std::nullopt;
   print_to(stdout, "{}",
-           format_evaluation_row(row, sgd::is_regression(job.spec.settings.loss), is_first, f1));
+           format_evaluation_row(row, previous, sgd::is_regression(job.spec.settings.loss), f1));
   std::fflush(stdout);
 }
 
@@ -162,7 +165,8 @@ void print_result(const TrainJob& job, const TrainingOutcome& trained, const Tra
     print_to(stdout, "{}", format_metrics(result.metrics, labels, result.feature_info.classes));
   print_to(stdout, "{}",
            sgd::format_feature_importance(sgd::rank_features(result.model, result.feature_info),
-                                          result.metrics.relative_error()));
+                                          result.metrics.relative_error(),
+                                          result.model.is_regression()));
 }
 
 boost::json::object make_report(const TrainJob& job, const TrainingOutcome& trained,

@@ -15,6 +15,7 @@
 #include "daemon/commands/commands.hpp"
 #include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
+#include "daemon/log/load_display.hpp"
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/messages.hpp"
@@ -82,11 +83,12 @@ void print_run_result(const HostPort& from, const http::FinishedEvent& end,
   if (result.finish) print_to(stdout, "finish     {}\n", http::to_printable(*result.finish));
   // Before a run ends, the members confirm that their models are bit-identical.
   const bool has_reached_all = result.unreached.empty();
-  print_to(stdout, "digest     {}, model {} {}{}{}\n", to_display(status.replica.state_digest),
-           result.nodes == 1 ? "on"
-           : has_reached_all ? "identical on all"
-                             : "identical on",
-           format_count(result.nodes, "node"),
+  const std::string nodes = format_count(result.nodes, "node");
+  print_to(stdout, "digest     {}, model {}{}{}\n", to_display(status.replica.state_digest),
+           result.nodes == 1   ? "on " + nodes
+           : !has_reached_all  ? "identical on " + nodes
+           : result.nodes == 2 ? "identical on both nodes"
+                               : "identical on all " + nodes,
            has_reached_all ? "" : "; not reached: ", fmt::join(result.unreached, ", "));
   if (has_reached_all && !result.lost.empty())
     print_to(stdout, "lost       {}\n", fmt::join(result.lost, ", "));
@@ -100,7 +102,8 @@ void print_run_result(const HostPort& from, const http::FinishedEvent& end,
                              : training.test_accuracy && result.majority_accuracy
                                  ? (1 - *training.test_accuracy) / (1 - *result.majority_accuracy)
                                  : 1;
-  print_to(stdout, "{}", sgd::format_feature_importance(effects, errors_left));
+  const bool is_regression = http::primary_metric_name(to_display(status.run.loss)) == "RMSE";
+  print_to(stdout, "{}", sgd::format_feature_importance(effects, errors_left, is_regression));
 }
 
 /// Prints the links to the uploaded files. If the upload failed, prints why, then `statistics`.
@@ -141,7 +144,7 @@ std::string format_live_line(const http::NodeStatus& status) {
   std::string text = to_display(status.node.state);
   if (training.epoch) text += "  epoch " + format_fixed(training.epoch, 2);
   if (training.updates_per_second > 0)
-    text += "  " + http::format_si(*training.updates_per_second) + "/s";
+    text += "  " + http::format_si(*training.updates_per_second) + " rows/s";
   text += "  " + format_count(status.cluster.members.alive, "node");
   if (training.eta_seconds) text += "  " + http::format_elapsed(*training.eta_seconds) + " left";
   return text;
@@ -217,7 +220,8 @@ class RunWatcher {
       if (!std::exchange(has_responded_, true)) catch_up(node);
       if (size && type == "status" && !has_result_) {
         const auto status = from_json<http::NodeStatus>(event);
-        live_ = format_live_line(status);
+        const std::optional<double> loaded = status.node.loaded_ratio;
+        live_ = loaded ? "loading " + format_progress_bar(*loaded) : format_live_line(status);
         is_waiting_ = status.node.wait_reason.has_value();
       }
       if (type == "evaluation" && std::exchange(is_waiting_, false)) live_ = "training";
@@ -288,17 +292,17 @@ class RunWatcher {
   }
 
   void handle_evaluation(const HostPort& node, const http::HistoryRow& row) {
-    if (row.updates <= last_row_updates_) return;
-    const bool is_first = last_row_updates_ == 0;
+    if (row.updates <= last_row_.updates) return;
+    const bool is_first = last_row_.updates == 0;
     const bool is_regression =
         row.test_rmse || (is_first && !row.test_loss &&
                           http::primary_metric_name(to_display(
                               get<http::NodeStatus>(node, "/v1/status").run.loss)) == "RMSE");
-    const std::string line = format_evaluation_row(row, is_regression, is_first);
+    const std::string line = format_evaluation_row(row, last_row_, is_regression);
     if (options_.log.level > 0) print_to(stdout, "{}", line);
     // At level 0 the table is not printed, and at level 2 and above, log lines interrupt it.
     if (options_.log.level != 1) deferred_table_ += line;
-    last_row_updates_ = row.updates;
+    last_row_ = row;
     seconds_ = row.t_seconds;
   }
 
@@ -345,7 +349,7 @@ class RunWatcher {
   bool has_ended_ = false;
   int exit_code_ = kDone;       ///< Valid once there is a result.
   std::string deferred_table_;  ///< The evaluation table, unless it was printed intact.
-  std::uint64_t last_row_updates_ = 0;
+  http::HistoryRow last_row_;
   std::optional<double> seconds_;  ///< The training time at the last evaluation.
   std::string live_;               ///< The live line below the table.
   bool is_waiting_ = false;        ///< True if the last status had a wait reason.

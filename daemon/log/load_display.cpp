@@ -1,6 +1,7 @@
 #include "daemon/log/load_display.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -8,11 +9,35 @@
 #include <condition_variable>
 #include <cstdio>
 #include <mutex>
+#include <utility>
+#include <vector>
 
 #include "daemon/log/console.hpp"
 #include "daemon/os/messages.hpp"
+#include "http/util/format.hpp"
 
 namespace hogwild::daemon {
+namespace {
+
+/// Draws `line` over the current line of the terminal, unless this process is a background job.
+/// Returns true if it did.
+bool redraw(std::string_view line) {
+  const auto size = terminal_size(STDERR_FILENO);
+  const pid_t foreground = ::tcgetpgrp(STDERR_FILENO);
+  if (!size || (foreground > 0 && foreground != ::getpgrp())) return false;
+  // A line that wraps could not be erased, so drop its last items.
+  while (line.size() >= size->columns && line.contains(',')) line = line.substr(0, line.rfind(','));
+  print_to(stderr, "\r{}\x1b[K", line.substr(0, size->columns - 1));
+  return true;
+}
+
+}  // namespace
+
+std::optional<double> loaded_ratio(const sgd::LoadProgress& progress) {
+  const auto total = static_cast<double>(progress.total_bytes);
+  if (total == 0) return std::nullopt;
+  return std::min(static_cast<double>(progress.bytes) / total, 1.0);  // A file may grow.
+}
 
 std::string format_percent_loaded(const sgd::LoadProgress& progress) {
   const std::uint64_t total = progress.total_bytes;
@@ -20,39 +45,55 @@ std::string format_percent_loaded(const sgd::LoadProgress& progress) {
   return std::to_string(100 * std::min(progress.bytes.load(), total) / total);  // A file may grow.
 }
 
-std::string format_load_progress(const sgd::LoadProgress& progress, double seconds) {
-  const double gigabytes = static_cast<double>(progress.bytes) * 1e-9;
-  const double total_gigabytes = static_cast<double>(progress.total_bytes) * 1e-9;
-  const double million_rows = static_cast<double>(progress.rows) * 1e-6;
-  if (const double million_shuffled = static_cast<double>(progress.laid_out_rows) * 1e-6;
-      million_shuffled > 0) {
-    return fmt::format("shuffling: {:.1f} of {:.1f} million rows", million_shuffled, million_rows);
-  }
-  if (gigabytes == 0 && million_rows == 0) return fmt::format("loading: {:.0f} s", seconds);
-  const std::string total_suffix =
-      fmt::format("of {:.2f} GB ({} %)", total_gigabytes, format_percent_loaded(progress));
-  return fmt::format("loading: {:.2f} {}, {:.1f} million rows, {:.2f} GB/s", gigabytes,
-                     total_gigabytes > 0 ? total_suffix : "GB", million_rows, gigabytes / seconds);
+std::string format_progress_bar(double done) {
+  constexpr std::size_t kWidth = 20;
+  const auto percent = static_cast<std::size_t>(100 * std::clamp(done, 0.0, 1.0));
+  return fmt::format("[{:-<{}}] {:2} %", std::string(percent * kWidth / 100, '#'), kWidth, percent);
 }
 
-LoadDisplay::LoadDisplay() {
+std::string format_load_progress(std::string_view activity, const sgd::LoadProgress& progress,
+                                 double seconds) {
+  using http::format_si;
+  const auto bytes = static_cast<double>(progress.bytes);
+  const auto total = static_cast<double>(progress.total_bytes);
+  const auto rows = static_cast<double>(progress.rows);
+  if (const auto shuffled = static_cast<double>(progress.laid_out_rows); shuffled > 0) {
+    return fmt::format("shuffling {}  {} of {} rows", format_progress_bar(shuffled / rows),
+                       format_si(shuffled), format_si(rows));
+  }
+  const bool has_bar = bytes > 0 && bytes <= total;
+  std::vector<std::string> items;
+  if (bytes > 0) {
+    items.push_back(format_si(bytes, "B") + (has_bar ? " of " + format_si(total, "B") : ""));
+  }
+  if (rows > 0) items.push_back(format_si(rows) + " rows");
+  if (has_bar && bytes < total) {
+    items.push_back(http::format_elapsed(seconds * (total - bytes) / bytes) + " left");
+  } else if (!has_bar && bytes > 0) {
+    items.push_back(format_si(bytes / seconds, "B/s"));
+  } else {
+    items.push_back(http::format_elapsed(seconds) + " so far");
+  }
+  return fmt::format("{}{}  {}", activity, has_bar ? ' ' + format_progress_bar(bytes / total) : "",
+                     fmt::join(items, ", "));
+}
+
+LoadDisplay::LoadDisplay(std::string activity) {
   if (!terminal_size(STDERR_FILENO)) return;
-  thread_ =
-      std::jthread([this, start = std::chrono::steady_clock::now()](const std::stop_token& stop) {
-        constexpr std::chrono::milliseconds kRefreshInterval{200};
-        std::mutex mutex;
-        std::unique_lock lock(mutex);
-        std::condition_variable_any sleeper;
-        bool has_line = false;
-        while (!sleeper.wait_for(lock, stop, kRefreshInterval,
-                                 [&stop] { return stop.stop_requested(); })) {
-          const std::chrono::duration<double> time = std::chrono::steady_clock::now() - start;
-          // Return to the start of the line, print, and erase the rest of the line.
-          print_to(stderr, "\r{}\x1b[K", format_load_progress(progress_, time.count()));
-          has_line = true;
-        }
-        if (has_line) print_to(stderr, "\r\x1b[K");
-      });
+  thread_ = std::jthread([this, activity = std::move(activity),
+                          start = std::chrono::steady_clock::now()](const std::stop_token& stop) {
+    constexpr std::chrono::milliseconds kRefreshInterval{200};
+    std::mutex mutex;
+    std::unique_lock lock(mutex);
+    std::condition_variable_any sleeper;
+    bool has_line = false;
+    while (!sleeper.wait_for(lock, stop, kRefreshInterval,
+                             [&stop] { return stop.stop_requested(); })) {
+      const std::chrono::duration<double> time = std::chrono::steady_clock::now() - start;
+      has_line = redraw(format_load_progress(activity, progress_, time.count()));
+    }
+    if (has_line) print_to(stderr, "\r\x1b[K");
+  });
 }
 
 }  // namespace hogwild::daemon

@@ -1,28 +1,42 @@
 #pragma once
 
+#include <optional>
 #include <string>
+#include <string_view>
 #include <thread>
 
 #include "sgd/base/error.hpp"
 
 namespace hogwild::daemon {
 
+/// Returns the fraction of input bytes read, from 0 to 1, or nullopt if the total size is unknown.
+[[nodiscard]] std::optional<double> loaded_ratio(const sgd::LoadProgress& progress);
 /// Returns the percentage of input bytes read, "0" to "100", or "" if the total size is unknown.
 [[nodiscard]] std::string format_percent_loaded(const sgd::LoadProgress& progress);
 
-/// Formats a progress line after `seconds` of loading, and omits unknown values. Examples:
-/// "loading: 1.24 of 3.50 GB (35 %), 4.1 million rows, 1.93 GB/s", and once all rows are read,
-/// "shuffling: 3.0 of 11.7 million rows".
-[[nodiscard]] std::string format_load_progress(const sgd::LoadProgress& progress, double seconds);
+/// Formats `done`, a fraction from 0 to 1, as a bar and a percentage: "[#######-------------] 35
+/// %".
+[[nodiscard]] std::string format_progress_bar(double done);
 
-/// Shows a progress line on standard error while data is loading, if that is a terminal. A
-/// background thread redraws the line every 200 ms, and the destructor erases it.
+/// Formats a progress line after `seconds` of `activity`, and omits unknown values. Examples:
+///
+///     loading [#######-------------] 35 %  1.24 GB of 3.50 GB, 4.10 M rows, 12 s left
+///     loading  50.0 MB, 200 k rows, 25.0 MB/s
+///     shuffling [#####---------------] 25 %  3.00 M of 11.7 M rows
+[[nodiscard]] std::string format_load_progress(std::string_view activity,
+                                               const sgd::LoadProgress& progress, double seconds);
+
+/// Shows a progress bar on standard error while data is read, if that is a terminal. A background
+/// thread redraws the line every 200 ms, so a short wait shows nothing.
 class LoadDisplay {
  public:
-  LoadDisplay();
+  /// Starts the display. `activity` is the first word of its line.
+  explicit LoadDisplay(std::string activity = "loading");
 
   /// Returns the counters that the loader should update. Any thread may update them.
   [[nodiscard]] sgd::LoadProgress* progress() { return &progress_; }
+  /// Erases the line and ends the display, as the destructor does. Call it before printing.
+  void finish() { thread_ = {}; }
 
  private:
   sgd::LoadProgress progress_;

@@ -144,20 +144,24 @@ std::string format_metrics(const sgd::Metrics& metrics, std::span<const float> m
   return text + "\n";
 }
 
-std::string format_evaluation_row(const http::HistoryRow& row, bool is_regression, bool is_first,
-                                  std::optional<double> micro_f1) {
+std::string format_evaluation_row(const http::HistoryRow& row, const http::HistoryRow& previous,
+                                  bool is_regression, std::optional<double> micro_f1) {
   using http::format_fixed;
   constexpr std::string_view kLine = "{:>9} {:>7} {:>12} {:>10} {:>11} {:>10} {:>9}\n";
   const auto [metric_name, metric_value] =
       is_regression ? std::pair("test_rmse", http::format_rounded(row.test_rmse))
       : micro_f1    ? std::pair("micro_f1", format_fixed(micro_f1, 4))
                     : std::pair("accuracy", http::format_percent(row.test_accuracy, "%"));
-  const std::string heading = fmt::format(kLine, "time_s", "epoch", "updates", "Mnnz/s",
-                                          "train_loss", "test_loss", metric_name);
-  return (is_first ? heading : "") +
+  const std::string heading = fmt::format(kLine, "seconds", "epoch", "rows", "rows/s", "train_loss",
+                                          "test_loss", metric_name);
+  const double seconds = row.t_seconds - previous.t_seconds;
+  std::string rate = http::format_si(
+      seconds > 0 ? static_cast<double>(row.updates - previous.updates) / seconds : NAN);
+  std::erase(rate, ' ');  // Each column is one word, for tools such as awk.
+  return (previous.updates == 0 ? heading : "") +
          fmt::format(kLine, format_fixed(row.t_seconds, 4), format_fixed(row.epoch, 2), row.updates,
-                     format_fixed(row.nonzeros_per_second.value_or(NAN) * 1e-6, 1),
-                     format_fixed(row.train_loss, 5), format_fixed(row.test_loss, 5), metric_value);
+                     rate, format_fixed(row.train_loss, 5), format_fixed(row.test_loss, 5),
+                     metric_value);
 }
 
 }  // namespace hogwild::daemon

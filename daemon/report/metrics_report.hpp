@@ -11,11 +11,13 @@
 
 namespace hogwild::daemon {
 
-/// Formats one line of the progress table that `train`, `node` and `watch` print. If `is_first` is
-/// true, the header line precedes it. The last column is the RMSE for a regression, `micro_f1` if
-/// that is given, and otherwise the accuracy.
-[[nodiscard]] std::string format_evaluation_row(const http::HistoryRow& row, bool is_regression,
-                                                bool is_first, std::optional<double> micro_f1 = {});
+/// Formats one line of the progress table that `train`, `node` and `watch` print. The rate is that
+/// since the line `previous`. If that has no updates, the header line comes first. The last column
+/// is the RMSE for a regression, `micro_f1` if that is given, and otherwise the accuracy.
+[[nodiscard]] std::string format_evaluation_row(const http::HistoryRow& row,
+                                                const http::HistoryRow& previous,
+                                                bool is_regression,
+                                                std::optional<double> micro_f1 = {});
 
 /// Holds the test metrics of one class or label, as they appear in JSON reports.
 struct LabelReport {

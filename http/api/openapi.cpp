@@ -96,6 +96,7 @@ constexpr std::pair<std::string_view, std::string_view> kFieldDescriptions[] = {
     {"join_error", "The address and the cause of the failed join, if wait_reason is join."},
     {"served_model", "The file name of the model in --init, if wait_reason is run."},
     {"gossip", "The HOST:PORT at which other nodes reach the node."},
+    {"loaded_ratio", "The fraction of its data that the node has read; null unless it is loading."},
     {"keys", "The ids of the member's cluster keys. It encrypts with the first key."},
     {"lambda", "The L2 regularization strength."},
     {"log_loss", "The log loss on the test data; null if the model has no probabilities."},

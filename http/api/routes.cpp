@@ -246,7 +246,7 @@ HandlerResult get_openapi(const ApiCall& call);
 
 // clang-format off
 constexpr Route kRoutes[] = {
-    {"GET", "/", "this text, or a web page for browsers", {}, get_index, "text/*"},
+    {"GET", "/", "a short status, or a web page for browsers", {}, get_index, "text/*"},
     {"GET", "/assets/{file}", "assets of the web page", {}, get_asset, "*/*"},
     {"GET", "/livez", "200 while the process is healthy; ?verbose",
      {"verbose"}, get_health<&Health::live>, "text/plain"},
@@ -296,10 +296,9 @@ HandlerResult get_index(const ApiCall& call) {
   if (negotiate_content_type(call.request["Accept"], {kTextType, kHtmlType}) == kHtmlType) {
     return serve_asset(call.request, "index.html").with_header("Content-Security-Policy", kPolicy);
   }
-  std::string text = format_text(call.backend.status()) + '\n';
-  for (const Route& each : kRoutes) {
-    text += fmt::format("{:8}{:22}  {}\n", each.method, each.pattern, each.summary);
-  }
+  const std::string text =
+      format_status_summary(call.backend.status(), /*scheme=*/"") +
+      "\nSee also /v1/status, /v1/members and /metrics. /v1/openapi.json lists all paths.\n";
   return Response(200, kTextType, text).with_header("Vary", "Accept, Accept-Encoding");
 }
 

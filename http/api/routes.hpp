@@ -61,7 +61,7 @@ struct ApiCall;
 struct Route {
   std::string_view method;
   std::string_view pattern;  ///< The path. A last segment in braces matches any one segment.
-  std::string_view summary;  ///< A short description, for `GET /` and the OpenAPI document.
+  std::string_view summary;  ///< A short description, for the OpenAPI document.
   /// The names of the allowed query parameters. Unused elements are empty.
   std::array<std::string_view, 4> parameters;
   HandlerResult (*handle)(const ApiCall& call);

@@ -83,6 +83,19 @@ std::string shorten_address(const std::string& address, const std::string& other
   return is_same ? address.substr(host) : address;
 }
 
+/// Removes the column `name` from a table if all rows have the same value in it. Returns a line
+/// that states this value, or an empty string if the column stays or the value is empty.
+std::string remove_if_uniform(std::string_view name, TableRow& header,
+                              std::vector<TableRow>& rows) {
+  const auto column = std::ranges::find(header, name) - header.begin();
+  const std::string value = rows.empty() ? "" : rows.front().begin()[column];
+  const auto differs = [&](const TableRow& row) { return row.begin()[column] != value; };
+  if (std::ranges::any_of(rows, differs)) return "";
+  header.erase(header.begin() + column);
+  for (TableRow& row : rows) row.erase(row.begin() + column);
+  return value.empty() ? "" : fmt::format("{} of all members: {}\n", name, to_printable(value));
+}
+
 constexpr std::size_t kSummaryWidth = 80;
 constexpr std::size_t kLabelWidth = 10;
 
@@ -147,7 +160,7 @@ void add_training(SummaryBuilder& summary, const RunOverview& run, const Trainin
       "progress",
       {"epoch " + format_fixed(training.epoch, 2), format_if_known("round {}", training.round),
        format_display("{} updates ({} here)", training.updates_total, training.node_updates_total),
-       training.updates_per_second ? format_si(*training.updates_per_second) + "/s" : "",
+       training.updates_per_second ? format_si(*training.updates_per_second) + " rows/s" : "",
        training.eta_seconds ? format_elapsed(*training.eta_seconds) + " left" : ""});
   const std::string primary_metric =
       training.test_rmse ? format_display("RMSE {}", training.test_rmse)
@@ -246,10 +259,15 @@ std::string format_text(const MemberList& list) {
                     member.version.value_or(""), join_with_commas(member.keys),
                     member.id.substr(0, kShortIdDigits)});
   }
-  std::string text = format_table(
-      {"name", "state", "for", "note", "rtt_ms", "gossip", "http", "version", "keys", "id"}, rows);
+  TableRow header{"name",   "state", "for",     "note", "rtt_ms",
+                  "gossip", "http",  "version", "keys", "id"};
+  // These columns would rarely fit a terminal, and only matter during an upgrade or a key rotation.
+  const std::string shared =
+      remove_if_uniform("version", header, rows) + remove_if_uniform("keys", header, rows);
+  std::string text = format_table(header, rows);
   text += fmt::format("\n{} member{}: {} alive, {} suspect, {} dead, {} left\n", rows.size(),
                       rows.size() == 1 ? "" : "s", counts[0], counts[1], counts[2], counts[3]);
+  text += shared;
   if (!failures.empty()) text += '\n' + failures;
   if (!list.refused_by.empty()) {
     text += "\nThese nodes refuse messages from this one:\n" + format_rows(list.refused_by);
@@ -289,7 +307,8 @@ std::string format_status_summary(const NodeStatus& status, std::string_view sch
   const NodeInfo& node = status.node;
   summary.add_row("node",
                   {node.name, to_display(node.state), "up " + format_elapsed(node.uptime_seconds),
-                   format_display("{}://{}", scheme, node.http), "hogwild " + node.version});
+                   format_display("{}{}{}", scheme, scheme.empty() ? "" : "://", node.http),
+                   "hogwild " + node.version});
   summary.add_row("waiting", {format_if_known("for {}", node.waiting_for)});
   add_cluster(summary, status.cluster, status.rounds);
   if (status.run.id) {

@@ -37,7 +37,7 @@ inline constexpr std::string_view kNoTestData = "unknown without test data, see 
 }
 
 /// Formats the status as the multi-line summary that `hogwild status` prints, wrapped at 80
-/// columns. `scheme` ("http" or "https") is used to show the node's URL.
+/// columns. `scheme` ("http" or "https") is used to show the node's URL; it may be empty.
 [[nodiscard]] std::string format_status_summary(const NodeStatus& status,
                                                 std::string_view scheme = "http");
 

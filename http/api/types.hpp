@@ -86,10 +86,12 @@ struct NodeInfo {
   double uptime_seconds = 0;
   std::string gossip;  ///< The HOST:PORT at which other nodes reach this node.
   std::string http;    ///< The HOST:PORT that the HTTP server is bound to.
+  /// The fraction of its data that the node has read, while it loads data of a known size.
+  std::optional<double> loaded_ratio{};
 };
 BOOST_DESCRIBE_STRUCT(NodeInfo, (),
                       (id, name, version, state, waiting_for, wait_reason, join_error, served_model,
-                       uptime_seconds, gossip, http))
+                       uptime_seconds, gossip, http, loaded_ratio))
 
 /// The number of cluster members in each state.
 struct MemberCounts {

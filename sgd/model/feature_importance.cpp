@@ -220,7 +220,7 @@ std::vector<FeatureImportance> rank_features(const LinearModel& model, const Fea
 }
 
 std::string format_feature_importance(std::span<const FeatureImportance> effects,
-                                      double relative_error) {
+                                      double relative_error, bool is_regression) {
   const auto is_large = [](const FeatureImportance& effect) { return effect.effect >= 1000.0; };
   const int decimals = std::ranges::any_of(effects, is_large) ? 0 : 4;
   std::string text;
@@ -228,8 +228,11 @@ std::string format_feature_importance(std::span<const FeatureImportance> effects
   for (const FeatureImportance& effect : effects) {
     if (label == nullptr || effect.label != *label) {
       label = &effect.label;
+      const std::string outcome = !is_regression     ? '"' + *label + '"'
+                                  : *label == "more" ? "a higher value"
+                                                     : "a lower value";
       text += label->empty() ? "what matters most:\n"
-                             : "what predicts \"" + *label + "\" (weight times spread):\n";
+                             : "what predicts " + outcome + " (weight times spread):\n";
     }
     text += label->empty() ? fmt::format("{:7.0f} %  {}\n", 100.0 * effect.effect, effect.name)
                            : fmt::format("{:9.{}f}  {}\n", effect.effect, decimals, effect.name);

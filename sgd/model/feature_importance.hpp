@@ -54,6 +54,7 @@ struct FeatureImportance {
 /// `relative_error` is Metrics::relative_error() on the test rows. If it is close to 0 and one
 /// column dominates, the text ends with a warning that this column may leak the label.
 [[nodiscard]] std::string format_feature_importance(std::span<const FeatureImportance> effects,
-                                                    double relative_error = 1.0);
+                                                    double relative_error = 1.0,
+                                                    bool is_regression = false);
 
 }  // namespace hogwild::sgd

@@ -100,7 +100,7 @@ std::expected<TablePrediction, PredictionError> predict_table(const LinearModel&
                             options.appends_to_table ? kUnitSeparator : '\0');
   const RowConverter converter(recipe,
                                {.use = TableUse::kPredict, .model_features = model.feature});
-  TableStream stream(input, {recipe.format, options.csv, &recipe});
+  TableStream stream(input, {recipe.format, options.csv, &recipe}, options.progress);
   std::optional<TableJoiner> joiner;
   const auto next = [&] {
     auto chunk = stream.next();

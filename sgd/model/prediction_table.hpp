@@ -21,6 +21,7 @@ struct TablePredictionOptions {
   bool appends_to_table = false;
   CsvOptions csv{};
   unsigned threads = 1;
+  LoadProgress* progress = nullptr;  ///< If not null, counts the bytes read.
 };
 
 /// The result of predict_table().

@@ -297,15 +297,12 @@ BOOST_AUTO_TEST_CASE(mutating_requests_need_the_token_and_the_same_origin) {
   check_all(403, with_authorization, {"", "Bearer", "Bearer x"});
 }
 
-BOOST_AUTO_TEST_CASE(browser_gets_the_page_and_other_clients_get_status_and_routes) {
+BOOST_AUTO_TEST_CASE(browser_gets_the_page_and_other_clients_get_the_short_status) {
   const std::string vary = "Vary: Accept, Accept-Encoding\n";
   check("GET /\nAccept: text/html,application/xhtml+xml,*/*;q=0.8", 200,
         {"text/html; charset=utf-8", "script-src 'self'", "\n\n<!doctype html>", vary});
   check_all(200, "GET /\nAccept: ", {"*/*", "text/plain", "application/json", ""},
-            {kText, vary, "node-7", "DELETE  /v1/members/{id}  "});
-  for (const Texts& paths : {kTables, kOtherPaths}) {
-    for (const std::string& path : paths) check("GET /", 200, {"GET     " + path + "  "});
-  }
+            {kText, vary, "\n\nnode      node-7, ", "\ncluster   ", "/v1/openapi.json"});
 }
 
 std::string gunzip(std::string compressed, std::size_t max_bytes) {

@@ -7,6 +7,7 @@
 #include <set>
 #include <string_view>
 
+#include "daemon/log/load_display.hpp"
 #include "daemon/node/api/backend.hpp"
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/version.hpp"
@@ -252,6 +253,7 @@ http::NodeStatus NodeBackend::status() const {
                  duration<double>(NodeContext::Clock::now() - context_.started_at).count(),
                  membership::to_string(self.profile.gossip),
                  context_.options.http.text()};
+  if (loader_.is_loading()) status.node.loaded_ratio = loaded_ratio(loader_.progress());
   status.cluster = cluster();
   status.rounds = rounds_info();
   status.training = training();

@@ -38,7 +38,9 @@ std::string format_evaluation_table(const sgd::Run& run) {
   const auto rows = static_cast<double>(run.spec()->trained_rows());
   const bool is_regression = sgd::is_regression(run.spec()->settings.loss);
   std::string table;
+  http::HistoryRow previous;
   for (const sgd::HistoryPoint& point : run.history()) {
+    if (point.updates <= previous.updates) continue;
     const http::HistoryRow row{.t_seconds = point.t_seconds,
                                .updates = point.updates,
                                .train_loss = point.train_loss,
@@ -46,7 +48,8 @@ std::string format_evaluation_table(const sgd::Run& run) {
                                .test_accuracy = point.test_accuracy,
                                .epoch = static_cast<double>(point.updates) / rows,
                                .test_rmse = point.test_rmse};
-    table += format_evaluation_row(row, is_regression, /*is_first=*/table.empty());
+    table += format_evaluation_row(row, previous, is_regression);
+    previous = row;
   }
   return table;
 }

@@ -97,13 +97,17 @@ BOOST_AUTO_TEST_CASE(any_bytes_give_one_text_line_and_valid_json) {
 }
 
 BOOST_AUTO_TEST_CASE(load_progress_omits_unknown_values) {
-  BOOST_TEST(format_load_progress({1'240'000'000, 3'500'000'000, 4'100'000}, 0.5) ==
-             "loading: 1.24 of 3.50 GB (35 %), 4.1 million rows, 2.48 GB/s");
-  BOOST_TEST(format_load_progress({50'000'000, 0, 200'000}, 1) ==
-             "loading: 0.05 GB, 0.2 million rows, 0.05 GB/s");
-  BOOST_TEST(format_load_progress({}, 12.4) == "loading: 12 s");
-  BOOST_TEST(format_load_progress({9, 0, 11'700'000, 3'000'000}, 1) ==
-             "shuffling: 3.0 of 11.7 million rows");
+  BOOST_TEST(format_load_progress("loading", {1'240'000'000, 3'500'000'000, 4'100'000}, 7) ==
+             "loading [#######-------------] 35 %  1.24 GB of 3.50 GB, 4.10 M rows, 13 s left");
+  BOOST_TEST(format_load_progress("predicting", {2000, 2000}, 15) ==
+             "predicting [####################] 100 %  2.00 kB of 2.00 kB, 15 s so far");
+  for (const std::uint64_t total : {0U, 1000U}) {  // A pipe, alone or after a file.
+    BOOST_TEST(format_load_progress("loading", {50'000'000, total, 200'000}, 2) ==
+               "loading  50.0 MB, 200 k rows, 25.0 MB/s");
+  }
+  BOOST_TEST(format_load_progress("loading", {}, 12.4) == "loading  12 s so far");
+  BOOST_TEST(format_load_progress("loading", {9, 0, 11'700'000, 3'000'000}, 1) ==
+             "shuffling [#####---------------] 25 %  3.00 M of 11.7 M rows");
   BOOST_TEST(format_percent_loaded({999, 1000}) == "99");
   BOOST_TEST(format_percent_loaded({2000, 1000}) == "100");
   BOOST_TEST(format_percent_loaded({2000, 0}) == "");

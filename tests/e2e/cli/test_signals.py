@@ -129,10 +129,28 @@ class InputAndResources(SwarmTest):
         slow_pipeline = f"(head -n 2999 {rows}; sleep 0.7; tail -n 1 {rows}) | hogwild data info -"
         with Terminal(["sh", "-c", f"{slow_pipeline} >/dev/null"]) as terminal:
             self.assertEqual(terminal.end(), 0)
-            self.assertRegex(
-                terminal.read(), r"\rloading: 0\.00 GB, 0\.0 million rows, 0\.0\d GB/s\x1b\[K(?s:.*)\r\x1b\[K$"
-            )
+            self.assertRegex(terminal.read(), r"\rloading  [\d.]+ .B, .*B/s\x1b\[K(?s:.*)\r\x1b\[K$")
         self.assertRegex(shell(f"{slow_pipeline} 2>&1"), r"\Aname .*\nrows 3000\n")
+
+    def test_a_long_prediction_shows_a_bar_that_fits_the_terminal(self):
+        rows = [f"{row % 2},{row % 7}\n" for row in range(400_000)]
+        for name, lines in [("rows.csv", ["label,x\n", *rows]), ("rows.svm", [r.replace(",", " 1:") for r in rows])]:
+            data, model, pipe = self.write(name, lines), self.directory / "model", self.directory / f"{name}.out"
+            hogwild("train", self.write(f"few-{name}", lines[:100]), "--model", model)
+            os.mkfifo(pipe)  # the prediction cannot end before the test has read it
+            command = f"exec hogwild predict {model} {data} --threads 1 > {pipe}"
+            with Terminal(["sh", "-c", command], columns=50) as terminal, pipe.open() as predictions:
+                line = terminal.await_text(r"\r(predicting \[#+-*\] +\d+ %.*?)\x1b\[K")[1]
+                self.assertLess(len(line), 50)
+                self.assertEqual(len(predictions.readlines()), len(rows))
+                self.assertEqual(terminal.end(), 0)
+                self.assertRegex(terminal.read(), r"\r\x1b\[K(accuracy|RMSE)")
+
+    def test_help_is_wrapped_to_the_terminal(self):
+        for columns in [80, 110]:
+            with Terminal([HOGWILD, "train", "--help"], columns=columns) as terminal:
+                self.assertEqual(terminal.end(), 0)
+                self.assertIn(max(map(len, terminal.read().splitlines())), range(columns - 5, columns + 1))
 
     def test_peak_memory_is_close_to_the_documented_estimate(self):
         """The check that refuses oversized models relies on this estimate. See "Memory" in docs/data.md."""

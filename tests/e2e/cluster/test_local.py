@@ -96,7 +96,7 @@ class Local(SwarmTest):
             self.assertRegex(completed.stdout, ROW)
             self.assertRegex(
                 completed.stdout,
-                r"time_s +epoch +updates +Mnnz/s +train_loss +test_loss +accuracy\n(.*\n)*( +[\d.]+){7}%",
+                r"seconds +epoch +rows +rows/s +train_loss +test_loss +accuracy\n(.*\n)*( +[\d.]+[kM]?){7}%",
             )
             models = {(self.directory / mode / f"node-{i}" / "model.liblinear").read_bytes() for i in [1, 2, 3]}
             self.assertEqual(len(models), 1)
@@ -119,13 +119,13 @@ class Local(SwarmTest):
 
     def test_rows_from_standard_input_reach_all_nodes(self):
         self.assertIn(
-            "identical on all 2 nodes",
+            "identical on both nodes",
             self.run_to_end("async", 2, train="-", input="".join(synthetic_rows(1000))).stdout,
         )
 
     def test_an_inherited_child_process_is_not_mistaken_for_a_node(self):
         command = f"exec hogwild local async 2 --epochs 1 --out {self.directory}/out --train <(hogwild data synth synth:rcv1?n=3000)"
-        self.assertIn("identical on all 2 nodes", shell(f"bash -c '{command} --max-time 1s --rate 2000'"))
+        self.assertIn("identical on both nodes", shell(f"bash -c '{command} --max-time 1s --rate 2000'"))
 
     def test_a_run_resumes_from_its_state_directory(self):
         state = ["--state", self.directory / "state"]
@@ -223,7 +223,7 @@ class Local(SwarmTest):
         subprocess.run(["kill", "-9", killed], check=True)
         demo.await_text("node-3 died; 2 nodes continue")
         demo.await_text("Serving the result; Ctrl-C ends it")
-        self.assertIn("identical on all 2 nodes", demo.screen)
+        self.assertIn("identical on both nodes", demo.screen)
         hogwild("status", address)
         demo.process.send_signal(SIGINT)
         self.assertEqual(demo.end(), 130)
@@ -242,7 +242,7 @@ class Watch(SwarmTest):
         rest, errors = watch.communicate(timeout=60)
         self.assertEqual(watch.returncode, 0, errors)
         self.assertIn("node-1 died; 2 nodes continue", rest)
-        self.assertIn(f"digest     {nodes[1].digest()}, model identical on all 2 nodes", rest)
+        self.assertIn(f"digest     {nodes[1].digest()}, model identical on both nodes", rest)
         updates = [int(row.split()[2]) for row in rest.splitlines() if re.search(ROW, row)]
         self.assertEqual(updates, sorted(set(updates)))
 

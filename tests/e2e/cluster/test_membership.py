@@ -39,13 +39,13 @@ class Membership(SwarmTest):
 
     def test_the_members_command_prints_a_table(self):
         lines = hogwild("members", self.start_idle(3)[1].http).stdout.splitlines()
-        self.assertEqual(
-            lines[0].split(), ["name", "state", "for", "note", "rtt_ms", "gossip", "http", "version", "keys", "id"]
-        )
+        self.assertEqual(lines[0].split(), ["name", "state", "for", "note", "rtt_ms", "gossip", "http", "id"])
         self.assertRegex(lines[1], r"^node-1 +alive +\d+s +[-\d.]+ +127\.0\.0\.1:\d+ +:\d+ ")
         self.assertRegex(lines[2], r"^node-2 +alive +\d+s +this node ")
         self.assertRegex(lines[3], r"^node-3 ")
         self.assertEqual(lines[5], "3 members: 3 alive, 0 suspect, 0 dead, 0 left")
+        self.assertRegex(lines[6], r"^version of all members: \d")
+        self.assertLessEqual(max(map(len, lines)), 80)
 
     def test_a_restarted_node_rejoins_from_its_peers_file_and_a_corrupt_file_is_ignored(self):
         state = self.directory / "state"

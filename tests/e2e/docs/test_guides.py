@@ -214,7 +214,8 @@ class Guides(SwarmTest):
         """Checks that all running commands exit with 0, and report identical models on `count` nodes."""
         for command, terminal in self.running:
             self.assertEqual(terminal.end(), 0, f"{command}\n{terminal.read()}")
-            self.assertIn(f"model identical on all {count} nodes", terminal.read(), command)
+            nodes = "both" if int(count) == 2 else f"all {count}"
+            self.assertIn(f"model identical on {nodes} nodes", terminal.read(), command)
 
     @needs_wordnet
     def test_readme_example(self):
@@ -246,7 +247,7 @@ class Guides(SwarmTest):
             self.assertGreater(sum(row["species"] == row["predicted_species"] for row in rows), 338)
 
         def check_nodes():
-            self.await_output(self.screens["hogwild watch"], "model identical on all 2 nodes")
+            self.await_output(self.screens["hogwild watch"], "model identical on both nodes")
             for port in [7421, 8080]:
                 command = f"curl --data-binary @docs/examples/penguins.csv 'localhost:{port}/v1/predict?from=csv'"
                 labels = [line.split()[0] for line in self.screens[command].read().splitlines()]

@@ -39,7 +39,7 @@ class RunScript(SwarmTest):
         completed = self.run_script("sync", "2", "", HOGWILD_EPOCHS="2", HOGWILD_LAMBDA="1e-3")
         self.assertEqual(completed.returncode, 0, completed.stdout + completed.stderr)
         self.assertRegex(completed.stdout, r"= 2\.\d\d epochs in .*, stop reason: epochs")
-        self.assertRegex(completed.stdout, r"digest +[0-9a-f]+, model identical on all 2 nodes")
+        self.assertRegex(completed.stdout, r"digest +[0-9a-f]+, model identical on both nodes")
         self.assertTrue((self.directory / "out" / "node-2" / "model.liblinear").is_file())
 
     @needs_wordnet

@@ -132,7 +132,7 @@ class Https(SwarmTest):
         )
         https = ["--http-cert", certificate, "--http-key", key]
         self.assertIn(
-            "identical on all 2 nodes",
+            "identical on both nodes",
             hogwild("local", "async", 2, *DATA, *https, "--out", self.directory / "out").stdout,
         )
         first, second = self.start_swarm(2, *ENDLESS, *https)

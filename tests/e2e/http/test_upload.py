@@ -20,7 +20,7 @@ from support import (
 from support.terminal import Terminal, strip_ansi_escapes
 from support.upload_server import Target
 
-TABLE_HEADING = r" +time_s +epoch +updates .* test_loss +accuracy\n"
+TABLE_HEADING = r" +seconds +epoch +rows .* test_loss +accuracy\n"
 
 
 class Upload(SwarmTest):
@@ -124,7 +124,7 @@ class Upload(SwarmTest):
             command = [HOGWILD, "local", "async", 2, 0, *DATA, "--epochs", 1, "--out", self.directory]
             terminal = self.enterContext(Terminal([*command, "--upload", target.url]))
             self.assertTrue(target.stalled.wait(40))
-            terminal.await_text("model identical on all 2 nodes")
+            terminal.await_text("model identical on both nodes")
             self.assertNotIn("test_loss", terminal.read())  # level 0 shows no table
             target.released.set()
             self.assertEqual(terminal.end(), 0, terminal.read())

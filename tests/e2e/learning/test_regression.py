@@ -38,7 +38,7 @@ class Regression(SwarmTest):
             metrics = json.loads(report.read_text())["measures"]
             self.assert_near_noise_level(metrics["rmse"])
             self.assertGreater(metrics["r2"], 0.99)
-            self.assertRegex(stdout, 'what predicts "more".*\n.* area\n')
+            self.assertRegex(stdout, "what predicts a higher value.*\n.* area\n")
             self.assertIn(f"RMSE {metrics['rmse']:.6g}, MAE {metrics['mae']:.6g}", stdout)
         new = self.write("new.csv", "year,area\n1980,100\n2000,100\n")
         prices = [float(line) for line in hogwild("predict", "--model", model, "--data", new).stdout.split()]
