@@ -17,6 +17,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <expected>
+#include <functional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -59,6 +60,15 @@ struct PredictionError {
 /// The statistics of a complete prediction pass, or the error that stopped it.
 using PredictionResult = std::expected<PredictionStats, PredictionError>;
 
+/// The prediction for one row. The views are valid only during the call that receives them.
+struct RowPrediction {
+  /// The predicted labels, as indices of LinearModel::labels: exactly one for classes, any number
+  /// for a multilabel model, and none for regression.
+  std::span<const std::size_t> labels;
+  std::span<const double> scores;         ///< One per output.
+  std::span<const double> probabilities;  ///< One per label; empty if the model has none.
+};
+
 /// Applies a LinearModel to rows, and writes one line of text per row.
 ///
 ///   model         kLabels               kScores
@@ -93,6 +103,10 @@ class Predictor {
   /// fails.
   [[nodiscard]] PredictionResult predict(LineReader&& reader, unsigned threads,
                                          const ByteSink& write) const;
+  /// Predicts `rows` on the calling thread, and passes each result to `visit` in row order. The
+  /// format and the names of this predictor have no effect.
+  void for_each_prediction(const Dataset& rows,
+                           const std::function<void(const RowPrediction&)>& visit) const;
 
   [[nodiscard]] const LinearModel& model() const { return model_; }
   [[nodiscard]] PredictionFormat format() const { return format_; }

@@ -587,6 +587,11 @@ RowConverter::RowConverter(const Recipe& recipe, const ConversionOptions& option
   }
 }
 
+bool RowConverter::is_known_category(const RecipeColumn& column, std::string_view value) const {
+  return !is_known_.empty() &&
+         is_known_[hash_to_bucket(value, recipe_.hash_bits, murmur3(column.name))];
+}
+
 Result<ConvertedChunk> RowConverter::convert(const TableChunk& chunk,
                                              const FeatureNames* names) const {
   return ChunkConversion(*this, chunk, names).run();

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <string_view>
 #include <vector>
 
 #include "sgd/base/error.hpp"
@@ -67,6 +68,10 @@ class RowConverter {
   /// Errors: malformed CSV; a missing column; an invalid number, date, weight or label.
   [[nodiscard]] Result<ConvertedChunk> convert(const TableChunk& chunk,
                                                const FeatureNames* names = nullptr) const;
+
+  /// Returns true if `value` occurred in the categorical `column` in training, or shares its hash
+  /// bucket with a feature that did. Always false without ConversionOptions::model_features.
+  [[nodiscard]] bool is_known_category(const RecipeColumn& column, std::string_view value) const;
 
   [[nodiscard]] const Recipe& recipe() const { return recipe_; }
 
