@@ -49,6 +49,10 @@ std::expected<TlsContext, std::string> make_client_tls(const std::filesystem::pa
 std::expected<TlsContext, std::string> make_server_tls(const std::filesystem::path& certificate,
                                                        const std::filesystem::path& key) {
   auto context = make_context(ssl::context::tls_server);
+  // TLS 1.2 gets what TLS 1.3 always has: forward secrecy and authenticated encryption (RFC 9325).
+  if (SSL_CTX_set_cipher_list(context->native_handle(), "ECDHE+AESGCM:ECDHE+CHACHA20") != 1) {
+    return std::unexpected("OpenSSL has no cipher with ECDHE and AES-GCM or ChaCha20");
+  }
   // Without this callback, OpenSSL would block on a password prompt for an encrypted key.
   context->set_password_callback([](std::size_t, auto) { return std::string(); });
   boost::system::error_code error;
