@@ -1,7 +1,5 @@
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <sys/prctl.h>
-#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -31,16 +29,6 @@
 
 namespace hogwild::daemon {
 namespace {
-
-/// Logs a warning if other users can access a token or private key file. Users often create these
-/// files by hand, so the node accepts them anyway.
-void warn_if_not_private(const std::filesystem::path& path, Logging& log) {
-  struct stat status {};
-  if (path.empty() || ::stat(path.c_str(), &status) != 0) return;
-  if ((status.st_mode & (S_IROTH | S_IWOTH | S_IWGRP)) == 0) return;
-  log.warning("token_file_open", {{"file", path.string()},
-                                  {"hint", "other users can read or change it; use chmod 600"}});
-}
 
 /// Loads the checkpoint from the --state directory, or returns nullopt if there is none. Fails if
 /// it is unreadable or belongs to another cluster. A node that would adopt the cluster name of a
@@ -164,10 +152,7 @@ class TerminalView {
 
 int run_node(Options options) {
   // SIGHUP makes a node reopen its log. Block it until the node has installed its handler.
-  sigset_t sighup;
-  ::sigemptyset(&sighup);
-  ::sigaddset(&sighup, SIGHUP);
-  ::pthread_sigmask(SIG_BLOCK, &sighup, nullptr);
+  set_sighup_blocked(true);
   const auto watchdog = start_memory_watchdog();
   if (options.learn.exits_with_parent) exit_with_parent();
   TerminalView view(options);
@@ -186,9 +171,8 @@ int run_node(Options options) {
   }
   warn_if_not_private(options.http_token_file, **log);
   warn_if_not_private(options.http_key, **log);
-  // The process holds secrets: disable core dumps, and ptrace by other processes of this user.
   if (!options.key_file.empty() || !options.http_token_file.empty() || !options.http_key.empty()) {
-    static_cast<void>(::prctl(PR_SET_DUMPABLE, 0, 0, 0, 0));
+    protect_secrets();
   }
   auto initial = load_warm_start_model(options.learn, options.explicit_options);
   if (!initial) return report_error("node", initial.error().message, initial.error().exit_code);
@@ -205,7 +189,7 @@ int run_node(Options options) {
     (*log)->drain();
     return report_error("node", error.what(), kFailed);
   }
-  ::pthread_sigmask(SIG_UNBLOCK, &sighup, nullptr);
+  set_sighup_blocked(false);
   const int exit_code = node->run();
   view.finish(exit_code);
   return exit_code;

@@ -3,6 +3,7 @@
 #include <spdlog/async_logger.h>
 #include <spdlog/details/thread_pool.h>
 #include <spdlog/sinks/base_sink.h>
+#include <sys/stat.h>
 
 #include <algorithm>
 #include <array>
@@ -192,6 +193,14 @@ std::uint64_t Logging::dropped_lines() {
   const std::scoped_lock lock(sink_->mutex_);
   return dropped_lines_.load(std::memory_order_relaxed) + pool_->overrun_counter() +
          sink_->filtered.dropped_lines() + sink_->all.dropped_lines();
+}
+
+void warn_if_not_private(const std::filesystem::path& path, Logging& log) {
+  struct stat status {};
+  if (path.empty() || ::stat(path.c_str(), &status) != 0) return;
+  if ((status.st_mode & (S_IROTH | S_IWOTH | S_IWGRP)) == 0) return;
+  log.warning("token_file_open", {{"file", path.string()},
+                                  {"hint", "other users can read or change it; use chmod 600"}});
 }
 
 }  // namespace hogwild::daemon

@@ -123,4 +123,8 @@ class Logging {
   std::atomic<std::uint64_t> dropped_lines_{0};
 };
 
+/// Logs a warning if other users can access a token or private key file. Users often create these
+/// files by hand, so they are accepted anyway.
+void warn_if_not_private(const std::filesystem::path& path, Logging& log);
+
 }  // namespace hogwild::daemon

@@ -1,11 +1,9 @@
 #include "daemon/node/node.hpp"
 
-#include <fcntl.h>
 #include <fmt/format.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <csignal>
 #include <cstdio>
 #include <random>
@@ -46,16 +44,6 @@ std::chrono::nanoseconds total_suspended_time() {
   return boot - read(CLOCK_MONOTONIC);
 }
 
-/// Returns a descriptor of the controlling terminal, or stderr if there is none. Returns -1 if
-/// SIGHUP is ignored (nohup), because the node should then outlive the terminal.
-int find_terminal() {
-  struct sigaction hang_up {};
-  ::sigaction(SIGHUP, nullptr, &hang_up);
-  if (hang_up.sa_handler == SIG_IGN) return -1;
-  const int terminal = ::open("/dev/tty", O_RDONLY | O_NOCTTY | O_CLOEXEC);
-  return terminal >= 0 ? terminal : STDERR_FILENO;
-}
-
 }  // namespace
 
 // ── Startup ──
@@ -68,7 +56,6 @@ Node::Node(NodeOptions options, KeyRing keys, std::optional<sgd::Snapshot> check
       results_(context_, checkpointer_, [this] { backend_->publish_result(); }),
       backend_(std::make_unique<NodeBackend>(context_, transport_, seeds_, loader_, wait_monitor_,
                                              trainer_, checkpointer_, results_)),
-      terminal_(find_terminal()),
       suspended_time_(total_suspended_time()) {
   open_ports();
   init_name_and_directories();
@@ -273,8 +260,7 @@ void Node::wait_for_signal(bool is_interrupted) {
   signals_.async_wait([this, is_interrupted](const boost::system::error_code& error, int signal) {
     if (error) return;
     if (signal == SIGINT && is_interrupted) ::_exit(kInterrupted);
-    const bool has_hung_up = ::isatty(terminal_) == 0 && errno == EIO;
-    signal == SIGHUP && !has_hung_up ? reload_files() : handle_exit_signal(signal);
+    signal == SIGHUP && !terminal_.has_hung_up() ? reload_files() : handle_exit_signal(signal);
     wait_for_signal(is_interrupted || signal == SIGINT);
   });
 }

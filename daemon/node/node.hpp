@@ -40,6 +40,7 @@
 #include "daemon/node/services/results.hpp"
 #include "daemon/node/services/trainer.hpp"
 #include "daemon/node/services/wait_monitor.hpp"
+#include "daemon/os/process.hpp"
 
 namespace hogwild::daemon {
 
@@ -136,9 +137,8 @@ class Node {
   RunResults results_;
   std::unique_ptr<NodeBackend> backend_;
   // Signals
-  /// The descriptor of the controlling terminal, or -1 under nohup. It must be initialized before
-  /// signals_ replaces the handler of SIGHUP.
-  int terminal_;
+  /// It must be initialized before signals_ replaces the handler of SIGHUP.
+  Terminal terminal_;
   boost::asio::signal_set signals_{context_.io, SIGTERM, SIGINT, SIGHUP};
   // Event loop
   boost::asio::steady_timer timer_{context_.io};

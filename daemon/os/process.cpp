@@ -1,10 +1,12 @@
 #include "daemon/os/process.hpp"
 
+#include <fcntl.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <csignal>
 #include <cstddef>
 #include <cstdio>
@@ -36,6 +38,25 @@ pid_t start_child(const std::function<int()>& work) {
   std::fflush(nullptr);
   ::_exit(exit_code);
 }
+
+void set_sighup_blocked(bool is_blocked) {
+  sigset_t sighup;
+  ::sigemptyset(&sighup);
+  ::sigaddset(&sighup, SIGHUP);
+  ::pthread_sigmask(is_blocked ? SIG_BLOCK : SIG_UNBLOCK, &sighup, nullptr);
+}
+
+Terminal::Terminal() {
+  struct sigaction hang_up {};
+  ::sigaction(SIGHUP, nullptr, &hang_up);
+  if (hang_up.sa_handler == SIG_IGN) return;
+  descriptor_ = ::open("/dev/tty", O_RDONLY | O_NOCTTY | O_CLOEXEC);
+  if (descriptor_ < 0) descriptor_ = STDERR_FILENO;
+}
+
+bool Terminal::has_hung_up() const { return ::isatty(descriptor_) == 0 && errno == EIO; }
+
+void protect_secrets() { static_cast<void>(::prctl(PR_SET_DUMPABLE, 0, 0, 0, 0)); }
 
 std::string host_name() {
   char name[256] = {};

@@ -3,7 +3,7 @@
 // daemon/os/ wraps the Linux facilities that the program needs. The headers are independent of each
 // other, and know nothing of the cluster protocol:
 //
-//   process.hpp              child processes, the host name, and systemd notifications
+//   process.hpp              child processes, signals, the host name, and systemd notifications
 //   exit_code.hpp            the program's exit codes
 //   cpu_limits.hpp           the CPUs available under affinity and cgroup limits; thread pinning
 //   memory_limits.hpp        the available memory and disk space; the out-of-memory watchdog
@@ -33,6 +33,26 @@ namespace hogwild::daemon {
 
 /// Asks the kernel to send SIGTERM to this process when its parent exits or is killed.
 void exit_with_parent();
+
+/// Blocks or unblocks SIGHUP in this thread and in the threads that it starts later. A blocked
+/// signal stays pending, so a process can postpone it until it has installed a handler.
+void set_sighup_blocked(bool is_blocked);
+
+/// The terminal that started this process. It tells a hangup from a SIGHUP that asks for a reload.
+class Terminal {
+ public:
+  /// Finds the terminal. REQUIRES: no handler for reloads has been installed for SIGHUP yet.
+  Terminal();
+  /// Returns true if the terminal is gone. Always false if SIGHUP was ignored (nohup), because the
+  /// process should then outlive the terminal.
+  [[nodiscard]] bool has_hung_up() const;
+
+ private:
+  int descriptor_ = -1;  ///< Stays open for the life of the process.
+};
+
+/// Disables core dumps, and ptrace by other processes of this user, for a process with secrets.
+void protect_secrets();
 
 /// Returns this machine's host name, or "" on failure.
 [[nodiscard]] std::string host_name();
