@@ -118,7 +118,7 @@ std::optional<std::string> find_local_token(const Options& options) {
   if (!options.nodes[0].is_loopback()) return std::nullopt;
   const auto config = NodeClient{options}.get<http::Config>("/v1/config");
   if (!config) return std::nullopt;
-  const json::value& file = http::get_member(config->settings, "http-token-file");
+  const json::value& file = http::get_member(config->settings, "http_token_file");
   return file.is_string() ? read_node_token(std::string(file.get_string()), options.nodes[0].port)
                           : std::nullopt;
 }

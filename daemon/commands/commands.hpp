@@ -8,6 +8,7 @@
 //
 //   train, predict,         work on local files, without a network
 //   export, data
+//   serve                   answers HTTP requests with a saved model (daemon/serving/)
 //   node                    runs one cluster member (daemon/node/)
 //   local, demo             fork several nodes on this machine and follow their run
 //   status, members,        are HTTP clients of a running node
@@ -25,6 +26,8 @@ namespace hogwild::daemon {
 int run_train(const Options& options);
 /// Runs `hogwild predict`, which applies a saved model to a data set. Returns the exit code.
 int run_predict(const Options& options);
+/// Runs `hogwild serve`, which answers HTTP requests with a saved model. Returns the exit code.
+int run_serve(const Options& options);
 /// Runs `hogwild export`, which writes a saved model in another format. Returns the exit code.
 int run_export(const Options& options);
 /// Runs `hogwild data info`, `data convert` or `data synth`. Returns the exit code.

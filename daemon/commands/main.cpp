@@ -120,6 +120,8 @@ int run(const Options& options) {
       return with_memory_watchdog(run_train);
     case kPredictCommand:
       return with_memory_watchdog(run_predict);
+    case kServeCommand:
+      return run_serve(options);
     case kExportCommand:
       return with_memory_watchdog(run_export);
     case kDataInfoCommand:
@@ -173,8 +175,9 @@ int run_command_line(int count, char** arguments) {
   use_json_errors = options->log.format == LogFormat::kJson;
   const int code = run(*options);
   if (code == kDiverged) return kFailed;
-  // `node` and `train` write their results to files, so a failure of stdout is not an error.
-  const bool prints_result = options->command != kNodeCommand && options->command != kTrainCommand;
+  // These commands deliver their results elsewhere, so a failure of stdout is not an error.
+  const bool prints_result =
+      (options->command & (kNodeCommand | kTrainCommand | kServeCommand)) == 0;
   const bool is_printed = std::fflush(stdout) == 0 && std::ferror(stdout) == 0;
   if (is_printed || !prints_result || code != kDone) return code;
   if (errno == EPIPE) exit_on_broken_pipe();

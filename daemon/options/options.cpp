@@ -263,8 +263,6 @@ void validate_network(const Options& options, UsageErrors& errors) {
       gossip.host == http.host || gossip.is_any_address() || http.is_any_address();
   errors.add_if(gossip.port != 0 && gossip.port == http.port && is_same_host,
                 "--http '{}': --gossip uses this port, too; expected another one", http.text());
-  errors.add_if(options.http_cert.empty() != options.http_key.empty(),
-                "--http-cert and --http-key: use both or neither");
 }
 
 void validate_shard(const Options& options, UsageErrors& errors) {
@@ -295,7 +293,7 @@ void validate_model_files(const Options& options, UsageErrors& errors) {
        {std::pair("--model", options.model), {"--weights-csv", options.weights}}) {
     std::error_code error;
     if (!path.empty() && options.mode == NodeMode::kIdle) {
-      errors.add("{}: an idle node writes no files; --init MODEL serves a model", flag);
+      errors.add("{}: an idle node writes no files; hogwild serve MODEL serves a model", flag);
     } else if (path == "-" || is_other(path, error)) {
       errors.add("{} '{}': expected a regular file", flag, sanitize_for_message(path.string()));
     }
@@ -328,12 +326,18 @@ void validate_combinations(const Options& options, UsageErrors& errors) {
   } else if ((options.command & (kDataConvertCommand | kDataInfoCommand)) != 0) {
     validate_recipe(options, options.data, errors);
   }
+  errors.add_if(options.http_cert.empty() != options.http_key.empty(),
+                "--http-cert and --http-key: use both or neither");
   errors.add_if(options.scores && options.learn.probabilities,
                 "--scores and --probabilities: use only one of them");
 }
 
 /// Sets the defaults that depend on the command or on other options.
 void apply_dependent_defaults(Options& options) {
+  if (!options.explicit_options.contains("http")) {
+    options.http = {"127.0.0.1",
+                    options.command == kServeCommand ? kDefaultServePort : kDefaultHttpPort};
+  }
   if (options.command == kLocalCommand || options.command == kDemoCommand) {
     options.gossip.host = "127.0.0.1";
     if (options.learn.train.empty() && options.learn.test.empty())

@@ -68,6 +68,7 @@ enum Command : CommandMask {
   kLocalCommand = 1U << 13U,
   kDemoCommand = 1U << 14U,
   kExportCommand = 1U << 15U,
+  kServeCommand = 1U << 16U,
 };
 
 /// Maps each option that the user set (`lambda`) to the place where it was set: `--lambda`,
@@ -294,5 +295,7 @@ struct Options : NodeOptions {
 
 inline constexpr std::uint16_t kDefaultGossipPort = 7420;
 inline constexpr std::uint16_t kDefaultHttpPort = 7421;
+/// The port of `serve`. It differs from a node's, so that a server never displaces a node.
+inline constexpr std::uint16_t kDefaultServePort = 8080;
 
 }  // namespace hogwild::daemon

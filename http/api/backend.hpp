@@ -33,7 +33,13 @@ struct ApiError {
 /// The file format of a model download.
 enum class ModelFormat { kLiblinear, kCsv, kBinary };
 /// The format of the rows sent to /v1/predict. CSV and text need a model trained on that format.
-enum class RowFormat { kSvmlight, kCsv, kText };
+enum class RowFormat {
+  kSvmlight,
+  kCsv,
+  kText,
+  kJson,
+  kTextOrSvmlight,  ///< `text/plain`: text if the model was trained on text, otherwise svmlight.
+};
 /// The arguments of `POST /v1/predict`.
 struct PredictionQuery {
   std::string rows;  ///< The request body: the rows to predict, not yet parsed.
@@ -46,17 +52,41 @@ template <typename T>
 using ApiResult = std::expected<T, ApiError>;
 /// The bytes of an exported model file, or an error.
 using ExportResult = ApiResult<SharedBytes>;
-/// The predictions as text with one line per input row, or an error.
+/// The predictions, or an error. They are JSON for JSON rows, and otherwise one line per row.
 using PredictResult = ApiResult<std::string>;
+
+class Backend;
+
+/// The interface behind the routes that both a node and `hogwild serve` have.
+///
+/// Thread safety: all methods are called on the network thread and must not block. predict() is
+/// asynchronous: it calls `completion` exactly once, from any thread.
+class PredictionBackend {
+ public:
+  virtual ~PredictionBackend() = default;
+
+  /// Returns the interface behind the other routes, or null if this process is not a node.
+  [[nodiscard]] virtual Backend* as_node() { return nullptr; }
+
+  /// Returns true if clients connect with HTTPS.
+  [[nodiscard]] virtual bool uses_tls() const = 0;
+  /// Describes the current model, for `GET /v1/model`.
+  [[nodiscard]] virtual ModelSummary model_summary() const = 0;
+  /// Writes all Prometheus metrics to `out`, for `GET /metrics`.
+  virtual void metrics(MetricsWriter& out) const = 0;
+  /// Returns the results of the liveness, readiness and startup checks.
+  [[nodiscard]] virtual Health health() const = 0;
+  /// Applies the current model to the rows of `query` and passes the output to `completion`.
+  virtual void predict(PredictionQuery query,
+                       std::move_only_function<void(PredictResult)> completion) = 0;
+};
 
 /// The interface through which the HTTP API reads the state of a node and controls the node.
 ///
-/// Thread safety: all methods are called on the network thread and must not block. The slow
-/// methods, export_model() and predict(), are asynchronous: they call `completion` exactly once,
-/// from any thread.
-class Backend {
+/// Thread safety: as for PredictionBackend. export_model() is asynchronous like predict().
+class Backend : public PredictionBackend {
  public:
-  virtual ~Backend() = default;
+  [[nodiscard]] Backend* as_node() final { return this; }
 
   /// Returns the state of the node, the cluster and the run, for `GET /v1/status`.
   [[nodiscard]] virtual NodeStatus status() const = 0;
@@ -66,12 +96,6 @@ class Backend {
   [[nodiscard]] virtual History history() const = 0;
   /// Returns counters of the model updates (deltas) exchanged with each peer, for `GET /v1/deltas`.
   [[nodiscard]] virtual Deltas deltas() const = 0;
-  /// Returns the checksum, size and norm of the current model, for `GET /v1/model`.
-  [[nodiscard]] virtual ModelSummary model_summary() const = 0;
-  /// Writes all Prometheus metrics of the node to `out`, for `GET /metrics`.
-  virtual void metrics(MetricsWriter& out) const = 0;
-  /// Returns the results of the liveness, readiness and startup checks.
-  [[nodiscard]] virtual Health health() const = 0;
   /// Returns the log lines that match `query`, oldest first, for `GET /v1/logs`.
   [[nodiscard]] virtual Logs logs(const LogQuery& query) const = 0;
   /// Returns the effective settings and their sources, for `GET /v1/config`.
@@ -85,9 +109,6 @@ class Backend {
   /// Serializes the current model in `format` and passes the bytes to `completion`.
   virtual void export_model(ModelFormat format,
                             std::move_only_function<void(ExportResult)> completion) = 0;
-  /// Applies the current model to the rows of `query` and passes the output to `completion`.
-  virtual void predict(PredictionQuery query,
-                       std::move_only_function<void(PredictResult)> completion) = 0;
 
   /// Asks the whole cluster to stop the run. `reason` is reported as the run's `stop_reason`.
   virtual ApiResult<void> request_stop(std::string_view reason) = 0;

@@ -16,7 +16,7 @@ namespace json = boost::json;
 constexpr std::string_view kDocumentTemplate = R"({
   "openapi": "3.1.0",
   "info": {
-    "title": "hogwild", "summary": "The HTTP interface of every node", "version": "1",
+    "title": "hogwild", "summary": "The HTTP interface of a node or of hogwild serve", "version": "1",
     "description": "Unknown values are null. New versions may add fields, but never change existing ones.",
     "license": {"name": "Apache-2.0", "identifier": "Apache-2.0"}
   },
@@ -29,10 +29,44 @@ constexpr std::string_view kDocumentTemplate = R"({
     "schemas": {
       "Config": {
         "type": "object", "required": ["settings", "sources"], "properties": {
-          "settings": {"type": "object", "description": "The effective settings, by option name."},
+          "settings": {"type": "object", "description": "The effective settings, by option name in snake_case."},
           "sources": {"type": "object", "additionalProperties": {
             "enum": ["default", "flag", "environment", "file", "cluster"]
           }}
+        }
+      },
+      "Rows": {
+        "description": "The rows to predict. A single object is one row.",
+        "anyOf": [
+          {"type": "array", "minItems": 1, "items": {"anyOf": [
+            {"$ref": "#/components/schemas/Row"},
+            {"type": "string", "description": "A text, for a model that was trained on text."},
+            {"type": "array", "items": {"type": ["number", "boolean", "null"]},
+             "description": "The values of all features, for a model without column names."}
+          ]}},
+          {"$ref": "#/components/schemas/Row"}
+        ]
+      },
+      "Row": {
+        "type": "object",
+        "description": "Strings, numbers, booleans or null, keyed by the columns in /v1/model. A model without columns takes feature ids as keys. Unknown keys are ignored."
+      },
+      "Predictions": {
+        "type": "object", "required": ["predictions"], "properties": {
+          "predictions": {"type": "array", "description": "One per row, in the same order.", "items": {
+            "type": "object", "required": ["label", "score", "probabilities"], "properties": {
+              "label": {"type": ["string", "number", "array"], "items": {"type": ["string", "number"]},
+                "description": "The class, the predicted number, or the labels of a multilabel model."},
+              "score": {"type": ["number", "null"],
+                "description": "With two classes, the score of positive_class in /v1/model. Otherwise the highest score."},
+              "scores": {"type": "object", "additionalProperties": {"type": ["number", "null"]},
+                "description": "The score of each class, if the model has more than one score."},
+              "probabilities": {"type": ["object", "null"], "additionalProperties": {"type": ["number", "null"]},
+                "description": "The probability of each class; null if the model has no probabilities."}
+            }
+          }},
+          "warnings": {"type": "array", "minItems": 1, "items": {"type": "string"},
+            "description": "Ignored keys, absent columns, and values that are unlike the training data."}
         }
       },
       "Problem": {
@@ -49,17 +83,17 @@ constexpr std::string_view kDocumentTemplate = R"({
 /// The schemas of the query parameters, by name.
 constexpr std::string_view kParameterSchemas = R"({
   "address": {"type": "string", "description": "HOST:PORT, with IPv6 addresses in brackets."},
-  "format": {"enum": ["json", "text", "csv"],
-    "description": "The response format. It overrides the Accept header. Only the history supports csv."},
-  "from": {"enum": ["csv", "text"],
-    "description": "The format of the rows, if the model was trained on CSV or text. The default is svmlight."},
+  "format": {"enum": ["json", "text"],
+    "description": "The response format. It overrides the Accept header."},
+  "from": {"enum": ["json", "csv", "text", "svmlight"],
+    "description": "The format of the rows. It overrides the Content-Type header."},
   "level": {"type": "integer", "minimum": 0, "maximum": 3,
     "description": "0: results. 1: also evaluations. 2: also members. 3: also every send and receive."},
   "limit": {"type": "integer", "minimum": 1, "maximum": 10000,
     "description": "The maximum number of lines; 100 by default."},
   "probabilities": {"enum": ["", "1", "true"],
-    "description": "Returns one line \"label label:probability …\" per row, or 400 if the model has no probabilities."},
-  "reason": {"type": "string", "maxLength": 200,
+    "description": "Returns one line \"label label:probability …\" per row, except for JSON, or 400 if the model has no probabilities."},
+  "reason": {"type": "string", "minLength": 1, "maxLength": 200,
     "description": "The text to report as the stop_reason of the run."},
   "since": {"type": "integer", "minimum": 0, "description": "Returns only log lines with a greater sequence number, or history rows with more updates."},
   "state": {"enum": ["alive", "suspect", "dead", "left"], "description": "Returns only members in this state."},
@@ -80,7 +114,8 @@ constexpr std::pair<std::string_view, std::string_view> kFieldDescriptions[] = {
     {"complete", "True if all output files of the run have been written."},
     {"contributors", "The number of members whose work the last round included."},
     {"coordinator", "The member that coordinates the rounds; null in asynchronous runs."},
-    {"digest", "A checksum that is equal on nodes that know the same members in the same states."},
+    {"digest",
+     "A checksum of the model file of hogwild serve, or of the members and their states."},
     {"divergence",
      "The number of deltas that a live member has and this node has not applied yet."},
     {"epoch", "Passes of the whole cluster over the training rows."},
@@ -94,7 +129,12 @@ constexpr std::pair<std::string_view, std::string_view> kFieldDescriptions[] = {
     {"waiting_for", "What the node waits for, as a sentence; null if it does not wait."},
     {"wait_reason", "The machine-readable form of waiting_for; null if the node is not waiting."},
     {"join_error", "The address and the cause of the failed join, if wait_reason is join."},
-    {"served_model", "The file name of the model in --init, if wait_reason is run."},
+    {"columns", "The columns that the model reads, which are the keys of a JSON row."},
+    {"file", "The name of the model file of hogwild serve; null on a node."},
+    {"input_format", "The format of the training data: csv, text or svmlight."},
+    {"positive_class", "The class that a positive score predicts; null unless there are two."},
+    {"reload_error", "Set if the latest reload has failed, so that the earlier model answers."},
+    {"task", "classification, multilabel or regression."},
     {"gossip", "The HOST:PORT at which other nodes reach the node."},
     {"loaded_ratio", "The fraction of its data that the node has read; null unless it is loading."},
     {"keys", "The ids of the member's cluster keys. It encrypts with the first key."},
@@ -195,29 +235,73 @@ json::value make_schema_ref(std::string_view schema) {
   return {{"$ref", "#/components/schemas/" + std::string(schema)}};
 }
 
+/// Returns the Media Type Object of a body that is not JSON.
+json::value describe_text() { return {{"schema", {{"type", "string"}}}}; }
+
 json::object describe_content(const Route& route) {
-  if (route.is_mutating()) return {{kJsonType, {{"schema", {{"type", "object"}}}}}};
-  const json::value any = json::object();
-  if (route.response_type.contains('/')) return {{route.response_type, any}};
+  if (route.is_mutating() || route.response_type == kJsonType) {
+    return {{kJsonType, {{"schema", {{"type", "object"}}}}}};
+  }
+  if (route.response_type == "*/*") return {{route.response_type, {{"schema", json::object()}}}};
+  if (route.response_type.contains('/')) return {{route.response_type, describe_text()}};
   json::object content = {{kJsonType, {{"schema", make_schema_ref(route.response_type)}}},
-                          {"text/plain", any}};
-  if (route.response_type == "History") content["text/csv"] = any;
+                          {"text/plain", describe_text()}};
+  if (route.response_type == "History") content["text/csv"] = describe_text();
   return content;
 }
 
-json::array describe_parameters(const Route& route) {
+/// Returns the schemas of the query parameters of `route`, by name.
+json::object describe_query(const Route& route) {
   static const json::value kSchemas = json::parse(kParameterSchemas);
-  json::array parameters;
+  json::object schemas;
   for (const auto name : route.parameters) {
-    if (name.empty()) continue;
-    parameters.push_back({{"name", name}, {"in", "query"}, {"schema", kSchemas.at(name)}});
+    if (!name.empty()) schemas[name] = kSchemas.at(name);
+  }
+  if (route.response_type == "History") schemas["format"].at("enum").as_array().emplace_back("csv");
+  return schemas;
+}
+
+json::array describe_parameters(const Route& route) {
+  json::array parameters;
+  for (const auto& [name, schema] : describe_query(route)) {
+    parameters.push_back({{"name", name}, {"in", "query"}, {"schema", schema}});
   }
   if (const auto brace = route.pattern.find('{'); brace != std::string_view::npos) {
     const auto name = route.pattern.substr(brace + 1, route.pattern.size() - brace - 2);
-    parameters.push_back(
-        {{"name", name}, {"in", "path"}, {"required", true}, {"schema", {{"type", "string"}}}});
+    parameters.push_back({{"name", name},
+                          {"in", "path"},
+                          {"required", true},
+                          {"schema", {{"type", "string"}, {"minLength", 1}}}});
   }
   return parameters;
+}
+
+json::value describe_request_body(const Route& route) {
+  if (route.is_mutating()) {
+    const json::value schema = {
+        {"type", "object"}, {"properties", describe_query(route)}, {"additionalProperties", false}};
+    return {{"description", "The parameters as a JSON object, as an alternative to the query."},
+            {"content", {{kJsonType, {{"schema", schema}}}}}};
+  }
+  return {
+      {"description",
+       "The rows to predict. text/plain is text if the model was trained on text, and otherwise "
+       "svmlight. Only JSON gets a JSON response."},
+      {"required", true},
+      {"content",
+       {{kJsonType, {{"schema", make_schema_ref("Rows")}}},
+        {"text/csv", describe_text()},
+        {"text/plain", describe_text()}}}};
+}
+
+/// Returns the name that client generators give to the route, such as `get_v1_model_csv`.
+std::string make_operation_id(const Route& route) {
+  std::string id;
+  for (const char c :
+       std::string(route.method).append(route.pattern == "/" ? "/index" : route.pattern)) {
+    if (c != '{' && c != '}') id += c == '/' || c == '.' || c == '-' ? '_' : ascii_lower(c);
+  }
+  return id;
 }
 
 json::object describe_operation(const Route& route) {
@@ -225,8 +309,9 @@ json::object describe_operation(const Route& route) {
       {"description", "An error."},
       {"content",
        {{"application/problem+json", {{"schema", make_schema_ref("Problem")}}},
-        {"text/plain", json::object()}}}};  // Failed health checks are plain text.
+        {"text/plain", describe_text()}}}};  // Failed health checks are plain text.
   json::object operation = {
+      {"operationId", make_operation_id(route)},
       {"summary", route.summary},
       {"parameters", describe_parameters(route)},
       {"responses",
@@ -234,26 +319,16 @@ json::object describe_operation(const Route& route) {
         {"default", error_response}}}};
   if (route.is_mutating()) operation["security"] = {{{"token", json::array()}}};
   if (route.method != "GET" && route.method != "DELETE") {
-    const auto type = route.is_mutating() ? kJsonType : "text/plain";
-    operation["requestBody"] = {
-        {"description", route.is_mutating()
-                            ? "The parameters as a JSON object, as an alternative to the query."
-                            : "The rows to predict."},
-        {"content", {{type, json::object()}}}};
+    operation["requestBody"] = describe_request_body(route);
   }
   return operation;
 }
 
-}  // namespace
-
-std::string make_openapi_document(std::span<const Route> routes) {
-  json::value document = json::parse(kDocumentTemplate);
-  json::object& schemas = document.at("components").at("schemas").as_object();
+void add_node_schemas(json::object& schemas) {
   schemas["Status"] = make_schema<NodeStatus>();
   schemas["Members"] = make_schema<MemberList>();
   schemas["History"] = make_schema<History>();
   schemas["Deltas"] = make_schema<Deltas>();
-  schemas["Model"] = make_schema<ModelSummary>();
   schemas["Logs"] = make_schema<Logs>();
   schemas["Report"] = make_schema<ReportStatus>();
   // The schemas of event data, named after the event types. The "status" event uses Status.
@@ -262,6 +337,15 @@ std::string make_openapi_document(std::span<const Route> routes) {
   schemas["evaluation"] = make_schema<HistoryRow>();
   schemas["uploading"] = make_schema<FinishedEvent>();
   schemas["finished"] = make_schema<FinishedEvent>();
+}
+
+}  // namespace
+
+std::string make_openapi_document(std::span<const Route> routes) {
+  json::value document = json::parse(kDocumentTemplate);
+  json::object& schemas = document.at("components").at("schemas").as_object();
+  schemas["Model"] = make_schema<ModelSummary>();
+  if (!std::ranges::all_of(routes, &Route::is_shared)) add_node_schemas(schemas);
   json::object paths;
   for (const Route& route : routes) {
     std::string method(route.method);

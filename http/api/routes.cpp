@@ -8,7 +8,9 @@
 #include <cstdint>
 #include <optional>
 #include <utility>
+#include <vector>
 
+#include "http/api/server_index.hpp"
 #include "http/api/text_views.hpp"
 #include "http/url.hpp"
 #include "http/util/json.hpp"
@@ -20,8 +22,10 @@ struct ApiCall {
   const Request& request;
   RequestTarget target;
   std::string_view argument;  ///< The path segment that matched the pattern's {placeholder}.
-  Backend& backend;
+  PredictionBackend& backend;
 
+  /// Returns the node. REQUIRES: the route is not shared with `hogwild serve`.
+  [[nodiscard]] Backend& node() const { return *backend.as_node(); }
   /// Returns the integer parameter `name`, or `default_value` if it is absent. Returns std::nullopt
   /// if it is malformed or outside [min, max].
   template <typename Number>
@@ -64,10 +68,13 @@ HandlerResult render(const ApiCall& call, const Value& value) {
   const auto wants = [&](std::string_view name, std::string_view media_type) {
     return format ? *format == name : type == media_type;
   };
-  if (wants("json", kJsonType)) return Response(200, kJsonType, format_json(value) + '\n');
-  if (wants("text", kTextType)) return Response(200, kTextType, format_text(value));
+  const auto respond = [](std::string_view media_type, std::string body) -> Response {
+    return Response(200, media_type, std::move(body)).with_header("Vary", "Accept");
+  };
+  if (wants("json", kJsonType)) return respond(kJsonType, format_json(value) + '\n');
+  if (wants("text", kTextType)) return respond(kTextType, format_text(value));
   if constexpr (kHasCsv) {
-    if (wants("csv", kCsvType)) return Response(200, kCsvType, format_history_csv(value));
+    if (wants("csv", kCsvType)) return respond(kCsvType, format_history_csv(value));
   }
   return make_parameter_error("format", kHasCsv ? "json, text or csv" : "json or text");
 }
@@ -75,7 +82,11 @@ HandlerResult render(const ApiCall& call, const Value& value) {
 /// Responds with the value that the Backend method `kRead` returns.
 template <auto kRead>
 HandlerResult get(const ApiCall& call) {
-  return render(call, (call.backend.*kRead)());
+  return render(call, (call.node().*kRead)());
+}
+
+HandlerResult get_model_summary(const ApiCall& call) {
+  return render(call, call.backend.model_summary());
 }
 
 /// Responds with the checks in the Health member `kChecks`, in the format that Kubernetes uses.
@@ -105,7 +116,7 @@ HandlerResult get_metrics(const ApiCall& call) {
 }
 
 HandlerResult get_members(const ApiCall& call) {
-  MemberList list = call.backend.members();
+  MemberList list = call.node().members();
   if (const auto state = call.target.find("state")) {
     if (std::ranges::count(kMemberStates, *state) == 0) {
       return make_parameter_error("state", "alive, suspect, dead or left");
@@ -120,7 +131,7 @@ HandlerResult get_history(const ApiCall& call) {
   const auto since = call.get_integer<std::uint64_t>("since", 0, UINT64_MAX, 0);
   if (!since)
     return make_parameter_error("since", "a number of updates, as in a row of the history");
-  History history = call.backend.history();
+  History history = call.node().history();
   if (call.target.find("since")) {
     std::erase_if(history.points, [&](const auto& point) { return point.updates <= *since; });
   }
@@ -131,13 +142,13 @@ template <ModelFormat kFormat>
 HandlerResult get_model(const ApiCall& call) {
   constexpr const char* kFiles[] = {"model.liblinear", "weights.csv", "model.bin"};
   const std::string file = kFiles[std::to_underlying(kFormat)];
-  const std::string state = call.backend.model_tag();
+  const std::string state = call.node().model_tag();
   const std::string tag = fmt::format("\"{}-{}\"", state, file);
   Response head = apply_etag({200, guess_content_type(file), {}}, tag,
                              state.empty() ? "" : call.request["If-None-Match"]);
   if (head.result_int() == 304) return head;
   head.set("Content-Disposition", "attachment; filename=\"" + file + '"');
-  return [&backend = call.backend, head](ResponseCallback respond) {
+  return [&backend = call.node(), head](ResponseCallback respond) {
     backend.export_model(kFormat, [response = head, respond = std::move(respond)](
                                       const ExportResult& bytes) mutable {
       if (bytes) response.body = *bytes;
@@ -154,12 +165,12 @@ HandlerResult get_logs(const ApiCall& call) {
   if (!limit) return make_parameter_error("limit", "a number from 1 to 10000");
   const auto since = call.get_integer<std::uint64_t>("since", 0, UINT64_MAX, defaults.since);
   if (!since) return make_parameter_error("since", "the sequence number of a line");
-  return render(call, call.backend.logs({*level, *limit, *since}));
+  return render(call, call.node().logs({*level, *limit, *since}));
 }
 
 HandlerResult get_report_file(const ApiCall& call) {
   // The file name is untrusted. To prevent path traversal, serve only files that the report lists.
-  const ReportStatus report = call.backend.report();
+  const ReportStatus report = call.node().report();
   if (std::ranges::count(report.files, call.argument, &ReportFile::name) == 0) {
     return make_error_response(404, "the run has no such file; /v1/report lists its files");
   }
@@ -173,18 +184,37 @@ HandlerResult get_report_file(const ApiCall& call) {
 
 HandlerResult get_events(const ApiCall&) { return EventStream{}; }
 
+/// Returns the format that ?from= names, or else the Content-Type. Returns std::nullopt if ?from=
+/// is invalid.
+std::optional<RowFormat> select_row_format(const ApiCall& call) {
+  if (const auto from = call.target.find("from")) {
+    if (*from == "json") return RowFormat::kJson;
+    if (*from == "csv") return RowFormat::kCsv;
+    if (*from == "text") return RowFormat::kText;
+    if (*from == "svmlight") return RowFormat::kSvmlight;
+    return std::nullopt;
+  }
+  std::string_view header = call.request["Content-Type"];
+  std::string type(trim_ascii(take_until(header, ';')));
+  std::ranges::transform(type, type.begin(), ascii_lower);
+  if (type == kJsonType || type.ends_with("+json")) return RowFormat::kJson;
+  if (type == "text/csv" || type == "text/tab-separated-values") return RowFormat::kCsv;
+  // Any other type is no error, because curl calls every body a form unless it is told otherwise.
+  return type == "text/plain" ? RowFormat::kTextOrSvmlight : RowFormat::kSvmlight;
+}
+
 HandlerResult post_predict(const ApiCall& call) {
   const auto probabilities = call.get_flag("probabilities");
   if (!probabilities) return make_parameter_error("probabilities", "given without a value");
-  PredictionQuery query{.rows = call.request.body(), .with_probabilities = *probabilities};
-  if (const auto from = call.target.find("from")) {
-    if (*from != "csv" && *from != "text") return make_parameter_error("from", "csv or text");
-    query.from = *from == "csv" ? RowFormat::kCsv : RowFormat::kText;
-  }
+  const auto from = select_row_format(call);
+  if (!from) return make_parameter_error("from", "json, csv, text or svmlight");
+  PredictionQuery query{call.request.body(), *from, *probabilities};
   return [&backend = call.backend, query = std::move(query)](ResponseCallback respond) mutable {
-    backend.predict(std::move(query), [respond = std::move(respond)](PredictResult lines) mutable {
-      respond(lines ? Response(200, kTextType, std::move(*lines)) : to_response(lines.error()));
-    });
+    const std::string_view type = query.from == RowFormat::kJson ? kJsonType : kTextType;
+    backend.predict(
+        std::move(query), [type, respond = std::move(respond)](PredictResult body) mutable {
+          respond(body ? Response(200, type, std::move(*body)) : to_response(body.error()));
+        });
   };
 }
 
@@ -214,28 +244,28 @@ HandlerResult post_stop(const ApiCall& call) {
   const auto reason = call.target.find("reason").value_or("requested");
   if (!is_valid_stop_reason(reason))
     return make_parameter_error("reason", "a line of 1 to 200 bytes in UTF-8");
-  return make_action_response(call.backend.request_stop(reason), 202, {{"stopping", true}});
+  return make_action_response(call.node().request_stop(reason), 202, {{"stopping", true}});
 }
 
 HandlerResult post_leave(const ApiCall& call) {
-  return make_action_response(call.backend.request_leave(), 202, {{"leaving", true}});
+  return make_action_response(call.node().request_leave(), 202, {{"leaving", true}});
 }
 
 HandlerResult post_join(const ApiCall& call) {
   const auto address = call.target.find("address").value_or("");
   const auto peer = parse_destination(address);
   if (!peer) return make_parameter_error("address", "HOST:PORT, an IPv6 address in brackets");
-  return make_action_response(call.backend.request_join(*peer), 202, {{"joining", address}});
+  return make_action_response(call.node().request_join(*peer), 202, {{"joining", address}});
 }
 
 HandlerResult put_log_level(const ApiCall& call) {
   const auto level = parse_integer(call.target.find("level").value_or(""), 0, 3);
   if (!level) return make_parameter_error("level", "0, 1, 2 or 3");
-  return make_action_response(call.backend.set_log_level(*level), 200, {{"level", *level}});
+  return make_action_response(call.node().set_log_level(*level), 200, {{"level", *level}});
 }
 
 HandlerResult delete_member(const ApiCall& call) {
-  return make_action_response(call.backend.remove_member(call.argument), 200,
+  return make_action_response(call.node().remove_member(call.argument), 200,
                               {{"removed", call.argument}});
 }
 
@@ -244,17 +274,19 @@ HandlerResult delete_member(const ApiCall& call) {
 HandlerResult get_index(const ApiCall& call);
 HandlerResult get_openapi(const ApiCall& call);
 
+constexpr bool kShared = true;
+
 // clang-format off
 constexpr Route kRoutes[] = {
-    {"GET", "/", "a short status, or a web page for browsers", {}, get_index, "text/*"},
-    {"GET", "/assets/{file}", "assets of the web page", {}, get_asset, "*/*"},
+    {"GET", "/", "a short status, or a web page for browsers", {}, get_index, "text/*", kShared},
+    {"GET", "/assets/{file}", "assets of the web page", {}, get_asset, "*/*", kShared},
     {"GET", "/livez", "200 while the process is healthy; ?verbose",
-     {"verbose"}, get_health<&Health::live>, "text/plain"},
-    {"GET", "/readyz", "200 while the node participates; ?verbose",
-     {"verbose"}, get_health<&Health::ready>, "text/plain"},
-    {"GET", "/startupz", "200 once the node has started; ?verbose",
-     {"verbose"}, get_health<&Health::startup>, "text/plain"},
-    {"GET", "/metrics", "metrics for Prometheus", {}, get_metrics, "text/plain"},
+     {"verbose"}, get_health<&Health::live>, "text/plain", kShared},
+    {"GET", "/readyz", "200 while it is ready for work; ?verbose",
+     {"verbose"}, get_health<&Health::ready>, "text/plain", kShared},
+    {"GET", "/startupz", "200 once it has started; ?verbose",
+     {"verbose"}, get_health<&Health::startup>, "text/plain", kShared},
+    {"GET", "/metrics", "metrics for Prometheus", {}, get_metrics, "text/plain", kShared},
     {"GET", "/v1/status", "node, cluster, training, network; ?format=text",
      {"format"}, get<&Backend::status>, "Status"},
     {"GET", "/v1/members", "cluster members; ?state=alive|suspect|dead|left",
@@ -262,8 +294,8 @@ constexpr Route kRoutes[] = {
     {"GET", "/v1/training/history", "evaluations; ?format=csv&since=",
      {"format", "since"}, get_history, "History"},
     {"GET", "/v1/deltas", "delta traffic by peer", {"format"}, get<&Backend::deltas>, "Deltas"},
-    {"GET", "/v1/model", "digest, size and norm of the current model",
-     {"format"}, get<&Backend::model_summary>, "Model"},
+    {"GET", "/v1/model", "the current model: digest, classes and input columns",
+     {"format"}, get_model_summary, "Model", kShared},
     {"GET", "/v1/model.liblinear", "the model in LIBLINEAR's format",
      {}, get_model<ModelFormat::kLiblinear>, "text/plain"},
     {"GET", "/v1/model.csv", "the model as CSV: id,weight", {}, get_model<ModelFormat::kCsv>, "text/csv"},
@@ -277,9 +309,9 @@ constexpr Route kRoutes[] = {
      {"format"}, get<&Backend::report>, "Report"},
     {"GET", "/v1/report/{file}", "download an output file", {}, get_report_file, "*/*"},
     {"GET", "/v1/config", "all settings", {"format"}, get<&Backend::config>, "Config"},
-    {"GET", "/v1/openapi.json", "this API as an OpenAPI document", {}, get_openapi, kJsonType},
-    {"POST", "/v1/predict", "svmlight lines in, \"label score\" out; ?from=csv|text, ?probabilities",
-     {"from", "probabilities"}, post_predict, "text/plain"},
+    {"GET", "/v1/openapi.json", "this API as an OpenAPI document", {}, get_openapi, kJsonType, kShared},
+    {"POST", "/v1/predict", "predict rows of JSON, CSV, text or svmlight",
+     {"from", "probabilities"}, post_predict, "Predictions", kShared},
     {"POST", "/v1/stop", "end the run; ?reason=", {"reason"}, post_stop},
     {"POST", "/v1/leave", "leave the cluster and exit", {}, post_leave},
     {"POST", "/v1/join", "join a cluster; ?address=HOST:PORT", {"address"}, post_join},
@@ -287,6 +319,25 @@ constexpr Route kRoutes[] = {
     {"DELETE", "/v1/members/{id}", "mark a suspect or dead member as left", {}, delete_member},
 };
 // clang-format on
+
+/// Returns the routes that `backend` supports.
+std::vector<Route> list_routes(PredictionBackend& backend) {
+  std::vector<Route> routes(std::begin(kRoutes), std::end(kRoutes));
+  if (backend.as_node() == nullptr)
+    std::erase_if(routes, [](const Route& each) { return !each.is_shared; });
+  return routes;
+}
+
+/// Returns the text of `GET /` for `hogwild serve`.
+std::string format_server_index(const ApiCall& call) {
+  const std::string url =
+      (call.backend.uses_tls() ? "https://" : "http://") + std::string(call.request["Host"]);
+  std::string text = format_server_greeting(call.backend.model_summary(), url) + '\n';
+  for (const Route& each : list_routes(call.backend)) {
+    text += fmt::format("{:6}{:18}{}\n", each.method, each.pattern, each.summary);
+  }
+  return text;
+}
 
 HandlerResult get_index(const ApiCall& call) {
   // The page loads nothing from other sites, but it probes other nodes for failover.
@@ -296,16 +347,30 @@ HandlerResult get_index(const ApiCall& call) {
   if (negotiate_content_type(call.request["Accept"], {kTextType, kHtmlType}) == kHtmlType) {
     return serve_asset(call.request, "index.html").with_header("Content-Security-Policy", kPolicy);
   }
+  if (call.backend.as_node() == nullptr) {
+    return Response(200, kTextType, format_server_index(call))
+        .with_header("Vary", "Accept, Accept-Encoding");
+  }
   const std::string text =
-      format_status_summary(call.backend.status(), /*scheme=*/"") +
+      format_status_summary(call.node().status(), /*scheme=*/"") +
       "\nSee also /v1/status, /v1/members and /metrics. /v1/openapi.json lists all paths.\n";
   return Response(200, kTextType, text).with_header("Vary", "Accept, Accept-Encoding");
 }
 
 HandlerResult get_openapi(const ApiCall& call) {
-  static const std::string kDocument = make_openapi_document(kRoutes);
-  static const std::string kTag = fmt::format("\"{}\"", std::hash<std::string>()(kDocument));
-  return apply_etag({200, kJsonType, kDocument}, kTag, call.request["If-None-Match"]);
+  struct Document {
+    std::string text;
+    std::string tag = fmt::format("\"{}\"", std::hash<std::string>()(text));
+  };
+  const auto respond = [&](const Document& document) {
+    return apply_etag({200, kJsonType, document.text}, document.tag, call.request["If-None-Match"]);
+  };
+  if (call.backend.as_node() == nullptr) {
+    static const Document kOfServer{make_openapi_document(list_routes(call.backend))};
+    return respond(kOfServer);
+  }
+  static const Document kOfNode{make_openapi_document(kRoutes)};
+  return respond(kOfNode);
 }
 
 /// Matches `path` against a route pattern. Returns the segment that matched the placeholder ("" if
@@ -411,7 +476,8 @@ std::optional<Response> check_parameters(const Route& found, ApiCall& call) {
 
 }  // namespace
 
-RouteResult route_request(const Request& request, const AccessPolicy& access, Backend& backend) {
+RouteResult route_request(const Request& request, const AccessPolicy& access,
+                          PredictionBackend& backend) {
   const auto target = parse_target(request.target());
   if (!target)
     return {"other", make_error_response(
@@ -426,6 +492,11 @@ RouteResult route_request(const Request& request, const AccessPolicy& access, Ba
   });
   if (found == std::end(kRoutes)) {
     return {"other", make_error_response(404, "there is no such path; GET / lists all paths")};
+  }
+  if (!found->is_shared && backend.as_node() == nullptr) {
+    return {"other", make_error_response(404,
+                                         "this is hogwild serve, and only a node has this path; "
+                                         "GET / lists all paths")};
   }
   const std::string_view method = request.method_string();
   if (found->method != (method == "HEAD" ? "GET" : method)) {

@@ -50,10 +50,12 @@ struct RouteResult {
 /// handler of its route, which queries or controls the node through `backend`. Performs no I/O. An
 /// invalid request results in an error response.
 ///
+/// Unless `backend` is a node, only the shared routes exist.
+///
 /// HEAD is handled like GET, and the server drops the body. `backend` must outlive a returned
 /// DeferredResponse.
 [[nodiscard]] RouteResult route_request(const Request& request, const AccessPolicy& access,
-                                        Backend& backend);
+                                        PredictionBackend& backend);
 
 struct ApiCall;
 
@@ -67,6 +69,8 @@ struct Route {
   HandlerResult (*handle)(const ApiCall& call);
   /// The media type or the OpenAPI schema name of the response. Empty for mutating routes.
   std::string_view response_type = {};
+  /// True if `hogwild serve` has the route too. Its handler then must not need a node.
+  bool is_shared = false;
 
   /// Returns true if the route changes state. Such a route requires the bearer token, and also
   /// accepts its parameters in a JSON body.

@@ -44,7 +44,6 @@ enum class WaitReason {
   kPeers,         ///< Other members are not ready yet.
   kRunState,      ///< A run exists, and its state has not arrived yet.
   kTrainingData,  ///< No member has training data.
-  kRun,           ///< There is no run; the node serves predictions from the model in --init.
   kFile           ///< A training file cannot be read at the moment.
 };
 
@@ -55,7 +54,7 @@ inline constexpr std::string_view kNodeStates[] = {"starting",  "loading",   "wa
 inline constexpr std::string_view kMemberStates[] = {"alive", "suspect", "dead", "left"};
 /// The JSON names of the WaitReason values, in the order of the enum.
 inline constexpr std::string_view kWaitReasons[] = {
-    "loading", "join", "more_nodes", "peers", "run_state", "training_data", "run", "file"};
+    "loading", "join", "more_nodes", "peers", "run_state", "training_data", "file"};
 /// Returns the JSON names of all values of the argument's enum type, indexed by value.
 constexpr std::span<const std::string_view> enum_names(NodeState) { return kNodeStates; }
 /// Returns the JSON names of all WaitReason values, indexed by value.
@@ -81,8 +80,6 @@ struct NodeInfo {
   std::optional<WaitReason> wait_reason;
   /// The address and the cause of the failed join. Set only with WaitReason::kJoin.
   std::optional<std::string> join_error;
-  /// The file name of the model that serves predictions. Set only with WaitReason::kRun.
-  std::optional<std::string> served_model;
   double uptime_seconds = 0;
   std::string gossip;  ///< The HOST:PORT at which other nodes reach this node.
   std::string http;    ///< The HOST:PORT that the HTTP server is bound to.
@@ -90,7 +87,7 @@ struct NodeInfo {
   std::optional<double> loaded_ratio{};
 };
 BOOST_DESCRIBE_STRUCT(NodeInfo, (),
-                      (id, name, version, state, waiting_for, wait_reason, join_error, served_model,
+                      (id, name, version, state, waiting_for, wait_reason, join_error,
                        uptime_seconds, gossip, http, loaded_ratio))
 
 /// The number of cluster members in each state.
@@ -425,7 +422,16 @@ struct Deltas {
 };
 BOOST_DESCRIBE_STRUCT(Deltas, (), (peers))
 
-/// The response of `GET /v1/model`: key figures of the current model. All are unset without a run.
+/// A column that a model reads: an entry of `columns` in `GET /v1/model`.
+struct InputColumn {
+  std::string name;
+  std::string kind;            ///< "numeric", "categorical", "text" or "date".
+  std::optional<double> mean;  ///< The mean of a numeric column in the training data.
+};
+BOOST_DESCRIBE_STRUCT(InputColumn, (), (name, kind, mean))
+
+/// The response of `GET /v1/model`: key figures of the current model, its input and its output. On
+/// a node without a run, all are unset.
 struct ModelSummary {
   /// A checksum of this node's copy of the model, in hex.
   std::optional<std::string> state_digest;
@@ -433,8 +439,29 @@ struct ModelSummary {
   std::optional<std::uint64_t> features;
   std::optional<std::uint64_t> nonzero_weights;  ///< Unset for very large models, like `norm`.
   std::optional<double> norm;                    ///< The Euclidean norm of the weights.
+  // The following members are set only by `hogwild serve`.
+  std::optional<std::string> file{};  ///< The name of the model file, without its directory.
+  /// A checksum of the model in hex. It is the same for the text and the binary format.
+  std::optional<std::string> digest{};
+  std::optional<std::uint64_t> rows{};  ///< The number of training rows, if the file has it.
+  std::optional<WallTime> loaded_at{};
+  std::optional<std::string> reload_error{};  ///< Set if the latest reload has failed.
+  // The output.
+  std::optional<std::string> task{};  ///< "classification", "multilabel" or "regression".
+  std::optional<std::string> loss{};
+  std::vector<std::string> classes{};
+  /// The class that a positive score predicts. Unset unless there are two classes.
+  std::optional<std::string> positive_class{};
+  bool has_probabilities = false;
+  // The input.
+  std::optional<std::string> input_format{};  ///< "csv", "text" or "svmlight".
+  std::optional<std::string> label_column{};
+  std::vector<InputColumn> columns{};  ///< The keys of a JSON row. Empty for svmlight.
 };
-BOOST_DESCRIBE_STRUCT(ModelSummary, (), (state_digest, updates, features, nonzero_weights, norm))
+BOOST_DESCRIBE_STRUCT(ModelSummary, (),
+                      (state_digest, updates, features, nonzero_weights, norm, file, digest, rows,
+                       loaded_at, reload_error, task, loss, classes, positive_class,
+                       has_probabilities, input_format, label_column, columns))
 
 /// One line of the node's log: an entry of `GET /v1/logs`.
 struct LogLine {
@@ -529,16 +556,19 @@ struct FinishedEvent {
 };
 BOOST_DESCRIBE_STRUCT(FinishedEvent, (), (status, report))
 
-/// The response of `GET /v1/config`: the effective settings by option name, without secrets.
+/// The response of `GET /v1/config`: the effective settings, without secrets. The keys are the
+/// names of the options in snake_case.
 struct Config {
   boost::json::value settings = boost::json::object();  ///< An unset option is null.
   /// The source of each setting: "default", "flag", "environment", "file" or "cluster".
   std::vector<std::pair<std::string, std::string>> sources;
 
-  /// Adds the setting `name` with its value and its source.
+  /// Adds the setting of the option `name`, such as `max-time`, with its value and its source.
   void add(std::string_view name, boost::json::value value, std::string_view source) {
-    settings.as_object()[name] = std::move(value);
-    sources.emplace_back(name, source);
+    std::string key(name);
+    std::ranges::replace(key, '-', '_');
+    settings.as_object()[key] = std::move(value);
+    sources.emplace_back(std::move(key), source);
   }
 };
 BOOST_DESCRIBE_STRUCT(Config, (), (settings, sources))

@@ -59,7 +59,7 @@ Connection::Error bind_and_listen(tcp::acceptor& acceptor, const tcp::endpoint& 
 struct Server::Shared {
   const Clocks clocks;
   const ServerOptions options;
-  Backend* backend;  ///< Null after the Server has been destroyed.
+  PredictionBackend* backend;  ///< Null after the Server has been destroyed.
   tcp::acceptor acceptor;
   asio::steady_timer timer;  ///< Delays accepting after an error, and times out drain().
   EventLog events;
@@ -152,7 +152,7 @@ class Server::Session {
   // GCC 12 can miscompile a co_await in a condition if the coroutine has no variable before it.
   static asio::awaitable<void> reject(std::unique_ptr<Session> session) {
     const bool is_sent = co_await session->send(
-        make_error_response(503, "this node has too many open connections; try again"));
+        make_error_response(503, "there are too many open connections; try again"));
     if (is_sent) co_await session->linger();
   }
 
@@ -321,7 +321,7 @@ class Server::Session {
     std::uint64_t next = server_->events.find_resume_position(request["Last-Event-ID"]);
     const auto status = [this] {
       slot_.status_timer.expires_after(options().status_interval);
-      return format_event("status", format_json(server_->backend->status()));
+      return format_event("status", format_json(server_->backend->as_node()->status()));
     };
     std::string text = "retry: 2000\n\n" + status();
     if (!co_await write(head, text)) co_return;
@@ -374,7 +374,8 @@ void ServerMetrics::write_to(MetricsWriter& out) const {
       .sample(connections_evicted_total);
 }
 
-Server::Server(asio::io_context& context, Clocks clocks, ServerOptions options, Backend& backend)
+Server::Server(asio::io_context& context, Clocks clocks, ServerOptions options,
+               PredictionBackend& backend)
     : shared_(new Shared{clocks, options, &backend, tcp::acceptor(context),
                          asio::steady_timer(context), EventLog(options.instance)}) {}
 

@@ -1,6 +1,6 @@
 #pragma once
 
-// http/server: the HTTP/1.1 server of a node.
+// http/server: the HTTP/1.1 server of a node and of `hogwild serve`.
 //
 // Server accepts connections and runs one coroutine for each, all on the node's network thread.
 // The coroutine repeats these steps:
@@ -86,7 +86,8 @@ class Server {
  public:
   /// Creates a server that is not listening yet. `backend` supplies the node's state and performs
   /// the requested actions. `context` and `backend` must outlive the server.
-  Server(boost::asio::io_context& context, Clocks clocks, ServerOptions options, Backend& backend);
+  Server(boost::asio::io_context& context, Clocks clocks, ServerOptions options,
+         PredictionBackend& backend);
   Server(const Server&) = delete;
   Server& operator=(const Server&) = delete;
   /// Closes all connections. The backend is not called afterwards.

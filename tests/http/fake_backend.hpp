@@ -17,6 +17,7 @@ inline constexpr Clocks kTestClocks{[] { return std::chrono::steady_clock::now()
 /// A Backend that returns the values that a test stores in it, and records the calls it receives.
 class FakeBackend : public Backend {
  public:
+  bool uses_tls() const override { return false; }
   NodeStatus status() const override { return status_value; }
   MemberList members() const override { return members_value; }
   History history() const override { return {history_value}; }

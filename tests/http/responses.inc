@@ -1,6 +1,6 @@
 R"~(
 === new: /v1/status?format=json
-{"node":{"id":"","name":"","version":"","state":"starting","waiting_for":null,"wait_reason":null,"join_error":null,"served_model":null,"uptime_seconds":0,"gossip":"","http":""},"cluster":{"name":"","mode":"","members":{"alive":0,"suspect":0,"dead":0,"left":0},"coordinator":null,"evaluator":null},"run":{"id":null,"loss":null,"lambda":null,"features":null,"rows":null,"seed":null,"rows_missing":null,"resumed_from":null,"resumed_updates":null,"started_at":null},"training":{"epoch":null,"updates_total":null,"node_updates_total":null,"updates_per_second":null,"nonzeros_per_second":null,"train_loss":null,"test_loss":null,"test_accuracy":null,"majority_accuracy":null,"test_rmse":null,"test_r2":null,"best_test_loss":null,"round":null,"eta_seconds":null,"stop_reason":null,"sampling":null,"waiting_ratio":null},"replica":{"state_digest":null,"pending_updates":null,"divergence":null,"published_seq":null},"network":{"sent_bytes_total":0,"received_bytes_total":0,"datagrams_lost_total":0,"datagrams_repaired_total":0,"datagrams_rejected_total":0},"rounds":null,"checkpoint":null,"result":null}
+{"node":{"id":"","name":"","version":"","state":"starting","waiting_for":null,"wait_reason":null,"join_error":null,"uptime_seconds":0,"gossip":"","http":""},"cluster":{"name":"","mode":"","members":{"alive":0,"suspect":0,"dead":0,"left":0},"coordinator":null,"evaluator":null},"run":{"id":null,"loss":null,"lambda":null,"features":null,"rows":null,"seed":null,"rows_missing":null,"resumed_from":null,"resumed_updates":null,"started_at":null},"training":{"epoch":null,"updates_total":null,"node_updates_total":null,"updates_per_second":null,"nonzeros_per_second":null,"train_loss":null,"test_loss":null,"test_accuracy":null,"majority_accuracy":null,"test_rmse":null,"test_r2":null,"best_test_loss":null,"round":null,"eta_seconds":null,"stop_reason":null,"sampling":null,"waiting_ratio":null},"replica":{"state_digest":null,"pending_updates":null,"divergence":null,"published_seq":null},"network":{"sent_bytes_total":0,"received_bytes_total":0,"datagrams_lost_total":0,"datagrams_repaired_total":0,"datagrams_rejected_total":0},"rounds":null,"checkpoint":null,"result":null}
 
 === new: /v1/members?format=json
 {"members":[],"digest":null,"refused_by":[]}
@@ -23,14 +23,27 @@ t_seconds  updates  train_loss  test_loss  test_accuracy  epoch  test_rmse  test
 name  datagrams_sent_total  datagrams_received_total  bytes_sent_total  bytes_received_total  lost_total  repaired_total  duplicate_total  rejected_total  staleness_seconds  id
 
 === new: /v1/model?format=json
-{"state_digest":null,"updates":null,"features":null,"nonzero_weights":null,"norm":null}
+{"state_digest":null,"updates":null,"features":null,"nonzero_weights":null,"norm":null,"file":null,"digest":null,"rows":null,"loaded_at":null,"reload_error":null,"task":null,"loss":null,"classes":[],"positive_class":null,"has_probabilities":false,"input_format":null,"label_column":null,"columns":[]}
 
 === new: /v1/model?format=text
-state_digest     -
-updates          -
-features         -
-nonzero_weights  -
-norm             -
+state_digest       -
+updates            -
+features           -
+nonzero_weights    -
+norm               -
+file               -
+digest             -
+rows               -
+loaded_at          -
+reload_error       -
+task               -
+loss               -
+classes            -
+positive_class     -
+has_probabilities  false
+input_format       -
+label_column       -
+columns            -
 
 === new: /v1/logs?format=json
 {"lines":[]}
@@ -58,7 +71,7 @@ cluster   0 alive
 run       none yet
 
 === sync: /v1/status?format=json
-{"node":{"id":"1f","name":"a","version":"0.1.0","state":"training","waiting_for":"rain","wait_reason":"join","join_error":"h:3: down","served_model":"m.bin","uptime_seconds":12.5,"gossip":"h:1","http":"h:2"},"cluster":{"name":"hogwild","mode":"sync","members":{"alive":4,"suspect":1,"dead":2,"left":3},"coordinator":{"id":"2f","name":"b","term":7,"since":"1970-01-01T00:00:00.000Z","reason":"won term 7"},"evaluator":{"id":"3f","name":"c"}},"run":{"id":"r1","loss":"hinge","lambda":0.0001,"features":47236,"rows":200000,"seed":"18446744073709551615","rows_missing":3000,"resumed_from":"r0","resumed_updates":7,"started_at":"1970-01-01T00:00:00.000Z"},"training":{"epoch":1.5,"updates_total":300000,"node_updates_total":75000,"updates_per_second":1000000,"nonzeros_per_second":75000000,"train_loss":0.31,"test_loss":0.22,"test_accuracy":0.94,"majority_accuracy":0.52,"test_rmse":12.5,"test_r2":0.75,"best_test_loss":0.21,"round":3,"eta_seconds":8.5,"stop_reason":"epochs","sampling":{"epochs":2,"blocks":782,"missed_blocks":3,"repeated_blocks":4},"waiting_ratio":0.25},"replica":{"state_digest":"d16e57","pending_updates":100,"divergence":2,"published_seq":55},"network":{"sent_bytes_total":1,"received_bytes_total":2,"datagrams_lost_total":3,"datagrams_repaired_total":4,"datagrams_rejected_total":5},"rounds":{"members":4,"member":true,"contributors":3,"round_seconds":0.02,"elections_total":5,"stragglers_total":6,"waiting":"coordinator"},"checkpoint":{"updates":300000,"age_seconds":1.5,"bytes":446136,"write_seconds":0.002,"written_total":3,"failed_total":1},"result":{"partial":true,"unreached":["d","e"],"lost":["e","f"],"nodes":2,"objective":0.25,"optimality_gap":1e-07,"finish":"4 exact passes","majority_accuracy":0.9,"balanced_accuracy":0.8,"f1":0.7,"positive":"yes","roc_auc":0.6,"log_loss":0.5,"rmse":12.5,"mae":9,"r2":0.75,"mean_rmse":25,"advice":"wait","diverged":false,"missing_rows":400,"shards":[{"fingerprint":"00000000000000a1","node":"a","rows":600,"epochs":5,"absent":false},{"fingerprint":"00000000000000b2","node":null,"rows":400,"epochs":0.5,"absent":true}]}}
+{"node":{"id":"1f","name":"a","version":"0.1.0","state":"training","waiting_for":"rain","wait_reason":"join","join_error":"h:3: down","uptime_seconds":12.5,"gossip":"h:1","http":"h:2"},"cluster":{"name":"hogwild","mode":"sync","members":{"alive":4,"suspect":1,"dead":2,"left":3},"coordinator":{"id":"2f","name":"b","term":7,"since":"1970-01-01T00:00:00.000Z","reason":"won term 7"},"evaluator":{"id":"3f","name":"c"}},"run":{"id":"r1","loss":"hinge","lambda":0.0001,"features":47236,"rows":200000,"seed":"18446744073709551615","rows_missing":3000,"resumed_from":"r0","resumed_updates":7,"started_at":"1970-01-01T00:00:00.000Z"},"training":{"epoch":1.5,"updates_total":300000,"node_updates_total":75000,"updates_per_second":1000000,"nonzeros_per_second":75000000,"train_loss":0.31,"test_loss":0.22,"test_accuracy":0.94,"majority_accuracy":0.52,"test_rmse":12.5,"test_r2":0.75,"best_test_loss":0.21,"round":3,"eta_seconds":8.5,"stop_reason":"epochs","sampling":{"epochs":2,"blocks":782,"missed_blocks":3,"repeated_blocks":4},"waiting_ratio":0.25},"replica":{"state_digest":"d16e57","pending_updates":100,"divergence":2,"published_seq":55},"network":{"sent_bytes_total":1,"received_bytes_total":2,"datagrams_lost_total":3,"datagrams_repaired_total":4,"datagrams_rejected_total":5},"rounds":{"members":4,"member":true,"contributors":3,"round_seconds":0.02,"elections_total":5,"stragglers_total":6,"waiting":"coordinator"},"checkpoint":{"updates":300000,"age_seconds":1.5,"bytes":446136,"write_seconds":0.002,"written_total":3,"failed_total":1},"result":{"partial":true,"unreached":["d","e"],"lost":["e","f"],"nodes":2,"objective":0.25,"optimality_gap":1e-07,"finish":"4 exact passes","majority_accuracy":0.9,"balanced_accuracy":0.8,"f1":0.7,"positive":"yes","roc_auc":0.6,"log_loss":0.5,"rmse":12.5,"mae":9,"r2":0.75,"mean_rmse":25,"advice":"wait","diverged":false,"missing_rows":400,"shards":[{"fingerprint":"00000000000000a1","node":"a","rows":600,"epochs":5,"absent":false},{"fingerprint":"00000000000000b2","node":null,"rows":400,"epochs":0.5,"absent":true}]}}
 
 === sync: /v1/status?format=text
 node.id                            1f
@@ -68,7 +81,6 @@ node.state                         training
 node.waiting_for                   rain
 node.wait_reason                   join
 node.join_error                    h:3: down
-node.served_model                  m.bin
 node.uptime_seconds                12.5
 node.gossip                        h:1
 node.http                          h:2
@@ -194,14 +206,28 @@ b                        1                         2                 3          
 c                        0                         0                 0                     0           0               0                0  -                                 -  2f
 
 === sync: /v1/model?format=json
-{"state_digest":"d1","updates":10,"features":20,"nonzero_weights":15,"norm":1.25}
+{"state_digest":"d1","updates":10,"features":20,"nonzero_weights":15,"norm":1.25,"file":null,"digest":null,"rows":null,"loaded_at":null,"reload_error":null,"task":"classification","loss":null,"classes":["no","yes"],"positive_class":null,"has_probabilities":false,"input_format":"csv","label_column":null,"columns":[{"name":"age","kind":"numeric","mean":41.5},{"name":"city","kind":"categorical","mean":null}]}
 
 === sync: /v1/model?format=text
-state_digest     d1
-updates          10
-features         20
-nonzero_weights  15
-norm             1.25
+state_digest       d1
+updates            10
+features           20
+nonzero_weights    15
+norm               1.25
+file               -
+digest             -
+rows               -
+loaded_at          -
+reload_error       -
+task               classification
+loss               -
+classes            no,yes
+positive_class     -
+has_probabilities  false
+input_format       csv
+label_column       -
+columns            name=age,kind=numeric,mean=41.5
+columns            name=city,kind=categorical,mean=
 
 === sync: /v1/logs?format=json
 {"lines":[{"sequence":7,"time":"1970-01-01T00:00:00.000Z","level":2,"text":"event=member_joined name=b"},{"sequence":8,"time":"1970-01-01T00:00:00.000Z","level":0,"text":"end"}]}
@@ -259,7 +285,7 @@ warning   wait
 stopped   epochs, without d,e
 
 === odd: /v1/status?format=json
-{"node":{"id":"\u001b[2J\"\\\n\t�é","name":"\u001b[2J\"\\\n\t�é","version":"\u001b[2J\"\\\n\t�é","state":"failed","waiting_for":"\u001b[2J\"\\\n\t�é","wait_reason":null,"join_error":null,"served_model":null,"uptime_seconds":1e+300,"gossip":"\u001b[2J\"\\\n\t�é","http":"\u001b[2J\"\\\n\t�é"},"cluster":{"name":"\u001b[2J\"\\\n\t�é","mode":"","members":{"alive":0,"suspect":0,"dead":0,"left":0},"coordinator":null,"evaluator":null},"run":{"id":"\u001b[2J\"\\\n\t�é","loss":null,"lambda":1e-09,"features":null,"rows":18446744073709551615,"seed":null,"rows_missing":null,"resumed_from":null,"resumed_updates":null,"started_at":null},"training":{"epoch":1e+15,"updates_total":null,"node_updates_total":null,"updates_per_second":123456.789,"nonzeros_per_second":null,"train_loss":null,"test_loss":null,"test_accuracy":null,"majority_accuracy":null,"test_rmse":null,"test_r2":null,"best_test_loss":null,"round":null,"eta_seconds":1000000,"stop_reason":null,"sampling":null,"waiting_ratio":null},"replica":{"state_digest":null,"pending_updates":null,"divergence":null,"published_seq":null},"network":{"sent_bytes_total":0,"received_bytes_total":0,"datagrams_lost_total":0,"datagrams_repaired_total":0,"datagrams_rejected_total":0},"rounds":null,"checkpoint":null,"result":null}
+{"node":{"id":"\u001b[2J\"\\\n\t�é","name":"\u001b[2J\"\\\n\t�é","version":"\u001b[2J\"\\\n\t�é","state":"failed","waiting_for":"\u001b[2J\"\\\n\t�é","wait_reason":null,"join_error":null,"uptime_seconds":1e+300,"gossip":"\u001b[2J\"\\\n\t�é","http":"\u001b[2J\"\\\n\t�é"},"cluster":{"name":"\u001b[2J\"\\\n\t�é","mode":"","members":{"alive":0,"suspect":0,"dead":0,"left":0},"coordinator":null,"evaluator":null},"run":{"id":"\u001b[2J\"\\\n\t�é","loss":null,"lambda":1e-09,"features":null,"rows":18446744073709551615,"seed":null,"rows_missing":null,"resumed_from":null,"resumed_updates":null,"started_at":null},"training":{"epoch":1e+15,"updates_total":null,"node_updates_total":null,"updates_per_second":123456.789,"nonzeros_per_second":null,"train_loss":null,"test_loss":null,"test_accuracy":null,"majority_accuracy":null,"test_rmse":null,"test_r2":null,"best_test_loss":null,"round":null,"eta_seconds":1000000,"stop_reason":null,"sampling":null,"waiting_ratio":null},"replica":{"state_digest":null,"pending_updates":null,"divergence":null,"published_seq":null},"network":{"sent_bytes_total":0,"received_bytes_total":0,"datagrams_lost_total":0,"datagrams_repaired_total":0,"datagrams_rejected_total":0},"rounds":null,"checkpoint":null,"result":null}
 
 === odd: /v1/status?format=text
 node.id                           ?[2J"\??�?é
@@ -269,7 +295,6 @@ node.state                        failed
 node.waiting_for                  ?[2J"\??�?é
 node.wait_reason                  -
 node.join_error                   -
-node.served_model                 -
 node.uptime_seconds               1e+300
 node.gossip                       ?[2J"\??�?é
 node.http                         ?[2J"\??�?é
@@ -345,14 +370,27 @@ name         datagrams_sent_total  datagrams_received_total  bytes_sent_total  b
 ?[2J"\??�?é                     1                         2                 3                     4           5               6                7  ?[2J"\??�?é=8               1e-05  ?[2J"\??�?é
 
 === odd: /v1/model?format=json
-{"state_digest":null,"updates":null,"features":null,"nonzero_weights":null,"norm":100000.5}
+{"state_digest":null,"updates":null,"features":null,"nonzero_weights":null,"norm":100000.5,"file":null,"digest":null,"rows":null,"loaded_at":null,"reload_error":null,"task":null,"loss":null,"classes":[],"positive_class":null,"has_probabilities":false,"input_format":null,"label_column":null,"columns":[]}
 
 === odd: /v1/model?format=text
-state_digest          -
-updates               -
-features              -
-nonzero_weights       -
-norm             100000
+state_digest       -
+updates            -
+features           -
+nonzero_weights    -
+norm               100000
+file               -
+digest             -
+rows               -
+loaded_at          -
+reload_error       -
+task               -
+loss               -
+classes            -
+positive_class     -
+has_probabilities  false
+input_format       -
+label_column       -
+columns            -
 
 === odd: /v1/logs?format=json
 {"lines":[{"sequence":18446744073709551615,"time":"1970-01-01T00:00:00.000Z","level":3,"text":"\u001b[2J\"\\\n\t�é"}]}

@@ -22,7 +22,7 @@ constexpr std::string_view kGoldenResponses =
 /// Fills `node` with the state of a finished synchronous run in which every value is known.
 void fill(FakeBackend& node) {
   node.status_value.node = {
-      "1f", "a",   "0.1.0", NodeState::kTraining, "rain", WaitReason::kJoin, "h:3: down", "m.bin",
+      "1f", "a",   "0.1.0", NodeState::kTraining, "rain", WaitReason::kJoin, "h:3: down",
       12.5, "h:1", "h:2"};
   node.status_value.cluster = {"hogwild",
                                "sync",
@@ -78,6 +78,10 @@ void fill(FakeBackend& node) {
   node.deltas_value = {{"1f", "b", 1, 2, 3, 4, 5, 6, 7, {{"range", 8}, {"digest", 9}}, 0.5},
                        {"2f", "c", 0, 0, 0, 0, 0, 0, 0, {}, {}}};
   node.model_value = {"d1", 10, 20, 15, 1.25};
+  node.model_value.task = "classification";
+  node.model_value.classes = {"no", "yes"};
+  node.model_value.input_format = "csv";
+  node.model_value.columns = {{"age", "numeric", 41.5}, {"city", "categorical", {}}};
   node.logs_value = {{7, WallTime{}, 2, "event=member_joined name=b"}, {8, WallTime{}, 0, "end"}};
   node.config_value.add("lambda", 1e-4, "flag");
   node.config_value.add("threads", 2, "default");
@@ -94,7 +98,7 @@ void fill(FakeBackend& node) {
 /// Fills `node` with invalid UTF-8, terminal escape sequences and extreme numbers.
 void fill_with_edge_cases(FakeBackend& node) {
   const std::string odd = "\x1b[2J\"\\\n\t\xff\xc2\x9b\xc3\xa9";
-  node.status_value.node = {odd, odd, odd, NodeState::kFailed, odd, {}, {}, {}, 1e300, odd, odd};
+  node.status_value.node = {odd, odd, odd, NodeState::kFailed, odd, {}, {}, 1e300, odd, odd};
   node.status_value.cluster.name = odd;
   node.status_value.run.id = odd;
   node.status_value.run.lambda = 1e-9;

@@ -170,7 +170,7 @@ BOOST_AUTO_TEST_CASE(invalid_arguments_are_400_and_have_no_effect) {
              R"({"reason":")" + std::string(201, 'x') + "\"}", std::string(1000, '[')});
   check_all(400, "POST /v1/",
             {"leave?now", "leave\n\n{\"now\":true}", "join", "join?address=host",
-             "join?address=host:0", "predict?from=json", "predict?probabilities=maybe"});
+             "join?address=host:0", "predict?from=xml", "predict?probabilities=maybe"});
   check_all(400, "PUT /v1/log-level",
             {"", "?level=4", "\n\n{\"level\":1.5}", "\n\n{\"level\":null}"});
   check_all(400, "DELETE /v1/members/1f", {"?force", "\n\n{\"force\":1}"});
@@ -196,6 +196,27 @@ BOOST_AUTO_TEST_CASE(arguments_reach_the_backend_from_query_or_body) {
         {kText, "attachment; filename=\"model.liblinear\"", "_DUAL\n<export 0>"});
   check("GET /v1/model.csv", 200, {kCsv, "<export 1>"});
   check("GET /v1/model.bin", 200, {"application/octet-stream", "<export 2>"});
+}
+
+BOOST_AUTO_TEST_CASE(content_type_selects_the_row_format_unless_from_is_given) {
+  const auto expect = [&](const std::string& query, const std::string& type, RowFormat format) {
+    check("POST /v1/predict" + query + "\nContent-Type: " + type + "\n\nx", 200,
+          {fmt::format("<predict {} false x>", std::to_underlying(format)),
+           format == RowFormat::kJson ? kJson : kText});
+  };
+  expect("", "application/json", RowFormat::kJson);
+  expect("", "Application/JSON ; charset=utf-8", RowFormat::kJson);
+  expect("", "application/vnd.api+json", RowFormat::kJson);
+  expect("", "text/csv; header=present", RowFormat::kCsv);
+  expect("", "text/plain", RowFormat::kTextOrSvmlight);
+  expect("", "application/x-www-form-urlencoded", RowFormat::kSvmlight);
+  expect("?from=csv", "application/json", RowFormat::kCsv);
+  expect("?from=json", "text/csv", RowFormat::kJson);
+  expect("?from=svmlight", "text/plain", RowFormat::kSvmlight);
+}
+
+BOOST_AUTO_TEST_CASE(responses_that_depend_on_accept_say_so) {
+  check_all(200, "GET ", kTables, {"Vary: Accept\n"});
 }
 
 BOOST_AUTO_TEST_CASE(backend_errors_keep_their_http_status) {

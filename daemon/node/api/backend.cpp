@@ -3,11 +3,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <boost/asio/post.hpp>
 #include <functional>
 #include <iterator>
 
-#include "daemon/node/api/predictions.hpp"
 #include "daemon/options/option_table.hpp"
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/exit_code.hpp"
@@ -24,13 +22,9 @@ namespace {
 using http::ApiError;
 using sgd::hex;
 
-/// During training, predictions may use a model that is up to this old.
-constexpr std::chrono::seconds kMaxCachedModelAge{1};
-// Each pending job holds a snapshot, a model or a request body. Further requests get status 503.
+/// Each pending export holds a snapshot or a model. Further requests get status 503.
 constexpr long kMaxPendingExports = 8;
-constexpr long kMaxPendingPredictions = 32;
 const ApiError kTooManyRequests{ApiError::kUnavailable, "too many requests are waiting; try again"};
-const ApiError kNoModel{ApiError::kUnavailable, "there is no model yet: the run has not begun"};
 
 std::unexpected<ApiError> api_error(ApiError::Code status, std::string reason) {
   return std::unexpected(ApiError{status, std::move(reason)});
@@ -129,11 +123,13 @@ http::ReportStatus NodeBackend::report() const {
   return report;
 }
 
+ApiError NodeBackend::no_model_error() {
+  return {
+      ApiError::kUnavailable,
+      "there is no model yet: the run has not begun; to serve a saved model, use hogwild serve"};
+}
+
 void NodeBackend::with_model(std::move_only_function<void(ModelSource)> use) {
-  if (context_.run().spec() == nullptr) {
-    return use({[initial = loader_.initial_model()] { return initial->model; },
-                std::make_shared<const sgd::RunSpec>()});
-  }
   context_.copy_model([this, use = std::move(use)](sgd::ModelState state) mutable {
     const sgd::RunContext& run = *context_.run().joined();
     use({[state = std::move(state), spec = run.shared_spec(), rule = run.rule(),
@@ -146,7 +142,7 @@ void NodeBackend::with_model(std::move_only_function<void(ModelSource)> use) {
 
 void NodeBackend::export_model(http::ModelFormat format,
                                std::move_only_function<void(http::ExportResult)> completion) {
-  if (model_tag().empty()) return completion(std::unexpected(kNoModel));
+  if (model_tag().empty()) return completion(std::unexpected(no_model_error()));
   if (export_jobs_.use_count() > kMaxPendingExports)
     return completion(std::unexpected(kTooManyRequests));
   waiting_exports_.push_back({format, export_jobs_, std::move(completion)});
@@ -194,9 +190,7 @@ http::ApiResult<std::string> NodeBackend::format_model(const ModelSource& source
 
 std::string NodeBackend::model_tag() const {
   const sgd::Run& run = context_.run();
-  if (run.spec() == nullptr) {
-    return loader_.initial_model() == nullptr ? "" : loader_.initial_model()->id;
-  }
+  if (run.spec() == nullptr) return "";
   if (run.phase() < sgd::Phase::kConfirmed) return hex(run.replica()->digest());
   const sgd::FinalRecord& record = *run.final_record();
   // The exact finish and the calibration change the model but not the digest, so the tag marks
@@ -204,47 +198,6 @@ std::string NodeBackend::model_tag() const {
   return hex(record.best_row ? record.best_digest : record.digest) +
          (record.result.solution ? "-" + hex(record.id()) : "") +
          (record.result.sigmoids.empty() ? "" : "-p");
-}
-
-void NodeBackend::predict(http::PredictionQuery query,
-                          std::move_only_function<void(http::PredictResult)> completion) {
-  const std::string tag = model_tag();
-  if (tag.empty()) return completion(std::unexpected(kNoModel));
-  if (prediction_jobs_.use_count() > kMaxPendingPredictions)
-    return completion(std::unexpected(kTooManyRequests));
-  waiting_predictions_.push_back({std::move(query), prediction_jobs_, std::move(completion)});
-  if (waiting_predictions_.size() > 1) return;  // The first request waits for a copy of the model.
-  const Instant now = NodeContext::Clock::now();
-  const bool is_final = context_.run().phase() >= sgd::Phase::kConfirmed;
-  if (cached_model_ && (cached_model_->tag == tag ||
-                        (!is_final && now - cached_model_->created_at < kMaxCachedModelAge))) {
-    return start_predictions();
-  }
-  drop_cached_model();
-  with_model([this](ModelSource source) {
-    cached_model_ = std::make_shared<CachedModel>(
-        CachedModel{model_tag(), NodeContext::Clock::now(), std::move(source.build)});
-    start_predictions();
-    context_.schedule(kMaxCachedModelAge, [this, cached = std::weak_ptr(cached_model_)] {
-      if (cached_model_ && cached_model_ == cached.lock() && cached_model_->tag != model_tag())
-        drop_cached_model();
-    });
-  });
-}
-
-// Freeing a large model takes time, too.
-void NodeBackend::drop_cached_model() {
-  boost::asio::post(context_.background, [stale = std::move(cached_model_)] {});
-}
-
-void NodeBackend::start_predictions() {
-  for (PredictionRequest& waiting : waiting_predictions_) {
-    boost::asio::post(context_.background,
-                      [cached = cached_model_, request = std::move(waiting)]() mutable {
-                        request.completion(cached->predict(request.query));
-                      });
-  }
-  waiting_predictions_.clear();
 }
 
 // ── Server-sent events ──

@@ -7,7 +7,7 @@
 //   backend.cpp      the server's setup, the actions (stop, leave, join), downloads, and events
 //   status.cpp       converts the core's state to the response types in http/api/types.hpp
 //   metrics.cpp      the Prometheus metrics
-//   predictions.cpp  POST /v1/predict (CachedModel)
+//   predictions.cpp  POST /v1/predict, with a recent copy of the model
 //
 // Requests are handled on the network thread and must not block. To build a model, the backend
 // copies the state, and continues on the background thread. Node calls the publish_...() functions
@@ -29,6 +29,7 @@
 #include "daemon/node/services/results.hpp"
 #include "daemon/node/services/trainer.hpp"
 #include "daemon/node/services/wait_monitor.hpp"
+#include "daemon/serving/waiting_bytes.hpp"
 #include "http/api/backend.hpp"
 #include "http/server/server.hpp"
 #include "membership/swim.hpp"
@@ -96,6 +97,8 @@ class NodeBackend final : public http::Backend {
 
   // Implementation of http::Backend.
 
+  /// Returns true if the node has a certificate for HTTPS.
+  [[nodiscard]] bool uses_tls() const override { return !context_.options.http_cert.empty(); }
   /// Returns the state of the node, the cluster and the run, for `GET /v1/status`.
   [[nodiscard]] http::NodeStatus status() const override;
   /// Returns all known members, including dead ones, for `GET /v1/members`.
@@ -104,7 +107,7 @@ class NodeBackend final : public http::Backend {
   [[nodiscard]] http::History history() const override;
   /// Returns counters of the model updates (deltas) exchanged with each peer.
   [[nodiscard]] http::Deltas deltas() const override;
-  /// Returns the checksum, size and norm of the current model.
+  /// Describes the current model, its input and its output.
   [[nodiscard]] http::ModelSummary model_summary() const override;
   /// Writes all Prometheus metrics of the node to `out`.
   void metrics(http::MetricsWriter& out) const override;
@@ -143,11 +146,14 @@ class NodeBackend final : public http::Backend {
     std::function<sgd::LinearModel()> build;
     std::shared_ptr<const sgd::RunSpec> spec;
   };
-  /// Calls `use` with the run's current model once it has been copied, or else with that of --init.
+  /// Calls `use` with the run's current model once it has been copied.
   /// REQUIRES: model_tag() is not empty.
   void with_model(std::move_only_function<void(ModelSource)> use);
   [[nodiscard]] static http::ApiResult<std::string> format_model(const ModelSource& source,
                                                                  http::ModelFormat format);
+  [[nodiscard]] static http::ApiError no_model_error();
+  /// Returns the input and the output of the run's model. REQUIRES: there is a run.
+  [[nodiscard]] http::ModelSummary describe_model_interface() const;
   void start_next_export();
   void start_predictions();
   void drop_cached_model();
@@ -191,7 +197,6 @@ class NodeBackend final : public http::Backend {
   /// Counts pending jobs: each job holds a copy, so use_count() is the number of jobs plus one.
   using JobToken = std::shared_ptr<std::monostate>;
   JobToken export_jobs_ = std::make_shared<std::monostate>();
-  JobToken prediction_jobs_ = std::make_shared<std::monostate>();
   struct ExportRequest {
     http::ModelFormat format;
     JobToken token;
@@ -201,10 +206,13 @@ class NodeBackend final : public http::Backend {
   bool is_exporting_ = false;
   struct PredictionRequest {
     http::PredictionQuery query;
-    JobToken token;
+    WaitingBytes::Reservation reservation;
     std::move_only_function<void(http::PredictResult)> completion;
   };
   std::vector<PredictionRequest> waiting_predictions_;
+  WaitingBytes waiting_bytes_;
+  /// Caches describe_model_interface() for the run with this id.
+  mutable std::optional<std::pair<sgd::RunId, http::ModelSummary>> model_interface_;
   http::Histogram round_duration_{{0.005, 0.01, 0.02, 0.03, 0.05, 0.1, 0.2, 0.5, 1.0, 3.0}};
   http::Histogram evaluation_duration_{{0.001, 0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 3.0}};
   std::filesystem::path generated_token_file_;

@@ -1,111 +1,94 @@
-#include "daemon/node/api/predictions.hpp"
+// POST /v1/predict on a node, whose model changes while it trains.
 
-#include <fmt/format.h>
-
+#include <boost/asio/post.hpp>
+#include <chrono>
 #include <utility>
-#include <vector>
 
-#include "sgd/data/formats/svmlight.hpp"
+#include "daemon/node/api/backend.hpp"
+#include "daemon/serving/served_model.hpp"
 
 namespace hogwild::daemon {
 namespace {
 
-/// Bounds the response size: a row of two bytes can produce one score per class.
-constexpr std::size_t kMaxScoresPerRequest = std::size_t{1} << 19U;
-
-std::unexpected<http::ApiError> bad_request(std::string reason) {
-  return std::unexpected(http::ApiError{http::ApiError::kInvalid, std::move(reason)});
-}
-
-/// Converts each record of the CSV or text `body` into a row.
-sgd::Result<sgd::Dataset> convert_body(sgd::TextBuffer body, const sgd::RowConverter& converter) {
-  const sgd::Recipe& recipe = converter.recipe();
-  const auto chunk =
-      sgd::make_table_chunk("body", std::move(body), {.format = recipe.format, .recipe = &recipe});
-  if (!chunk) return std::unexpected(chunk.error());
-  auto converted = converter.convert(*chunk);
-  if (!converted) return std::unexpected(converted.error());
-  if (converted->stats.rows == 0) return sgd::file_error("body", "no rows to predict");
-  return std::move(converted->rows);
-}
-
-/// Parses `rows` with `converter`, or as svmlight text if `converter` is null, and predicts each
-/// row.
-http::PredictResult predict_rows(const std::string& rows, const sgd::RowConverter* converter,
-                                 const sgd::Predictor& predictor) {
-  if (rows.starts_with("--") && rows.contains("\r\nContent-Disposition: form-data")) {
-    return bad_request(
-        "the body is a multipart form, as curl -F sends it; use curl --data-binary @FILE");
-  }
-  if (const auto valid = sgd::validate_text_prefix(rows); !valid) {
-    return bad_request("body: " + valid.error());
-  }
-  sgd::TextBuffer body = sgd::TextBuffer::copy_of(rows);
-  const auto dataset = converter != nullptr ? convert_body(std::move(body), *converter)
-                                            : sgd::parse_svmlight(body, "body");
-  if (!dataset) {
-    std::string reason = dataset.error().message();
-    if (!rows.contains('\n')) {
-      reason += "; the body has no line breaks, which curl -d removes: use curl --data-binary";
-    }
-    return bad_request(std::move(reason));
-  }
-  const std::size_t scores_per_row = predictor.model().output_count();
-  if (dataset->row_count() * scores_per_row > kMaxScoresPerRequest) {
-    return bad_request(fmt::format("expected {} rows at most, since each has {} scores; got {}",
-                                   kMaxScoresPerRequest / scores_per_row, scores_per_row,
-                                   dataset->row_count()));
-  }
-  std::string lines;
-  const auto result = predictor.predict(*dataset, /*threads=*/1, sgd::make_string_sink(lines));
-  if (!result) {
-    return bad_request(result.error().message);
-  }
-  return lines;
-}
+/// During training, predictions may use a model that is up to this old.
+constexpr std::chrono::seconds kMaxCachedModelAge{1};
 
 }  // namespace
 
-http::PredictResult CachedModel::predict(const http::PredictionQuery& query) {
-  if (!model) {
-    model = build();
-    build = nullptr;
+/// A copy of the run's model that answers requests. The first request builds it.
+///
+/// Thread safety: `tag` and `created_at` never change, so any thread may read them. Everything else
+/// belongs to the background thread.
+struct CachedModel {
+  /// A string that changes whenever the model changes, to detect that this copy is stale.
+  std::string tag;
+  Instant created_at;
+  std::function<sgd::LinearModel()> build;  ///< Builds the model. Cleared after the first call.
+  sgd::Result<std::shared_ptr<const ServedModel>> served{};
+
+  http::PredictResult predict(const http::PredictionQuery& query) {
+    if (build) served = ServedModel::create(std::exchange(build, nullptr)(), "recipe");
+    if (served) return (*served)->predict(query);
+    return std::unexpected(http::ApiError{http::ApiError::kUnavailable, served.error().message()});
   }
-  const bool uses_recipe = query.from != http::RowFormat::kSvmlight;
-  if (uses_recipe) {
-    if (model->recipe.empty()) {
-      return bad_request("the model was not trained on CSV or text; expected svmlight lines");
-    }
-    if (!recipe) {
-      auto parsed = sgd::parse_recipe(model->recipe, "recipe");
-      if (!parsed) return bad_request(parsed.error().message());
-      converter.emplace(recipe.emplace(std::move(*parsed)),
-                        sgd::ConversionOptions{.use = sgd::TableUse::kPredict});
-    }
-    const bool is_csv = recipe->format == sgd::InputFormat::kCsv;
-    if (is_csv != (query.from == http::RowFormat::kCsv)) {
-      return bad_request(
-          std::string("the model was trained on another input format; expected ?from=") +
-          (is_csv ? "csv" : "text"));
-    }
+};
+
+// A recipe for text has a line per word, so it is parsed only once per run.
+http::ModelSummary NodeBackend::describe_model_interface() const {
+  const sgd::Run& run = context_.run();
+  const sgd::RunSpec& spec = *run.spec();
+  if (!model_interface_ || model_interface_->first != spec.id) {
+    sgd::LinearModel model = sgd::make_empty_model(spec.constants.labels);
+    model.loss = spec.settings.loss;
+    const auto recipe = sgd::parse_recipe(spec.recipe, "recipe");
+    model_interface_.emplace(spec.id, describe_interface(model, recipe ? &*recipe : nullptr));
   }
-  auto& predictor = predictors[(uses_recipe ? 2 : 0) + (query.with_probabilities ? 1 : 0)];
-  if (!predictor) {
-    if (query.with_probabilities) {
-      if (auto valid = sgd::validate_probability_support(*model); !valid) {
-        return bad_request(std::move(valid.error()));
-      }
-    }
-    predictor.emplace(*model,
-                      query.with_probabilities ? sgd::PredictionFormat::kProbabilities
-                                               : sgd::PredictionFormat::kScores,
-                      uses_recipe ? recipe->classes : model->class_names);
+  http::ModelSummary summary = model_interface_->second;
+  summary.has_probabilities |=
+      run.phase() >= sgd::Phase::kConfirmed && !run.final_record()->result.sigmoids.empty();
+  return summary;
+}
+
+void NodeBackend::predict(http::PredictionQuery query,
+                          std::move_only_function<void(http::PredictResult)> completion) {
+  const std::string tag = model_tag();
+  if (tag.empty()) return completion(std::unexpected(no_model_error()));
+  auto reservation = waiting_bytes_.reserve(query);
+  if (!reservation) return completion(std::unexpected(std::move(reservation.error())));
+  waiting_predictions_.push_back(
+      {std::move(query), std::move(*reservation), std::move(completion)});
+  if (waiting_predictions_.size() > 1) return;  // The first request waits for a copy of the model.
+  const Instant now = NodeContext::Clock::now();
+  const bool is_final = context_.run().phase() >= sgd::Phase::kConfirmed;
+  if (cached_model_ && (cached_model_->tag == tag ||
+                        (!is_final && now - cached_model_->created_at < kMaxCachedModelAge))) {
+    return start_predictions();
   }
-  auto predictions = predict_rows(query.rows, uses_recipe ? &*converter : nullptr, *predictor);
-  if (!predictions && !uses_recipe && !model->recipe.empty()) {
-    predictions.error().detail += "; for CSV add ?from=csv, for plain text ?from=text";
+  drop_cached_model();
+  with_model([this](ModelSource source) {
+    cached_model_ = std::make_shared<CachedModel>(
+        CachedModel{model_tag(), NodeContext::Clock::now(), std::move(source.build)});
+    start_predictions();
+    context_.schedule(kMaxCachedModelAge, [this, cached = std::weak_ptr(cached_model_)] {
+      if (cached_model_ && cached_model_ == cached.lock() && cached_model_->tag != model_tag())
+        drop_cached_model();
+    });
+  });
+}
+
+// Freeing a large model takes time, too.
+void NodeBackend::drop_cached_model() {
+  boost::asio::post(context_.background, [stale = std::move(cached_model_)] {});
+}
+
+void NodeBackend::start_predictions() {
+  for (PredictionRequest& waiting : waiting_predictions_) {
+    boost::asio::post(context_.background,
+                      [cached = cached_model_, request = std::move(waiting)]() mutable {
+                        request.completion(cached->predict(request.query));
+                      });
   }
-  return predictions;
+  waiting_predictions_.clear();
 }
 
 }  // namespace hogwild::daemon

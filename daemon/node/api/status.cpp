@@ -249,7 +249,6 @@ http::NodeStatus NodeBackend::status() const {
                  wait ? std::optional(wait->text) : std::nullopt,
                  wait ? std::optional(wait->reason) : std::nullopt,
                  wait ? wait->join_error : std::nullopt,
-                 wait ? wait->served_model : std::nullopt,
                  duration<double>(NodeContext::Clock::now() - context_.started_at).count(),
                  membership::to_string(self.profile.gossip),
                  context_.options.http.text()};
@@ -411,9 +410,9 @@ double NodeBackend::max_staleness_s() const {
 }
 
 http::ModelSummary NodeBackend::model_summary() const {
-  http::ModelSummary summary;
   const sgd::Run& run = context_.run();
-  if (run.spec() == nullptr) return summary;
+  if (run.spec() == nullptr) return {};
+  http::ModelSummary summary = describe_model_interface();
   const sgd::Replica& replica = *run.replica();
   summary.state_digest = hex(replica.digest());
   summary.updates = replica.sums().updates();

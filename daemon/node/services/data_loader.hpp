@@ -43,10 +43,6 @@ class DataLoader {
   /// Writes a downloaded chunk to disk in the background. Loads the data once all chunks are there.
   void store_chunk(sgd::FetchResult chunk);
 
-  /// Returns the model from --init, or null.
-  [[nodiscard]] const std::shared_ptr<const WarmStartModel>& initial_model() const {
-    return initial_model_;
-  }
   /// Returns the data as they were loaded, or null if nothing is loaded yet.
   [[nodiscard]] const std::shared_ptr<const TrainingData>& loaded() const { return data_; }
   /// Returns the data that the current run trains and evaluates on: the copy with centred and

@@ -104,11 +104,6 @@ std::optional<WaitStatus> WaitMonitor::status() const {
   if (!loading_peer.empty()) return WaitStatus{Reason::kPeers, loading_peer + " to load its data"};
   if (others_have_data || (loader_.loaded() && !options.learn.train.empty()))
     return WaitStatus{Reason::kPeers, "the other nodes to start"};
-  if (loader_.initial_model() != nullptr) {
-    return WaitStatus{.reason = Reason::kRun,
-                      .text = "a run; predictions come from " + options.learn.init.string(),
-                      .served_model = options.learn.init.filename().string()};
-  }
   return WaitStatus{Reason::kTrainingData, std::string(kNodeWithData)};
 }
 

@@ -18,8 +18,6 @@ struct WaitStatus {
   std::string text;
   /// The address and the cause of the failed join. Set only with WaitReason::kJoin.
   std::optional<std::string> join_error{};
-  /// The file name of the model in --init. Set only with WaitReason::kRun.
-  std::optional<std::string> served_model{};
 };
 
 /// Determines why a node is not training yet, logs the reason, and enforces --join-timeout.

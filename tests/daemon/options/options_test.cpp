@@ -136,8 +136,8 @@ BOOST_AUTO_TEST_CASE(only_a_joiner_without_a_cluster_name_adopts_one) {
 BOOST_AUTO_TEST_CASE(a_node_without_flags_has_the_documented_defaults) {
   const auto defaults = http::parse_json(R"({"train":null,"loss":null,"lambda":[],"bias":true,
       "threads":3,"seed":null,"epochs":null,"http":"127.0.0.1:7421","cluster":"hogwild","mode":"async",
-      "loss-interval":"1000ms","broadcast-interval":"5ms","expect":1,"bandwidth":"1Gbit","pin":"auto",
-      "on-finish":"exit","upload":"none","log-level":1,"log-format":"text"})");
+      "loss_interval":"1000ms","broadcast_interval":"5ms","expect":1,"bandwidth":"1Gbit","pin":"auto",
+      "on_finish":"exit","upload":"none","log_level":1,"log_format":"text"})");
   const Options options = parse_or_fail("node");
   const http::Config config = make_config_response(options, {}, /*has_run=*/false);
   for (const auto& [name, value] : defaults.as_object()) {
@@ -302,8 +302,8 @@ BOOST_AUTO_TEST_CASE(config_shows_values_and_sources_but_no_column_names) {
   const http::Config config = make_config_response(options, {{"seed", "8"}}, /*has_run=*/true);
   const std::string text = http::format_json(config);
   for (const std::string fragment :
-       {R"("join":["a:7420","b:2"])", R"("join-timeout":"90s")", R"("mode":"sync")",
-        R"("rate":2.5)", R"("bandwidth":"1Gbit")", R"("upload":"none")", R"("key-file":null)",
+       {R"("join":["a:7420","b:2"])", R"("join_timeout":"90s")", R"("mode":"sync")",
+        R"("rate":2.5)", R"("bandwidth":"1Gbit")", R"("upload":"none")", R"("key_file":null)",
         R"("insecure":false)", R"("seed":"8"},"sources")", R"("pin":"file")",
         R"("rate":"environment")", R"("join":"flag")", R"("out":"default")",
         R"("seed":"cluster")"}) {

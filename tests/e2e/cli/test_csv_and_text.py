@@ -160,7 +160,7 @@ class CsvAndText(SwarmTest):
         )
         self.assertEqual(completed.stdout, "positive\nnegative\n")
 
-    def test_an_idle_node_serves_a_saved_model_with_its_class_names(self):
+    def test_a_server_answers_with_a_saved_model_and_its_class_names(self):
         model = self.directory / "m"
         completed = hogwild(
             "train", *self.write_reviews(300), "--model", model, "--weights-csv", self.directory / "w.csv"
@@ -168,13 +168,12 @@ class CsvAndText(SwarmTest):
         self.assertIn("  review:good\n", completed.stdout)
         self.assertIn(",review:good,positive,", (self.directory / "w.csv").read_text())
         self.assertNotIn("slow", model.read_text())
-        node = self.start("node-1", "--mode", "idle", "--init", model)
+        node = self.serve(model)
         rows = "\ufeffreview;price\r\na good one;80\r\nslow and bad;\r\n".encode()  # as Excel writes it
         self.assertRegex(node.text("/v1/predict?from=csv", "POST", rows), BOTH_CLASSES)
         self.assertIn("?from=csv", node.text("/v1/predict", "POST", rows, status=400))
         form = b'--x\r\nContent-Disposition: form-data; name="f"\r\n\r\n' + rows + b"\r\n--x--\r\n"
         self.assertIn("--data-binary", node.request("/v1/predict?from=csv", "POST", body=form)[2])
-        self.assertEqual(node.request("/v1/model.liblinear")[2], model.read_text())
 
     def test_table_output_appends_the_predictions_to_each_row(self):
         """The input has a line break in a field, and decimal commas."""

@@ -345,7 +345,7 @@ class OneResultPerRow(TableTest):
 
     def assert_predicts(self, input_format, text, expected):
         """Checks the labels for `text` from a file, an xz file, standard input and HTTP. None matches any label."""
-        node = self.start("node-1", "--mode", "idle", "--init", self.model)
+        node = self.serve(self.model)
         plain, compressed = self.write("new", text), self.write("new.xz", lzma.compress(text.encode()))
         for source, output in {
             "file": self.predict(plain, "--from", input_format).stdout,

@@ -89,7 +89,7 @@ class Tokens(SwarmTest):
         for state in [[], ["--state", self.directory / "state"]]:
             node = self.start("node", *IDLE, *state)
             path = pathlib.Path(node.await_log(r"event=token_made file=(\S+)")[1])
-            self.assertEqual(node.json("/v1/config")["settings"]["http-token-file"], str(path))
+            self.assertEqual(node.json("/v1/config")["settings"]["http_token_file"], str(path))
             self.assertEqual(path.stat().st_mode & 0o7777, 0o600)
             self.assertNotIn(path.read_text().strip(), node.log)
             # Loopback is not trusted, because proxies and other users connect from there too.

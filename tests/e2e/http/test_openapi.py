@@ -9,7 +9,20 @@ import unittest
 
 import pytest
 
-from support import DATA, ENDLESS, FILES, TRAIN, SwarmTest, connect, free_port, run, scaled, wait_until
+from support import (
+    DATA,
+    ENDLESS,
+    FILES,
+    REPOSITORY,
+    TRAIN,
+    SwarmTest,
+    connect,
+    free_port,
+    hogwild,
+    run,
+    scaled,
+    wait_until,
+)
 
 try:
     import jsonschema
@@ -36,9 +49,9 @@ def validator_for(schema, document):
 
 @unittest.skipIf(jsonschema is None, "jsonschema is not installed")
 class OpenApiDocument(SwarmTest):
-    def check_response(self, node, doc, operation, url, method="GET", body=None):
+    def check_response(self, node, doc, operation, url, method="GET", body=None, headers=None):
         """Sends a request, validates the response against the OpenAPI `operation`, and returns the HTTP status."""
-        status, headers, text = node.request(url, method=method, body=body)
+        status, headers, text = node.request(url, method, headers, body)
         context = f"{method} {url}: {status} {text[:300]}"
         response = operation["responses"]["2XX" if status < 300 else "default"]
         kind = headers["Content-Type"].split(";")[0]
@@ -97,6 +110,24 @@ class OpenApiDocument(SwarmTest):
         idle, peer = self.start_idle(2)
         peer.process.kill()
         self.check_all_routes(idle)
+
+    def test_a_server_documents_exactly_its_own_routes(self):
+        model = self.directory / "model"
+        hogwild("train", REPOSITORY / "docs/examples/penguins.csv", "--label", "species", "--model", model)
+        server = self.serve(model)
+        doc = forbid_extra_properties(server.json("/v1/openapi.json"))
+        for path in self.start_idle(1)[0].json("/v1/openapi.json")["paths"]:
+            url = path.replace("{file}", "page.css")
+            if path not in doc["paths"]:
+                self.assertIn("only a node", server.text(url, status=404))
+            elif path != "/v1/predict":
+                self.assertEqual(self.check_response(server, doc, doc["paths"][path]["get"], url), 200)
+        operation = doc["paths"]["/v1/predict"]["post"]
+        for body, status in [('[{"island": "Dream", "x": 1}]', 200), ("[1]", 400)]:
+            actual = self.check_response(
+                server, doc, operation, "/v1/predict", "POST", body, {"Content-Type": "application/json"}
+            )
+            self.assertEqual(actual, status)
 
 
 def read_events(node, last_event_id, is_done):
@@ -162,7 +193,7 @@ class Logs(SwarmTest):
         self.assertFalse(is_printed("sent") or "event=member_joined" in nodes[1].log or is_buffered(2, "sent"))
         self.assertEqual(nodes[0].request("/v1/log-level?level=3", method="PUT")[0], 200)
         wait_until(lambda: is_printed("sent") and is_printed("received"), "traffic is printed")
-        self.assertEqual(nodes[0].json("/v1/config")["settings"]["log-level"], 3)
+        self.assertEqual(nodes[0].json("/v1/config")["settings"]["log_level"], 3)
 
 
 class Waiting(SwarmTest):

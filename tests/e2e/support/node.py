@@ -26,7 +26,6 @@ class Node:
 
     def __init__(self, name, out, arguments, program=(HOGWILD,), env=None, **options):
         self.name, self.out = name, out
-        self._log, self._stdout = pathlib.Path(f"{out}.log"), pathlib.Path(f"{out}.out")
         defaults = {"--gossip": "127.0.0.1:0", "--http": "127.0.0.1:0", "--threads": 1}
         default_flags = [
             argument for flag, value in defaults.items() if flag not in arguments for argument in (flag, value)
@@ -35,6 +34,10 @@ class Node:
         environment = clean_environment(**env or {})
         if "--join" in arguments or "--state" in arguments:
             del environment["HOGWILD_SEED"]  # the node must learn it from its peers or its checkpoint
+        self._run(command, environment, options)
+
+    def _run(self, command, environment, options):
+        self._log, self._stdout = pathlib.Path(f"{self.out}.log"), pathlib.Path(f"{self.out}.out")
         with self._log.open("wb") as log, self._stdout.open("wb") as stdout:
             self.process = subprocess.Popen(
                 map(str, command), stdin=subprocess.DEVNULL, stdout=stdout, stderr=log, env=environment, **options
@@ -57,7 +60,7 @@ class Node:
 
     def authorization(self):
         """Returns the Authorization header with the node's token."""
-        file = self.json("/v1/config")["settings"]["http-token-file"]
+        file = self.json("/v1/config")["settings"]["http_token_file"]
         return {"Authorization": "Bearer " + pathlib.Path(file).read_text().strip()}
 
     def request(self, path, method="GET", headers=None, body=None):
@@ -74,6 +77,13 @@ class Node:
         actual, _, text = self.request(path, method, body=body)
         assert actual == status, f"{method} {path}: {actual} {text[:500]}"
         return text
+
+    def predict(self, rows, status=200):
+        """Posts `rows` to /v1/predict as JSON (a string is sent as it is), and returns the parsed response."""
+        body = (rows if isinstance(rows, str) else json.dumps(rows)).encode()
+        actual, _, text = self.request("/v1/predict", "POST", {"Content-Type": "application/json"}, body)
+        assert actual == status, f"{actual} {text[:500]}"
+        return json.loads(text)
 
     def json(self, path):
         """Returns the parsed JSON response to `GET path`."""
@@ -167,6 +177,19 @@ class Node:
         return self.report()["result"]["state_digest"]
 
 
+class Server(Node):
+    """A `hogwild serve` process on a free loopback port. Only the methods for HTTP, signals and the log apply to it."""
+
+    def __init__(self, name, out, arguments, **options):
+        self.name, self.out = name, out
+        self._run([HOGWILD, "serve", *arguments, "--http", "127.0.0.1:0"], clean_environment(), options)
+
+    def await_started(self):
+        """Waits until the server listens, stores its address in `http`, and returns the server."""
+        self.http = self.await_log(r" event=started .*?http=\"?https?://([^\s\"]+)")[1]
+        return self
+
+
 class SwarmTest(unittest.TestCase):
     """Base class that gives each test a temporary `directory`, and kills the test's nodes when it ends."""
 
@@ -231,6 +254,12 @@ class SwarmTest(unittest.TestCase):
     def start(self, name, *arguments, **options):
         """Starts a node, and waits until it listens."""
         return self.launch(name, *arguments, **options).await_started()
+
+    def serve(self, model, *arguments, **options):
+        """Starts `hogwild serve MODEL`, and waits until it listens."""
+        name = f"server-{len(self.nodes) + 1}"
+        self.nodes.append(Server(name, self.directory / name, [model, *arguments], **options))
+        return self.nodes[-1].await_started()
 
     def start_finished(self, *arguments, data=DATA):
         """Starts a node, waits until it has finished a short run, and leaves it serving the result."""

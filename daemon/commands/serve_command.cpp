@@ -1,0 +1,37 @@
+#include <cstdio>
+#include <utility>
+
+#include "daemon/commands/commands.hpp"
+#include "daemon/log/errors.hpp"
+#include "daemon/log/logging.hpp"
+#include "daemon/os/exit_code.hpp"
+#include "daemon/os/messages.hpp"
+#include "daemon/os/process.hpp"
+#include "daemon/serving/model_server.hpp"
+#include "http/api/server_index.hpp"
+
+namespace hogwild::daemon {
+
+int run_serve(const Options& options) {
+  set_sighup_blocked(true);  // until the server has installed its handler
+  const auto log = Logging::open(options.log);
+  if (!log) return report_error("serve", log.error(), kUsage);
+  auto model = load_served_model(options.model);
+  if (!model) return report_error("serve", model.error().message(), kBadData);
+  warn_if_not_private(options.http_key, **log);
+  if (!options.http_key.empty()) protect_secrets();
+  ModelServer server(options, std::move(*model), **log);
+  const auto url = server.listen();
+  if (!url) {
+    (*log)->drain();
+    return report_error("serve", url.error(), kFailed);
+  }
+  set_sighup_blocked(false);
+  if (options.log.format == LogFormat::kText) {
+    print_to(stdout, "{}", http::format_server_greeting(server.model_summary(), *url));
+    std::fflush(stdout);
+  }
+  return server.run();
+}
+
+}  // namespace hogwild::daemon

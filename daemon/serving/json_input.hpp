@@ -1,0 +1,45 @@
+#pragma once
+
+// Converts the rows of a JSON request to features. JSON has no feature extraction of its own: the
+// rows are written as CSV, text or svmlight, in a fixed syntax, and passed to the reader that
+// training used. So a row gives the same prediction in JSON as in a file.
+
+#include <cstdint>
+#include <expected>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "daemon/serving/json_rows.hpp"
+#include "sgd/data/dataset/dataset.hpp"
+#include "sgd/data/features/row_converter.hpp"
+
+namespace hogwild::daemon {
+
+/// The key that holds the text in a row for a model that was trained on lines of text.
+inline constexpr std::string_view kTextKey = "text";
+
+/// The features of the rows of a JSON request, in the same order.
+struct JsonInput {
+  sgd::Dataset rows{};
+  /// Sentences about ignored keys, absent columns, and values that are unlike the training data.
+  std::vector<std::string> warnings{};
+};
+
+/// Converts `rows` for a model that was trained on CSV or text, whose recipe `converter` applies.
+///
+/// A row is an object keyed by column name; for text it may also be a string. Null and an absent
+/// key are an empty field. Unknown keys are ignored. Returns a message if a value is invalid, or if
+/// there are keys and the model knows none of them.
+[[nodiscard]] std::expected<JsonInput, std::string> convert_json_records(
+    std::span<const JsonRow> rows, const sgd::RowConverter& converter);
+
+/// Converts `rows` for a model that was trained on numeric features with ids up to `feature_count`.
+///
+/// A row is an object keyed by one-based feature id, or an array with a value for every id. Null
+/// and an absent key are 0. Keys that are not ids are treated as in convert_json_records().
+[[nodiscard]] std::expected<JsonInput, std::string> convert_json_features(
+    std::span<const JsonRow> rows, std::uint32_t feature_count);
+
+}  // namespace hogwild::daemon

@@ -1,0 +1,98 @@
+#include "daemon/serving/json_output.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstddef>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "http/util/json.hpp"
+
+namespace hogwild::daemon {
+namespace {
+
+/// Half of the bytes that the HTTP server buffers for all clients.
+constexpr std::size_t kMaxJsonResponseBytes = 16U << 20U;
+
+/// Writes the predictions of one model as JSON objects.
+class PredictionWriter {
+ public:
+  PredictionWriter(const sgd::LinearModel& model, std::span<const std::string> class_names)
+      : model_(model), has_names_(!class_names.empty()) {
+    for (const float label : model.labels) names_.push_back(sgd::format_label(label, class_names));
+  }
+
+  void append(const sgd::RowPrediction& row, std::string& out) const {
+    const double score = std::ranges::max(row.scores);
+    out += R"({"label":)";
+    if (model_.is_regression()) {
+      http::append_json(out, score);
+    } else {
+      append_labels(row.labels, out);
+    }
+    out += R"(,"score":)";
+    http::append_json(out, score);
+    if (row.scores.size() > 1) append_by_class(R"(,"scores":)", row.scores, out);
+    append_by_class(R"(,"probabilities":)", row.probabilities, out);
+    out += '}';
+  }
+
+ private:
+  void append_labels(std::span<const std::size_t> labels, std::string& out) const {
+    if (model_.is_multilabel) out += '[';
+    for (std::string_view comma; const std::size_t label : labels) {
+      out += std::exchange(comma, ",");
+      if (has_names_) {
+        http::append_quoted(out, names_[label]);
+      } else {
+        out += names_[label];
+      }
+    }
+    if (model_.is_multilabel) out += ']';
+  }
+
+  /// Appends `prefix` and an object with one of `values` per class, or null if there are none.
+  void append_by_class(std::string_view prefix, std::span<const double> values,
+                       std::string& out) const {
+    out += prefix;
+    for (std::size_t i = 0; i < values.size(); ++i) {
+      out += i == 0 ? '{' : ',';
+      http::append_quoted(out, names_[i]);
+      out += ':';
+      http::append_json(out, values[i]);
+    }
+    out += values.empty() ? "null" : "}";
+  }
+
+  const sgd::LinearModel& model_;
+  bool has_names_;
+  std::vector<std::string> names_;  ///< Parallel to LinearModel::labels.
+};
+
+}  // namespace
+
+std::expected<std::string, std::string> predict_as_json(const JsonInput& input,
+                                                        const sgd::Predictor& predictor,
+                                                        std::span<const std::string> class_names) {
+  const PredictionWriter writer(predictor.model(), class_names);
+  std::string out = R"({"predictions":[)";
+  std::size_t written = 0;
+  predictor.for_each_prediction(input.rows, [&](const sgd::RowPrediction& row) {
+    if (out.size() > kMaxJsonResponseBytes) return;
+    if (written++ > 0) out += ',';
+    writer.append(row, out);
+  });
+  if (written < input.rows.row_count()) {
+    return std::unexpected(fmt::format(
+        "expected about {} rows at most, since a response is limited to {} bytes; got {}", written,
+        kMaxJsonResponseBytes, input.rows.row_count()));
+  }
+  out += ']';
+  if (!input.warnings.empty()) out += R"(,"warnings":)" + http::format_json(input.warnings);
+  out += "}\n";
+  return out;
+}
+
+}  // namespace hogwild::daemon

@@ -1,0 +1,230 @@
+#include "daemon/serving/model_server.hpp"
+
+#include <fmt/format.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <boost/asio/post.hpp>
+#include <chrono>
+#include <cmath>
+#include <csignal>
+#include <new>
+#include <numeric>
+#include <utility>
+
+#include "daemon/os/clocks.hpp"
+#include "daemon/os/version.hpp"
+#include "sgd/base/block_hash.hpp"
+#include "sgd/model/binary_model.hpp"
+
+namespace hogwild::daemon {
+namespace {
+
+/// The network thread predicts bodies up to this size itself.
+constexpr std::size_t kMaxInlineBytes = 4096;
+/// The time that open requests get to finish at shutdown.
+constexpr std::chrono::seconds kDrainTimeout{10};
+
+/// Raises the limit on open files as far as is useful, and returns how many connections fit in it.
+std::size_t claim_connections() {
+  constexpr rlim_t kMaxConnections = 4096;
+  constexpr rlim_t kOtherFiles = 128;  // includes the connections that are being refused
+  rlimit files{};
+  if (::getrlimit(RLIMIT_NOFILE, &files) != 0) return http::ServerOptions().max_connections;
+  const rlimit raised{std::clamp(kMaxConnections + kOtherFiles, files.rlim_cur, files.rlim_max),
+                      files.rlim_max};
+  if (::setrlimit(RLIMIT_NOFILE, &raised) == 0) files = raised;
+  return std::min(kMaxConnections, std::max(files.rlim_cur, 2 * kOtherFiles) - kOtherFiles);
+}
+
+double to_unix_seconds(http::WallTime time) {
+  return std::chrono::duration<double>(time.time_since_epoch()).count();
+}
+
+/// Loads the model again. Unlike the first load, it must neither block forever nor end the process.
+sgd::Result<LoadedModel> reload_served_model(const std::filesystem::path& path) {
+  std::error_code error;
+  if (path == "-" || is_other(path, error)) {
+    return sgd::file_error(path.string(), "only a regular file can be reloaded");
+  }
+  try {
+    return load_served_model(path);
+  } catch (const std::bad_alloc&) {
+    return sgd::file_error(path.string(), "not enough memory for the old and the new model");
+  }
+}
+
+}  // namespace
+
+sgd::Result<LoadedModel> load_served_model(const std::filesystem::path& path) {
+  auto read = sgd::load_model(path.string());
+  if (!read) return std::unexpected(std::move(read.error()));
+  auto served = ServedModel::create(std::move(*read), path.string());
+  if (!served) return std::unexpected(std::move(served.error()));
+  const sgd::LinearModel& model = (*served)->model();
+  const std::string bytes = sgd::to_binary(model);
+  http::ModelSummary summary = describe_interface(model, (*served)->recipe());
+  summary.file = path.filename().string();
+  summary.digest = fmt::format("{:016x}", sgd::hash_chunk(std::as_bytes(std::span(bytes))));
+  summary.loaded_at = wall_now();
+  if (model.rows > 0) summary.rows = model.rows;
+  summary.features = model.feature.size();
+  summary.nonzero_weights = model.nonzero_weights();
+  summary.norm = std::sqrt(
+      std::inner_product(model.weight.begin(), model.weight.end(), model.weight.begin(), 0.0));
+  return LoadedModel{std::move(*served), std::move(summary)};
+}
+
+ModelServer::ModelServer(Options options, LoadedModel model, Logging& log)
+    : options_(std::move(options)),
+      log_(log),
+      model_(std::move(model)),
+      started_at_(wall_now()),
+      signals_(io_, SIGINT, SIGTERM, SIGHUP),
+      server_(io_, kClocks,
+              {.certificate = options_.http_cert,
+               .key = options_.http_key,
+               .max_connections = claim_connections()},
+              *this),
+      workers_(options_.learn.threads) {
+  http::AccessPolicy access{.token = {}, .hosts = options_.http_hosts};
+  access.hosts.push_back(host_name());
+  access.hosts.push_back(options_.http.host);
+  server_.set_access(std::move(access));
+}
+
+std::expected<std::string, std::string> ModelServer::listen() {
+  const auto bound = server_.listen(options_.http);
+  if (!bound) {
+    return std::unexpected(
+        fmt::format("--http {}: {}{}", options_.http.text(), bound.error().message,
+                    bound.error().is_port_in_use ? "; choose another port with --http" : ""));
+  }
+  options_.http.port = bound->port;
+  return options_.http_url();
+}
+
+int ModelServer::run() {
+  log_.event(LogLevel::kMinimal, "started",
+             {{"model", options_.model.string()},
+              {"digest", *model_.summary.digest},
+              {"http", options_.http_url()},
+              {"version", version()},
+              {"process", ::getpid()}});
+  wait_for_signal();
+  notify_systemd("READY=1\nSTATUS=" + options_.http_url());
+  feed_watchdog();
+  io_.run();
+  return exit_code_.value_or(kDone);
+}
+
+// ── Requests ──
+
+void ModelServer::predict(http::PredictionQuery query,
+                          std::move_only_function<void(http::PredictResult)> completion) {
+  if (query.rows.size() <= kMaxInlineBytes) return completion(model_.served->predict(query));
+  auto reservation = waiting_bytes_.reserve(query);
+  if (!reservation) return completion(std::unexpected(std::move(reservation.error())));
+  boost::asio::post(
+      workers_,
+      [served = model_.served, query = std::move(query), completion = std::move(completion),
+       reservation = std::move(*reservation)]() mutable { completion(served->predict(query)); });
+}
+
+// The server listens only while it has a model, and a failed reload keeps that model.
+http::Health ModelServer::health() const {
+  return {
+      .live = {{"ping", ""}},
+      .ready = {{"model_loaded", ""}, {"not_stopping", exit_code_ ? "the server is stopping" : ""}},
+      .startup = {{"model_loaded", ""}}};
+}
+
+void ModelServer::metrics(http::MetricsWriter& out) const {
+  const http::ModelSummary& model = model_.summary;
+  out.gauge("hogwild_build_info", "Always 1; the version is in the label.")
+      .sample(1, {{"version", version()}});
+  out.gauge("hogwild_start_time_seconds",
+            "Start time of the server, in seconds since the Unix epoch.")
+      .sample(to_unix_seconds(started_at_));
+  http::add_process_metrics(out);
+  out.gauge("hogwild_model_info", "Always 1; the labels identify the model that answers.")
+      .sample(1, {{"file", *model.file}, {"digest", *model.digest}});
+  out.gauge("hogwild_model_load_time_seconds",
+            "Time at which that model was loaded, in seconds since the Unix epoch.")
+      .sample(to_unix_seconds(*model.loaded_at));
+  out.counter("hogwild_model_reloads_total", "Reloads of the model file, by result.")
+      .samples("result", {{"ok", reloads_total_}, {"failed", failed_reloads_total_}});
+  server_.metrics().write_to(out);
+}
+
+// ── Signals ──
+
+// SIGHUP reloads files, unless the terminal has hung up. SIGINT during a shutdown exits at once.
+void ModelServer::wait_for_signal() {
+  signals_.async_wait([this](const boost::system::error_code& error, int signal) {
+    if (error) return;
+    if (signal == SIGINT && exit_code_) ::_exit(kInterrupted);
+    if (!exit_code_)
+      signal == SIGHUP && !terminal_.has_hung_up() ? reload_files() : shut_down(signal);
+    wait_for_signal();
+  });
+}
+
+void ModelServer::shut_down(int signal) {
+  exit_code_ = signal == SIGINT ? kInterrupted : kDone;
+  log_.event(LogLevel::kMinimal, "stopping", {{"exit_code", *exit_code_}});
+  notify_systemd("STOPPING=1");
+  server_.drain(kDrainTimeout, [this] { io_.stop(); });
+}
+
+void ModelServer::reload_files() {
+  if (const auto opened = log_.reopen(); !opened) {
+    log_.warning("log_file_kept", {{"reason", opened.error()}});
+  }
+  if (const auto loaded = server_.load_certificate(); !loaded) {
+    log_.warning("certificate_kept", {{"reason", loaded.error()}});
+  }
+  start_model_reload();
+}
+
+// The file may have changed after a running reload has read it, so another reload follows that one.
+void ModelServer::start_model_reload() {
+  is_reload_pending_ = std::exchange(is_reloading_, true);
+  if (is_reload_pending_) return;
+  boost::asio::post(loader_, [this, path = options_.model] {
+    boost::asio::post(io_, [this, loaded = reload_served_model(path)]() mutable {
+      finish_model_reload(std::move(loaded));
+    });
+  });
+}
+
+void ModelServer::finish_model_reload(sgd::Result<LoadedModel> loaded) {
+  if (loaded) {
+    ++reloads_total_;
+    // Freeing a large model takes time, too.
+    boost::asio::post(loader_, [old = std::exchange(model_, std::move(*loaded))] {});
+    log_.event(LogLevel::kMinimal, "model_reloaded", {{"digest", *model_.summary.digest}});
+  } else {
+    ++failed_reloads_total_;
+    // The reason may quote the file, which clients may not read.
+    model_.summary.reload_error = "the file could not be loaded; the server's log has the reason";
+    log_.warning("model_kept",
+                 {{"digest", *model_.summary.digest}, {"reason", loaded.error().message()}});
+  }
+  is_reloading_ = false;
+  if (is_reload_pending_) start_model_reload();
+}
+
+// Runs on the network thread, so that systemd restarts a server whose event loop hangs.
+void ModelServer::feed_watchdog() {
+  const auto interval = watchdog_interval();
+  if (!interval) return;
+  notify_systemd("WATCHDOG=1");
+  watchdog_timer_.expires_after(*interval);
+  watchdog_timer_.async_wait([this](const boost::system::error_code& error) {
+    if (!error) feed_watchdog();
+  });
+}
+
+}  // namespace hogwild::daemon

@@ -1,0 +1,212 @@
+#include "daemon/serving/served_model.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <new>
+#include <utility>
+#include <vector>
+
+#include "daemon/serving/json_input.hpp"
+#include "daemon/serving/json_output.hpp"
+#include "daemon/serving/json_rows.hpp"
+#include "sgd/data/formats/svmlight.hpp"
+
+namespace hogwild::daemon {
+namespace {
+
+using http::RowFormat;
+
+/// Bounds the response size: a row of two bytes can produce one score per class.
+constexpr std::size_t kMaxScoresPerRequest = std::size_t{1} << 19U;
+
+std::vector<http::InputColumn> list_input_columns(const sgd::Recipe& recipe) {
+  if (recipe.format == sgd::InputFormat::kText) return {{std::string(kTextKey), "text", {}}};
+  std::vector<http::InputColumn> columns;
+  for (const sgd::RecipeColumn& column : recipe.columns) {
+    if (column.kind == sgd::ColumnKind::kIgnored || column.kind == sgd::ColumnKind::kWeight)
+      continue;
+    const bool is_numeric = column.kind == sgd::ColumnKind::kNumeric;
+    columns.push_back({column.name, sgd::enum_name(sgd::kColumnKindNames, column.kind),
+                       is_numeric ? std::optional(column.mean) : std::nullopt});
+  }
+  return columns;
+}
+
+/// Converts each record of the CSV or text `body` into a row.
+sgd::Result<sgd::Dataset> convert_body(sgd::TextBuffer body, const sgd::RowConverter& converter) {
+  const sgd::Recipe& recipe = converter.recipe();
+  const auto chunk =
+      sgd::make_table_chunk("body", std::move(body), {.format = recipe.format, .recipe = &recipe});
+  if (!chunk) return std::unexpected(chunk.error());
+  auto converted = converter.convert(*chunk);
+  if (!converted) return std::unexpected(converted.error());
+  if (converted->stats.rows == 0) return sgd::file_error("body", "no rows to predict");
+  return std::move(converted->rows);
+}
+
+/// Returns advice on how to send `body`, which could not be parsed, or an empty string.
+/// `unused_recipe` is the model's recipe if the body was read as svmlight, and otherwise null.
+std::string suggest_request(std::string_view body, const sgd::Recipe* unused_recipe) {
+  const std::string_view content = http::trim_ascii(body);
+  if (content.starts_with('[') || content.starts_with('{')) {
+    return "; for JSON, send Content-Type: application/json, as curl --json does";
+  }
+  std::string advice;
+  if (!content.empty() && !body.contains('\n')) {
+    advice += "; the body has no line breaks, which curl -d removes: use curl --data-binary";
+  }
+  if (unused_recipe == nullptr) return advice;
+  return advice + (unused_recipe->format == sgd::InputFormat::kCsv
+                       ? "; for CSV, send Content-Type: text/csv or add ?from=csv"
+                       : "; for text, send Content-Type: text/plain or add ?from=text");
+}
+
+}  // namespace
+
+http::ModelSummary describe_interface(const sgd::LinearModel& model, const sgd::Recipe* recipe) {
+  http::ModelSummary summary;
+  summary.task = model.is_regression() ? "regression"
+                 : model.is_multilabel ? "multilabel"
+                                       : "classification";
+  if (model.loss) summary.loss = sgd::to_string(*model.loss);
+  summary.has_probabilities = sgd::validate_probability_support(model).has_value();
+  const std::vector<std::string>& names = recipe != nullptr ? recipe->classes : model.class_names;
+  std::vector<float> labels = model.labels;
+  std::ranges::sort(labels);
+  for (const float label : labels) summary.classes.push_back(sgd::format_label(label, names));
+  if (!model.is_regression() && model.output_count() == 1) {
+    summary.positive_class = sgd::format_label(model.labels.front(), names);
+  }
+  summary.input_format = "svmlight";
+  if (recipe == nullptr) return summary;
+  summary.input_format = sgd::enum_name(sgd::kInputFormatNames, recipe->format);
+  summary.columns = list_input_columns(*recipe);
+  if (!recipe->label_column.empty()) summary.label_column = recipe->label_column;
+  return summary;
+}
+
+sgd::Result<std::shared_ptr<const ServedModel>> ServedModel::create(sgd::LinearModel model,
+                                                                    const std::string& name) {
+  std::optional<sgd::Recipe> recipe;
+  if (!model.recipe.empty()) {
+    auto parsed = sgd::parse_recipe(model.recipe, name);
+    if (!parsed) return std::unexpected(std::move(parsed.error()));
+    recipe = std::move(*parsed);
+  }
+  return std::make_shared<const ServedModel>(std::move(model), std::move(recipe));
+}
+
+ServedModel::ServedModel(sgd::LinearModel model, std::optional<sgd::Recipe> recipe)
+    : model_(std::move(model)), recipe_(std::move(recipe)) {
+  if (recipe_) {
+    converter_.emplace(*recipe_, sgd::ConversionOptions{.use = sgd::TableUse::kPredict,
+                                                        .model_features = model_.feature});
+  }
+  // Build the usual predictor now, so that the first request does not wait for it.
+  static_cast<void>(predictor(recipe_.has_value(), /*with_probabilities=*/false));
+}
+
+http::PredictResult ServedModel::predict(const http::PredictionQuery& query) const {
+  const auto bad_request = [](std::string reason) {
+    return std::unexpected(http::ApiError{http::ApiError::kInvalid, std::move(reason)});
+  };
+  if (query.with_probabilities) {
+    if (auto valid = sgd::validate_probability_support(model_); !valid) {
+      return bad_request(std::move(valid.error()));
+    }
+  }
+  if (query.rows.starts_with("--") && query.rows.contains("\r\nContent-Disposition: form-data")) {
+    return bad_request(
+        "the body is a multipart form, as curl -F sends it; use curl --data-binary @FILE");
+  }
+  try {
+    Answer answer =
+        query.from == RowFormat::kJson ? predict_json(query.rows) : predict_lines(query);
+    if (!answer) return bad_request(std::move(answer.error()));
+    return std::move(*answer);
+  } catch (const std::bad_alloc&) {  // One request must not end the process.
+    return std::unexpected(
+        http::ApiError{http::ApiError::kUnavailable, "out of memory; send fewer rows at once"});
+  }
+}
+
+ServedModel::Answer ServedModel::predict_json(const std::string& body) const {
+  const auto rows = parse_json_rows(body);
+  if (!rows) return std::unexpected(rows.error());
+  if (const auto valid = validate_row_count(rows->size()); !valid) {
+    return std::unexpected(valid.error());
+  }
+  const bool uses_recipe = recipe_.has_value();
+  const auto input = uses_recipe ? convert_json_records(*rows, *converter_)
+                                 : convert_json_features(*rows, model_.feature_count);
+  if (!input) return std::unexpected(input.error());
+  return predict_as_json(*input, predictor(uses_recipe, /*with_probabilities=*/false),
+                         class_names(uses_recipe));
+}
+
+ServedModel::Answer ServedModel::predict_lines(const http::PredictionQuery& query) const {
+  const RowFormat own_format = !recipe_                                    ? RowFormat::kSvmlight
+                               : recipe_->format == sgd::InputFormat::kCsv ? RowFormat::kCsv
+                                                                           : RowFormat::kText;
+  RowFormat format = query.from;
+  if (format == RowFormat::kTextOrSvmlight) {
+    format = own_format == RowFormat::kText ? RowFormat::kText : RowFormat::kSvmlight;
+  }
+  const bool uses_recipe = format != RowFormat::kSvmlight;
+  if (uses_recipe && !recipe_) {
+    return std::unexpected(
+        "the model was not trained on CSV or text; expected svmlight lines or JSON");
+  }
+  if (uses_recipe && format != own_format) {
+    return std::unexpected("the model was trained on another input format; expected ?from=" +
+                           sgd::enum_name(sgd::kInputFormatNames, recipe_->format));
+  }
+  const auto rows = read_lines(query.rows, uses_recipe);
+  if (!rows) return std::unexpected(rows.error());
+  if (const auto valid = validate_row_count(rows->row_count()); !valid) {
+    return std::unexpected(valid.error());
+  }
+  std::string lines;
+  const auto done = predictor(uses_recipe, query.with_probabilities)
+                        .predict(*rows, /*threads=*/1, sgd::make_string_sink(lines));
+  if (!done) return std::unexpected(done.error().message);
+  return lines;
+}
+
+std::expected<sgd::Dataset, std::string> ServedModel::read_lines(const std::string& body,
+                                                                 bool uses_recipe) const {
+  if (const auto valid = sgd::validate_text_prefix(body); !valid) {
+    return std::unexpected("body: " + valid.error());
+  }
+  sgd::TextBuffer text = sgd::TextBuffer::copy_of(body);
+  auto rows =
+      uses_recipe ? convert_body(std::move(text), *converter_) : sgd::parse_svmlight(text, "body");
+  if (rows) return std::move(*rows);
+  return std::unexpected(rows.error().message() +
+                         suggest_request(body, uses_recipe ? nullptr : recipe()));
+}
+
+std::expected<void, std::string> ServedModel::validate_row_count(std::size_t rows) const {
+  const std::size_t scores_per_row = model_.output_count();
+  if (rows * scores_per_row <= kMaxScoresPerRequest) return {};
+  return std::unexpected(fmt::format("expected {} rows at most, since each has {} scores; got {}",
+                                     kMaxScoresPerRequest / scores_per_row, scores_per_row, rows));
+}
+
+std::span<const std::string> ServedModel::class_names(bool uses_recipe) const {
+  return uses_recipe ? recipe_->classes : model_.class_names;
+}
+
+const sgd::Predictor& ServedModel::predictor(bool uses_recipe, bool with_probabilities) const {
+  LazyPredictor& lazy = predictors_[uses_recipe ? 1 : 0][with_probabilities ? 1 : 0];
+  std::call_once(lazy.once, [&] {
+    lazy.predictor.emplace(
+        model_,
+        with_probabilities ? sgd::PredictionFormat::kProbabilities : sgd::PredictionFormat::kScores,
+        class_names(uses_recipe));
+  });
+  return *lazy.predictor;
+}
+
+}  // namespace hogwild::daemon

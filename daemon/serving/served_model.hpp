@@ -1,0 +1,80 @@
+#pragma once
+
+// daemon/serving/ answers POST /v1/predict, for `hogwild serve` and for nodes.
+//
+//   ServedModel    a model with the tables that predictions need; turns a request into a response
+//   json_rows      parses the body of a JSON request
+//   json_input     passes these rows to the reader of the model's own input format
+//   json_output    writes the JSON response
+//   WaitingBytes   limits the memory of the requests that wait for a thread
+//   ModelServer    the process of `hogwild serve`: a model file, an HTTP server, and signals
+//
+// A ServedModel never changes. To replace the model, its owner builds another one, and requests
+// that have begun keep the old one alive through a shared_ptr.
+
+#include <array>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <span>
+#include <string>
+
+#include "http/api/backend.hpp"
+#include "sgd/data/features/recipe.hpp"
+#include "sgd/data/features/row_converter.hpp"
+#include "sgd/model/model_file.hpp"
+#include "sgd/model/predictor.hpp"
+
+namespace hogwild::daemon {
+
+/// Returns the fields of `GET /v1/model` that describe the input and the output of `model`, whose
+/// weights are not used. `recipe` is its parsed recipe, or null if it has none.
+[[nodiscard]] http::ModelSummary describe_interface(const sgd::LinearModel& model,
+                                                    const sgd::Recipe* recipe);
+
+/// A model that is ready to answer prediction requests.
+///
+/// Thread safety: all methods may be called concurrently.
+class ServedModel {
+ public:
+  /// Prepares `model`, in time proportional to its size. Fails if its recipe is invalid; `name` is
+  /// the file name for that message.
+  [[nodiscard]] static sgd::Result<std::shared_ptr<const ServedModel>> create(
+      sgd::LinearModel model, const std::string& name);
+
+  /// Prepares `model`. REQUIRES: `recipe` is its parsed recipe, or unset if it has none.
+  ServedModel(sgd::LinearModel model, std::optional<sgd::Recipe> recipe);
+
+  /// Predicts the rows in `query`. Returns JSON for JSON rows, and otherwise one line per row.
+  /// Returns a 400 error if the rows are malformed or too many, or if the model does not support
+  /// the query.
+  [[nodiscard]] http::PredictResult predict(const http::PredictionQuery& query) const;
+
+  [[nodiscard]] const sgd::LinearModel& model() const { return model_; }
+  /// Returns the recipe, or null if the model was not trained on CSV or text.
+  [[nodiscard]] const sgd::Recipe* recipe() const { return recipe_ ? &*recipe_ : nullptr; }
+
+ private:
+  /// A predictor that is built on first use, because each has its own table of the weights.
+  struct LazyPredictor {
+    std::once_flag once;
+    std::optional<sgd::Predictor> predictor;
+  };
+  using Answer = std::expected<std::string, std::string>;
+
+  [[nodiscard]] Answer predict_json(const std::string& body) const;
+  [[nodiscard]] Answer predict_lines(const http::PredictionQuery& query) const;
+  [[nodiscard]] std::expected<sgd::Dataset, std::string> read_lines(const std::string& body,
+                                                                    bool uses_recipe) const;
+  [[nodiscard]] std::expected<void, std::string> validate_row_count(std::size_t rows) const;
+  [[nodiscard]] std::span<const std::string> class_names(bool uses_recipe) const;
+  [[nodiscard]] const sgd::Predictor& predictor(bool uses_recipe, bool with_probabilities) const;
+
+  const sgd::LinearModel model_;
+  const std::optional<sgd::Recipe> recipe_;
+  std::optional<sgd::RowConverter> converter_;  ///< Applies `recipe_`.
+  /// Indexed by whether the rows use the recipe, and then by whether probabilities are requested.
+  mutable std::array<std::array<LazyPredictor, 2>, 2> predictors_;
+};
+
+}  // namespace hogwild::daemon

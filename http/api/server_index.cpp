@@ -1,0 +1,48 @@
+#include "http/api/server_index.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <span>
+
+#include "http/util/json.hpp"
+
+namespace hogwild::http {
+namespace {
+
+std::string format_example_value(const InputColumn& column) {
+  if (column.mean) return fmt::format("{:.4g}", *column.mean);
+  if (column.kind == "date") return R"("2026-01-31")";
+  return column.kind == "text" ? R"("some text")" : R"("...")";
+}
+
+/// Returns a JSON row with the first columns of `model`.
+std::string format_example_row(const ModelSummary& model) {
+  constexpr std::size_t kMaxColumns = 12;
+  if (model.columns.empty()) return R"({"1": 0.5, "2": 1})";
+  std::string row;
+  for (const InputColumn& column :
+       std::span(model.columns).first(std::min(model.columns.size(), kMaxColumns))) {
+    row += fmt::format("{}{}: {}", row.empty() ? "" : ", ", format_json(column.name),
+                       format_example_value(column));
+  }
+  return '{' + row + '}';
+}
+
+std::string quote_for_shell(std::string_view text) {
+  std::string quoted = "'";
+  for (const char c : to_printable(text)) quoted += c == '\'' ? R"('\'')" : std::string(1, c);
+  return quoted + '\'';
+}
+
+}  // namespace
+
+std::string format_server_greeting(const ModelSummary& model, std::string_view url) {
+  return fmt::format(
+      "Serving {} (digest {}) at {}\nOpen that address in a browser, or try:\n"
+      "  curl {}/v1/predict --json {}\n",
+      to_display(model.file), to_display(model.digest), to_printable(url), to_printable(url),
+      quote_for_shell('[' + format_example_row(model) + ']'));
+}
+
+}  // namespace hogwild::http
