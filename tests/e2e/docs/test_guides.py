@@ -69,6 +69,7 @@ LONG_RUNNING = {
     "hogwild node --train train.svm --http": ROW,
     "hogwild node": "https?://",
     "hogwild demo": "http://",
+    "hogwild serve": "https?://",
     "hogwild watch": ROW,
     "curl -N": "data",
 }
@@ -293,6 +294,10 @@ class Guides(SwarmTest):
             {"Train": start_two_more_nodes},
         )
 
+    def test_serving(self):
+        (self.directory / "docs").symlink_to(REPOSITORY / "docs")
+        self.run_guide("docs/serving.md")
+
     def test_results(self):
         self.run_guide(
             "docs/results.md", {"Watch a run": ["hogwild demo --train train.svm --test test.svm --max-time 30s"]}
@@ -329,18 +334,15 @@ class Guides(SwarmTest):
             "-addext subjectAltName=DNS:node -keyout key.pem -out cert.pem",
             "cp cert.pem ca.pem",
         ]
-        models = [
-            "hogwild train --train train.svm --model other.model",
-            "hogwild node --mode idle --init other.model",
-            "hogwild train --train reviews.csv --label sentiment --model my.model",
-            "hogwild node --mode idle --init my.model --http localhost:8080",
-        ]
         self.run_guide(
             "docs/http.md",
             {
                 "HTTP API": start_training,
                 "HTTPS": certificate,
-                "Predictions": models,
+                "Predictions": [
+                    "hogwild train train.svm --model my.model",
+                    "hogwild serve my.model --http localhost:7421",
+                ],
                 "Events": start_training,
                 "Logs": start_training,
             },
