@@ -491,7 +491,8 @@ RouteResult route_request(const Request& request, const AccessPolicy& access,
     return match_pattern(each.pattern, target->path).has_value();
   });
   if (found == std::end(kRoutes)) {
-    return {"other", make_error_response(404, "there is no such path; GET / lists all paths")};
+    return {"other",
+            make_error_response(404, "there is no such path; /v1/openapi.json lists all paths")};
   }
   if (!found->is_shared && backend.as_node() == nullptr) {
     return {"other", make_error_response(404,
