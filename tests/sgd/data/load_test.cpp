@@ -127,7 +127,6 @@ BOOST_AUTO_TEST_CASE(any_difference_changes_the_fingerprint) {
       "+1 1:0.5 7:-3\n-1 2:1\n",  "+1 1:0.5000001 7:-2\n-1 2:1\n",    // values
       "+1 1:0.5\n-1 2:1\n",       "+1 1:0.5 7:-2\n-1\n",              // fewer entries
       "+1 1:0.5 7:-2\n",          "+1 1:0.5 7:-2\n-1 2:1\n-1 2:1\n",  // other numbers of rows
-      "+1 1:0.5 7:-2\n-1 2:0\n",  "+1 1:0.5 7:-2\n-1 2:1 3:0\n",      // zeros count
       " 1:0.5 7:-2\n-1 2:1\n",    "0 1:0.5 7:-2\n-1 2:1\n",           // no label is not label 0
       "1,2 1:0.5 7:-2\n-1 2:1\n", "+1 1:-2 7:0.5\n-1 2:1\n",          // values swapped
       "+1\n-1 2:1 1:0.5 7:-2\n",                                      // entries in another row
@@ -135,6 +134,12 @@ BOOST_AUTO_TEST_CASE(any_difference_changes_the_fingerprint) {
   for (const char* text : texts) {
     BOOST_TEST(seen.insert(parse_valid(text).fingerprint).second, text);
   }
+}
+
+BOOST_AUTO_TEST_CASE(a_listed_zero_does_not_change_the_fingerprint) {
+  // Dense rows cannot tell a listed zero from an absent feature.
+  BOOST_TEST(parse_valid("+1 1:0.5 7:-2\n-1 2:1 3:0\n").fingerprint ==
+             parse_valid("+1 1:0.5 7:-2\n-1 2:1\n").fingerprint);
 }
 
 constexpr std::size_t kHeaderBytes = 32;

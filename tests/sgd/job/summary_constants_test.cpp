@@ -176,7 +176,9 @@ BOOST_AUTO_TEST_CASE(a_sample_that_misses_an_outlier_gives_nearly_the_same_scale
   BOOST_TEST_REQUIRE(merged.outliers.size() == 1U);
   const std::uint32_t index = merged.outliers[0].index;
   BOOST_TEST(merged.feature_ids[index] == kOutlierColumn);
-  BOOST_TEST(merged.feature_scale[index] == exact.feature_scale[index], tolerance(0.1F));
+  const auto exact_index = static_cast<std::size_t>(
+      std::ranges::find(exact.feature_ids, kOutlierColumn) - exact.feature_ids.begin());
+  BOOST_TEST(merged.feature_scale[index] == exact.feature_scale.at(exact_index), tolerance(0.1F));
 }
 
 BOOST_AUTO_TEST_CASE(text_keeps_its_columns_and_gets_the_scale_of_the_median_row) {
