@@ -254,6 +254,8 @@ def main() -> None:
     sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "python"))
     os.environ["PATH"] = f"{options.hogwild.resolve().parent}{os.pathsep}{os.environ['PATH']}"
     os.environ["OMP_NUM_THREADS"] = os.environ["OPENBLAS_NUM_THREADS"] = str(THREADS)
+    # NumPy and SciPy each bring an OpenBLAS. On two cores, their idle threads would spin and slow lbfgs down.
+    os.environ["OPENBLAS_THREAD_TIMEOUT"] = "4"
     print("| job | program | fit s | test accuracy % | memory / array | ratio |\n|---|---|---|---|---|---|")
     for name in options.jobs:
         run_job(name, prepare_arrays(name, options.scale, options.work), options.runs, options.only)
