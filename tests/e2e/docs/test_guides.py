@@ -35,6 +35,7 @@ NOT_RUN = {
     "sh run.sh async 4 1": "test_readme_example runs it",
     "sh tests/run.sh": "it runs this test",
     "export PATH": "the program is on the PATH here",
+    "export PYTHONPATH": "the package is importable here",
     "python3 -m venv": "tests/release",
     ". .venv/bin/activate": "tests/release",
     "pip install": "tests/release",
@@ -220,7 +221,7 @@ class Guides(SwarmTest):
 
     @needs_wordnet
     def test_readme_example(self):
-        (_, expected), *_ = parse_sections("README.md")["Take part in a run"]
+        _, (_, expected) = parse_sections("README.md")["Try it"]
         self.environment.update(TRAIN="", TEST="")
         example = self.enterContext(Terminal(["sh", REPOSITORY / "run.sh", "async", "4", "1"], **self.environment))
         self.await_output(example, r"slowed down to 30 seconds.* async 4 1 \| cat")
@@ -249,13 +250,10 @@ class Guides(SwarmTest):
 
         def check_nodes():
             self.await_output(self.screens["hogwild watch"], "model identical on both nodes")
-            for port in [7421, 8080]:
-                command = f"curl --data-binary @docs/examples/penguins.csv 'localhost:{port}/v1/predict?from=csv'"
-                labels = [line.split()[0] for line in self.screens[command].read().splitlines()]
-                self.assertEqual((len(labels), labels[0], labels[-1]), (344, "Adelie", "Chinstrap"))
+            self.assertIn("100.00 %", self.screens["curl localhost:7421/"].read())
 
         (self.directory / "docs").symlink_to(REPOSITORY / "docs")
-        self.run_guide("README.md", after={"Train on a table": check_predictions, "Start nodes yourself": check_nodes})
+        self.run_guide("README.md", after={"Train on a table": check_predictions, "Clusters": check_nodes})
 
     @needs_python_packages
     def test_data(self):
