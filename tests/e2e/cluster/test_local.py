@@ -200,7 +200,7 @@ class Local(SwarmTest):
         # Run the command through a shell, as if it were pasted.
         joined = subprocess.run(
             ["sh", "-c", f"exec {command} --out '{self.directory}/late' --threads 1"],
-            env=clean_environment(),
+            env=self.environment(),
             capture_output=True,
             text=True,
             timeout=60,
