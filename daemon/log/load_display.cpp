@@ -66,7 +66,6 @@ std::string format_load_progress(std::string_view activity, const sgd::LoadProgr
   if (bytes > 0) {
     items.push_back(format_si(bytes, "B") + (has_bar ? " of " + format_si(total, "B") : ""));
   }
-  if (rows > 0) items.push_back(format_si(rows) + " rows");
   if (has_bar && bytes < total) {
     items.push_back(http::format_elapsed(seconds * (total - bytes) / bytes) + " left");
   } else if (!has_bar && bytes > 0) {
@@ -74,6 +73,7 @@ std::string format_load_progress(std::string_view activity, const sgd::LoadProgr
   } else {
     items.push_back(http::format_elapsed(seconds) + " so far");
   }
+  if (rows > 0) items.push_back(format_si(rows) + " rows");  // Last, because it may be cut off.
   return fmt::format("{}{}  {}", activity, has_bar ? ' ' + format_progress_bar(bytes / total) : "",
                      fmt::join(items, ", "));
 }

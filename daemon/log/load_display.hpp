@@ -20,8 +20,8 @@ namespace hogwild::daemon {
 
 /// Formats a progress line after `seconds` of `activity`, and omits unknown values. Examples:
 ///
-///     loading [#######-------------] 35 %  1.24 GB of 3.50 GB, 4.10 M rows, 12 s left
-///     loading  50.0 MB, 200 k rows, 25.0 MB/s
+///     loading [#######-------------] 35 %  1.24 GB of 3.50 GB, 12 s left, 4.10 M rows
+///     loading  50.0 MB, 25.0 MB/s, 200 k rows
 ///     shuffling [#####---------------] 25 %  3.00 M of 11.7 M rows
 [[nodiscard]] std::string format_load_progress(std::string_view activity,
                                                const sgd::LoadProgress& progress, double seconds);

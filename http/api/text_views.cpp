@@ -239,12 +239,14 @@ std::string format_text(const ReportStatus& report) { return format_rows(report.
 std::string format_text(const MemberList& list) {
   std::vector<TableRow> rows;
   std::array<std::size_t, 4> counts{};
-  std::string failures;  // The reasons are too long for a column.
+  // Roles and the reasons of failures are too long for a column.
+  std::string roles;
+  std::string failures;
   for (const MemberStatus& member : list.members) {
     ++counts[static_cast<std::size_t>(member.state)];
-    std::vector<std::string> notes = member.roles;
-    if (member.self) notes.insert(notes.begin(), "this node");
-    std::string note = notes.empty() ? " " : join_with_commas(notes);
+    for (const std::string& role : member.roles)
+      roles += to_printable(role + ": " + member.name) + '\n';
+    std::string note = member.self ? "this node" : " ";
     if (!member.suspected_by.empty())
       note = "suspected by " + join_with_commas(member.suspected_by);
     if (member.exit_code) {
@@ -267,7 +269,7 @@ std::string format_text(const MemberList& list) {
   std::string text = format_table(header, rows);
   text += fmt::format("\n{} member{}: {} alive, {} suspect, {} dead, {} left\n", rows.size(),
                       rows.size() == 1 ? "" : "s", counts[0], counts[1], counts[2], counts[3]);
-  text += shared;
+  text += shared + roles;
   if (!failures.empty()) text += '\n' + failures;
   if (!list.refused_by.empty()) {
     text += "\nThese nodes refuse messages from this one:\n" + format_rows(list.refused_by);

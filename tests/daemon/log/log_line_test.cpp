@@ -98,12 +98,12 @@ BOOST_AUTO_TEST_CASE(any_bytes_give_one_text_line_and_valid_json) {
 
 BOOST_AUTO_TEST_CASE(load_progress_omits_unknown_values) {
   BOOST_TEST(format_load_progress("loading", {1'240'000'000, 3'500'000'000, 4'100'000}, 7) ==
-             "loading [#######-------------] 35 %  1.24 GB of 3.50 GB, 4.10 M rows, 13 s left");
+             "loading [#######-------------] 35 %  1.24 GB of 3.50 GB, 13 s left, 4.10 M rows");
   BOOST_TEST(format_load_progress("predicting", {2000, 2000}, 15) ==
              "predicting [####################] 100 %  2.00 kB of 2.00 kB, 15 s so far");
   for (const std::uint64_t total : {0U, 1000U}) {  // A pipe, alone or after a file.
     BOOST_TEST(format_load_progress("loading", {50'000'000, total, 200'000}, 2) ==
-               "loading  50.0 MB, 200 k rows, 25.0 MB/s");
+               "loading  50.0 MB, 25.0 MB/s, 200 k rows");
   }
   BOOST_TEST(format_load_progress("loading", {}, 12.4) == "loading  12 s so far");
   BOOST_TEST(format_load_progress("loading", {9, 0, 11'700'000, 3'000'000}, 1) ==

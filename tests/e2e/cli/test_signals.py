@@ -129,7 +129,7 @@ class InputAndResources(SwarmTest):
         slow_pipeline = f"(head -n 2999 {rows}; sleep 0.7; tail -n 1 {rows}) | hogwild data info -"
         with Terminal(["sh", "-c", f"{slow_pipeline} >/dev/null"]) as terminal:
             self.assertEqual(terminal.end(), 0)
-            self.assertRegex(terminal.read(), r"\rloading  [\d.]+ .B, .*B/s\x1b\[K(?s:.*)\r\x1b\[K$")
+            self.assertRegex(terminal.read(), r"\rloading  [\d.]+ .B, .*B/s.*\x1b\[K(?s:.*)\r\x1b\[K$")
         self.assertRegex(shell(f"{slow_pipeline} 2>&1"), r"\Aname .*\nrows 3000\n")
 
     def test_a_long_prediction_shows_a_bar_that_fits_the_terminal(self):
