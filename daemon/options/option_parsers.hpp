@@ -24,6 +24,11 @@
 // member of Options. The member's type selects the parser, unless the option table names one.
 namespace hogwild::daemon {
 
+/// The commands that begin with `data`.
+inline constexpr CommandMask kData = kDataInfoCommand | kDataConvertCommand | kDataSynthCommand;
+/// The value of an option or argument that names a data source.
+inline constexpr ValueSpec kDataValue{"DATA", ValueKind::kData};
+
 using http::parse_finite_double;
 
 /// A parsed value, or an error message that says what was expected.
