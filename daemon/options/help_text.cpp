@@ -29,8 +29,9 @@ constexpr std::string_view kTuningOptions[] = {
 /// A command with at most this many options lists them without group headings.
 constexpr int kMaxUngroupedOptions = 15;
 /// The commands that `hogwild -h` explains. It only names the others.
-constexpr Command kMainCommands[] = {kTrainCommand, kPredictCommand, kDemoCommand,  kLocalCommand,
-                                     kNodeCommand,  kStatusCommand,  kWatchCommand, kStopCommand};
+constexpr Command kMainCommands[] = {kTrainCommand,  kPredictCommand, kServeCommand,
+                                     kDemoCommand,   kLocalCommand,   kNodeCommand,
+                                     kStatusCommand, kWatchCommand,   kStopCommand};
 
 /// Builds a help text from paragraphs, examples and two-column entries, wrapped to a terminal.
 class HelpWriter {
@@ -205,6 +206,7 @@ std::string format_general_help(HelpLength length, std::size_t columns) {
   help.add_examples(
       "hogwild train customers.csv --label churned --test 10% --model my.model\n"
       "hogwild predict my.model new.csv\n"
+      "hogwild serve my.model\n"
       "hogwild demo\n");
   help.separate();
   if (length == HelpLength::kShort) {

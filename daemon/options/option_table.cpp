@@ -143,8 +143,8 @@ constexpr OptionSpec kOptions[] = {
      "--threads models in parallel on one copy of the data.",
      member_target<&Options::folds>(), ValueRange{2, 1000}},
     {"threads", "T", kThreaded, {}, "the available CPUs (affinity mask, cgroup quota)",
-     "Maximum number of worker threads. Small data sets use one. Using more threads than CPUs is "
-     "slower and gives worse models.",
+     "Maximum number of worker threads. Small data sets and small requests use one. Using more "
+     "threads than CPUs is slower, and in training gives worse models.",
      member_target<&Options::learn, &LearnOptions::threads>(), ValueRange{1, 1024}},
     {"instructions", "SET", kLearning, "auto", {},
      "The instruction set of the training loops: auto, portable or avx2. auto uses the "
