@@ -403,6 +403,9 @@ http::Config make_config_response(const NodeOptions& options,
                                   const boost::json::object& run_settings, bool has_run) {
   const auto source_kind = [&](std::string_view name) -> const char* {
     const std::string source = options.option_source(name);
+    const bool is_adopted = name == "cluster" && options.adopts_cluster_name &&
+                            options.cluster != find_option(name)->default_value;
+    if (is_adopted) return "cluster";
     if (source == environment_variable_name(name)) return "environment";
     return source.empty() ? "default" : source.starts_with("--") ? "flag" : "file";
   };

@@ -27,6 +27,7 @@ class Joining(SwarmTest):
             name = seed.await_alive(2)["cluster"]["name"]
             self.assertEqual(joiner.await_alive(2)["cluster"]["name"], name)
             joiner.await_log(f"event=cluster_adopted cluster={name} seed={seed.gossip}")
+            self.assertEqual(joiner.json("/v1/config")["sources"]["cluster"], "cluster")
             self.assertNotIn("refused", seed.log + joiner.log)
 
     def test_a_checkpoint_keeps_the_adopted_name_and_never_takes_its_run_to_another_cluster(self):
