@@ -1,12 +1,12 @@
 R"~(
 === new: /v1/status?format=json
-{"node":{"id":"","name":"","version":"","state":"starting","waiting_for":null,"wait_reason":null,"join_error":null,"uptime_seconds":0,"gossip":"","http":""},"cluster":{"name":"","mode":"","members":{"alive":0,"suspect":0,"dead":0,"left":0},"coordinator":null,"evaluator":null},"run":{"id":null,"loss":null,"lambda":null,"features":null,"rows":null,"seed":null,"rows_missing":null,"resumed_from":null,"resumed_updates":null,"started_at":null},"training":{"epoch":null,"updates_total":null,"node_updates_total":null,"updates_per_second":null,"nonzeros_per_second":null,"train_loss":null,"test_loss":null,"test_accuracy":null,"majority_accuracy":null,"test_rmse":null,"test_r2":null,"best_test_loss":null,"round":null,"eta_seconds":null,"stop_reason":null,"sampling":null,"waiting_ratio":null},"replica":{"state_digest":null,"pending_updates":null,"divergence":null,"published_seq":null},"network":{"sent_bytes_total":0,"received_bytes_total":0,"datagrams_lost_total":0,"datagrams_repaired_total":0,"datagrams_rejected_total":0},"rounds":null,"checkpoint":null,"result":null}
+{"node":{"id":"","name":"","version":"","state":"starting","waiting_for":null,"wait_reason":null,"join_error":null,"uptime_seconds":0,"gossip":"","http":"","loaded_ratio":null},"cluster":{"name":"","mode":"","members":{"alive":0,"suspect":0,"dead":0,"left":0},"coordinator":null,"evaluator":null},"run":{"id":null,"loss":null,"lambda":null,"features":null,"rows":null,"seed":null,"rows_missing":null,"resumed_from":null,"resumed_updates":null,"started_at":null},"training":{"epoch":null,"updates_total":null,"node_updates_total":null,"updates_per_second":null,"nonzeros_per_second":null,"train_loss":null,"test_loss":null,"test_accuracy":null,"majority_accuracy":null,"test_rmse":null,"test_r2":null,"best_test_loss":null,"round":null,"eta_seconds":null,"stop_reason":null,"sampling":null,"waiting_ratio":null},"replica":{"state_digest":null,"pending_updates":null,"divergence":null,"published_seq":null},"network":{"sent_bytes_total":0,"received_bytes_total":0,"datagrams_lost_total":0,"datagrams_repaired_total":0,"datagrams_rejected_total":0},"rounds":null,"checkpoint":null,"result":null}
 
 === new: /v1/members?format=json
 {"members":[],"digest":null,"refused_by":[]}
 
 === new: /v1/members?format=text
-name  state  for  note  rtt_ms  gossip  http  version  keys  id
+name  state  for  note  rtt_ms  gossip  http  id
 
 0 members: 0 alive, 0 suspect, 0 dead, 0 left
 
@@ -71,7 +71,7 @@ cluster   0 alive
 run       none yet
 
 === sync: /v1/status?format=json
-{"node":{"id":"1f","name":"a","version":"0.1.0","state":"training","waiting_for":"rain","wait_reason":"join","join_error":"h:3: down","uptime_seconds":12.5,"gossip":"h:1","http":"h:2"},"cluster":{"name":"hogwild","mode":"sync","members":{"alive":4,"suspect":1,"dead":2,"left":3},"coordinator":{"id":"2f","name":"b","term":7,"since":"1970-01-01T00:00:00.000Z","reason":"won term 7"},"evaluator":{"id":"3f","name":"c"}},"run":{"id":"r1","loss":"hinge","lambda":0.0001,"features":47236,"rows":200000,"seed":"18446744073709551615","rows_missing":3000,"resumed_from":"r0","resumed_updates":7,"started_at":"1970-01-01T00:00:00.000Z"},"training":{"epoch":1.5,"updates_total":300000,"node_updates_total":75000,"updates_per_second":1000000,"nonzeros_per_second":75000000,"train_loss":0.31,"test_loss":0.22,"test_accuracy":0.94,"majority_accuracy":0.52,"test_rmse":12.5,"test_r2":0.75,"best_test_loss":0.21,"round":3,"eta_seconds":8.5,"stop_reason":"epochs","sampling":{"epochs":2,"blocks":782,"missed_blocks":3,"repeated_blocks":4},"waiting_ratio":0.25},"replica":{"state_digest":"d16e57","pending_updates":100,"divergence":2,"published_seq":55},"network":{"sent_bytes_total":1,"received_bytes_total":2,"datagrams_lost_total":3,"datagrams_repaired_total":4,"datagrams_rejected_total":5},"rounds":{"members":4,"member":true,"contributors":3,"round_seconds":0.02,"elections_total":5,"stragglers_total":6,"waiting":"coordinator"},"checkpoint":{"updates":300000,"age_seconds":1.5,"bytes":446136,"write_seconds":0.002,"written_total":3,"failed_total":1},"result":{"partial":true,"unreached":["d","e"],"lost":["e","f"],"nodes":2,"objective":0.25,"optimality_gap":1e-07,"finish":"4 exact passes","majority_accuracy":0.9,"balanced_accuracy":0.8,"f1":0.7,"positive":"yes","roc_auc":0.6,"log_loss":0.5,"rmse":12.5,"mae":9,"r2":0.75,"mean_rmse":25,"advice":"wait","diverged":false,"missing_rows":400,"shards":[{"fingerprint":"00000000000000a1","node":"a","rows":600,"epochs":5,"absent":false},{"fingerprint":"00000000000000b2","node":null,"rows":400,"epochs":0.5,"absent":true}]}}
+{"node":{"id":"1f","name":"a","version":"0.1.0","state":"training","waiting_for":"rain","wait_reason":"join","join_error":"h:3: down","uptime_seconds":12.5,"gossip":"h:1","http":"h:2","loaded_ratio":null},"cluster":{"name":"hogwild","mode":"sync","members":{"alive":4,"suspect":1,"dead":2,"left":3},"coordinator":{"id":"2f","name":"b","term":7,"since":"1970-01-01T00:00:00.000Z","reason":"won term 7"},"evaluator":{"id":"3f","name":"c"}},"run":{"id":"r1","loss":"hinge","lambda":0.0001,"features":47236,"rows":200000,"seed":"18446744073709551615","rows_missing":3000,"resumed_from":"r0","resumed_updates":7,"started_at":"1970-01-01T00:00:00.000Z"},"training":{"epoch":1.5,"updates_total":300000,"node_updates_total":75000,"updates_per_second":1000000,"nonzeros_per_second":75000000,"train_loss":0.31,"test_loss":0.22,"test_accuracy":0.94,"majority_accuracy":0.52,"test_rmse":12.5,"test_r2":0.75,"best_test_loss":0.21,"round":3,"eta_seconds":8.5,"stop_reason":"epochs","sampling":{"epochs":2,"blocks":782,"missed_blocks":3,"repeated_blocks":4},"waiting_ratio":0.25},"replica":{"state_digest":"d16e57","pending_updates":100,"divergence":2,"published_seq":55},"network":{"sent_bytes_total":1,"received_bytes_total":2,"datagrams_lost_total":3,"datagrams_repaired_total":4,"datagrams_rejected_total":5},"rounds":{"members":4,"member":true,"contributors":3,"round_seconds":0.02,"elections_total":5,"stragglers_total":6,"waiting":"coordinator"},"checkpoint":{"updates":300000,"age_seconds":1.5,"bytes":446136,"write_seconds":0.002,"written_total":3,"failed_total":1},"result":{"partial":true,"unreached":["d","e"],"lost":["e","f"],"nodes":2,"objective":0.25,"optimality_gap":1e-07,"finish":"4 exact passes","majority_accuracy":0.9,"balanced_accuracy":0.8,"f1":0.7,"positive":"yes","roc_auc":0.6,"log_loss":0.5,"rmse":12.5,"mae":9,"r2":0.75,"mean_rmse":25,"advice":"wait","diverged":false,"missing_rows":400,"shards":[{"fingerprint":"00000000000000a1","node":"a","rows":600,"epochs":5,"absent":false},{"fingerprint":"00000000000000b2","node":null,"rows":400,"epochs":0.5,"absent":true}]}}
 
 === sync: /v1/status?format=text
 node.id                            1f
@@ -84,6 +84,7 @@ node.join_error                    h:3: down
 node.uptime_seconds                12.5
 node.gossip                        h:1
 node.http                          h:2
+node.loaded_ratio                  -
 cluster.name                       hogwild
 cluster.mode                       sync
 cluster.members.alive              4
@@ -182,6 +183,8 @@ b     alive    -                             -  g:1     -     -        -        
 c     left     -      exit code 3            -  g:3     -     -        -          3f
 
 3 members: 1 alive, 1 suspect, 0 dead, 1 left
+coordinator: a
+evaluator: a
 
 c failed: a.svm:7: invalid data
 
@@ -269,7 +272,7 @@ led by    b, term 7, since 1970-01-01T00:00:00.000Z, won term 7
 rounds    3 contributors, 20.0 ms each, 6 stragglers, waiting: coordinator
 run       hinge, lambda 0.0001, 200000 rows, 47236 features,
           seed 18446744073709551615
-progress  epoch 1.50, round 3, 300000 updates (75000 here), 1.00 M/s,
+progress  epoch 1.50, round 3, 300000 updates (75000 here), 1.00 M rows/s,
           8.5 s left
 loss      train 0.31000, test 0.22000, best 0.21000, RMSE 12.5
 sampling  2 epochs of 782 blocks, 3 missed, 4 repeated
@@ -285,7 +288,7 @@ warning   wait
 stopped   epochs, without d,e
 
 === odd: /v1/status?format=json
-{"node":{"id":"\u001b[2J\"\\\n\t�é","name":"\u001b[2J\"\\\n\t�é","version":"\u001b[2J\"\\\n\t�é","state":"failed","waiting_for":"\u001b[2J\"\\\n\t�é","wait_reason":null,"join_error":null,"uptime_seconds":1e+300,"gossip":"\u001b[2J\"\\\n\t�é","http":"\u001b[2J\"\\\n\t�é"},"cluster":{"name":"\u001b[2J\"\\\n\t�é","mode":"","members":{"alive":0,"suspect":0,"dead":0,"left":0},"coordinator":null,"evaluator":null},"run":{"id":"\u001b[2J\"\\\n\t�é","loss":null,"lambda":1e-09,"features":null,"rows":18446744073709551615,"seed":null,"rows_missing":null,"resumed_from":null,"resumed_updates":null,"started_at":null},"training":{"epoch":1e+15,"updates_total":null,"node_updates_total":null,"updates_per_second":123456.789,"nonzeros_per_second":null,"train_loss":null,"test_loss":null,"test_accuracy":null,"majority_accuracy":null,"test_rmse":null,"test_r2":null,"best_test_loss":null,"round":null,"eta_seconds":1000000,"stop_reason":null,"sampling":null,"waiting_ratio":null},"replica":{"state_digest":null,"pending_updates":null,"divergence":null,"published_seq":null},"network":{"sent_bytes_total":0,"received_bytes_total":0,"datagrams_lost_total":0,"datagrams_repaired_total":0,"datagrams_rejected_total":0},"rounds":null,"checkpoint":null,"result":null}
+{"node":{"id":"\u001b[2J\"\\\n\t�é","name":"\u001b[2J\"\\\n\t�é","version":"\u001b[2J\"\\\n\t�é","state":"failed","waiting_for":"\u001b[2J\"\\\n\t�é","wait_reason":null,"join_error":null,"uptime_seconds":1e+300,"gossip":"\u001b[2J\"\\\n\t�é","http":"\u001b[2J\"\\\n\t�é","loaded_ratio":null},"cluster":{"name":"\u001b[2J\"\\\n\t�é","mode":"","members":{"alive":0,"suspect":0,"dead":0,"left":0},"coordinator":null,"evaluator":null},"run":{"id":"\u001b[2J\"\\\n\t�é","loss":null,"lambda":1e-09,"features":null,"rows":18446744073709551615,"seed":null,"rows_missing":null,"resumed_from":null,"resumed_updates":null,"started_at":null},"training":{"epoch":1e+15,"updates_total":null,"node_updates_total":null,"updates_per_second":123456.789,"nonzeros_per_second":null,"train_loss":null,"test_loss":null,"test_accuracy":null,"majority_accuracy":null,"test_rmse":null,"test_r2":null,"best_test_loss":null,"round":null,"eta_seconds":1000000,"stop_reason":null,"sampling":null,"waiting_ratio":null},"replica":{"state_digest":null,"pending_updates":null,"divergence":null,"published_seq":null},"network":{"sent_bytes_total":0,"received_bytes_total":0,"datagrams_lost_total":0,"datagrams_repaired_total":0,"datagrams_rejected_total":0},"rounds":null,"checkpoint":null,"result":null}
 
 === odd: /v1/status?format=text
 node.id                           ?[2J"\??�?é
@@ -298,6 +301,7 @@ node.join_error                   -
 node.uptime_seconds               1e+300
 node.gossip                       ?[2J"\??�?é
 node.http                         ?[2J"\??�?é
+node.loaded_ratio                 -
 cluster.name                      ?[2J"\??�?é
 cluster.mode                      -
 cluster.members.alive             0
@@ -350,8 +354,8 @@ result                            -
 {"members":[{"id":"\u001b[2J\"\\\n\t�é","name":"\u001b[2J\"\\\n\t�é","state":"dead","gossip":"\u001b[2J\"\\\n\t�é","http":"\u001b[2J\"\\\n\t�é","incarnation":18446744073709551615,"rtt_seconds":1e-07,"since":"1969-12-31T23:59:59.999Z","self":false,"version":null,"keys":[],"suspected_by":[],"evidence":null,"roles":[],"change":null,"updates_per_second":null,"exit_code":null,"failure":null}],"digest":"\u001b[2J\"\\\n\t�é","refused_by":[]}
 
 === odd: /v1/members?format=text
-name         state  for  note  rtt_ms  gossip       http         version  keys  id
-?[2J"\??�?é  dead     -         0.000  ?[2J"\??�?é  ?[2J"\??�?é        -     -  ?[2J"\??
+name         state  for  note  rtt_ms  gossip       http         id
+?[2J"\??�?é  dead     -         0.000  ?[2J"\??�?é  ?[2J"\??�?é  ?[2J"\??
 
 1 member: 0 alive, 0 suspect, 1 dead, 0 left
 
@@ -423,7 +427,8 @@ node      ?[2J"\??�?é, failed, up -, http://?[2J"\??�?é,
 waiting   for ?[2J"\??�?é
 cluster   ?[2J"\??�?é, 0 alive
 run       -, lambda 1e-09, 18446744073709551615 rows, - features, seed -
-progress  epoch 1000000000000000, - updates (- here), 123 k/s, 11 d 13 h left
+progress  epoch 1000000000000000, - updates (- here), 123 k rows/s,
+          11 d 13 h left
 loss      train -, test -, best -, accuracy -
 network   0 B sent, 0 B received, 0 lost, 0 repaired, 0 rejected
 state     -, - updates to publish, - datagrams behind
