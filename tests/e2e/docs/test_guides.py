@@ -85,7 +85,7 @@ def to_screen_regex(expected):
     replacements = {
         r"\.\.\.": r"[^\0]*?",
         "…": ".*",
-        " [kMG](?=B|/s)": " ?[kMG]?",
+        " [kMG](?=B| rows/s)": " ?[kMG]?",
         r"\s+": r"\s+",
         r"\b[0-9a-f]*\d[0-9a-f.]*\b": "[0-9a-f.]+",
     }
@@ -372,9 +372,10 @@ class References(unittest.TestCase):
             self.assertIn(f"\n    {prefix}", guides)
 
     def test_each_documented_option_exists(self):
-        commands = re.findall(r"(?m)^  ((?:data )?[a-z]+)\b", run("--help").stdout)
+        known = run("--help").stdout
+        commands = re.findall(r"(?m)^  ((?:data )?[a-z]+)\b", known)
         self.assertGreater(len(commands), 10)
-        known = "".join(run(*command.split(), "--help").stdout for command in commands)
+        known += "".join(run(*command.split(), "--help").stdout for command in commands)
         known += "".join(path.read_text() for path in (REPOSITORY / "bench").glob("*.py"))
         documents = [REPOSITORY / "README.md", REPOSITORY / "bench/README.md", *(REPOSITORY / "docs").glob("*.md")]
         option = r"(?<![\w-])--[a-z][a-z0-9-]+"
