@@ -1,7 +1,6 @@
 #include "http/api/routes.hpp"
 
 #include <fmt/format.h>
-#include <openssl/crypto.h>
 
 #include <algorithm>
 #include <boost/json.hpp>
@@ -10,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "http/api/access.hpp"
 #include "http/api/server_index.hpp"
 #include "http/api/text_views.hpp"
 #include "http/url.hpp"
@@ -383,64 +383,9 @@ std::optional<std::string_view> match_pattern(std::string_view pattern, std::str
   return argument;
 }
 
-// ── Request checks. Each returns an error response, or std::nullopt if the request passes. ──
-
-/// Rejects a request whose host is not a name of this node. Otherwise another site could point its
-/// own DNS name at this node, and its pages could then read the responses (DNS rebinding).
-std::optional<Response> check_host(const Request& request, std::optional<std::string_view> host,
-                                   const AccessPolicy& access) {
-  for (const std::string header : {"Host", "Origin", "Authorization"}) {
-    if (request.count(header) > 1)
-      return make_error_response(400, "the " + header + " header appears more than once");
-  }
-  if (request.count("Host") == 0 && request.version() > 10) {
-    return make_error_response(400, "the Host header is missing");
-  }
-  if (!host) return std::nullopt;
-  if (auto named = parse_host_port(*host, 0)) {
-    if (named->host.ends_with('.')) named->host.pop_back();  // "name." is the same as "name".
-    const auto matches_host = [&](std::string_view name) {
-      return ascii_iequal(name, named->host);
-    };
-    if (named->is_address() || matches_host("localhost")) return std::nullopt;
-    if (std::ranges::any_of(access.hosts, matches_host)) return std::nullopt;
-  }
-  return make_error_response(
-      421, "the host name " + to_printable(*host) + " is not allowed; add it with --http-host");
-}
-
-/// Checks the Origin header and the bearer token of a mutating request. Requests from localhost
-/// need the token too, because a local proxy may forward requests from anyone.
-std::optional<Response> check_authorization(const Request& request, std::string_view host,
-                                            const AccessPolicy& access) {
-  const UrlParts origin(request["Origin"]);
-  const bool is_same_origin =
-      !origin.scheme.empty() && ascii_iequal(origin.authority, host) && origin.rest.empty();
-  if (request.count("Origin") > 0 && !is_same_origin) {
-    return make_error_response(
-        403, "the Origin header names another site; cross-origin changes are not allowed");
-  }
-  if (!access.token) {
-    return make_error_response(
-        403,
-        "this node has no token, so it accepts no changes; start it with --http-token-file FILE");
-  }
-  std::string_view credential = request["Authorization"];
-  const bool is_bearer = ascii_iequal(take_until(credential, ' '), "bearer");
-  credential = trim_ascii(credential);
-  // Compare in constant time, so that the response time reveals nothing about the token.
-  if (is_bearer && credential.size() == access.token->size() &&
-      CRYPTO_memcmp(credential.data(), access.token->data(), credential.size()) == 0) {
-    return std::nullopt;
-  }
-  return make_error_response(401, is_bearer
-                                      ? "the bearer token is wrong"
-                                      : "this request needs the header Authorization: Bearer TOKEN")
-      .with_header("WWW-Authenticate", "Bearer realm=\"hogwild\"");
-}
-
 /// Rejects compressed bodies, and unknown or repeated parameters. For a mutating route, it also
-/// copies the parameters from the JSON body into `call.target.query`.
+/// copies the parameters from the JSON body into `call.target.query`. Returns an error response, or
+/// std::nullopt if the request passes.
 std::optional<Response> check_parameters(const Route& found, ApiCall& call) {
   const std::string& text = call.request.body();
   const std::string_view coding = call.request["Content-Encoding"];

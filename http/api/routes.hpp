@@ -3,10 +3,12 @@
 // http/api: the HTTP API of a node, as a function from a request to a response. It does no I/O.
 //
 // The server passes each parsed request to route_request(), which
-//   1. checks the Host header, to prevent DNS rebinding,
+//   1. checks the Host header, to prevent DNS rebinding (access.hpp),
 //   2. finds the Route for the path and the method (routes.cpp),
 //   3. checks the Origin header and the bearer token if the route changes state,
 //   4. rejects unknown parameters, and calls the route's handler.
+//
+// `hogwild serve` implements only PredictionBackend, and has only the routes that need no node.
 //
 // A handler calls the Backend (backend.hpp), which the daemon implements. The Backend returns plain
 // structs (types.hpp), and the handler renders them as JSON or as text (text_views.hpp). Slow
