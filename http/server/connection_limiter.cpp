@@ -11,7 +11,7 @@ void ConnectionLimiter::add(ClientSlot& slot) {
 
 void ConnectionLimiter::remove(ClientSlot& slot) {
   slots_.erase(&slot);
-  buffered_bytes_ -= slot.buffered_bytes;
+  release_bytes(slot);
 }
 
 bool ConnectionLimiter::evict_least_active() {
@@ -26,9 +26,13 @@ bool ConnectionLimiter::reserve_bytes(ClientSlot& slot, std::size_t bytes, std::
     ClientSlot* const victim = find_least_active(1);
     if (victim == nullptr || victim == &slot) return false;
     victim->close();
-    buffered_bytes_ -= std::exchange(victim->buffered_bytes, 0);
+    release_bytes(*victim);
   }
   return true;
+}
+
+void ConnectionLimiter::release_bytes(ClientSlot& slot) {
+  buffered_bytes_ -= std::exchange(slot.buffered_bytes, 0);
 }
 
 void ConnectionLimiter::start_stream(ClientSlot& slot, std::size_t max_streams) {

@@ -59,6 +59,8 @@ class ConnectionLimiter {
   /// Sets the number of bytes buffered for `slot`, and evicts less recently active clients until
   /// the total is at most `max_bytes`. Returns false if it cannot free enough.
   [[nodiscard]] bool reserve_bytes(ClientSlot& slot, std::size_t bytes, std::size_t max_bytes);
+  /// Records that no body is buffered for `slot` any more.
+  void release_bytes(ClientSlot& slot);
   /// Registers the client in `slot` as a subscriber of /v1/events. If `max_streams` streams are
   /// already open, closes the oldest. REQUIRES: max_streams > 0.
   void start_stream(ClientSlot& slot, std::size_t max_streams);

@@ -189,6 +189,7 @@ class Server::Session {
       server_->metrics.request_duration_seconds.observe(
           std::chrono::duration<double>(server_->clocks.now() - begin).count());
       if (!is_sent) co_return;
+      server_->limiter.release_bytes(slot_);  // An idle connection holds no body.
       if (!keep_alive) co_return co_await linger();
     }
   }
