@@ -283,6 +283,8 @@ json::value describe_request_body(const Route& route) {
     return {{"description", "The parameters as a JSON object, as an alternative to the query."},
             {"content", {{kJsonType, {{"schema", schema}}}}}};
   }
+  // With ?from=, these types may carry any format, even JSON.
+  const json::value any_body = {{"schema", json::object()}};
   return {
       {"description",
        "The rows to predict. text/plain is text if the model was trained on text, and otherwise "
@@ -290,8 +292,8 @@ json::value describe_request_body(const Route& route) {
       {"required", true},
       {"content",
        {{kJsonType, {{"schema", make_schema_ref("Rows")}}},
-        {"text/csv", describe_text()},
-        {"text/plain", describe_text()}}}};
+        {"text/csv", any_body},
+        {"text/plain", any_body}}}};
 }
 
 /// Returns the name that client generators give to the route, such as `get_v1_model_csv`.
