@@ -51,8 +51,10 @@ std::expected<std::vector<HostPort>, std::string> read_saved_members(
 
 bool is_on_other_machine(const IpAddress& address) {
   const IpAddress plain = to_address(to_endpoint(address, 0));  // Not v4-mapped.
-  return !plain.is_loopback() && !plain.is_unspecified() &&
-         local_address_toward(plain, plain.is_v6()) != plain;
+  if (plain.is_loopback() || plain.is_unspecified()) return false;
+  // The route to a local address starts at that address, or on the loopback interface.
+  const std::optional<IpAddress> source = local_address_toward(plain, plain.is_v6());
+  return !source || (*source != plain && !source->is_loopback());
 }
 
 }  // namespace
