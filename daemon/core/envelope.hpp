@@ -12,8 +12,12 @@
 
 namespace hogwild::daemon {
 
-/// The protocol that a message between nodes belongs to: membership (SWIM) or the training run.
-enum class Channel : std::uint8_t { kMembership = 1, kReplication = 2 };
+/// The protocol that a message between nodes belongs to. A RefusalHint has the number 3.
+enum class Channel : std::uint8_t {
+  kMembership = 1,   ///< Membership (SWIM).
+  kReplication = 2,  ///< The training run.
+  kTimeline = 4,     ///< The request for a member's record of the run's throughput. TCP only.
+};
 
 /// The reason why a node dropped a received message. The values are sent in RefusalHint messages,
 /// so they must not change.
