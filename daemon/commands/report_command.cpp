@@ -32,10 +32,11 @@ struct RunDirectory {
   json::value report;  ///< Kept as JSON, to preserve fields that another version wrote.
 
   [[nodiscard]] std::string render_json() const { return http::format_json_value(report) + "\n"; }
-  [[nodiscard]] std::string render_html() const {
-    return render_html_report(
-        http::from_json<NodeReport>(report), read_file(path / "val_stats.csv").value_or(""),
-        read_file(path / "train_stats.csv").value_or(""), list_run_files(path));
+  [[nodiscard]] std::string render_html(const std::optional<DataNames>& names) const {
+    const auto history = parse_stats_csv(read_file(path / "val_stats.csv").value_or(""),
+                                         read_file(path / "train_stats.csv").value_or(""));
+    return render_html_report(http::from_json<NodeReport>(report), history, list_run_files(path),
+                              names);
   }
 
   /// Adds the links and errors of the upload to `url` so far to the report. Returns *this.
@@ -84,7 +85,7 @@ int upload(RunDirectory& run, const Options& options) {
   auto [files, bytes] = plan_upload(
       run.path, "", options.upload_model,
       [&](const auto& progress) {
-        return run.record_upload(options.upload, progress).render_html();
+        return run.record_upload(options.upload, progress).render_html(/*names=*/std::nullopt);
       },
       [&](const auto& progress) {
         return run.record_upload(options.upload, progress).render_json();
@@ -101,8 +102,9 @@ int upload(RunDirectory& run, const Options& options) {
   for (const auto& [name, reason] : outcome.errors) {
     print_to(stderr, "hogwild report: {} was not sent: {}\n", name, reason);
   }
+  const auto names = extract_data_names(read_file(run.path / "report.html").value_or(""));
   auto written = write_file(run.path / "report.html",
-                            run.record_upload(options.upload, outcome).render_html());
+                            run.record_upload(options.upload, outcome).render_html(names));
   if (written) written = write_file(run.path / "report.json", run.render_json());
   if (!written) return report_error("report", written.error(), kFailed);
   return outcome.errors.empty() ? kDone : kFailed;

@@ -29,6 +29,7 @@
 #include "daemon/training/grid_search.hpp"
 #include "daemon/training/worker_pool.hpp"
 #include "http/util/json.hpp"
+#include "sgd/base/strings.hpp"
 #include "sgd/job/defaults.hpp"
 #include "sgd/job/exact_finish.hpp"
 #include "sgd/job/export_model.hpp"
@@ -182,12 +183,27 @@ StageResult search_lambda(TrainJob& job) {
 
 // ── Training ──
 
+/// Appends the evaluation of the current weights to the history.
+void record_evaluation(TrainingOutcome& trained, double train_loss) {
+  sgd::HistoryPoint point{.t_seconds = trained.progress.train_s,
+                          .updates = trained.progress.updates,
+                          .train_loss = train_loss,
+                          .test_loss = trained.test_loss(),
+                          .test_accuracy = trained.test_accuracy()};
+  if (trained.test && trained.test->regression) {
+    point.test_rmse = trained.test->regression->rmse;
+    point.test_r2 = trained.test->regression->r2;
+  }
+  trained.saved_row = trained.history.size();
+  trained.history.push_back(point);
+}
+
 /// Trains until a limit is reached. With early stopping, returns the best weights by test loss.
 DataResult<TrainingOutcome> train_and_evaluate(const TrainJob& job, LocalTrainer& trainer) {
   const std::uint64_t rows = job.spec.trained_rows();
   const std::uint64_t patience = job.data.test ? job.spec.settings.early_stopping : 0;
   TrainingOutcome trained;
-  std::vector<sgd::HistoryPoint> history;
+  const std::vector<sgd::HistoryPoint>& history = trained.history;
   sgd::EarlyStoppingState improvement;
   std::pair<sgd::Weights, std::optional<sgd::Evaluation>> best;
   do {
@@ -199,6 +215,7 @@ DataResult<TrainingOutcome> train_and_evaluate(const TrainJob& job, LocalTrainer
                                    job.learn.threads, trainer.rule().class_weight);
     }
     trained.losses.add(trained.progress.train_loss, trained.test_loss());
+    record_evaluation(trained, trained.progress.train_loss);
     print_evaluation(job, trained, before);
     if (trained.progress.has_overflowed) {
       return data_failure(
@@ -208,7 +225,6 @@ DataResult<TrainingOutcome> train_and_evaluate(const TrainJob& job, LocalTrainer
                       job.learn.train, job.data.train->scale.max_norm, trained.progress.updates));
     }
     if (patience == 0) continue;
-    history.push_back({.updates = trained.progress.updates, .test_loss = trained.test_loss()});
     improvement = sgd::compute_early_stopping_state(history, rows);
     if (improvement.best_row == history.size() - 1) best = {trained.weights, trained.test};
     if (improvement.epochs_since_best >= patience) break;
@@ -221,6 +237,7 @@ DataResult<TrainingOutcome> train_and_evaluate(const TrainJob& job, LocalTrainer
     return trained;
   }
   std::tie(trained.weights, trained.test) = std::move(best);
+  trained.saved_row = *improvement.best_row;
   if (job.progress_format == ProgressFormat::kText) {
     print_to(stdout, "keeping the model of epoch {}, whose test loss is clearly lower\n",
              history[*improvement.best_row].updates / rows);
@@ -238,9 +255,11 @@ void finish(const TrainJob& job, TrainingOutcome& trained) {
       std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
   trained.weights = trained.solution->weights;
   trained.losses = {};  // They describe SGD, whose model is gone.
-  if (!job.data.test) return;
-  trained.test = sgd::evaluate(trained.weights, *job.data.test, job.spec.settings.loss,
-                               job.learn.threads, job.spec.class_weights());
+  if (job.data.test) {
+    trained.test = sgd::evaluate(trained.weights, *job.data.test, job.spec.settings.loss,
+                                 job.learn.threads, job.spec.class_weights());
+  }
+  record_evaluation(trained, /*train_loss=*/sgd::kUnknown);
 }
 
 /// Evaluates the final weights on the training rows, and checks them for divergence.
@@ -326,6 +345,11 @@ TrainResult make_result(const TrainJob& job, const TrainingOutcome& trained) {
   return result;
 }
 
+bool is_html_path(const std::filesystem::path& path) {
+  const std::string extension = sgd::to_lower(path.extension().string());
+  return extension == ".html" || extension == ".htm";
+}
+
 /// Writes the output files and returns the exit code. One failure does not stop the others.
 int save(TrainJob& job, const TrainingOutcome& trained, const TrainResult& result) {
   const auto& [model, weights, report] = std::tie(job.model, job.weights, job.report);
@@ -336,8 +360,11 @@ int save(TrainJob& job, const TrainingOutcome& trained, const TrainResult& resul
   if (model) check(write_model(*model, result.model, job.learn.threads));
   const bool is_continued = model && job.initial && code == kDone;
   if (weights) check(weights->commit(sgd::to_weights_csv(result.model, result.feature_info)));
-  if (report)
-    check(report->commit(http::format_json_value(make_report(job, trained, result)) + "\n"));
+  if (report) {
+    check(report->commit(is_html_path(job.options.report)
+                             ? make_html_report(job, trained, result)
+                             : http::format_json_value(make_report(job, trained, result)) + "\n"));
+  }
   if (trained.has_diverged) code = report_error("train", sgd::kDivergedWarning, kFailed);
   if (code != kDone && is_continued) {  // Retrying from the new model would count rows twice.
     return report_error("train", job.options.model.string() + " has the new model", code);

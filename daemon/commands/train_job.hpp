@@ -4,6 +4,8 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string>
+#include <vector>
 
 #include "daemon/load/training_data.hpp"
 #include "daemon/load/warm_start.hpp"
@@ -52,8 +54,10 @@ struct TrainingOutcome {
   /// The mean training loss plus the regularization term.
   double objective = 0;
   bool has_diverged = false;
-  std::optional<sgd::Solution> solution{};  ///< The result of the exact finish, if there was one.
-  double excess = sgd::kUnknown;            ///< See sgd::estimate_excess().
+  std::optional<sgd::Solution> solution{};   ///< The result of the exact finish, if there was one.
+  double excess = sgd::kUnknown;             ///< See sgd::estimate_excess().
+  std::vector<sgd::HistoryPoint> history{};  ///< All evaluations, oldest first.
+  std::size_t saved_row = 0;  ///< The index in `history` of the evaluation of `weights`.
 
   /// Returns the mean test loss, or sgd::kUnknown without test rows.
   [[nodiscard]] double test_loss() const { return test ? test->mean_loss : sgd::kUnknown; }
@@ -79,6 +83,13 @@ void print_evaluation(const TrainJob& job, const TrainingOutcome& trained,
 /// supplies the exported model, for the detailed test metrics and the most important features,
 /// which only the text format shows.
 void print_result(const TrainJob& job, const TrainingOutcome& trained, const TrainResult& result);
+/// Returns a warning with a suggested fix if the model has not converged or fits badly. Otherwise
+/// returns an empty string.
+[[nodiscard]] std::string find_advice(const TrainJob& job, const TrainingOutcome& trained,
+                                      const TrainResult& result);
+/// Renders the page that `hogwild train --report FILE.html` writes. It quotes names from the data.
+[[nodiscard]] std::string make_html_report(const TrainJob& job, const TrainingOutcome& trained,
+                                           const TrainResult& result);
 /// Builds the JSON object that `hogwild train --report` writes. `job` supplies the settings and the
 /// data, `trained` the objective and the progress of training, and `result` the exported model and
 /// its detailed test metrics.

@@ -1,4 +1,4 @@
-// The terminal output of `hogwild train`, and its JSON report.
+// The terminal output of `hogwild train`, and its reports in JSON and HTML.
 #include <fmt/format.h>
 
 #include <boost/json.hpp>
@@ -9,6 +9,7 @@
 #include "daemon/log/errors.hpp"
 #include "daemon/os/messages.hpp"
 #include "daemon/os/version.hpp"
+#include "daemon/report/html_report.hpp"
 #include "daemon/report/metrics_report.hpp"
 #include "daemon/training/worker_pool.hpp"
 #include "http/util/json.hpp"
@@ -49,6 +50,26 @@ boost::json::array list_data_warnings(const TrainingData& data) {
   for (const SensitiveText& warning : data.warnings) warnings.emplace_back(warning.text);
   if (!data.feature_warning.text.empty()) warnings.emplace_back(data.feature_warning.text);
   return warnings;
+}
+
+ReportedResult make_reported_result(const TrainJob& job, const TrainingOutcome& trained,
+                                    const TrainResult& result) {
+  ReportedResult reported;
+  reported.updates = trained.progress.updates;
+  reported.epochs = job.to_epochs(trained.progress.updates);
+  reported.test_accuracy = trained.test_accuracy();
+  reported.test_loss = trained.test_loss();
+  reported.measures = make_metrics_report(result.metrics, job.data.train->labels.labels);
+  if (job.options.has_train_metrics) reported.objective = trained.objective;
+  if (trained.solution) reported.optimality_gap = trained.solution->gap;
+  reported.nonzero_weights = result.model.nonzero_weights();
+  reported.elapsed_seconds = trained.progress.train_s;
+  reported.best_row = trained.saved_row;
+  reported.diverged = trained.has_diverged;
+  const std::string advice =
+      trained.has_diverged ? std::string(sgd::kDivergedWarning) : find_advice(job, trained, result);
+  if (!advice.empty()) reported.advice = advice;
+  return reported;
 }
 
 }  // namespace
@@ -119,9 +140,16 @@ void print_evaluation(const TrainJob& job, const TrainingOutcome& trained,
   std::fflush(stdout);
 }
 
+std::string find_advice(const TrainJob& job, const TrainingOutcome& trained,
+                        const TrainResult& result) {
+  const std::string search = job.search.is_null() ? "--cv 5 --lambda 1e-4,1e-3,1e-2,1e-1" : "";
+  const std::string advice = sgd::describe_excess(job.spec, trained.excess);
+  return advice.empty() ? sgd::diagnose_model(trained.losses, result.metrics, search) : advice;
+}
+
 void print_result(const TrainJob& job, const TrainingOutcome& trained, const TrainResult& result) {
   const auto& [progress, weights, test, losses, train_evaluation, objective, diverged, solution,
-               excess] = trained;
+               excess, history, saved_row] = trained;
   if (job.progress_format == ProgressFormat::kJson) {
     print_json_event(stdout, LogLevel::kEvaluations, "result",
                      {{"objective", objective},
@@ -156,9 +184,7 @@ void print_result(const TrainJob& job, const TrainingOutcome& trained, const Tra
     print_to(stdout, "{} on new rows is unknown without test data; --test 10% measures it\n",
              train_evaluation.regression ? "the error" : "the accuracy");
   }
-  const std::string search = job.search.is_null() ? "--cv 5 --lambda 1e-4,1e-3,1e-2,1e-1" : "";
-  std::string advice = sgd::describe_excess(job.spec, excess);
-  if (advice.empty()) advice = sgd::diagnose_model(losses, result.metrics, search);
+  const std::string advice = find_advice(job, trained, result);
   if (!advice.empty() && !diverged) print_to(stdout, "{}\n", advice);
   const auto& labels = job.data.train->labels.labels;
   if (test)
@@ -223,6 +249,23 @@ boost::json::object make_report(const TrainJob& job, const TrainingOutcome& trai
     report["unknown_test_labels"] = job.data.unknown_test_labels;
   }
   return report;
+}
+
+std::string make_html_report(const TrainJob& job, const TrainingOutcome& trained,
+                             const TrainResult& result) {
+  const bool is_interrupted = *job.limits.is_interrupted;
+  sgd::RunSettings settings = job.spec.settings;
+  settings.lambda = result.model.settings->lambda;
+  NodeReport report;
+  report.node.state = is_interrupted ? "left" : "finished";
+  report.version = version();
+  report.run = to_reported_run(job.spec);
+  report.settings = settings_to_json(settings);
+  report.result = make_reported_result(job, trained, result);
+  if (is_interrupted) report.result.stop_reason = "interrupted";
+  const DataNames names{job.learn.train, result.feature_info.classes,
+                        to_feature_effects(sgd::rank_features(result.model, result.feature_info))};
+  return render_html_report(report, trained.history, /*files=*/{}, names);
 }
 
 }  // namespace hogwild::daemon

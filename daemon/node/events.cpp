@@ -43,6 +43,8 @@ void Node::on_member_event(membership::MemberEvent event) {
                       {"evidence", event.evidence}});
   results_.record_member_change(
       {http::format_iso_8601(wall_now()), member, std::string(name), event.evidence});
+  if (is_join_or_failure || event.type == Type::kLeft)
+    timeline_.record_event(name.substr(std::string_view("member_").size()), member, event.evidence);
   backend_->publish_member(event, name);
   seeds_.save_members();
   if (failure && failure->fault) fault_checker_.add_report(member, *failure);
@@ -151,6 +153,7 @@ void Node::handle(const sgd::notice::RunEntered& notice) {
                       {"features", spec.constants.preconditioner.size()},
                       {"updates", replica.sums().updates()},
                       {"seed", spec.settings.seed}});
+  timeline_.start();
   if (context_.options.mode == NodeMode::kIdle) return;
   if (const auto opened = results_.open(); !opened) {
     context_.log.warning("out_unusable",
@@ -195,6 +198,7 @@ void Node::handle(const sgd::notice::HistoryChanged&) {
 void Node::handle(const sgd::notice::StopOrdered& notice) {
   context_.log.event(LogLevel::kEvaluations, "stopping",
                      {{"reason", notice.reason}, {"by", name_of(notice.peer)}});
+  timeline_.record_event("stopped", name_of(notice.peer), notice.reason);
 }
 
 void Node::handle(const sgd::notice::StateConfirmed& notice) {
@@ -254,6 +258,7 @@ void Node::handle(const sgd::notice::CoordinatorChanged& notice) {
   context_.log.event(
       LogLevel::kMembership, "coordinator",
       {{"name", name_of(notice.coordinator)}, {"term", notice.term}, {"why", notice.reason}});
+  timeline_.record_event("coordinator", name_of(notice.coordinator), notice.reason);
 }
 
 void Node::handle(const sgd::notice::CoordinatorLost& notice) {

@@ -53,9 +53,9 @@ Node::Node(NodeOptions options, KeyRing keys, std::optional<sgd::Snapshot> check
     : context_(std::move(options), log,
                membership::NodeId::from_words(random_uint64(), random_uint64())),
       loader_(context_, initial_model),
-      results_(context_, checkpointer_, [this] { backend_->publish_result(); }),
+      results_(context_, checkpointer_, timeline_, [this] { backend_->publish_result(); }),
       backend_(std::make_unique<NodeBackend>(context_, transport_, seeds_, loader_, wait_monitor_,
-                                             trainer_, checkpointer_, results_)),
+                                             trainer_, checkpointer_, timeline_, results_)),
       suspended_time_(total_suspended_time()) {
   open_ports();
   init_name_and_directories();
@@ -239,6 +239,7 @@ void Node::drain_outbox() {
     }
     for (const RefusalEvent& refusal : outbox.refusals) on_refusal(refusal);
     for (sgd::FetchResult& chunk : outbox.chunks) loader_.store_chunk(std::move(chunk));
+    for (const Bytes& response : outbox.timelines) timeline_.on_fetched(response);
     outbox.clear();
   }
 }

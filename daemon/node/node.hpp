@@ -38,6 +38,7 @@
 #include "daemon/node/services/data_loader.hpp"
 #include "daemon/node/services/fault_checker.hpp"
 #include "daemon/node/services/results.hpp"
+#include "daemon/node/services/timeline_recorder.hpp"
 #include "daemon/node/services/trainer.hpp"
 #include "daemon/node/services/wait_monitor.hpp"
 #include "daemon/os/process.hpp"
@@ -134,6 +135,7 @@ class Node {
   FaultChecker fault_checker_{context_, loader_};
   Trainer trainer_{context_, transport_};
   Checkpointer checkpointer_{context_};
+  TimelineRecorder timeline_{context_};
   RunResults results_;
   std::unique_ptr<NodeBackend> backend_;
   // Signals

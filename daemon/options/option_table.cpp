@@ -290,7 +290,7 @@ constexpr OptionSpec kOptions[] = {
      member_target<&Options::weights>()},
     {"report", kOutputFileValue, kTrainCommand | kPredictCommand, {}, "not written",
      "Write statistics and results to this JSON file, including accuracy and other metrics if "
-     "available.",
+     "available. For train, a name ending in .html selects a page with charts instead.",
      member_target<&Options::report>()},
     {"train-metrics", {}, kTrainCommand, {}, "on",
      "Include the objective and the training loss and accuracy in --report. With --log-level 0, "

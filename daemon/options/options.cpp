@@ -178,6 +178,10 @@ void validate_files(const std::vector<RawOption>& raw_options, Command command,
       errors.add_if(is_written && is_foreign_table,
                     "{} '{}': cannot write this format; for a table, use .csv", source,
                     sanitize_for_message(values[0]));
+      errors.add_if(option->name == "report" && command == kPredictCommand &&
+                        is_in(extension, {".html", ".htm"}),
+                    "{} '{}': only train writes an HTML report; use .json", source,
+                    sanitize_for_message(values[0]));
     }
     for (const FileArgument& other : earlier) {
       errors.add_if(is_conflict(other, file),

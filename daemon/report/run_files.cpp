@@ -12,12 +12,23 @@
 #include "daemon/os/messages.hpp"
 #include "daemon/os/output_file.hpp"
 #include "http/util/format.hpp"
+#include "http/util/strings.hpp"
 #include "sgd/model/binary_model.hpp"
 
 namespace hogwild::daemon {
 namespace {
 
 std::string format_csv_number(double value) { return http::format_shortest(value, /*unknown=*/""); }
+
+/// Removes the first field from the CSV `line`, and returns it as a number, or NaN.
+double take_csv_number(std::string_view& line) {
+  return http::parse_finite_double(http::take_until(line, ',')).value_or(sgd::kUnknown);
+}
+
+/// Removes the first field from the CSV `line`, and returns it as a count, or 0.
+std::uint64_t take_csv_count(std::string_view& line) {
+  return http::parse_integer<std::uint64_t>(http::take_until(line, ','), 0, UINT64_MAX).value_or(0);
+}
 
 constexpr std::string_view kRunFiles[] = {"model.liblinear", "model.bin",       "weights.csv",
                                           "val_stats.csv",   "train_stats.csv", "filtered_logs.txt",
@@ -102,6 +113,29 @@ std::string format_train_stats_csv(const std::vector<sgd::HistoryPoint>& history
     previous_updates = point.updates;
   }
   return text;
+}
+
+std::vector<sgd::HistoryPoint> parse_stats_csv(std::string_view val_stats,
+                                               std::string_view train_stats) {
+  std::vector<sgd::HistoryPoint> history;
+  for (std::string_view* text : {&val_stats, &train_stats})
+    static_cast<void>(http::take_until(*text, '\n'));  // Skip the header.
+  while (!val_stats.empty()) {
+    sgd::HistoryPoint& point = history.emplace_back();
+    std::string_view val = http::take_until(val_stats, '\n');
+    point.t_seconds = take_csv_number(val);
+    point.updates = take_csv_count(val);
+    point.test_loss = take_csv_number(val);
+    point.test_accuracy = take_csv_number(val);
+    point.test_rmse = take_csv_number(val);
+    point.test_r2 = take_csv_number(val);
+    std::string_view train = http::take_until(train_stats, '\n');
+    if (take_csv_number(train) != point.t_seconds || take_csv_count(train) != point.updates)
+      continue;
+    point.train_loss = take_csv_number(train);
+    point.train_accuracy = take_csv_number(train);
+  }
+  return history;
 }
 
 std::expected<void, std::string> validate_model_path(const std::filesystem::path& path,

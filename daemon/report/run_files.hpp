@@ -51,6 +51,10 @@ using ReportGenerator = std::function<std::string(const http::UploadOutcome&)>;
 /// Formats train_stats.csv, with the columns `t_seconds,updates,loss,accuracy,batch`. Each line
 /// describes the `batch` rows that were trained on since the previous evaluation.
 [[nodiscard]] std::string format_train_stats_csv(const std::vector<sgd::HistoryPoint>& history);
+/// Parses the contents of val_stats.csv and train_stats.csv back into a history. Values that are
+/// missing or malformed become NaN.
+[[nodiscard]] std::vector<sgd::HistoryPoint> parse_stats_csv(std::string_view val_stats,
+                                                             std::string_view train_stats);
 
 /// Checks that a model with `feature_count` × `output_count` weights fits the file format that
 /// `path` selects. Only LIBLINEAR's text format has a limit, so a `.bin` path and an empty path

@@ -3,27 +3,23 @@
 // daemon/report/ turns the outcome of a run into files and text for users. Its functions take plain
 // values, and use no sockets or threads.
 //
-//   run_report       NodeReport, the content of report.json
+//   report_types     NodeReport, the content of report.json
+//   run_report       fills it in from the state of a run
 //   metrics_report   test metrics as JSON and as text tables
-//   html_report      report.html, a self-contained page
-//   svg_chart        the line charts of that page
+//   run_timeline     the throughput of each node over time, and the events of the run
+//   html_report      report.html, a self-contained page that is built from the files of http/page/
 //   run_files        the output directory: locking, models, CSV statistics, and the upload list
 //
-// make_node_report() copies the facts of a run into a NodeReport, and the node adds its members and
-// upload links. The page is rendered only from that struct and the two CSV files, so that
-// `hogwild report` can render it again from a directory.
-//
-// The field names of the described structs are the JSON keys (see http/util/json.hpp). Empty
-// optionals and numbers that are not finite become null.
+// make_node_report() copies the facts of a run into a NodeReport, and the node adds its members,
+// the timeline and the upload links. That struct quotes nothing from the user's data, because it
+// may be uploaded. The page is rendered from it, the two CSV files and, for the local copy only,
+// DataNames. So `hogwild report` can render it again from a directory.
 
-#include <boost/describe/class.hpp>
-#include <cstdint>
-#include <map>
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "daemon/report/metrics_report.hpp"
+#include "daemon/report/report_types.hpp"
 #include "sgd/run/messages/snapshot.hpp"
 #include "sgd/run/run.hpp"
 
@@ -43,136 +39,8 @@ namespace hogwild::daemon {
 /// with --shard.
 [[nodiscard]] std::optional<http::SamplingInfo> to_sampling_info(const sgd::Replica& replica);
 
-/// Converts a run's settings to a JSON object that is keyed by flag name. Durations include their
-/// unit, and unset settings are null. The seed is a string, because JSON parsers may round it.
-[[nodiscard]] boost::json::object settings_to_json(const sgd::RunSettings& settings);
-
-/// Returns true if `name` sorts before `other` in natural order, in which "node-2" comes before
-/// "node-10".
-[[nodiscard]] bool node_name_less(const std::string& name, const std::string& other);
-
-/// Returns the URL of the uploaded file `name`, or std::nullopt if it was not uploaded.
-[[nodiscard]] std::optional<std::string> find_link(const std::optional<sgd::UploadLinks>& links,
-                                                   std::string_view name);
-
-/// A cluster member, as listed under `nodes` in report.json.
-struct ReportedNode {
-  std::string id;
-  std::string name;
-  std::string state;                         ///< "alive", "suspect", "dead" or "left".
-  std::string gossip;                        ///< The member's gossip address, as HOST:PORT.
-  std::optional<std::uint64_t> exit_code{};  ///< Set only if it has left because of a failure.
-  std::optional<std::string> failure{};      ///< The reason that it gave for that failure.
-};
-BOOST_DESCRIBE_STRUCT(ReportedNode, (), (id, name, state, gossip, exit_code, failure))
-
-/// A membership event, such as a join or a failure, as listed under `members` in report.json.
-struct MemberChange {
-  std::string time;                  ///< The wall-clock time, in RFC 3339 format.
-  std::string name;                  ///< The name of the member.
-  std::string event;                 ///< The name of the log event, such as "member_failed".
-  std::string evidence;              ///< A human-readable reason for the change.
-  double t_seconds = sgd::kUnknown;  ///< Seconds since the run started; NaN before the run.
-};
-BOOST_DESCRIBE_STRUCT(MemberChange, (), (time, name, event, evidence, t_seconds))
-
-/// Identifies a run and describes its data. This is the `run` object of report.json.
-struct ReportedRun {
-  std::string id;
-  std::uint64_t rows = 0;  ///< The number of training rows.
-  std::uint64_t features = 0;
-  std::uint64_t labels = 0;                     ///< The number of distinct labels.
-  bool multilabel = false;                      ///< True if a row may have several labels.
-  std::string train_fingerprint;                ///< A hash of the training data, in hex.
-  std::optional<std::string> test_fingerprint;  ///< Empty without test data.
-  double row_scale = 0;  ///< The power of two by which feature values were multiplied for training.
-  std::optional<std::string> resumed_from{};  ///< The run id of the checkpoint, if one was resumed.
-  std::optional<std::uint64_t> resumed_updates{};  ///< The update count of that checkpoint.
-};
-BOOST_DESCRIBE_STRUCT(ReportedRun, (),
-                      (id, rows, features, labels, multilabel, train_fingerprint, test_fingerprint,
-                       row_scale, resumed_from, resumed_updates))
-
-/// The outcome of a run and the metrics of its model. This is the `result` object of report.json.
-struct ReportedResult {
-  std::optional<std::string> state_digest;  ///< A checksum of the state, equal on nodes that agree.
-  std::optional<std::uint64_t> updates;  ///< The number of rows that the whole cluster trained on.
-  double epochs = sgd::kUnknown;
-  double test_accuracy = sgd::kUnknown;
-  double test_loss = sgd::kUnknown;
-  http::Omissible<double> micro_f1, macro_f1;  ///< Present only for multi-label data.
-  std::optional<MetricsReport> measures;       ///< Detailed test metrics. Empty without test data.
-  double objective = sgd::kUnknown;  ///< The mean training loss plus the regularization term.
-  /// A proven bound on (objective − minimum)/objective, if exact passes finished the run.
-  std::optional<double> optimality_gap;
-  std::optional<std::uint64_t> nonzero_weights;  ///< Empty if no model was written.
-  std::optional<double> elapsed_seconds;         ///< Empty if the node left before the end.
-  std::optional<std::string> stop_reason;
-  std::optional<std::uint64_t> best_row;  ///< The saved model's row in val_stats.csv, from 0.
-  /// A warning about the model, such as divergence or a poor fit, with a suggested remedy.
-  std::optional<std::string> advice;
-  bool diverged = false;
-  /// How many blocks of rows the finished epochs missed or repeated. Empty with --shard.
-  std::optional<http::SamplingInfo> sampling;
-  bool partial = false;                 ///< True if some members may have ended with another model.
-  std::vector<std::string> unreached;   ///< The names of those members.
-  std::vector<std::string> lost;        ///< The members that fell silent and did not return.
-  std::uint64_t missing_rows = 0;       ///< The training rows that absent shards took with them.
-  std::vector<http::ShardInfo> shards;  ///< Empty without --shard.
-};
-BOOST_DESCRIBE_STRUCT(ReportedResult, (),
-                      (state_digest, updates, epochs, test_accuracy, test_loss, micro_f1, macro_f1,
-                       measures, objective, optimality_gap, nonzero_weights, elapsed_seconds,
-                       stop_reason, best_row, advice, diverged, sampling, partial, unreached, lost,
-                       missing_rows, shards))
-
-/// Identifies the node that wrote a report. This is the `node` object of report.json.
-struct ReportingNode {
-  std::string name;
-  std::string state;  ///< "finished", "left" or "failed".
-};
-BOOST_DESCRIBE_STRUCT(ReportingNode, (), (name, state))
-
-/// Describes this node's upload of the output files. This is the `upload` object of report.json.
-struct ReportedUpload {
-  std::string to;                             ///< The URL from --upload.
-  std::map<std::string, std::string> errors;  ///< Error messages, keyed by file name.
-};
-BOOST_DESCRIBE_STRUCT(ReportedUpload, (), (to, errors))
-
-/// The content of report.json: one node's account of a run, its result and its members.
-struct NodeReport {
-  ReportingNode node;
-  std::string version;             ///< The version of hogwild.
-  std::optional<ReportedRun> run;  ///< Empty if the node never joined a run.
-  /// The run's settings, as an object that is keyed by flag name.
-  boost::json::value settings;
-  ReportedResult result;
-  std::vector<ReportedNode> nodes;        ///< All known members, sorted by name.
-  std::vector<MemberChange> members;      ///< The membership events, oldest first.
-  std::optional<sgd::UploadLinks> links;  ///< The URL of each uploaded file, by file name.
-  std::optional<ReportedUpload> upload;   ///< Empty unless this node tried to upload.
-
-  /// Inserts `member` into `nodes`, which stays sorted by name in natural order.
-  void add_node(ReportedNode member);
-  /// Returns the setting with the flag name `name` as display text, or "-" if it is unset.
-  [[nodiscard]] std::string setting(std::string_view name) const {
-    return http::to_display(http::get_member(settings, name));
-  }
-  /// Returns true if the run had test data.
-  [[nodiscard]] bool has_test_data() const {
-    return (run && run->test_fingerprint) || result.measures;
-  }
-  /// Returns the test RMSE, or std::nullopt unless the run is a regression with test data.
-  [[nodiscard]] std::optional<double> rmse() const {
-    return result.measures ? result.measures->rmse : std::nullopt;
-  }
-};
-BOOST_DESCRIBE_STRUCT(NodeReport, (),
-                      (node, version, run, settings, result, nodes, members, links, upload))
-
 /// Builds a report with the version, the run, its settings and its result. The caller fills in the
-/// node, the members, the links and the upload.
+/// node, the members, the timeline, the links and the upload.
 [[nodiscard]] NodeReport make_node_report(const sgd::Run& run);
 
 }  // namespace hogwild::daemon

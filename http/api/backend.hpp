@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "http/api/prometheus.hpp"
+#include "http/api/timeline.hpp"
 #include "http/api/types.hpp"
 #include "http/body.hpp"
 #include "http/url.hpp"
@@ -94,6 +95,9 @@ class Backend : public PredictionBackend {
   [[nodiscard]] virtual MemberList members() const = 0;
   /// Returns all evaluations of the run, oldest first, for `GET /v1/training/history`.
   [[nodiscard]] virtual History history() const = 0;
+  /// Returns the throughput of each node and the events of the run, for `GET
+  /// /v1/training/timeline`.
+  [[nodiscard]] virtual Timeline timeline() const = 0;
   /// Returns counters of the model updates (deltas) exchanged with each peer, for `GET /v1/deltas`.
   [[nodiscard]] virtual Deltas deltas() const = 0;
   /// Returns the log lines that match `query`, oldest first, for `GET /v1/logs`.

@@ -137,6 +137,7 @@ constexpr std::pair<std::string_view, std::string_view> kFieldDescriptions[] = {
     {"task", "classification, multilabel or regression."},
     {"gossip", "The HOST:PORT at which other nodes reach the node."},
     {"loaded_ratio", "The fraction of its data that the node has read; null unless it is loading."},
+    {"interval_seconds", "The length of each interval of the timeline. It doubles as a run grows."},
     {"keys", "The ids of the member's cluster keys. It encrypts with the first key."},
     {"lambda", "The L2 regularization strength."},
     {"log_loss", "The log loss on the test data; null if the model has no probabilities."},
@@ -177,7 +178,8 @@ constexpr std::pair<std::string_view, std::string_view> kFieldDescriptions[] = {
     {"stragglers_total", "Contributions that arrived after their round."},
     {"suspected_by", "Names of the members that suspect this member."},
     {"updates_per_second",
-     "Rows processed per second by the cluster, or by the member in /v1/members."},
+     "Rows processed per second by the cluster, or by one member. In the timeline, the mean of "
+     "each interval, or null if the interval was not observed."},
     {"updates_total", "Rows processed by the cluster."},
 };
 
@@ -247,6 +249,7 @@ json::object describe_content(const Route& route) {
   json::object content = {{kJsonType, {{"schema", make_schema_ref(route.response_type)}}},
                           {"text/plain", describe_text()}};
   if (route.response_type == "History") content["text/csv"] = describe_text();
+  if (route.response_type == "Timeline") content.erase("text/plain");
   return content;
 }
 
@@ -330,6 +333,7 @@ void add_node_schemas(json::object& schemas) {
   schemas["Status"] = make_schema<NodeStatus>();
   schemas["Members"] = make_schema<MemberList>();
   schemas["History"] = make_schema<History>();
+  schemas["Timeline"] = make_schema<Timeline>();
   schemas["Deltas"] = make_schema<Deltas>();
   schemas["Logs"] = make_schema<Logs>();
   schemas["Report"] = make_schema<ReportStatus>();

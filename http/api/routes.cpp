@@ -138,6 +138,10 @@ HandlerResult get_history(const ApiCall& call) {
   return render(call, history);
 }
 
+HandlerResult get_timeline(const ApiCall& call) {
+  return Response(200, kJsonType, format_json(call.node().timeline()) + '\n');
+}
+
 template <ModelFormat kFormat>
 HandlerResult get_model(const ApiCall& call) {
   constexpr const char* kFiles[] = {"model.liblinear", "weights.csv", "model.bin"};
@@ -179,7 +183,8 @@ HandlerResult get_report_file(const ApiCall& call) {
   if (type != kHtmlType) return response;
   return std::move(response).with_header(
       "Content-Security-Policy",
-      "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'");
+      "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; img-src data:; "
+      "frame-ancestors 'none'");
 }
 
 HandlerResult get_events(const ApiCall&) { return EventStream{}; }
@@ -293,6 +298,8 @@ constexpr Route kRoutes[] = {
      {"format", "state"}, get_members, "Members"},
     {"GET", "/v1/training/history", "evaluations; ?format=csv&since=",
      {"format", "since"}, get_history, "History"},
+    {"GET", "/v1/training/timeline", "rows per second by node, and events",
+     {}, get_timeline, "Timeline"},
     {"GET", "/v1/deltas", "delta traffic by peer", {"format"}, get<&Backend::deltas>, "Deltas"},
     {"GET", "/v1/model", "the current model: digest, classes and input columns",
      {"format"}, get_model_summary, "Model", kShared},

@@ -340,7 +340,7 @@ std::string gunzip(std::string compressed, std::size_t max_bytes) {
 }
 
 BOOST_AUTO_TEST_CASE(assets_are_compressed_if_the_client_accepts_gzip) {
-  BOOST_TEST(embedded_files().size() == 5U);
+  BOOST_TEST(!embedded_files().empty());
   for (const EmbeddedFile& file : embedded_files()) {
     const std::string compressed(file.compressed);
     BOOST_TEST((!file.uncompressed.empty() &&

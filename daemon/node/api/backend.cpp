@@ -38,7 +38,7 @@ constexpr std::size_t kMinIdDigits = 8;
 NodeBackend::NodeBackend(NodeContext& context, const Transport& transport, SeedJoiner& seeds,
                          const DataLoader& loader, const WaitMonitor& wait_monitor,
                          const Trainer& trainer, const Checkpointer& checkpointer,
-                         const RunResults& results)
+                         const TimelineRecorder& timeline, const RunResults& results)
     : context_(context),
       transport_(transport),
       seeds_(seeds),
@@ -46,6 +46,7 @@ NodeBackend::NodeBackend(NodeContext& context, const Transport& transport, SeedJ
       wait_monitor_(wait_monitor),
       trainer_(trainer),
       checkpointer_(checkpointer),
+      timeline_(timeline),
       results_(results),
       server_(context_.io, kClocks,
               {context_.options.http_cert, context_.options.http_key,
@@ -108,9 +109,7 @@ http::Config NodeBackend::config() const {
 http::ReportStatus NodeBackend::report() const {
   http::ReportStatus report;
   report.complete = results_.has_all_files();
-  for (const sgd::FeatureImportance& effect : results_.importances()) {
-    report.effects.push_back({effect.name, effect.label, effect.effect});
-  }
+  report.effects = results_.effects();
   report.upload = results_.upload_status();
   if (!results_.directory()) return report;
   report.directory = results_.directory()->string();

@@ -27,6 +27,7 @@
 #include "daemon/node/services/checkpoints.hpp"
 #include "daemon/node/services/data_loader.hpp"
 #include "daemon/node/services/results.hpp"
+#include "daemon/node/services/timeline_recorder.hpp"
 #include "daemon/node/services/trainer.hpp"
 #include "daemon/node/services/wait_monitor.hpp"
 #include "daemon/serving/waiting_bytes.hpp"
@@ -62,7 +63,8 @@ class NodeBackend final : public http::Backend {
   /// passes join requests to `seeds`. All arguments must outlive the backend.
   NodeBackend(NodeContext& context, const Transport& transport, SeedJoiner& seeds,
               const DataLoader& loader, const WaitMonitor& wait_monitor, const Trainer& trainer,
-              const Checkpointer& checkpointer, const RunResults& results);
+              const Checkpointer& checkpointer, const TimelineRecorder& timeline,
+              const RunResults& results);
 
   /// Binds the server to --http. Throws PortInUse if the port is taken, and otherwise
   /// std::runtime_error with a message for the user.
@@ -105,6 +107,8 @@ class NodeBackend final : public http::Backend {
   [[nodiscard]] http::MemberList members() const override;
   /// Returns all evaluations of the run, oldest first.
   [[nodiscard]] http::History history() const override;
+  /// Returns the throughput of each node and the events of the run.
+  [[nodiscard]] http::Timeline timeline() const override { return timeline_.timeline(); }
   /// Returns counters of the model updates (deltas) exchanged with each peer.
   [[nodiscard]] http::Deltas deltas() const override;
   /// Describes the current model, its input and its output.
@@ -180,6 +184,7 @@ class NodeBackend final : public http::Backend {
   const WaitMonitor& wait_monitor_;
   const Trainer& trainer_;
   const Checkpointer& checkpointer_;
+  const TimelineRecorder& timeline_;
   const RunResults& results_;
   /// A change of a member's state, such as "failed", and the evidence for it.
   struct Transition {

@@ -15,7 +15,6 @@
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/output_file.hpp"
-#include "daemon/report/html_report.hpp"
 #include "daemon/report/metrics_report.hpp"
 #include "http/api/text_views.hpp"
 #include "sgd/job/export_model.hpp"
@@ -72,21 +71,28 @@ NodeReport RunResults::build_report(std::string state,
     report.add_node(std::move(node));
   }
   report.members = member_changes_;
+  report.timeline = timeline_.timeline();
   report.links = std::move(links);
   if (uploader_) report.upload = {context_.options.upload, upload_errors_};
   return report;
 }
 
 // Renders report.html from the same content as report.json.
-std::string RunResults::render_report_html(const NodeReport& report) const {
-  const auto& history = context_.run().history();
+std::string RunResults::render_report_html(const NodeReport& report,
+                                           const std::optional<DataNames>& names) const {
   auto files = list_run_files(*out_);
   for (const char* const log : {"filtered_logs.txt", "all_logs.txt"}) {
     // The logs have temporary names until the node exits, but the page must already link to them.
     if (std::ranges::count(files, log, &http::ReportFile::name) == 0) files.push_back({log});
   }
-  return render_html_report(report, format_val_stats_csv(history), format_train_stats_csv(history),
-                            files);
+  return render_html_report(report, context_.run().history(), files, names);
+}
+
+DataNames RunResults::data_names() const {
+  DataNames names{context_.options.learn.train, {}, effects_};
+  if (const sgd::RunSpec* run = context_.run().spec())
+    names.classes = sgd::parse_class_names(run->recipe);
+  return names;
 }
 
 std::expected<void, std::string> RunResults::open() {
@@ -154,7 +160,7 @@ void RunResults::write_model(sgd::ModelState state) {
       [this](const auto& built) {
         const auto& [exported, nonzero_weights, importances] = built;
         nonzero_weights_ = nonzero_weights;
-        importances_ = importances;
+        effects_ = to_feature_effects(importances);
         writer_.write(exported, [this](bool is_complete) { on_exported(is_complete); });
       });
 }
@@ -247,7 +253,7 @@ void RunResults::start_upload() {
   auto [files, bytes] = plan_upload(
       *out_, ".partial", context_.options.upload_model,
       [this, report_with](const auto& outcome_so_far) {
-        return render_report_html(report_with(outcome_so_far));
+        return render_report_html(report_with(outcome_so_far), /*names=*/std::nullopt);
       },
       [report_with](const auto& outcome_so_far) {
         return http::format_json(report_with(outcome_so_far)) + '\n';
@@ -309,7 +315,7 @@ void RunResults::write_report(std::string_view state) {
   }
   const NodeReport content = build_report(std::string(state), context_.run().links());
   write("report.json", http::format_json(content) + '\n');
-  write("report.html", render_report_html(content));
+  write("report.html", render_report_html(content, data_names()));
 }
 
 void RunResults::print_result() {

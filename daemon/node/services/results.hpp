@@ -13,10 +13,11 @@
 #include "daemon/node/context/node_context.hpp"
 #include "daemon/node/services/checkpoints.hpp"
 #include "daemon/node/services/model_writer.hpp"
+#include "daemon/node/services/timeline_recorder.hpp"
+#include "daemon/report/html_report.hpp"
 #include "daemon/report/run_files.hpp"
 #include "daemon/report/run_report.hpp"
 #include "http/client/uploader.hpp"
-#include "sgd/model/feature_importance.hpp"
 
 namespace hogwild::daemon {
 
@@ -27,10 +28,15 @@ namespace hogwild::daemon {
 class RunResults {
  public:
   /// Creates the service without touching the disk. It deletes the checkpoint through
-  /// `checkpointer` once the result is written. `on_result` is called when all output files are
-  /// complete. With --upload, it is also called earlier, as soon as the model is written.
-  RunResults(NodeContext& context, Checkpointer& checkpointer, std::function<void()> on_result)
-      : context_(context), checkpointer_(checkpointer), on_result_(std::move(on_result)) {}
+  /// `checkpointer` once the result is written. The reports include `timeline`. `on_result` is
+  /// called when all output files are complete. With --upload, it is also called earlier, as soon
+  /// as the model is written.
+  RunResults(NodeContext& context, Checkpointer& checkpointer, const TimelineRecorder& timeline,
+             std::function<void()> on_result)
+      : context_(context),
+        checkpointer_(checkpointer),
+        timeline_(timeline),
+        on_result_(std::move(on_result)) {}
 
   /// Locks --out, archives the files of an earlier run, and opens the log files there. Repeated
   /// calls do nothing. Returns a message for the user if the directory cannot be used.
@@ -62,9 +68,7 @@ class RunResults {
   /// Returns true if the run has ended with a diverged model.
   [[nodiscard]] bool has_diverged() const { return has_diverged_; }
   /// Returns the model's most important features. Empty until the model is exported.
-  [[nodiscard]] const std::vector<sgd::FeatureImportance>& importances() const {
-    return importances_;
-  }
+  [[nodiscard]] const std::vector<http::FeatureEffect>& effects() const { return effects_; }
   /// Returns the state of the upload, or std::nullopt without --upload or before the export.
   [[nodiscard]] std::optional<http::UploadStatus> upload_status() const;
   /// Returns the error message of each file whose upload failed, keyed by file name.
@@ -89,10 +93,13 @@ class RunResults {
   void print_links();
   [[nodiscard]] NodeReport build_report(std::string state,
                                         std::optional<sgd::UploadLinks> links) const;
-  [[nodiscard]] std::string render_report_html(const NodeReport& report) const;
+  [[nodiscard]] std::string render_report_html(const NodeReport& report,
+                                               const std::optional<DataNames>& names) const;
+  [[nodiscard]] DataNames data_names() const;
 
   NodeContext& context_;
   Checkpointer& checkpointer_;
+  const TimelineRecorder& timeline_;
   std::function<void()> on_result_;
   ModelWriter writer_{context_};
   std::optional<std::filesystem::path> out_;
@@ -101,7 +108,7 @@ class RunResults {
   std::map<std::string, std::string> upload_errors_;
   std::string upload_failure_;  ///< Empty unless this node's upload has failed.
   std::map<std::string, std::uint64_t> uploads_total_{{"success", 0}, {"failure", 0}};
-  std::vector<sgd::FeatureImportance> importances_;
+  std::vector<http::FeatureEffect> effects_;
   std::optional<std::uint64_t> nonzero_weights_;  ///< Set when the model is exported.
   bool is_exporting_ = false;
   bool is_exported_ = false;

@@ -4,11 +4,12 @@
 // (sgd::Run) is a pure state machine: it emits an event, Node passes the event to a service, and
 // the service reports back through NodeContext::call_run().
 //
-//   DataLoader    loads the rows from local files, or downloads them from peers (DownloadFile)
-//   Trainer       runs the worker threads, feeds them rows, and publishes their updates
-//   Checkpointer  saves snapshots of the run in --state
-//   RunResults    exports the model, writes the reports, and uploads them
-//   WaitMonitor   explains and logs why the node is not training yet
+//   DataLoader        loads the rows from local files, or downloads them from peers (DownloadFile)
+//   Trainer           runs the worker threads, feeds them rows, and publishes their updates
+//   Checkpointer      saves snapshots of the run in --state
+//   TimelineRecorder  records the throughput of each member, and the changes of the cluster
+//   RunResults        exports the model, writes the reports, and uploads them
+//   WaitMonitor       explains and logs why the node is not training yet
 //
 // In a typical run, DataLoader loads the rows, and the node creates or joins a run. Trainer works
 // until the run stops, while Checkpointer saves the state periodically. Finally, RunResults writes

@@ -196,6 +196,8 @@ $ predict a --model m --output a
 --data and --output name the same file
 $ predict d --model a --output a
 --model and --output name the same file
+$ predict a --model m --report r.html
+--report 'r.html': only train writes an HTML report; use .json
 $ predict a --model m --output x --report x
 --output and --report name the same file
 $ data convert b.svm b.svm

@@ -3,6 +3,7 @@
 #include <vector>
 
 #include "daemon/report/html_report.hpp"
+#include "daemon/report/run_files.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -22,10 +23,9 @@ const auto kReport = http::from_json<NodeReport>(json::parse(R"json({
   "members":[{"time":"t","name":"<b>","event":"member_failed","evidence":"no answer & no ack",
               "t_seconds":0.3}],
   "links":{"weights.csv":"https://x.example/w","val_stats.csv":"javascript:alert(1)"}})json"));
-const std::string kVal =
-    "t_seconds,updates,loss,accuracy\n0.1,500,0.5,0.8\n0.2,1000,0.3,0.9\n0.5,2500,0.2096,0.9441\n";
-const std::string kTrain =
-    "t_seconds,updates,loss,accuracy,batch\n0.1,500,0.9,,500\n0.2,1000,,,500\n0.5,2500,0.2,,1500\n";
+const std::vector<sgd::HistoryPoint> kHistory{{0.1, 500, 0.9, 0.5, 0.5, 0.8},
+                                              {0.2, 1000, sgd::kUnknown, 0.75, 0.3, 0.9},
+                                              {0.5, 2500, 0.2, 0.875, 0.2096, 0.9441}};
 const sgd::Metrics kMetrics{.rows = 100,
                             .is_multilabel = false,
                             .labels = {{97, 98, 96}, {3, 2, 1}},
@@ -33,40 +33,60 @@ const sgd::Metrics kMetrics{.rows = 100,
                             .roc_auc = 0.875};
 const std::vector<http::ReportFile> kFiles = {{"weights.csv"}, {"val_stats.csv"}};
 
-/// Checks that the page of `report` contains every string in `present`, and none in `absent`.
-void check_page(const NodeReport& report, const std::vector<std::string>& present,
-                const std::vector<std::string>& absent = {}, const std::string& val_stats = kVal,
-                const std::string& train_stats = kTrain) {
-  const std::string page = render_html_report(report, val_stats, train_stats, kFiles);
+/// Returns the JSON from which the scripts in `page` build the report.
+json::value extract_content(std::string_view page) {
+  page.remove_prefix(page.find(R"(<script id="content")"));
+  page.remove_prefix(page.find('>') + 1);
+  return json::parse(page.substr(0, page.find("</script>")));
+}
+
+BOOST_AUTO_TEST_CASE(page_has_the_result_and_the_history_and_loads_nothing) {
+  const std::string page = render_html_report(kReport, kHistory, kFiles, std::nullopt);
   BOOST_TEST((page.starts_with("<!doctype html>") && page.ends_with("</html>\n")));
-  for (const std::string& fragment : present) BOOST_TEST(page.contains(fragment), fragment);
-  for (const std::string& fragment : absent) BOOST_TEST(!page.contains(fragment), fragment);
+  BOOST_TEST(page.contains("<h1>Finished: 94.41 % accuracy</h1>"));
+  for (const char* reference : {"<script src", "stylesheet", "@import"})
+    BOOST_TEST(!page.contains(reference), reference);
+  const json::value content = extract_content(page);
+  BOOST_TEST(content.at_pointer("/report/result/state_digest") == "d68b576db87ffb56");
+  BOOST_TEST(content.at_pointer("/history/2/test_loss") == 0.2096);
+  BOOST_TEST(content.at_pointer("/saved/updates") == 1000);
+  BOOST_TEST(content.at("files") == json::array({"weights.csv", "val_stats.csv"}));
 }
 
-BOOST_AUTO_TEST_CASE(page_has_result_curves_settings_and_nodes_and_loads_nothing) {
-  check_page(kReport,
-             {"<title>Run 5f00</title>", "Finished: 94.41 % accuracy", "0.20960", "5.00 k rows/s",
-              "the saved model, from epoch 1.0", "d68b576db87ffb56", "stop reason: epochs",
-              "<th scope=\"row\">lambda</th><td>0.0001</td>",
-              "<th scope=\"row\">bias</th><td>no</td>", "aria-label=\"Loss over time\"",
-              "aria-label=\"Accuracy over time\"", "member_failed", "prefers-color-scheme: dark"},
-             {"<script", "<link", "src=", "@import", "url(", "by label", "Partial"});
-}
-
-BOOST_AUTO_TEST_CASE(text_from_peers_is_escaped_and_only_web_urls_become_links) {
-  check_page(kReport,
-             {"&lt;b&gt; died</text>", "<td>&lt;b&gt;", "no answer &amp; no ack",
-              "<a href=\"https://x.example/w\">"},
-             {"javascript:"});
-}
-
-BOOST_AUTO_TEST_CASE(page_has_metrics_and_a_warning_if_the_report_has_them) {
+BOOST_AUTO_TEST_CASE(no_name_can_end_its_script_element_or_fill_a_placeholder) {
+  const std::string hostile = "</script><!--<script>{{page.css}}\"\\";
   NodeReport report = kReport;
-  report.result.measures = make_metrics_report(kMetrics, std::vector{-1.0F, 1.0F});
-  report.result.partial = true;
-  check_page(report, {"always predicting the largest class: 97.00 %",
-                      "<th scope=\"row\">roc_auc</th><td>0.875</td>", "Test metrics by label",
-                      "<th scope=\"row\">1</th><td>2</td><td>1</td>", "Partial"});
+  report.node.name = hostile;
+  const DataNames names{hostile, {hostile}, {{hostile, hostile, 0.5}}};
+  const std::string page = render_html_report(report, kHistory, kFiles, names);
+  BOOST_TEST(!page.contains("<!--<script>"));
+  BOOST_TEST(extract_content(page).at_pointer("/report/node/name") == json::string(hostile));
+  BOOST_TEST(http::format_json(extract_data_names(page)) == http::format_json(names));
+}
+
+BOOST_AUTO_TEST_CASE(a_page_without_names_gives_none_back) {
+  BOOST_TEST(!extract_data_names(render_html_report(kReport, kHistory, kFiles, std::nullopt)));
+  BOOST_TEST(!extract_data_names("<html>"));
+}
+
+BOOST_AUTO_TEST_CASE(a_long_history_is_thinned_but_keeps_the_saved_and_the_last_evaluation) {
+  std::vector<sgd::HistoryPoint> history(50'000);
+  for (std::size_t i = 0; i < history.size(); ++i) history[i].updates = i;
+  const json::value content = extract_content(render_html_report(kReport, history, {}, {}));
+  const json::array& rows = content.at("history").as_array();
+  BOOST_TEST(rows.size() <= 2002U);
+  BOOST_TEST(rows.at(1).at("updates") == 1);
+  BOOST_TEST(rows.back().at("updates") == 49'999);
+}
+
+BOOST_AUTO_TEST_CASE(statistics_files_are_read_back_as_they_were_written) {
+  std::vector<sgd::HistoryPoint> history = kHistory;
+  history[0].test_rmse = 10;
+  history[0].test_r2 = 0.5;
+  const std::string val_stats = format_val_stats_csv(history);
+  const std::string train_stats = format_train_stats_csv(history);
+  BOOST_TEST(format_val_stats_csv(parse_stats_csv(val_stats, train_stats)) == val_stats);
+  BOOST_TEST(format_train_stats_csv(parse_stats_csv(val_stats, train_stats)) == train_stats);
 }
 
 BOOST_AUTO_TEST_CASE(metrics_are_formatted_as_tables) {
@@ -81,38 +101,20 @@ BOOST_AUTO_TEST_CASE(metrics_are_formatted_as_tables) {
   BOOST_TEST(format_metrics({}, {}) == "");
 }
 
-BOOST_AUTO_TEST_CASE(node_that_left_early_shows_its_last_evaluation) {
-  NodeReport report = kReport;
-  report.node.state = "left";
-  report.result = {};
-  check_page(report,
-             {"Not finished", "87.50 %", "0.25000", "at the last evaluation", "rows in 2.0 s",
-              "this node left before the end"},
-             {}, "t_seconds,updates,loss,accuracy\n0.5,100,0.5,0.7\n2,500,0.25,0.875\n");
-}
-
-BOOST_AUTO_TEST_CASE(rmse_is_drawn_from_the_loss_and_not_from_the_batch) {
-  NodeReport report = kReport;
-  report.settings.at("loss") = "squared";
-  report.result.measures.emplace().rmse = 10;
-  check_page(report, {">80</text>"}, {"k</text>"},
-             "t_seconds,updates,loss,accuracy,rmse,r2\n1,5,200,,20,0.5\n2,9,50,,10,0.9\n",
-             "t_seconds,updates,loss,accuracy,batch\n1,5,3200,,500000\n2,9,50,,700000\n");
-}
-
 BOOST_AUTO_TEST_CASE(nodes_are_sorted_by_name_in_natural_order) {
   NodeReport report;
   for (const char* name : {"node-10", "node-2", "a"}) report.add_node({"", name, "", ""});
-  const auto page = render_html_report(report, "", "", {});
-  BOOST_TEST(page.find("<td>a<") < page.find("<td>node-2<"));
-  BOOST_TEST(page.find("<td>node-2<") < page.find("<td>node-10<"));
+  BOOST_TEST(report.nodes.at(0).name == "a");
+  BOOST_TEST(report.nodes.at(1).name == "node-2");
 }
 
 BOOST_AUTO_TEST_CASE(missing_or_corrupt_values_are_shown_as_unknown) {
   for (const char* report : {"null", "{}", R"({"run":1,"settings":[],"nodes":{},"result":"x"})"}) {
     for (const char* stats : {"", "x", "a,b\n,,,\n1\n", "h\n\n\n,nan,inf,-inf,7,8\n"}) {
-      check_page(http::from_json<NodeReport>(json::parse(report)),
-                 {"too few evaluations", ">- rows in -<"}, {"0 of 0"}, stats, stats);
+      const std::string page = render_html_report(http::from_json<NodeReport>(json::parse(report)),
+                                                  parse_stats_csv(stats, stats), {}, {});
+      BOOST_TEST(page.contains("<h1>Not finished"));
+      BOOST_TEST(extract_content(page).at("saved").is_null());
     }
   }
 }

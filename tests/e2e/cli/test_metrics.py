@@ -113,4 +113,3 @@ class Metrics(SwarmTest):
         for key in ["majority_accuracy", "balanced_accuracy", "f1", "roc_auc", "log_loss"]:
             self.assertEqual(result[key], reported[key])
         self.assertEqual(self.predict("--probabilities", "node-1/model.liblinear")[2], reported)
-        self.assertRegex((nodes[0].out / "report.html").read_text(), r'<th scope="row">-1</th><td>\d+</td><td>\d+</td>')

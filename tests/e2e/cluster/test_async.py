@@ -53,9 +53,7 @@ class WithoutFailures(SwarmTest):
                 b"[\r\x1b]",
                 "the log file contains terminal control codes",
             )
-            page = (node.out / "report.html").read_text()
-            self.assertGreaterEqual(page.count("<svg "), 2)
-            self.assertIn(node.digest(), page)
+            self.assertIn(node.digest(), (node.out / "report.html").read_text())
 
     def test_a_tiny_time_limit_still_trains_and_an_unknown_rmse_is_not_logged_as_zero(self):
         node = self.start("node-1", "--train", TRAIN, "--loss", "squared", "--max-time", "1ms", "--rate", 1000)

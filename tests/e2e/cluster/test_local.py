@@ -110,7 +110,6 @@ class Local(SwarmTest):
         self.assertRegex(completed.stdout, r"accuracy +unknown without test data, see --test")
         out = self.directory / "out" / "node-1"
         for text in [
-            (out / "report.html").read_text(),
             (out / "all_logs.txt").read_text(),
             run("report", out).stdout,
             run("train", TRAIN, "--epochs", "1").stdout,

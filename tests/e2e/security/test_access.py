@@ -125,6 +125,7 @@ class Security(SwarmTest):
             "/v1/logs?level=3",
             "/metrics",
             "/v1/report",
+            "/v1/training/timeline",
             "/v1/deltas",
         ]:
             places[path] = node.request(path)[2]

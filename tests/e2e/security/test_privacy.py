@@ -38,6 +38,11 @@ class Privacy(SwarmTest):
         for path in node.out.glob("*_logs.txt"):
             self.assertNotIn(MARK, path.read_text(), path.name)
 
+    def assert_local_report_has_names(self, node):
+        page = (node.out / "report.html").read_text()
+        for name in [f"{MARK}yes", f"{MARK}mail", str(self.data)]:
+            self.assertTrue(name in page, name)
+
     def test_column_notes_and_class_names_appear_only_on_stderr(self):
         with Target() as target:
             node = self.start(
@@ -65,7 +70,9 @@ class Privacy(SwarmTest):
             node.assert_ends()
             self.assert_no_data_were_sent(target)
         self.assertRegex(node.log, f"event=raw_data .*{MARK}mail")
+        self.assert_local_report_has_names(node)
         self.assert_clean(node)
+        self.assert_local_report_has_names(node)  # `hogwild report --upload` has rewritten it
 
     def test_unparsable_values_appear_only_on_stderr(self):
         first = self.start(

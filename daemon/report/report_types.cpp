@@ -1,0 +1,80 @@
+#include "daemon/report/report_types.hpp"
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <cmath>
+#include <cstring>
+
+namespace hogwild::daemon {
+namespace {
+
+namespace json = boost::json;
+
+/// The settings for which 0 means "not set".
+constexpr std::array<std::string_view, 5> kOptionalSettings{"epochs", "max-time", "updates",
+                                                            "min-loss", "features"};
+
+/// Converts the text of a setting to the JSON type that fits it.
+json::value setting_to_json(std::string_view name, const std::string& text) {
+  if (text.empty()) return {};
+  if (text == "true" || text == "false") return text == "true";
+  const json::string_view string = text;
+  // Seeds and hashes may look like numbers, but must stay strings.
+  if (name == "seed" || name == "init" || name == "recipe") return string;
+  if (text == "0" && std::ranges::find(kOptionalSettings, name) != kOptionalSettings.end())
+    return {};
+  if (const auto time = http::parse_duration(text))
+    return json::string(http::format_duration(*time));
+  const auto number = http::parse_finite_double(text);
+  if (!number) return string;
+  if (name == "max-time") {
+    return json::string(http::format_duration(
+        duration_cast<http::Duration>(std::chrono::duration<double>(*number))));
+  }
+  // Keep whole numbers as JSON integers.
+  if (const auto count = http::parse_integer<std::int64_t>(text, 0, INT64_MAX)) return *count;
+  return *number;
+}
+
+}  // namespace
+
+json::object settings_to_json(const sgd::RunSettings& settings) {
+  json::object result;
+  for (const auto& [name, text] : settings.items()) result[name] = setting_to_json(name, text);
+  if (settings.lambda == sgd::kAutomaticLambda) result["lambda"] = nullptr;  // not chosen yet
+  return result;
+}
+
+bool node_name_less(const std::string& name, const std::string& other) {
+  return ::strverscmp(name.c_str(), other.c_str()) < 0;
+}
+
+void NodeReport::add_node(ReportedNode member) {
+  const auto position =
+      std::ranges::upper_bound(nodes, member.name, node_name_less, &ReportedNode::name);
+  nodes.insert(position, std::move(member));
+}
+
+std::optional<std::string> find_link(const std::optional<ReportedLinks>& links,
+                                     std::string_view name) {
+  for (const auto& [file, link] : links.value_or(ReportedLinks())) {
+    if (file == name) return link;
+  }
+  return {};
+}
+
+ReportedRun to_reported_run(const sgd::RunSpec& spec) {
+  const sgd::RunConstants& constants = spec.constants;
+  return {sgd::hex(spec.id),
+          constants.rows,
+          constants.preconditioner.size(),
+          constants.labels.labels.size(),
+          constants.labels.is_multilabel,
+          sgd::hex(constants.train_fingerprint),
+          constants.test_fingerprint == 0 ? std::nullopt
+                                          : std::optional(sgd::hex(constants.test_fingerprint)),
+          std::ldexp(1.0, constants.scale_exponent)};
+}
+
+}  // namespace hogwild::daemon

@@ -1,0 +1,123 @@
+#include "daemon/report/run_timeline.hpp"
+
+#include <algorithm>
+#include <cmath>
+#include <cstdint>
+#include <functional>
+#include <ranges>
+#include <utility>
+
+namespace hogwild::daemon {
+namespace {
+
+/// Rates come from other nodes. This limit keeps them within the integers that JSON parsers handle.
+constexpr double kMaxRowsPerSecond = 1e15;
+/// Two nodes record the same event at most this far apart.
+constexpr double kMaxEventSkewSeconds = 1;
+
+bool is_valid_period(double begin_s, double end_s) {
+  return 0 <= begin_s && begin_s < end_s && std::isfinite(end_s);
+}
+
+/// Replaces each pair of adjacent values by their sum.
+void merge_pairs(std::vector<double>& values) {
+  std::vector<double> merged((values.size() + 1) / 2);
+  for (std::size_t i = 0; i < values.size(); ++i) merged[i / 2] += values[i];
+  values = std::move(merged);
+}
+
+}  // namespace
+
+void RunTimeline::add_rates(double begin_s, double end_s, std::span<const NodeRate> rates) {
+  if (!is_valid_period(begin_s, end_s)) return;
+  extend_to(end_s);
+  accumulate(observed_s_, begin_s, end_s, 1);
+  for (const NodeRate& rate : rates) {
+    if (rate.rows_per_second > 0)
+      accumulate(find_or_add_series(rate.name).rows, begin_s, end_s, rate.rows_per_second);
+  }
+}
+
+void RunTimeline::add_event(http::TimelineEvent event) {
+  const auto is_repeated = [&](const http::TimelineEvent& earlier) {
+    return earlier.name == event.name && earlier.change == event.change &&
+           std::abs(earlier.t_seconds - event.t_seconds) < kMaxEventSkewSeconds;
+  };
+  if (!std::isfinite(event.t_seconds) || std::ranges::any_of(events_, is_repeated)) return;
+  const auto position =
+      std::ranges::upper_bound(events_, event.t_seconds, {}, &http::TimelineEvent::t_seconds);
+  events_.insert(position, std::move(event));
+  if (events_.size() > kMaxEvents) events_.pop_front();
+}
+
+void RunTimeline::prepend(const http::Timeline& other, double before_s) {
+  if (!is_valid_period(0, before_s)) return;
+  extend_to(before_s);
+  const auto nodes = other.nodes | std::views::take(kMaxNodes + 1);
+  // The other node's series come first, so that all nodes show the same order.
+  std::vector<Series> own_series = std::exchange(series_, {});
+  for (std::size_t i = 0; i < kMaxIntervals; ++i) {
+    const double begin_s = static_cast<double>(i) * other.interval_seconds;
+    const double end_s = std::min({begin_s + other.interval_seconds, other.end_seconds, before_s});
+    if (!is_valid_period(begin_s, end_s)) break;
+    bool is_observed = false;
+    for (const auto& [name, rates] : nodes) {
+      if (i >= rates.size() || !rates[i]) continue;
+      is_observed = true;
+      accumulate(find_or_add_series(name).rows, begin_s, end_s, static_cast<double>(*rates[i]));
+    }
+    if (is_observed) accumulate(observed_s_, begin_s, end_s, 1);
+  }
+  for (const Series& own : own_series) {
+    std::vector<double>& rows = find_or_add_series(own.name).rows;
+    std::ranges::transform(rows, own.rows, rows.begin(), std::plus());
+  }
+  // The clocks of two nodes differ slightly, so `before_s` cannot tell which events are missing.
+  for (const http::TimelineEvent& event : other.events | std::views::take(kMaxEvents))
+    add_event(event);
+}
+
+http::Timeline RunTimeline::to_response() const {
+  http::Timeline timeline{interval_s_, end_s_, {}, {events_.begin(), events_.end()}};
+  for (const Series& series : series_) {
+    http::NodeThroughput node{series.name, {}};
+    node.updates_per_second.resize(observed_s_.size());
+    for (std::size_t i = 0; i < observed_s_.size(); ++i) {
+      if (observed_s_[i] == 0) continue;
+      const double mean = std::fmin(series.rows[i] / observed_s_[i], kMaxRowsPerSecond);
+      node.updates_per_second[i] = static_cast<std::uint64_t>(std::round(mean));
+    }
+    timeline.nodes.push_back(std::move(node));
+  }
+  return timeline;
+}
+
+void RunTimeline::extend_to(double end_s) {
+  end_s_ = std::max(end_s_, end_s);
+  while (end_s_ / interval_s_ > static_cast<double>(kMaxIntervals)) {
+    interval_s_ *= 2;
+    merge_pairs(observed_s_);
+    for (Series& series : series_) merge_pairs(series.rows);
+  }
+  observed_s_.resize(static_cast<std::size_t>(std::ceil(end_s_ / interval_s_)));
+  for (Series& series : series_) series.rows.resize(observed_s_.size());
+}
+
+RunTimeline::Series& RunTimeline::find_or_add_series(const std::optional<std::string>& name) {
+  const auto found = std::ranges::find(series_, name, &Series::name);
+  if (found != series_.end()) return *found;
+  if (name && series_.size() >= kMaxNodes) return find_or_add_series(std::nullopt);
+  series_.push_back({name, std::vector<double>(observed_s_.size())});
+  return series_.back();
+}
+
+void RunTimeline::accumulate(std::vector<double>& totals, double begin_s, double end_s,
+                             double per_second) const {
+  for (auto i = static_cast<std::size_t>(begin_s / interval_s_); i < totals.size(); ++i) {
+    const double start_s = static_cast<double>(i) * interval_s_;
+    if (start_s >= end_s) break;
+    totals[i] += per_second * (std::min(end_s, start_s + interval_s_) - std::max(begin_s, start_s));
+  }
+}
+
+}  // namespace hogwild::daemon

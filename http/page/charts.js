@@ -1,0 +1,136 @@
+// Draws charts over the time of a run with Chart.js: the axes, the colours, the legend, and the
+// markers of events. throughput_chart.js and quality_charts.js decide what they show.
+"use strict";
+
+/// False if the program was built without Chart.js. A table then replaces the charts.
+const canDrawCharts = typeof Chart !== "undefined";
+
+const kMarkerRows = 2;
+const kMarkerRowPixels = 15;
+
+/// Returns the value of a colour variable of page.css, such as "soft".
+const getColour = (name) => getComputedStyle(document.documentElement).getPropertyValue(`--${name}`).trim();
+
+/// The last description of each chart, by its figure element.
+const chartDescriptions = new Map();
+
+/// Draws a vertical line for each marker. The labels are above the plot, so that they hide no data.
+/// A label for which no row has room is left out; the list of events has it.
+function drawMarkers({ctx, chartArea, scales, width}, markers) {
+  const freeFrom = Array(kMarkerRows).fill(0);  // The x position from which each row is free.
+  ctx.save();
+  ctx.font = `600 12px ${Chart.defaults.font.family}`;
+  ctx.setLineDash([3, 3]);
+  for (const {seconds, label, colour} of markers) {
+    const x = Math.round(Math.min(scales.x.getPixelForValue(seconds), chartArea.right)) - 0.5;
+    const labelWidth = ctx.measureText(label).width;
+    const left = Math.max(0, Math.min(x - labelWidth / 2, width - labelWidth));
+    const row = label ? freeFrom.findIndex((free) => left >= free) : -1;
+    ctx.strokeStyle = ctx.fillStyle = getColour(colour);
+    ctx.beginPath();
+    ctx.moveTo(x, chartArea.top);
+    ctx.lineTo(x, chartArea.bottom);
+    ctx.stroke();
+    if (row < 0) continue;
+    ctx.fillText(label, left, chartArea.top - 6 - kMarkerRowPixels * row);
+    freeFrom[row] = left + labelWidth + 10;
+  }
+  ctx.restore();
+}
+
+/// Returns the options of a time axis whose ticks are round numbers of one unit.
+function makeTimeAxis(endSeconds) {
+  const kMaxSteps = 6;
+  const unit = chooseTimeUnit(endSeconds);
+  const smallestStep = endSeconds / unit.seconds / kMaxSteps;
+  const power = 10 ** Math.floor(Math.log10(smallestStep));
+  const step = unit.seconds * power * [1, 2, 5, 10].find((factor) => factor * power >= smallestStep);
+  return {
+    type: "linear",
+    min: 0,
+    max: endSeconds,
+    afterBuildTicks(axis) {
+      axis.ticks = Array.from({length: Math.floor(endSeconds / step) + 1}, (_, index) => ({value: index * step}));
+    },
+    ticks: {color: getColour("soft"), maxRotation: 0, callback: (seconds) => `${formatNumber(seconds / unit.seconds)} ${unit.name}`},
+    grid: {drawOnChartArea: false, color: getColour("line"), borderColor: getColour("line")},
+  };
+}
+
+function makeChartOptions({endSeconds, yAxis, formatTick, formatValue, formatFooter}) {
+  return {
+    animation: false,
+    maintainAspectRatio: false,
+    layout: {padding: {top: kMarkerRows * kMarkerRowPixels + 4}},
+    interaction: {mode: "index", intersect: false},
+    scales: {
+      x: makeTimeAxis(endSeconds),
+      y: {
+        ...yAxis,
+        ticks: {color: getColour("soft"), maxTicksLimit: 7, includeBounds: false, padding: 6, callback: (value) => formatTick(value)},
+        grid: {color: getColour("line"), drawBorder: false, drawTicks: false},
+      },
+    },
+    plugins: {
+      legend: {display: false},
+      tooltip: {
+        filter: ({dataset, raw}) => dataset.label && isKnown(raw.y),
+        itemSort: (a, b) => b.datasetIndex - a.datasetIndex,
+        callbacks: {
+          title: ([first]) => first && formatDuration(first.raw.x),
+          label: ({dataset, raw}) => `${dataset.label}: ${formatValue(raw.y)}`,
+          footer: (items) => formatFooter?.(items.map(({raw}) => raw.y)),
+        },
+      },
+    },
+  };
+}
+
+function createChart(figure, options) {
+  const canvas = element("canvas", {role: "img"});
+  figure.append(element("h2"), element("div", {class: "plot"}, canvas), element("ul", {class: "legend"}));
+  Chart.defaults.font.family = getComputedStyle(figure).fontFamily;
+  const markers = {id: "markers", afterDatasetsDraw: (chart) => drawMarkers(chart, chartDescriptions.get(figure).markers)};
+  return new Chart(canvas, {type: "line", options, plugins: [markers]});
+}
+
+/// Draws or updates the chart in the element `figure`. `description` has these members:
+///
+///   title         the heading
+///   series        a list of {label, colour, points: [{x, y}]} with further Chart.js dataset options.
+///                 All series have the same x values, in seconds. A series without a label is not
+///                 in the legend or the tooltip, and `opacity` fades one, as two hex digits.
+///   endSeconds    the end of the time axis, above 0
+///   markers       a list of {seconds, label, colour}
+///   yAxis         Chart.js options for the y axis
+///   formatTick    formats a value for the y axis
+///   formatValue   formats a value for the tooltip
+///   formatFooter  optional; formats all values of a tooltip for its last line
+function drawChart(figure, description) {
+  const isUnchanged = JSON.stringify(description) === JSON.stringify(chartDescriptions.get(figure));
+  chartDescriptions.set(figure, description);
+  if (!isUnchanged) paintChart(figure, description);
+}
+
+function paintChart(figure, description) {
+  const {title, series} = description;
+  const options = makeChartOptions(description);
+  const chart = figure.hasChildNodes() ? Chart.getChart(figure.querySelector("canvas")) : createChart(figure, options);
+  setContent(figure.querySelector("h2"), title);
+  setContent(figure.querySelector(".legend"),
+    series.filter(({label}) => label).map(({label, colour}) => element("li", {}, createSwatch(colour), label)));
+  chart.canvas.setAttribute("aria-label", `${title} over time`);
+  chart.options = options;
+  // Reusing the dataset objects keeps an open tooltip in place.
+  chart.data.datasets = series.map(({label, colour, opacity = "", points, ...style}, index) => {
+    const old = chart.data.datasets[index];
+    const paint = getColour(colour) + opacity;
+    const dataset = old && old.label === label ? old : {};
+    return Object.assign(dataset, {label, data: points, borderColor: paint, backgroundColor: paint, pointRadius: 0}, style);
+  });
+  chart.update();
+}
+
+matchMedia("screen and (prefers-color-scheme: dark)").addEventListener("change", () => {
+  for (const [figure, description] of chartDescriptions) paintChart(figure, description);
+});

@@ -1,0 +1,59 @@
+// Describes a trained model: its most important features, and its test results by class.
+"use strict";
+
+function describeEffectGroup(label, isRegression) {
+  if (label === "") return "Share of each column";
+  if (isRegression) return label === "more" ? "Raises the prediction" : "Lowers the prediction";
+  return `Predicts “${label}”`;
+}
+
+/// Shows the most important columns and features. `effects` is as in GET /v1/report.
+function renderEffects(effects, isRegression) {
+  const largestWeight = Math.max(...effects.filter(({label}) => label !== "").map(({effect}) => effect));
+  const toBar = ({name, label, effect}) => (label === "" ? {name, value: formatPercent(effect, 0), share: effect}
+                                                        : {name, value: formatNumber(effect, 3), share: effect / largestWeight});
+  const labels = [...new Set(effects.map(({label}) => label))];
+  const groups = labels.map((label, index) => element("div", {},
+    element("h3", {}, describeEffectGroup(label, isRegression)),
+    createBars(effects.filter((each) => each.label === label).map(toBar), `node-${index % kNodeColours}`)));
+  setContent($("effects"), groups.length > 0 && [
+    element("h2", {}, "What matters most ", element("span", {class: "soft"}, "a feature's effect is its weight times the spread of its values")),
+    element("div", {class: "groups"}, groups),
+  ]);
+}
+
+/// Creates the confusion matrix. Each cell is shaded by its share of the rows of its true class.
+function createConfusionMatrix(confusion, names) {
+  const createRow = (counts, actual) => {
+    const total = Math.max(1, counts.reduce((a, b) => a + b, 0));
+    const cells = counts.map((count, predicted) => element("td", {
+      "--colour": `var(--${predicted === actual ? "node-0" : "node-7"})`,
+      "--share": `${50 * Math.sqrt(count / total)}%`,  // The root keeps rare mistakes visible.
+    }, formatCount(count)));
+    return element("tr", {}, element("th", {scope: "row", title: names[actual]}, names[actual]), cells);
+  };
+  const headings = ["true class", ...names].map((name) => element("th", {scope: "col", title: name}, name));
+  return element("table", {class: "matrix", "--columns": headings.length},
+    element("thead", {}, element("tr", {}, headings)), element("tbody", {}, confusion.map(createRow)));
+}
+
+/// Shows the test results by class. `measures` is as in report.json. `classNames` are the names of
+/// the labels 1, 2, …; if it is empty, the labels are shown as numbers.
+function renderClasses({labels = [], confusion}, classNames) {
+  const kMaxMatrixClasses = 40;
+  const getName = ({label}) => (classNames.length > 0 ? classNames[label - 1] ?? "(unknown)" : `${Number(label?.toPrecision(7))}`);
+  const createCard = (title, note, table) => element("section", {class: "card"},
+    element("h2", {}, title, " ", element("span", {class: "soft"}, note)), createScrollBox(title, table));
+  const columns = [
+    {title: "Class", cell: getName},
+    {title: "Rows", cell: ({rows}) => formatCount(rows), style: "number"},
+    {title: "Precision", cell: ({precision}) => formatPercent(precision, 1), style: "number"},
+    {title: "Recall", cell: ({recall}) => formatPercent(recall, 1), style: "number"},
+    {title: "F1", cell: ({f1}) => formatPercent(f1, 1), style: "number optional"},
+  ];
+  const showsMatrix = confusion?.length === labels.length && labels.length <= kMaxMatrixClasses;
+  setContent($("classes"), labels.length > 0 && [
+    showsMatrix && createCard("Confusion matrix", "one column per predicted class", createConfusionMatrix(confusion, labels.map(getName))),
+    createCard("Results by class", "on the test rows", createTable(columns, labels)),
+  ]);
+}

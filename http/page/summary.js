@@ -1,0 +1,125 @@
+// The summary of a run that the page and report.html share: key figures, charts and warnings.
+//
+// Both first convert their data to a *run*, an object with these members. Any number may be unknown.
+//
+//   isFinished   true if the figures are those of the saved model
+//   lossName     the name of the loss function, such as "hinge"
+//   hasTestData  false if the run evaluates nothing
+//   test         the latest test metrics: {accuracy, loss, rmse, r2, mae}
+//   baseline     the metrics of the best constant prediction: {accuracy, rmse}
+//   history      the evaluations, as in GET /v1/training/history
+//   best         the row of `history` with the saved model, or with the lowest test loss so far
+//   timeline     as in GET /v1/training/timeline
+//   updates      the number of rows trained on, which took `seconds`
+//   rate         the current number of rows per second, or the mean of a finished run
+//   nodes        the tile on the nodes, as {value, note}, or null without a cluster
+"use strict";
+
+const kRegressionLosses = ["squared", "huber"];
+const isRegressionRun = ({test, lossName}) => isKnown(test.rmse) || kRegressionLosses.includes(lossName);
+
+/// Shows key figures, each of which is {id, title, value, note}.
+function renderTiles(tiles) {
+  setContent($("tiles"), tiles.map(({id, title, value, note}) => element("div", {id: `${id}-tile`, class: "card"},
+    element("h2", {}, title), element("b", {class: "figure"}, value), element("p", {class: "soft"}, note))));
+}
+
+function describeBest({best, isFinished}, formatMetric) {
+  if (!best) return "";
+  return isFinished ? `the saved model, from epoch ${formatEpoch(best.epoch)}`
+                    : `lowest so far: ${formatMetric(best)} in epoch ${formatEpoch(best.epoch)}`;
+}
+
+function makeQualityTiles(run) {
+  const {test, baseline} = run;
+  if (!run.hasTestData) {
+    const trainLoss = smoothTrainLoss(run.history).findLast(isKnown);
+    return [
+      {id: "metric", title: isRegressionRun(run) ? "Test RMSE" : "Test accuracy", value: "–", note: "unknown without test data, see --test"},
+      {id: "loss", title: "Training loss", value: formatLoss(trainLoss), note: "smoothed"},
+    ];
+  }
+  if (isRegressionRun(run)) {
+    return [
+      {id: "metric", title: "Test RMSE", value: formatNumber(test.rmse), note: describeBest(run, (row) => formatNumber(row.test_rmse))},
+      {id: "loss", title: "Explained variance", value: formatPercent(test.r2),
+       note: isKnown(test.mae) && `MAE ${formatNumber(test.mae)}; always predicting the mean has RMSE ${formatNumber(baseline.rmse)}`},
+    ];
+  }
+  return [
+    {id: "metric", title: "Test accuracy", value: formatPercent(test.accuracy),
+     note: isKnown(baseline.accuracy) && `always the largest class: ${formatPercent(baseline.accuracy)}`},
+    {id: "loss", title: "Test loss", value: formatLoss(test.loss), note: describeBest(run, (row) => formatLoss(row.test_loss))},
+  ];
+}
+
+/// Returns a marker at the start of the exact finish, if the history shows it. It explains why no
+/// rows are counted after that time.
+function markExactFinish(history) {
+  const [before, last] = history.slice(-2);
+  const isFinish = last && last.updates === before.updates && !isKnown(last.train_loss) && last.t_seconds > before.t_seconds;
+  return isFinish ? [{seconds: before.t_seconds, label: "exact finish", colour: "soft"}] : [];
+}
+
+function renderCharts(run) {
+  const endSeconds = Math.max(run.timeline.end_seconds ?? 0, run.history.at(-1)?.t_seconds ?? 0);
+  $("charts").hidden = $("accuracy").hidden = !canDrawCharts || endSeconds === 0;
+  if ($("charts").hidden) return;
+  const markers = [...toMarkers(run.timeline.events), ...markExactFinish(run.history)];
+  const unlabelled = markers.map((marker) => ({...marker, label: "", colour: "line"}));
+  drawThroughputChart($("throughput"), {...run, endSeconds, markers});
+  drawLossChart($("loss"), {...run, endSeconds, markers: unlabelled});
+  if ($("details").open) drawAccuracyChart($("accuracy"), {...run, endSeconds, markers});
+}
+
+/// Shows the key figures, the charts and the events of `run`.
+function renderSummary(run) {
+  renderTiles([
+    {id: "speed", title: run.isFinished ? "Mean speed" : "Speed", value: `${formatCompact(run.rate)} rows/s`,
+     note: `${formatCount(run.updates)} rows in ${formatDuration(run.seconds)}`},
+    ...(run.nodes ? [{id: "nodes", title: "Nodes", ...run.nodes}] : []),
+    ...makeQualityTiles(run),
+  ]);
+  renderCharts(run);
+  renderEvents(run.timeline.events);
+}
+
+/// Returns the tile on the nodes of a finished run. `result` is that of the status or of report.json.
+function describeFinalNodes({nodes, lost, unreached}) {
+  const missing = new Set([...lost, ...unreached]).size;
+  return {value: missing > 0 ? `${nodes} of ${nodes + missing}` : `${nodes}`, note: nodes > 1 ? "have the same model" : "has the model"};
+}
+
+/// Returns the warnings about a finished run, as sentences.
+function describeResultProblems({nodes, partial, lost, unreached, advice}, events) {
+  const problems = [];
+  if (partial) {
+    problems.push(`Partial result: ${formatNames(unreached)} did not confirm this model, and may have ended with another one.`);
+  } else if (lost.length > 0) {
+    const death = lost.length === 1 && events.findLast(({change, name}) => change === "failed" && name === lost[0]);
+    const when = death ? `at ${formatDuration(death.t_seconds)}` : "during the run";
+    const others = nodes > 1 ? `the other ${nodes} nodes have the same model` : "the remaining node has the model";
+    problems.push(`${formatNames(lost)} ${lost.length > 1 ? "were" : "was"} lost ${when}; ${others}.`);
+  }
+  if (advice) problems.push(`Note: ${advice}.`);
+  return problems;
+}
+
+/// Returns the sentence on a member that has left because of a failure.
+const describeFailure = ({name, exit_code: code, failure}) => `${name} failed with exit code ${code}: ${failure}.`;
+
+function renderProblems(sentences) {
+  setContent($("problems"), sentences.map((sentence) => element("p", {class: "card problem"}, sentence)));
+}
+
+/// Returns the line below the headline, on the data and the settings of a run.
+function describeRun({rows, features, lossName, lambda, mode, stopReason}) {
+  return joinFacts([
+    formatCountOf(rows, "row"),
+    formatCountOf(features, "feature"),
+    `${lossName} loss`,
+    isKnown(lambda) && `λ ${lambda > 0 && lambda < 1e-4 ? Number(lambda.toPrecision(3)).toExponential() : formatNumber(lambda, 3)}`,
+    mode,
+    stopReason && `stop reason: ${stopReason.replaceAll("_", " ")}`,
+  ]);
+}
