@@ -83,6 +83,9 @@ class Node:
     def status(self):
         return json.loads(self.get("/v1/status"))
 
+    def timeline(self):
+        return json.loads(self.get("/v1/training/timeline"))
+
     def result(self):
         """Returns the `result` object of the node's report.json."""
         return json.loads((self.out / "report.json").read_text())["result"]

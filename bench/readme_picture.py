@@ -1,0 +1,88 @@
+"""Takes the picture in the README: the web page during a real run, in which one node is killed and another joins.
+
+The nodes are slowed down with --rate, as in `hogwild demo`, so that they share a small machine evenly. Takes about
+40 seconds. Needs Chromium, and `pip install playwright`.
+"""
+
+import argparse
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+
+from nodes import Node, RunError, Swarm
+from playwright.sync_api import sync_playwright
+
+REPOSITORY = pathlib.Path(__file__).resolve().parent.parent
+DATA = {"train": "synth:rcv1?n=300000&part=train", "test": "synth:rcv1?n=20000&part=test"}
+PACE = ["--threads", 1, "--rate", 2_500, "--cluster", "demo"]
+RUN = ["--loss", "logistic", "--max-time", "45s", "--seed", 1]
+KILL_AT_SECONDS, JOIN_AT_SECONDS, PICTURE_AT_SECONDS = 10, 20, 30
+WIDTH_PIXELS, MARGIN_PIXELS, PIXEL_RATIO = 1160, 12, 1.5
+
+
+def prepare_data(hogwild, directory):
+    """Generates the rows once, so that a node starts at once. Returns the options that name them."""
+    options = []
+    for name, source in DATA.items():
+        cache = directory / f"{name}.hwd"
+        subprocess.run([hogwild, "data", "convert", source, cache], check=True, stdout=subprocess.DEVNULL)
+        options += [f"--{name}", cache]
+    return options
+
+
+def wait_until_second(node, second):
+    """Waits until the run of `node` has lasted this long. Raises RunError if it does not get there."""
+    deadline = time.monotonic() + second + 60
+    while node.timeline()["end_seconds"] < second:
+        if time.monotonic() > deadline:
+            raise RunError(f"the run did not reach second {second}: {node.last_error()}")
+        time.sleep(0.1)
+
+
+def capture_page(browser, url):
+    """Returns the top of the page at `url`, down to the charts, as a PNG."""
+    page = browser.new_page(viewport={"width": WIDTH_PIXELS, "height": 900}, device_scale_factor=PIXEL_RATIO)
+    page.goto(url)
+    page.locator("#loss canvas").wait_for()
+    charts = page.locator("#charts").bounding_box()
+    height = charts["y"] + charts["height"] + MARGIN_PIXELS
+    return page.screenshot(clip={"x": 0, "y": 0, "width": WIDTH_PIXELS, "height": height})
+
+
+def run_and_capture(hogwild, browser, directory):
+    data = prepare_data(hogwild, directory)
+    with Swarm(hogwild, directory, 4, *data, *PACE, *RUN) as nodes:
+        first = nodes[0]
+        wait_until_second(first, KILL_AT_SECONDS)
+        nodes[2].kill()
+        wait_until_second(first, JOIN_AT_SECONDS)
+        nodes.append(Node(hogwild, directory, "node-5", "--join", first.gossip, *data, *PACE))
+        wait_until_second(first, PICTURE_AT_SECONDS)
+        events = [(event["name"], event["change"]) for event in first.timeline()["events"]]
+        if events != [("node-3", "failed"), ("node-5", "joined")]:
+            raise RunError(f"expected one death and one join, but the events were {events}")
+        return capture_page(browser, first.http)
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--hogwild", type=pathlib.Path, default=REPOSITORY / "build/daemon/hogwild")
+    parser.add_argument("--chromium", default=shutil.which("chromium"), help="default: chromium, or Playwright's own")
+    parser.add_argument("--output", type=pathlib.Path, default=REPOSITORY / "docs/images/run.png")
+    arguments = parser.parse_args()
+    with sync_playwright() as playwright, tempfile.TemporaryDirectory() as directory:
+        browser = playwright.chromium.launch(executable_path=arguments.chromium, args=["--disable-lcd-text"])
+        try:
+            png = run_and_capture(arguments.hogwild, browser, pathlib.Path(directory))
+        except RunError as error:
+            sys.exit(str(error))
+    arguments.output.parent.mkdir(parents=True, exist_ok=True)
+    arguments.output.write_bytes(png)
+    print(f"{arguments.output}: {arguments.output.stat().st_size // 1000} kB")
+
+
+if __name__ == "__main__":
+    main()
