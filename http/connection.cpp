@@ -123,6 +123,12 @@ Connection::Operation Connection::read_some() {
 
 template <bool kIsRequest>
 Connection::Operation Connection::read_some(beast::http::basic_parser<kIsRequest>& parser) {
+  // Beast would also parse the buffer first, but would then pass through the event loop.
+  if (buffer.size() > 0) {
+    Error parse_error;
+    buffer.consume(parser.put(buffer.data(), parse_error));
+    if (parse_error != beast::http::error::need_more) co_return parse_error;
+  }
   auto reading = tls_ ? beast::http::async_read_some(*tls_, buffer, parser, kAwait)
                       : beast::http::async_read_some(stream_, buffer, parser, kAwait);
   const auto [error, count] = co_await std::move(reading);

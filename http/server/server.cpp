@@ -4,6 +4,7 @@
 
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/detached.hpp>
+#include <boost/asio/dispatch.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/v6_only.hpp>
 #include <boost/asio/post.hpp>
@@ -271,13 +272,14 @@ class Server::Session {
         asio::steady_timer(executor(), options().response_timeout), std::nullopt);
     // The callback may run on any thread, even after this session has been destroyed.
     deferred([session_executor = executor(), weak = std::weak_ptr(pending)](Response response) {
-      asio::post(session_executor, [weak, response = std::move(response)]() mutable {
+      asio::dispatch(session_executor, [weak, response = std::move(response)]() mutable {
         const auto waiting = weak.lock();
         if (!waiting) return;
         waiting->response = std::move(response);
         waiting->timer.cancel();
       });
     });
+    if (pending->response) co_return std::move(*pending->response);  // It was delivered at once.
     slot_.is_awaiting_handler = true;
     co_await pending->timer.async_wait(kAwait);
     slot_.is_awaiting_handler = false;
