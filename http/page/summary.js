@@ -27,7 +27,7 @@ function renderTiles(tiles) {
 function describeBest({best, isFinished}, formatMetric) {
   if (!best) return "";
   return isFinished ? `the saved model, from epoch ${formatEpoch(best.epoch)}`
-                    : `lowest so far: ${formatMetric(best)} in epoch ${formatEpoch(best.epoch)}`;
+                    : `lowest: ${formatMetric(best)} in epoch ${formatEpoch(best.epoch)}`;
 }
 
 function makeQualityTiles(run) {
