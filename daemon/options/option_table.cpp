@@ -94,7 +94,7 @@ constexpr OptionSpec kOptions[] = {
      hidden_target<parse_value<bool>, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::csv, &sgd::CsvOptions::has_header>()},
     // Learning.
     {"loss", "LOSS", kLearning, {},
-     "squared if the labels are many different numbers, else logistic for CSV and text, else hinge",
+     "squared if the labels are many different numbers, else logistic for CSV, text and arrays, else hinge",
      "Loss function. hinge: linear SVM. squared-hinge: linear SVM, more sensitive to outliers. "
      "logistic: logistic regression; gives probabilities, but is slower. squared: least-squares "
      "regression. huber: regression that is robust to outliers.",
