@@ -169,7 +169,8 @@ StageResult search_lambda(TrainJob& job) {
         plan.folds > 0 ? fmt::format("{} folds of the training rows", plan.folds) : "the test rows",
         format_search_results(results, best));
     if (job.spec.settings.finish == sgd::Finish::kExactWithLambda) {
-      print_to(stdout, "each of these models chose its lambda, starting from this value\n");
+      print_to(stdout,
+               "this lambda is only a start: every model, also the last, chooses its own\n");
     }
   }
   if (best == nullptr) {

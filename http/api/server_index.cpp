@@ -11,7 +11,7 @@ namespace hogwild::http {
 namespace {
 
 std::string format_example_value(const InputColumn& column) {
-  if (column.mean) return fmt::format("{:.4g}", *column.mean);
+  if (column.mean) return fmt::format("{:.7g}", *column.mean);
   if (column.kind == "date") return R"("2026-01-31")";
   return column.kind == "text" ? R"("some text")" : R"("...")";
 }

@@ -26,7 +26,7 @@ function renderTiles(tiles) {
 
 function describeBest({best, isFinished}, formatMetric) {
   if (!best) return "";
-  return isFinished ? `the saved model, from epoch ${formatEpoch(best.epoch)}`
+  return isFinished ? `the saved model, after epoch ${formatEpoch(best.epoch)}`
                     : `lowest: ${formatMetric(best)} in epoch ${formatEpoch(best.epoch)}`;
 }
 

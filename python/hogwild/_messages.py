@@ -1,5 +1,6 @@
 """Rewords the program's messages for Python users, and issues them as warnings."""
 
+import contextlib
 import os
 import re
 import sys
@@ -57,6 +58,7 @@ def warn(message: str, category: type[Warning] = HogwildWarning) -> None:
     """Issue a warning that points at the first caller outside this package."""
     frame: FrameType | None = sys._getframe()
     level = 1
-    while frame and frame.f_code.co_filename.startswith(os.path.dirname(__file__) + os.sep):
+    internal = (os.path.dirname(__file__) + os.sep, contextlib.__file__)  # the package uses context managers
+    while frame and frame.f_code.co_filename.startswith(internal):
         frame, level = frame.f_back, level + 1
     warnings.warn(message, category, stacklevel=level)

@@ -110,9 +110,13 @@ std::vector<std::string> describe_novel_values(const Recipe& recipe, const Table
             ? fmt::format("are far outside the training range of {:.7g} to {:.7g}",
                           column.range->min, column.range->max)
             : "did not occur in training";
-    notes.push_back(fmt::format(R"(column "{}": {} of {} values {}, {})", column.name,
+    const std::string_view advice =
+        values.novel.value.empty()
+            ? R"(; a missing value is a category of its own, and differs from one such as "NA")"
+            : "";
+    notes.push_back(fmt::format(R"(column "{}": {} of {} values {}, {}{})", column.name,
                                 values.novel.count, stats.rows, problem,
-                                format_example(values.novel)));
+                                format_example(values.novel), advice));
   }
   if (stats.labels.empty()) return notes;
   std::uint64_t count = 0;
@@ -127,7 +131,7 @@ std::string format_invalid_value(std::string_view value, const RecipeColumn& col
   const bool is_date = column.kind == ColumnKind::kDate;
   return fmt::format(R"(found {} in the {} column "{}"; expected a {} or an empty field)",
                      quote_value(value), is_date ? "date" : "numeric", column.name,
-                     is_date ? "date" : "number");
+                     is_date ? "date such as 2026-08-21," : "number");
 }
 
 std::string format_name_list(std::span<const std::string> names) {

@@ -290,7 +290,7 @@ class StatusPage(SwarmTest):
     def test_a_finished_run_is_usable_on_a_phone_in_dark_mode(self):
         url = self.start_finished_and_get_url()
         page = self.open(url, self.new_context(360, 740, dark=True))
-        page.wait_for_text("#loss-tile", "the saved model, from epoch")
+        page.wait_for_text("#loss-tile", "the saved model, after epoch")
         page.open_details()
         self.assertEqual(page.evaluate("document.documentElement.scrollWidth"), 360, "the page scrolls horizontally")
         self.assertEqual(page.evaluate("getComputedStyle(document.body).backgroundColor"), "rgb(15, 18, 22)")

@@ -248,6 +248,13 @@ def test_prediction_warns_of_strange_values_at_the_line_of_the_caller(model, cha
     assert [(str(warning.message), warning.filename) for warning in caught] == [(expected, __file__)]
 
 
+def test_fit_warns_of_an_integer_id_at_the_line_of_the_caller():
+    table = pd.DataFrame({"shop_id": np.arange(200) % 7, "town": ["Ulm", "Bonn"] * 100})
+    with pytest.warns(HogwildWarning, match="named like an id") as caught:
+        HogwildClassifier().fit(table, np.arange(200) % 2)
+    assert {warning.filename for warning in caught} == {__file__}
+
+
 @pytest.mark.parametrize(
     "column, expected",
     [
