@@ -127,7 +127,7 @@ class CsvAndText(SwarmTest):
                 node.text("/v1/predict?from=csv", "POST", "price,review\n80,a good one\n,slow and bad\n"), BOTH_CLASSES
             )
         self.assertEqual(nodes[0].request("/v1/predict?from=text", "POST", body="a good one\n")[0], 400)
-        # On all nodes, weights.csv names the columns and words. No other file contains a word of the data.
+        # On all nodes, weights.csv names the columns and words. Only the local report has words of the data too.
         (table,) = {(node.out / "weights.csv").read_text() for node in nodes}
         self.assertTrue(table.startswith("id,weight,name,label,effect,mean,deviation\n"), table[:100])
         self.assertRegex(table, r"\n\d+,\d\S+,review:good,positive,\d")
@@ -136,9 +136,8 @@ class CsvAndText(SwarmTest):
             {"review:good", "review:fast", "review:bad", "review:slow"},
             {effect["name"] for effect in nodes[2].json("/v1/report")["effects"]},
         )
-        for file in nodes[0].out.iterdir():
-            if file.name != "weights.csv":
-                self.assertNotIn(b"slow", file.read_bytes(), file.name)
+        files_with_words = {file.name for file in nodes[0].out.iterdir() if b"slow" in file.read_bytes()}
+        self.assertEqual(files_with_words, {"weights.csv", "report.html"})
         self.assertEqual(trained(*data)["rows"], statuses[0]["run"]["rows"], "`train` holds out different rows")
 
     def test_local_nodes_read_a_table_once(self):
