@@ -18,6 +18,9 @@ logger = logging.getLogger("hogwild")
 
 # Runs that are abandoned for a repeated task do not count, because the engine limits its repetitions.
 MAX_FAILED_RUNS = 5
+# The work that a lost shard misses acts like a penalty that is stronger by the same share. This much changes the log
+# loss by well under 1 %.
+MAX_MISSED_SHARE = 0.02
 # The user hears of a missing shard after this time.
 _NOTICE_AFTER_S = 10
 # Two tasks send the model, so that the fit does not depend on one worker at its very end.
@@ -192,13 +195,15 @@ class Coordinator:
                 self.model = event
 
     def _handle_exit(self, shard: int, node: _Node, exited: Exited) -> None:
-        if exited.error is None and not exited.lacks_rows:
+        has_lost_node = any(other.is_late for other in self._list_nodes())
+        lacks_rows = exited.lacks_rows or (has_lost_node and exited.missed_share > MAX_MISSED_SHARE)
+        if exited.error is None and not lacks_rows:
             node.has_model = True
         elif any(other.has_model for other in self._list_nodes()):
             pass
         elif exited.was_killed:
             self._fail_run(f"the node of shard {shard + 1} was killed, possibly for lack of memory")
-        elif exited.lacks_rows:  # such a model may also count as diverged
+        elif lacks_rows:  # such a model may also count as diverged
             self._fail_run("a shard missed too much of the run")
         elif node.is_late:  # the engine may have computed other rows this time
             self._fail_run(f"shard {shard + 1} could not join the run again")

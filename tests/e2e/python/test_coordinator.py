@@ -98,6 +98,24 @@ def test_a_model_that_lacks_rows_is_never_requested():
     assert fit.report("2a", m.Exited(1)) == []
 
 
+def test_a_run_starts_again_if_a_replaced_shard_has_missed_too_much():
+    def finish(replaces_a_task, missed_share):
+        fit = Fit().start_training()
+        if replaces_a_task:
+            fit.prepare("0b")
+        return fit.report("1a", m.Exited(1, missed_share=missed_share))[-1][1]
+
+    assert finish(True, 0.03) == m.Start(2, ())
+    assert finish(True, 0.01) == m.SendModel()
+    assert finish(False, 0.03) == m.SendModel()  # a repetition would end in the same way
+
+
+def test_the_missed_share_weights_the_shards_by_their_rows():
+    shards = [{"rows": 100, "epochs": 6}, {"rows": 300, "epochs": 1}]  # the second missed half of the rounds
+    assert m.compute_missed_share(shards) == pytest.approx(0.75 * 0.5)
+    assert m.compute_missed_share([]) == 0
+
+
 def test_another_task_sends_the_model_if_a_sender_is_lost():
     fit = Fit().start_training()
     fit.report("0a 1a 2a", m.Exited(1))

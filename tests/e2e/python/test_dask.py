@@ -232,7 +232,7 @@ def test_a_killed_worker_does_not_harm_the_model(nodes, table, caplog):
 @pytest.mark.long
 def test_the_shard_of_a_killed_worker_joins_a_long_run_again(nodes, table, caplog):
     with nodes.while_training(WORKERS, lambda pids: kill(get_parent(pids[0])), rate=2000):
-        model = fit(table, max_iter=30)
+        model = fit(table, max_iter=80)
     assert (len(nodes.list_started()), "training starts again" in caplog.text) == (WORKERS + 1, False)
     assert_as_good_as_one_machine(model)
 
