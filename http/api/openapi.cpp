@@ -302,8 +302,9 @@ json::value describe_request_body(const Route& route) {
 /// Returns the name that client generators give to the route, such as `get_v1_model_csv`.
 std::string make_operation_id(const Route& route) {
   std::string id;
-  for (const char c :
-       std::string(route.method).append(route.pattern == "/" ? "/index" : route.pattern)) {
+  const std::string request =
+      std::string(route.method).append(route.pattern == "/" ? "/index" : route.pattern);
+  for (const char c : request) {
     if (c != '{' && c != '}') id += c == '/' || c == '.' || c == '-' ? '_' : ascii_lower(c);
   }
   return id;
