@@ -124,19 +124,19 @@ Connection::Operation Connection::read_some() {
 template <bool kIsRequest>
 Connection::Operation Connection::read_some(beast::http::basic_parser<kIsRequest>& parser) {
   // Beast 1.81 fails an assertion if it sees an incomplete last chunk twice. Every chunked body
-  // ends with at least this many bytes, so waiting for them never blocks a valid request.
+  // ends with at least this many bytes, so waiting for them never blocks a valid message.
   constexpr std::size_t kLastChunkBytes = 5;
-  const bool is_chunked_request = kIsRequest && parser.is_header_done() && parser.chunked();
+  const bool is_chunked = parser.is_header_done() && parser.chunked();
   const auto may_be_last_chunk = [this] {
     return buffer.size() == 0 || *static_cast<const char*>(buffer.data().data()) == '0';
   };
-  while (is_chunked_request && buffer.size() < kLastChunkBytes && may_be_last_chunk()) {
+  while (is_chunked && buffer.size() < kLastChunkBytes && may_be_last_chunk()) {
     const Error read_error = co_await read_some();
     if (read_error == asio::error::eof) co_return Error(beast::http::error::partial_message);
     if (read_error) co_return read_error;
   }
   // Beast would also parse the buffer first, but would then pass through the event loop.
-  if (kIsRequest && buffer.size() > 0) {
+  if (buffer.size() > 0) {
     Error parse_error;
     buffer.consume(parser.put(buffer.data(), parse_error));
     if (parse_error != beast::http::error::need_more) co_return parse_error;

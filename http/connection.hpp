@@ -81,7 +81,7 @@ class Connection {
   /// Reads at least one byte and appends it to the member `buffer`.
   Operation read_some();
   /// Reads from the connection, and feeds `parser` either the complete message header or the next
-  /// chunk of the body.
+  /// chunk of the body. REQUIRES: `parser` is not eager until it has the header.
   template <bool kIsRequest>
   Operation read_some(boost::beast::http::basic_parser<kIsRequest>& parser);
   /// Shuts down TLS and the sending side of the socket. Later reads return undecrypted bytes.

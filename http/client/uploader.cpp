@@ -228,7 +228,6 @@ class Uploader::UploadTask {
     for (;;) {
       ResponseParser parser;
       parser.body_limit(64 * 1024);
-      parser.eager(true);
       Connection::Error error;
       while (!error && !parser.is_done()) error = co_await connection_.read_some(parser);
       if (!parser.is_header_done()) co_return make_retryable_error("did not respond", error);
