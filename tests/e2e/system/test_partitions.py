@@ -111,12 +111,15 @@ class SeveralHosts(SwarmTest):
         # Without congestion control, the nodes would send a hundred times the link's capacity.
         self.netlab("rate all 5mbit")
         self.start_hosts(
-            "--train", TRAIN, "--threads", 1, "--expect", HOSTS, "--max-time", "5s", "--on-finish", "serve"
+            "--train", TRAIN, "--threads", 1, "--expect", HOSTS, "--max-time", "10m", "--on-finish", "serve"
         )
+        # The hosts need several seconds for their first snapshots, so the run must not end by the clock.
+        for host in ALL:
+            wait_until(lambda at=host: "network_is_full" in self.log(at), f"h{host} has filled its link", 60)
+        self.netlab("exec 1 hogwild stop")
         self.await_same_result(limit=90)
         for host in ALL:
             self.assertNotIn("work_lost", self.log(host), f"h{host}")
-            self.assertIn("network_is_full", self.log(host), f"h{host}")
 
     def test_a_host_can_rejoin_after_its_address_changes(self):
         self.start_hosts("--mode", "idle")
