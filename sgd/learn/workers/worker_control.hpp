@@ -58,8 +58,8 @@ struct WorkerControl {
 /// lookahead − 1, is multiplied by 1 + latency_s/(3·interval_s), at most by 4. `interval_s` is the
 /// time between two flushes. Returns `lookahead` unchanged unless both times are positive.
 ///
-/// An exact correction would need a second array with this node's recent deltas. This estimate
-/// raises the speed-up of 16 nodes at 20 ms latency from 10.7 to 14.2 (bench/cluster_bench).
+/// This is an estimate. An exact correction would need a second array with this node's recent
+/// deltas.
 [[nodiscard]] inline double lookahead_with_latency(double lookahead, double latency_s,
                                                    double interval_s) {
   if (!(latency_s > 0) || !(interval_s > 0)) return lookahead;
