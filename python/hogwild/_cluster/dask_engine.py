@@ -17,6 +17,8 @@ import dask.dataframe as dd
 import distributed
 import numpy as np
 import pandas as pd
+from dask.highlevelgraph import HighLevelGraph, MaterializedLayer
+from dask.task_spec import Alias
 from sklearn.base import is_classifier
 from sklearn.utils.validation import check_is_fitted
 
@@ -250,6 +252,35 @@ def _predict_frame(frame: pd.DataFrame, estimator: Any, method: str) -> pd.Serie
     return (pd.Series if output.ndim == 1 else pd.DataFrame)(output, index=frame.index)
 
 
+def _find_futures(frame: dd.DataFrame) -> dict[Any, distributed.Future]:
+    """Return the futures that `frame` was made of by `dd.from_delayed`, by their keys."""
+    operands = (operand for expression in frame.expr.walk() for operand in expression.operands)
+    return {operand.key: operand for operand in operands if isinstance(operand, distributed.Future)}
+
+
+def _repair_graph(array: da.Array, futures: dict[Any, distributed.Future]) -> da.Array:
+    """Return `array` without two faults of the arrays that Dask derives from `dd.from_delayed`.
+
+    With ``verify_meta=False``, the graph has aliases that carry the key of their target instead of their own, on which
+    the optimizer for arrays fails. The graph also has only the keys of `futures`, so their data would be released
+    together with the DataFrame. Both faults occur in Dask 2026.11.
+    """
+    graph, repaired = array.__dask_graph__(), {}
+    if not isinstance(graph, HighLevelGraph):  # with the option array.query-planning
+        return array
+    for name, layer in graph.layers.items():
+        nodes = layer.items() if layer.is_materialized() else ()
+        aliases = {key: node for key, node in nodes if isinstance(node, Alias)}
+        repairs = {key: Alias(key, alias.target) for key, alias in aliases.items() if alias.key != key}
+        repairs |= {alias.target: futures[alias.target] for alias in aliases.values() if alias.target in futures}
+        if repairs:
+            repaired[name] = MaterializedLayer({**layer, **repairs}, layer.annotations)
+    if not repaired:
+        return array
+    graph = HighLevelGraph({**graph.layers, **repaired}, graph.dependencies)
+    return da.Array(graph, array.name, array.chunks, meta=array._meta)
+
+
 def predict(estimator: Any, method: str, X: Any) -> Any:
     """Apply the estimator's `method` to each partition of X, lazily.
 
@@ -260,9 +291,9 @@ def predict(estimator: Any, method: str, X: Any) -> Any:
     if isinstance(X, dd.DataFrame):
         meta = _predict_frame(X._meta, estimator, method)
         output = X.map_partitions(_predict_frame, frozen, method, meta=meta)
-        return output if empty.ndim == 1 else output.to_dask_array()
+        return output if empty.ndim == 1 else _repair_graph(output.to_dask_array(), _find_futures(X))
     shape = {"drop_axis": 1} if empty.ndim == 1 else {"chunks": (X.chunks[0], empty.shape[1])}
-    return X.map_blocks(_predict_block, frozen, method, meta=empty, dtype=empty.dtype, **shape)
+    return _repair_graph(X, {}).map_blocks(_predict_block, frozen, method, meta=empty, dtype=empty.dtype, **shape)
 
 
 def _measure_partition(partition: Partition, estimator: Any) -> tuple[float, float, float, float]:

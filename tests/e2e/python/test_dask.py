@@ -1,5 +1,6 @@
 """The estimators on a Dask cluster with three worker processes."""
 
+import gc
 import glob
 import importlib
 import os
@@ -189,6 +190,33 @@ def test_arrays_train_and_predict(nodes, da, convert):
     np.testing.assert_array_equal(model.predict(array).compute(), model.predict(matrix))
     assert model.predict_proba(array).shape == (15_000, 3)
     assert model.score(array, y) == pytest.approx(model.score(matrix, y))
+
+
+@engines
+@pytest.mark.parametrize("kind", ["frame", "persisted frame", "array"])
+def test_collections_of_futures_give_the_predictions_of_local_data(nodes, distribute, kind):
+    frame = pd.DataFrame(np.random.default_rng(0).normal(size=(300, 2)), columns=["a", "b"])
+    frame["y"] = (frame > 0).sum(axis=1)
+    table = distribute(*cut(frame, 0, 100, 100))
+    if kind == "persisted frame":
+        table = table.persist()
+    features, y, local = table[["a", "b"]], table["y"], frame[["a", "b"]]
+    if kind == "array":  # its chunks have unknown sizes
+        features, y, local = features.to_dask_array(), y.to_dask_array(), local.to_numpy()
+
+    model = HogwildClassifier(alpha=0.01).fit(local, frame["y"])
+    for method in [model.predict, model.predict_proba, model.predict_log_proba, model.decision_function]:
+        np.testing.assert_allclose(method(features).compute(), method(local))
+    assert model.score(features, y) == pytest.approx(model.score(local, frame["y"]))
+
+
+@engines
+def test_lazy_probabilities_outlive_a_frame_of_futures(client, nodes, distribute):
+    model = HogwildClassifier(**SETTINGS).fit(X, Y)
+    probabilities = model.predict_proba(distribute(*cut(NEW_X, 1000)))[:, 1]
+    gc.collect()
+    client.submit(int, pure=False).result()  # by now the scheduler knows of all released futures
+    np.testing.assert_array_equal(probabilities.compute(), model.predict_proba(NEW_X)[:, 1])
 
 
 @engines
