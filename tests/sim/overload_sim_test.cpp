@@ -166,6 +166,17 @@ BOOST_AUTO_TEST_CASE(links_are_slow) {
   });
 }
 
+// Long queues delay the deltas without dropping any, so only the send window limits the workers.
+BOOST_AUTO_TEST_CASE(links_are_slow_but_drop_nothing) {
+  SimOptions options = full_speed(10);
+  options.limits.link_bytes_per_second = 1e6;
+  options.limits.link_queue_bytes = 1'000'000;
+  for_some_seeds(options, [](SimCluster& cluster) {
+    check_run(cluster);
+    BOOST_TEST(cluster.drops().link == 0U);
+  });
+}
+
 BOOST_AUTO_TEST_CASE(receive_buffers_are_small) {
   SimOptions options = on_two_cores(16);
   options.limits.gossip_buffer_datagrams = 16;

@@ -18,6 +18,11 @@ constexpr double kMinUpdatesInFlight = 1'000;
 constexpr double kMaxInFlightFraction = 0.125;
 /// The number of ack requests per full window, so that acks arrive before the window is used up.
 constexpr std::uint64_t kRequestsPerWindow = 4;
+/// Workers that wait for acks resume only when half of the window is free. If each ack released one
+/// block, the window would break into many small deltas (the silly window syndrome of RFC 813).
+/// These need more bandwidth, and they make the model oscillate: the look-ahead stands in for the
+/// other members' work only until the member's own work is published.
+constexpr std::uint64_t kMaxBatchesPerWindow = 2;
 
 std::uint64_t count_unpublished_rows(const PendingDelta& pending) {
   return static_cast<std::uint64_t>(
@@ -169,7 +174,10 @@ void AsyncMode::feed(WorkerChannel& workers, Instant now) {
 AsyncMode::FeedResult AsyncMode::fill_queue(RowQueue& queue, Instant now) {
   const std::uint32_t block_rows = feeder_.block_rows();
   const auto has_capacity = [&] {
-    return count_rows_in_flight(now) + block_rows <= max_rows_in_flight();
+    const std::uint64_t window = max_rows_in_flight();
+    const std::uint64_t min_batch =
+        std::max<std::uint64_t>(block_rows, window / kMaxBatchesPerWindow);
+    return count_rows_in_flight(now) + min_batch <= window;
   };
   // A blocked member calls this after every message, so this path must not iterate over all
   // members.
