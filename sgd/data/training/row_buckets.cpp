@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <bit>
+#include <boost/sort/pdqsort/pdqsort.hpp>
 #include <boost/unordered/unordered_flat_set.hpp>
 #include <cassert>
+#include <limits>
 #include <numeric>
 #include <utility>
 
@@ -12,6 +14,8 @@
 
 namespace hogwild::sgd {
 namespace {
+
+constexpr double kMaxFloat = std::numeric_limits<float>::max();
 
 /// Returns log2 of the number of buckets. There are 64, or up to 256 if that is needed to keep a
 /// bucket well below the memory limit.
@@ -52,7 +56,10 @@ std::vector<RowBucket::KeyedRow> RowBucket::load_in_key_order() {
   for (std::uint64_t first = 0; const auto& [index, norm, entries] : row.span()) {
     keyed.push_back({row_key(index), index, std::exchange(first, first + entries), entries});
   }
-  std::ranges::sort(keyed, {}, &KeyedRow::key);
+  // The keys are random, so the branches of std::sort would be mispredicted half of the time.
+  boost::sort::pdqsort_branchless(
+      keyed.begin(), keyed.end(),
+      [](const KeyedRow& a, const KeyedRow& b) { return a.key < b.key; });
   return keyed;
 }
 
@@ -92,9 +99,14 @@ void RowBuckets::add(const RowMatrix& rows, std::uint64_t first_row) {
     const std::lock_guard lock(bucket.mutex);
     for (; next < ends[i]; ++next) {
       const std::size_t row = by_bucket[next];
-      bucket.row.append({{{first_row + row, l2_norm(rows.values(row)), rows.values(row).size()}}});
+      const std::span<const float> values = rows.values(row);
+      const double norm = l2_norm(values);
+      bucket.max_norm = std::max(bucket.max_norm, norm);
+      bucket.row.append({{{.index = first_row + row,
+                           .norm = static_cast<float>(std::min(norm, kMaxFloat)),
+                           .entries = static_cast<std::uint32_t>(values.size())}}});
       if (!rows.is_dense()) bucket.feature.append(rows.features(row));
-      bucket.value.append(rows.values(row));
+      bucket.value.append(values);
     }
     if (i < resident || bucket.value.resident_bytes() < spill_threshold / 2) continue;
     for (SpillBuffer* buffer : bucket.buffers()) buffer->spill_to_file(spill_.create_file);

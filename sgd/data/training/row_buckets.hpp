@@ -17,8 +17,8 @@ namespace hogwild::sgd {
 struct RowBucket {
   struct Row {
     std::uint64_t index;  ///< the row's position in the source
-    double norm;
-    std::uint64_t entries;
+    float norm;           ///< rounded, and at most the largest float
+    std::uint32_t entries;
   };
   /// A row and the position of its entries in the bucket.
   struct KeyedRow {
@@ -32,6 +32,7 @@ struct RowBucket {
   SpillArray<std::uint32_t> feature;  ///< empty for dense rows
   SpillArray<float> value;
   SpillArray<Row> row;
+  double max_norm = 0.0;  ///< the exact norm of the longest row
   // The bucket's offsets in the shuffled rows. RowBuckets::seal() sets them.
   std::uint64_t first_row = 0;
   std::uint64_t first_entry = 0;
@@ -45,7 +46,7 @@ struct RowBucket {
 ///
 /// The rows are in memory only once, their number need not be known in advance, and the rest of the
 /// shuffle stays within one bucket. If the rows exceed the memory limit, the first buckets stay in
-/// memory, and the others spill to files. Each row needs 24 bytes besides its entries.
+/// memory, and the others spill to files. Each row needs 16 bytes besides its entries.
 ///
 /// Thread safety: add() may be called concurrently. Call seal() after all calls have returned, and
 /// the other members after that.

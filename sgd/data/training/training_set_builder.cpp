@@ -84,19 +84,21 @@ bool scale_exactly(std::span<float> values, float factor) {
 /// Returns the factor 1 if no row norm exceeds 1.001. Otherwise returns the power of two, at most
 /// 1, that brings the median norm of the non-empty rows into [0.5005, 1.001).
 RowScale find_scale(const RowBuckets& buckets) {
-  std::vector<double> norms;
+  RowScale scale;
+  for (const RowBucket& bucket : buckets.all())
+    scale.max_norm = std::max(scale.max_norm, bucket.max_norm);
+  if (scale.max_norm <= kUnitRowNorm) return scale;
+  std::vector<float> norms;
   norms.reserve(buckets.row_count());
   for (const RowBucket& bucket : buckets.all()) {
     for (const RowBucket::Row& row : bucket.row.span()) {
-      if (row.norm > 0.0) norms.push_back(row.norm);
+      if (row.norm > 0.0F) norms.push_back(row.norm);
     }
   }
-  RowScale scale{.max_norm = norms.empty() ? 0.0 : std::ranges::max(norms)};
-  if (scale.max_norm <= kUnitRowNorm) return scale;
   const auto median = norms.begin() + std::ssize(norms) / 2;
   std::ranges::nth_element(norms, median);
   scale.median_norm = *median;
-  scale.factor = std::min(1.0F, std::ldexp(0.5F, -std::ilogb(*median / kUnitRowNorm)));
+  scale.factor = std::min(1.0F, std::ldexp(0.5F, -std::ilogb(scale.median_norm / kUnitRowNorm)));
   return scale;
 }
 
@@ -203,7 +205,7 @@ class RowArranger {
   }
 
   /// Returns the position in the source of each arranged row.
-  [[nodiscard]] std::span<const std::size_t> source_rows() const { return source_; }
+  [[nodiscard]] std::span<const std::size_t> source_rows() const { return source_.span(); }
   /// Returns false if scaling has cost any value digits.
   [[nodiscard]] bool is_exact() const { return is_exact_; }
 
@@ -307,7 +309,8 @@ class RowArranger {
   LoadProgress* progress_;
   // Each thread writes the rows of its own bucket.
   RowMatrix rows_;
-  std::vector<std::size_t> source_ = std::vector<std::size_t>(buckets_.row_count());
+  /// Uninitialized, so that it takes memory only as the buckets give theirs up.
+  Array<std::size_t> source_{buckets_.row_count()};
   std::atomic<bool> is_exact_{true};
 };
 
@@ -324,11 +327,14 @@ void TrainingSetBuilder::take(Dataset batch, std::uint64_t first_row) {
 
 Result<TrainingSet> TrainingSetBuilder::finish(std::string name, unsigned threads,
                                                std::optional<int> file, LoadProgress* progress) && {
-  const Dataset metadata = std::move(metadata_).finish(std::move(name));
+  Dataset metadata = std::move(metadata_).finish(std::move(name));
   auto labels = infer_label_encoding(metadata, kind_);
   if (!labels) return std::unexpected(labels.error());
   const auto file_labels = encode_labels(metadata, *labels);
   if (!file_labels) return std::unexpected(file_labels.error());
+  // The memory peaks from here on, and file_labels has both of these.
+  metadata.label = std::vector<float>();
+  metadata.weight = std::vector<float>();
   buckets_.seal();
   if (buckets_.nonzero_count() == 0) {
     return std::unexpected(DataError{.file = metadata.name,
