@@ -49,7 +49,8 @@ void add_transposed(DenseBlock<Scalar> x, const Scalar* slopes, std::size_t outp
 }
 
 void widen(const float* values, std::size_t count, double* out) {
-  for (std::size_t i = 0; i < count; ++i) out[i] = values[i];
+  const auto size = static_cast<Eigen::Index>(count);
+  Eigen::ArrayXd::Map(out, size) = Eigen::ArrayXf::Map(values, size).cast<double>();
 }
 
 }  // namespace

@@ -67,12 +67,19 @@ inline constexpr std::uint64_t kMaxSmallModelParameters = 512;
   return is_small_model(features, outputs) ? 0.0F : 0.25F;
 }
 
+/// Returns ln(1 + x) for x in [0, 1], as accurately as std::log1p() and faster with glibc. The
+/// second term restores the digits of x that are lost in the sum.
+[[nodiscard]] inline double log_one_plus(double x) {
+  const double sum = 1.0 + x;
+  return std::log(sum) + (x - (sum - 1.0)) / sum;
+}
+
 /// Returns the classification loss ℓ(m) at margin m: max(0, 1 − m) for the hinge loss, its square
 /// for the squared hinge loss, and ln(1 + e^−m), without overflow, for the logistic loss.
 /// Returns NaN if the margin is NaN. REQUIRES: !is_regression(loss).
 [[nodiscard]] inline double loss_value(Loss loss, double margin) {
   if (loss == Loss::kLogistic) {
-    return std::max(0.0, -margin) + std::log1p(std::exp(-std::abs(margin)));
+    return std::max(0.0, -margin) + log_one_plus(std::exp(-std::abs(margin)));
   }
   const double gap = margin >= 1.0 ? 0.0 : 1.0 - margin;
   return loss == Loss::kHinge ? gap : gap * gap;

@@ -1,6 +1,7 @@
 #include "sgd/learn/solver/row_loss.hpp"
 
 #include <algorithm>
+#include <array>
 #include <cmath>
 #include <limits>
 
@@ -34,7 +35,9 @@ RowLoss::Scalar RowLoss::margin_loss(double margin) const {
   if (loss_ == Loss::kLogistic) {
     const double odds = std::exp(-std::abs(margin));
     const double smaller = odds / (1.0 + odds);
-    return {std::max(0.0, -margin) + std::log1p(odds), margin > 0.0 ? -smaller : smaller - 1.0,
+    // The sign of the margin is unpredictable, so an index takes the place of a branch.
+    const std::array slopes{smaller - 1.0, -smaller};
+    return {std::max(0.0, -margin) + log_one_plus(odds), slopes[margin > 0.0 ? 1 : 0],
             smaller * (1.0 - smaller)};
   }
   const double gap = 1.0 - margin;
@@ -60,6 +63,7 @@ double RowLoss::evaluate(std::uint64_t row, const Eigen::VectorXd& scores,
     derivatives.diagonal[0] = loss.curvature;
     return loss.value;
   }
+  if (class_weight_.size() == 1) return evaluate_binary(row, scores[0], derivatives);
   if (!is_multiclass_) return evaluate_one_vs_rest(row, scores, derivatives);
   const std::uint32_t label = rows_.positives(row).front();
   double value = 0.0;
@@ -76,6 +80,18 @@ double RowLoss::evaluate(std::uint64_t row, const Eigen::VectorXd& scores,
   derivatives.added *= std::sqrt(weight);
   derivatives.subtracted *= std::sqrt(weight);
   return weight * value;
+}
+
+// This equals evaluate_one_vs_rest(), but has no branch on the label, which a CPU cannot predict.
+double RowLoss::evaluate_binary(std::uint64_t row, double score,
+                                RowDerivatives& derivatives) const {
+  const auto sign = static_cast<double>(rows_.target(row));
+  const std::array by_class{class_weight_[0].negative, class_weight_[0].positive};
+  const auto weight = static_cast<double>(by_class[sign > 0.0 ? 1 : 0]);
+  const Scalar loss = margin_loss(sign * score);
+  derivatives.gradient[0] = weight * sign * loss.slope;
+  derivatives.diagonal[0] = weight * loss.curvature;
+  return weight * loss.value;
 }
 
 double RowLoss::evaluate_one_vs_rest(std::uint64_t row, const Eigen::VectorXd& scores,

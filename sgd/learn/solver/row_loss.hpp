@@ -61,6 +61,7 @@ class RowLoss {
 
   [[nodiscard]] Scalar margin_loss(double margin) const;
   [[nodiscard]] Scalar regression_loss(double residual) const;
+  double evaluate_binary(std::uint64_t row, double score, RowDerivatives& derivatives) const;
   double evaluate_one_vs_rest(std::uint64_t row, const Eigen::VectorXd& scores,
                               RowDerivatives& derivatives) const;
   double evaluate_softmax(std::uint32_t label, const Eigen::VectorXd& scores,

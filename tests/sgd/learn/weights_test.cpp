@@ -178,6 +178,14 @@ BOOST_AUTO_TEST_CASE(each_output_has_the_same_weights_as_a_single_output_model) 
   }
 }
 
+BOOST_AUTO_TEST_CASE(the_logistic_loss_keeps_its_digits_at_large_margins) {
+  for (double margin = 0; margin < 700; margin += 0.37) {
+    const double expected = std::log1p(std::exp(-margin));
+    BOOST_TEST_REQUIRE(std::abs(loss_value(Loss::kLogistic, margin) / expected - 1) < 1e-15,
+                       margin);
+  }
+}
+
 BOOST_AUTO_TEST_CASE(losses_at_known_margins) {
   BOOST_TEST(loss_value(Loss::kHinge, 1.0) == 0.0);
   BOOST_TEST(loss_value(Loss::kHinge, -1.0) == 2.0);
