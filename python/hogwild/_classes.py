@@ -8,9 +8,12 @@ import numpy as np
 from sklearn.utils.multiclass import check_classification_targets
 
 from ._model import Model
+from ._npy import iterate_blocks
 
 # From here on, distinct integers may be equal as float32, which is the type of the program's labels.
 _MIN_INEXACT_LABEL = 2**24
+# Labels are encoded in blocks, so that the temporary arrays stay in the CPU cache.
+_ROWS_PER_BLOCK = 2**15
 
 
 def find_classes(y: np.ndarray) -> np.ndarray:
@@ -21,6 +24,11 @@ def find_classes(y: np.ndarray) -> np.ndarray:
             return np.array(sorted(values), dtype=object)
         if any(not isinstance(value, str | Number | np.bool_) or value != value for value in values):
             raise ValueError("y has missing values, or others that are neither strings nor numbers; drop those rows")
+    if y.dtype.kind in "biu" and len(y):
+        classes = np.unique(np.concatenate([np.unique(block) for block in iterate_blocks(y)]))
+        # scikit-learn would search all of y again, only to warn if most of its values are distinct.
+        if 2 * len(classes) <= len(y):
+            return classes
     check_classification_targets(y)
     return np.unique(y)
 
@@ -73,7 +81,7 @@ class ClassEncoding:
     def find_indices(self, y: np.ndarray) -> np.ndarray:
         """Return the index in `classes` of each element of y. Raise ValueError if one is not a class."""
         if y.dtype.kind in "biuf" and self.classes.dtype.kind in "biuf":
-            indices = np.searchsorted(self.classes, y).clip(max=len(self.classes) - 1)
+            indices = np.searchsorted(self.classes[:-1], y)
             indices[self.classes[indices] != y] = -1
         else:
             index_of_class = {value: index for index, value in enumerate(self.classes.tolist())}
@@ -87,7 +95,17 @@ class ClassEncoding:
 
     def encode(self, y: np.ndarray) -> np.ndarray:
         """Return the label of each element of y. Raise ValueError if one is not a class."""
-        return self.labels[self.find_indices(y)]
+        return self.encode_and_count(y)[0]
+
+    def encode_and_count(self, y: np.ndarray, weights: np.ndarray | None = None) -> tuple[np.ndarray, np.ndarray]:
+        """Return the result of encode(), and the total of the rows' `weights` in each class. None counts the rows."""
+        labels, totals = np.empty(len(y), self.labels.dtype), np.zeros(len(self.classes))
+        for first in range(0, len(y), _ROWS_PER_BLOCK):
+            rows = slice(first, first + _ROWS_PER_BLOCK)
+            indices = self.find_indices(y[rows])
+            labels[rows] = self.labels[indices]
+            totals += np.bincount(indices, None if weights is None else weights[rows], len(self.classes))
+        return labels, totals
 
     def match_outputs(self, model: Model) -> tuple[np.ndarray, float]:
         """Return the output of `model` for each row of ``coef_``, and the sign by which their scores differ."""

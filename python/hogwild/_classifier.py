@@ -53,10 +53,9 @@ class LinearClassifier(ClassifierMixin, LinearModel):
             raise ValueError(
                 "a multi-label model can be trained further only by the program; see `hogwild train --init`"
             )
-        indices = self._encoding.find_indices(y)
-        totals = np.bincount(indices, rows.weights, len(self.classes_))
+        labels, totals = self._encoding.encode_and_count(y, rows.weights)
         options = [*options, *make_class_options(self, self._encoding, totals, initial_model)]
-        return self._train(replace(rows, labels=self._encoding.labels[indices]), options, initial_model, keeps_rows)
+        return self._train(replace(rows, labels=labels), options, initial_model, keeps_rows)
 
     def _get_label_names(self) -> tuple[str, ...]:
         return self._encoding.names

@@ -138,6 +138,13 @@ class Estimator(SwarmTest):
         model = HogwildClassifier("log_loss", class_weight="balanced").fit(np.zeros((100, 1)), y, weights)
         np.testing.assert_allclose(model.predict_proba([[0]]), [[0.5, 0.5]], atol=1e-3)
 
+    def test_classes_are_found_and_weighted_in_all_parts_of_a_long_y(self):
+        y = np.repeat([3, 5, 7], [200_000, 90_000, 10_000])
+        weights = np.where(y == 5, 4.0, 0.5)
+        model = HogwildClassifier(class_weight="balanced").fit(np.ones((len(y), 1)), y, weights)
+        np.testing.assert_array_equal(model.classes_, [3, 5, 7])
+        np.testing.assert_allclose(model.predict_proba([[1]]), [[1 / 3] * 3], atol=5e-3)
+
     def test_only_a_fit_that_ends_far_from_the_optimum_warns(self):
         from sklearn.exceptions import ConvergenceWarning
 
