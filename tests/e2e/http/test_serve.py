@@ -108,6 +108,8 @@ class Serve(SwarmTest):
             connections = [http.client.HTTPConnection(process.http, timeout=scaled(30)) for _ in range(200)]
             for connection in connections:
                 self.addCleanup(connection.close)
+                connection.connect()  # all before the first request, so that they are open at the same time
+            for connection in connections:
                 connection.request("POST", "/v1/predict", body.encode())
             self.assertEqual({connection.getresponse().status for connection in connections}, {200})
 
