@@ -27,7 +27,7 @@ from engines import (
 from scipy import sparse
 
 from hogwild import HogwildClassifier, HogwildClassifierCV, HogwildRegressor, HogwildWarning
-from support import wait_until
+from support import scaled, wait_until
 
 pytestmark = pytest.mark.filterwarnings("error::hogwild.HogwildWarning")
 engines = pytest.mark.engines
@@ -48,10 +48,15 @@ def da():
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
-    distributed = pytest.importorskip("distributed")
+    dask, distributed = pytest.importorskip("dask"), pytest.importorskip("distributed")
     nodes = Nodes(tmp_path_factory.mktemp("dask"))
     options = {"local_directory": nodes.directory, "env": {"PATH": f"{nodes.directory}:{os.environ['PATH']}"}}
-    with distributed.Client(n_workers=WORKERS, threads_per_worker=1, dashboard_address=None, **options) as client:
+    # A local cluster gives up a worker that is down at this time after its death, even if it was back in between and
+    # another test has just killed it again. The default is 15 seconds.
+    with (
+        dask.config.set({"distributed.deploy.lost-worker-timeout": "1 day"}),
+        distributed.Client(n_workers=WORKERS, threads_per_worker=1, dashboard_address=None, **options) as client,
+    ):
         yield client, nodes
 
 
@@ -64,7 +69,7 @@ def client(cluster):
 def nodes(cluster):
     """Yields the nodes of a test, and checks that it leaves no process, file or task behind."""
     client, nodes = cluster
-    client.wait_for_workers(WORKERS)
+    client.wait_for_workers(WORKERS, timeout=scaled(60))
     # On a new worker, these imports could take longer than a test's timeout.
     client.run(lambda: importlib.import_module("hogwild._cluster.dask_engine").__name__)
     nodes.reset()
