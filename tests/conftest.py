@@ -1,12 +1,25 @@
-"""Assigns each test to a tier, and turns skips into failures in CI."""
+"""Provides the fixture `swarm`, gives each test a tier and a timeout, and turns skips into failures in CI."""
 
 import os
 import signal
 
 import pytest
 
+pytest.register_assert_rewrite("support")
+
+from support import Swarm  # noqa: E402 (must follow the registration)
+
 TIER_OF_FOLDER = {"system": "system", "integration": "system", "kubernetes": "kubernetes", "release": "release"}
 TIERS = {"default", "engines", "long", "real_data", *TIER_OF_FOLDER.values()}
+# These tiers compile the program, pull images or read large files. pytest.ini has the timeout of the other tiers.
+TIMEOUT_SECONDS_OF_TIER = {"kubernetes": 1800, "release": 3600, "long": 7200, "real_data": 7200}
+
+
+@pytest.fixture
+def swarm():
+    """Yields a Swarm, which starts nodes in a temporary directory and kills them after the test."""
+    with Swarm() as swarm:
+        yield swarm
 
 
 def pytest_configure(config):
@@ -19,12 +32,22 @@ def pytest_configure(config):
 
 @pytest.hookimpl(tryfirst=True)  # must run before -m filters the tests
 def pytest_collection_modifyitems(items):
-    """Marks each test with the tier of its folder, unless it already has a tier. Slow tests go to `system`."""
+    """Marks each test with its tier and that tier's timeout."""
     for item in items:
-        if any(marker.name in TIERS for marker in item.iter_markers()):
-            continue
-        fallback = "system" if item.get_closest_marker("slow") else "default"
-        item.add_marker(TIER_OF_FOLDER.get(item.path.parent.name, fallback))
+        tier = find_tier(item)
+        item.add_marker(tier)
+        if tier in TIMEOUT_SECONDS_OF_TIER and not item.get_closest_marker("timeout"):
+            item.add_marker(pytest.mark.timeout(TIMEOUT_SECONDS_OF_TIER[tier]))
+
+
+def find_tier(item):
+    """Returns the tier that a test is marked with, or that of its folder. `slow` and `timing` imply `system`."""
+    marks = [marker.name for marker in item.iter_markers()]
+    for mark in marks:
+        if mark in TIERS:
+            return mark
+    fallback = "system" if "slow" in marks or "timing" in marks else "default"
+    return TIER_OF_FOLDER.get(item.path.parent.name, fallback)
 
 
 @pytest.hookimpl(hookwrapper=True)

@@ -4,11 +4,10 @@
 `markdown`, `terminal`, `upload_server` and `wordnet` directly.
 """
 
-from .host import HAS_SKLEARN, cpu_limit, enter_own_network, memory_limit, needs_root, needs_tool
-from .node import Node, SwarmTest
+from .host import HAS_SKLEARN, cpu_limit, memory_limit, needs_root, needs_tool, own_network
+from .node import Node, Swarm
 from .process import (
     ANY_PORTS,
-    AT_ONCE,
     DATA,
     ENDLESS,
     FILES,
@@ -30,7 +29,6 @@ from .process import (
     free_port,
     hogwild,
     run,
-    scaled,
     shell,
     synthetic_rows,
     trained,

@@ -10,7 +10,8 @@ import os
 import pathlib
 import shutil
 import subprocess
-import unittest
+
+import pytest
 
 from .process import shell
 
@@ -26,11 +27,11 @@ def is_real_root():
 
 
 def needs_tool(name):
-    """Returns a decorator that skips a test if the program `name` is not on the PATH."""
-    return unittest.skipIf(shutil.which(name) is None, f"{name} is not installed")
+    """Returns a mark that skips a test if the program `name` is not on the PATH."""
+    return pytest.mark.skipif(shutil.which(name) is None, reason=f"{name} is not installed")
 
 
-needs_root = unittest.skipUnless(is_real_root(), "needs root")
+needs_root = pytest.mark.skipif(not is_real_root(), reason="needs root")
 
 
 def _libc(function, *arguments):
@@ -61,23 +62,25 @@ def _restore_namespaces():
             os.close(descriptor)
 
 
-def enter_own_network(test, *addresses):
-    """Moves the calling thread and its future children into new network and mount namespaces until `test` ends.
+@contextlib.contextmanager
+def own_network(*addresses):
+    """Moves the calling thread and its future children into new network and mount namespaces, until the context ends.
 
     Adds `addresses` to the loopback interface. Skips the test if namespaces are not available.
     """
     if shutil.which("ip") is None:
-        test.skipTest("ip is not installed")
+        pytest.skip("ip is not installed")
     if subprocess.run(["unshare", "--net", "true"], capture_output=True, check=False).returncode != 0:
-        test.skipTest("a network namespace needs root, or the user namespace that tests/run.sh tries to create")
-    test.enterContext(_restore_namespaces())
-    _libc("unshare", CLONE_NEWNET | CLONE_NEWNS)
-    with _restore_namespaces() as mounts:
-        _libc("setns", mounts, 0)  # in a chroot, "/" need not be a mount point; now it is one
-        _libc("mount", None, b"/", None, MS_REC | MS_PRIVATE, None)
-    shell("ip link set lo up")
-    for address in addresses:
-        shell(f"ip address add {address} dev lo")
+        pytest.skip("a network namespace needs root")
+    with _restore_namespaces():
+        _libc("unshare", CLONE_NEWNET | CLONE_NEWNS)
+        with _restore_namespaces() as mounts:
+            _libc("setns", mounts, 0)  # in a chroot, "/" need not be a mount point; now it is one
+            _libc("mount", None, b"/", None, MS_REC | MS_PRIVATE, None)
+        shell("ip link set lo up")
+        for address in addresses:
+            shell(f"ip address add {address} dev lo")
+        yield
 
 
 def memory_limit(size):
@@ -105,7 +108,7 @@ def control_group(controller, v1, v2):
             (CGROUPS / "cgroup.subtree_control").write_text(f"+{controller}")
         group.mkdir()
     except OSError as error:
-        raise unittest.SkipTest(f"cannot create a control group: {error}") from None
+        pytest.skip(f"cannot create a control group: {error}")
     try:
         for name, value in (v2 if is_v2 else v1).items():
             (group / name).write_text(str(value))

@@ -1,7 +1,7 @@
-"""Runs nodes as real processes, and defines the base class of the tests that start them.
+"""Runs nodes as real processes.
 
 The kernel chooses all ports, and each node reports them in its `started` log line. Every wait has a timeout: `limit`
-parameters are in seconds, and are multiplied by E2E_TIME_FACTOR.
+parameters are in seconds.
 """
 
 import contextlib
@@ -12,9 +12,8 @@ import re
 import shutil
 import subprocess
 import tempfile
-import unittest
 
-from .process import DATA, HOGWILD, IDLE, LIMIT_SECONDS, NOBODY, clean_environment, scaled, shell, wait_until
+from .process import DATA, HOGWILD, IDLE, LIMIT_SECONDS, NOBODY, clean_environment, shell, wait_until
 
 
 class Node:
@@ -67,7 +66,7 @@ class Node:
         """Sends a request and returns (status, headers, text). Adds the token if it is needed and `headers` is None."""
         if headers is None and method not in ["GET", "HEAD"] and not path.startswith("/v1/predict"):
             headers = self.authorization()
-        with contextlib.closing(http.client.HTTPConnection(self.http, timeout=scaled(10))) as connection:
+        with contextlib.closing(http.client.HTTPConnection(self.http, timeout=LIMIT_SECONDS)) as connection:
             connection.request(method, path, body=body, headers=headers or {})
             response = connection.getresponse()
             return response.status, response.headers, response.read().decode(errors="replace")
@@ -141,7 +140,7 @@ class Node:
     def end(self, limit=LIMIT_SECONDS):
         """Waits for the process to exit, and returns its exit code."""
         try:
-            return self.process.wait(scaled(limit))
+            return self.process.wait(limit)
         except subprocess.TimeoutExpired:
             try:
                 status = self.request("/v1/status?format=text")[2] + self.request("/v1/members?format=text")[2]
@@ -190,14 +189,32 @@ class Server(Node):
         return self
 
 
-class SwarmTest(unittest.TestCase):
-    """Base class that gives each test a temporary `directory`, and kills the test's nodes when it ends."""
+class Swarm:
+    """Owns the processes of a test and a temporary `directory`. Leaving the context kills and removes them.
 
-    def setUp(self):
+    Tests get one from the fixture `swarm`. Fixtures with a wider scope use `with Swarm() as swarm`.
+    """
+
+    def __init__(self):
         self.directory = pathlib.Path(tempfile.mkdtemp(prefix="hogwild-e2e-"))
-        self.addCleanup(shutil.rmtree, self.directory, ignore_errors=True)
         self.nodes = []
-        self.addCleanup(self.kill_nodes)
+        self._cleanups = contextlib.ExitStack()
+        self.defer(shutil.rmtree, self.directory, ignore_errors=True)
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        with self._cleanups:
+            self.kill_nodes()
+
+    def enter(self, context_manager):
+        """Enters a context and returns its value. The context ends with the swarm, after the nodes were killed."""
+        return self._cleanups.enter_context(context_manager)
+
+    def defer(self, function, *arguments, **options):
+        """Calls a function when the swarm ends, after the nodes were killed. The last one added runs first."""
+        self._cleanups.callback(function, *arguments, **options)
 
     def kill_nodes(self):
         """Kills all nodes that the test has started, and waits for them to exit."""
@@ -239,8 +256,8 @@ class SwarmTest(unittest.TestCase):
             "text": True,
             **dict.fromkeys(["stdin", "stdout", "stderr"], subprocess.PIPE),
         }
-        process = self.enterContext(subprocess.Popen([HOGWILD, *map(str, arguments)], **defaults | options))
-        self.addCleanup(process.kill)
+        process = self.enter(subprocess.Popen([HOGWILD, *map(str, arguments)], **defaults | options))
+        self.defer(process.kill)
         return process
 
     def launch(self, name, *arguments, **options):
@@ -294,18 +311,15 @@ class SwarmTest(unittest.TestCase):
         """
         for node in nodes:
             node.assert_ends()
-        reports = [node.report() for node in nodes]
-        self.assertRegex(reports[0]["result"]["state_digest"], r"^[0-9a-f]{16}$")
-        self.assertEqual(
-            len({report["result"]["state_digest"] for report in reports}),
-            1,
-            {node.name: node.digest() for node in nodes},
-        )
+        report = nodes[0].report()
+        result = report["result"]
+        assert re.fullmatch(r"[0-9a-f]{16}", result["state_digest"])
+        assert [node.digest() for node in nodes] == [result["state_digest"]] * len(nodes)
         for name in ["model.liblinear", "weights.csv", "val_stats.csv"]:
-            self.assertEqual(len({(node.out / name).read_bytes() for node in nodes}), 1, f"{name} differs")
+            versions = len({(node.out / name).read_bytes() for node in nodes})
+            assert versions == 1, f"{name} differs"
         if accuracy is not None:
-            self.assertGreaterEqual(reports[0]["result"]["test_accuracy"], accuracy)
-        result = reports[0]["result"]
-        self.assertLessEqual(set(result["unreached"]), {node.name for node in silent})
-        self.assertEqual(result["partial"], bool(result["unreached"]))
-        return reports[0]
+            assert result["test_accuracy"] >= accuracy
+        assert set(result["unreached"]) <= {node.name for node in silent}
+        assert result["partial"] == bool(result["unreached"])
+        return report

@@ -14,9 +14,7 @@ HOGWILD = pathlib.Path(os.environ.get("E2E_HOGWILD", REPOSITORY / "build" / "dae
 REAL_DATA = pathlib.Path(os.environ.get("E2E_DATA", "."))  # the folder of the data sets that `real_data` tests read
 NOBODY = 65534
 SIGKILL, SIGTERM, SIGINT, SIGHUP = signal.SIGKILL, signal.SIGTERM, signal.SIGINT, signal.SIGHUP
-AT_ONCE = 2  # timeout in seconds for an action that should be immediate
-LIMIT_SECONDS = 60  # the default timeout of a wait
-TIME_FACTOR = float(os.environ.get("E2E_TIME_FACTOR", "1"))  # multiplies every timeout, for slow machines
+LIMIT_SECONDS = 120  # the default timeout of a wait; it only detects hangs, so even a busy machine stays far below it
 
 # Nodes store their tokens here, so the tokens of killed nodes are removed too.
 RUNTIME = tempfile.TemporaryDirectory(prefix="hogwild-e2e-runtime-")
@@ -43,11 +41,6 @@ FILES = [
 ]
 
 
-def scaled(seconds):
-    """Returns a timeout multiplied by E2E_TIME_FACTOR. Helpers with a `limit` parameter apply this themselves."""
-    return seconds * TIME_FACTOR
-
-
 def clean_environment(**overrides):
     """Returns the environment for the program: without the user's HOGWILD_* settings, and with a fixed seed.
 
@@ -65,13 +58,13 @@ def clean_environment(**overrides):
 
 def wait_until(condition, description, limit=LIMIT_SECONDS):
     """Polls condition() and returns its first true value. Fails after `limit` seconds."""
-    deadline = time.monotonic() + scaled(limit)
+    deadline = time.monotonic() + limit
     while True:
         value = condition()
         if value:
             return value
         if time.monotonic() > deadline:
-            raise AssertionError(f"timed out after {scaled(limit)} s waiting for: {description}")
+            raise AssertionError(f"timed out after {limit} s waiting for: {description}")
         time.sleep(0.02)
 
 
@@ -83,7 +76,7 @@ def run(*arguments, limit=LIMIT_SECONDS, **options):
         **({} if "input" in options else {"stdin": subprocess.DEVNULL}),
     }
     return subprocess.run(
-        [HOGWILD, *map(str, arguments)], capture_output=True, timeout=scaled(limit), check=False, **defaults | options
+        [HOGWILD, *map(str, arguments)], capture_output=True, timeout=limit, check=False, **defaults | options
     )
 
 
@@ -108,7 +101,7 @@ def shell(command):
         shell=True,
         capture_output=True,
         text=True,
-        timeout=scaled(LIMIT_SECONDS),
+        timeout=LIMIT_SECONDS,
         env=clean_environment(),
         check=False,
     )
@@ -129,9 +122,11 @@ def cache(source, name):
 
 
 CACHES = tempfile.TemporaryDirectory(prefix="hogwild-e2e-caches-")
-# Small enough to be quick, large enough to train on.
-TRAIN = cache("synth:rcv1?n=20000&part=train", "train.hwd")
-TEST = cache("synth:rcv1?n=2000&part=test", "test.hwd")
+# Small enough to be quick, large enough to train on. The workers of pytest-xdist inherit the files of their parent.
+if "E2E_TRAIN_CACHE" not in os.environ:
+    os.environ["E2E_TRAIN_CACHE"] = cache("synth:rcv1?n=20000&part=train", "train.hwd")
+    os.environ["E2E_TEST_CACHE"] = cache("synth:rcv1?n=2000&part=test", "test.hwd")
+TRAIN, TEST = os.environ["E2E_TRAIN_CACHE"], os.environ["E2E_TEST_CACHE"]
 DATA = ("--train", TRAIN, "--test", TEST)
 
 
@@ -144,4 +139,4 @@ def free_port():
 
 def connect(address):
     """Opens a TCP connection to "HOST:PORT"."""
-    return socket.create_connection(address.rsplit(":", 1), timeout=scaled(LIMIT_SECONDS))
+    return socket.create_connection(address.rsplit(":", 1), timeout=LIMIT_SECONDS)

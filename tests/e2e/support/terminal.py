@@ -9,9 +9,8 @@ import select
 import struct
 import subprocess
 import termios
-import time
 
-from .process import clean_environment, scaled, wait_until
+from .process import LIMIT_SECONDS, clean_environment, wait_until
 
 
 class Terminal:
@@ -50,20 +49,26 @@ class Terminal:
                 self._bytes += chunk
         return self._bytes.decode(errors="replace").replace("\r\n", "\n")
 
-    def await_text(self, pattern, limit=30):
+    def await_text(self, pattern, limit=LIMIT_SECONDS):
         """Waits until the output matches the regular expression `pattern`, and returns the match."""
-        return wait_until(
-            lambda: re.search(pattern, self.read()), f"{pattern!r} on the terminal:\n{self.read()}", limit
-        )
 
-    def end(self, limit=30):
+        def poll():
+            has_ended = self.process.poll() is not None
+            match = re.search(pattern, self.read())
+            assert match or not has_ended, f"the process exited without printing {pattern!r}:\n{self.read()}"
+            return match
+
+        return wait_until(poll, f"{pattern!r} on the terminal:\n{self.read()}", limit)
+
+    def end(self, limit=LIMIT_SECONDS):
         """Waits for the process to exit, and returns its exit code."""
-        deadline = time.monotonic() + scaled(limit)
-        while self.process.poll() is None and time.monotonic() < deadline:
+
+        def has_ended():
             self.read()  # otherwise the process blocks on a full terminal buffer
-            time.sleep(0.01)
-        self.read()
-        return self.process.wait(1)
+            return self.process.poll() is not None
+
+        wait_until(has_ended, "the process on the terminal exits", limit)
+        return self.process.returncode
 
 
 def strip_ansi_escapes(text):

@@ -30,7 +30,7 @@ class Target(http.server.ThreadingHTTPServer):
         self.requests = []
         self.stalled, self.released = threading.Event(), threading.Event()
         self.url = f"http://127.0.0.1:{self.server_address[1]}"
-        threading.Thread(target=self.serve_forever, daemon=True).start()
+        threading.Thread(target=self.serve_forever, kwargs={"poll_interval": 0.02}, daemon=True).start()
 
     def __exit__(self, *_):
         self.released.set()
@@ -47,7 +47,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         length = int(self.headers["Content-Length"])
         if fault == "stall":
             self.server.stalled.set()
-            self.server.released.wait(60)
+            self.server.released.wait()
             self.close_connection = True
             return
         content = self.rfile.read(length)

@@ -1,7 +1,8 @@
 """Locates WordNet, the example data of run.sh. tests/run.sh unpacks it, so that no test has to download it."""
 
 import pathlib
-import unittest
+
+import pytest
 
 from .process import REPOSITORY
 
@@ -9,9 +10,9 @@ INSTALLED_WORDNET = pathlib.Path("/usr/share/wordnet/data.noun")
 UNPACKED_WORDNET = REPOSITORY / "build/wordnet" / INSTALLED_WORDNET.relative_to("/")
 NOUNS = REPOSITORY / "build/wordnet-nouns.txt"
 
-needs_wordnet = unittest.skipUnless(
-    INSTALLED_WORDNET.exists() or NOUNS.exists() or (REPOSITORY / "build/wordnet").exists(),
-    "Debian's package wordnet-base is neither installed nor unpacked into build/wordnet",
+needs_wordnet = pytest.mark.skipif(
+    not (INSTALLED_WORDNET.exists() or NOUNS.exists() or (REPOSITORY / "build/wordnet").exists()),
+    reason="Debian's package wordnet-base is neither installed nor unpacked into build/wordnet",
 )
 
 
