@@ -109,7 +109,11 @@ class Node:
 
     def await_training(self):
         """Waits until this node has seen an update from any node, and returns the status."""
-        return self.await_status(lambda s: (s["training"]["updates_total"] or 0) > 0, "the cluster is training")
+        return self.await_updates(0)
+
+    def await_updates(self, count):
+        """Waits until this node has seen more than `count` updates of all nodes together, and returns the status."""
+        return self.await_status(lambda s: (s["training"]["updates_total"] or 0) > count, f"{count} updates are done")
 
     def await_own_updates(self):
         """Waits until this node has made an update itself, and returns the status."""
