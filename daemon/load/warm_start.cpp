@@ -190,7 +190,7 @@ GradientStats measure_gradients(const sgd::Weights& weights, const sgd::UpdateRu
 /// new rows are balanced. See docs/algorithm.md, "Training that continues".
 double anchor_against_shift(const GradientStats& stats, const sgd::Weights& weights,
                             const sgd::UpdateRule& rule, std::uint32_t output) {
-  // Tuned by experiment on text and tabular data (bench/days.py --one-class).
+  // Tuned by experiment on text and tabular data.
   constexpr double kCurvature = 1;
   constexpr double kNoiseStddevs = 3;
   constexpr double kMinClassFraction = 0.02;

@@ -18,7 +18,7 @@ constexpr double kInitialEpochs = 2.0;
 constexpr double kMaxInitialUpdates = 1e8;
 /// These factors set how strongly the rows of the --init model anchor the weights at their initial
 /// values (docs/algorithm.md, "Training that continues"). They were tuned by experiment, as a
-/// compromise between text and tabular data (bench/days.py).
+/// compromise between text and tabular data.
 constexpr double kAnchorFactor = 0.0075;
 constexpr double kSquareAnchorFactor = 0.15;
 
