@@ -30,6 +30,7 @@ from .process import (
     hogwild,
     run,
     shell,
+    synthetic_file,
     synthetic_rows,
     trained,
     wait_until,

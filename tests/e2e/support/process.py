@@ -1,5 +1,7 @@
 """Paths, timeouts, and functions that run the program under test."""
 
+import fcntl
+import itertools
 import json
 import os
 import pathlib
@@ -23,6 +25,8 @@ os.environ["XDG_RUNTIME_DIR"] = RUNTIME.name
 pathlib.Path(RUNTIME.name, "bin").mkdir()
 pathlib.Path(RUNTIME.name, "bin", "hogwild").symlink_to(HOGWILD.resolve())
 os.environ["PATH"] = f"{RUNTIME.name}/bin:{os.environ['PATH']}:/usr/sbin:/sbin"
+# Generated data. The workers of pytest-xdist inherit this directory from their parent, so they share the files.
+GENERATED = pathlib.Path(os.environ.setdefault("E2E_GENERATED", RUNTIME.name))
 
 ANY_PORTS = ("--gossip", "127.0.0.1:0", "--http", "127.0.0.1:0")
 IDLE = ("--mode", "idle", "--log-level", 2)
@@ -109,24 +113,36 @@ def shell(command):
     return completed.stdout
 
 
+def _generate(subcommand, source, name):
+    """Returns the path of the file that `hogwild data SUBCOMMAND SOURCE NAME` writes. Runs the command only once."""
+    path = GENERATED / name
+    with open(f"{path}.lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not path.exists():
+            hogwild("data", subcommand, source, path)
+    return path
+
+
+def synthetic_file(count, part="train"):
+    """Returns the path of an svmlight file with `count` rows of synth:rcv1. All tests share the file."""
+    return _generate("synth", f"synth:rcv1?n={count}&part={part}", f"{part}-{count}.svm")
+
+
 def synthetic_rows(count, part="train"):
-    """Returns `count` lines of svmlight text from the "train" or "test" split of synth:rcv1."""
-    return hogwild("data", "synth", f"synth:rcv1?n={count}&part={part}").stdout.splitlines(keepends=True)
+    """Returns the first `count` lines of svmlight text of the "train" or "test" split of synth:rcv1."""
+    total = max(count, 20000)  # starting the generator costs as much as these rows, so most calls share one file
+    with synthetic_file(total, part).open() as lines:
+        return list(itertools.islice(lines, count))
 
 
 def cache(source, name):
-    """Converts `source` to a cache file and returns its path. Generating rows would cost each node a second."""
-    path = pathlib.Path(CACHES.name) / name
-    hogwild("data", "convert", source, path)
-    return str(path)
+    """Converts `source` to a cache file and returns its path. All tests share the file, so `name` must be unique."""
+    return str(_generate("convert", source, name))
 
 
-CACHES = tempfile.TemporaryDirectory(prefix="hogwild-e2e-caches-")
-# Small enough to be quick, large enough to train on. The workers of pytest-xdist inherit the files of their parent.
-if "E2E_TRAIN_CACHE" not in os.environ:
-    os.environ["E2E_TRAIN_CACHE"] = cache("synth:rcv1?n=20000&part=train", "train.hwd")
-    os.environ["E2E_TEST_CACHE"] = cache("synth:rcv1?n=2000&part=test", "test.hwd")
-TRAIN, TEST = os.environ["E2E_TRAIN_CACHE"], os.environ["E2E_TEST_CACHE"]
+# Small enough to be quick, large enough to train on.
+TRAIN = cache("synth:rcv1?n=20000&part=train", "train.hwd")
+TEST = cache("synth:rcv1?n=2000&part=test", "test.hwd")
 DATA = ("--train", TRAIN, "--test", TEST)
 
 
