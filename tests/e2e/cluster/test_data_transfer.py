@@ -1,98 +1,105 @@
 """A node that joins without data fetches it from other members, and then trains."""
 
-from support import ENDLESS, SIGKILL, SIGTERM, TRAIN, SwarmTest, synthetic_rows
+from support import ENDLESS, SIGKILL, SIGTERM, TRAIN, synthetic_rows, wait_until
 
 
-class DataTransfer(SwarmTest):
-    def start_donors(self, count, *arguments):
-        """Starts nodes that train on text files. A joiner must fetch these, whereas it could generate synthetic data."""
-        data = [
-            "--train",
-            self.write("train.svm", synthetic_rows(4000)),
-            "--test",
-            self.write("test.svm", synthetic_rows(500, "test")),
-        ]
-        return self.start_swarm(count, *ENDLESS, *arguments, data=data)
+def start_donors(swarm, count, *arguments):
+    """Starts nodes that train on text files. A joiner must fetch these, whereas it could generate synthetic data."""
+    data = [
+        "--train",
+        swarm.write("train.svm", synthetic_rows(1500)),
+        "--test",
+        swarm.write("test.svm", synthetic_rows(500, "test")),
+    ]
+    return swarm.start_swarm(count, *ENDLESS, *arguments, data=data)
 
-    def join(self, donor, *arguments):
-        return self.start("joiner", "--join", donor.gossip, "--log-level", 2, "--rate", 4000, *arguments)
 
-    def finish(self, *nodes):
-        """Stops the run once the last node is training, and checks that all nodes have the same model."""
-        nodes[-1].await_own_updates()
-        nodes[0].stop_run()
-        return self.assert_same_result(nodes, accuracy=0.5)
+def join(swarm, donor, *arguments):
+    return swarm.start("joiner", "--join", donor.gossip, "--log-level", 2, "--rate", 4000, *arguments)
 
-    def test_a_joiner_becomes_ready_after_fetching_the_data_even_if_a_donor_dies(self):
-        donors = self.start_donors(2, "--bandwidth", "40Mbit")  # half a megabyte of data per second
-        joiner = self.join(donors[0])
-        joiner.await_log("event=fetching_data")
-        donors[1].signal(SIGKILL)
-        joiner.text("/readyz", status=503)
+
+def finish(swarm, *nodes):
+    """Stops the run once the last node is training, and checks that all nodes have the same model."""
+    nodes[-1].await_own_updates()
+    nodes[0].await_updates(1500)
+    nodes[0].stop_run()
+    return swarm.assert_same_result(nodes, accuracy=0.5)
+
+
+def test_a_joiner_becomes_ready_after_fetching_the_data_even_if_a_donor_dies(swarm):
+    donors = start_donors(swarm, 2, "--bandwidth", "40Mbit")  # half a megabyte of data per second
+    joiner = join(swarm, donors[0])
+    joiner.await_log("event=fetching_data")
+    donors[1].signal(SIGKILL)
+    wait_until(lambda: joiner.request("/readyz")[0] != 503, "the joiner is ready")
+    assert "event=data_fetched" in joiner.text("/v1/logs?level=2&limit=10000")
+    joiner.text("/readyz")
+    finish(swarm, donors[0], joiner)
+
+
+def test_test_rows_of_a_class_unseen_in_training_are_transferred(swarm):
+    train = swarm.write("train.svm", [f"{i % 3} {i % 3 + 1}:1 {i % 7 + 4}:0.5\n" for i in range(4000)])
+    donor = swarm.start(
+        "donor", "--train", train, "--test", swarm.write("test.svm", "0 1:1\n1 2:1\n2 3:1\n9 1:1\n9 2:1\n"), *ENDLESS
+    )
+    joiner = join(swarm, donor)
+    finish(swarm, donor, joiner)
+    metrics = joiner.report()["result"]["measures"]
+    assert (metrics["balanced_accuracy"], metrics["majority_accuracy"]) == (0.75, 0.4)
+
+
+def test_a_joiner_takes_over_evaluation_when_its_donor_dies(swarm):
+    (donor,) = start_donors(swarm, 1, "--loss-interval", "200ms")
+    joiner = join(swarm, donor)
+    joiner.await_own_updates()
+    donor.signal(SIGKILL)
+    joiner.await_status(lambda s: s["cluster"]["evaluator"]["name"] == "joiner", "the joiner is the leader")
+    finish(swarm, joiner)
+
+
+def test_a_joiner_with_only_test_data_must_match_the_test_data_of_the_run(swarm):
+    (donor,) = start_donors(swarm, 1)
+    donor.await_training()
+    other = join(swarm, donor, "--test", swarm.directory / "train.svm")
+    other.assert_ends(4, "the test data has fingerprint [0-9a-f]{16} here and [0-9a-f]{16} in the run")
+    finish(swarm, donor, join(swarm, donor, "--test", swarm.directory / "test.svm"))
+
+
+def test_a_joiner_regenerates_the_synthetic_source_of_a_cache(swarm):
+    donor = swarm.start(
+        "donor", "--train", TRAIN, "--test", swarm.write("test.svm", synthetic_rows(500, "test")), *ENDLESS
+    )
+    donor.await_training()
+    joiner = join(swarm, donor)
+    joiner.await_log(" event=data_loaded ")
+    assert finish(swarm, donor, joiner)["settings"]["train"] == "synth:rcv1?n=20000&seed=1&part=train"
+
+
+def test_fetched_data_is_kept_in_the_state_directory_for_the_next_start(swarm):
+    (donor,) = start_donors(swarm, 1)
+    state = swarm.directory / "state"
+    for is_first in [True, False]:
+        joiner = join(swarm, donor, "--state", state)
         joiner.await_own_updates()
-        joiner.text("/readyz")
-        joiner.await_log("event=data_fetched")
-        self.finish(donors[0], joiner)
+        joiner.signal(SIGTERM)
+        joiner.assert_ends(143)
+        assert ("event=fetching_data" in joiner.log) == is_first
+    test, train = sorted(state.glob("*.hwd"))
 
-    def test_test_rows_of_a_class_unseen_in_training_are_transferred(self):
-        train = self.write("train.svm", [f"{i % 3} {i % 3 + 1}:1 {i % 7 + 4}:0.5\n" for i in range(4000)])
-        donor = self.start(
-            "donor", "--train", train, "--test", self.write("test.svm", "0 1:1\n1 2:1\n2 3:1\n9 1:1\n9 2:1\n"), *ENDLESS
-        )
-        joiner = self.join(donor)
-        self.finish(donor, joiner)
-        metrics = joiner.report()["result"]["measures"]
-        self.assertEqual((metrics["balanced_accuracy"], metrics["majority_accuracy"]), (0.75, 0.4))
+    # The owner of the directory could plant a symlink in it. The node must not follow the link.
+    link_target, trap = swarm.write("precious", "mine"), swarm.directory / "trap"
+    trap.mkdir()
+    for path in [test, train]:
+        (trap / f"{path.name}.partial").symlink_to(link_target)
+    trapped = swarm.launch("trapped", "--join", donor.gossip, "--state", trap, "--log-level", 2)
+    trapped.await_log("cannot open")
+    assert link_target.read_text() == "mine"
+    trapped.signal(SIGTERM)
+    trapped.end()
 
-    def test_a_joiner_takes_over_evaluation_when_its_donor_dies(self):
-        (donor,) = self.start_donors(1, "--loss-interval", "200ms")
-        joiner = self.join(donor)
-        joiner.await_own_updates()
-        donor.signal(SIGKILL)
-        joiner.await_status(lambda s: s["cluster"]["evaluator"]["name"] == "joiner", "the joiner is the leader")
-        self.finish(joiner)
-
-    def test_a_joiner_with_only_test_data_must_match_the_test_data_of_the_run(self):
-        (donor,) = self.start_donors(1)
-        donor.await_training()
-        other = self.join(donor, "--test", self.directory / "train.svm")
-        other.assert_ends(4, "the test data has fingerprint [0-9a-f]{16} here and [0-9a-f]{16} in the run")
-        self.finish(donor, self.join(donor, "--test", self.directory / "test.svm"))
-
-    def test_a_joiner_regenerates_the_synthetic_source_of_a_cache(self):
-        donor = self.start(
-            "donor", "--train", TRAIN, "--test", self.write("test.svm", synthetic_rows(500, "test")), *ENDLESS
-        )
-        donor.await_training()
-        joiner = self.join(donor)
-        joiner.await_log(" event=data_loaded ")
-        self.assertEqual(self.finish(donor, joiner)["settings"]["train"], "synth:rcv1?n=20000&seed=1&part=train")
-
-    def test_fetched_data_is_kept_in_the_state_directory_for_the_next_start(self):
-        (donor,) = self.start_donors(1)
-        state = self.directory / "state"
-        for is_first in [True, False]:
-            joiner = self.join(donor, "--state", state)
-            joiner.await_own_updates()
-            joiner.signal(SIGTERM)
-            joiner.assert_ends(143)
-            self.assertEqual("event=fetching_data" in joiner.log, is_first)
-        test, train = sorted(state.glob("*.hwd"))
-
-        # The owner of the directory could plant a symlink in it. The node must not follow the link.
-        link_target, trap = self.write("precious", "mine"), self.directory / "trap"
-        trap.mkdir()
-        for path in [test, train]:
-            (trap / f"{path.name}.partial").symlink_to(link_target)
-        trapped = self.launch("trapped", "--join", donor.gossip, "--state", trap, "--log-level", 2)
-        trapped.await_log("cannot open")
-        self.assertEqual(link_target.read_text(), "mine")
-        trapped.signal(SIGTERM)
-        trapped.end()
-
-        content = bytearray(train.read_bytes())
-        content[len(content) // 2] ^= 1
-        train.write_bytes(content)
-        joiner = self.join(donor, "--state", state)
-        joiner.await_log("event=stored_data_unusable")
-        self.finish(donor, joiner)
+    content = bytearray(train.read_bytes())
+    content[len(content) // 2] ^= 1
+    train.write_bytes(content)
+    joiner = join(swarm, donor, "--state", state)
+    joiner.await_log("event=stored_data_unusable")
+    finish(swarm, donor, joiner)

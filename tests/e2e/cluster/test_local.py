@@ -162,8 +162,9 @@ def test_a_run_resumes_from_its_state_directory(swarm):
     first.process.send_signal(SIGINT)
     first.end()
     second = start_in_background(swarm, "local", "async", "2", *ENDLESS, *state)
-    second.stop_run()
-    assert second.end() == 0, second.screen
+    second.await_text(ROW)
+    second.process.send_signal(SIGINT)
+    assert second.end() == 130, second.screen
     assert any(json.loads(file.read_text())["run"]["resumed_from"] for file in swarm.directory.rglob("report.json"))
 
 
@@ -219,9 +220,9 @@ def test_killing_the_parent_process_leaves_no_nodes_running(swarm, marker, data)
 
 
 def test_insufficient_memory_is_reported_before_any_node_starts(swarm):
-    completed = run_to_end(
-        swarm, "async", "1000", train="synth:rcv1?n=1000", test="synth:rcv1?n=400000&part=test", code=1
-    )
+    # With 2,000 classes and 30,000 features, each node needs gigabytes.
+    rows = swarm.write("wide.svm", [f"{row % 2000} {row + 1}:1\n" for row in range(30000)])
+    completed = run_to_end(swarm, "async", "1000", "--loss", "hinge", train=rows, test=None, code=1)
     assert re.search(r"1000 nodes with \d+ features.* available", completed.stderr)
     assert "http://" not in completed.stdout
 

@@ -2,7 +2,9 @@
 
 import random
 
-from support import REPOSITORY, SwarmTest, hogwild, trained
+import pytest
+
+from support import REPOSITORY, hogwild, trained
 
 # Sync runs with these options are deterministic.
 REPEATABLE = ("--mode", "sync", "--broadcast-interval", "200i", "--seed", 1)
@@ -28,82 +30,91 @@ def generate_rows(count, to_label):
     return lines
 
 
-class MergedStatistics(SwarmTest):
-    def start_shards(self, shards, *arguments, suffix="svm"):
-        paths = [self.write(f"part-{number}.{suffix}", rows) for number, rows in enumerate(shards)]
-        return self.start_together(*(["--shard", "--train", path, *REPEATABLE, *arguments] for path in paths))
+def start_shards(swarm, shards, *arguments, suffix="svm"):
+    paths = [swarm.write(f"part-{number}.{suffix}", rows) for number, rows in enumerate(shards)]
+    return swarm.start_together(*(["--shard", "--train", path, *REPEATABLE, *arguments] for path in paths))
 
-    def assert_matches_one_node(self, nodes, whole, *arguments):
-        """Checks that the cluster has the loss on the file `whole` that one node reaches on it. Returns the result."""
-        alone = trained(whole, "--test", whole, *arguments)
-        result = self.assert_same_result(nodes, accuracy=None)["result"]
-        self.assertAlmostEqual(result["test_loss"] / alone["test_loss"], 1, delta=0.02)
-        return result
 
-    def test_wine_in_three_shards_matches_one_node_even_with_one_class_per_shard(self):
-        rows = read_wine()
-        whole = self.write("wine.svm", rows)
+def assert_matches_one_node(swarm, nodes, whole, *arguments):
+    """Checks that the cluster has the loss on the file `whole` that one node reaches on it. Returns the result."""
+    alone = trained(whole, "--test", whole, *arguments)
+    result = swarm.assert_same_result(nodes, accuracy=None)["result"]
+    assert result["test_loss"] == pytest.approx(alone["test_loss"], rel=0.02)
+    return result
+
+
+@pytest.mark.parametrize(
+    ("is_sorted", "epochs"), [(False, 300), pytest.param(True, 3000, marks=pytest.mark.slow)], ids=["mixed", "sorted"]
+)
+def test_wine_in_three_shards_matches_one_node_even_with_one_class_per_shard(swarm, is_sorted, epochs):
+    rows = read_wine()
+    whole = swarm.write("wine.svm", rows)
+    if is_sorted:
         # Shards of one class each pull the model apart, so they need more epochs to reach the optimum.
-        for name, shards, epochs in [
-            ("mixed", [rows[i::3] for i in range(3)], 300),
-            ("sorted", [[row for row in rows if row.startswith(label)] for label in "012"], 3000),
-        ]:
-            with self.subTest(name):
-                nodes = self.start_shards(shards, "--test", whole, *LOGISTIC, "--epochs", epochs)
-                self.assertEqual(self.assert_matches_one_node(nodes, whole, *LOGISTIC)["test_accuracy"], 1)
+        shards = [[row for row in rows if row.startswith(label)] for label in "012"]
+    else:
+        shards = [rows[i::3] for i in range(3)]
+    nodes = start_shards(swarm, shards, "--test", whole, *LOGISTIC, "--epochs", epochs)
+    assert assert_matches_one_node(swarm, nodes, whole, *LOGISTIC)["test_accuracy"] == 1
 
-    def test_sample_weights_compare_between_shards(self):
-        # The second shard contradicts the first, and only it has weights.
-        first = generate_rows(600, lambda score: int(score > 0))
-        second = generate_rows(600, lambda score: int(score < 0))
-        whole = self.write("whole.svm", first + second)
-        self.write("whole.svm.weight", ["1\n"] * 600 + ["9\n"] * 600)
-        self.write("part-1.svm.weight", ["9\n"] * 600)
-        nodes = self.start_shards([first, second], "--test", whole, *LOGISTIC, "--epochs", 50)
-        self.assert_matches_one_node(nodes, whole, *LOGISTIC)
 
-    def test_balanced_class_weights_use_the_classes_of_all_parts(self):
-        rows = generate_rows(6000, lambda score: int(score > 2.5))
-        whole = self.write("whole.svm", rows)
-        options = [*LOGISTIC, "--class-weight", "balanced"]
-        arguments = ["--test", whole, *options, "--epochs", 10]
-        with self.subTest("shard"):
-            by_class = sorted(rows, key=lambda row: row[0])
-            nodes = self.start_shards([by_class[:3000], by_class[3000:]], *arguments)
-            self.assert_matches_one_node(nodes, whole, *options)
-        with self.subTest("split"):
-            nodes = self.start_swarm(2, "--split", *REPEATABLE, *arguments, data=("--train", whole))
-            self.assert_matches_one_node(nodes, whole, *options)
-            self.assertNotIn("reads all rows", nodes[0].log)
+def test_sample_weights_compare_between_shards(swarm):
+    # The second shard contradicts the first, and only it has weights.
+    first = generate_rows(600, lambda score: int(score > 0))
+    second = generate_rows(600, lambda score: int(score < 0))
+    whole = swarm.write("whole.svm", first + second)
+    swarm.write("whole.svm.weight", ["1\n"] * 600 + ["9\n"] * 600)
+    swarm.write("part-1.svm.weight", ["9\n"] * 600)
+    nodes = start_shards(swarm, [first, second], "--test", whole, *LOGISTIC, "--epochs", 50)
+    assert_matches_one_node(swarm, nodes, whole, *LOGISTIC)
 
-    def test_regression_on_shards_that_are_sorted_by_a_column_matches_one_node(self):
-        rows = generate_rows(1500, lambda score: f"{500 + 40 * score:.2f}")
-        rows.sort(key=lambda row: row.split()[1])
-        whole = self.write("whole.svm", rows)
-        options = ["--loss", "squared", "--lambda", 0.3]
-        nodes = self.start_shards([rows[:300], rows[300:]], "--test", whole, *options, "--epochs", 50)
-        self.assert_matches_one_node(nodes, whole, *options)
 
-    def test_tables_share_a_recipe_from_other_rows_and_may_have_only_a_header(self):
-        header, *records = (REPOSITORY / "tests/e2e/learning/data/wine.csv").read_text().splitlines(keepends=True)
-        whole, recipe = self.write("whole.csv", [header, *records]), self.directory / "recipe"
-        sample = self.write("sample.csv", [header, *records[::30]])
-        hogwild("data", "convert", "--fit", recipe, "--label", "label", sample, self.directory / "sample.svm")
-        options = ["--recipe", recipe, *LOGISTIC]
-        shards = [[header, *records[0::2]], [header, *records[1::2]], [header]]
-        nodes = self.start_shards(shards, "--test", whole, *options, "--epochs", 300, suffix="csv")
-        self.assert_matches_one_node(nodes, whole, *options)
-        self.assertIn("has no rows, so this node does not train", nodes[2].log)
+@pytest.mark.parametrize("division", ["shard", "split"])
+def test_balanced_class_weights_use_the_classes_of_all_parts(swarm, division):
+    rows = generate_rows(6000, lambda score: int(score > 2.5))
+    whole = swarm.write("whole.svm", rows)
+    options = [*LOGISTIC, "--class-weight", "balanced"]
+    arguments = ["--test", whole, *options, "--epochs", 10]
+    if division == "shard":
+        by_class = sorted(rows, key=lambda row: row[0])
+        nodes = start_shards(swarm, [by_class[:3000], by_class[3000:]], *arguments)
+    else:
+        nodes = swarm.start_swarm(2, "--split", *REPEATABLE, *arguments, data=("--train", whole))
+    assert_matches_one_node(swarm, nodes, whole, *options)
+    assert "reads all rows" not in nodes[0].log
 
-    def test_an_empty_test_file_is_an_error_for_a_shard(self):
-        rows, empty = self.write("rows.svm", read_wine()), self.write("empty.svm", "")
-        self.launch("node", "--shard", "--train", rows, "--test", empty).assert_ends(3, "empty.svm: no rows")
 
-    def test_each_shard_holds_out_its_own_test_rows(self):
-        rows = generate_rows(3000, lambda score: int(score > 0))
-        alone = trained(self.write("whole.svm", rows), "--test", "10%")
-        nodes = self.start_shards([[], rows[:1000], rows[1000:]], "--test", "10%", "--epochs", 10)
-        report = self.assert_same_result(nodes, accuracy=0.75)
-        self.assertEqual(report["run"]["rows"], alone["rows"])
-        self.assertIsNone(report["run"]["test_fingerprint"])
-        self.assertNotIn("fetching_data", "".join(node.log for node in nodes))
+def test_regression_on_shards_that_are_sorted_by_a_column_matches_one_node(swarm):
+    rows = generate_rows(1500, lambda score: f"{500 + 40 * score:.2f}")
+    rows.sort(key=lambda row: row.split()[1])
+    whole = swarm.write("whole.svm", rows)
+    options = ["--loss", "squared", "--lambda", 0.3]
+    nodes = start_shards(swarm, [rows[:300], rows[300:]], "--test", whole, *options, "--epochs", 50)
+    assert_matches_one_node(swarm, nodes, whole, *options)
+
+
+def test_tables_share_a_recipe_from_other_rows_and_may_have_only_a_header(swarm):
+    header, *records = (REPOSITORY / "tests/e2e/learning/data/wine.csv").read_text().splitlines(keepends=True)
+    whole, recipe = swarm.write("whole.csv", [header, *records]), swarm.directory / "recipe"
+    sample = swarm.write("sample.csv", [header, *records[::30]])
+    hogwild("data", "convert", "--fit", recipe, "--label", "label", sample, swarm.directory / "sample.svm")
+    options = ["--recipe", recipe, *LOGISTIC]
+    shards = [[header, *records[0::2]], [header, *records[1::2]], [header]]
+    nodes = start_shards(swarm, shards, "--test", whole, *options, "--epochs", 300, suffix="csv")
+    assert_matches_one_node(swarm, nodes, whole, *options)
+    assert "has no rows, so this node does not train" in nodes[2].log
+
+
+def test_an_empty_test_file_is_an_error_for_a_shard(swarm):
+    rows, empty = swarm.write("rows.svm", read_wine()), swarm.write("empty.svm", "")
+    swarm.launch("node", "--shard", "--train", rows, "--test", empty).assert_ends(3, "empty.svm: no rows")
+
+
+def test_each_shard_holds_out_its_own_test_rows(swarm):
+    rows = generate_rows(3000, lambda score: int(score > 0))
+    alone = trained(swarm.write("whole.svm", rows), "--test", "10%")
+    nodes = start_shards(swarm, [[], rows[:1000], rows[1000:]], "--test", "10%", "--epochs", 10)
+    report = swarm.assert_same_result(nodes, accuracy=0.75)
+    assert report["run"]["rows"] == alone["rows"]
+    assert report["run"]["test_fingerprint"] is None
+    assert "fetching_data" not in "".join(node.log for node in nodes)

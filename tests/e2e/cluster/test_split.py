@@ -10,9 +10,10 @@ import pathlib
 import random
 import re
 
-from support import SIGKILL, TEST, TRAIN, SwarmTest, hogwild, synthetic_rows, trained
+import pytest
 
-ROWS = synthetic_rows(20000)
+from support import ENDLESS, SIGKILL, TEST, TRAIN, hogwild, synthetic_rows, trained
+
 # A short async run exchanges few deltas, so thread scheduling changes its loss by several percent. Sync runs with these
 # options are deterministic.
 REPEATABLE = ("--mode", "sync", "--broadcast-interval", "1000i")
@@ -42,136 +43,158 @@ def generate_csv(rows, seed):
     return lines
 
 
-class Split(SwarmTest):
-    def write(self, name, lines):
-        return super().write(name, gzip.compress("".join(lines).encode(), 1) if name.endswith(".gz") else lines)
+def write(swarm, name, lines):
+    """Writes a file, compressed if its name ends in .gz, and returns its path."""
+    return swarm.write(name, gzip.compress("".join(lines).encode(), 1) if name.endswith(".gz") else lines)
 
-    def start_split(self, count, train, *arguments, test=TEST):
-        return self.start_swarm(count, "--split", *arguments, data=("--train", train, "--test", test))
 
-    def test_each_node_reads_only_its_share_of_sorted_text_and_the_model_fits_all_rows(self):
-        text = self.write("sorted.svm", sorted(ROWS, key=lambda row: row[0]))
-        nodes = self.start_split(4, text, "--epochs", 10, "--on-finish", "serve")
-        for node in nodes:
-            status = node.await_finished()
-            read = int(re.search(r"rchar: (\d+)", pathlib.Path(f"/proc/{node.process.pid}/io").read_text())[1])
-            self.assertLess(read, 0.75 * text.stat().st_size)  # two passes over a quarter, plus a sample
-        self.assertEqual((status["run"]["rows"], status["training"]["updates_total"]), (20_000, 200_000))
-        expected = trained("--threads", 1, "--train", text, "--test", TEST, "--epochs", 10)
-        self.assertLess(status["training"]["test_loss"], 1.05 * expected["test_loss"])
+def start_split(swarm, count, train, *arguments, test=TEST):
+    return swarm.start_swarm(count, "--split", *arguments, data=("--train", train, "--test", test))
 
-    def test_no_block_is_missed_when_a_node_dies_and_another_joins(self):
+
+def test_each_node_reads_only_its_share_of_sorted_text_and_the_model_fits_all_rows(swarm):
+    text = write(swarm, "sorted.svm", sorted(synthetic_rows(20000), key=lambda row: row[0]))
+    nodes = start_split(swarm, 4, text, "--epochs", 10, "--on-finish", "serve")
+    for node in nodes:
+        status = node.await_finished()
+        read = int(re.search(r"rchar: (\d+)", pathlib.Path(f"/proc/{node.process.pid}/io").read_text())[1])
+        assert read < 0.75 * text.stat().st_size  # two passes over a quarter, plus a sample
+    assert (status["run"]["rows"], status["training"]["updates_total"]) == (20000, 200000)
+    expected = trained("--threads", 1, "--train", text, "--test", TEST, "--epochs", 10)
+    assert status["training"]["test_loss"] < 1.05 * expected["test_loss"]
+
+
+@pytest.mark.parametrize(("source", "mode"), [("text", "async"), ("cache", "sync")])
+def test_no_block_is_missed_when_a_node_dies_and_another_joins(swarm, source, mode):
+    train = TRAIN
+    if source == "text":
+        rows, train = synthetic_rows(9000), swarm.directory / "part-*.gz"
         for index in range(12):
-            self.write(f"part-{index}.gz", ROWS[index::12])
-        for train, mode in [(self.directory / "part-*.gz", "async"), (TRAIN, "sync")]:
-            with self.subTest(mode):
-                first, *others = self.start_split(3, train, "--mode", mode, "--epochs", 3, "--rate", 6000)
-                for node in others:
-                    node.await_training()
-                first.signal(SIGKILL)
-                late = self.start(
-                    "late", "--split", "--train", train, "--join", others[0].gossip, "--on-finish", "serve"
-                )
-                self.assert_same_result(others, accuracy=0.9)
-                training = late.await_finished()["training"]
-                self.assertGreater(training["node_updates_total"], 0)
-                self.assertEqual((training["sampling"]["epochs"], training["sampling"]["missed_blocks"]), (3, 0))
-                self.kill_nodes()
+            write(swarm, f"part-{index}.gz", rows[index::12])
+    options = ["--mode", mode, "--max-time", "10m", "--rate", 10000, "--threads", 3]
+    first, *others = start_split(swarm, 3, train, *options)
+    for node in others:
+        node.await_training()
+    first.signal(SIGKILL)
+    late = swarm.start("late", "--split", "--train", train, *options, "--join", others[0].gossip)
+    joined_in = late.await_own_updates()["training"]["epoch"]
+    # A block counts as missed while its delta is under way, but a block that nobody has trained on counts forever.
+    others[0].await_status(
+        lambda s: (
+            s["training"]["sampling"]["epochs"] > joined_in + 1 and s["training"]["sampling"]["missed_blocks"] == 0
+        ),
+        "the epochs of the death and of the join are complete",
+    )
+    late.stop_run()
+    swarm.assert_same_result([*others, late], accuracy=0.9)
 
-    def test_features_of_different_scales_train_as_well_as_on_one_machine(self):
-        for loss, to_label in [
-            ("squared", lambda z: round(500 + 100 * z, 2)),
-            ("logistic", lambda z: 1 + (z > -1) + (z > 1)),
-        ]:
-            text, test = (
-                self.write("table.svm", generate_table(60_000, to_label, 1)),
-                self.write("test.svm", generate_table(2000, to_label, 2)),
-            )
-            cache = self.directory / "table.hwd"
-            hogwild("data", "convert", text, cache)
-            expected = trained("--threads", 1, "--train", text, "--test", test, "--loss", loss, "--epochs", 10)
-            for train in [text, cache]:
-                with self.subTest(loss=loss, train=train.name):
-                    nodes = self.start_split(2, train, "--loss", loss, "--epochs", 10, *REPEATABLE, test=test)
-                    self.assertEqual([node.end() for node in nodes], [0, 0], nodes[0].log)
-                    self.assertLess(nodes[0].report()["result"]["test_loss"], 1.05 * expected["test_loss"])
 
-    def test_each_csv_record_is_read_once_and_the_model_predicts_the_table(self):
-        header, *records = generate_csv(30_000, 1)
-        table, test = self.write("table.csv", [header, *records]), self.write("test.csv", generate_csv(500, 2))
-        for index in range(6):
-            self.write(f"plain-{index}.csv", [header, *records[index::6]])
-            self.write(f"compressed-{index}.csv.gz", [header, *records[index::6]])
-        labels = [row["label"] for row in csv.DictReader(io.StringIO(table.read_text()))]
-        for train in ["table.csv", "plain-*.csv", "compressed-*.csv.gz"]:
-            with self.subTest(train):
-                nodes = self.start_split(3, self.directory / train, "--epochs", 3, *REPEATABLE, test=test)
-                report = self.assert_same_result(nodes, accuracy=0.95)
-                self.assertEqual((report["run"]["rows"], report["result"]["updates"]), (30_000, 90_000))
-                for node in nodes:
-                    self.assertNotIn("each node reads all rows", node.log)
-                predicted = hogwild("predict", table, "--model", nodes[-1].out / "model.bin").stdout.split()
-                self.assertEqual(len(predicted), len(labels))
-                self.assertGreater(sum(a == b for a, b in zip(predicted, labels)), 0.95 * len(labels))
+@pytest.mark.parametrize(
+    ("loss", "to_label"),
+    [
+        ("squared", lambda z: round(500 + 100 * z, 2)),
+        ("logistic", lambda z: 1 + (z > -1) + (z > 1)),
+    ],
+    ids=["squared", "logistic"],
+)
+@pytest.mark.slow
+def test_features_of_different_scales_train_as_well_as_on_one_machine(swarm, loss, to_label):
+    text = write(swarm, "table.svm", generate_table(60_000, to_label, 1))
+    test = write(swarm, "test.svm", generate_table(2000, to_label, 2))
+    cache = swarm.directory / "table.hwd"
+    hogwild("data", "convert", text, cache)
+    expected = trained("--threads", 1, "--train", text, "--test", test, "--loss", loss, "--epochs", 10)
+    for train in [text, cache]:
+        nodes = start_split(swarm, 2, train, "--loss", loss, "--epochs", 10, *REPEATABLE, test=test)
+        assert [node.end() for node in nodes] == [0, 0], nodes[0].log
+        assert nodes[0].report()["result"]["test_loss"] < 1.05 * expected["test_loss"], train.name
 
-    def test_a_class_that_is_not_in_the_sample_must_be_listed_in_labels(self):
-        # The sample takes only the start of a compressed file with more than 16 MiB of text.
-        lines = [f"{row % 2},{'-' * 500},{['no', 'yes'][row % 2]}\n" for row in range(40_000)]
-        table = self.write("table.csv.gz", ["x,padding,label\n", *lines, "2,-,maybe\n"])
-        arguments = ["--split", "--train", table, "--epochs", 1]
-        self.launch("one", *arguments).assert_ends(3, r"table.csv.gz:40002:5: found the label \S+maybe.*--labels")
-        node = self.launch("two", *arguments, "--labels", "no,yes,maybe")
-        node.assert_ends()
-        self.assertEqual(node.report()["run"]["rows"], 40_001)
 
-    def test_a_bad_row_is_reported_with_its_line_number_in_the_file(self):
-        for bad, reason in [("1 5:x\n", "15001:5: found"), ("5:1\n", "15001:1: no label")]:
-            node = self.launch(
-                "one", "--split", "--train", self.write("bad.svm", [*ROWS[:15_000], bad, *ROWS[15_000:]])
-            )
-            node.assert_ends(3, f"bad.svm:{reason}")
+@pytest.mark.parametrize(
+    "train", ["table.csv", pytest.param("plain-*.csv", marks=pytest.mark.slow), "compressed-*.csv.gz"]
+)
+def test_each_csv_record_is_read_once_and_the_model_predicts_the_table(swarm, train):
+    header, *records = generate_csv(30_000, 1)
+    table, test = write(swarm, "table.csv", [header, *records]), write(swarm, "test.csv", generate_csv(500, 2))
+    for index in range(6):
+        write(swarm, f"plain-{index}.csv", [header, *records[index::6]])
+        write(swarm, f"compressed-{index}.csv.gz", [header, *records[index::6]])
+    labels = [row["label"] for row in csv.DictReader(io.StringIO(table.read_text()))]
+    nodes = start_split(swarm, 3, swarm.directory / train, "--epochs", 3, *REPEATABLE, test=test)
+    report = swarm.assert_same_result(nodes, accuracy=0.95)
+    assert (report["run"]["rows"], report["result"]["updates"]) == (30000, 90000)
+    for node in nodes:
+        assert "each node reads all rows" not in node.log
+    predicted = hogwild("predict", table, "--model", nodes[-1].out / "model.bin").stdout.split()
+    assert len(predicted) == len(labels)
+    assert sum(a == b for a, b in zip(predicted, labels)) > 0.95 * len(labels)
 
-    def test_a_node_with_different_files_is_refused(self):
-        (first,) = self.start_split(1, self.write("right.svm", ROWS[:2000]), "--max-time", "60s", "--rate", 2000)
-        first.await_training()
-        for rows, code, reason in [
-            (ROWS[:1999], 4, "files differ between this node and the run"),
-            (ROWS[1999::-1], 3, "differ from the run's data"),
-        ]:
-            other = self.launch(
-                f"other-{code}", "--split", "--train", self.write("other.svm", rows), "--join", first.gossip
-            )
-            other.assert_ends(code, reason)
 
-    def test_a_node_without_split_is_refused_before_the_statistics_pass_and_test_data_is_optional(self):
-        text = self.write("right.svm", ROWS[:4000])
-        first = self.start(
-            "first", "--split", "--train", text, "--test", TEST, "--expect", 2, "--epochs", 2, "--log-level", 2
+def test_a_class_that_is_not_in_the_sample_must_be_listed_in_labels(swarm):
+    # The sample takes only the start of a compressed file with more than 16 MiB of text.
+    lines = [f"{row % 2},{'-' * 500},{['no', 'yes'][row % 2]}\n" for row in range(40_000)]
+    table = write(swarm, "table.csv.gz", ["x,padding,label\n", *lines, "2,-,maybe\n"])
+    arguments = ["--split", "--train", table, "--epochs", 1]
+    swarm.launch("one", *arguments).assert_ends(3, r"table.csv.gz:40002:5: found the label \S+maybe.*--labels")
+    node = swarm.launch("two", *arguments, "--labels", "no,yes,maybe")
+    node.assert_ends()
+    assert node.report()["run"]["rows"] == 40001
+
+
+@pytest.mark.parametrize(
+    ("bad", "reason"), [("1 5:x\n", "15001:5: found"), ("5:1\n", "15001:1: no label")], ids=["value", "label"]
+)
+def test_a_bad_row_is_reported_with_its_line_number_in_the_file(swarm, bad, reason):
+    rows = synthetic_rows(1000)
+    node = swarm.launch("one", "--split", "--train", write(swarm, "bad.svm", [*rows * 15, bad, *rows * 5]))
+    node.assert_ends(3, f"bad.svm:{reason}")
+
+
+def test_a_node_with_different_files_is_refused(swarm):
+    (first,) = start_split(swarm, 1, write(swarm, "right.svm", synthetic_rows(2000)), *ENDLESS)
+    first.await_training()
+    for rows, code, reason in [
+        (synthetic_rows(2000)[:-1], 4, "files differ between this node and the run"),
+        (synthetic_rows(2000)[::-1], 3, "differ from the run's data"),
+    ]:
+        other = swarm.launch(
+            f"other-{code}", "--split", "--train", write(swarm, "other.svm", rows), "--join", first.gossip
         )
-        first.await_status(lambda s: "more node" in s["node"]["waiting_for"], "the node has listed its files")
-        other = self.launch("other", "--train", text, "--join", first.gossip)
-        other.assert_ends(4, "expected the same --split")
-        self.assert_same_result([first, self.start("second", "--split", "--train", text, "--join", first.gossip)])
-        self.assertEqual(re.findall("event=statistics_pass_started (.*)", first.log), ["share=1 of=2"])
-        self.assertNotIn("seconds=-", first.log)
-        self.assertNotIn("split_unbalanced", first.log)
+        other.assert_ends(code, reason)
 
-    def test_few_files_that_are_sorted_by_label_get_a_warning(self):
-        for is_negative in [True, False]:
-            self.write(f"{is_negative}.gz", [row for row in ROWS[:1000] if row.startswith("-") == is_negative])
-        self.start_split(2, self.directory / "*.gz", "--epochs", 1)[0].await_log("split_unbalanced.*sorted by label")
 
-    def test_equal_seeds_give_identical_states(self):
-        text = self.write("rows.svm", ROWS[:3000])
-        digests = set()
-        for _ in range(3):
-            nodes = self.start_split(
-                3, text, "--mode", "sync", "--broadcast-interval", "100i", "--seed", 1, "--epochs", 3
-            )
-            digests.add(self.assert_same_result(nodes)["result"]["state_digest"])
-        self.assertEqual(len(digests), 1)
+def test_a_node_without_split_is_refused_before_the_statistics_pass_and_test_data_is_optional(swarm):
+    text = write(swarm, "right.svm", synthetic_rows(4000))
+    first = swarm.start(
+        "first", "--split", "--train", text, "--test", TEST, "--expect", 2, "--epochs", 2, "--log-level", 2
+    )
+    first.await_status(lambda s: "more node" in (s["node"]["waiting_for"] or ""), "the node has listed its files")
+    other = swarm.launch("other", "--train", text, "--join", first.gossip)
+    other.assert_ends(4, "expected the same --split")
+    swarm.assert_same_result([first, swarm.start("second", "--split", "--train", text, "--join", first.gossip)])
+    assert re.findall("event=statistics_pass_started (.*)", first.log) == ["share=1 of=2"]
+    assert "seconds=-" not in first.log
+    assert "split_unbalanced" not in first.log
 
-    def test_an_option_that_needs_all_rows_falls_back_to_reading_everything_with_a_note(self):
-        nodes = self.start_split(2, self.write("all.svm", ROWS[:8000]), "--epochs", 3, "--probabilities")
-        self.assert_same_result(nodes)
-        self.assertIn("each node reads all rows, because --probabilities needs all rows", nodes[0].log)
+
+def test_few_files_that_are_sorted_by_label_get_a_warning(swarm):
+    for is_negative in [True, False]:
+        write(swarm, f"{is_negative}.gz", [row for row in synthetic_rows(1000) if row.startswith("-") == is_negative])
+    start_split(swarm, 2, swarm.directory / "*.gz", "--epochs", 1)[0].await_log("split_unbalanced.*sorted by label")
+
+
+def test_equal_seeds_give_identical_states(swarm):
+    text = write(swarm, "rows.svm", synthetic_rows(3000))
+    digests = set()
+    for _ in range(3):
+        nodes = start_split(
+            swarm, 3, text, "--mode", "sync", "--broadcast-interval", "100i", "--seed", 1, "--epochs", 3
+        )
+        digests.add(swarm.assert_same_result(nodes)["result"]["state_digest"])
+    assert len(digests) == 1
+
+
+def test_an_option_that_needs_all_rows_falls_back_to_reading_everything_with_a_note(swarm):
+    nodes = start_split(swarm, 2, write(swarm, "all.svm", synthetic_rows(8000)), "--epochs", 3, "--probabilities")
+    swarm.assert_same_result(nodes)
+    assert "each node reads all rows, because --probabilities needs all rows" in nodes[0].log

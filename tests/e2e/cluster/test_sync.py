@@ -4,78 +4,84 @@ import time
 
 import pytest
 
-from support import DATA, ENDLESS, SIGKILL, SIGTERM, SwarmTest, trained
+from support import DATA, ENDLESS, SIGKILL, trained
 
 
-class Sync(SwarmTest):
-    def start_sync(self, count, *arguments):
-        return self.start_swarm(count, "--mode", "sync", *arguments)
+def start_sync(swarm, count, *arguments):
+    return swarm.start_swarm(count, "--mode", "sync", *arguments)
 
-    def await_round(self, node, number, limit=20):
-        # Rounds are also counted during bootstrap, but those rounds have no contributors.
-        return node.await_status(
-            lambda s: (
-                (s["training"]["round"] or 0) >= number and s["cluster"]["coordinator"] and s["rounds"]["contributors"]
-            ),
-            f"round {number}",
-            limit,
+
+def await_round(node, number):
+    # Rounds are also counted during bootstrap, but those rounds have no contributors.
+    return node.await_status(
+        lambda s: (
+            (s["training"]["round"] or 0) >= number and s["cluster"]["coordinator"] and s["rounds"]["contributors"]
+        ),
+        f"round {number}",
+    )
+
+
+def test_status_members_logs_and_metrics_show_the_rounds_and_their_coordinator(swarm):
+    nodes = start_sync(swarm, 4, *ENDLESS)
+    await_round(nodes[1], 5)
+    status = nodes[1].await_status(
+        lambda s: s["rounds"]["members"] == 4 and s["rounds"]["waiting"] is None, "all nodes take part in the rounds"
+    )
+    assert status["cluster"]["mode"] == "sync"
+    assert status["cluster"]["coordinator"]["since"]
+    assert "coordinator" in nodes[1].request("/v1/status?format=text")[2]
+    coordinators = [each["name"] for each in nodes[1].json("/v1/members")["members"] if "coordinator" in each["roles"]]
+    assert coordinators == [status["cluster"]["coordinator"]["name"]]
+    lines = nodes[1].json("/v1/logs?limit=10000")["lines"]
+    assert {line["level"] for line in lines if " event=round " in line["text"]} == {3}
+    metrics = [node.request("/metrics")[2] for node in nodes]
+    assert sum("hogwild_coordinator 1\n" in text for text in metrics) == 1
+    assert 'hogwild_sync_rounds_total{outcome="complete"}' in metrics[0]
+
+
+def test_four_nodes_with_several_threads_agree_and_match_the_accuracy_of_a_single_process(swarm):
+    nodes = start_sync(swarm, 4, "--epochs", 5, "--threads", 3)
+    accuracy = swarm.assert_same_result(nodes)["result"]["test_accuracy"]
+    for node in nodes:
+        assert "event=coordinator " in (node.out / "all_logs.txt").read_text()
+    assert accuracy == pytest.approx(trained(*DATA, "--epochs", 5, "--threads", 1)["test_accuracy"], abs=0.01)
+
+
+def test_equal_seeds_give_identical_models(swarm):
+    options = ["--seed", 7, "--broadcast-interval", "700i", "--epochs", 2]
+    first, second = start_sync(swarm, 3, *options), start_sync(swarm, 3, *options)
+    swarm.assert_same_result(first)
+    swarm.assert_same_result(second)
+    assert first[0].digest() == second[0].digest()
+    assert (first[0].out / "model.liblinear").read_bytes() == (second[0].out / "model.liblinear").read_bytes()
+
+
+def test_a_run_survives_two_coordinator_failures_and_admits_a_joiner_without_data(swarm):
+    nodes = start_sync(swarm, 4, *ENDLESS, "--threads", 3)
+    for node in nodes:
+        node.await_own_updates()
+    status = await_round(nodes[0], 20)
+    for _ in range(2):
+        killed = status["cluster"]["coordinator"]
+        (coordinator,) = (node for node in nodes if node.name == killed["name"])
+        coordinator.signal(SIGKILL)
+        nodes.remove(coordinator)
+        status = nodes[0].await_status(
+            lambda s, term=killed["term"]: (s["cluster"]["coordinator"] or killed)["term"] > term, "a new term"
         )
+        status = await_round(nodes[0], status["training"]["round"] + 1)
+    nodes.append(swarm.start("late", "--join", nodes[0].gossip))
+    nodes[-1].await_status(
+        lambda s: s["rounds"] and s["rounds"]["member"] and s["training"]["epoch"] > 1,
+        "the joiner is in the roster",
+    )
+    nodes[-1].stop_run()
+    swarm.assert_same_result(nodes)
 
-    def test_four_nodes_agree_and_match_the_accuracy_of_a_single_process(self):
-        nodes = self.start_sync(4, "--epochs", 5, "--on-finish", "serve")
-        status = self.await_round(nodes[1], 5)
-        self.assertEqual(status["cluster"]["mode"], "sync")
-        self.assertEqual(status["rounds"]["members"], 4)
-        self.assertIsNone(status["rounds"]["waiting"])
-        self.assertTrue(status["cluster"]["coordinator"]["since"])
-        self.assertIn("coordinator", nodes[1].request("/v1/status?format=text")[2])
-        coordinators = [
-            each["name"] for each in nodes[1].json("/v1/members")["members"] if "coordinator" in each["roles"]
-        ]
-        self.assertEqual(coordinators, [status["cluster"]["coordinator"]["name"]])
-        lines = nodes[1].json("/v1/logs?limit=10000")["lines"]
-        self.assertEqual({line["level"] for line in lines if " event=round " in line["text"]}, {3})
-        metrics = [node.request("/metrics")[2] for node in nodes]
-        self.assertEqual(sum("hogwild_coordinator 1\n" in text for text in metrics), 1)
-        self.assertIn('hogwild_sync_rounds_total{outcome="complete"}', metrics[0])
-        for node in nodes:
-            node.await_finished()
-        for node in nodes:
-            node.signal(SIGTERM)
-        accuracy = self.assert_same_result(nodes)["result"]["test_accuracy"]
-        for node in nodes:
-            self.assertIn("event=coordinator ", (node.out / "all_logs.txt").read_text())
-        self.assertAlmostEqual(trained(*DATA, "--epochs", 5, "--threads", 1)["test_accuracy"], accuracy, delta=0.01)
 
-    def test_equal_seeds_give_identical_models(self):
-        runs = [self.start_sync(3, "--seed", 7, "--broadcast-interval", "700i", "--epochs", 2) for _ in range(2)]
-        self.assertEqual(*(self.assert_same_result(nodes)["result"]["state_digest"] for nodes in runs))
-        self.assertEqual(*((nodes[0].out / "model.liblinear").read_bytes() for nodes in runs))
-
-    @pytest.mark.timing
-    def test_a_run_survives_two_coordinator_failures_and_admits_a_joiner_without_data(self):
-        nodes = self.start_sync(4, *ENDLESS)
-        status = self.await_round(nodes[0], 20)
-        for _ in range(2):
-            killed = status["cluster"]["coordinator"]
-            (coordinator,) = (node for node in nodes if node.name == killed["name"])
-            coordinator.signal(SIGKILL)
-            nodes.remove(coordinator)
-            status = nodes[0].await_status(
-                lambda s, term=killed["term"]: (s["cluster"]["coordinator"] or killed)["term"] > term, "a new term", 6
-            )
-            status = self.await_round(nodes[0], status["training"]["round"] + 1, limit=10)
-        nodes.append(self.start("late", "--join", nodes[0].gossip))
-        nodes[-1].await_status(
-            lambda s: s["rounds"] and s["rounds"]["member"] and s["training"]["epoch"] > 1,
-            "the joiner is in the roster",
-        )
-        nodes[-1].stop_run()
-        self.assert_same_result(nodes)
-
-    def test_a_finished_node_does_not_wait_for_nodes_that_have_exited(self):
-        sync = [*DATA, "--mode", "sync", "--epochs", 1]
-        nodes = self.start_together([*sync, "--on-finish", "serve"], sync, sync)
-        self.assert_same_result(nodes[1:])
-        time.sleep(2)  # longer than the round timeout
-        self.assertIsNone(nodes[0].await_finished()["node"]["waiting_for"])
+def test_a_finished_node_does_not_wait_for_nodes_that_have_exited(swarm):
+    sync = [*DATA, "--mode", "sync", "--epochs", 1]
+    nodes = swarm.start_together([*sync, "--on-finish", "serve"], sync, sync)
+    swarm.assert_same_result(nodes[1:])
+    time.sleep(2)  # longer than the round timeout
+    assert nodes[0].await_finished()["node"]["waiting_for"] is None

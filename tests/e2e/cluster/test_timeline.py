@@ -1,6 +1,6 @@
 """Each node records the throughput of all nodes and the events of the run, for the page and the report."""
 
-from support import ENDLESS, SIGKILL, SwarmTest, hogwild, wait_until
+from support import ENDLESS, SIGKILL, hogwild, wait_until
 
 
 def await_timeline(node, condition, description):
@@ -21,25 +21,24 @@ def get_events(timeline):
     return [(each["name"], each["change"]) for each in timeline["events"]]
 
 
-class Timeline(SwarmTest):
-    def test_a_late_node_knows_the_rates_and_the_death_of_a_node_that_it_never_met(self):
-        key = self.write("key", hogwild("keygen").stdout)
-        first, second = self.start_swarm(2, *ENDLESS, "--key-file", key)
-        await_timeline(first, lambda rates: len(rates) == 2, "both nodes train")
-        second.signal(SIGKILL)
-        first.await_members(dead=1)
-        before = await_timeline(first, lambda rates: rates["node-2"][-2:] == [0, 0], "node-2 has no throughput")
+def test_a_late_node_knows_the_rates_and_the_death_of_a_node_that_it_never_met(swarm):
+    key = swarm.write("key", hogwild("keygen").stdout)
+    first, second = swarm.start_swarm(2, *ENDLESS, "--key-file", key)
+    await_timeline(first, lambda rates: len(rates) == 2, "both nodes train")
+    second.signal(SIGKILL)
+    first.await_members(dead=1)
+    before = await_timeline(first, lambda rates: rates["node-2"][-2:] == [0, 0], "node-2 has no throughput")
 
-        late = self.start("node-3", "--join", first.gossip, "--rate", 1000, "--key-file", key)
-        after = await_timeline(late, lambda rates: len(rates) == 3, "it knows all three nodes")
-        complete = len(get_rates(before)["node-1"]) - 1  # the last interval was still growing
-        for name in ["node-1", "node-2"]:
-            self.assertEqual(get_rates(after)[name][:complete], get_rates(before)[name][:complete])
-        self.assertFalse(any(get_rates(after)["node-3"][:complete]))
-        self.assertEqual(get_events(after), [("node-2", "failed"), ("node-3", "joined")])
+    late = swarm.start("node-3", "--join", first.gossip, "--rate", 1000, "--key-file", key)
+    after = await_timeline(late, lambda rates: len(rates) == 3, "it knows all three nodes")
+    complete = len(get_rates(before)["node-1"]) - 1  # the last interval was still growing
+    for name in ["node-1", "node-2"]:
+        assert get_rates(after)[name][:complete] == get_rates(before)[name][:complete]
+    assert not any(get_rates(after)["node-3"][:complete])
+    assert get_events(after) == [("node-2", "failed"), ("node-3", "joined")]
 
-        first.stop_run()
-        late.assert_ends()
-        reported = late.report()["timeline"]
-        self.assertEqual(get_events(reported), [*get_events(after), ("node-1", "stopped")])
-        self.assertEqual(set(get_rates(reported)), {"node-1", "node-2", "node-3"})
+    first.stop_run()
+    late.assert_ends()
+    reported = late.report()["timeline"]
+    assert get_events(reported) == [*get_events(after), ("node-1", "stopped")]
+    assert set(get_rates(reported)) == {"node-1", "node-2", "node-3"}
