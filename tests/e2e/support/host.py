@@ -83,6 +83,14 @@ def own_network(*addresses):
         yield
 
 
+@contextlib.contextmanager
+def named_network(name):
+    """Moves the calling thread and its future children into a namespace of `ip netns`, until the context ends."""
+    with _restore_namespaces(), open(f"/run/netns/{name}") as namespace:
+        _libc("setns", namespace.fileno(), CLONE_NEWNET)
+        yield
+
+
 def memory_limit(size):
     """Returns a control_group() that may use `size` bytes of memory."""
     return control_group("memory", v1={"memory.limit_in_bytes": size}, v2={"memory.max": size})

@@ -3,60 +3,64 @@
 import re
 import subprocess
 
-from support import DATA, SIGTERM, SwarmTest, hogwild, memory_limit, needs_root, synthetic_rows
+from support import DATA, SIGTERM, hogwild, memory_limit, needs_root, synthetic_rows
+
+pytestmark = needs_root
 
 
-@needs_root
-class FullDisk(SwarmTest):
-    def mount_full_disk(self, name):
-        """Mounts a small tmpfs at `name` in the test's directory. Returns the file that fills it."""
-        disk = self.directory / name
-        disk.mkdir()
-        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=16m", "tmpfs", disk], check=True)
-        self.addCleanup(subprocess.run, ["umount", "--lazy", disk], check=True)
-        (disk / "filler").write_bytes(bytes(16 << 20))
-        return disk / "filler"
+def mount_full_disk(swarm, name):
+    """Mounts a small tmpfs at `name` in the test's directory. Returns the file that fills it."""
+    disk = swarm.directory / name
+    disk.mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=16m", "tmpfs", disk], check=True)
+    swarm.defer(subprocess.run, ["umount", "--lazy", disk], check=True)
+    (disk / "filler").write_bytes(bytes(16 << 20))
+    return disk / "filler"
 
-    def test_a_full_tmpdir_causes_one_warning_and_gives_the_same_model(self):
-        full = self.mount_full_disk("tmp").parent
-        text = self.write("rows.svm", synthetic_rows(4000))
-        arguments = ["--split", "--train", text, "--epochs", 2, "--mode", "sync", "--broadcast-interval", "500i"]
-        normal = self.launch("normal", *arguments)
-        node = self.launch("node", *arguments, env={"TMPDIR": str(full)})
-        self.assertEqual((normal.end(), node.end()), (0, 0))
-        self.assertEqual(node.digest(), normal.digest())
-        self.assertEqual(len(re.findall(f"event=tmpdir_full directory={full} .*TMPDIR", node.log)), 1)
 
-    def test_a_node_serves_its_model_until_the_disk_has_room(self):
-        filler = self.mount_full_disk("node")
-        node = self.start("node", *DATA, "--epochs", 1)
-        node.await_log("event=disk_full .*No space left")
-        served = node.text("/v1/model.bin")
-        filler.unlink()
-        node.assert_ends()
-        self.assertEqual((node.out / "model.bin").read_bytes().decode(errors="replace"), served)
-        self.assertEqual(node.report()["node"]["state"], "finished")
+def test_a_full_tmpdir_causes_one_warning_and_gives_the_same_model(swarm):
+    full = mount_full_disk(swarm, "tmp").parent
+    text = swarm.write("rows.svm", synthetic_rows(4000))
+    arguments = ["--split", "--train", text, "--epochs", 2, "--mode", "sync", "--broadcast-interval", "500i"]
+    normal = swarm.launch("normal", *arguments)
+    node = swarm.launch("node", *arguments, env={"TMPDIR": str(full)})
+    assert (normal.end(), node.end()) == (0, 0)
+    assert node.digest() == normal.digest()
+    assert len(re.findall(f"event=tmpdir_full directory={full} .*TMPDIR", node.log)) == 1
 
-    def test_a_node_that_must_leave_a_full_disk_saves_its_model_elsewhere(self):
-        self.mount_full_disk("node")
-        node = self.start("node", *DATA, "--epochs", 1, env={"TMPDIR": str(self.directory)})
-        node.await_log("event=disk_full")
-        served = node.text("/v1/model.bin")
-        node.signal(SIGTERM)
-        node.assert_ends(1, "event=model_rescued")
-        (rescued,) = self.directory.glob("hogwild-node-*.bin")
-        self.assertEqual(rescued.read_bytes().decode(errors="replace"), served)
 
-    def test_rows_that_fit_neither_on_disk_nor_in_memory_are_read_again(self):
-        full = self.mount_full_disk("tmp").parent
-        text = self.directory / "rows.svm"
-        hogwild("data", "synth", "synth:rcv1?n=80000&part=train", text)  # the rows take 49 MiB
-        with memory_limit(60 << 20) as enter:
-            node = self.launch(
-                "node", "--split", "--train", text, "--epochs", 2, env={"TMPDIR": str(full)}, preexec_fn=enter
-            )
-            try:
-                node.assert_ends(0, "event=tmpdir_full .*read again")
-            finally:
-                self.kill_nodes()
-        self.assertEqual(node.report()["result"]["updates"], 160_000)
+def test_a_node_serves_its_model_until_the_disk_has_room(swarm):
+    filler = mount_full_disk(swarm, "node")
+    node = swarm.start("node", *DATA, "--epochs", 1)
+    node.await_log("event=disk_full .*No space left")
+    served = node.text("/v1/model.bin")
+    filler.unlink()
+    node.assert_ends()
+    assert (node.out / "model.bin").read_bytes().decode(errors="replace") == served
+    assert node.report()["node"]["state"] == "finished"
+
+
+def test_a_node_that_must_leave_a_full_disk_saves_its_model_elsewhere(swarm):
+    mount_full_disk(swarm, "node")
+    node = swarm.start("node", *DATA, "--epochs", 1, env={"TMPDIR": str(swarm.directory)})
+    node.await_log("event=disk_full")
+    served = node.text("/v1/model.bin")
+    node.signal(SIGTERM)
+    node.assert_ends(1, "event=model_rescued")
+    (rescued,) = swarm.directory.glob("hogwild-node-*.bin")
+    assert rescued.read_bytes().decode(errors="replace") == served
+
+
+def test_rows_that_fit_neither_on_disk_nor_in_memory_are_read_again(swarm):
+    full = mount_full_disk(swarm, "tmp").parent
+    text = swarm.directory / "rows.svm"
+    hogwild("data", "synth", "synth:rcv1?n=80000&part=train", text)  # the rows take 49 MiB
+    with memory_limit(60 << 20) as enter:
+        node = swarm.launch(
+            "node", "--split", "--train", text, "--epochs", 2, env={"TMPDIR": str(full)}, preexec_fn=enter
+        )
+        try:
+            node.assert_ends(0, "event=tmpdir_full .*read again")
+        finally:
+            swarm.kill_nodes()
+    assert node.report()["result"]["updates"] == 160000

@@ -1,5 +1,6 @@
 """Replay attacks: an attacker without the key records encrypted traffic and resends it from any source address."""
 
+import re
 import socket
 import struct
 import threading
@@ -7,7 +8,7 @@ import time
 
 import pytest
 
-from support import IDLE, SIGKILL, SwarmTest, enter_own_network, run
+from support import IDLE, SIGKILL, connect, hogwild, own_network, wait_until
 
 PORT = 22400
 VICTIM = ("127.0.0.9", 22499)
@@ -47,7 +48,7 @@ class Recorder(threading.Thread):
         self._socket.close()
 
 
-def send_spoofed(source, port, payload, raw_socket):
+def send_spoofed(source, port, payload):
     """Sends a UDP datagram to a loopback `port`, with the spoofed (address, port) `source`."""
     udp = struct.pack("!HHHH", source[1], port, 8 + len(payload), 0) + payload
     ip_header = struct.pack(
@@ -63,109 +64,120 @@ def send_spoofed(source, port, payload, raw_socket):
         socket.inet_aton(source[0]),
         socket.inet_aton("127.0.0.1"),
     )
-    raw_socket.sendto(ip_header + udp, ("127.0.0.1", 0))
+    with socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW) as raw_socket:
+        raw_socket.sendto(ip_header + udp, ("127.0.0.1", 0))
 
 
 def send_request(request, port):
     """Sends `request` over TCP, and returns the complete response."""
-    with socket.create_connection(("127.0.0.1", port), timeout=5) as connection:
+    with connect(f"127.0.0.1:{port}") as connection:
         connection.sendall(request)
         return connection.makefile("rb").read()
 
 
-class Replay(SwarmTest):
-    def setUp(self):
-        super().setUp()
-        enter_own_network(self)  # so that the recorder sees no other traffic
-        self.raw_socket = self.enterContext(socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW))
-        self.recorder = Recorder()
-        self.addCleanup(self.recorder.stop)
-        self.key = self.directory / "key"
-        run("keygen", "--add-to", self.key)
+@pytest.fixture
+def recorder(swarm):
+    """Yields a Recorder in a network of its own, so that it sees no other traffic."""
+    swarm.enter(own_network())
+    recorder = Recorder()
+    yield recorder
+    recorder.stop()
 
-    def start_with_key(self, name, port, *arguments):
-        return self.start(name, *IDLE, "--gossip", f"127.0.0.1:{port}", "--key-file", self.key, *arguments)
 
-    def start_encrypted_cluster(self, count=3):
-        first = self.start_with_key("n0", PORT)
-        nodes = [first, *(self.start_with_key(f"n{i}", PORT + i, "--join", first.gossip) for i in range(1, count))]
-        for node in nodes:
-            node.await_alive(count)
-        return nodes
+def start_with_key(swarm, name, port, *arguments):
+    key = swarm.directory / "key"
+    if not key.exists():
+        hogwild("keygen", "--add-to", key)
+    return swarm.start(name, *IDLE, "--gossip", f"127.0.0.1:{port}", "--key-file", key, *arguments)
 
-    def recorded_gossip(self):
-        """Returns the recorded datagrams between members, as (source port, destination port, payload)."""
-        return [datagram for datagram in self.recorder.datagrams if {*datagram[:2]} <= {PORT, PORT + 1, PORT + 2}]
 
-    def test_no_member_responds_to_a_replayed_datagram(self):
-        self.start_encrypted_cluster()
-        time.sleep(3)
-        recorded = self.recorded_gossip()
-        self.assertGreater(len(recorded), 3)
-        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as victim:
-            victim.bind(VICTIM)
-            victim.settimeout(0.5)
-            for source, _, payload in recorded:
-                for other in {PORT, PORT + 1, PORT + 2} - {source}:
-                    send_spoofed(VICTIM, other, payload, self.raw_socket)
-            with self.assertRaises(TimeoutError):
-                victim.recv(2048)
+def start_encrypted_cluster(swarm, count=3):
+    first = start_with_key(swarm, "n0", PORT)
+    nodes = [first, *(start_with_key(swarm, f"n{i}", PORT + i, "--join", first.gossip) for i in range(1, count))]
+    for node in nodes:
+        node.await_alive(count)
+    return nodes
 
-    def test_the_response_to_a_replayed_request_is_no_longer_than_the_request(self):
-        self.start_encrypted_cluster()
-        members = [PORT, PORT + 1, PORT + 2]
-        recorded = [request for (_, port), request in list(self.recorder.requests.items()) if port in members]
-        self.assertGreater(len(recorded), 3)
-        for request in recorded:
-            for port in members:
-                self.assertLessEqual(len(send_request(request, port)), len(request), request)
 
-    @pytest.mark.timing
-    def test_replayed_messages_do_not_keep_a_restarted_node_from_joining(self):
-        old = self.start_encrypted_cluster(2)[1]
-        time.sleep(3)
-        old.signal(SIGKILL)
-        old.end()
-        recorded = [payload for source, _, payload in self.recorded_gossip() if source == PORT + 1]
-        self.assertGreater(len(recorded), 3)
-        # Hold the old address without responding, so that only replayed messages come from it.
-        with socket.socket() as stream, socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as datagrams:
-            stream.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            stream.bind(("127.0.0.1", PORT + 1))
-            stream.listen(50)
-            datagrams.bind(("127.0.0.1", PORT + 1))
-            is_over = threading.Event()
+def recorded_gossip(recorder):
+    """Returns the recorded datagrams between members, as (source port, destination port, payload)."""
+    return [datagram for datagram in recorder.datagrams if {*datagram[:2]} <= {PORT, PORT + 1, PORT + 2}]
 
-            def replay():
-                while not is_over.is_set():
-                    for payload in recorded:
-                        send_spoofed(("127.0.0.1", PORT + 1), PORT + 9, payload, self.raw_socket)
-                    time.sleep(0.002)
 
-            attacker = threading.Thread(target=replay)
-            attacker.start()
-            try:
-                new = self.start_with_key("n1", PORT + 9, "--join", f"127.0.0.1:{PORT}")
-                new.await_alive(2, limit=5)
-                time.sleep(2)
-            finally:
-                is_over.set()
-                attacker.join()
-        self.assertEqual(new.status()["cluster"]["members"]["alive"], 2, new.log)
+def await_gossip(recorder):
+    wait_until(lambda: len(recorded_gossip(recorder)) >= 16, "several probes and their responses are recorded")
 
-    @pytest.mark.timing
-    def test_replayed_messages_of_earlier_processes_cause_no_false_failures(self):
-        self.start_encrypted_cluster()
-        time.sleep(2)
-        self.kill_nodes()
-        recorded = self.recorded_gossip()
-        self.assertGreater(len(recorded), 3)
-        nodes = self.start_encrypted_cluster()
+
+def test_no_member_responds_to_a_replayed_datagram(swarm, recorder):
+    start_encrypted_cluster(swarm)
+    await_gossip(recorder)
+    recorded = recorded_gossip(recorder)
+    assert len(recorded) > 3
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as victim:
+        victim.bind(VICTIM)
+        victim.settimeout(0.5)
         for source, _, payload in recorded:
             for other in {PORT, PORT + 1, PORT + 2} - {source}:
-                send_spoofed(("127.0.0.1", source), other, payload, self.raw_socket)
-            time.sleep(0.02)
-        time.sleep(1)
-        for node in nodes:
-            self.assertEqual(node.status()["cluster"]["members"]["alive"], 3)
-            self.assertNotRegex(node.log, "event=member_(failed|suspect)")
+                send_spoofed(VICTIM, other, payload)
+        with pytest.raises(TimeoutError):
+            victim.recv(2048)
+
+
+def test_the_response_to_a_replayed_request_is_no_longer_than_the_request(swarm, recorder):
+    start_encrypted_cluster(swarm)
+    members = [PORT, PORT + 1, PORT + 2]
+    recorded = [request for (_, port), request in list(recorder.requests.items()) if port in members]
+    assert len(recorded) > 3
+    for request in recorded:
+        for port in members:
+            assert len(send_request(request, port)) <= len(request), request
+
+
+def test_replayed_messages_do_not_keep_a_restarted_node_from_joining(swarm, recorder):
+    old = start_encrypted_cluster(swarm, 2)[1]
+    await_gossip(recorder)
+    old.signal(SIGKILL)
+    old.end()
+    recorded = [payload for source, _, payload in recorded_gossip(recorder) if source == PORT + 1]
+    assert len(recorded) > 3
+    # Hold the old address without responding, so that only replayed messages come from it.
+    with socket.socket() as stream, socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as datagrams:
+        stream.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        stream.bind(("127.0.0.1", PORT + 1))
+        stream.listen(50)
+        datagrams.bind(("127.0.0.1", PORT + 1))
+        is_over = threading.Event()
+
+        def replay():
+            while not is_over.is_set():
+                for payload in recorded:
+                    send_spoofed(("127.0.0.1", PORT + 1), PORT + 9, payload)
+                time.sleep(0.002)
+
+        attacker = threading.Thread(target=replay)
+        attacker.start()
+        try:
+            new = start_with_key(swarm, "n1", PORT + 9, "--join", f"127.0.0.1:{PORT}")
+            new.await_alive(2)
+            time.sleep(2)
+        finally:
+            is_over.set()
+            attacker.join()
+    assert new.status()["cluster"]["members"]["alive"] == 2, new.log
+
+
+def test_replayed_messages_of_earlier_processes_cause_no_false_failures(swarm, recorder):
+    start_encrypted_cluster(swarm)
+    await_gossip(recorder)
+    swarm.kill_nodes()
+    recorded = recorded_gossip(recorder)
+    assert len(recorded) > 3
+    nodes = start_encrypted_cluster(swarm)
+    for source, _, payload in recorded:
+        for other in {PORT, PORT + 1, PORT + 2} - {source}:
+            send_spoofed(("127.0.0.1", source), other, payload)
+        time.sleep(0.02)
+    time.sleep(1)
+    for node in nodes:
+        assert node.status()["cluster"]["members"]["alive"] == 3
+        assert not re.search("event=member_(failed|suspect)", node.log)

@@ -10,7 +10,7 @@ import time
 
 import pytest
 
-from support import SwarmTest, hogwild, scaled
+from support import LIMIT_SECONDS, hogwild
 
 FEATURES = 1 << 24
 ROW_ENTRIES = 128
@@ -51,39 +51,39 @@ def probing(node, waits):
 
 def download(node, path):
     """Returns the size of the response, without keeping it."""
-    with contextlib.closing(http.client.HTTPConnection(node.http, timeout=scaled(120))) as connection:
+    with contextlib.closing(http.client.HTTPConnection(node.http, timeout=LIMIT_SECONDS)) as connection:
         connection.request("GET", path)
         response = connection.getresponse()
         assert response.status == 200, response.read()
         return sum(len(piece) for piece in iter(lambda: response.read(1 << 20), b""))
 
 
-class WideModel(SwarmTest):
-    def write_cache(self):
-        """Writes rows in which each feature occurs once."""
-        text, cache = self.directory / "rows.svm", self.directory / "rows.hwd"
-        with text.open("w") as file:
-            for row, first in enumerate(range(1, FEATURES, ROW_ENTRIES)):
-                print(row % 2, ":1 ".join(map(str, range(first, first + ROW_ENTRIES))) + ":1", file=file)
-        hogwild("data", "convert", text, cache)
-        text.unlink()
-        return cache
+def write_cache(swarm):
+    """Writes rows in which each feature occurs once."""
+    text, cache = swarm.directory / "rows.svm", swarm.directory / "rows.hwd"
+    with text.open("w") as file:
+        for row, first in enumerate(range(1, FEATURES, ROW_ENTRIES)):
+            print(row % 2, ":1 ".join(map(str, range(first, first + ROW_ENTRIES))) + ":1", file=file)
+    hogwild("data", "convert", text, cache)
+    text.unlink()
+    return cache
 
-    @pytest.mark.timing
-    def test_evaluations_joins_downloads_and_predictions_do_not_stall_a_node(self):
-        cache = self.write_cache()
-        data = ["--train", cache, "--test", self.write("test.svm", "1 1:1\n0 200:1\n")]
-        common = [*data, "--rate", 2000, "--max-time", "10m", "--log-level", 2]
-        waits = []
-        first = self.start("first", *common)
-        with probing(first, waits):
-            first.await_log("event=evaluation", limit=120)
-            second = self.start("second", *common, "--join", first.gossip)
-            with probing(second, waits):
-                second.await_log("event=training_started", limit=120)
-                with concurrent.futures.ThreadPoolExecutor(4) as threads:
-                    self.assertGreater(min(threads.map(download, [first] * 4, ["/v1/model.bin"] * 4)), 0)
-                self.assertRegex(first.text("/v1/predict", "POST", body="0 7:1\n"), r"^-?[01]\b")
-        self.assertLess(max(waits), scaled(MAX_WAIT_SECONDS))
-        self.assertNotRegex(first.log + second.log, "event=member_(suspect|failed)")
-        self.assertLess(max(map(peak_memory, [first, second])), MODEL_BYTES + FIXED_BYTES + cache.stat().st_size)
+
+@pytest.mark.timing
+def test_evaluations_joins_downloads_and_predictions_do_not_stall_a_node(swarm):
+    cache = write_cache(swarm)
+    data = ["--train", cache, "--test", swarm.write("test.svm", "1 1:1\n0 200:1\n")]
+    common = [*data, "--rate", 2000, "--max-time", "10m", "--log-level", 2]
+    waits = []
+    first = swarm.start("first", *common)
+    with probing(first, waits):
+        first.await_log("event=evaluation")
+        second = swarm.start("second", *common, "--join", first.gossip)
+        with probing(second, waits):
+            second.await_log("event=training_started")
+            with concurrent.futures.ThreadPoolExecutor(4) as threads:
+                assert min(threads.map(download, [first] * 4, ["/v1/model.bin"] * 4)) > 0
+            assert re.search(r"^-?[01]\b", first.text("/v1/predict", "POST", body="0 7:1\n"))
+    assert max(waits) < MAX_WAIT_SECONDS
+    assert not re.search("event=member_(suspect|failed)", first.log + second.log)
+    assert max(map(peak_memory, [first, second])) < MODEL_BYTES + FIXED_BYTES + cache.stat().st_size
