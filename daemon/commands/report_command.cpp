@@ -83,7 +83,7 @@ int upload(RunDirectory& run, const Options& options) {
   if (!destination) return report_error("report", destination.error(), kFailed);
   destination->unreachable_timeout = std::chrono::seconds(10);  // Fail fast: the user can retry.
   auto [files, bytes] = plan_upload(
-      run.path, "", options.upload_model,
+      run.path, options.upload_model,
       [&](const auto& progress) {
         return run.record_upload(options.upload, progress).render_html(/*names=*/std::nullopt);
       },

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cassert>
@@ -16,10 +17,12 @@ namespace {
 
 constexpr std::size_t kMaxBufferedBytes = 1U << 16U;  // The flush threshold of an open file.
 
-std::filesystem::path partial_path(const std::filesystem::path& path) {
-  auto name = path;
-  name += ".partial";
-  return name;
+/// Returns true if `path` names the file that is open as `descriptor`.
+bool is_same_file(const std::filesystem::path& path, int descriptor) {
+  struct stat named {};
+  struct stat opened {};
+  return ::lstat(path.c_str(), &named) == 0 && ::fstat(descriptor, &opened) == 0 &&
+         named.st_dev == opened.st_dev && named.st_ino == opened.st_ino;
 }
 
 /// Opens `path` for appending. Does not follow a symlink, which another user who owns the directory
@@ -38,11 +41,9 @@ LogFile::~LogFile() {
 
 std::expected<void, std::string> LogFile::open(const std::filesystem::path& path) {
   assert(!is_open());
-  // Keep the log of a process that was killed.
-  auto crashed = path;
-  std::rename(partial_path(path).c_str(), (crashed += ".crashed").c_str());
-  descriptor_ = open_to_append(partial_path(path), O_TRUNC);
-  if (!is_open()) return file_error(partial_path(path), "cannot open");
+  ::unlink(path.c_str());  // It may be a link to a file that must not be truncated.
+  descriptor_ = open_to_append(path, O_TRUNC);
+  if (!is_open()) return file_error(path, "cannot open");
   path_ = path;
   dropped_lines_ += std::exchange(dropped_before_open_, 0);
   flush();
@@ -56,15 +57,11 @@ std::expected<void, std::string> LogFile::finish() {
     return std::unexpected(fmt::format("{}: some lines could not be written", path_.string()));
   }
   if (::fsync(descriptor_) != 0) return file_error(path_, "cannot sync");
-  if (has_final_name_) return {};
-  if (std::rename(partial_path(path_).c_str(), path_.c_str()) != 0) {
-    if (auto copied = copy_to_final_path(); !copied) return copied;
-  }
-  has_final_name_ = true;
-  return {};
+  if (is_same_file(path_, descriptor_)) return {};
+  return restore();
 }
 
-std::expected<void, std::string> LogFile::copy_to_final_path() {
+std::expected<void, std::string> LogFile::restore() {
   std::error_code error;
   std::filesystem::create_directories(path_.parent_path(), error);
   const auto copy = OutputFile::open(path_);

@@ -28,12 +28,10 @@ class LogFile {
   LogFile(const LogFile&) = delete;
   LogFile& operator=(const LogFile&) = delete;
 
-  /// Creates `path`.partial and writes the buffered lines to it. An existing `path`.partial, left
-  /// by a killed process, is first renamed to `path`.crashed. REQUIRES: not already open.
+  /// Creates or replaces `path`, and writes the buffered lines to it. REQUIRES: not already open.
   [[nodiscard]] std::expected<void, std::string> open(const std::filesystem::path& path);
-  /// Syncs the file and renames it to its final path, recreating the directory if it was moved.
-  /// Later lines are still appended, and another call syncs them. Fails, and keeps the temporary
-  /// name, if a write failed. Also fails if the file was never opened.
+  /// Syncs the file, and restores it if it was moved or deleted. Later lines are still appended,
+  /// and another call syncs them. Fails if a write failed, or if the file was never opened.
   [[nodiscard]] std::expected<void, std::string> finish();
 
   /// Buffers `line` and a newline, or drops the line if the size limit for `level` is reached.
@@ -45,9 +43,8 @@ class LogFile {
   [[nodiscard]] std::uint64_t dropped_lines() const { return dropped_lines_; }
 
  private:
-  /// Copies the file to its final path if a rename is impossible: the directory was moved, or the
-  /// path is a mount point.
-  [[nodiscard]] std::expected<void, std::string> copy_to_final_path();
+  /// Copies the open file back to its path, and continues with the copy.
+  [[nodiscard]] std::expected<void, std::string> restore();
   [[nodiscard]] bool is_open() const { return descriptor_ >= 0; }
   [[nodiscard]] bool has_capacity(LogLevel level, std::size_t bytes) const;
 
@@ -59,7 +56,6 @@ class LogFile {
   std::uint64_t dropped_before_open_ = 0;
   std::uint64_t dropped_lines_ = 0;
   bool has_failed_ = false;  // True if a write has failed.
-  bool has_final_name_ = false;
 };
 
 }  // namespace hogwild::daemon

@@ -50,7 +50,7 @@ class Logging {
   /// Creates the log and starts its writer thread. Fails if --log-file cannot be opened.
   [[nodiscard]] static std::expected<std::unique_ptr<Logging>, std::string> open(
       const LogOptions& options);
-  /// Writes the queued lines. Files that were opened but not finished keep their temporary names.
+  /// Writes the queued lines.
   ~Logging();
   Logging(const Logging&) = delete;
   Logging& operator=(const Logging&) = delete;
@@ -84,12 +84,12 @@ class Logging {
   /// kRingLinesPerLevel lines, so frequent lines do not evict rare ones.
   [[nodiscard]] std::vector<http::LogLine> lines(const http::LogQuery& query) const;
 
-  /// Starts writing `filtered_logs.txt` and `all_logs.txt` in `directory`, under temporary names,
-  /// beginning with the lines logged so far. REQUIRES: the directory exists; called at most once.
+  /// Starts writing `filtered_logs.txt` and `all_logs.txt` in `directory`, beginning with the lines
+  /// logged so far. REQUIRES: the directory exists; called at most once.
   [[nodiscard]] std::expected<void, std::string> open_files(const std::filesystem::path& directory);
-  /// Drains the queue, logs the number of dropped lines if any, then syncs both log files and gives
-  /// them their final names. Later lines are still appended, and another call syncs them. Fails if
-  /// the files were not opened or could not be written.
+  /// Drains the queue, logs the number of dropped lines if any, then syncs both log files. Later
+  /// lines are still appended, and another call syncs them. Fails if the files were not opened or
+  /// could not be written.
   [[nodiscard]] std::expected<void, std::string> finish_files();
   /// Waits up to two seconds for all lines logged so far to be written. Returns false on timeout.
   bool drain();

@@ -34,24 +34,28 @@ constexpr std::string_view kRunFiles[] = {"model.liblinear", "model.bin",       
                                           "val_stats.csv",   "train_stats.csv", "filtered_logs.txt",
                                           "all_logs.txt",    "report.html",     "report.json"};
 
-std::string stored_name(std::string_view name, std::string_view log_suffix) {
-  return std::string(name).append(name.ends_with(".txt") ? log_suffix : "");
+/// Renames the logs of a process that was killed. Any other process has written a report.
+void keep_crash_logs(const std::filesystem::path& directory) {
+  std::error_code ignored;
+  if (exists(directory / "report.json", ignored)) return;
+  for (const std::string log : {"filtered_logs.txt", "all_logs.txt"})
+    rename(directory / log, directory / (log + ".crashed"), ignored);
 }
 
 }  // namespace
 
-std::vector<http::ReportFile> list_run_files(const std::filesystem::path& directory,
-                                             std::string_view log_suffix) {
+std::vector<http::ReportFile> list_run_files(const std::filesystem::path& directory) {
   std::vector<http::ReportFile> files;
   for (const std::string_view name : kRunFiles) {
     std::error_code error;
-    const auto bytes = file_size(directory / stored_name(name, log_suffix), error);
+    const auto bytes = file_size(directory / name, error);
     if (!error) files.push_back({std::string(name), bytes});
   }
   return files;
 }
 
 std::expected<void, std::string> archive_earlier_files(const std::filesystem::path& directory) {
+  keep_crash_logs(directory);
   const auto files = list_run_files(directory);
   const bool has_model = !files.empty() && files.front().name.starts_with("model.");
   const std::filesystem::path earlier = directory / "earlier";
@@ -71,14 +75,14 @@ std::expected<void, std::string> archive_earlier_files(const std::filesystem::pa
                          ": cannot move the files of an earlier run: " + error.message());
 }
 
-UploadPlan plan_upload(const std::filesystem::path& directory, std::string_view log_suffix,
-                       bool with_model, ReportGenerator html, ReportGenerator json) {
+UploadPlan plan_upload(const std::filesystem::path& directory, bool with_model,
+                       ReportGenerator html, ReportGenerator json) {
   UploadPlan upload;
-  for (const auto& [name, bytes, link, error] : list_run_files(directory, log_suffix)) {
+  for (const auto& [name, bytes, link, error] : list_run_files(directory)) {
     const bool should_upload =
         with_model || name.ends_with("_stats.csv") || name == "filtered_logs.txt";
     if (!should_upload || name.starts_with("report.")) continue;
-    upload.files.push_back({name, directory / stored_name(name, log_suffix)});
+    upload.files.push_back({name, directory / name});
     upload.bytes += bytes;
   }
   upload.files.push_back({.name = "report.html", .make_content = std::move(html)});

@@ -80,12 +80,7 @@ NodeReport RunResults::build_report(std::string state,
 // Renders report.html from the same content as report.json.
 std::string RunResults::render_report_html(const NodeReport& report,
                                            const std::optional<DataNames>& names) const {
-  auto files = list_run_files(*out_);
-  for (const char* const log : {"filtered_logs.txt", "all_logs.txt"}) {
-    // The logs have temporary names until the node exits, but the page must already link to them.
-    if (std::ranges::count(files, log, &http::ReportFile::name) == 0) files.push_back({log});
-  }
-  return render_html_report(report, context_.run().history(), files, names);
+  return render_html_report(report, context_.run().history(), list_run_files(*out_), names);
 }
 
 DataNames RunResults::data_names() const {
@@ -239,8 +234,7 @@ void RunResults::upload_if_requested() {
   start_upload();
 }
 
-// Files are uploaded from --out. The logs are still being written, so they are read under their
-// temporary names, with their current content.
+// Files are uploaded from --out. The logs are still being written, so they end at this moment.
 void RunResults::start_upload() {
   auto options = http::make_upload_options(context_.options.upload, context_.options.ca_file,
                                            context_.members().self().short_id());
@@ -251,7 +245,7 @@ void RunResults::start_upload() {
   };
   context_.log.drain();  // The uploaded log must include all lines so far.
   auto [files, bytes] = plan_upload(
-      *out_, ".partial", context_.options.upload_model,
+      *out_, context_.options.upload_model,
       [this, report_with](const auto& outcome_so_far) {
         return render_report_html(report_with(outcome_so_far), /*names=*/std::nullopt);
       },

@@ -27,14 +27,13 @@ struct Files : TemporaryDirectory {
 
 BOOST_FIXTURE_TEST_SUITE(log_file, Files)
 
-BOOST_AUTO_TEST_CASE(file_has_all_lines_and_replaces_the_old_file_on_finish) {
+BOOST_AUTO_TEST_CASE(file_replaces_the_old_file_at_once_and_has_all_lines) {
   write_string_to_file(out / "log", "of the last run");
   log("early");
   BOOST_TEST(!file.finish().has_value());
   BOOST_TEST_REQUIRE(file.open(out / "log").has_value());
   log("new");
-  BOOST_TEST(read_file_to_string(out / "log") == "of the last run");
-  BOOST_TEST(read_file_to_string(out / "log.partial") == "early\nnew\n");
+  BOOST_TEST(read_file_to_string(out / "log") == "early\nnew\n");
   BOOST_TEST(file.finish().has_value());
   log("late");
   BOOST_TEST(read_file_to_string(out / "log") == "early\nnew\nlate\n");
@@ -42,18 +41,9 @@ BOOST_AUTO_TEST_CASE(file_has_all_lines_and_replaces_the_old_file_on_finish) {
   BOOST_TEST(count_directory_entries(out) == 1U);
 }
 
-BOOST_AUTO_TEST_CASE(log_of_a_killed_process_is_kept) {
-  write_string_to_file(out / "log.partial", "last words");
-  BOOST_TEST((file.open(out / "log") && file.finish()));
-  BOOST_TEST(read_file_to_string(out / "log.crashed") == "last words");
-}
-
 // The owner of the directory could have planted the symlink.
-BOOST_AUTO_TEST_CASE(symlink_at_the_temporary_path_is_not_followed) {
-  create_symlink(precious, out / "log.partial");
-  create_directory(out / "log.crashed");  // Keeps the symlink from being renamed.
-  BOOST_TEST(!file.open(out / "log").has_value());
-  remove(out / "log.crashed");
+BOOST_AUTO_TEST_CASE(symlink_at_the_path_is_not_followed) {
+  create_symlink(precious, out / "log");
   log("ours");
   BOOST_TEST((file.open(out / "log") && file.finish()));
   BOOST_TEST(read_file_to_string(out / "log") == "ours\n");
@@ -100,15 +90,13 @@ BOOST_AUTO_TEST_CASE(buffer_before_open_is_bounded_and_its_drops_count_after_ope
   BOOST_TEST(file_size(out / "log") == LogFile::kMaxPendingBytes);
 }
 
-BOOST_AUTO_TEST_CASE(full_disk_is_an_error_and_leaves_the_old_file_and_no_partial_line) {
-  write_string_to_file(out / "log", "old");
+BOOST_AUTO_TEST_CASE(full_disk_is_an_error_and_leaves_no_partial_line) {
   BOOST_TEST_REQUIRE(file.open(out / "log").has_value());
   on_full_disk([&] {
     for (int i = 0; i < 10; ++i) log(std::string(999, 'x'));
   });
   BOOST_TEST(!file.finish().has_value());
-  BOOST_TEST(file_size(out / "log.partial") == 4000U);
-  BOOST_TEST(read_file_to_string(out / "log") == "old");
+  BOOST_TEST(file_size(out / "log") == 4000U);
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -179,10 +179,9 @@ BOOST_AUTO_TEST_CASE(open_errors_name_the_file) {
                  .error()
                  .contains("missing/log: cannot open: "));
   open(1);
-  BOOST_TEST(
-      log->open_files(path() / "missing")
-          .error()
-          .ends_with("missing/filtered_logs.txt.partial: cannot open: No such file or directory"));
+  BOOST_TEST(log->open_files(path() / "missing")
+                 .error()
+                 .ends_with("missing/filtered_logs.txt: cannot open: No such file or directory"));
 }
 
 BOOST_AUTO_TEST_SUITE_END()
