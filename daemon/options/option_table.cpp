@@ -247,7 +247,8 @@ constexpr OptionSpec kOptions[] = {
      "updates makes the run reproducible, given --seed and the same members.",
      member_target<&Options::broadcast_interval>(), ValueRange{0.0001, 3600}},
     {"rate", "U", kNodes, {}, "no limit",
-     "Limit this node to U rows per second.",
+     "Limit this node to U rows per second. Without it, a node that joins a run in which all nodes "
+     "are limited takes the highest of their limits.",
      member_target<&Options::rate>(), ValueRange{0, 1e12, true}},
     {"bandwidth", {"RATE", ValueKind::kBandwidth}, kNodes, "1Gbit", {},
      "Limit outgoing traffic, in bits per second (200Mbit, 1Gbit). The node adapts to slower links "

@@ -111,6 +111,7 @@ Heartbeat Run::build_heartbeat(Instant now) const {
   heartbeat.updates = replica.sums().updates();
   heartbeat.last_seq = replica.last_seq();
   heartbeat.rate = static_cast<std::uint64_t>(run_->feeder.rate());
+  heartbeat.rate_limit = run_->feeder.rate_limit();
   heartbeat.first_epoch = run_->feeder.first_epoch();
   heartbeat.applied_hash = replica.applied_hash();
   heartbeat.digest = replica.digest();

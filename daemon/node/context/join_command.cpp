@@ -1,7 +1,6 @@
 #include "daemon/node/context/join_command.hpp"
 
 #include <algorithm>
-#include <cmath>
 
 #include "http/util/strings.hpp"
 
@@ -20,8 +19,6 @@ std::string format_join_arguments(const NodeOptions& options, std::string_view a
   }
   if (options.shard) command += " --shard --train DATA";
   if (options.split) command += " --split --train DATA";
-  // Without the same rate limit, a new node would finish a slow run immediately.
-  if (options.rate) command += " --rate " + http::format_rounded(std::ceil(*options.rate));
   return command;
 }
 

@@ -64,9 +64,11 @@ void code(Codec& codec, Heartbeat& heartbeat) {
               heartbeat.has_checkpoint);
   codec.flags(heartbeat.has_leader_task, heartbeat.has_workers, heartbeat.is_leaving,
               heartbeat.knows_receiver_leaves, heartbeat.may_have_ended, heartbeat.shard,
-              heartbeat.holdout_hash);
+              heartbeat.holdout_hash, heartbeat.rate_limit);
   if (heartbeat.shard) code(codec, *heartbeat.shard);
   if (heartbeat.holdout_hash) codec.fixed(*heartbeat.holdout_hash);
+  if (heartbeat.rate_limit) codec.fixed(*heartbeat.rate_limit);
+  codec.check([&] { return !heartbeat.rate_limit || *heartbeat.rate_limit > 0; });
   std::uint64_t best_row_code = heartbeat.best_row ? *heartbeat.best_row + 1 : 0;
   codec.counter(heartbeat.updates, heartbeat.last_seq, heartbeat.rate, heartbeat.first_epoch,
                 best_row_code, heartbeat.text_id);

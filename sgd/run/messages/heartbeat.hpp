@@ -110,6 +110,7 @@ struct Heartbeat {
   std::uint64_t last_seq = 0;
   /// The sender's updates per second over the last second; 0 if unknown.
   std::uint64_t rate = 0;
+  std::optional<double> rate_limit;  ///< See RowFeeder::rate_limit().
   /// The first epoch in which the sender owns a partition of the rows.
   std::uint64_t first_epoch = 0;
   /// The index in the history of the best model that the sender stores.

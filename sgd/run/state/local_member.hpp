@@ -26,7 +26,7 @@ struct RunOptions {
   bool is_trainer = true;  ///< False if this member only replicates the state.
   /// True if the user named training data for this member, even if they turn out to be empty.
   bool names_training_data = true;
-  double rate_limit = 0;  ///< The maximum number of updates per second; 0 means no limit.
+  double rate_limit = 0;  ///< The maximum number of updates per second; 0 if the user gave none.
   /// The capacity of the log of deltas that are kept for retransmission.
   std::size_t delta_log_bytes = std::size_t{64} << 20U;
   /// The number of origins without a live owner that stay active; see Replica. Their deltas can

@@ -11,6 +11,7 @@ namespace {
 /// The share of a run's updates that all members together may have in flight. All of it can arrive
 /// after the others have reached the run's limit.
 constexpr double kMaxOvershoot = 0.04;
+constexpr double kNoRateLimit = std::numeric_limits<double>::infinity();
 
 }  // namespace
 
@@ -18,11 +19,17 @@ RowFeeder::RowFeeder(RunContext& run, bool is_late_joiner)
     : run_(run),
       is_late_joiner_(is_late_joiner),
       block_sampler_(run.spec().trained_rows(), run.spec().settings.seed,
-                     sampling_key(run.local().id())) {}
+                     sampling_key(run.local().id())) {
+  if (const double own_limit = run.local().options().rate_limit; own_limit > 0) {
+    rate_limit_ = own_limit;
+  } else if (is_late_joiner) {
+    rate_limit_ = highest_peer_limit().value_or(kNoRateLimit);
+  }
+}
 
 void RowFeeder::start(Instant now) {
   started_at_ = refilled_at_ = now;
-  if (run_.local().options().rate_limit > 0) tokens_ = 0;
+  if (rate_limit()) tokens_ = 0;
   updates_before_ = run_.updates();
   if (run_.spec().settings.is_split) {
     segment_sampler_.emplace(run_.spec().segment_rows(), !run_.spec().is_built_from_summaries(),
@@ -199,13 +206,34 @@ double RowFeeder::max_overshoot(std::size_t trainers) const {
   return std::max<double>(block_rows(), kMaxOvershoot * limit / static_cast<double>(trainers));
 }
 
+std::optional<double> RowFeeder::rate_limit() const {
+  return rate_limit_ == kNoRateLimit ? std::nullopt : std::optional(rate_limit_);
+}
+
+// Counts the members that have entered the run, and that have rows to train on or a limit.
+std::optional<double> RowFeeder::highest_peer_limit() const {
+  std::optional<double> highest;
+  for (const auto& [id, peer] : run_.local().peers()) {
+    const Heartbeat& heartbeat = peer.heartbeat;
+    if (heartbeat.run != run_.spec().id || heartbeat.phase < Phase::kTraining) continue;
+    if (!heartbeat.has_train && !heartbeat.rate_limit) continue;
+    highest = std::max(highest.value_or(0), heartbeat.rate_limit.value_or(kNoRateLimit));
+  }
+  return highest;
+}
+
 // The cap on the bucket keeps a process that was paused from catching up in one burst.
 void RowFeeder::refill_tokens(std::uint64_t max_rows, Instant now) {
-  const double rate_limit = run_.local().options().rate_limit;
+  // A joiner may have heard only from the slowest member at first, so an inherited limit can rise.
+  if (rate_limit() && run_.local().options().rate_limit == 0)
+    rate_limit_ = std::max(rate_limit_, highest_peer_limit().value_or(0));
+  if (!rate_limit()) {
+    tokens_ = kNoRateLimit;
+    return;
+  }
   const double seconds = seconds_between(std::exchange(refilled_at_, now), now);
-  if (rate_limit <= 0) return;
-  const double max_burst = rate_limit * kMaxQueuedTime.count() + static_cast<double>(max_rows);
-  tokens_ = std::min(tokens_ + rate_limit * seconds, max_burst);
+  const double max_burst = rate_limit_ * kMaxQueuedTime.count() + static_cast<double>(max_rows);
+  tokens_ = std::min(tokens_ + rate_limit_ * seconds, max_burst);
 }
 
 // ── Other trainers ──

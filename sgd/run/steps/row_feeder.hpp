@@ -52,6 +52,10 @@ class RowFeeder {
   [[nodiscard]] double max_overshoot(std::size_t trainers) const;
 
   // ── The rate limit (--rate) ──
+  /// Returns this member's maximum number of rows per second, if it has one. A late joiner without
+  /// --rate is as fast as the fastest other trainer may be, so that it does not end a run at once
+  /// that was slowed down on purpose. The limit is no part of the job or of a checkpoint.
+  [[nodiscard]] std::optional<double> rate_limit() const;
   /// Refills the token bucket. It holds at most `max_rows` plus kMaxQueuedTime's worth of rows.
   void refill_tokens(std::uint64_t max_rows, Instant now);
   /// Returns the number of rows that the rate limit allows now, or infinity without a limit.
@@ -93,6 +97,7 @@ class RowFeeder {
   [[nodiscard]] std::uint64_t first_epoch() const { return block_sampler_.first_epoch(); }
 
  private:
+  [[nodiscard]] std::optional<double> highest_peer_limit() const;
   [[nodiscard]] std::set<std::uint64_t> segment_owners(Instant now) const;
   [[nodiscard]] std::uint64_t sampling_key(PeerId peer) const;
   [[nodiscard]] std::vector<PeerId> other_trainers(Instant now) const;
@@ -107,6 +112,7 @@ class RowFeeder {
   bool have_shards_started_ = false;               ///< See is_waiting_for_shards().
   RateMeter rate_;
   Instant started_at_{};
+  double rate_limit_ = std::numeric_limits<double>::infinity();
   double tokens_ = std::numeric_limits<double>::infinity();
   Instant refilled_at_{};
   std::uint64_t published_rows_ = 0;

@@ -58,6 +58,16 @@ BOOST_AUTO_TEST_CASE(a_heartbeat_round_trips) {
   BOOST_TEST(checked_decode<Nack>(encode(Nack{1, 2, {{3, 4}, {9, 9}}})).origin == 2);
 }
 
+BOOST_AUTO_TEST_CASE(a_rate_limit_round_trips_and_must_be_positive) {
+  Heartbeat sent = full_heartbeat();
+  sent.rate_limit = 0.5;
+  BOOST_CHECK(decode<Heartbeat>(encode(sent)).value().rate_limit == 0.5);
+  for (const double invalid : {0.0, -1.0, kUnknown}) {
+    sent.rate_limit = invalid;
+    BOOST_TEST(!decode<Heartbeat>(encode(sent)));
+  }
+}
+
 BOOST_AUTO_TEST_CASE(the_job_the_shard_and_the_holdout_of_a_member_round_trip) {
   Heartbeat sent = full_heartbeat();
   const auto without = decode<Heartbeat>(encode(sent)).value();

@@ -394,6 +394,33 @@ BOOST_AUTO_TEST_CASE(the_rate_limit_releases_rows_in_proportion_to_time) {
   BOOST_TEST(tokens_after(10s) == 264.0);  // a pause causes no burst
 }
 
+BOOST_FIXTURE_TEST_CASE(a_late_joiner_is_limited_only_while_all_other_trainers_are, Cluster) {
+  add_members({7, 8, 9});
+  send_heartbeat(7, [](Heartbeat& heartbeat) { heartbeat.rate_limit = 100; });
+  send_heartbeat(8, [](Heartbeat& heartbeat) { heartbeat.rate_limit = 300; });
+  BOOST_CHECK(!RowFeeder(run, /*is_late_joiner=*/true).rate_limit());
+
+  send_heartbeat(9, [](Heartbeat& heartbeat) { heartbeat.has_train = false; });
+  BOOST_CHECK(!RowFeeder(run, /*is_late_joiner=*/false).rate_limit());
+  RowFeeder joiner(run, /*is_late_joiner=*/true);
+  joiner.start(now);
+  joiner.refill_tokens(1'000, now + 1s);
+  BOOST_TEST(joiner.tokens() == 300.0);
+
+  send_heartbeat(9);
+  joiner.refill_tokens(1'000, now + 1s);
+  BOOST_TEST(joiner.tokens() == std::numeric_limits<double>::infinity());
+}
+
+BOOST_AUTO_TEST_CASE(a_late_joiner_keeps_its_own_rate_limit) {
+  Cluster cluster({}, {.settings = {}, .explicit_settings = {}, .rate_limit = 50});
+  cluster.add_members({7});
+  RowFeeder joiner(cluster.run, /*is_late_joiner=*/true);
+  joiner.start(cluster.now);
+  joiner.refill_tokens(1'000, cluster.now + 1s);
+  BOOST_TEST(joiner.tokens() == 50.0);
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace hogwild::sgd
