@@ -71,14 +71,17 @@ void Node::open_ports() {
   // A node without data must not bind the loopback port that it is told to join, because the node
   // that is meant to listen there may start a moment later.
   const auto is_own_seed = [&](const HostPort& seed) {
-    return seed.is_loopback() && seed.port == options.gossip.port &&
-           !options.explicit_options.contains("gossip") && options.learn.train.empty() &&
+    const bool would_bind =
+        (seed.port == options.gossip.port && !options.explicit_options.contains("gossip")) ||
+        (seed.port == options.http.port && !options.explicit_options.contains("http"));
+    return seed.is_loopback() && would_bind && options.learn.train.empty() &&
            options.mode != NodeMode::kIdle;
   };
   for (int attempts_left = kMaxPortAttempts;; --attempts_left) {
     try {
       if (std::ranges::any_of(options.join, is_own_seed))
-        throw PortInUse("gossip", "no port is free");
+        throw PortInUse(options.explicit_options.contains("gossip") ? "http" : "gossip",
+                        "no port is free");
       transport_.open();
       backend_->listen();
       break;

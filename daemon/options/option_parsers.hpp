@@ -346,9 +346,14 @@ inline ParseResult<HostPort> parse_advertised_address(const OptionSpec&, std::st
   return std::unexpected("expected an address that other nodes can reach, not a wildcard address");
 }
 
-/// Parses `HOST[:PORT]` for --join. The port defaults to kDefaultGossipPort.
+/// Parses `HOST[:PORT]` or the URL of a node for --join.
 inline ParseResult<HostPort> parse_peer_address(const OptionSpec&, std::string_view text) {
-  return http::parse_destination(text, kDefaultGossipPort);
+  const http::UrlParts url(text);
+  if (!url.is_http()) return http::parse_destination(text, kDefaultGossipPort);
+  if (!url.is_tls()) return http::parse_destination(url.authority, kDefaultHttpPort);
+  return std::unexpected(
+      "expected the gossip address of a node with HTTPS; hogwild members https://" +
+      std::string(url.authority) + " lists it");
 }
 
 /// Validates a host name without a port, for --http-host.

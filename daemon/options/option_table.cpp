@@ -195,8 +195,8 @@ constexpr OptionSpec kOptions[] = {
      "Listen address for the web page, the HTTP API and metrics. Port 0 picks a free port.",
      member_target<&Options::http>()},
     {"join", "HOST[:PORT]", kNodeCommand, {}, "none",
-     "Join a cluster through this node; any live member works. Retries indefinitely, and resolves "
-     "the name on each attempt.",
+     "Join a cluster through this node; any live member works, by its gossip address or its "
+     "http:// address. Retries indefinitely, and resolves the name on each attempt.",
      parsed_target<parse_peer_address, &Options::join>()},
     {"join-timeout", kTimeValue, kNodeCommand, {}, "no limit",
      "Exit with code 4 if the node has not joined after this time, or has waited this long for the "

@@ -9,6 +9,8 @@
 #include "daemon/net/addresses.hpp"
 #include "daemon/os/output_file.hpp"
 #include "daemon/os/process.hpp"
+#include "http/client/client.hpp"
+#include "http/util/json.hpp"
 #include "http/util/strings.hpp"
 
 namespace hogwild::daemon {
@@ -57,9 +59,25 @@ bool is_on_other_machine(const IpAddress& address) {
   return !source || (*source != plain && !source->is_loopback());
 }
 
+/// Returns the gossip address of the node whose HTTP port is `server`, or nullopt if it is no such
+/// port. Blocks for up to three seconds. The response is not authenticated, but the join is.
+std::optional<HostPort> fetch_gossip_address(const Endpoint& server) {
+  const HostPort http_address{to_address(server).to_string(), server.port};
+  const auto status = http::fetch_json({.server = http_address, .target = "/v1/status"},
+                                       {.connect_timeout = milliseconds(1000),
+                                        .request_timeout = milliseconds(2000),
+                                        .max_response_bytes = 1U << 20U});
+  auto gossip = http::parse_destination(
+      http::to_display(http::get_member(http::get_member(status, "node"), "gossip")));
+  if (!gossip || !gossip->is_address()) return std::nullopt;
+  if (gossip->is_loopback() && !http_address.is_loopback()) gossip->host = http_address.host;
+  return *gossip;
+}
+
 }  // namespace
 
 void SeedJoiner::start() {
+  transport_.set_broken_request_handler([this](const Endpoint& to) { ask_for_gossip_address(to); });
   for (const HostPort& address : context_.options.join) contact(address);
   const auto saved = read_saved_members(context_.options.state);
   if (!saved) return context_.log.warning("peers_forgotten", {{"reason", saved.error()}});
@@ -114,17 +132,37 @@ void SeedJoiner::on_resolved(Seed& seed, const http::ResolveResult& found) {
   if (!found) return;
   const NodeOptions& options = context_.options;
   const bool is_confined = options.key_file.empty() && !options.insecure && !options.advertise;
-  const bool is_from_join = std::ranges::count(options.join, seed.address) > 0;
+  seed.endpoints.clear();
   for (const auto& endpoint : *found) {
+    seed.endpoints.push_back(to_endpoint(endpoint));
     if (is_confined && is_on_other_machine(endpoint.address())) {
       // Even if the seed accepted this node, it could never reach it.
       error_ =
           "it is on another machine, and this node has no key; give all nodes the same --key-file "
           "(see hogwild keygen -h), or --insecure if you trust the network";
     } else if (!context_.core->swim().is_joined_via(to_endpoint(endpoint))) {
-      transport_.join(to_endpoint(endpoint), /*may_adopt_name=*/is_from_join);
+      transport_.join(to_endpoint(endpoint), /*may_adopt_name=*/is_from_join(seed.address));
     }
   }
+}
+
+bool SeedJoiner::is_from_join(const HostPort& address) const {
+  return address == referral_ || std::ranges::count(context_.options.join, address) > 0;
+}
+
+void SeedJoiner::ask_for_gossip_address(const Endpoint& server) {
+  if (is_asking_ || !context_.is_alone() || context_.run().spec() != nullptr) return;
+  is_asking_ = std::ranges::any_of(seeds_, [&](const Seed& seed) {
+    return is_from_join(seed.address) && std::ranges::count(seed.endpoints, server) > 0;
+  });
+  if (!is_asking_) return;
+  context_.run_in_background([server] { return fetch_gossip_address(server); },
+                             [this](const std::optional<HostPort>& gossip) {
+                               is_asking_ = false;
+                               if (!gossip || gossip == referral_) return;
+                               referral_ = gossip;
+                               add(*gossip);
+                             });
 }
 
 bool SeedJoiner::is_local_name(const HostPort& address) const {

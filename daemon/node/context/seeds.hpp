@@ -1,6 +1,7 @@
 #pragma once
 
 #include <chrono>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -15,6 +16,8 @@ namespace hogwild::daemon {
 ///
 /// A host name stands for all of its addresses, and is resolved again on each retry. In Kubernetes,
 /// the pods of a set appear in DNS one by one, so separate groups could otherwise form.
+/// If an address from --join turns out to be the HTTP port of a node, that node's gossip address
+/// becomes another seed.
 ///
 /// Thread safety: network thread only.
 /// Invariant: each seed has at most one lookup in flight, so lookups do not pile up if the name
@@ -50,18 +53,25 @@ class SeedJoiner {
     bool is_resolving = false;  ///< True while a lookup is in flight.
     bool may_resolve_to_others = true;
     int self_resolutions = 0;  ///< The number of consecutive lookups that found only this node.
+    std::vector<Endpoint> endpoints{};  ///< The result of the last successful lookup.
   };
 
   /// Registers `address` as a seed, resolves it, and joins the nodes that are not yet known.
   void contact(const HostPort& address);
   void schedule_retry(std::chrono::milliseconds delay);
   void on_resolved(Seed& seed, const http::ResolveResult& found);
+  /// Returns true if `address` comes from --join, directly or through an HTTP port.
+  [[nodiscard]] bool is_from_join(const HostPort& address) const;
+  /// Asks `server` over HTTP for its gossip address, if this node still tries to join through it.
+  void ask_for_gossip_address(const Endpoint& server);
   [[nodiscard]] bool is_local_name(const HostPort& address) const;
 
   NodeContext& context_;
   Transport& transport_;
   std::vector<Seed> seeds_;  ///< Never shrinks, so indices stay valid during lookups.
   std::string error_;
+  std::optional<HostPort> referral_;  ///< The last result of ask_for_gossip_address().
+  bool is_asking_ = false;
   bool is_saving_ = false;
   bool should_save_again_ = false;  ///< True if the members changed during a write.
 };

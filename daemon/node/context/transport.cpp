@@ -121,7 +121,9 @@ void Transport::send(NodeOutbox& outbox) {
         ->send(datagrams.to, bytes, datagrams.segment_bytes);
   }
   for (OutgoingRequest& request : outbox.tcp_requests) {
-    const auto on_response = [this, token = request.token](auto response) {
+    const auto on_response = [this, token = request.token, to = request.to](auto response) {
+      if (!response && response.error() == membership::TcpFailure::kClosed && on_broken_request_)
+        on_broken_request_(to);
       context_.core->on_tcp_response(token, response, NodeContext::Clock::now(), context_.outbox);
     };
     if (request.is_pipelined) {

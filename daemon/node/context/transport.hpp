@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <filesystem>
+#include <functional>
 #include <optional>
 #include <stdexcept>
 
@@ -39,6 +40,11 @@ class Transport {
   /// Sends a join request to the node at `seed`. Does nothing if this node is leaving.
   /// With `may_adopt_name`, a node without --cluster takes the cluster name of `seed`.
   void join(const Endpoint& seed, bool may_adopt_name);
+  /// Calls `handler` with the destination of each TCP request that fails without being refused or
+  /// timing out, as it does at a port that speaks another protocol.
+  void set_broken_request_handler(std::function<void(const Endpoint&)> handler) {
+    on_broken_request_ = std::move(handler);
+  }
   /// Sends the datagrams and TCP requests in `outbox`. The caller clears `outbox` afterwards.
   void send(NodeOutbox& outbox);
   /// Logs the datagram totals since the previous such log line. The output is rate-limited.
@@ -81,6 +87,7 @@ class Transport {
   std::optional<TcpRpc> tcp_;
   std::optional<UdpSocket> gossip_socket_;
   std::optional<UdpSocket> data_socket_;
+  std::function<void(const Endpoint&)> on_broken_request_;
   Endpoint address_;
   bool is_address_guessed_ = false;  ///< True until a route to a seed reveals the right interface.
   std::filesystem::file_time_type key_file_mtime_;

@@ -51,12 +51,8 @@ std::string WaitMonitor::describe_join_failure() const {
   }
   if (!seeds_.error().empty()) return seeds_.error();
   const HostPort& seed = context_.options.join.front();
-  if (seed.port == kDefaultHttpPort) {
-    return fmt::format(
-        "no response; this is the default HTTP port, but --join needs the gossip port, usually {}",
-        kDefaultGossipPort);
-  }
-  if (seed.is_loopback()) return "no response";
+  if (seed.is_loopback())
+    return "no response; hogwild members lists the gossip addresses of live nodes";
   return "no response; it may be down, behind a firewall, or listen on 127.0.0.1 only because it "
          "has no --key-file";
 }

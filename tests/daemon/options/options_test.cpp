@@ -123,6 +123,12 @@ BOOST_AUTO_TEST_CASE(the_model_and_the_data_may_be_arguments_or_options) {
   BOOST_TEST(parse_or_fail("node a.csv --label y").learn.train == "a.csv");
 }
 
+BOOST_AUTO_TEST_CASE(a_seed_may_be_the_url_of_a_node) {
+  BOOST_TEST((parse_or_fail("node --join http://a:1/v1/status --join http://b").join ==
+              std::vector<HostPort>{{"a", 1}, {"b", 7421}}));
+  check_rejected("node --join https://a:1/", "hogwild members https://a:1 lists it");
+}
+
 BOOST_AUTO_TEST_CASE(only_a_joiner_without_a_cluster_name_adopts_one) {
   BOOST_TEST(parse_or_fail("node --join a").adopts_cluster_name);
   for (const std::string line :
