@@ -288,7 +288,8 @@ void Node::check_shutdown(Instant now) {
   if (run.has_left() || run.phase() == sgd::Phase::kDone)
     context_.cancels_finish.store(true, std::memory_order_relaxed);
   if (context_.is_leaving && run.has_left() && !checkpointer_.flush_before_exit() &&
-      context_.core->has_left(now) && !results_.is_exporting()) {
+      context_.core->has_left(now) && !results_.is_exporting() &&
+      !backend_->is_page_awaiting_result(now)) {
     shut_down();
   }
 }

@@ -24,7 +24,8 @@
 //
 // The page polls instead of using /v1/events, because a browser opens at most six connections per
 // host, and one stream per tab would use them up. All paths are relative, so that the page works
-// behind a reverse proxy.
+// behind a reverse proxy. A hidden tab polls too, because a node keeps its result available for
+// only a few seconds before it exits (NodeBackend::is_page_awaiting_result).
 "use strict";
 
 const kPollIntervalMs = 1000;
@@ -92,13 +93,18 @@ async function showNoResponse() {
   setHeadline("No response", $("origin").textContent);
   renderProblems([lastResponseMs ? `${subject} has not responded since ${formatTime(lastResponseMs)}. The page shows its last known state.`
                                  : `${subject} is not responding.`]);
-  if (++failedPolls > 1) await failOver();  // Wait once, because all nodes exit together after a run.
+  if (failedPolls > 1) await failOver();  // Wait once, because all nodes exit together after a run.
 }
 
 async function refresh() {
   const isFresh = await fetchLatest().then(() => true, () => false);
-  document.body.classList.toggle("stale", !isFresh);
-  if (!isFresh) return showNoResponse();
+  const hasEnded = !isServer() && latest.status?.node.state === "finished";
+  document.body.classList.toggle("stale", !isFresh && !hasEnded);
+  document.body.classList.toggle("exited", !isFresh && hasEnded);
+  if (!isFresh) {
+    ++failedPolls;
+    return hasEnded ? undefined : showNoResponse();
+  }
   lastResponseMs = Date.now();
   failedPolls = 0;
   if (isServer()) return renderServer(latest.model);
@@ -108,11 +114,11 @@ async function refresh() {
 
 async function poll() {
   try {
-    if (!document.hidden) await refresh();
+    await refresh();
   } finally {
     setTimeout(poll, kPollIntervalMs);
   }
 }
 
-$("details").addEventListener("toggle", () => latest.status && failedPolls === 0 && renderNode(latest));
+$("details").addEventListener("toggle", () => latest.status && !document.body.classList.contains("stale") && renderNode(latest));
 poll();

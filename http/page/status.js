@@ -88,6 +88,7 @@ function renderNode({status, members, history, timeline, model, report, nowMs}) 
   $("progress").hidden = !isKnown(progress);
   $("progress").value = progress || 0;
   $("downloads").hidden = !report.files.some(({name}) => name === "report.html") || !summary.isFinished;
+  setContent($("exit-note"), `The run is over, and this node has exited.${report.directory ? ` Its model and its report are in ${report.directory}.` : ""}`);
 
   const isEncrypted = members.members.some(({keys}) => keys.length > 0);
   $("join").hidden = node.wait_reason !== "more_nodes";

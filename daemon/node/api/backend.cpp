@@ -33,6 +33,10 @@ std::unexpected<ApiError> api_error(ApiError::Code status, std::string reason) {
 /// The minimum length of the id prefix that identifies a member in a request.
 constexpr std::size_t kMinIdDigits = 8;
 
+/// The longest time between two polls of an open page. It waits for a second (http/page/page.js),
+/// and browsers delay the timers of a hidden tab by up to another.
+constexpr std::chrono::seconds kMaxPagePollInterval{3};
+
 }  // namespace
 
 NodeBackend::NodeBackend(NodeContext& context, const Transport& transport, SeedJoiner& seeds,
@@ -93,6 +97,18 @@ void NodeBackend::configure_access() {
 }
 
 // ── Queries (see also status.cpp and metrics.cpp) ──
+
+// The page requests the timeline in every poll, whereas probes and the other commands never do.
+http::Timeline NodeBackend::timeline() const {
+  page_polled_at_ = NodeContext::Clock::now();
+  return timeline_.timeline();
+}
+
+bool NodeBackend::is_page_awaiting_result(Instant now) const {
+  return page_polled_at_ && finished_at_ &&
+         *finished_at_ - *page_polled_at_ < kMaxPagePollInterval &&
+         now - *finished_at_ < kMaxPagePollInterval;
+}
 
 http::Logs NodeBackend::logs(const http::LogQuery& query) const {
   return {context_.log.lines(query)};
@@ -226,6 +242,7 @@ void NodeBackend::publish_evaluations() {
 void NodeBackend::publish_result() {
   publish_evaluations();
   const http::FinishedEvent end{status(), report()};
+  if (end.report.complete) finished_at_ = NodeContext::Clock::now();
   server_.publish(end.report.complete ? "finished" : "uploading", format_json(end));
 }
 

@@ -91,6 +91,9 @@ class NodeBackend final : public http::Backend {
   /// Sends a `coordinator` event to the clients of /v1/events if another member now evaluates the
   /// model (the leader) or runs the synchronous rounds (the coordinator).
   void publish_leaders();
+  /// Returns true if a web page is open that may not have polled the run's result yet. The node
+  /// then delays its exit, for a few seconds at most.
+  [[nodiscard]] bool is_page_awaiting_result(Instant now) const;
 
   /// Adds the duration of a synchronous round to its Prometheus histogram.
   void observe_round_duration(double seconds) { round_duration_.observe(seconds); }
@@ -108,7 +111,7 @@ class NodeBackend final : public http::Backend {
   /// Returns all evaluations of the run, oldest first.
   [[nodiscard]] http::History history() const override;
   /// Returns the throughput of each node and the events of the run.
-  [[nodiscard]] http::Timeline timeline() const override { return timeline_.timeline(); }
+  [[nodiscard]] http::Timeline timeline() const override;
   /// Returns counters of the model updates (deltas) exchanged with each peer.
   [[nodiscard]] http::Deltas deltas() const override;
   /// Describes the current model, its input and its output.
@@ -220,6 +223,8 @@ class NodeBackend final : public http::Backend {
   mutable std::optional<std::pair<sgd::RunId, http::ModelSummary>> model_interface_;
   http::Histogram round_duration_{{0.005, 0.01, 0.02, 0.03, 0.05, 0.1, 0.2, 0.5, 1.0, 3.0}};
   http::Histogram evaluation_duration_{{0.001, 0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 3.0}};
+  mutable std::optional<Instant> page_polled_at_;
+  std::optional<Instant> finished_at_;  ///< The time of the `finished` event.
   std::filesystem::path generated_token_file_;
   http::Server server_;
 };
