@@ -84,6 +84,8 @@ void NodeCore::on_datagram(Endpoint from, std::span<const std::byte> datagram, I
   if (sender == self_) return;
   fix_cluster_name(now, out);
   if (decrypted->envelope.channel == Channel::kMembership) {
+    trace(Direction::kReceived, sender, Channel::kMembership, Carrier::kDatagram,
+          decrypted->payload, out);
     return call_swim(now, out, &Swim::on_packet, from, sender, decrypted->payload);
   }
   const membership::Member* member = swim_.members().find(sender);
@@ -105,6 +107,7 @@ void NodeCore::on_datagram(Endpoint from, std::span<const std::byte> datagram, I
     peer.receipt = {trailer.sent, static_cast<std::uint32_t>(peer.datagrams_received_total)};
     peer.delivery.on_receipt(trailer.receipt);
   }
+  trace(Direction::kReceived, sender, Channel::kReplication, Carrier::kDatagram, payload, out);
   call_run(now, out, &sgd::Run::on_datagram, sgd::PeerId(sender), payload);
 }
 
@@ -121,6 +124,8 @@ Bytes NodeCore::on_tcp_request(Endpoint from, std::span<const std::byte> request
   }
   if (decrypted->envelope.sender != self_) fix_cluster_name(now, out);
   const Channel channel = decrypted->envelope.channel;
+  trace(Direction::kReceived, decrypted->envelope.sender, channel, Carrier::kTcpRequest,
+        decrypted->payload, out);
   Bytes response;
   if (channel == Channel::kReplication) {
     response = run_.on_request(sgd::PeerId(decrypted->envelope.sender), decrypted->payload, now);
@@ -134,6 +139,8 @@ Bytes NodeCore::on_tcp_request(Endpoint from, std::span<const std::byte> request
     route(actions, now, out);
     if (response.empty()) return {};
   }
+  trace(Direction::kSent, decrypted->envelope.sender, channel, Carrier::kTcpResponse, response,
+        out);
   Bytes encrypted;
   if (!channel_.encrypt_response(SecureChannel::request_header(request), channel,
                                  decrypted->envelope.sender, response, encrypted)) {
@@ -157,6 +164,8 @@ void NodeCore::on_tcp_response(
     const auto decrypted = channel_.decrypt_response(request.header, *response);
     if (decrypted && decrypted->envelope.channel == request.channel) {
       response = decrypted->payload;
+      trace(Direction::kReceived, decrypted->envelope.sender, request.channel,
+            Carrier::kTcpResponse, *response, out);
       forget_refusal(request.to);
       if (decrypted->envelope.sender != self_) fix_cluster_name(now, out);
     } else {
@@ -306,6 +315,8 @@ void NodeCore::route(membership::Outbox& actions, Instant now, NodeOutbox& out) 
   for (const membership::Datagram& datagram : actions.datagrams) {
     const EncodedBatch encoded =
         encode_datagram(Channel::kMembership, datagram.to_id, datagram.bytes, out);
+    trace(Direction::kSent, datagram.to_id, Channel::kMembership, Carrier::kDatagram,
+          datagram.bytes, out);
     send(datagram.to, Channel::kMembership, encoded, out);
     congestion_.on_control_sent(encoded.size, now);
   }
@@ -345,6 +356,9 @@ void NodeCore::route(sgd::RunOutbox& actions, Instant now, NodeOutbox& out) {
                             static_cast<std::ptrdiff_t>(++flushes_ % actions.broadcast_to.size()));
     const auto batches = encode_broadcasts(actions.broadcasts, out);
     for (const sgd::PeerId peer : actions.broadcast_to) {
+      for (std::size_t i = 0; is_tracing_ && i < actions.broadcasts.size(); ++i)
+        trace(Direction::kSent, peer.bits, Channel::kReplication, Carrier::kDatagram,
+              actions.broadcasts[i], out);
       for (const EncodedBatch& batch : batches) {
         send_to_peer(peer, batch, out);
         congestion_.on_deltas_sent(batch.size);
@@ -359,6 +373,8 @@ void NodeCore::route(sgd::RunOutbox& actions, Instant now, NodeOutbox& out) {
       repair_budget -= datagram.bytes.size();
       congestion_.on_repair_sent(datagram.bytes.size());
     }
+    trace(Direction::kSent, datagram.to.bits, Channel::kReplication, Carrier::kDatagram,
+          datagram.bytes, out);
     UnicastTrailer trailer{.sent = 1, .receipt = {}};
     if (const auto peer = peers_.find(datagram.to.bits); peer != peers_.end()) {
       trailer.sent += static_cast<std::uint32_t>(peer->second.datagrams_sent_total);
@@ -441,6 +457,18 @@ void NodeCore::send_to_peer(sgd::PeerId peer, EncodedBatch datagrams, NodeOutbox
   send(to, Channel::kReplication, datagrams, out);
 }
 
+void NodeCore::trace(Direction direction, std::uint64_t peer, Channel channel, Carrier carrier,
+                     std::span<const std::byte> payload, NodeOutbox& out) const {
+  if (!is_tracing_) return;
+  const MessageKind kind = classify_message(channel, carrier, payload);
+  std::vector<MessageTrace>& traces = out.traces;
+  const bool continues_last = !traces.empty() && traces.back().direction == direction &&
+                              traces.back().peer == peer && traces.back().kind == kind;
+  if (!continues_last) traces.push_back({direction, peer, kind});
+  ++traces.back().messages;
+  traces.back().bytes += payload.size();
+}
+
 bool NodeCore::can_send(Instant now) {
   const double others = std::max(1.0, static_cast<double>(swim_.members().counts().live()) - 1);
   const std::uint64_t lag = run_.joined() == nullptr ? 0 : run_.joined()->lag();
@@ -472,6 +500,7 @@ void NodeCore::adapt_rate(Instant now) {
 void NodeCore::send_tcp_request(Endpoint to, std::uint64_t recipient, Channel channel,
                                 std::uint64_t token, std::span<const std::byte> request,
                                 std::chrono::nanoseconds timeout, NodeOutbox& out) {
+  trace(Direction::kSent, recipient, channel, Carrier::kTcpRequest, request, out);
   Bytes message;
   // On failure the message is empty. The receiver closes the connection, and the request fails.
   if (!channel_.encrypt_request(channel, recipient, request, message))

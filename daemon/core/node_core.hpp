@@ -31,6 +31,7 @@
 
 #include "daemon/core/congestion.hpp"
 #include "daemon/core/member_meta.hpp"
+#include "daemon/core/message_trace.hpp"
 #include "daemon/core/secure_channel.hpp"
 #include "membership/swim.hpp"
 #include "sgd/run/run.hpp"
@@ -112,6 +113,7 @@ struct NodeOutbox {
   std::vector<sgd::FetchResult> chunks;  ///< Downloaded chunks of the run's data set.
   /// The responses to NodeCore::request_timeline(). A failed request gives an empty entry.
   std::vector<Bytes> timelines;
+  std::vector<MessageTrace> traces;  ///< See NodeCore::set_tracing().
 
   /// Returns the bytes of a batch in `datagrams`. They are valid until the outbox changes.
   [[nodiscard]] std::span<const std::byte> datagram_bytes(const OutgoingDatagrams& batch) const {
@@ -120,7 +122,7 @@ struct NodeOutbox {
   [[nodiscard]] bool empty() const {
     return datagrams.empty() && tcp_requests.empty() && member_events.empty() &&
            run_events.empty() && jobs.empty() && refusals.empty() && adoptions.empty() &&
-           chunks.empty() && timelines.empty();
+           chunks.empty() && timelines.empty() && traces.empty();
   }
   /// Empties all lists and keeps their capacity, so that sending does not allocate.
   void clear() {
@@ -134,6 +136,7 @@ struct NodeOutbox {
     adoptions.clear();
     chunks.clear();
     timelines.clear();
+    traces.clear();
   }
 };
 
@@ -227,6 +230,8 @@ class NodeCore {
   /// Requests the timeline of the member `peer` over TCP. The response will be appended to
   /// NodeOutbox::timelines.
   void request_timeline(sgd::PeerId peer, NodeOutbox& out);
+  /// Turns on or off the recording of sent and accepted messages in NodeOutbox::traces.
+  void set_tracing(bool is_tracing) { is_tracing_ = is_tracing; }
   /// Replaces the cluster keys. `meta` is this node's encoded MemberMeta with the new key ids;
   /// gossip packets that announce it are appended to `out`.
   void set_keys(KeyRing keys, std::vector<std::byte> meta, Instant now, NodeOutbox& out);
@@ -321,6 +326,8 @@ class NodeCore {
                                                             NodeOutbox& out);
   void send(Endpoint to, Channel channel, EncodedBatch datagrams, NodeOutbox& out);
   void send_to_peer(sgd::PeerId peer, EncodedBatch datagrams, NodeOutbox& out);
+  void trace(Direction direction, std::uint64_t peer, Channel channel, Carrier carrier,
+             std::span<const std::byte> payload, NodeOutbox& out) const;
   void adapt_rate(Instant now);
   /// Returns half of the median round-trip time to the live members, in seconds, or 0 if unknown.
   [[nodiscard]] double measure_latency_s() const;
@@ -364,6 +371,7 @@ class NodeCore {
   /// Limits the rate of hints, so that many misconfigured senders cause little work.
   sgd::TokenBucket hint_limiter_;
   bool is_leaving_ = false;
+  bool is_tracing_ = false;
 };
 
 }  // namespace hogwild::daemon

@@ -16,10 +16,8 @@ namespace ip = asio::ip;
 
 /// Holds about 2,900 datagrams, which is what 32 nodes send while this node is busy for a turn.
 constexpr int kReceiveBufferBytes = 8 << 20;
-// Logging a traffic line takes 10 µs. A user who watches the console wants detail, but writing only
-// all_logs.txt must not slow down twenty nodes on one machine.
-constexpr std::chrono::milliseconds kConsoleTrafficLogInterval{1};
-constexpr std::chrono::milliseconds kFileTrafficLogInterval{20};
+/// Logging a line takes 10 µs, and all_logs.txt must not slow down twenty nodes on one machine.
+constexpr std::chrono::milliseconds kTrafficTotalsInterval{20};
 
 }  // namespace
 
@@ -80,8 +78,9 @@ Bytes Transport::member_meta(const KeyRing& keys) const {
 }
 
 void Transport::start() {
+  context_.core->set_tracing(context_.log.is_enabled(LogLevel::kTraffic));
   const auto receive = [this](const Endpoint& from, std::span<const std::byte> bytes) {
-    received_.add(from, 1, bytes.size());
+    received_.add(1, bytes.size());
     context_.core->on_datagram(from, bytes, NodeContext::Clock::now(), context_.outbox);
   };
   const auto unreachable = [this](const Endpoint& to) {
@@ -113,10 +112,10 @@ void Transport::join(const Endpoint& seed, bool may_adopt_name) {
 }
 
 void Transport::send(NodeOutbox& outbox) {
+  for (const MessageTrace& trace : outbox.traces) log_trace(trace);
   for (const OutgoingDatagrams& datagrams : outbox.datagrams) {
     const auto bytes = outbox.datagram_bytes(datagrams);
-    sent_.add(datagrams.to, (bytes.size() + datagrams.segment_bytes - 1) / datagrams.segment_bytes,
-              bytes.size());
+    sent_.add((bytes.size() + datagrams.segment_bytes - 1) / datagrams.segment_bytes, bytes.size());
     (datagrams.is_data ? data_socket_ : gossip_socket_)
         ->send(datagrams.to, bytes, datagrams.segment_bytes);
   }
@@ -136,17 +135,26 @@ void Transport::send(NodeOutbox& outbox) {
   }
 }
 
+void Transport::log_trace(const MessageTrace& trace) {
+  const bool is_sent = trace.direction == Direction::kSent;
+  const std::string peer =
+      trace.peer == 0 ? "seed" : context_.core->member_name(sgd::PeerId(trace.peer));
+  std::vector<LogField> fields{{"kind", trace.kind.name}, {"peer", peer}};
+  if (trace.kind.round) fields.push_back({"round", *trace.kind.round});
+  if (trace.messages > 1) fields.push_back({"messages", trace.messages});
+  fields.push_back({"bytes", trace.bytes});
+  context_.log.event(LogLevel::kTraffic, is_sent ? "sent" : "received", fields);
+}
+
 void Transport::log_traffic(Instant now) {
+  const bool is_tracing = context_.log.is_enabled(LogLevel::kTraffic);
+  context_.core->set_tracing(is_tracing);
   if (now < next_traffic_log_at_) return;
   for (const auto& [event, totals] : {std::pair("received", &received_), {"sent", &sent_}}) {
-    const auto [datagrams, bytes, peer] = std::exchange(*totals, {});
-    if (datagrams == 0) continue;
-    context_.log.event(LogLevel::kTraffic, event,
-                       {{"datagrams", datagrams},
-                        {"bytes", bytes},
-                        {"peer", peer ? membership::to_string(*peer) : "several"}});
-    const bool is_shown = context_.log.is_enabled(LogLevel::kTraffic);
-    next_traffic_log_at_ = now + (is_shown ? kConsoleTrafficLogInterval : kFileTrafficLogInterval);
+    const auto [datagrams, bytes] = std::exchange(*totals, {});
+    if (datagrams == 0 || is_tracing) continue;
+    context_.log.event(LogLevel::kTraffic, event, {{"datagrams", datagrams}, {"bytes", bytes}});
+    next_traffic_log_at_ = now + kTrafficTotalsInterval;
   }
 }
 

@@ -45,9 +45,11 @@ class Transport {
   void set_broken_request_handler(std::function<void(const Endpoint&)> handler) {
     on_broken_request_ = std::move(handler);
   }
-  /// Sends the datagrams and TCP requests in `outbox`. The caller clears `outbox` afterwards.
+  /// Sends the datagrams and TCP requests in `outbox`, and logs its traces. The caller clears
+  /// `outbox` afterwards.
   void send(NodeOutbox& outbox);
-  /// Logs the datagram totals since the previous such log line. The output is rate-limited.
+  /// Makes the core trace each message at log level 3. At lower levels, logs only the datagram
+  /// totals, at a limited rate. Call it in every turn of the event loop.
   void log_traffic(Instant now);
   /// Reloads --key-file. If the file is invalid, logs a warning and keeps the current keys, so that
   /// a typo cannot disconnect the node.
@@ -72,14 +74,13 @@ class Transport {
   struct TrafficTotals {
     std::uint64_t datagrams = 0;
     std::uint64_t bytes = 0;
-    std::optional<Endpoint> peer;  ///< Empty if the datagrams involved several peers.
 
-    void add(const Endpoint& endpoint, std::size_t count, std::size_t size) {
-      peer = datagrams == 0 || peer == endpoint ? std::optional(endpoint) : std::nullopt;
+    void add(std::size_t count, std::size_t size) {
       datagrams += count;
       bytes += size;
     }
   };
+  void log_trace(const MessageTrace& trace);
   void find_advertised_address();
   void watch_key_file();
 
