@@ -9,6 +9,7 @@
 #include <memory>
 
 #include "daemon/commands/commands.hpp"
+#include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
 #include "daemon/log/load_display.hpp"
 #include "daemon/os/exit_code.hpp"
@@ -31,8 +32,8 @@ sgd::WriteResult commit_with_weights(OutputFile& text, const sgd::Dataset& datas
   const std::string path = text.path().string() + std::string(sgd::kWeightSuffix);
   if (text.path() == "-") {
     if (!dataset.weight.empty()) {
-      print_to(stderr,
-               "row weights are omitted on standard output; write to a file to keep them\n");
+      print_prose(stderr,
+                  "row weights are omitted on standard output; write to a file to keep them");
     }
     return text.commit();
   }
@@ -120,18 +121,19 @@ void print_classes(const sgd::Recipe& recipe) {
 /// The caller commits `fit` after the rows, so that a failure leaves both old files in place.
 std::expected<void, std::string> write_recipe(const sgd::RecipeContext& recipe_context,
                                               OutputFile* fit) {
-  for (const std::string& note : recipe_context.notes) print_to(stderr, "{}\n", note);
+  for (const std::string& note : recipe_context.notes) print_prose(stderr, note);
   if (recipe_context.recipe && sgd::has_too_many_classes(recipe_context.recipe->classes.size(),
                                                          recipe_context.recipe->document_count)) {
-    print_to(
+    print_prose(
         stderr,
         "most rows have a unique label; for regression, the labels must be plain numbers such as "
-        "1234.50\n");
+        "1234.50");
   }
   if (recipe_context.recipe && recipe_context.recipe->label_offset != 0.0) {
-    print_to(stderr,
-             "the recipe subtracts {} from the labels; train with --recipe to get it back\n",
-             recipe_context.recipe->label_offset);
+    print_prose(
+        stderr,
+        fmt::format("the recipe subtracts {} from the labels; train with --recipe to get it back",
+                    recipe_context.recipe->label_offset));
   }
   if (fit == nullptr) return {};
   if (auto written = fit->write(sgd::format_recipe(*recipe_context.recipe)); !written)

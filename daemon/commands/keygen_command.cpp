@@ -7,6 +7,7 @@
 
 #include "daemon/commands/commands.hpp"
 #include "daemon/core/cluster_key.hpp"
+#include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/messages.hpp"
@@ -17,11 +18,12 @@ namespace {
 void print_new_key() {
   struct stat out {};
   if (::fstat(STDOUT_FILENO, &out) == 0 && S_ISREG(out.st_mode) && (out.st_mode & 077U) != 0) {
-    print_to(
+    print_prose(
         stderr,
-        "hogwild keygen: other users could read the output file (mode {:04o}); use (umask 077; "
-        "hogwild keygen > FILE)\n",
-        static_cast<unsigned>(out.st_mode & 07777U));
+        fmt::format(
+            "hogwild keygen: other users could read the output file (mode {:04o}); use (umask 077; "
+            "hogwild keygen > FILE)",
+            static_cast<unsigned>(out.st_mode & 07777U)));
   }
   std::fputs(generate_key_file().c_str(), stdout);
 }
@@ -44,7 +46,7 @@ int run_keygen(const Options& options) {
     if (file.empty()) continue;
     const auto changed = rotate_key_file(file, step);
     if (!changed) return report_error("keygen", changed.error(), kFailed);
-    print_to(stdout, "{}\n", *changed);
+    print_prose(stdout, *changed);
     return kDone;
   }
   print_new_key();

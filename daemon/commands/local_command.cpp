@@ -19,6 +19,7 @@
 #include "daemon/commands/commands.hpp"
 #include "daemon/load/training_data.hpp"
 #include "daemon/load/warm_start.hpp"
+#include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
 #include "daemon/log/load_display.hpp"
 #include "daemon/node/context/join_command.hpp"
@@ -146,15 +147,17 @@ class LocalCluster {
       return report_error("local", locked.error(), kFailed);
     }
     apply_cluster_defaults();
-    print_to(stdout, "Starting {}, {}, {} each, train: {}, test: {}\n",
-             format_count(nodes_.size(), "node"),
-             options_.mode == NodeMode::kSync ? "sync" : "async",
-             format_count(thread_count(0), "thread"), options_.learn.train,
-             options_.learn.test.empty() ? "none" : options_.learn.test);
+    print_prose(stdout, fmt::format("Starting {}, {}, {} each, train: {}, test: {}",
+                                    format_count(nodes_.size(), "node"),
+                                    options_.mode == NodeMode::kSync ? "sync" : "async",
+                                    format_count(thread_count(0), "thread"), options_.learn.train,
+                                    options_.learn.test.empty() ? "none" : options_.learn.test));
     if (!options_.upload.empty()) {
-      print_to(stdout,
-               "At the end, statistics and logs{} are sent to {} (--upload none turns this off)\n",
-               options_.upload_model ? " and the model" : ", not the model,", options_.upload);
+      print_prose(
+          stdout,
+          fmt::format(
+              "At the end, statistics and logs{} are sent to {} (--upload none turns this off)",
+              options_.upload_model ? " and the model" : ", not the model,", options_.upload));
     }
     if (const int code = share_data(); code != kDone) return finish(code);
     if (const int code = start_nodes(); code != kDone) return finish(code);
@@ -181,8 +184,8 @@ class LocalCluster {
       options_.out = fmt::format("{}-{}", requested.string(), number);
     }
     if (options_.out != requested) {
-      print_to(stdout, "Another run uses {}; the results of this run go to {}\n",
-               requested.string(), options_.out.string());
+      print_prose(stdout, fmt::format("Another run uses {}; the results of this run go to {}",
+                                      requested.string(), options_.out.string()));
     }
     return {};
   }
@@ -266,7 +269,7 @@ class LocalCluster {
     display.finish();
     if (!data) return report_error("local", data.error().message, data.error().exit_code);
     if (options_.log.level > 0) {
-      for (const SensitiveText& note : data->notes) print_to(stdout, "{}\n", note.text);
+      for (const SensitiveText& note : data->notes) print_prose(stdout, note.text);
     }
     const std::uint64_t outputs = data->train.labels.output_count();
     const std::uint64_t features = data->train.rows.feature_count();

@@ -169,7 +169,7 @@ int run_command_line(int count, char** arguments) {
   if (!options) {
     const std::string& message = options.error();
     if (use_json_errors) return report_error(args.empty() ? "" : args.front(), message, kUsage);
-    print_to(stderr, "{}", message);
+    print_prose(stderr, message);
     return kUsage;
   }
   use_json_errors = options->log.format == LogFormat::kJson;

@@ -115,8 +115,9 @@ class TerminalView {
     print_to(stdout, "\r\x1b[K");  // Erase the live line.
     if (exit_code != kInterrupted && exit_code != kTerminated) return;
     if (last_write_time(directory_ / "report.html", error) < started_at_) return;  // No run began.
-    print_to(stdout, "{} left before the run was over; {}\n", name_,
-             has_result ? "it has written the model so far" : "any other nodes continue");
+    print_prose(stdout, fmt::format("{} left before the run was over; {}", name_,
+                                    has_result ? "it has written the model so far"
+                                               : "any other nodes continue"));
     print_to(stdout, "files      {}\n", directory_.string());
   }
 
@@ -129,17 +130,18 @@ class TerminalView {
       if (!started.key_file.empty()) print_to(stdout, "On another machine, copy the key first.\n");
     } else if (!started.explicit_options.contains("gossip") && !started.insecure &&
                started.key_file.empty()) {
-      print_to(stdout, "To add other machines, start all nodes with the same --key-file.\n");
+      print_prose(stdout, "To add other machines, start all nodes with the same --key-file.");
     }
     if (!started.join.empty() || started.explicit_options.contains("gossip") ||
         started.gossip.port == kDefaultGossipPort) {
       return;
     }
-    print_to(
+    print_prose(
         stdout,
-        "Port {} is in use, perhaps by a node from an earlier run; --join localhost would join "
-        "that node\n",
-        kDefaultGossipPort);
+        fmt::format(
+            "Port {} is in use, perhaps by a node from an earlier run; --join localhost would join "
+            "that node",
+            kDefaultGossipPort));
   }
 
   std::filesystem::file_time_type started_at_ = std::filesystem::file_time_type::clock::now();

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "daemon/commands/commands.hpp"
+#include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
 #include "daemon/log/load_display.hpp"
 #include "daemon/os/exit_code.hpp"
@@ -44,17 +45,18 @@ void report_classification_metrics(sgd::PredictionStats&& stats, const sgd::Pred
   const sgd::Metrics metrics = std::move(stats.metrics).finish();
   const std::uint64_t rows = metrics.is_multilabel ? stats.rows : stats.labelled;
   const double accuracy = static_cast<double>(stats.correct) / static_cast<double>(rows);
-  print_to(stderr, "accuracy {:.4f}% ({}/{})", 100.0 * accuracy, stats.correct, rows);
+  std::string summary =
+      fmt::format("accuracy {:.4f}% ({}/{})", 100.0 * accuracy, stats.correct, rows);
   if (metrics.is_multilabel) {
     const sgd::F1Scores f1 = sgd::compute_f1(metrics.labels);
-    print_to(stderr, ", micro-F1 {:.4f}, macro-F1 {:.4f}", f1.micro, f1.macro);
+    summary += fmt::format(", micro-F1 {:.4f}, macro-F1 {:.4f}", f1.micro, f1.macro);
   }
   if (stats.unknown_labels > 0) {
-    print_to(stderr, "; {} labels are unknown to the model and count as wrong",
-             stats.unknown_labels);
+    summary += fmt::format("; {} labels are unknown to the model and count as wrong",
+                           stats.unknown_labels);
   }
   const std::vector<float> labels = predictor.ascending_labels();
-  print_to(stderr, "\n{}", format_metrics(metrics, labels, classes));
+  print_prose(stderr, summary + '\n' + format_metrics(metrics, labels, classes));
   report["labelled_rows"] = rows;
   report["accuracy"] = accuracy;
   report["measures"] = http::to_json(make_metrics_report(metrics, labels));
@@ -64,7 +66,7 @@ void report_classification_metrics(sgd::PredictionStats&& stats, const sgd::Pred
 void report_regression_metrics(const sgd::RegressionAccumulator& stats,
                                boost::json::object& report) {
   const sgd::Metrics metrics{.rows = stats.rows(), .regression = stats.scores()};
-  print_to(stderr, "{}", format_metrics(metrics, {}));
+  print_prose(stderr, format_metrics(metrics, {}));
   report["labelled_rows"] = metrics.rows;
   report["measures"] = http::to_json(make_metrics_report(metrics, {}));
 }
@@ -128,7 +130,7 @@ PredictionResult predict_records(const Options& options, const sgd::DataSource& 
                                    write);
   display.finish();
   if (!result) return std::unexpected(result.error());
-  for (const std::string& warning : result->warnings) print_to(stderr, "{}\n", warning);
+  for (const std::string& warning : result->warnings) print_prose(stderr, warning);
   if (result->unknown_labels.size() == 1) classes.push_back(result->unknown_labels.front());
   return std::move(result->stats);
 }
@@ -225,7 +227,7 @@ int run_predict(const Options& options) {
     report_classification_metrics(std::move(*stats), predictor, classes, summary);
   }
   if (!label.empty() && summary["labelled_rows"].to_number<std::uint64_t>() == 0) {
-    print_to(stderr, "--label: no row has a value in a column \"{}\"\n", label);
+    print_prose(stderr, fmt::format("--label: no row has a value in a column \"{}\"", label));
   }
   if (*report == nullptr) return kDone;
   const auto reported = (*report)->commit(http::format_json_value(summary) + "\n");

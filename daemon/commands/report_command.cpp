@@ -8,6 +8,7 @@
 #include <random>
 
 #include "daemon/commands/commands.hpp"
+#include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/exit_code.hpp"
@@ -51,23 +52,32 @@ struct RunDirectory {
 };
 
 void print_report(const RunDirectory& run) {
+  constexpr std::size_t kLabelColumns = 10;
   const auto report = http::from_json<NodeReport>(run.report);
   const ReportedResult& result = report.result;
-  print_to(stdout, "run       {}, {} on {}, {} nodes\n", report.run ? report.run->id : "-",
-           report.node.state, report.node.name,
-           report.nodes.empty() ? "-" : to_display(report.nodes.size()));
-  print_to(stdout, "result    {}, test loss {}, objective {}\n",
-           report.rmse() ? "RMSE " + to_display(report.rmse())
-           : report.has_test_data()
-               ? "accuracy " + http::format_percent(result.test_accuracy)
-               : fmt::format("{} {}", http::primary_metric_name(report.setting("loss")),
-                             http::kNoTestData),
-           format_fixed(result.test_loss, 5), format_fixed(result.objective, 5));
-  if (result.diverged) print_to(stdout, "FAILED    {}\n", sgd::kDivergedWarning);
-  print_to(stdout, "updates   {} = {} epochs in {}, stop reason: {}\n", to_display(result.updates),
-           format_fixed(result.epochs, 2),
-           http::format_elapsed(result.elapsed_seconds.value_or(NAN)),
-           to_display(result.stop_reason));
+  print_prose(stdout,
+              fmt::format("run       {}, {} on {}, {} nodes", report.run ? report.run->id : "-",
+                          report.node.state, report.node.name,
+                          report.nodes.empty() ? "-" : to_display(report.nodes.size())),
+              kLabelColumns);
+  print_prose(
+      stdout,
+      fmt::format("result    {}, test loss {}, objective {}",
+                  report.rmse() ? "RMSE " + to_display(report.rmse())
+                  : report.has_test_data()
+                      ? "accuracy " + http::format_percent(result.test_accuracy)
+                      : fmt::format("{} {}", http::primary_metric_name(report.setting("loss")),
+                                    http::kNoTestData),
+                  format_fixed(result.test_loss, 5), format_fixed(result.objective, 5)),
+      kLabelColumns);
+  if (result.diverged)
+    print_prose(stdout, fmt::format("FAILED    {}", sgd::kDivergedWarning), kLabelColumns);
+  print_prose(stdout,
+              fmt::format("updates   {} = {} epochs in {}, stop reason: {}",
+                          to_display(result.updates), format_fixed(result.epochs, 2),
+                          http::format_elapsed(result.elapsed_seconds.value_or(NAN)),
+                          to_display(result.stop_reason)),
+              kLabelColumns);
   print_to(stdout, "digest    {}\n", to_display(result.state_digest));
   print_to(stdout, "files     {}\n", run.path.string());
   for (const http::ReportFile& file : list_run_files(run.path)) {
@@ -90,9 +100,12 @@ int upload(RunDirectory& run, const Options& options) {
       [&](const auto& progress) {
         return run.record_upload(options.upload, progress).render_json();
       });
-  print_to(stderr, "sending {} files of {} ({}) to {}{}\n", files.size(), run.path.string(),
-           http::format_si(static_cast<double>(bytes), "B"), options.upload,
-           destination->proxy ? " through the proxy " + destination->proxy->server.text() : "");
+  print_prose(
+      stderr,
+      fmt::format(
+          "sending {} files of {} ({}) to {}{}", files.size(), run.path.string(),
+          http::format_si(static_cast<double>(bytes), "B"), options.upload,
+          destination->proxy ? " through the proxy " + destination->proxy->server.text() : ""));
   boost::asio::io_context context;
   http::UploadOutcome outcome;
   const http::Uploader uploader(context, kClocks, std::move(*destination), std::move(files),
@@ -100,7 +113,7 @@ int upload(RunDirectory& run, const Options& options) {
   context.run();
   for (const auto& [name, link] : outcome.links) print_to(stdout, "{}  {}\n", name, link);
   for (const auto& [name, reason] : outcome.errors) {
-    print_to(stderr, "hogwild report: {} was not sent: {}\n", name, reason);
+    print_prose(stderr, fmt::format("hogwild report: {} was not sent: {}", name, reason));
   }
   const auto names = extract_data_names(read_file(run.path / "report.html").value_or(""));
   auto written = write_file(run.path / "report.html",

@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "daemon/commands/commands.hpp"
+#include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
 #include "daemon/log/logging.hpp"
 #include "daemon/os/exit_code.hpp"
@@ -9,6 +10,7 @@
 #include "daemon/os/process.hpp"
 #include "daemon/serving/model_server.hpp"
 #include "http/api/server_index.hpp"
+#include "http/util/strings.hpp"
 
 namespace hogwild::daemon {
 
@@ -28,7 +30,10 @@ int run_serve(const Options& options) {
   }
   set_sighup_blocked(false);
   if (options.log.format == LogFormat::kText) {
-    print_to(stdout, "{}", http::format_server_greeting(server.model_summary(), *url));
+    const std::string greeting = http::format_server_greeting(server.model_summary(), *url);
+    std::string_view rest = greeting;  // It ends with a command, which must not be wrapped.
+    print_prose(stdout, http::take_until(rest, '\n'));
+    print_to(stdout, "{}", rest);
     std::fflush(stdout);
   }
   return server.run();

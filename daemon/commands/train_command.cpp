@@ -17,6 +17,7 @@
 #include "daemon/commands/commands.hpp"
 #include "daemon/commands/train_job.hpp"
 #include "daemon/load/run_settings.hpp"
+#include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
 #include "daemon/log/load_display.hpp"
 #include "daemon/os/exit_code.hpp"
@@ -111,10 +112,11 @@ StageResult prepare_run(TrainJob& job) {
   TrainingData& data = job.data;
   sgd::TrainingSet& train = *data.train;
   if (!data.feature_warning.text.empty()) {
-    print_to(stderr, "hogwild train: {}: {}\n", job.learn.train, data.feature_warning.text);
+    print_prose(stderr,
+                fmt::format("hogwild train: {}: {}", job.learn.train, data.feature_warning.text));
   }
   for (const SensitiveText& note : data.notes) {
-    if (job.progress_format == ProgressFormat::kText) print_to(stdout, "{}\n", note.text);
+    if (job.progress_format == ProgressFormat::kText) print_prose(stdout, note.text);
   }
   const auto model_fits = validate_model_path(job.options.model, train.feature_index.id_count(),
                                               train.labels.output_count());
@@ -164,13 +166,14 @@ StageResult search_lambda(TrainJob& job) {
       run_grid_search(job.data, job.spec, sgd::get_kernels(job.learn.instructions), plan);
   const GridSearchResult* const best = find_best_result(results);
   if (job.progress_format == ProgressFormat::kText) {
-    print_to(
-        stdout, "{} models, measured on {}\n{}", models,
-        plan.folds > 0 ? fmt::format("{} folds of the training rows", plan.folds) : "the test rows",
-        format_search_results(results, best));
+    print_prose(stdout, fmt::format("{} models, measured on {}\n{}", models,
+                                    plan.folds > 0
+                                        ? fmt::format("{} folds of the training rows", plan.folds)
+                                        : "the test rows",
+                                    format_search_results(results, best)));
     if (job.spec.settings.finish == sgd::Finish::kExactWithLambda) {
-      print_to(stdout,
-               "this lambda is only a start: every model, also the last, chooses its own\n");
+      print_prose(stdout,
+                  "this lambda is only a start: every model, also the last, chooses its own");
     }
   }
   if (best == nullptr) {
@@ -240,8 +243,9 @@ DataResult<TrainingOutcome> train_and_evaluate(const TrainJob& job, LocalTrainer
   std::tie(trained.weights, trained.test) = std::move(best);
   trained.saved_row = *improvement.best_row;
   if (job.progress_format == ProgressFormat::kText) {
-    print_to(stdout, "keeping the model of epoch {}, whose test loss is clearly lower\n",
-             history[*improvement.best_row].updates / rows);
+    print_prose(stdout,
+                fmt::format("keeping the model of epoch {}, whose test loss is clearly lower",
+                            history[*improvement.best_row].updates / rows));
   }
   return trained;
 }
@@ -377,7 +381,7 @@ int save(TrainJob& job, const TrainingOutcome& trained, const TrainResult& resul
     return report_error("train", "interrupted: " + saved, kInterrupted);
   }
   if (job.progress_format == ProgressFormat::kText && !model && !weights && !report) {
-    print_to(stdout, "the model was not saved; --model FILE saves it\n");
+    print_prose(stdout, "the model was not saved; --model FILE saves it");
   }
   return kDone;
 }

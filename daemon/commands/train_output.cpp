@@ -85,31 +85,35 @@ ProgressFormat select_progress_format(const Options& options) {
 void print_start(const TrainJob& job) {
   if (job.progress_format != ProgressFormat::kText) return;
   const sgd::TrainingSet& train = *job.data.train;
-  print_to(stdout, "{} rows, {} nonzeros, {} features, loaded in {:.3f} s; seed {}, {}\n",
-           train.rows.row_count(), train.rows.nonzero_count(), train.rows.feature_count(),
-           job.data.load_s, job.spec.settings.seed,
-           format_count(choose_worker_count(train.rows, job.learn.threads), "thread"));
-  print_to(stdout, "{}\n", describe_objective(job));
+  print_prose(
+      stdout,
+      fmt::format("{} rows, {} nonzeros, {} features, loaded in {:.3f} s; seed {}, {}",
+                  train.rows.row_count(), train.rows.nonzero_count(), train.rows.feature_count(),
+                  job.data.load_s, job.spec.settings.seed,
+                  format_count(choose_worker_count(train.rows, job.learn.threads), "thread")));
+  print_prose(stdout, describe_objective(job));
   if (const auto rows = calibration_rows(job.spec).count(); rows > 0) {
-    print_to(stdout, "{} rows are used to calibrate the probabilities\n", rows);
+    print_prose(stdout, fmt::format("{} rows are used to calibrate the probabilities", rows));
   }
   if (train.labels.output_count() > 1) {
-    print_to(stdout, "{} {}\n", train.labels.labels.size(),
-             train.labels.is_multilabel ? "labels" : "classes");
+    print_prose(stdout, fmt::format("{} {}", train.labels.labels.size(),
+                                    train.labels.is_multilabel ? "labels" : "classes"));
   }
   if (job.data.unknown_test_labels > 0) {
-    print_to(stdout, "{} test labels do not occur in the training data and count as wrong\n",
-             job.data.unknown_test_labels);
+    print_prose(stdout,
+                fmt::format("{} test labels do not occur in the training data and count as wrong",
+                            job.data.unknown_test_labels));
   }
   if (!job.initial) return;
   const auto prior_rows = job.spec.settings.init_rows();
-  print_to(stdout, "starts from {}, {} nonzero weights{}\n", job.initial->path,
-           job.initial->model.nonzero_weights(),
-           prior_rows ? fmt::format("; it counts as {} rows", *prior_rows) : "");
+  print_prose(stdout,
+              fmt::format("starts from {}, {} nonzero weights{}", job.initial->path,
+                          job.initial->model.nonzero_weights(),
+                          prior_rows ? fmt::format("; it counts as {} rows", *prior_rows) : ""));
   // A model summarizes a small data set poorly; see docs/algorithm.md on warm starts.
   constexpr std::uint64_t kFewRows = 100'000;
   if (prior_rows && job.spec.rows_learned() < kFewRows && !job.learn.forget) {
-    print_to(stdout, "with so few rows, training on all files at once gives a better model\n");
+    print_prose(stdout, "with so few rows, training on all files at once gives a better model");
   }
 }
 
@@ -161,38 +165,39 @@ void print_result(const TrainJob& job, const TrainingOutcome& trained, const Tra
                       {"t_seconds", progress.train_s}});
   }
   if (job.progress_format != ProgressFormat::kText) return;
-  if (solution) print_to(stdout, "{}\n", sgd::describe_finish(job.spec, *solution));
+  if (solution) print_prose(stdout, sgd::describe_finish(job.spec, *solution));
+  std::string summary;
   if (train_evaluation.regression) {
-    print_to(stdout, "objective {}, train RMSE {}", http::format_rounded(objective),
-             http::format_rounded(train_evaluation.regression->rmse));
+    summary += fmt::format("objective {}, train RMSE {}", http::format_rounded(objective),
+                           http::format_rounded(train_evaluation.regression->rmse));
   } else {
-    print_to(stdout, "objective {:.6f}, train accuracy {}", objective,
-             http::format_percent(train_evaluation.accuracy(), "%"));
+    summary += fmt::format("objective {:.6f}, train accuracy {}", objective,
+                           http::format_percent(train_evaluation.accuracy(), "%"));
     if (test)
-      print_to(stdout, ", test accuracy {}",
-               highlight(http::format_percent(test->accuracy(), "%")));
+      summary +=
+          fmt::format(", test accuracy {}", highlight(http::format_percent(test->accuracy(), "%")));
   }
   if (test && test->f1) {
-    print_to(stdout, ", micro-F1 {:.4f}, macro-F1 {:.4f}", test->f1->micro, test->f1->macro);
+    summary += fmt::format(", micro-F1 {:.4f}, macro-F1 {:.4f}", test->f1->micro, test->f1->macro);
   }
   if (job.spec.settings.l1 > 0) {
-    print_to(stdout, ", {} of {} weights are nonzero", result.model.nonzero_weights(),
-             weights.w.size());
+    summary += fmt::format(", {} of {} weights are nonzero", result.model.nonzero_weights(),
+                           weights.w.size());
   }
-  print_to(stdout, "; trained in {:.4f} s\n", progress.train_s);
+  print_prose(stdout, fmt::format("{}; trained in {:.4f} s", summary, progress.train_s));
   if (!test && job.options.folds == 0) {
-    print_to(stdout, "{} on new rows is unknown without test data; --test 10% measures it\n",
-             train_evaluation.regression ? "the error" : "the accuracy");
+    print_prose(stdout,
+                fmt::format("{} on new rows is unknown without test data; --test 10% measures it",
+                            train_evaluation.regression ? "the error" : "the accuracy"));
   }
   const std::string advice = find_advice(job, trained, result);
-  if (!advice.empty() && !diverged) print_to(stdout, "{}\n", advice);
+  if (!advice.empty() && !diverged) print_prose(stdout, advice);
   const auto& labels = job.data.train->labels.labels;
   if (test)
-    print_to(stdout, "{}", format_metrics(result.metrics, labels, result.feature_info.classes));
-  print_to(stdout, "{}",
-           sgd::format_feature_importance(sgd::rank_features(result.model, result.feature_info),
-                                          result.metrics.relative_error(),
-                                          result.model.is_regression()));
+    print_prose(stdout, format_metrics(result.metrics, labels, result.feature_info.classes));
+  print_prose(stdout, sgd::format_feature_importance(
+                          sgd::rank_features(result.model, result.feature_info),
+                          result.metrics.relative_error(), result.model.is_regression()));
 }
 
 boost::json::object make_report(const TrainJob& job, const TrainingOutcome& trained,

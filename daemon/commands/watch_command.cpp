@@ -42,32 +42,37 @@ constexpr std::chrono::seconds kUnreachableTimeout{60};
 
 // ── Output ──
 
+/// Prints one entry of the result, in two columns.
+void print_field(std::string_view label, std::string_view text) {
+  constexpr std::size_t kLabelWidth = 11;
+  print_prose(stdout, fmt::format("{:{}}{}", label, kLabelWidth, text), kLabelWidth);
+}
+
 /// Prints the model's accuracy or RMSE, and related metrics.
 void print_quality(const http::NodeStatus& status, const http::ResultInfo& result) {
   const http::TrainingInfo& training = status.training;
   const std::string objective = format_fixed(result.objective, 5);
   if (!training.test_loss) {
-    print_to(stdout, "\n{:11}{}   (objective {})\n",
-             http::primary_metric_name(to_display(status.run.loss)), http::kNoTestData, objective);
+    print_field(http::primary_metric_name(to_display(status.run.loss)),
+                fmt::format("{}   (objective {})", http::kNoTestData, objective));
   } else if (result.rmse) {
-    print_to(stdout,
-             "\nRMSE       {}   (MAE {}, R2 {}, always predicting the mean {}, objective {})\n",
-             highlight(to_display(result.rmse)), to_display(result.mae), format_fixed(result.r2, 4),
-             to_display(result.mean_rmse), objective);
+    print_field("RMSE",
+                fmt::format("{}   (MAE {}, R2 {}, always predicting the mean {}, objective {})",
+                            highlight(to_display(result.rmse)), to_display(result.mae),
+                            format_fixed(result.r2, 4), to_display(result.mean_rmse), objective));
   } else {
-    print_to(stdout, "\naccuracy   {}   (test loss {}, objective {})\n",
-             highlight(format_percent(training.test_accuracy)), format_fixed(training.test_loss, 5),
-             objective);
+    print_field("accuracy", fmt::format("{}   (test loss {}, objective {})",
+                                        highlight(format_percent(training.test_accuracy)),
+                                        format_fixed(training.test_loss, 5), objective));
   }
   if (result.balanced_accuracy) {
-    print_to(stdout, "metrics    balanced accuracy {}{}\n",
-             format_percent(result.balanced_accuracy),
-             result.roc_auc ? ", ROC AUC " + format_fixed(result.roc_auc, 4) : "");
-    print_to(stdout, "baseline   {} by always predicting the largest class\n",
-             format_percent(result.majority_accuracy));
+    print_field("metrics",
+                fmt::format("balanced accuracy {}{}", format_percent(result.balanced_accuracy),
+                            result.roc_auc ? ", ROC AUC " + format_fixed(result.roc_auc, 4) : ""));
+    print_field("baseline", fmt::format("{} by always predicting the largest class",
+                                        format_percent(result.majority_accuracy)));
   }
-  if (result.advice)
-    print_to(stdout, "{:11}{}\n", result.diverged ? "FAILED" : "advice", *result.advice);
+  if (result.advice) print_field(result.diverged ? "FAILED" : "advice", *result.advice);
 }
 
 /// Prints the result of a run as reported by the node `from`. `seconds` is the training time.
@@ -76,25 +81,28 @@ void print_run_result(const HostPort& from, const http::FinishedEvent& end,
   const auto& [status, report] = end;
   const http::TrainingInfo& training = status.training;
   const auto result = status.result.value_or(http::ResultInfo());
+  print_to(stdout, "\n");
   print_quality(status, result);
-  print_to(stdout, "updates    {} = {} epochs in {} s, stop reason: {}\n",
-           to_display(training.updates_total), format_fixed(training.epoch, 2),
-           format_fixed(seconds, 3), to_display(training.stop_reason));
-  if (result.finish) print_to(stdout, "finish     {}\n", http::to_printable(*result.finish));
+  print_field("updates",
+              fmt::format("{} = {} epochs in {} s, stop reason: {}",
+                          to_display(training.updates_total), format_fixed(training.epoch, 2),
+                          format_fixed(seconds, 3), to_display(training.stop_reason)));
+  if (result.finish) print_field("finish", http::to_printable(*result.finish));
   // Before a run ends, the members confirm that their models are bit-identical.
   const bool has_reached_all = result.unreached.empty();
   const std::string nodes = format_count(result.nodes, "node");
-  print_to(stdout, "digest     {}, model {}{}{}\n", to_display(status.replica.state_digest),
-           result.nodes == 1   ? "on " + nodes
-           : !has_reached_all  ? "identical on " + nodes
-           : result.nodes == 2 ? "identical on both nodes"
-                               : "identical on all " + nodes,
-           has_reached_all ? "" : "; not reached: ", fmt::join(result.unreached, ", "));
+  print_field("digest", fmt::format("{}, model {}{}{}", to_display(status.replica.state_digest),
+                                    result.nodes == 1   ? "on " + nodes
+                                    : !has_reached_all  ? "identical on " + nodes
+                                    : result.nodes == 2 ? "identical on both nodes"
+                                                        : "identical on all " + nodes,
+                                    has_reached_all ? "" : "; not reached: ",
+                                    fmt::join(result.unreached, ", ")));
   if (has_reached_all && !result.lost.empty())
-    print_to(stdout, "lost       {}\n", fmt::join(result.lost, ", "));
+    print_field("lost", fmt::to_string(fmt::join(result.lost, ", ")));
   if (report.directory) {
-    print_to(stdout, "files      {}{}\n", *report.directory,
-             from.is_loopback() ? "" : " on " + status.node.name);
+    print_field("files", fmt::format("{}{}", *report.directory,
+                                     from.is_loopback() ? "" : " on " + status.node.name));
   }
   std::vector<sgd::FeatureImportance> effects;
   for (const auto& [name, label, effect] : report.effects) effects.push_back({name, label, effect});
@@ -103,18 +111,19 @@ void print_run_result(const HostPort& from, const http::FinishedEvent& end,
                                  ? (1 - *training.test_accuracy) / (1 - *result.majority_accuracy)
                                  : 1;
   const bool is_regression = http::primary_metric_name(to_display(status.run.loss)) == "RMSE";
-  print_to(stdout, "{}", sgd::format_feature_importance(effects, errors_left, is_regression));
+  print_prose(stdout, sgd::format_feature_importance(effects, errors_left, is_regression));
 }
 
 /// Prints the links to the uploaded files. If the upload failed, prints why, then `statistics`.
 void print_upload(const http::ReportStatus& report, std::string_view statistics) {
   for (const http::ReportFile& file : report.files) {
-    if (file.link) print_to(stdout, "link       {}  {}\n", file.name, *file.link);
+    if (file.link) print_field("link", fmt::format("{}  {}", file.name, *file.link));
   }
   if (!report.upload || !report.upload->error) return;
-  print_to(stdout, "\nThe upload to {} failed ({}); the report is in {}/report.html.\n{}",
-           report.upload->url, http::to_printable(*report.upload->error),
-           report.directory.value_or("."), statistics);
+  print_prose(stdout,
+              fmt::format("\nThe upload to {} failed ({}); the report is in {}/report.html.\n{}",
+                          report.upload->url, http::to_printable(*report.upload->error),
+                          report.directory.value_or("."), statistics));
 }
 
 /// Returns the address at which this process can reach a member's HTTP server. Returns nullopt if
@@ -260,10 +269,11 @@ class RunWatcher {
     using Seconds = std::chrono::duration<double>;
     const double ago = Seconds(wall_now() - *status.run.started_at).count() - last.t_seconds;
     if (ago < Seconds(Clock::now() - started_).count() + 1) return;
-    print_to(stdout,
-             "This run ended {} ago; its nodes serve the result until you run hogwild leave "
-             "HOST:PORT\n\n",
-             http::format_elapsed(ago));
+    print_prose(
+        stdout,
+        fmt::format("This run ended {} ago; its nodes serve the result until you run hogwild leave "
+                    "HOST:PORT\n\n",
+                    http::format_elapsed(ago)));
   }
 
   void handle_event(const HostPort& node, std::string_view type, const json::value& event) {
@@ -288,7 +298,7 @@ class RunWatcher {
     if (!is_persistent || !wait_reason ||
         wait_reason == std::exchange(printed_wait_reason_, *wait_reason))
       return;
-    print_to(stdout, "{}\n", format_live_line(status));
+    print_prose(stdout, format_live_line(status));
   }
 
   void handle_evaluation(const HostPort& node, const http::HistoryRow& row) {
@@ -319,12 +329,13 @@ class RunWatcher {
     if (!should_announce || options_.log.level == 0 || (was_live == is_live && !is_new)) return;
     if (is_live && !has_run_) return;  // Do not announce the initial members.
     const auto live = std::ranges::count_if(members_, [](const auto& each) { return each.second; });
-    print_to(stdout, "{} {}; {} {}\n", member.name,
-             is_live ? (is_new ? "joined" : "is back") : describe_departure(member),
-             format_count(static_cast<std::uint64_t>(live), "node"),
-             is_live     ? "now"
-             : live == 1 ? "continues"
-                         : "continue");
+    print_prose(stdout,
+                fmt::format("{} {}; {} {}", member.name,
+                            is_live ? (is_new ? "joined" : "is back") : describe_departure(member),
+                            format_count(static_cast<std::uint64_t>(live), "node"),
+                            is_live     ? "now"
+                            : live == 1 ? "continues"
+                                        : "continue"));
   }
 
   /// Prints the result once, and the outcome of the upload as soon as that is known.

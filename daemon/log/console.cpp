@@ -36,6 +36,18 @@ int reopen_stderr_nonblocking() {
   return reopened >= 0 ? reopened : STDERR_FILENO;
 }
 
+/// Returns the number of UTF-8 characters in `text`, without those of colour codes.
+std::size_t count_columns(std::string_view text) {
+  std::size_t columns = 0;
+  while (!text.empty()) {
+    for (const char c : http::take_until(text, '\x1b')) {
+      if ((c & 0xc0) != 0x80) ++columns;
+    }
+    static_cast<void>(http::take_until(text, 'm'));
+  }
+  return columns;
+}
+
 }  // namespace
 
 std::optional<TerminalSize> terminal_size(int descriptor) {
@@ -53,6 +65,33 @@ std::optional<TerminalSize> terminal_size(int descriptor) {
 
 std::string highlight(const std::string& text) {
   return should_use_colour(STDOUT_FILENO) ? "\x1b[1;32m" + text + "\x1b[m" : text;
+}
+
+std::string wrap_text(std::string_view text, std::size_t columns, std::size_t indent) {
+  std::string wrapped;
+  while (!text.empty()) {
+    std::string_view line = http::take_until(text, '\n');
+    for (std::size_t column = 0; !line.empty();) {
+      const std::size_t gap = std::min(line.find_first_not_of(' '), line.size());
+      const std::string_view word = line.substr(gap, line.find(' ', gap) - gap);
+      line.remove_prefix(gap + word.size());
+      const std::size_t width = count_columns(word);
+      if (column > indent && column + gap + width > columns) {
+        wrapped.append("\n").append(indent, ' ').append(word);
+        column = indent + width;
+      } else {
+        wrapped.append(gap, ' ').append(word);
+        column += gap + width;
+      }
+    }
+    wrapped += '\n';
+  }
+  return wrapped;
+}
+
+void print_prose(std::FILE* stream, std::string_view text, std::size_t indent) {
+  const auto size = terminal_size(::fileno(stream));
+  print_to(stream, "{}", wrap_text(text, size ? size->columns : SIZE_MAX, indent));
 }
 
 Console::Console(const LogOptions& options)

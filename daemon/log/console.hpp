@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdio>
 #include <expected>
 #include <optional>
 #include <string>
@@ -22,6 +23,15 @@ struct TerminalSize {
 
 /// Returns `text` in bold green if standard output is a terminal and NO_COLOR is not set.
 [[nodiscard]] std::string highlight(const std::string& text);
+
+/// Breaks the lines of `text` at spaces so that they fit into `columns`, and indents each
+/// continuation by `indent`. Never breaks a word, such as a path, and ignores colour codes. Every
+/// line of the result ends with a newline.
+[[nodiscard]] std::string wrap_text(std::string_view text, std::size_t columns, std::size_t indent);
+
+/// Prints `text` and ends its last line. Wraps it with wrap_text() if `stream` is a terminal, so do
+/// not use it for data, or for commands to paste.
+void print_prose(std::FILE* stream, std::string_view text, std::size_t indent = 2);
 
 /// Writes log lines to standard error or to --log-file, in colour on a terminal.
 ///

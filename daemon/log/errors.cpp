@@ -1,5 +1,6 @@
 #include "daemon/log/errors.hpp"
 
+#include "daemon/log/console.hpp"
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/messages.hpp"
 
@@ -20,7 +21,7 @@ int report_error(std::string_view command, std::string_view message, int exit_co
     print_json_event(stderr, LogLevel::kMinimal, "error",
                      {{"command", command}, {"exit_code", exit_code}, {"reason", message}});
   } else {
-    print_to(stderr, "hogwild {}: {}\n", command, message);
+    print_prose(stderr, fmt::format("hogwild {}: {}", command, message));
   }
   return exit_code;
 }

@@ -13,8 +13,9 @@
 // be uploaded and /v1/logs needs no token, so text that quotes the user's data has its own type,
 // SensitiveText, and goes only to the console.
 //
-// Commands print errors with report_error() (errors.hpp), and results with print_to()
-// (daemon/os/messages.hpp). LoadDisplay shows a progress line while data is loading.
+// Commands print errors with report_error() (errors.hpp), sentences with print_prose()
+// (console.hpp), and data with print_to() (daemon/os/messages.hpp). LoadDisplay shows a progress
+// line while data is loading.
 
 #include <atomic>
 #include <cstdint>

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "daemon/log/console.hpp"
 #include "http/util/strings.hpp"
 
 namespace hogwild::daemon {
@@ -39,7 +40,7 @@ class HelpWriter {
   explicit HelpWriter(std::size_t columns) : width_(std::clamp(columns, kMinWidth, kMaxWidth)) {}
 
   /// Adds `text`, wrapped between words.
-  void add_paragraph(std::string_view text) { add_wrapped("", text, 0); }
+  void add_paragraph(std::string_view text) { text_ += wrap_text(text, width_, 0); }
 
   /// Adds an entry whose `text` is aligned with that of the other entries. If `head` is too long,
   /// or the terminal is narrow, `text` starts on the next line.
@@ -47,7 +48,8 @@ class HelpWriter {
     const std::size_t indent = width_ < kMinTwoColumnWidth ? kNarrowIndent : kIndent;
     std::string line = fmt::format("  {}", head);
     if (line.size() + 2 > indent) text_ += std::exchange(line, {}) + '\n';
-    add_wrapped(std::move(line), text, indent);
+    line.resize(indent, ' ');
+    text_ += wrap_text(line.append(text), width_, indent);
   }
 
   /// Adds each line of `examples`, indented but not wrapped.
@@ -68,20 +70,6 @@ class HelpWriter {
   static constexpr std::size_t kMinTwoColumnWidth = 64;
   static constexpr std::size_t kIndent = 26;
   static constexpr std::size_t kNarrowIndent = 6;
-
-  /// Adds `line`, followed by the words of `text`, which begin at column `indent` in every line.
-  void add_wrapped(std::string line, std::string_view text, std::size_t indent) {
-    line.resize(indent, ' ');
-    while (!text.empty()) {
-      const std::string_view word = http::take_until(text, ' ');
-      if (line.size() > indent && line.size() + 1 + word.size() > width_) {
-        text_ += std::exchange(line, std::string(indent, ' ')) + '\n';
-      }
-      if (line.size() > indent) line += ' ';
-      line += word;
-    }
-    text_ += line + '\n';
-  }
 
   std::size_t width_;
   std::string text_;

@@ -147,7 +147,7 @@ std::string format_metrics(const sgd::Metrics& metrics, std::span<const float> m
 std::string format_evaluation_row(const http::HistoryRow& row, const http::HistoryRow& previous,
                                   bool is_regression, std::optional<double> micro_f1) {
   using http::format_fixed;
-  constexpr std::string_view kLine = "{:>9} {:>7} {:>12} {:>10} {:>11} {:>10} {:>9}\n";
+  constexpr std::string_view kLine = "{:>9} {:>7} {:>12} {:>8} {:>10} {:>10} {:>9}\n";
   const auto [metric_name, metric_value] =
       is_regression ? std::pair("test_rmse", http::format_rounded(row.test_rmse))
       : micro_f1    ? std::pair("micro_f1", format_fixed(micro_f1, 4))

@@ -7,6 +7,7 @@
 #include <filesystem>
 
 #include "daemon/load/split_text.hpp"
+#include "daemon/log/console.hpp"
 #include "daemon/log/load_display.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/messages.hpp"
@@ -200,7 +201,8 @@ void DataLoader::on_loaded(std::expected<TrainingData, DataFailure> loaded,
       context_.log.log_sensitive(LogLevel::kEvaluations, "raw_data", "note", note);
     } else if (context_.options.log.prints_notes) {
       // On a terminal, the note overwrites the live status line.
-      print_to(stdout, "{}{}\n", ::isatty(STDOUT_FILENO) != 0 ? "\r\x1b[K" : "", note.text);
+      if (::isatty(STDOUT_FILENO) != 0) print_to(stdout, "\r\x1b[K");  // Erase the live line.
+      print_prose(stdout, note.text);
     }
   }
   if (loaded->train) {
