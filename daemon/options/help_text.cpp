@@ -22,7 +22,7 @@ constexpr std::pair<std::string_view, std::string_view> kGroups[] = {
     {"name", "Cluster"},         {"on-finish", "Results"},
     {"http-token-file", "HTTP"}, {"log-level", "Logging"},
     {"add-to", "Other"}};
-/// The options that few users need. --help lists them last, whatever their group.
+/// The options for tuning and testing, which --help leaves to the manual.
 constexpr std::string_view kTuningOptions[] = {
     "instructions",  "pin",       "shard-id",         "loss-interval",    "broadcast-interval",
     "train-metrics", "bandwidth", "metrics-per-peer", "exit-with-parent", "checkpoint-interval",
@@ -128,20 +128,21 @@ void add_all_options(HelpWriter& help, Command command) {
     }
     help.add_entry(format_flag(option), format_option_help(option, command));
   };
-  std::vector<const OptionSpec*> tuning;
+  bool has_tuning_options = false;
   for (const OptionSpec& option : option_table()) {
     for (const auto& [first_option, group] : kGroups) {
       if (first_option == option.name) heading = group;
     }
     if (!option.belongs_to(command)) continue;
     if (std::ranges::count(kTuningOptions, option.name) > 0) {
-      tuning.push_back(&option);
+      has_tuning_options = true;
     } else {
       add(option);
     }
   }
-  heading = "Tuning and testing";
-  for (const OptionSpec* option : tuning) add(*option);
+  if (!has_tuning_options) return;
+  help.separate();
+  help.add_paragraph("`man hogwild` also has the options for tuning and testing.");
 }
 
 void add_main_commands(HelpWriter& help) {
@@ -212,7 +213,7 @@ std::string format_general_help(HelpLength length, std::size_t columns) {
         "4 rejected by the cluster, 130 interrupted, 143 terminated before completion.");
   }
   help.separate();
-  help.add_paragraph("`hogwild COMMAND -h` shows the common options, and --help shows all.");
+  help.add_paragraph("`hogwild COMMAND -h` shows the common options, and --help shows more.");
   return std::move(help).text();
 }
 
@@ -230,7 +231,7 @@ std::string format_command_help(const CommandSpec& command, HelpLength length,
   if (length == HelpLength::kShort) {
     add_common_options(help, command.command);
     help.separate();
-    help.add_paragraph(fmt::format("`hogwild {} --help` shows all options.", command.name));
+    help.add_paragraph(fmt::format("`hogwild {} --help` shows more options.", command.name));
   } else {
     add_all_options(help, command.command);
   }

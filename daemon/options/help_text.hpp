@@ -13,7 +13,7 @@ namespace hogwild::daemon {
 /// The two forms of help.
 enum class HelpLength : std::uint8_t {
   kShort,  ///< `-h`: examples and the common options. It fits a terminal of 80 by 24 characters.
-  kFull,   ///< `--help`: everything, with defaults and ranges.
+  kFull,   ///< `--help`: all but the tuning options, with defaults and ranges.
 };
 
 /// A line of `-h`: a common option or a positional argument, and what it does in a few words.

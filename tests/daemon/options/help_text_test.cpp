@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <boost/test/unit_test.hpp>
 #include <iomanip>
+#include <set>
 #include <sstream>
 #include <string>
 #include <vector>
@@ -87,7 +88,11 @@ BOOST_AUTO_TEST_CASE(short_help_names_only_arguments_that_the_command_has) {
   }
 }
 
-BOOST_AUTO_TEST_CASE(full_help_lists_every_command_and_each_option_of_a_command_once) {
+BOOST_AUTO_TEST_CASE(full_help_lists_every_command_and_each_option_once_except_those_for_tuning) {
+  const std::set<std::string_view> tuning{
+      "bandwidth", "broadcast-interval", "checkpoint-interval", "exit-with-parent",
+      "fault",     "instructions",       "loss-interval",       "metrics-per-peer",
+      "pin",       "shard-id",           "train-metrics"};
   for (const CommandSpec& command : command_table()) {
     BOOST_TEST(format_general_help(kFull, 80).contains("\n  " + std::string(command.name)));
     BOOST_TEST(format_general_help(kShort, 200).contains(" " + std::string(command.name)));
@@ -96,18 +101,20 @@ BOOST_AUTO_TEST_CASE(full_help_lists_every_command_and_each_option_of_a_command_
       const auto count = std::ranges::count_if(lines, [&](const std::string& line) {
         return (line + ' ').starts_with("  --" + std::string(option.name) + ' ');
       });
-      BOOST_TEST(count == (option.belongs_to(command.command) ? 1 : 0), option.name);
+      BOOST_TEST(
+          count == (option.belongs_to(command.command) && !tuning.contains(option.name) ? 1 : 0),
+          option.name);
     }
   }
 }
 
-BOOST_AUTO_TEST_CASE(options_are_grouped_and_those_for_tuning_come_last) {
+BOOST_AUTO_TEST_CASE(options_are_grouped_and_the_manual_is_named_last) {
   const auto& node = *std::ranges::find(command_table(), kNodeCommand, &CommandSpec::command);
   const std::string help = format_command_help(node, kFull, 80);
   std::size_t position = 0;
   for (const char* text : {"\n\nData\n  --train", "\n\nCSV and text input\n  --from", "  --recipe",
                            "\n\nLearning\n  --loss", "\n\nStopping\n  --epochs", "\n  --config",
-                           "\n\nTuning and testing\n  --instructions", "\n  --fault"}) {
+                           "\n\n`man hogwild`"}) {
     position = help.find(text, position);
     BOOST_TEST_REQUIRE(position != std::string::npos, text);
   }

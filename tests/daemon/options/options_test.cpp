@@ -84,7 +84,8 @@ BOOST_AUTO_TEST_CASE(help_and_version_take_precedence_over_usage_errors) {
   }
   for (const std::string line : {"node --help", "node --lambda x -h", "help node"}) {
     BOOST_TEST(parse_or_fail(line).text.starts_with("usage: hogwild node"), line);
-    BOOST_TEST(parse_or_fail(line).text.contains("--fault") == line.contains("help"), line);
+    BOOST_TEST(parse_or_fail(line).text.contains("--advertise") == line.contains("help"), line);
+    BOOST_TEST(!parse_or_fail(line).text.contains("--fault"), line);
   }
   BOOST_TEST(parse_or_fail("data synth --help").text.starts_with("usage: hogwild data synth"));
   for (const std::string line : {"version", "--version", "-V"}) {
