@@ -18,6 +18,8 @@
 //
 // The commands only connect the parts and print for the user. The algorithms are in sgd/.
 
+#include <functional>
+
 #include "daemon/options/options.hpp"
 
 namespace hogwild::daemon {
@@ -45,10 +47,13 @@ int run_node(Options options);
 /// Runs `hogwild keygen`, which prints a new key or rotates a key file. Returns the exit code.
 int run_keygen(const Options& options);
 
+using CoordinatorHandler = std::function<void(const std::string& name)>;
+
 /// Prints the progress of a run until it ends, as `hogwild watch` does. `nodes` are the HTTP
 /// addresses of nodes that this program started with `options`. Trusts their --http-cert. Returns
-/// the exit code.
-int watch_local_nodes(Options options, std::vector<HostPort> nodes);
+/// the exit code. Calls `on_coordinator` with the name of each coordinator that it announces.
+int watch_local_nodes(Options options, std::vector<HostPort> nodes,
+                      CoordinatorHandler on_coordinator = {});
 
 /// The hint appended to a client command's error if no node is listening at the address.
 inline constexpr const char* kNoNodeHint =

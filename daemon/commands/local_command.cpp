@@ -132,6 +132,19 @@ struct ListenPorts {
   std::uint16_t http = 0;
 };
 
+std::string format_node_name(std::size_t index) { return fmt::format("node-{}", index + 1); }
+
+/// Prints a shell command for the user to paste. If it is too wide for the terminal, its `end` goes
+/// on a continuation line.
+void suggest_command(std::string_view label, std::string_view start, std::string_view end) {
+  constexpr std::size_t kCommandColumn = 16;
+  const std::string line = fmt::format("{:{}}{} ", label, kCommandColumn, start);
+  const auto size = terminal_size(STDOUT_FILENO);
+  const bool fits = !size || line.size() + end.size() <= size->columns;
+  print_to(stdout, "{}{}{}\n", line, fits ? "" : "\\\n" + std::string(kCommandColumn + 2, ' '),
+           end);
+}
+
 /// Implements `hogwild local` and `demo`: loads the data once, forks the nodes and a watcher that
 /// prints their progress, and waits for them to exit.
 class LocalCluster {
@@ -162,6 +175,7 @@ class LocalCluster {
     if (const int code = share_data(); code != kDone) return finish(code);
     if (const int code = start_nodes(); code != kDone) return finish(code);
     print_nodes();
+    if (options_.log.level > 0) print_suggestions();
     watcher_ = children_.start([this] { return watch(); });
     return supervise();
   }
@@ -351,7 +365,7 @@ class LocalCluster {
 
   [[nodiscard]] Options make_node_options(std::size_t index, int pipe) const {
     Options node = options_;
-    node.name = fmt::format("node-{}", index + 1);
+    node.name = format_node_name(index);
     node.out = options_.out / node.name;
     if (!options_.state.empty()) node.state = options_.state / node.name;
     node.learn.threads = thread_count(index);
@@ -371,38 +385,63 @@ class LocalCluster {
     return node;
   }
 
+  [[nodiscard]] std::string format_url(const NodeProcess& node) const {
+    return fmt::format("{}://127.0.0.1:{}", options_.http_cert.empty() ? "http" : "https",
+                       node.ports.http);
+  }
+
+  /// Lists the nodes. At log level 0, one is enough to reach the run.
   void print_nodes() const {
     constexpr std::size_t kMaxPrintedNodes = 8;
-    const char* const scheme = options_.http_cert.empty() ? "http" : "https";
-    for (std::size_t i = 0; i < nodes_.size(); ++i) {
-      if (i == kMaxPrintedNodes && nodes_.size() > kMaxPrintedNodes + 1) {
+    const std::size_t count = options_.log.level > 0 ? nodes_.size() : 1;
+    for (std::size_t i = 0; i < count; ++i) {
+      if (i == kMaxPrintedNodes && count > kMaxPrintedNodes + 1) {
         print_to(stdout, "...\n");
-        i = nodes_.size() - 1;
+        i = count - 1;
       }
-      print_to(stdout, "node-{}  {}://127.0.0.1:{}  process {}\n", i + 1, scheme,
-               nodes_[i].ports.http, nodes_[i].pid);
+      print_to(stdout, "{}  {}  process {}\n", format_node_name(i), format_url(nodes_[i]),
+               nodes_[i].pid);
     }
+  }
+
+  /// Prints commands that interact with the run. They still work after the suggested kill, which
+  /// hits the last node, or in sync mode the coordinator. The oldest node coordinates first.
+  void print_suggestions() const {
+    const bool is_sync = options_.mode == NodeMode::kSync;
+    const NodeProcess& survivor = is_sync ? nodes_.back() : nodes_.front();
     std::error_code error;
     const auto program = std::filesystem::read_symlink("/proc/self/exe", error);
     // The command must work as it is, in any directory, so the new node gets its rows from a peer.
     NodeOptions shared = options_;
     shared.split = false;
     if (!shared.key_file.empty()) shared.key_file = std::filesystem::absolute(shared.key_file);
-    const std::string join =
-        shell_quote(error ? "hogwild" : program.string()) + ' ' +
-        format_join_arguments(shared, fmt::format("127.0.0.1:{}", nodes_[0].ports.gossip));
-    if (!options_.rate) return print_to(stdout, "More nodes join with: {}\n", join);
+    const auto suggest_join = [&] {
+      suggest_command(
+          "Add a node:", shell_quote(error ? "hogwild" : program.string()),
+          format_join_arguments(shared, fmt::format("127.0.0.1:{}", survivor.ports.gossip)));
+    };
+    if (!options_.rate) return suggest_join();
     // With a rate limit, the run is slow enough for the user to interact with it.
-    const std::string url = fmt::format("{}://127.0.0.1:{}", scheme, nodes_[0].ports.http);
+    const std::string url = format_url(survivor);
     const std::string curl = options_.http_cert.empty() ? "curl" : "curl --insecure";
     print_to(stdout, "\nLook at it:     {} in a browser\n", url);
-    print_to(stdout, "Ask a node:     {} {}/v1/status\n", curl, url);
+    suggest_command("Ask a node:", curl, url + "/v1/status");
     if (is_text_input_) {
-      print_to(stdout, "Classify text:  {} --data-binary 'a small bird that sings at night' {}\n",
-               curl, shell_quote(url + "/v1/predict?from=text"));
+      suggest_command("Classify text:", curl + " --data-binary 'a small bird that sings at night'",
+                      shell_quote(url + "/v1/predict?from=text"));
     }
-    print_to(stdout, "Add a node:     {}\n", join);
-    print_to(stdout, "Kill a node:    kill -9 {}\n\n", nodes_.back().pid);
+    suggest_join();
+    if (!is_sync) suggest_command("Kill a node:", "kill -9", std::to_string(nodes_.back().pid));
+    print_to(stdout, "\n");
+  }
+
+  /// Suggests killing the coordinator `name`, unless the other suggestions depend on that node.
+  void suggest_election(const std::string& name) const {
+    if (!options_.rate) return;
+    for (std::size_t i = 0; i + 1 < nodes_.size(); ++i) {
+      if (format_node_name(i) == name)
+        suggest_command("Kill it:", "kill -9", std::to_string(nodes_[i].pid));
+    }
   }
 
   [[nodiscard]] int watch() const {
@@ -410,7 +449,8 @@ class LocalCluster {
     for (const NodeProcess& node : nodes_) {
       if (node.ports.http != 0) endpoints.push_back({"127.0.0.1", node.ports.http});
     }
-    return watch_local_nodes(options_, endpoints);
+    return watch_local_nodes(options_, endpoints,
+                             [this](const std::string& name) { suggest_election(name); });
   }
 
   // ── Shutdown ──
@@ -480,7 +520,7 @@ class LocalCluster {
   void print_model_so_far() const {
     for (std::size_t index = 0; index < nodes_.size(); ++index) {
       Options report;
-      report.out = options_.out / fmt::format("node-{}", index + 1);
+      report.out = options_.out / format_node_name(index);
       std::error_code error;
       if (last_write_time(report.out / "model.bin", error) < started_at_) continue;
       print_to(stdout, "The nodes have written the model so far:\n");

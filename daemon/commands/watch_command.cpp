@@ -104,6 +104,13 @@ void print_run_result(const HostPort& from, const http::FinishedEvent& end,
     print_field("files", fmt::format("{}{}", *report.directory,
                                      from.is_loopback() ? "" : " on " + status.node.name));
   }
+}
+
+/// Prints the features that matter most to the final model.
+void print_effects(const http::FinishedEvent& end) {
+  const auto& [status, report] = end;
+  const http::TrainingInfo& training = status.training;
+  const auto result = status.result.value_or(http::ResultInfo());
   std::vector<sgd::FeatureImportance> effects;
   for (const auto& [name, label, effect] : report.effects) effects.push_back({name, label, effect});
   const double errors_left = result.r2 ? 1 - *result.r2
@@ -165,8 +172,9 @@ std::string format_live_line(const http::NodeStatus& status) {
 /// each event once, whichever node reports it.
 class RunWatcher {
  public:
-  RunWatcher(const Options& options, std::vector<HostPort> nodes)
-      : options_(options), nodes_(std::move(nodes)) {
+  RunWatcher(const Options& options, std::vector<HostPort> nodes,
+             CoordinatorHandler on_coordinator = {})
+      : options_(options), nodes_(std::move(nodes)), on_coordinator_(std::move(on_coordinator)) {
     if (nodes_.empty()) nodes_.push_back(find_local_node());
   }
 
@@ -279,6 +287,7 @@ class RunWatcher {
   void handle_event(const HostPort& node, std::string_view type, const json::value& event) {
     if (type == "evaluation") handle_evaluation(node, from_json<http::HistoryRow>(event));
     if (type == "member") handle_member(from_json<http::MemberStatus>(event), true);
+    if (type == "coordinator") handle_coordinator(from_json<http::LeaderEvent>(event).coordinator);
     if (type == "uploading" || type == "finished")
       handle_finished(node, from_json<http::FinishedEvent>(event));
     if (type == "status") handle_status(node, from_json<http::NodeStatus>(event));
@@ -286,6 +295,7 @@ class RunWatcher {
 
   void handle_status(const HostPort& node, const http::NodeStatus& status) {
     has_run_ = status.run.id.has_value();
+    handle_coordinator(status.cluster.coordinator);
     if (status.result) {
       const auto report = get<http::ReportStatus>(node, "/v1/report");
       if (report.complete || report.upload) handle_finished(node, {status, report});
@@ -338,9 +348,22 @@ class RunWatcher {
                                         : "continue"));
   }
 
+  void handle_coordinator(const std::optional<http::CoordinatorInfo>& coordinator) {
+    if (!coordinator || has_result_ || options_.log.level == 0) return;
+    const std::string previous = std::exchange(coordinator_id_, coordinator->id);
+    if (previous == coordinator->id) return;
+    print_to(stdout, "{} {} the coordinator\n", http::to_printable(coordinator->name),
+             previous.empty() ? "is" : "became");
+    if (on_coordinator_) on_coordinator_(coordinator->name);
+  }
+
   /// Prints the result once, and the outcome of the upload as soon as that is known.
   void handle_finished(const HostPort& node, const http::FinishedEvent& end) {
-    if (!std::exchange(has_result_, true)) print_run_result(node, end, seconds_);
+    handle_coordinator(end.status.cluster.coordinator);
+    if (!std::exchange(has_result_, true)) {
+      print_run_result(node, end, seconds_);
+      if (options_.log.level > 0) print_effects(end);
+    }
     if (end.status.result && end.status.result->diverged) exit_code_ = kDiverged;
     if (!end.report.complete) {
       live_ = "uploading to " + end.report.upload.value_or(http::UploadStatus()).url;
@@ -354,6 +377,8 @@ class RunWatcher {
   const Clock::time_point started_ = Clock::now();
   std::vector<HostPort> nodes_;          ///< The endpoints to try, in order.
   std::map<std::string, bool> members_;  ///< Maps member ids to true if alive or suspect.
+  CoordinatorHandler on_coordinator_;
+  std::string coordinator_id_;  ///< The id of the last coordinator that was announced.
   bool has_run_ = false;
   bool has_responded_ = false;  ///< True once the current node has sent an event.
   bool has_result_ = false;     ///< True once the result is printed; uploads may continue.
@@ -372,10 +397,11 @@ class RunWatcher {
 
 int run_watch(const Options& options) { return RunWatcher(options, options.nodes).run(); }
 
-int watch_local_nodes(Options options, std::vector<HostPort> nodes) {
+int watch_local_nodes(Options options, std::vector<HostPort> nodes,
+                      CoordinatorHandler on_coordinator) {
   options.is_tls = !options.http_cert.empty();
   options.ca_file = options.http_cert;
-  return RunWatcher(options, std::move(nodes)).run();
+  return RunWatcher(options, std::move(nodes), std::move(on_coordinator)).run();
 }
 
 }  // namespace hogwild::daemon

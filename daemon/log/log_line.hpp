@@ -33,7 +33,7 @@ struct LogOptions {
 /// The verbosity of the log (--log-level). Each level includes the lower levels.
 enum class LogLevel : std::uint8_t {
   kMinimal = 0,      ///< Warnings, the final result and upload links.
-  kEvaluations = 1,  ///< Evaluations. The oldest node also logs joins and deaths.
+  kEvaluations = 1,  ///< Evaluations and coordinators. The oldest node also logs joins and deaths.
   kMembership = 2,   ///< Joins, leaves, suspicions and elections.
   kTraffic = 3,      ///< Rounds, and every send and receive.
 };

@@ -256,7 +256,7 @@ void Node::handle(const sgd::notice::RoundCommitted& notice) {
 
 void Node::handle(const sgd::notice::CoordinatorChanged& notice) {
   context_.log.event(
-      LogLevel::kMembership, "coordinator",
+      LogLevel::kEvaluations, "coordinator",
       {{"name", name_of(notice.coordinator)}, {"term", notice.term}, {"why", notice.reason}});
   timeline_.record_event("coordinator", name_of(notice.coordinator), notice.reason);
 }

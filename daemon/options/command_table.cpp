@@ -60,11 +60,11 @@ constexpr OptionSpec kLocalArguments[] = {
                {set_option<parse_training_mode, &Options::mode>, kTrainingModes}),
     positional("NODES", "Number of nodes, 1 to 1000 [4].", member_target<&Options::node_count>(), 0,
                ValueRange{1, 1000}),
-    positional(
-        "LEVEL",
-        "Verbosity. 0: the result. 1: also evaluations, joins and deaths. 2: also membership "
-        "changes and elections. 3: also rounds, and every send and receive [1].",
-        member_target<&Options::log, &LogOptions::level>(), 0, ValueRange{0, 3})};
+    positional("LEVEL",
+               "Verbosity. 0: the result. 1: also evaluations, joins, deaths and the coordinator. "
+               "2: also membership "
+               "changes and elections. 3: also rounds, and every send and receive [1].",
+               member_target<&Options::log, &LogOptions::level>(), 0, ValueRange{0, 3})};
 
 constexpr Shorthand kTrainShorthands[] = {{"train", "a CSV or svmlight file, a directory, or -"}};
 constexpr Shorthand kNodeShorthands[] = {{"train", "training data; a node that joins needs none"}};
