@@ -25,18 +25,20 @@ double next_milestone_epoch(double epoch) {
 
 void RecentLosses::add(double train_loss, double test_loss) {
   previous_train = std::exchange(train, train_loss);
-  test = test_loss;
+  previous_test = std::exchange(test, test_loss);
   min_test = std::fmin(min_test, test_loss);
 }
 
 std::string diagnose_model(const RecentLosses& losses, const Metrics& metrics,
                            std::string_view search_options) {
   std::string advice;
+  const bool has_test_settled =
+      losses.test > losses.min_test || losses.test > 0.98 * losses.previous_test;
   if (losses.test > 1.02 * losses.min_test) {
     if (!search_options.empty())
       advice =
           "the test loss rose again: " + std::string(search_options) + " may find a better model";
-  } else if (!(losses.test > losses.min_test) &&
+  } else if (!has_test_settled &&
              losses.previous_train - losses.train > std::max(0.02 * losses.previous_train, 5e-3)) {
     advice = "the training loss still falls: more --epochs may give a better model";
   }

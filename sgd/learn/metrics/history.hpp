@@ -47,6 +47,7 @@ struct RecentLosses {
   double previous_train = kUnknown;  ///< the training loss at the second-to-last evaluation
   double train = kUnknown;           ///< the training loss at the last evaluation
   double min_test = kUnknown;        ///< the lowest test loss of all evaluations
+  double previous_test = kUnknown;   ///< the test loss at the second-to-last evaluation
   double test = kUnknown;            ///< the test loss at the last evaluation
 
   /// Records the losses of the next evaluation.

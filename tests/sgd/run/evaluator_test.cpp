@@ -46,7 +46,7 @@ bool poll_due(Evaluator& evaluator, std::uint64_t updates, Instant now) {
 
 }  // namespace
 
-BOOST_AUTO_TEST_CASE(more_epochs_are_advised_unless_the_test_loss_has_risen) {
+BOOST_AUTO_TEST_CASE(more_epochs_are_advised_unless_the_test_loss_has_settled) {
   const auto advice = [](std::vector<std::pair<double, double>> rows) {
     RecentLosses losses;
     for (const auto& [train, test] : rows) losses.add(train, test);
@@ -54,7 +54,8 @@ BOOST_AUTO_TEST_CASE(more_epochs_are_advised_unless_the_test_loss_has_risen) {
   };
   BOOST_TEST(advice({}).empty());
   BOOST_TEST(advice({{0.5, 0.5}}).empty());
-  BOOST_TEST(advice({{0.5, 0.5}, {0.4, 0.5}}) == "the trai");
+  BOOST_TEST(advice({{0.5, 0.5}, {0.4, 0.48}}) == "the trai");
+  BOOST_TEST(advice({{0.5, 0.5}, {0.4, 0.495}}).empty());
   BOOST_TEST(advice({{0.5, kUnknown}, {0.4, kUnknown}}) == "the trai");
   BOOST_TEST(advice({{0.5, 0.4}, {0.4, 0.5}}) == "the test");
   BOOST_TEST(advice({{0.5, 0.4}, {0.499, 0.4}}).empty());
