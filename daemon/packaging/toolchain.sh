@@ -13,6 +13,12 @@ build=$repository/build
 
 say() { printf '%s\n' "$*"; }
 
+# explain TEXT: prints prose, wrapped to the width of the terminal if there is one.
+explain() {
+  terminal_size=$(stty size <&3 2>/dev/null) || terminal_size='0 0'
+  if [ "${terminal_size#* }" -gt 0 ]; then say "$*" | fold -s -w "${terminal_size#* }"; else say "$*"; fi
+} 3>&1
+
 # die CODE MESSAGE: prints the message and ends the script.
 die() {
   code=$1
@@ -52,7 +58,7 @@ install_packages() {
   done
   [ -n "$absent" ] || return 0
   prepare_apt || return 1
-  say "Installing with apt-get:$absent"
+  explain "Installing with apt-get:$absent"
   # shellcheck disable=SC2086 # a list of names
   as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-remove --no-upgrade --no-install-recommends \
     -o DPkg::Lock::Timeout=300 -o Dpkg::Use-Pty=0 $absent >/dev/null
@@ -65,7 +71,7 @@ unpack_packages() (
   shift
   [ ! -d "$directory" ] || exit 0
   has_command apt-get || exit 1
-  say "Unpacking into $directory: $*"
+  explain "Unpacking into $directory: $*"
   mkdir -p "${directory%/*}" && work=$(mktemp -d "$directory.XXXXXX") || exit 1
   trap 'rm -rf -- "$work"' EXIT
   cd "$work" && mkdir -p lists/partial files || exit 1
@@ -143,7 +149,7 @@ prepare_conda_toolchain() {
   environment=$build/conda
   if ! cmp -s "$repository/environment.yml" "$environment/environment.yml"; then
     conda=$(command -v micromamba || command -v mamba || command -v conda) || return 1
-    say "Creating a conda-forge environment in $environment with $conda"
+    explain "Creating a conda-forge environment in $environment with $conda"
     rm -rf -- "$environment"
     CONDA_ALWAYS_YES=true MAMBA_ALWAYS_YES=true "$conda" env create --quiet --prefix "$environment" \
       --file "$repository/environment.yml" </dev/null || die 1 "$conda could not create the environment of environment.yml"
