@@ -1,26 +1,22 @@
-#!/usr/bin/env python3
-"""Measures the cost of faults, with real nodes on this machine.
+"""The cost of killed nodes, late nodes and lost datagrams.
 
-    bench/faults.py kill      kills 8 of 16 nodes halfway; compares the remaining time with the ideal time for 8 nodes
-    bench/faults.py join      starts a late node, with and without data; seconds until it has caught up, and until it trains
-    bench/faults.py end       drops 10 % of datagrams; seconds from the decision to stop until all nodes have the final state
-    bench/faults.py repair    drops 1, 10 and 30 % of datagrams; retransmitted deltas per original delta
-    bench/faults.py failover  kills or suspends the coordinator of a synchronous run; seconds until rounds resume
-    bench/faults.py churn     kills 8 nodes at random and restarts each after 5 s; compares the updates with the uptime
+kill      kills 8 of 16 nodes halfway; compares the remaining time with the ideal time for 8 nodes
+join      starts a late node, with and without data; seconds until it has caught up, and until it trains
+end       drops 10 % of datagrams; seconds from the decision to stop until all nodes have the final state
+repair    drops 1, 10 and 30 % of datagrams; retransmitted deltas per original delta
+failover  kills or suspends the coordinator of a synchronous run; seconds until rounds resume
+churn     kills 8 nodes at random and restarts each after 5 s; compares the updates with the uptime
 
---hogwild names the program. --runs N repeats the experiment, and prints each result.
+The nodes are real processes on this machine. Each run prints its own result.
 """
 
-import argparse
 import concurrent.futures
-import pathlib
 import random
 import re
 import signal
-import tempfile
 import time
 
-from nodes import Node, RunError, Swarm, make_cache, wait_for_results
+from bench.harness import Node, RunError, Swarm, add_jobs, make_cache, make_parser, scratch_directory, wait_for_results
 
 OBJECTIVE = "--loss", "hinge", "--lambda", 1e-4
 COMMON_FLAGS = "--threads", 1, "--log-level", 2  # used with --rate, so that the nodes do not compete for CPUs
@@ -57,17 +53,8 @@ def measure_join(start_swarm, directory):
     with start_swarm(4, *COMMON_FLAGS, "--rate", 5000, "--epochs", 50) as nodes:
         wait_for_updates(nodes[0], 40_000)
         for title, flags in (("with the data", ["--train", directory / "train.hwd"]), ("without", [])):
-            late = Node(
-                nodes.hogwild,
-                directory,
-                title.replace(" ", "-"),
-                "--join",
-                nodes[0].gossip,
-                *COMMON_FLAGS,
-                "--rate",
-                5000,
-                *flags,
-            )
+            join = "--join", nodes[0].gossip, *COMMON_FLAGS, "--rate", 5000
+            late = Node(nodes.hogwild, directory, title.replace(" ", "-"), *join, *flags)
             nodes.append(late)
             caught_up = None
             while not (status := late.status())["training"]["node_updates_total"]:
@@ -98,18 +85,8 @@ def measure_end(start_swarm, directory):
 
 def measure_repair(start_swarm, directory):
     for loss_rate in (0.01, 0.1, 0.3):
-        with start_swarm(
-            8,
-            *COMMON_FLAGS,
-            "--rate",
-            10_000,
-            "--updates",
-            400_000,
-            "--on-finish",
-            "serve",
-            "--fault",
-            f"drop={loss_rate}",
-        ) as nodes:
+        flags = *COMMON_FLAGS, "--rate", 10_000, "--updates", 400_000, "--on-finish", "serve"
+        with start_swarm(8, *flags, "--fault", f"drop={loss_rate}") as nodes:
             for node in nodes:
                 while node.status()["node"]["state"] != "finished":
                     time.sleep(0.05)
@@ -171,15 +148,8 @@ def measure_churn(start_swarm, directory):
                     seeds = [
                         argument for other in set(range(count)) - down for argument in ("--join", nodes[other].gossip)
                     ]
-                    nodes[i] = Node(
-                        nodes.hogwild,
-                        directory / mode,
-                        nodes[i].name,
-                        "--train",
-                        directory / "train.hwd",
-                        *flags,
-                        *seeds,
-                    )
+                    data = "--train", directory / "train.hwd"
+                    nodes[i] = Node(nodes.hogwild, directory / mode, nodes[i].name, *data, *flags, *seeds)
                     down.remove(i)
                 elif event_time < seconds - pause - 2 and len(down) < count - 2:
                     # The conditions ensure that all nodes are back before the end, and that two always keep the state.
@@ -194,26 +164,26 @@ def measure_churn(start_swarm, directory):
             print(*pool.map(measure, ["async", "sync"], [lifetime] * 2), sep="\n", flush=True)
 
 
+JOBS = {
+    "kill": measure_kill,
+    "join": measure_join,
+    "end": measure_end,
+    "repair": measure_repair,
+    "failover": measure_failover,
+    "churn": measure_churn,
+}
+
+
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    experiments = {
-        function.__name__.removeprefix("measure_"): function
-        for function in (measure_kill, measure_join, measure_end, measure_repair, measure_failover, measure_churn)
-    }
-    parser.add_argument("experiment", choices=experiments)
-    parser.add_argument("--hogwild", default="build/daemon/hogwild")
-    parser.add_argument("--runs", type=int, default=3)
+    parser = make_parser(__doc__, runs=3)
+    add_jobs(parser, JOBS)
     options = parser.parse_args()
-    with tempfile.TemporaryDirectory(prefix="hogwild-faults-") as directory:
-        directory = pathlib.Path(directory)
+    with scratch_directory() as directory:
         train = make_cache(options.hogwild, "synth:rcv1", directory / "train.hwd")
 
         def start_swarm(count, *flags, folder=""):
             return Swarm(options.hogwild, directory / folder, count, "--train", train, *OBJECTIVE, *flags)
 
-        for _ in range(options.runs):
-            experiments[options.experiment](start_swarm, directory)
-
-
-if __name__ == "__main__":
-    main()
+        for name in options.jobs:
+            for _ in range(options.runs):
+                JOBS[name](start_swarm, directory)

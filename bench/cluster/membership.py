@@ -1,21 +1,17 @@
-#!/usr/bin/env python3
-"""Measures the membership protocol: detection times, overhead and false positives. Also measures serf, if installed.
+"""Detection times, overhead and false deaths, beside serf.
 
-usage: membership.py [--hogwild build/daemon/hogwild] [--nodes 32] [--runs 5] [--serf serf] [EXPERIMENT...]
-
-Experiments (default: all):
-  times    seconds until all other nodes see a start, a late join, a leave, kill -9, SIGSTOP and a restart
-  idle     CPU time, memory and gossip traffic of a node that gets no HTTP requests
-  busy     seconds until all survivors see kill -9, while training keeps all cores busy (hogwild only)
-  loss     false deaths and suspicions per minute at 10 and 25 % packet loss
-  split    seconds until all nodes notice a partition, and until they merge when it heals after --cut seconds
+times    seconds until all other nodes see a start, a late join, a leave, kill -9, SIGSTOP and a restart
+idle     CPU time, memory and gossip traffic of a node that gets no HTTP requests
+busy     seconds until all survivors see kill -9, while training keeps all cores busy (hogwild only)
+loss     false deaths and suspicions per minute at 10 and 25 % packet loss
+split    seconds until all nodes notice a partition, and until they merge when it heals after --cut seconds
 
 Repeated measurements show the median and the worst value. All nodes use loopback in a new network namespace, which needs
 root, iproute2 and nftables. The script polls each node until it reports the change, so times can be too long by one
 polling round. A round takes at least 20 ms. With serf it takes 20 ms per node, because each query starts a process.
+serf is skipped unless it is installed.
 """
 
-import argparse
 import contextlib
 import ctypes
 import http.client
@@ -27,9 +23,9 @@ import shutil
 import signal
 import statistics
 import subprocess
-import sys
-import tempfile
 import time
+
+from bench.harness import RunError, add_jobs, make_parser, print_header, print_row, read_cpu_seconds, scratch_directory
 
 GOSSIP, STATUS = 20000, 30000  # base ports; node N uses the base plus N
 CLONE_NEWNET = 0x40000000
@@ -55,26 +51,13 @@ class Hogwild:
     )
 
     def __init__(self, options):
-        self.program, self.flags = os.path.abspath(options.hogwild), ["--mode", "idle"]
-        self.key = ["--key-file", os.path.abspath(options.key_file)] if options.key_file else []
+        self.program, self.flags = options.hogwild, ["--mode", "idle"]
         self.connections = {}
 
     def command(self, number):
-        return [
-            self.program,
-            "node",
-            "--name",
-            f"n{number}",
-            "--gossip",
-            f"127.0.0.1:{GOSSIP + number}",
-            "--log-level",
-            "2",
-            "--http",
-            f"127.0.0.1:{STATUS + number}",
-            *self.flags,
-            *self.key,
-            *(["--join", f"127.0.0.1:{GOSSIP}"] if number else []),
-        ]
+        addresses = ["--gossip", f"127.0.0.1:{GOSSIP + number}", "--http", f"127.0.0.1:{STATUS + number}"]
+        join = ["--join", f"127.0.0.1:{GOSSIP}"] if number else []
+        return [self.program, "node", "--name", f"n{number}", *addresses, "--log-level", "2", *self.flags, *join]
 
     def members(self, number):
         """Returns (name, state, id) for each member that the node knows, or [] if the node does not respond.
@@ -97,7 +80,7 @@ class Serf:
     leave_signal, suspicion_pattern, death_pattern = signal.SIGINT, rb"Suspect \S+ has failed", rb"EventMemberFailed: "
 
     def __init__(self, options):
-        self.program, self.connections = shutil.which(options.serf), {}
+        self.program, self.connections = os.path.abspath(shutil.which(options.serf)), {}
 
     def command(self, number):
         return [
@@ -128,7 +111,7 @@ class Cluster:
     """The node processes of one experiment. `system` is a `Hogwild` or a `Serf`."""
 
     def __init__(self, system, directory):
-        self.system, self.directory = system, pathlib.Path(directory)
+        self.system, self.directory = system, directory
         self.directory.chmod(0o777)
         self.nodes = {}  # processes by number
 
@@ -151,7 +134,7 @@ class Cluster:
         """Starts `count` nodes. Returns the seconds from the last start until every node knows all members."""
         self.start(0, user_of(0))
         if self.wait_for_member_count(1) is None:
-            sys.exit(f"{self.system.program} does not start:\n{(self.directory / '0.log').read_text()}")
+            raise RunError(f"{self.system.program} does not start:\n{(self.directory / '0.log').read_text()}")
         for number in range(1, count):
             self.start(number, user_of(number))
         return self.wait_for_member_count(count)
@@ -209,8 +192,7 @@ def measure_times(cluster, options):
 def measure_idle(cluster, options):
     def read_totals():
         counter = json.loads(nft("list counter inet bench gossip", "-j"))["nftables"][-1]["counter"]
-        # The clock id is that of clock_getcpuclockid(pid). It also counts threads that have exited.
-        cpu = sum(time.clock_gettime((~pid << 3) | 2) for pid in pids)
+        cpu = sum(map(read_cpu_seconds, pids))
         return {"CPU s/min": 60 * cpu, "gossip B/s": counter["bytes"], "gossip packets/s": counter["packets"]}
 
     nft("add counter inet bench gossip")
@@ -295,47 +277,35 @@ def format_values(values):
 def measure(experiment, system, options):
     """Runs one experiment in a new network namespace, and prints its results."""
     if ctypes.CDLL(None).unshare(CLONE_NEWNET) != 0:
-        sys.exit("creating a network namespace needs root")
+        raise RunError("creating a network namespace needs root")
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     nft("add table inet bench; add chain inet bench input { type filter hook input priority 0; }")
     results = {}
-    with (
-        tempfile.TemporaryDirectory(prefix="hogwild-bench-") as directory,
-        contextlib.closing(Cluster(system, directory)) as cluster,
-    ):
+    with scratch_directory() as directory, contextlib.closing(Cluster(system, directory)) as cluster:
         for title, value in experiment(cluster, options):
             results.setdefault(title, []).append(value)
     for title, values in results.items():
-        print(
-            f"{type(system).__name__.lower():8} {options.nodes:4} nodes  {title:30} {format_values(values)}", flush=True
-        )
+        print_row(type(system).__name__.lower(), options.nodes, title, format_values(values))
+
+
+JOBS = {
+    "times": measure_times,
+    "idle": measure_idle,
+    "busy": measure_busy,
+    "loss": measure_loss,
+    "split": measure_split,
+}
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--hogwild", default="build/daemon/hogwild")
+    parser = make_parser(__doc__, runs=5)
+    add_jobs(parser, JOBS)
     parser.add_argument("--serf", default="serf")
     parser.add_argument("--nodes", type=int, default=32)
-    parser.add_argument("--runs", type=int, default=5)
     parser.add_argument("--cut", type=float, default=30)
-    parser.add_argument("--key-file", help="measure with encryption (hogwild only)")
-    parser.add_argument(
-        "experiments", nargs="*", metavar="EXPERIMENT", default=["times", "idle", "busy", "loss", "split"]
-    )
     options = parser.parse_args()
-    experiments = {
-        function.__name__.removeprefix("measure_"): function
-        for function in (measure_times, measure_idle, measure_busy, measure_loss, measure_split)
-    }
-    for experiment in options.experiments:
-        if experiment not in experiments:
-            parser.error(f"unknown experiment {experiment}; expected one of {', '.join(experiments)}")
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
-    for experiment in options.experiments:
-        measure(experiments[experiment], Hogwild(options), options)
-        if shutil.which(options.serf) and not options.key_file and experiment != "busy":
-            measure(experiments[experiment], Serf(options), options)
-
-
-if __name__ == "__main__":
-    main()
+    print_header("program", "nodes", "measurement", "result")
+    for name in options.jobs:
+        measure(JOBS[name], Hogwild(options), options)
+        if shutil.which(options.serf) and name != "busy":
+            measure(JOBS[name], Serf(options), options)

@@ -1,21 +1,17 @@
-"""Takes the picture in the README: the web page during a real run, in which one node is killed and another joins.
+"""The README's picture of a run, with one death and one join.
 
 The nodes are slowed down with --rate, as in `hogwild demo`, so that they share a small machine evenly. Takes about
 40 seconds. Needs Chromium, and `pip install playwright`.
 """
 
-import argparse
 import pathlib
 import shutil
-import subprocess
-import sys
-import tempfile
 import time
 
-from nodes import Node, RunError, Swarm
 from playwright.sync_api import sync_playwright
 
-REPOSITORY = pathlib.Path(__file__).resolve().parent.parent
+from bench.harness import REPOSITORY, Node, RunError, Swarm, make_cache, make_parser, scratch_directory
+
 DATA = {"train": "synth:rcv1?n=300000&part=train", "test": "synth:rcv1?n=20000&part=test"}
 PACE = ["--threads", 1, "--rate", 2_500, "--cluster", "demo"]
 RUN = ["--loss", "logistic", "--max-time", "45s", "--seed", 1]
@@ -27,9 +23,7 @@ def prepare_data(hogwild, directory):
     """Generates the rows once, so that a node starts at once. Returns the options that name them."""
     options = []
     for name, source in DATA.items():
-        cache = directory / f"{name}.hwd"
-        subprocess.run([hogwild, "data", "convert", source, cache], check=True, stdout=subprocess.DEVNULL)
-        options += [f"--{name}", cache]
+        options += [f"--{name}", make_cache(hogwild, source, directory / f"{name}.hwd")]
     return options
 
 
@@ -68,21 +62,13 @@ def run_and_capture(hogwild, browser, directory):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--hogwild", type=pathlib.Path, default=REPOSITORY / "build/daemon/hogwild")
+    parser = make_parser(__doc__)
     parser.add_argument("--chromium", default=shutil.which("chromium"), help="default: chromium, or Playwright's own")
     parser.add_argument("--output", type=pathlib.Path, default=REPOSITORY / "docs/images/run.png")
     arguments = parser.parse_args()
-    with sync_playwright() as playwright, tempfile.TemporaryDirectory() as directory:
+    with sync_playwright() as playwright, scratch_directory() as directory:
         browser = playwright.chromium.launch(executable_path=arguments.chromium, args=["--disable-lcd-text"])
-        try:
-            png = run_and_capture(arguments.hogwild, browser, pathlib.Path(directory))
-        except RunError as error:
-            sys.exit(str(error))
+        png = run_and_capture(arguments.hogwild, browser, directory)
     arguments.output.parent.mkdir(parents=True, exist_ok=True)
     arguments.output.write_bytes(png)
     print(f"{arguments.output}: {arguments.output.stat().st_size // 1000} kB")
-
-
-if __name__ == "__main__":
-    main()

@@ -1,34 +1,40 @@
-#!/usr/bin/env python3
-"""Runs `sh run.sh MODE N 1` at full speed for many N, and checks each run.
-
-    python3 bench/replicas.py [--nodes 1,2,8,32,64,100] [--modes async,sync] [--kill-half]
+"""`sh run.sh MODE N 1` at full speed, with up to 100 nodes.
 
 A run passes if it exits with 0, all nodes end with one digest and contribute updates, no death and no failed join is
 reported, the accuracy is within 0.5 points of one node's, and the updates exceed the limit by at most 5 % or one block
 per node. With --kill-half, half of the nodes are killed after the first epoch, and the others must pass.
 
-The environment selects the data and options as for run.sh (TRAIN, TEST, BINARY, HOGWILD_*); the default is its example.
-Prints a Markdown table, and exits with 1 if a run fails.
+The environment selects the data and options as for run.sh (TRAIN, TEST, HOGWILD_*); the default is its example.
+Exits with 1 if a run fails.
 """
 
-import argparse
 import contextlib
 import dataclasses
 import http.client
 import json
+import math
 import os
 import pathlib
 import re
-import resource
 import signal
 import subprocess
 import sys
 import tempfile
 import threading
 import time
-import urllib.request
 
-RUN_SCRIPT = pathlib.Path(__file__).resolve().parents[1] / "run.sh"
+from bench.harness import (
+    REPOSITORY,
+    RunError,
+    Timing,
+    fetch,
+    make_parser,
+    parse_counts,
+    print_header,
+    print_row,
+    time_call,
+)
+
 MAX_BLOCK_ROWS = 256
 EVALUATION = re.compile(r" +[\d.]+ +(?P<epoch>\d+\.\d\d) +\d+ ")
 
@@ -38,18 +44,12 @@ class Run:
     """The outcome of one call of run.sh."""
 
     exit_code: int
-    seconds: float
-    cpu_seconds: float
+    timing: Timing
     status_seconds: float  # the longest wait for /v1/status
     output: str
     killed: set[str]
     reports: list[dict]  # report.json of each node that finished
     contributors: int  # nodes that finished and trained on any row
-
-
-def children_cpu_seconds():
-    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return usage.ru_utime + usage.ru_stime
 
 
 def kill_first_half(directory, nodes):
@@ -70,49 +70,52 @@ class StatusProbe(threading.Thread):
         self.max_seconds = 0.0
 
     def run(self):
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         with contextlib.suppress(OSError, http.client.HTTPException):  # the node has exited
             while True:
                 start_time = time.monotonic()
-                opener.open(f"{self.url}/v1/status").read()
+                fetch(f"{self.url}/v1/status", seconds=None)
                 self.max_seconds = max(self.max_seconds, time.monotonic() - start_time)
                 time.sleep(0.2)
 
 
-def run_cluster(mode, nodes, kill_half):
+def follow_script(hogwild, mode, nodes, directory, kill_half):
+    """Calls run.sh. Returns its exit code, its output, the killed nodes, and the longest wait for /v1/status."""
+    command = ["sh", REPOSITORY / "run.sh", mode, str(nodes), "1"]
+    environment = {**os.environ, "BINARY": str(hogwild), "OUT": str(directory), "UPLOAD": "none"}
+    output, killed, probe = "", set(), None
+    with subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as run:
+        for line in run.stdout:
+            output += line
+            if node := re.match(rf"node-{nodes} +(http\S+) +process", line):  # the last node is never killed
+                probe = StatusProbe(node[1])
+                probe.start()
+            row = EVALUATION.match(line)
+            if kill_half and not killed and row and float(row["epoch"]) >= 1:
+                killed = kill_first_half(directory, nodes)
+    return run.returncode, output, killed, probe.max_seconds if probe else math.nan
+
+
+def run_cluster(hogwild, mode, nodes, kill_half=False):
     """Calls run.sh once, and returns the outcome as a `Run`."""
     with tempfile.TemporaryDirectory(prefix="hogwild-replicas-") as name:
         directory = pathlib.Path(name)
-        start_time, cpu_before = time.monotonic(), children_cpu_seconds()
-        command = ["sh", RUN_SCRIPT, mode, str(nodes), "1"]
-        environment = {**os.environ, "OUT": name, "UPLOAD": "none"}
-        output, killed, probe = "", set(), None
-        with subprocess.Popen(
-            command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
-        ) as run:
-            for line in run.stdout:
-                output += line
-                if node := re.match(rf"node-{nodes} +(http\S+) +process", line):  # the last node is never killed
-                    probe = StatusProbe(node[1])
-                    probe.start()
-                row = EVALUATION.match(line)
-                if kill_half and not killed and row and float(row["epoch"]) >= 1:
-                    killed = kill_first_half(directory, nodes)
-        seconds, cpu_seconds = time.monotonic() - start_time, children_cpu_seconds() - cpu_before
+        timing, outcome = time_call(follow_script, hogwild, mode, nodes, directory, kill_half)
+        exit_code, output, killed, status_seconds = outcome
         finished = [path.parent for path in directory.glob("*/model.bin")]
         reports = [json.loads((node / "report.json").read_text()) for node in finished]
         logs = [(node / "all_logs.txt").read_text() for node in finished]
         contributors = sum(bool(re.search(r"event=training_stopped node_updates=[1-9]", log)) for log in logs)
-        return Run(
-            run.returncode,
-            seconds,
-            cpu_seconds,
-            probe.max_seconds if probe else 0.0,
-            output,
-            killed,
-            reports,
-            contributors,
+        return Run(exit_code, timing, status_seconds, output, killed, reports, contributors)
+
+
+def run_successfully(hogwild, mode, nodes):
+    """Calls run.sh once, and returns the outcome. Raises RunError unless every node finishes."""
+    run = run_cluster(hogwild, mode, nodes)
+    if run.exit_code != 0 or len(run.reports) != nodes:
+        raise RunError(
+            f"run.sh ended with code {run.exit_code} and {len(run.reports)} of {nodes} results:\n{run.output}"
         )
+    return run
 
 
 def find_failed_checks(run, nodes, single, tolerance):
@@ -138,36 +141,39 @@ def find_failed_checks(run, nodes, single, tolerance):
     return [fault for fault, passed in checks.items() if not passed]
 
 
+def format_figures(run):
+    result = run.reports[0]["result"] if run.reports else {}
+    return [
+        f"{run.timing.seconds:.1f}",
+        f"{run.timing.cpu_seconds:.1f}",
+        f"{result.get('epochs', 0):.2f}",
+        f"{100 * result['test_accuracy']:.2f}" if result.get("test_accuracy") else "-",
+        f"{result.get('objective') or 0:.4f}",
+        run.contributors,
+        f"{run.status_seconds:.2f}",
+    ]
+
+
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--nodes", default="1,2,8,32,64,100")
+    parser = make_parser(__doc__)
+    parser.add_argument("--nodes", type=parse_counts, default="1,2,8,32,64,100")
     parser.add_argument("--modes", default="async,sync")
     parser.add_argument("--kill-half", action="store_true")
     parser.add_argument("--tolerance", type=float, default=0.5, help="allowed loss of accuracy, in percentage points")
     options = parser.parse_args()
-    single = run_cluster("async", 1, kill_half=False).reports[0]["result"]  # also builds, and prepares the data
-    print(
-        "| mode | nodes | seconds | CPU seconds | epochs | accuracy % | objective | contributors | slowest status, s | faults |"
-    )
-    print("|---|---|---|---|---|---|---|---|---|---|")
-    has_failed = False
+    single = run_successfully(options.hogwild, "async", 1).reports[0]["result"]  # also prepares the data
+    figures = "seconds", "CPU seconds", "epochs", "accuracy %", "objective", "contributors", "slowest status, s"
+    print_header("mode", "nodes", *figures, "faults")
+    failures = 0
     for mode in options.modes.split(","):
-        for nodes in map(int, options.nodes.split(",")):
-            run = run_cluster(mode, nodes, options.kill_half)
+        for nodes in options.nodes:
+            run = run_cluster(options.hogwild, mode, nodes, options.kill_half)
             faults = find_failed_checks(run, nodes, single, options.tolerance)
-            result = run.reports[0]["result"] if run.reports else {}
-            accuracy = f"{100 * result['test_accuracy']:.2f}" if result.get("test_accuracy") else "-"
-            print(
-                f"| {mode} | {nodes} | {run.seconds:.1f} | {run.cpu_seconds:.1f} | {result.get('epochs', 0):.2f} | {accuracy} "
-                f"| {result.get('objective') or 0:.4f} | {run.contributors} | {run.status_seconds:.2f} "
-                f"| {', '.join(faults) or 'none'} |",
-                flush=True,
-            )
+            if options.kill_half and nodes > 1 and not run.killed:
+                faults.append("no node was killed")
+            print_row(mode, nodes, *format_figures(run), ", ".join(faults) or "none")
             if faults:
                 print(run.output, file=sys.stderr)
-                has_failed = True
-    return 1 if has_failed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+                failures += 1
+    if failures:
+        raise RunError(f"{failures} of the runs failed")

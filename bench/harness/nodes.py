@@ -1,20 +1,23 @@
-"""Starts and queries hogwild nodes for the benchmarks in this folder. Needs only the standard library."""
+"""Starts and queries hogwild nodes."""
 
+import contextlib
+import csv
 import datetime
 import json
-import os
 import re
 import subprocess
 import time
 import urllib.request
 
-OPTIMUM = (
-    0.25986  # minimum objective of synth:rcv1 with lambda 1e-4 and no intercept (LIBLINEAR's dual solver, -e 1e-6)
-)
+from .processes import RunError, start
+
+DIRECT_OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
-class RunError(Exception):
-    """Raised if a run produces no result. The message gives the reason."""
+def fetch(request, seconds=60):
+    """Sends a request, or a GET request for a URL, without a proxy. Returns the response body."""
+    with DIRECT_OPENER.open(request, timeout=seconds) as response:
+        return response.read().decode()
 
 
 class Node:
@@ -24,32 +27,13 @@ class Node:
     other nodes' --join, and `http` is the base URL of the API.
     """
 
-    def __init__(self, hogwild, directory, name, *flags, gossip="127.0.0.1:0", host=()):
+    def __init__(self, hogwild, directory, name, *flags, host=()):
         self.name, self.log, self.out = name, directory / f"{name}.log", directory / name
         self.start_time = time.monotonic()
-        environment = {key: value for key, value in os.environ.items() if not key.startswith("HOGWILD_")}
-        command = [
-            *host,
-            hogwild,
-            "node",
-            "--name",
-            name,
-            "--gossip",
-            gossip,
-            "--http",
-            "127.0.0.1:0",
-            "--out",
-            self.out,
-            *flags,
-        ]
+        addresses = ["--gossip", "127.0.0.1:0", "--http", "127.0.0.1:0"]
+        command = [*host, hogwild, "node", "--name", name, *addresses, "--out", self.out, *flags]
         with self.log.open("wb") as log:
-            self.process = subprocess.Popen(
-                [str(argument) for argument in command],
-                stdin=subprocess.DEVNULL,
-                stdout=log,
-                stderr=log,
-                env=environment,
-            )
+            self.process = start(command, stdout=log, stderr=log)
         try:
             self.gossip, self.http = self.wait_for_log(r' event=started .*?gossip=(\S+) http="?(http[^\s"]+)').groups()
         except RunError:
@@ -77,8 +61,7 @@ class Node:
 
     def get(self, path):
         """Sends a GET request to the node, and returns the response body."""
-        with urllib.request.urlopen(self.http + path, timeout=10) as response:
-            return response.read().decode()
+        return fetch(self.http + path)
 
     def status(self):
         return json.loads(self.get("/v1/status"))
@@ -90,6 +73,10 @@ class Node:
         """Returns the `result` object of the node's report.json."""
         return json.loads((self.out / "report.json").read_text())["result"]
 
+    def evaluations(self):
+        """Returns the rows of the node's val_stats.csv."""
+        return list(csv.DictReader((self.out / "val_stats.csv").read_text().splitlines()))
+
     def kill(self):
         if self.process.poll() is None:
             self.process.kill()
@@ -99,19 +86,19 @@ class Node:
 class Swarm(list):
     """A list of `count` nodes that start one run together. As a context manager, it kills the nodes on exit.
 
-    `node_options(number)` returns additional keyword arguments for each `Node`. Numbers start at 1.
+    `make_host()` returns a context that yields the command prefix of one node, as `limit_memory` does.
     """
 
-    def __init__(self, hogwild, directory, count, *flags, node_options=lambda number: {}):
+    def __init__(self, hogwild, directory, count, *flags, make_host=lambda: contextlib.nullcontext(())):
         super().__init__()
         self.hogwild = hogwild
+        self.hosts = contextlib.ExitStack()
         directory.mkdir(parents=True, exist_ok=True)
         try:
             for number in range(1, count + 1):
                 join = ["--join", self[0].gossip] if self else []
-                self.append(
-                    Node(hogwild, directory, f"node-{number}", "--expect", count, *flags, *join, **node_options(number))
-                )
+                host = self.hosts.enter_context(make_host())
+                self.append(Node(hogwild, directory, f"node-{number}", "--expect", count, *flags, *join, host=host))
         except BaseException:
             self.__exit__()
             raise
@@ -122,6 +109,7 @@ class Swarm(list):
     def __exit__(self, *_):
         for node in self:
             node.kill()
+        self.hosts.close()
 
 
 def wait_for_results(nodes, seconds=300):
@@ -138,9 +126,3 @@ def wait_for_results(nodes, seconds=300):
     if len({result["state_digest"] for result in results}) != 1:
         raise RunError("the nodes ended with different models")
     return results
-
-
-def make_cache(hogwild, source, path):
-    """Converts `source` to a cache file, so that nodes can map the rows instead of generating them. Returns `path`."""
-    subprocess.run([hogwild, "data", "convert", source, path], check=True, stdout=subprocess.DEVNULL)
-    return path

@@ -1,8 +1,7 @@
-#!/usr/bin/env python3
-"""Train and predict on the clicks with polars, Snap ML and SciPy. bench/tables.py times this program.
+"""Train and predict on the clicks with polars, Snap ML and SciPy. The benchmark `tables` times this program.
 
-    python3 bench/tables_peer.py train TRAIN.csv MODEL.npz
-    python3 bench/tables_peer.py predict DATA.csv MODEL.npz OUTPUT
+    python3 bench/peers/clicks.py train TRAIN.csv MODEL.npz
+    python3 bench/peers/clicks.py predict DATA.csv MODEL.npz OUTPUT
 
 It uses standardised numbers and categories hashed to 2^18 features, as hogwild does, with lambda 1e-4 and five epochs.
 Each command imports only the packages that it needs, because the imports are part of the measured time.

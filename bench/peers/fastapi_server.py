@@ -1,4 +1,4 @@
-"""The FastAPI application that serving.py measures: a pickled scikit-learn pipeline behind hogwild's JSON interface.
+"""The FastAPI application that `serving` measures: a pickled scikit-learn pipeline behind hogwild's JSON interface.
 
 The variable PIPELINE names the pickle. The handler is a coroutine and skips FastAPI's validation and encoding, which
 would only add time.

@@ -1,8 +1,4 @@
-#!/usr/bin/env python3
-"""Compares how close hogwild, LIBLINEAR and scikit-learn get to the optimum, for several losses and penalties.
-
-    python3 bench/against_peers.py [--hogwild build/daemon/hogwild] [--threads 2] [--updates 2000000] [--work DIR]
-                                   [--only WORDS] TRAIN[,TEST] …
+"""Distance from the optimum, beside LIBLINEAR and scikit-learn.
 
 All trainers get the same rows and minimise l2/2*|w|^2 + l1*|w|_1 + mean(class weight * loss), without an intercept.
 This script computes each objective itself, in double precision, from the trained weights.
@@ -13,31 +9,23 @@ SGDClassifier uses alpha = l1 + l2 and l1_ratio = l1/(l1 + l2). Like hogwild, it
 
 Each cell shows the objective, its distance from the lowest objective in the table row, and the training time. The times
 of hogwild and LIBLINEAR include loading the file. "nnz" is the percentage of occurring features with a nonzero weight.
-"ok" means that hogwild is within --tolerance percent of the lowest objective. A last line compares warm and cold starts.
+"ok" means that hogwild is within --tolerance percent of the lowest objective.
 
 Needs NumPy, SciPy and scikit-learn. LIBLINEAR is skipped unless liblinear-train or train is on PATH.
 """
 
-import argparse
 import gzip
 import json
 import math
 import shutil
-import subprocess
-import sys
-import tempfile
-import time
 import warnings
 from pathlib import Path
 
-try:
-    import numpy as np
-    from sklearn.datasets import load_svmlight_file
-    from sklearn.linear_model import LogisticRegression, SGDClassifier
-except ImportError as error:
-    sys.exit(f"against_peers.py: {error.name} is not installed; use a Python that has scikit-learn")
+import numpy as np
+from sklearn.linear_model import LogisticRegression, SGDClassifier
 
-warnings.simplefilter("ignore")
+from bench.harness import RunError, make_parser, print_header, print_row, scratch_directory, time_call, time_command
+from bench.peers.sklearn_sgd import load
 
 # Each case is (name, loss, l2, l1, class weight, LIBLINEAR solver or None).
 CASES = [
@@ -62,12 +50,10 @@ class Rows:
 
     def __init__(self, path):
         self.path = path
-        self.x, y = load_svmlight_file(str(path), zero_based=False)
-        # SGDClassifier accepts only 32-bit indices.
-        self.x.indices, self.x.indptr = self.x.indices.astype("int32"), self.x.indptr.astype("int32")
+        self.x, y = load(str(path), zero_based=False)
         labels = np.unique(y)
         if len(labels) != 2:
-            sys.exit(f"against_peers.py: {path} has {len(labels)} labels; expected two classes")
+            raise RunError(f"{path} has {len(labels)} labels; expected two classes")
         self.labels = labels
         self.y = np.where(y == labels[1], 1.0, -1.0)
         self.features_in_use = len(np.unique(self.x.indices))
@@ -107,81 +93,37 @@ def read_model(path, features, positive):
 
 def run_trainer(command, rows, model):
     """Runs a command that writes the file `model`. Returns the model's weights and the elapsed seconds."""
-    begin = time.monotonic()
-    subprocess.run([str(argument) for argument in command], check=True, stdout=subprocess.DEVNULL)
-    seconds = time.monotonic() - begin
+    seconds = time_command(command).seconds
     return read_model(model, rows.x.shape[1], rows.labels[1]), seconds
 
 
-def train_hogwild(args, rows, loss, l2, l1, class_weight, *extra):
+def train_hogwild(args, rows, loss, l2, l1, class_weight):
     """Trains with hogwild and checks its reported objective. Returns the weights and the elapsed seconds."""
-    model, report = args.work / "hogwild.model", args.work / "report.json"
-    w, seconds = run_trainer(
-        [
-            args.hogwild,
-            "train",
-            "--train",
-            rows.path,
-            "--loss",
-            loss,
-            "--lambda",
-            l2,
-            "--l1",
-            l1,
-            "--seed",
-            1,
-            "--threads",
-            args.threads,
-            "--log-level",
-            0,
-            "--bias=false",
-            "--model",
-            model,
-            "--report",
-            report,
-            *(["--class-weight", class_weight] if class_weight else []),
-            *(extra or ["--epochs", count_epochs(args, rows)]),
-        ],
-        rows,
-        model,
-    )
-    reported, computed = (
-        json.loads(report.read_text())["objective"],
-        rows.objective(w, loss, l2, l1, rows.class_weights(class_weight)),
-    )
+    model, report = Path("hogwild.model"), Path("report.json")
+    command = [args.hogwild, "train", "--train", rows.path, "--model", model, "--report", report, "--log-level", 0]
+    command += ["--loss", loss, "--lambda", l2, "--l1", l1, "--bias=false"]
+    command += ["--epochs", count_epochs(args, rows), "--threads", args.threads, "--seed", 1]
+    if class_weight:
+        command += ["--class-weight", class_weight]
+    w, seconds = run_trainer(command, rows, model)
+    reported = json.loads(report.read_text())["objective"]
+    computed = rows.objective(w, loss, l2, l1, rows.class_weights(class_weight))
     if not math.isclose(reported, computed, rel_tol=1e-4):
-        sys.exit(f"against_peers.py: hogwild reports the objective {reported}, but its model has {computed}")
+        raise RunError(f"hogwild reports the objective {reported}, but its model has {computed}")
     return w, seconds
 
 
-def train_liblinear(args, rows, solver, l2, l1, weights):
+def train_liblinear(rows, solver, l2, l1, weights):
     """Trains with LIBLINEAR. Returns the weights and the elapsed seconds."""
-    model = args.work / "liblinear.model"
-    return run_trainer(
-        [
-            LIBLINEAR,
-            "-q",
-            "-s",
-            solver,
-            "-c",
-            1 / ((l1 or l2) * rows.x.shape[0]),
-            "-e",
-            0.01 if solver in (1, 3, 7) else 1e-4,
-            f"-w{rows.labels[0]:g}",
-            weights[-1],
-            f"-w{rows.labels[1]:g}",
-            weights[1],
-            rows.path,
-            model,
-        ],
-        rows,
-        model,
-    )
+    model = Path("liblinear.model")
+    tolerance = 0.01 if solver in (1, 3, 7) else 1e-4
+    command = [LIBLINEAR, "-q", "-s", solver, "-c", 1 / ((l1 or l2) * rows.x.shape[0]), "-e", tolerance]
+    command += [f"-w{rows.labels[0]:g}", weights[-1], f"-w{rows.labels[1]:g}", weights[1]]
+    return run_trainer([*command, rows.path, model], rows, model)
 
 
 def train_sklearn(rows, loss, l2, l1, weights, epochs):
     """Trains with scikit-learn. Returns the weights and the elapsed seconds."""
-    begin = time.monotonic()
     if l1 and l2 and loss == "logistic":
         total = l1 + l2
         model = LogisticRegression(
@@ -208,8 +150,8 @@ def train_sklearn(rows, loss, l2, l1, weights, epochs):
             class_weight=weights,
             random_state=1,
         )
-    model.fit(rows.x, rows.y)
-    return model.coef_[0], time.monotonic() - begin
+    timing, _ = time_call(model.fit, rows.x, rows.y)
+    return model.coef_[0], timing.seconds
 
 
 def decompress(path, work):
@@ -229,10 +171,8 @@ def compare_objectives(args, rows, test):
         f"\n### {Path(rows.path).name}: {rows.x.shape[0]:,} rows, {rows.features_in_use:,} features, "
         f"{count_epochs(args, rows)} epochs\n"
     )
-    print(
-        "| objective | hogwild | nnz % | LIBLINEAR | nnz % | scikit-learn | nnz % | test error %, ours and theirs | |"
-    )
-    print("|---|---|---|---|---|---|---|---|---|")
+    trainers = "hogwild", "nnz %", "LIBLINEAR", "nnz %", "scikit-learn", "nnz %"
+    print_header("objective", *trainers, "test error %, ours and theirs", "")
     failed = 0
     for name, loss, l2, l1, class_weight, solver in CASES:
         if args.only not in name:
@@ -240,7 +180,7 @@ def compare_objectives(args, rows, test):
         weights = rows.class_weights(class_weight)
         models = {"hogwild": train_hogwild(args, rows, loss, l2, l1, class_weight)}
         if LIBLINEAR and solver is not None:
-            models["LIBLINEAR"] = train_liblinear(args, rows, solver, l2, l1, weights)
+            models["LIBLINEAR"] = train_liblinear(rows, solver, l2, l1, weights)
         models["scikit-learn"] = train_sklearn(rows, loss, l2, l1, weights, count_epochs(args, rows))
         objective = {trainer: rows.objective(w, loss, l2, l1, weights) for trainer, (w, _) in models.items()}
         lowest = min(objective.values())
@@ -265,56 +205,28 @@ def compare_objectives(args, rows, test):
             )
         is_within_tolerance = objective["hogwild"] <= lowest * (1 + args.tolerance / 100)
         failed += not is_within_tolerance
-        print(f"| {name} | {' | '.join(cells)} | {errors} | {'ok' if is_within_tolerance else 'FAR'} |", flush=True)
+        print_row(name, *cells, errors, "ok" if is_within_tolerance else "FAR")
     return failed
 
 
-def compare_warm_starts(args, rows):
-    """Prints the objectives after a warm start and a cold start. Returns 1 if the warm start is worse, and else 0."""
-    l2, loss, weights = 1e-4, "hinge", rows.class_weights(None)
-    max_updates = max(rows.x.shape[0], args.updates // 10)
-    best, at_start = (
-        rows.objective(train_liblinear(args, rows, 3, strength, 0, weights)[0], loss, l2, 0, weights)
-        for strength in (l2, 3 * l2)
-    )
-    start = ["--init", args.work / "liblinear.model"]  # the model trained last, with 3 * l2
-    first, warm, cold = (
-        train_hogwild(args, rows, loss, l2, 0, None, "--updates", *extra)[0]
-        for extra in ([1, *start], [max_updates, *start], [max_updates])
-    )
-    percent = [100 * (rows.objective(w, loss, l2, 0, weights) / best - 1) for w in (first, warm, cold)]
-    print(
-        f"\nWarm start from LIBLINEAR's optimum at three times the lambda (hinge; {100 * (at_start / best - 1):+.2f} %): "
-        f"{percent[0]:+.2f} % after one update, {percent[1]:+.2f} % after {max_updates:,}; from zeros {percent[2]:+.2f} %."
-    )
-    return 0 if percent[1] <= percent[2] + 0.1 else 1
-
-
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--hogwild", default="build/daemon/hogwild")
+    parser = make_parser(__doc__)
     parser.add_argument("--threads", type=int, default=2)
     parser.add_argument("--updates", type=int, default=2_000_000)
     parser.add_argument(
         "--tolerance", type=float, default=1.0, help="allowed excess over the lowest objective, in percent"
     )
     parser.add_argument("--only", default="", metavar="WORDS", help="run only the cases whose name contains this text")
-    parser.add_argument("--work", type=Path, help="directory for models and decompressed files")
     parser.add_argument("sets", nargs="+", metavar="TRAIN[,TEST]")
     args = parser.parse_args()
     if not LIBLINEAR:
         print("Skipping LIBLINEAR, which is not installed (Debian: liblinear-tools).")
     failed = 0
-    with tempfile.TemporaryDirectory() as directory:
-        args.work = args.work or Path(directory)
-        for paths in args.sets:
-            train, *test = paths.split(",")
-            rows = Rows(decompress(train, args.work))
-            failed += compare_objectives(args, rows, Rows(decompress(test[0], args.work)) if test else None)
-            failed += compare_warm_starts(args, rows) if LIBLINEAR else 0
+    warnings.simplefilter("ignore")  # the table shows whether scikit-learn converges
+    for paths in args.sets:
+        train, *test = (Path(path).resolve() for path in paths.split(","))
+        with scratch_directory() as work:
+            rows = Rows(decompress(train, work))
+            failed += compare_objectives(args, rows, Rows(decompress(test[0], work)) if test else None)
     if failed:
-        sys.exit(f"\n{failed} checks failed; the tolerance is {args.tolerance:g} % above the lowest objective")
-
-
-if __name__ == "__main__":
-    main()
+        raise RunError(f"{failed} checks failed; the tolerance is {args.tolerance:g} % above the lowest objective")

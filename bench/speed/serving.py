@@ -1,7 +1,4 @@
-#!/usr/bin/env python3
-"""Measure the requests per second of `hogwild serve`, beside FastAPI with a scikit-learn pipeline.
-
-    python3 bench/serving.py [--hogwild BIN] [--seconds 3] [--runs 3] [--without-peer]
+"""Requests per second of `hogwild serve`, beside FastAPI.
 
 Both servers get the same JSON, and answer with the labels and probabilities of a logistic regression. One model is
 trained on generated reviews of 60 words, and one on docs/examples/penguins.csv. FastAPI runs in uvicorn with one worker
@@ -23,29 +20,42 @@ import pickle
 import random
 import signal
 import socket
+import statistics
 import string
 import subprocess
 import sys
-import tempfile
 import time
 import urllib.request
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-BENCH = Path(__file__).resolve().parent
-PENGUINS = BENCH.parent / "docs/examples/penguins.csv"
+from bench.harness import (
+    REPOSITORY,
+    RunError,
+    fetch,
+    make_parser,
+    print_header,
+    print_row,
+    require_tool,
+    run,
+    scratch_directory,
+    start,
+    take_turns,
+)
+
+PENGUINS = REPOSITORY / "docs/examples/penguins.csv"
 START_SECONDS = 60
 RELOAD_INTERVAL_SECONDS = 0.2
 
 WRK_SCRIPT = """
 wrk.method = "POST"
 wrk.headers["Content-Type"] = "application/json"
-wrk.body = io.open(os.getenv("BODY")):read("*a")
+wrk.body = io.open("body.json"):read("*a")
 function done(summary, latency)
   local e = summary.errors
   print(summary.requests / summary.duration * 1e6, latency:percentile(99) / 1000,
-        e.connect + e.read + e.write + e.status + e.timeout)
+        e.connect + e.read + e.write + e.status + e.timeout, summary.requests)
 end
 """
 
@@ -71,6 +81,7 @@ class Measurement:
     requests_per_second: float
     p99_ms: float
     errors: float
+    requests: float
 
 
 @dataclass(frozen=True)
@@ -79,7 +90,7 @@ class Server:
     url: str
 
 
-def make_text_job(directory: Path) -> Job:
+def make_text_job() -> Job:
     """Write 20,000 reviews whose words follow Zipf's law, and whose label depends on their words."""
     rng = random.Random(1)
     words = ["".join(rng.choices(string.ascii_lowercase, k=rng.randint(2, 9))) for _ in range(50_000)]
@@ -89,7 +100,7 @@ def make_text_job(directory: Path) -> Job:
     scores = [sum(sentiment[word] for word in review) for review in reviews]
     median = sorted(scores)[len(scores) // 2]
     lines = [f"{' '.join(review)},{'good' if score > median else 'bad'}\n" for review, score in zip(reviews, scores)]
-    table = directory / "reviews.csv"
+    table = Path("reviews.csv")
     table.write_text("text,label\n" + "".join(lines))
     rows = [{"text": " ".join(review)} for review in reviews[:100]]
     return Job("text", table, "label", rows, [Load(1, 1), Load(1, 16), Load(1, 200), Load(1, 200, True), Load(100, 16)])
@@ -135,26 +146,22 @@ def find_free_port() -> int:
 def await_prediction(server: Server, rows: list[dict]) -> None:
     """Wait until `server` answers, and check that it gives one prediction with probabilities per row."""
     request = urllib.request.Request(server.url, json.dumps(rows).encode(), {"Content-Type": "application/json"})
-    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     deadline = time.monotonic() + START_SECONDS
     while server.process.poll() is None and time.monotonic() < deadline:
         try:
-            with opener.open(request, timeout=START_SECONDS) as response:
-                predictions = json.load(response)["predictions"]
+            predictions = json.loads(fetch(request, START_SECONDS))["predictions"]
         except OSError:
             time.sleep(0.1)
             continue
         if len(predictions) == len(rows) and all(each["probabilities"] for each in predictions):
             return
         break
-    sys.exit(f"no valid prediction from {server.process.args}")
+    raise RunError(f"no valid prediction from {server.process.args}")
 
 
 @contextlib.contextmanager
 def run_server(command: list, port: int, job: Job, **environment: str) -> Iterator[Server]:
-    with subprocess.Popen(
-        list(map(str, command)), env=os.environ | environment, stdout=subprocess.DEVNULL, cwd=BENCH
-    ) as process:
+    with start(command, environment, stdout=subprocess.DEVNULL) as process:
         try:
             server = Server(process, f"http://127.0.0.1:{port}/v1/predict")
             await_prediction(server, job.rows)
@@ -163,28 +170,27 @@ def run_server(command: list, port: int, job: Job, **environment: str) -> Iterat
             process.terminate()
 
 
-def run_hogwild(hogwild: Path, job: Job, directory: Path) -> contextlib.AbstractContextManager[Server]:
-    model, port = directory / "model.bin", find_free_port()
-    train = [hogwild, "train", job.table, "--label", job.label, "--loss", "logistic", "--model", model]
-    subprocess.run(train, check=True, capture_output=True)
-    command = [hogwild, "serve", model, "--http", f"127.0.0.1:{port}", "--log-file", directory / "log"]
+def run_hogwild(hogwild: Path, job: Job) -> contextlib.AbstractContextManager[Server]:
+    model, port = Path("model.bin"), find_free_port()
+    run([hogwild, "train", job.table, "--label", job.label, "--loss", "logistic", "--model", model])
+    command = [hogwild, "serve", model, "--http", f"127.0.0.1:{port}", "--log-file", "log"]
     return run_server(command, port, job)
 
 
-def run_fastapi(job: Job, directory: Path) -> contextlib.AbstractContextManager[Server]:
-    pipeline, port = directory / "pipeline.pickle", find_free_port()
+def run_fastapi(job: Job) -> contextlib.AbstractContextManager[Server]:
+    pipeline, port = Path("pipeline.pickle"), find_free_port()
     fit_pipeline(job, pipeline)
-    command = [sys.executable, "-m", "uvicorn", "serving_peer:app", "--port", port, "--log-level", "error"]
-    command += ["--workers", len(os.sched_getaffinity(0))]
+    command = [sys.executable, "-m", "uvicorn", "fastapi_server:app", "--port", port, "--log-level", "error"]
+    command += ["--app-dir", REPOSITORY / "bench/peers", "--workers", len(os.sched_getaffinity(0))]
     return run_server(command, port, job, PIPELINE=str(pipeline), OMP_NUM_THREADS="1")
 
 
-def measure(server: Server, job: Job, load: Load, seconds: int, directory: Path) -> Measurement:
-    body, script = directory / "body.json", directory / "post.lua"
+def measure(server: Server, job: Job, load: Load, seconds: int) -> Measurement:
+    body, script = Path("body.json"), Path("post.lua")
     body.write_text(json.dumps(job.rows[: load.rows_per_request]))
     script.write_text(WRK_SCRIPT)
     command = ["wrk", "-t1", f"-c{load.clients}", f"-d{seconds}s", f"-s{script}", server.url]
-    with subprocess.Popen(command, env=os.environ | {"BODY": str(body)}, stdout=subprocess.PIPE, text=True) as wrk:
+    with start(command, stdout=subprocess.PIPE, text=True) as wrk:
         while load.reloads and wrk.poll() is None:
             server.process.send_signal(signal.SIGHUP)
             time.sleep(RELOAD_INTERVAL_SECONDS)
@@ -193,46 +199,40 @@ def measure(server: Server, job: Job, load: Load, seconds: int, directory: Path)
     return Measurement(*map(float, output.splitlines()[-1].split()))
 
 
-def format_cells(runs: list[Measurement]) -> str:
-    if not runs:
-        return "| | |"
-    median = sorted(runs)[len(runs) // 2]
-    return f"{median.requests_per_second:,.0f} | {median.p99_ms:.2f} | {sum(run.errors for run in runs):.0f} |"
+def format_cells(results: list[Measurement]) -> list[str]:
+    median = statistics.median_high(results)
+    errors = sum(result.errors for result in results)
+    return [f"{median.requests_per_second:,.0f}", f"{median.p99_ms:.2f}", f"{errors:.0f}"]
 
 
-def run_job(job: Job, options: argparse.Namespace, directory: Path) -> bool:
-    """Print one table row per load of `job`. Return True if hogwild had no error."""
-    is_clean = True
+def run_job(job: Job, options: argparse.Namespace) -> float:
+    """Print one table row per load of `job`. Return the number of hogwild's errors."""
+    errors = 0
     with contextlib.ExitStack() as stack:
-        peer = None if options.without_peer else stack.enter_context(run_fastapi(job, directory))
-        hogwild = stack.enter_context(run_hogwild(options.hogwild.resolve(), job, directory))
+        peer = None if options.without_peer else stack.enter_context(run_fastapi(job))
+        hogwild = stack.enter_context(run_hogwild(options.hogwild, job))
         for load in job.loads:
-            ours, theirs = [], []
-            for _ in range(options.runs):
-                ours.append(measure(hogwild, job, load, options.seconds, directory))
-                if peer and not load.reloads:
-                    theirs.append(measure(peer, job, load, options.seconds, directory))
+            servers = [hogwild, peer] if peer and not load.reloads else [hogwild]
+            ours, *theirs = take_turns(
+                lambda server: measure(server, job, load, options.seconds), servers, options.runs
+            )
             name = job.name + (f", {1 / RELOAD_INTERVAL_SECONDS:.0f} reloads per second" if load.reloads else "")
-            cells = f"{format_cells(ours)} {format_cells(theirs)}"
-            print(f"| {name} | {load.rows_per_request} | {load.clients} | {cells}", flush=True)
-            is_clean &= not any(run.errors for run in ours)
-    return is_clean
+            peer_cells = format_cells(theirs[0]) if theirs else ["", "", ""]
+            print_row(name, load.rows_per_request, load.clients, *format_cells(ours), *peer_cells)
+            errors += sum(result.errors for result in ours)
+    return errors
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--hogwild", type=Path, default=BENCH.parent / "build/daemon/hogwild")
+def main() -> None:
+    parser = make_parser(__doc__, runs=3)
     parser.add_argument("--seconds", type=int, default=3, help="the length of each run")
-    parser.add_argument("--runs", type=int, default=3)
     parser.add_argument("--without-peer", action="store_true", help="measure only hogwild")
     options = parser.parse_args()
-    print("| model | rows per request | clients | requests/s | p99, ms | errors | FastAPI | p99, ms | errors |")
-    print("|---" * 9 + "|")
-    with tempfile.TemporaryDirectory() as name:
-        directory = Path(name)
-        results = [run_job(job, options, directory) for job in [make_text_job(directory), make_table_job()]]
-    return 0 if all(results) else 1
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+    require_tool("wrk")
+    print_header(
+        "model", "rows per request", "clients", "requests/s", "p99, ms", "errors", "FastAPI", "p99, ms", "errors"
+    )
+    with scratch_directory():
+        errors = sum(run_job(job, options) for job in [make_text_job(), make_table_job()])
+    if errors:
+        raise RunError(f"{errors:.0f} requests to hogwild failed")

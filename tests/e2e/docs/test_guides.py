@@ -376,7 +376,7 @@ class References(unittest.TestCase):
         commands = re.findall(r"(?m)^  ((?:data )?[a-z]+)\b", known)
         self.assertGreater(len(commands), 10)
         known += "".join(run(*command.split(), "--help").stdout for command in commands)
-        known += "".join(path.read_text() for path in (REPOSITORY / "bench").glob("*.py"))
+        known += "".join(path.read_text() for path in (REPOSITORY / "bench").rglob("*.py"))
         documents = [REPOSITORY / "README.md", REPOSITORY / "bench/README.md", *(REPOSITORY / "docs").glob("*.md")]
         option = r"(?<![\w-])--[a-z][a-z0-9-]+"
         documented = {name for document in documents for name in re.findall(option, document.read_text())}

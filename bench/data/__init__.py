@@ -1,0 +1,1 @@
+"""Generates or reads the data of the benchmarks."""

@@ -1,0 +1,60 @@
+"""The code that all benchmarks share. It needs only the standard library.
+
+A benchmark gets its arguments and the program from `options`, and its data from `files`. It starts commands with
+`processes` and clusters with `nodes`. `results` repeats the measurements in turns, and prints their medians as a table.
+"""
+
+from .files import cache_directory, cached_file, drop_from_page_cache, make_cache, scratch_directory, synthetic_text
+from .nodes import Node, Swarm, fetch, wait_for_results
+from .options import REPOSITORY, add_jobs, find_program, make_parser, parse_counts, require_tool, use_python_package
+from .processes import (
+    Command,
+    RunError,
+    Timing,
+    control_group,
+    limit_memory,
+    measure_peak_mib,
+    read_cpu_seconds,
+    read_memory_kib,
+    run,
+    start,
+    time_call,
+    time_command,
+)
+from .results import median_by_field, print_header, print_row, take_turns
+
+__all__ = [
+    "Command",
+    "Node",
+    "REPOSITORY",
+    "RunError",
+    "Swarm",
+    "Timing",
+    "add_jobs",
+    "cache_directory",
+    "cached_file",
+    "control_group",
+    "drop_from_page_cache",
+    "fetch",
+    "find_program",
+    "limit_memory",
+    "make_cache",
+    "make_parser",
+    "measure_peak_mib",
+    "median_by_field",
+    "parse_counts",
+    "print_header",
+    "print_row",
+    "read_cpu_seconds",
+    "read_memory_kib",
+    "require_tool",
+    "run",
+    "scratch_directory",
+    "start",
+    "synthetic_text",
+    "take_turns",
+    "time_call",
+    "time_command",
+    "use_python_package",
+    "wait_for_results",
+]

@@ -1,0 +1,58 @@
+"""Keeps generated data between runs, and provides a directory for all other files."""
+
+import contextlib
+import os
+import tempfile
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+from .processes import run
+
+
+def cache_directory() -> Path:
+    """Create the directory for generated data, and return its path."""
+    directory = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "hogwild-bench")
+    directory.mkdir(parents=True, exist_ok=True)
+    return directory
+
+
+def cached_file(name: str, write: Callable[[Path], object]) -> Path:
+    """Return the path of a file in the cache. If it is missing, `write` creates it at the path that it receives."""
+    path = cache_directory() / name
+    if not path.exists():
+        with tempfile.TemporaryDirectory(dir=path.parent) as directory:  # so that a partial file is never reused
+            partial = Path(directory, name)
+            write(partial)
+            partial.rename(path)
+    return path
+
+
+@contextlib.contextmanager
+def scratch_directory(parent: Path | None = None) -> Iterator[Path]:
+    """Create a temporary directory, and make it the current one until the context ends."""
+    previous = Path.cwd()
+    with tempfile.TemporaryDirectory(prefix="hogwild-bench-", dir=parent) as directory:
+        os.chdir(directory)
+        try:
+            yield Path(directory)
+        finally:
+            os.chdir(previous)
+
+
+def synthetic_text(hogwild: Path, part: str, rows: int) -> Path:
+    """Return a cached svmlight file with the part "train" or "test" of synth:rcv1."""
+    source = f"synth:rcv1?part={part}&n={rows}"
+    return cached_file(f"rcv1-{rows}.{part}.svm", lambda path: run([hogwild, "data", "synth", source, path]))
+
+
+def make_cache(hogwild: Path, source: str | Path, path: Path) -> Path:
+    """Convert `source` to hogwild's binary format, which nodes map instead of parsing it. Return `path`."""
+    run([hogwild, "data", "convert", source, path])
+    return path
+
+
+def drop_from_page_cache(path: Path) -> None:
+    """Evict a file from memory. Cached pages would not count towards the limit of the process that reads them."""
+    with path.open("rb") as file:
+        os.fdatasync(file.fileno())
+        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)

@@ -1,0 +1,109 @@
+"""Runs commands, and measures or limits their time and memory."""
+
+import contextlib
+import os
+import re
+import resource
+import shlex
+import subprocess
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import NamedTuple
+
+Command = list[str | float | Path]
+
+
+class RunError(Exception):
+    """Raised if a benchmark produces no result, or misses a limit. The message gives the reason."""
+
+
+class Timing(NamedTuple):
+    seconds: float
+    cpu_seconds: float
+
+
+def start(command: Command, variables: dict[str, str] | None = None, **options) -> subprocess.Popen:
+    """Start a command with additional environment `variables`, and without the user's settings for hogwild."""
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("HOGWILD_")}
+    environment.update(variables or {})
+    return subprocess.Popen(list(map(str, command)), stdin=subprocess.DEVNULL, env=environment, **options)
+
+
+def check_exit_code(process: subprocess.Popen, output: str = "") -> None:
+    if process.returncode != 0:
+        raise RunError(f"{shlex.join(process.args)} ended with exit code {process.returncode}\n{output}".strip())
+
+
+def run(command: Command, variables: dict[str, str] | None = None) -> subprocess.CompletedProcess[str]:
+    """Run a command, and capture its output. Raise RunError if it fails."""
+    with start(command, variables, stdout=subprocess.PIPE, stderr=subprocess.PIPE, errors="replace") as process:
+        try:
+            stdout, stderr = process.communicate()
+        finally:
+            process.terminate()  # has an effect only if the benchmark is interrupted
+    check_exit_code(process, stdout + stderr)
+    return subprocess.CompletedProcess(process.args, 0, stdout, stderr)
+
+
+def time_call(function: Callable, *arguments) -> tuple[Timing, object]:
+    """Return the time of a call, and its result. The CPU time includes the child processes that end during the call."""
+
+    def read_clocks() -> Timing:
+        children = resource.getrusage(resource.RUSAGE_CHILDREN)
+        return Timing(time.perf_counter(), time.process_time() + children.ru_utime + children.ru_stime)
+
+    before = read_clocks()
+    result = function(*arguments)
+    after = read_clocks()
+    return Timing(after.seconds - before.seconds, after.cpu_seconds - before.cpu_seconds), result
+
+
+def time_command(command: Command) -> Timing:
+    """Run a command, and return its time. Raise RunError if it fails."""
+    return time_call(run, command)[0]
+
+
+def read_cpu_seconds(pid: int) -> float:
+    """Return the CPU time of a running process, including that of threads that have exited."""
+    return time.clock_gettime((~pid << 3) | 2)  # the clock id of clock_getcpuclockid(pid)
+
+
+def read_memory_kib(pid: int, field: str) -> int:
+    """Return a field of /proc/PID/status, such as VmHWM. A process that is exiting has 0."""
+    match = re.search(rf"{field}:\s+(\d+)", Path(f"/proc/{pid}/status").read_text())
+    return int(match[1]) if match else 0
+
+
+def measure_peak_mib(command: Command) -> float:
+    """Run a command, and return its peak memory. Do not time this run, because the polling slows it down.
+
+    getrusage() would count the memory that a child shares with this process until it executes the program.
+    """
+    peak_kib = 0
+    with start(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
+        while process.poll() is None:
+            peak_kib = max(peak_kib, read_memory_kib(process.pid, "VmHWM"))
+            time.sleep(0.001)
+    check_exit_code(process)
+    return peak_kib / 1024
+
+
+@contextlib.contextmanager
+def control_group(controller: str, name: str, limit: int | str) -> Iterator[Command]:
+    """Create a temporary control group with one limit. Yield a prefix that runs a command in the group."""
+    try:
+        group = Path(tempfile.mkdtemp(prefix="hogwild-", dir=f"/sys/fs/cgroup/{controller}"))
+    except OSError as error:
+        raise RunError(f"a {controller} limit needs root and cgroup v1: {error}") from None
+    try:
+        (group / f"{controller}.{name}").write_text(str(limit))
+        yield ["sh", "-c", f'echo $$ >{group}/cgroup.procs && exec "$@"', "sh"]
+    finally:
+        group.rmdir()
+
+
+def limit_memory(megabytes: float) -> contextlib.AbstractContextManager[Command]:
+    """Return a context that yields a prefix that runs a command with limited memory."""
+    return control_group("memory", "limit_in_bytes", int(megabytes * 1e6))

@@ -1,0 +1,37 @@
+"""Repeats measurements, and prints their results as Markdown tables."""
+
+import statistics
+from collections.abc import Callable, Sequence
+from typing import TypeVar
+
+Subject = TypeVar("Subject")
+Result = TypeVar("Result")
+
+
+def take_turns(measure: Callable[[Subject], Result], subjects: Sequence[Subject], runs: int) -> list[list[Result]]:
+    """Measure each subject `runs` times, and return a list of results for each.
+
+    The subjects take turns, so that a change in the machine's speed affects all of them. Every other round has the
+    reverse order, so that no subject always runs first.
+    """
+    results = [[] for _ in subjects]
+    order = list(zip(subjects, results))
+    for _ in range(runs):
+        for subject, own_results in order:
+            own_results.append(measure(subject))
+        order.reverse()
+    return results
+
+
+def median_by_field(results: Sequence[Result]) -> Result:
+    """Return a named tuple with the median of each field of `results`."""
+    return type(results[0])(*map(statistics.median, zip(*results)))
+
+
+def print_row(*cells: object) -> None:
+    print(f"| {' | '.join(map(str, cells))} |", flush=True)
+
+
+def print_header(*names: str) -> None:
+    print_row(*names)
+    print("|---" * len(names) + "|", flush=True)

@@ -1,0 +1,1 @@
+"""Speed on one machine, beside other programs."""
