@@ -1,0 +1,138 @@
+"""The speed of two hogwild programs on the published jobs.
+
+svmlight, clicks, reviews             the files of the README's table
+fashion, table, wide, small           its arrays; both programs use the Python package of this checkout
+serve-text, serve-batch, serve-table  16 clients that send one text, 100 texts, or one row of a table per request;
+                                      times are per 1,000 requests, and the CPU time is the server's
+replicas-async, replicas-sync         run.sh of this checkout with 100 nodes
+
+After a warm-up, the programs run in pairs. A ratio is the median of NEW over the median of OLD, so NEW is slower if it
+is above 1. The range of the single pairs' ratios shows the noise. Other load on the machine also distorts CPU times.
+
+Needs: apt-get install dataset-fashion-mnist wrk; pip install numpy polars scikit-learn
+"""
+
+import statistics
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+
+from bench.cluster import replicas
+from bench.data.arrays import load_arrays, prepare_arrays
+from bench.data.tables import click_files, review_files
+from bench.harness import (
+    Command,
+    RunError,
+    Timing,
+    add_jobs,
+    find_program,
+    make_parser,
+    print_header,
+    print_row,
+    read_cpu_seconds,
+    require_tool,
+    run,
+    scratch_directory,
+    synthetic_text,
+    take_turns,
+    time_command,
+    use_python_package,
+)
+from bench.speed import arrays, serving, svmlight, tables
+
+REPLICAS = 100
+SERVING_CLIENTS = 16
+SERVING_SECONDS = 2
+
+# A job takes the program and the scale. It prepares the data, warms up, and returns a function that times one run.
+Timer = Callable[[], Timing]
+
+
+def prepare_command(command: Command) -> Timer:
+    run(command)
+    return partial(time_command, command)
+
+
+def prepare_svmlight(hogwild: Path, scale: float) -> Timer:
+    data = synthetic_text(hogwild, "train", round(svmlight.TRAIN_ROWS * scale))
+    return prepare_command(svmlight.train_command(hogwild, data))
+
+
+def prepare_clicks(hogwild: Path, scale: float) -> Timer:
+    data, _ = click_files(round(tables.CLICK_ROWS * scale))
+    return prepare_command([*tables.train_command(hogwild, data), *tables.PEER_SETTINGS])
+
+
+def prepare_reviews(hogwild: Path, scale: float) -> Timer:
+    data, _ = review_files(round(tables.REVIEW_ROWS * scale))
+    return prepare_command(tables.train_command(hogwild, data))
+
+
+def prepare_array(name: str, hogwild: Path, scale: float) -> Timer:
+    X, y = load_arrays(prepare_arrays(name, scale), "train")
+
+    def time_fit() -> Timing:
+        with use_python_package(hogwild):
+            return arrays.time_fit(arrays.make_estimator("hogwild", len(X)), X, y)
+
+    time_fit()
+    return time_fit
+
+
+def prepare_serving(make_job: Callable[[], serving.Job], rows: int, hogwild: Path, _scale: float) -> Timer:
+    require_tool("wrk")
+    job, load = make_job(), serving.Load(rows, SERVING_CLIENTS)
+
+    def time_requests() -> Timing:
+        with serving.run_hogwild(hogwild, job) as server:
+            cpu_before = read_cpu_seconds(server.process.pid)
+            result = serving.measure(server, job, load, SERVING_SECONDS)
+            cpu_seconds = read_cpu_seconds(server.process.pid) - cpu_before
+        if result.errors:
+            raise RunError(f"{result.errors:.0f} requests to {hogwild} failed")
+        return Timing(1000 / result.requests_per_second, 1000 * cpu_seconds / result.requests)
+
+    return time_requests
+
+
+def prepare_replicas(mode: str, hogwild: Path, scale: float) -> Timer:
+    replicas.run_successfully(hogwild, mode, 1)
+    return lambda: replicas.run_successfully(hogwild, mode, max(2, round(REPLICAS * scale))).timing
+
+
+JOBS = {
+    "svmlight": prepare_svmlight,
+    "clicks": prepare_clicks,
+    "reviews": prepare_reviews,
+    **{name: partial(prepare_array, name) for name in ("fashion", "table", "wide", "small")},
+    "serve-text": partial(prepare_serving, serving.make_text_job, 1),
+    "serve-batch": partial(prepare_serving, serving.make_text_job, 100),
+    "serve-table": partial(prepare_serving, serving.make_table_job, 1),
+    "replicas-async": partial(prepare_replicas, "async"),
+    "replicas-sync": partial(prepare_replicas, "sync"),
+}
+
+
+def format_cells(old: list[float], new: list[float]) -> list[str]:
+    """Return both medians, their ratio, and the range of the ratios of the pairs."""
+    old_median, new_median = statistics.median(old), statistics.median(new)
+    ratios = [after / before for before, after in zip(old, new)]
+    spread = f"{min(ratios):.2f} to {max(ratios):.2f}"
+    return [f"{old_median:.4g}", f"{new_median:.4g}", f"**{new_median / old_median:.3f}**", spread]
+
+
+def main() -> None:
+    parser = make_parser(__doc__, runs=5, hogwild=False)
+    parser.add_argument("old", type=find_program, metavar="OLD", help="the program before the change")
+    parser.add_argument("new", type=find_program, metavar="NEW", help="the program after the change")
+    add_jobs(parser, JOBS)
+    parser.add_argument("--scale", type=float, default=1.0, help="multiplies the training rows and the replicas")
+    options = parser.parse_intermixed_args()
+    print_header("job", "old: wall s", "new", "ratio", "pairs", "old: CPU s", "new", "ratio", "pairs")
+    for name in options.jobs:
+        with scratch_directory():
+            timers = [JOBS[name](hogwild, options.scale) for hogwild in (options.old, options.new)]
+            old, new = take_turns(lambda timer: timer(), timers, options.runs)
+        old_wall, old_cpu = zip(*old)
+        new_wall, new_cpu = zip(*new)
+        print_row(name, *format_cells(old_wall, new_wall), *format_cells(old_cpu, new_cpu))
