@@ -127,7 +127,9 @@ BOOST_AUTO_TEST_CASE(the_model_and_the_data_may_be_arguments_or_options) {
 BOOST_AUTO_TEST_CASE(a_seed_may_be_the_url_of_a_node) {
   BOOST_TEST((parse_or_fail("node --join http://a:1/v1/status --join http://b").join ==
               std::vector<HostPort>{{"a", 1}, {"b", 7421}}));
-  check_rejected("node --join https://a:1/", "hogwild members https://a:1 lists it");
+  check_rejected("node --join https://a:1/",
+                 "--join 'https://a:1/': expected the gossip address of a node with HTTPS; hogwild "
+                 "members https://a:1 lists it");
 }
 
 BOOST_AUTO_TEST_CASE(only_a_joiner_without_a_cluster_name_adopts_one) {

@@ -4,6 +4,7 @@
 
 #include "daemon/report/html_report.hpp"
 #include "daemon/report/run_files.hpp"
+#include "tests/daemon/files.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -148,6 +149,16 @@ BOOST_AUTO_TEST_CASE(settings_have_their_types_and_seeds_and_digests_are_text) {
       run, R"({"bias":true,"shard":false,"lambda":0.25,"epochs":2.5,"updates":1000,"loss":"hinge",
                  "max-time":"12s","loss-interval":"1s","broadcast-interval":"200i",
                  "seed":"18446744073709551615","init":"1234567890123456","recipe":"0000000000000012"})");
+}
+
+BOOST_FIXTURE_TEST_CASE(only_logs_without_a_report_are_kept_as_crash_logs, TemporaryDirectory) {
+  write("all_logs.txt", "last words");
+  BOOST_TEST(archive_earlier_files(path()).has_value());
+  write("all_logs.txt", "left in good order");
+  write("report.json", "{}");
+  BOOST_TEST(archive_earlier_files(path()).has_value());
+  BOOST_TEST(read_file_to_string(path() / "all_logs.txt.crashed") == "last words");
+  BOOST_TEST(count_directory_entries(path()) == 1U);
 }
 
 BOOST_AUTO_TEST_SUITE_END()

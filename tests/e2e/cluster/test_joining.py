@@ -2,6 +2,7 @@
 
 import json
 import shlex
+import time
 
 import pytest
 
@@ -32,6 +33,19 @@ def test_the_logged_command_has_the_advertised_address_and_joins_a_named_cluster
     joiner.await_log(f"event=cluster_adopted cluster={name} seed={seed.gossip}")
     assert joiner.json("/v1/config")["sources"]["cluster"] == "cluster"
     assert "refused" not in seed.log + joiner.log
+
+
+def test_a_plain_join_through_the_url_of_a_node_inherits_its_rate_limit(swarm):
+    rate = 2000
+    began = time.monotonic()
+    seed = swarm.start("seed", "--train", "synth:rcv1?n=500", "--rate", rate, "--max-time", "10m")
+    seed.await_training()
+    joiner = swarm.start("joiner", "--join", f"http://{seed.http}/", env=UNNAMED)
+    joiner.await_own_updates()
+    joiner.stop_run()
+    joiner.assert_ends()
+    # A slow machine only lowers the left side and raises the right side.
+    assert joiner.report()["result"]["updates"] <= 2 * rate * (time.monotonic() - began)
 
 
 def test_a_checkpoint_keeps_the_adopted_name_and_never_takes_its_run_to_another_cluster(swarm):

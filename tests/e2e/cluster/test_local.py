@@ -14,6 +14,7 @@ from support import (
     ENDLESS,
     HOGWILD,
     LIMIT_SECONDS,
+    REPOSITORY,
     SIGHUP,
     SIGINT,
     SIGKILL,
@@ -28,8 +29,11 @@ from support import (
     synthetic_rows,
     wait_until,
 )
+from support.terminal import Terminal, strip_ansi_escapes
+from support.upload_server import SENT_FILES, Target
 
 ROW = r"(?m)^ +\d+\.\d+ +\d+\.\d\d +\d+ "
+PENGUINS = [REPOSITORY / "docs/examples/penguins.csv", "--label", "species", "--test", "20%"]
 
 
 def find_processes(directory):
@@ -145,6 +149,33 @@ def test_log_level_0_shows_only_the_result_and_missing_test_data_is_reported(swa
         assert "unknown without test data" in text
 
 
+def test_log_level_0_prints_a_short_result_and_the_link_of_every_uploaded_file(swarm):
+    target = swarm.enter(Target())
+    local = start_in_background(
+        swarm, "local", "sync", 3, 0, *PENGUINS, *ENDLESS, "--upload", target.url, train=None, test=None
+    )
+    url = local.await_text(r"node-1  (http://\S+)\s")[1]
+    read_until(swarm.spawn("watch", url), ROW)
+    hogwild("stop", url)
+    assert local.end() == 0, local.screen
+    assert sorted(target.stored) == SENT_FILES
+    assert sorted(re.findall(rf"{target.url}/link/(\S+)", local.screen)) == SENT_FILES
+    others = [line for line in local.screen.splitlines() if line and target.url not in line and " event=" not in line]
+    assert len(others) <= 12, local.screen
+
+
+@pytest.mark.parametrize(
+    ("command", "code"), [(["train"], 0), (["local", "sync", 2], 0), (["train", "--loss", "x"], 2)]
+)
+def test_only_paths_are_wider_than_a_narrow_terminal(swarm, command, code):
+    out = ["--out", swarm.directory / "out"] if "local" in command else []
+    terminal = swarm.enter(Terminal([HOGWILD, *command, *PENGUINS, *out], columns=72))
+    assert terminal.end() == code, terminal.read()
+    lines = strip_ansi_escapes(terminal.read()).splitlines()
+    prose = [line for line in lines if not re.search(" /| event=", line)]
+    assert 60 < max(map(len, prose)) <= 72, terminal.read()
+
+
 def test_rows_from_standard_input_reach_all_nodes(swarm):
     completed = run_to_end(swarm, "async", 2, train="-", input="".join(synthetic_rows(1000)))
     assert "identical on both nodes" in completed.stdout
@@ -251,7 +282,6 @@ def test_a_key_encrypts_the_run_and_the_printed_command_adds_a_node(swarm):
 def test_the_demo_shows_how_to_kill_a_node_survives_it_and_serves_until_ctrl_c(swarm):
     demo = start_in_background(swarm, "demo", "async", "3", "--max-time", "10m")
     address = demo.await_text(r"Look at it: +(http://\S+)").group(1).removeprefix("http://")
-    assert " --rate 6667\n" in demo.await_text("Add a node: .*\n").group(0)
     demo.await_text(ROW)
     killed = demo.await_text(r"Kill a node: +kill -9 (\d+)").group(1)
     os.kill(int(killed), SIGKILL)
@@ -263,6 +293,19 @@ def test_the_demo_shows_how_to_kill_a_node_survives_it_and_serves_until_ctrl_c(s
     demo.process.send_signal(SIGINT)
     assert demo.end() == 130
     assert_no_processes_remain(swarm)
+
+
+def test_in_sync_mode_the_suggested_kill_causes_an_election_and_the_suggested_url_still_works(swarm):
+    local = start_in_background(swarm, "local", "sync", 3, *ENDLESS)
+    name, pid = local.await_text(r"(node-\d) \w+ the coordinator\nKill it: +kill -9 (\d+)\n").groups()
+    assert re.search(rf"{name} .* process {pid}\n", local.screen)
+    local.await_text(ROW)
+    os.kill(int(pid), SIGKILL)
+    local.await_text(rf"(?!{name})node-\d became the coordinator")
+    url = local.await_text(r"Look at it: +(\S+)")[1]
+    read_until(swarm.spawn("watch", url), ROW)
+    hogwild("stop", url)
+    assert local.end() == 0, local.screen
 
 
 def test_watch_fails_over_to_another_node_when_the_watched_node_dies(swarm):

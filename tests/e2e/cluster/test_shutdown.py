@@ -40,11 +40,11 @@ signal.signal(SIGHUP, signal.SIG_DFL)  # undo `nohup`, because child processes w
 
 
 def terminate(node):
-    """Sends SIGTERM, and checks that the node leaves with a report and no partial files."""
+    """Sends SIGTERM, and checks that the node leaves with a report and a complete log."""
     node.signal(SIGTERM)
     node.assert_ends(143)
     assert node.report()["node"]["state"] == "left"
-    assert list(node.out.glob("*.partial")) == []
+    assert "event=left " in (node.out / "all_logs.txt").read_text()
 
 
 def test_the_state_shows_whether_a_node_loads_trains_or_follows(swarm):

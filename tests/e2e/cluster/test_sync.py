@@ -1,10 +1,11 @@
 """Synchronous runs end with the same model on all nodes, even if the coordinator dies."""
 
+import re
 import time
 
 import pytest
 
-from support import DATA, ENDLESS, SIGKILL, trained
+from support import DATA, ENDLESS, SIGKILL, trained, wait_until
 
 
 def start_sync(swarm, count, *arguments):
@@ -45,6 +46,26 @@ def test_four_nodes_with_several_threads_agree_and_match_the_accuracy_of_a_singl
     for node in nodes:
         assert "event=coordinator " in (node.out / "all_logs.txt").read_text()
     assert accuracy == pytest.approx(trained(*DATA, "--epochs", 5, "--threads", 1)["test_accuracy"], abs=0.01)
+
+
+def test_log_level_3_shows_who_sends_what_to_whom_in_a_round(swarm):
+    nodes = start_sync(swarm, 2, *ENDLESS, "--log-level", 3)
+    name = await_round(nodes[0], 5)["cluster"]["coordinator"]["name"]
+    member, coordinator = sorted(nodes, key=lambda node: node.name == name)
+    member.await_log(f"event=sent kind=delta peer={coordinator.name} ")
+    coordinator.await_log(f"event=received kind=delta peer={member.name} ")
+    steps = [
+        (member, rf"event=sent kind=report peer={coordinator.name} round=(\d+) "),
+        (coordinator, rf"event=received kind=report peer={member.name} round=(\d+) "),
+        (coordinator, rf"event=sent kind=commit peer={member.name} round=(\d+) "),
+        (member, rf"event=received kind=commit peer={coordinator.name} round=(\d+) "),
+        (member, r"event=round number=(\d+) contributors=2"),
+    ]
+    wait_until(
+        lambda: set.intersection(*(set(re.findall(step, node.log)) for node, step in steps)),
+        "all steps of one round are logged",
+    )
+    assert "kind=unknown" not in member.log
 
 
 def test_equal_seeds_give_identical_models(swarm):

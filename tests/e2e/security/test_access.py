@@ -146,11 +146,7 @@ def test_secrets_appear_in_no_log_response_or_file(swarm, proc_file):
     ]:
         places[path] = node.request(path)[2]
     places[proc_file] = pathlib.Path(f"/proc/{node.process.pid}/{proc_file}").read_text(errors="replace")
-    # The logs are written last.
-    wait_until(
-        lambda: (node.out / "all_logs.txt").exists() and not list(node.out.glob("*.partial")),
-        "all files are written",
-    )
+    wait_until(lambda: node.json("/v1/report")["complete"], "all files are written")
     for path in node.out.iterdir():
         places[path.name] = path.read_text(errors="replace")
     for place, text in places.items():
