@@ -56,7 +56,7 @@ def kill_first_half(directory, nodes):
     """Kills the older half of the nodes, which includes the leader, and returns their names."""
     names = {f"node-{number + 1}" for number in range(nodes // 2)}
     for name in names:
-        log = (directory / name / "all_logs.txt.partial").read_text()
+        log = (directory / name / "all_logs.txt").read_text()
         os.kill(int(re.search(r"event=started .* process=(\d+)", log).group(1)), signal.SIGKILL)
     return names
 
