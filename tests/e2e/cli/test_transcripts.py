@@ -9,14 +9,16 @@
     a.csv: no rows               the expected standard output and standard error; … matches any text
     [3]                          the expected exit code, if it is not 0
 
-Each file becomes a test class: `pytest tests/e2e/cli/test_transcripts.py::Csv` runs transcripts/csv.txt.
+To run only transcripts/csv.txt: pytest tests/e2e/cli/test_transcripts.py -k csv.txt
 """
 
 import pathlib
 import re
 import subprocess
 
-from support import LIMIT_SECONDS, SwarmTest, clean_environment, scaled
+import pytest
+
+from support import LIMIT_SECONDS, clean_environment
 
 TRANSCRIPTS = pathlib.Path(__file__).parent / "transcripts"
 
@@ -39,17 +41,17 @@ def encode_file(lines, modifiers):
     return "".join(line + "\n" for line in lines).encode()
 
 
-def check_command(test, command, lines):
+def check_command(directory, command, lines):
     """Runs a shell command, and compares its output and exit code with the expected `lines`."""
     completed = subprocess.run(
         command,
         shell=True,
-        cwd=test.directory,
+        cwd=directory,
         env=clean_environment(),
         stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
-        timeout=scaled(LIMIT_SECONDS),
+        timeout=LIMIT_SECONDS,
         check=False,
     )
     lines = [line for line in lines if line]
@@ -57,34 +59,32 @@ def check_command(test, command, lines):
     output = completed.stdout.decode(errors="replace")
     expected = "".join(line + "\n" for line in lines)
     if not re.fullmatch(".*".join(map(re.escape, expected.split("…"))), output, re.DOTALL):
-        test.assertEqual(output, expected, command)
-    test.assertEqual(completed.returncode, code, command + "\n" + output)
+        assert output == expected, command
+    assert completed.returncode == code, command + "\n" + output
 
 
-def make_test(text):
-    """Returns a test method that runs the steps of one case."""
-
-    def test(self):
-        table = None
-        for header, lines in parse_steps(text):
-            name, *modifiers = header.split()[1:]
-            if modifiers == ["each"]:
-                table = name, [line.split(" → ") for line in lines if line]
-            elif header.startswith("--- "):
-                self.write(name, encode_file(lines, modifiers))
-            elif table is None:
-                check_command(self, header[2:], lines)
-            else:
-                for content, result in table[1]:
-                    self.write(table[0], encode_file([content], ["escaped"]))
-                    with self.subTest(content):
-                        check_command(self, header[2:], [line.replace("→", result) for line in lines])
-                table = None
-
-    return test
+def read_cases():
+    """Yields the text of each case as a parameter, named after its file and its title."""
+    for path in sorted(TRANSCRIPTS.glob("*.txt")):
+        for title, text in re.findall(r"(?ms)^## (.*?)\n(.*?)(?=^## |\Z)", path.read_text()):
+            yield pytest.param(text, id=path.name + "-" + re.sub(r"\W+", "_", title.lower()))
 
 
-for path in sorted(TRANSCRIPTS.glob("*.txt")):
-    cases = re.findall(r"(?ms)^## (.*?)\n(.*?)(?=^## |\Z)", path.read_text())
-    tests = {"test_" + re.sub(r"\W+", "_", title.lower()): make_test(text) for title, text in cases}
-    globals()[path.stem.title()] = type(path.stem.title(), (SwarmTest,), {**tests, "maxDiff": None})
+@pytest.mark.parametrize("case", list(read_cases()))
+def test_transcript(swarm, case):
+    table = None
+    for header, lines in parse_steps(case):
+        name, *modifiers = header.split()[1:]
+        if modifiers == ["each"]:
+            table = name, [line.split(" → ") for line in lines if line]
+        elif header.startswith("--- "):
+            swarm.write(name, encode_file(lines, modifiers))
+        elif table is None:
+            check_command(swarm.directory, header[2:], lines)
+        else:
+            file_name, rows = table
+            for content, result in rows:
+                print(f"{file_name}: {content}")  # pytest shows this after a failure
+                swarm.write(file_name, encode_file([content], ["escaped"]))
+                check_command(swarm.directory, header[2:], [line.replace("→", result) for line in lines])
+            table = None

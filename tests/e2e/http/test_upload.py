@@ -9,8 +9,8 @@ from support import (
     DATA,
     FILES,
     HOGWILD,
+    LIMIT_SECONDS,
     SIGKILL,
-    SwarmTest,
     clean_environment,
     hogwild,
     needs_tool,
@@ -23,139 +23,148 @@ from support.upload_server import Target
 TABLE_HEADING = r" +seconds +epoch +rows .* test_loss +accuracy\n"
 
 
-class Upload(SwarmTest):
-    def train(self, *arguments):
-        node = self.start("node-1", *DATA, "--epochs", "1", *arguments)
-        node.assert_ends(limit=40)
-        return node
+def train(swarm, *arguments):
+    node = swarm.start("node-1", *DATA, "--epochs", "1", *arguments)
+    node.assert_ends()
+    return node
 
-    def test_a_busy_server_is_retried_and_the_report_is_sent_last_with_all_links(self):
-        with Target([503]) as target:
-            node = self.train("--upload", target.url, "--upload-model")
-            self.assertEqual(sorted(target.stored), FILES)
-            self.assertEqual(len(target.requests), len(FILES) + 1)
-            self.assertEqual(target.requests[-1], "/report.json")
-            for name in ["model.liblinear", "weights.csv", "val_stats.csv", "train_stats.csv"]:
-                self.assertEqual(target.stored[name], (node.out / name).read_bytes())
-            sent = json.loads(target.stored["report.json"])
-            self.assertEqual(set(sent["links"]), set(FILES) - {"report.json"})
-            self.assertEqual(node.report()["links"]["report.json"], f"{target.url}/link/report.json")
-            self.assertIn(f"{target.url}/link/weights.csv", target.stored["report.html"].decode())
 
-    def test_a_rejected_file_is_reported_and_the_others_are_uploaded(self):
-        with Target([403]) as target:
-            node = self.train("--upload", target.url, "--upload-model", "--on-finish", "exit")
-            report = node.report()
-            self.assertEqual(set(report["links"]), set(FILES) - {"model.liblinear"})
-            self.assertEqual(list(report["upload"]["errors"]), ["model.liblinear"])
-            self.assertIn("403", report["upload"]["errors"]["model.liblinear"])
-            self.assertRegex(node.stdout, TABLE_HEADING)
+def test_a_busy_server_is_retried_and_the_report_is_sent_last_with_all_links(swarm):
+    with Target([503]) as target:
+        node = train(swarm, "--upload", target.url, "--upload-model")
+        assert sorted(target.stored) == FILES
+        assert len(target.requests) == len(FILES) + 1
+        assert target.requests[-1] == "/report.json"
+        for name in ["model.liblinear", "weights.csv", "val_stats.csv", "train_stats.csv"]:
+            assert target.stored[name] == (node.out / name).read_bytes()
+        sent = json.loads(target.stored["report.json"])
+        assert set(sent["links"]) == set(FILES) - {"report.json"}
+        assert node.report()["links"]["report.json"] == f"{target.url}/link/report.json"
+        assert f"{target.url}/link/weights.csv" in target.stored["report.html"].decode()
 
-    def test_the_report_command_retries_a_failed_upload(self):
-        with Target([403] * len(FILES)) as target:
-            node = self.train("--upload", target.url, "--upload-model")
-            self.assertFalse(node.report()["links"])
-        retry_command = re.search(r'again="hogwild (report \S+) --upload', node.log).group(1).split()
-        with Target([500]) as target:
-            completed = hogwild(*retry_command, "--upload", target.url, "--upload-model")
-            self.assertIn(f"to {target.url}", completed.stderr)
-            self.assertEqual(sorted(target.stored), FILES)
-            for name in FILES:
-                self.assertIn(f"{name}  {target.url}/link/{name}", completed.stdout)
-            links = node.report()["links"]
-            self.assertEqual(set(links), set(FILES))
-            printed = hogwild("report", node.out)
-            self.assertIn(links["weights.csv"], printed.stdout)
-            self.assertIn(links["weights.csv"], (node.out / "report.html").read_text())
-        with Target([403] * len(FILES)) as target:
-            completed = hogwild("report", node.out, "--upload", target.url, "--upload-model", code=1)
-            self.assertIn("model.liblinear was not sent", completed.stderr)
-        hogwild("report", self.directory, code=3)
-        hogwild("report", self.write("report.json", "{}").parent, code=3)
 
-    def test_a_proxy_from_the_environment_is_used_and_reported(self):
-        with Target() as proxy:
-            node = self.train()
-            completed = hogwild(
-                "report",
-                node.out,
-                "--upload",
-                "http://upload.invalid/x",
-                "--upload-model",
-                env=clean_environment(http_proxy=proxy.url),
-            )
-            self.assertIn(f"through the proxy {proxy.url[7:]}", completed.stderr)
-            self.assertEqual(proxy.requests[0], "http://upload.invalid/x/model.liblinear")
+def test_a_rejected_file_is_reported_and_the_others_are_uploaded(swarm):
+    with Target([403]) as target:
+        node = train(swarm, "--upload", target.url, "--upload-model", "--on-finish", "exit")
+        report = node.report()
+        assert set(report["links"]) == set(FILES) - {"model.liblinear"}
+        assert list(report["upload"]["errors"]) == ["model.liblinear"]
+        assert "403" in report["upload"]["errors"]["model.liblinear"]
+        assert re.search(TABLE_HEADING, node.stdout)
 
-    @needs_tool("openssl")
-    def test_https_requires_a_trusted_certificate(self):
-        certificate, key = self.certificate()
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        context.load_cert_chain(certificate, key)
-        with Target(tls=context) as target:
-            url = target.url.replace("http:", "https:")
-            node = self.train("--upload", url, "--upload-model", "--ca-file", certificate)
-            self.assertEqual(sorted(target.stored), FILES, node.log)
-            target.stored.clear()
-            untrusted = run("report", node.out, "--upload", url, "--upload-model")
-            self.assertEqual((untrusted.returncode, target.stored), (1, {}))
-            self.assertIn("certificate that is not trusted", untrusted.stderr)
-            hogwild(
-                "report",
-                node.out,
-                "--upload",
-                url,
-                "--upload-model",
-                env=clean_environment(SSL_CERT_FILE=str(certificate)),
-            )
-            self.assertEqual(sorted(target.stored), FILES)
 
-    def test_an_unreachable_server_does_not_fail_the_run_and_the_statistics_are_printed(self):
-        node = self.train("--upload", "http://127.0.0.1:9")
-        node.await_log("upload_failed")
-        self.assertRegex(node.stdout, TABLE_HEADING)
-        updates = [line.split(",")[1] for line in (node.out / "val_stats.csv").read_text().splitlines()[1:]]
-        self.assertEqual([line.split()[2] for line in node.stdout.splitlines()[1:]], updates)
-        self.assertFalse(node.report()["links"])
-        self.assertEqual(sorted(os.listdir(node.out)), FILES)
+def test_the_report_command_retries_a_failed_upload(swarm):
+    with Target([403] * len(FILES)) as target:
+        node = train(swarm, "--upload", target.url, "--upload-model")
+        assert not node.report()["links"]
+    retry_command = re.search(r'again="hogwild (report \S+) --upload', node.log).group(1).split()
+    with Target([500]) as target:
+        completed = hogwild(*retry_command, "--upload", target.url, "--upload-model")
+        assert f"to {target.url}" in completed.stderr
+        assert sorted(target.stored) == FILES
+        for name in FILES:
+            assert f"{name}  {target.url}/link/{name}" in completed.stdout
+        links = node.report()["links"]
+        assert set(links) == set(FILES)
+        printed = hogwild("report", node.out)
+        assert links["weights.csv"] in printed.stdout
+        assert links["weights.csv"] in (node.out / "report.html").read_text()
+    with Target([403] * len(FILES)) as target:
+        completed = hogwild("report", node.out, "--upload", target.url, "--upload-model", code=1)
+        assert "model.liblinear was not sent" in completed.stderr
+    hogwild("report", swarm.directory, code=3)
+    hogwild("report", swarm.write("report.json", "{}").parent, code=3)
 
-    def test_the_result_is_shown_during_the_upload_and_a_failure_afterwards(self):
-        with Target(["stall", *[403] * len(FILES)]) as target:
-            command = [HOGWILD, "local", "async", 2, 0, *DATA, "--epochs", 1, "--out", self.directory]
-            terminal = self.enterContext(Terminal([*command, "--upload", target.url]))
-            self.assertTrue(target.stalled.wait(40))
-            terminal.await_text("model identical on both nodes")
-            self.assertNotIn("test_loss", terminal.read())  # level 0 shows no table
-            target.released.set()
-            self.assertEqual(terminal.end(), 0, terminal.read())
-        screen = strip_ansi_escapes(terminal.read())
-        self.assertRegex(screen, rf"\nThe upload to {target.url} failed \(.* 403 .*report\.html\.\n{TABLE_HEADING}")
-        self.assertEqual((screen.count("model identical"), screen.count("event=")), (1, 0), screen)
 
-    def test_a_signal_during_the_upload_does_not_hide_the_result(self):
-        with Target(["stall"]) as target:
-            node = self.start("node-1", *DATA, "--epochs", "1", "--upload", target.url)
-            self.assertTrue(target.stalled.wait(40))
-            node.await_log("event=result ")
-            node.process.terminate()
-            node.assert_ends(0, "event=result ")
-            self.assertEqual(node.report()["node"]["state"], "finished")
+def test_a_proxy_from_the_environment_is_used_and_reported(swarm):
+    with Target() as proxy:
+        node = train(swarm)
+        completed = hogwild(
+            "report",
+            node.out,
+            "--upload",
+            "http://upload.invalid/x",
+            "--upload-model",
+            env=clean_environment(http_proxy=proxy.url),
+        )
+        assert f"through the proxy {proxy.url[7:]}" in completed.stderr
+        assert proxy.requests[0] == "http://upload.invalid/x/model.liblinear"
 
-    def test_a_node_that_does_not_upload_logs_the_command_to_do_so(self):
-        run = [*DATA, "--epochs", 1]
-        _, second = self.start_together(run, [*run, "--upload", "http://127.0.0.1:9"])
-        second.assert_ends(0, r"event=not_uploaded again=\"hogwild report \S+ --upload http://127.0.0.1:9")
 
-    def test_the_next_member_uploads_the_files_if_the_uploader_dies(self):
-        with Target(["stall"]) as target:
-            nodes = self.start_swarm(3, "--epochs", "1", "--upload", target.url, "--upload-model")
-            self.assertTrue(target.stalled.wait(40))
-            uploader = wait_until(
-                lambda: next((node for node in nodes if "event=uploading" in node.log), None), "an uploader"
-            )
-            uploader.signal(SIGKILL)
-            rest = [node for node in nodes if node is not uploader]
-            report = self.assert_same_result(rest, accuracy=0.5)
-            self.assertEqual(sorted(target.stored), FILES)
-            self.assertIn("report.json", report["links"])
-            self.assertEqual(len({str(node.report()["links"]) for node in rest}), 1)
+@needs_tool("openssl")
+def test_https_requires_a_trusted_certificate(swarm):
+    certificate, key = swarm.certificate()
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(certificate, key)
+    with Target(tls=context) as target:
+        url = target.url.replace("http:", "https:")
+        node = train(swarm, "--upload", url, "--upload-model", "--ca-file", certificate)
+        assert sorted(target.stored) == FILES, node.log
+        target.stored.clear()
+        untrusted = run("report", node.out, "--upload", url, "--upload-model")
+        assert (untrusted.returncode, target.stored) == (1, {})
+        assert "certificate that is not trusted" in untrusted.stderr
+        hogwild(
+            "report",
+            node.out,
+            "--upload",
+            url,
+            "--upload-model",
+            env=clean_environment(SSL_CERT_FILE=str(certificate)),
+        )
+        assert sorted(target.stored) == FILES
+
+
+def test_an_unreachable_server_does_not_fail_the_run_and_the_statistics_are_printed(swarm):
+    node = train(swarm, "--upload", "http://127.0.0.1:9")
+    node.await_log("upload_failed")
+    assert re.search(TABLE_HEADING, node.stdout)
+    updates = [line.split(",")[1] for line in (node.out / "val_stats.csv").read_text().splitlines()[1:]]
+    assert [line.split()[2] for line in node.stdout.splitlines()[1:]] == updates
+    assert not node.report()["links"]
+    assert sorted(os.listdir(node.out)) == FILES
+
+
+def test_the_result_is_shown_during_the_upload_and_a_failure_afterwards(swarm):
+    with Target(["stall", *[403] * len(FILES)]) as target:
+        command = [HOGWILD, "local", "async", 2, 0, *DATA, "--epochs", 1, "--out", swarm.directory]
+        terminal = swarm.enter(Terminal([*command, "--upload", target.url]))
+        assert target.stalled.wait(LIMIT_SECONDS)
+        terminal.await_text("model identical on both nodes")
+        assert "test_loss" not in terminal.read()  # level 0 shows no table
+        target.released.set()
+        assert terminal.end() == 0, terminal.read()
+    screen = strip_ansi_escapes(terminal.read())
+    assert re.search(rf"\nThe upload to {target.url} failed \(.* 403 .*report\.html\.\n{TABLE_HEADING}", screen)
+    assert (screen.count("model identical"), screen.count("event=")) == (1, 0), screen
+
+
+def test_a_signal_during_the_upload_does_not_hide_the_result(swarm):
+    with Target(["stall"]) as target:
+        node = swarm.start("node-1", *DATA, "--epochs", "1", "--upload", target.url)
+        assert target.stalled.wait(LIMIT_SECONDS)
+        node.await_log("event=result ")
+        node.process.terminate()
+        node.assert_ends(0, "event=result ")
+        assert node.report()["node"]["state"] == "finished"
+
+
+def test_a_node_that_does_not_upload_logs_the_command_to_do_so(swarm):
+    run = [*DATA, "--epochs", 1]
+    _, second = swarm.start_together(run, [*run, "--upload", "http://127.0.0.1:9"])
+    second.assert_ends(0, r"event=not_uploaded again=\"hogwild report \S+ --upload http://127.0.0.1:9")
+
+
+def test_the_next_member_uploads_the_files_if_the_uploader_dies(swarm):
+    with Target(["stall"]) as target:
+        nodes = swarm.start_swarm(3, "--epochs", "1", "--upload", target.url, "--upload-model")
+        assert target.stalled.wait(LIMIT_SECONDS)
+        uploader = wait_until(
+            lambda: next((node for node in nodes if "event=uploading" in node.log), None), "an uploader"
+        )
+        uploader.signal(SIGKILL)
+        rest = [node for node in nodes if node is not uploader]
+        report = swarm.assert_same_result(rest, accuracy=0.5)
+        assert sorted(target.stored) == FILES
+        assert "report.json" in report["links"]
+        assert len({str(node.report()["links"]) for node in rest}) == 1
