@@ -59,6 +59,15 @@ def test_its_defaults_do_not_override_user_settings(swarm):
     assert report["settings"]["loss"] == "logistic"
 
 
+@needs_wordnet
+def test_the_example_takes_the_options_that_its_output_suggests(swarm):
+    options = ["--epochs", "1", "--upload=none"]
+    completed = run_script(swarm, "sync", "1", *options, TRAIN="", TEST="", UPLOAD=f"http://{UNREACHABLE}")
+    assert completed.returncode == 0, completed.stdout + completed.stderr
+    assert re.search(r"= 1\.\d\d epochs", completed.stdout)
+    assert UNREACHABLE not in completed.stdout
+
+
 @pytest.mark.parametrize(
     ("arguments", "word"),
     [
@@ -66,6 +75,7 @@ def test_its_defaults_do_not_override_user_settings(swarm):
         (["async", "0"], "REPLICAS"),
         (["async", "x"], "REPLICAS"),
         (["async", "1", "4"], "LOGLEVEL"),
+        (["async", "1", "1", "1"], "usage"),
         (["down", "now"], "usage"),
     ],
 )

@@ -128,7 +128,7 @@ def test_an_unreachable_server_does_not_fail_the_run_and_the_statistics_are_prin
 def test_the_result_is_shown_during_the_upload_and_a_failure_afterwards(swarm):
     with Target(["stall", *[403] * len(FILES)]) as target:
         command = [HOGWILD, "local", "async", 2, 0, *DATA, "--epochs", 1, "--out", swarm.directory]
-        terminal = swarm.enter(Terminal([*command, "--upload", target.url]))
+        terminal = swarm.enter(Terminal([*command, "--upload", target.url], columns=500))  # no line is wrapped
         assert target.stalled.wait(LIMIT_SECONDS)
         terminal.await_text("model identical on both nodes")
         assert "test_loss" not in terminal.read()  # level 0 shows no table

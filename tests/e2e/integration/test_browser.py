@@ -151,6 +151,21 @@ def test_a_waiting_node_shows_what_it_waits_for_and_how_to_proceed(swarm, browse
     assert_no_errors_or_external_requests(page, f"http://{node.http}/")
 
 
+@pytest.mark.timing  # the node waits only three seconds for the next poll
+def test_the_page_keeps_the_result_after_its_node_has_exited(swarm, browser):
+    node = swarm.start("node-1", *DATA, *ENDLESS)
+    page = open_tab(browser, f"http://{node.http}/")
+    page.wait_for_text("#headline", "Training: epoch")
+    assert not page.page.is_visible("#exit-note")
+    node.stop_run()
+    node.assert_ends()
+    page.page.wait_for_selector("#exit-note")
+    assert str(node.out) in page.text("#exit-note")
+    assert re.fullmatch(r"Finished: [\d.]+\s% accuracy", page.text("#headline"))
+    assert not page.page.is_visible("#downloads")
+    save_screenshots(page, "exited")
+
+
 def test_the_page_shows_a_death_and_a_join_also_after_moving_to_the_new_node(swarm, browser):
     nodes = swarm.start_swarm(3, *ENDLESS)
     url = f"http://{nodes[0].http}/"
