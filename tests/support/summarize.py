@@ -6,9 +6,12 @@ import pathlib
 import sys
 from xml.etree import ElementTree
 
+# Boost.Test reports the cases that --run_test leaves out as skipped, with this reason.
+NOT_SELECTED = "- reason: 'disabled'"
+
 
 def read_outcomes(report):
-    """Yields (outcome, name) for each test case of a JUnit report."""
+    """Yields (outcome, name) for each selected test case of a JUnit report."""
     try:
         cases = ElementTree.parse(report).iter("testcase")
     except ElementTree.ParseError:  # the program crashed before it finished the report
@@ -20,16 +23,13 @@ def read_outcomes(report):
             yield "failed", name
         elif case.find("skipped") is None:
             yield "passed", name
-        else:
+        elif NOT_SELECTED not in case.findtext("system-out", ""):
             yield "skipped", name
 
 
 def read_step_outcomes(directory):
     """Returns the outcomes of a step. A step without reports is one test, and a nonzero exit status is a failure."""
     outcomes = [outcome for report in sorted(directory.glob("*.xml")) for outcome in read_outcomes(report)]
-    # A program that runs in parts reports the cases of its other parts as skipped.
-    has_run = {name for outcome, name in outcomes if outcome != "skipped"}
-    outcomes = [(outcome, name) for outcome, name in outcomes if outcome != "skipped" or name not in has_run]
     if os.environ.get("CI") == "true":
         outcomes = [
             ("failed", f"{name} was skipped, which CI=true does not allow") if outcome == "skipped" else (outcome, name)
