@@ -1,7 +1,7 @@
 # Fuzz targets for all input that an unauthenticated peer can send. corpus/NAME holds each target's seed inputs.
 fuzz_targets = {
   'encryption': [['fuzz_encryption.cpp'], node_core_dep],
-  'node': [['fuzz_node.cpp', '../sim/sim_cluster.cpp', '../sim/sim_network.cpp', '../sim/sim_node.cpp', '../sim/message_log.cpp'], node_core_dep],
+  'node': [['fuzz_node.cpp'], simulator_dep],
   'http': [['fuzz_http.cpp'], http_dep],
 }
 foreach name, target : fuzz_targets

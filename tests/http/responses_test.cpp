@@ -1,5 +1,4 @@
 #include <boost/json.hpp>
-#include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <cstdlib>
 #include <fstream>
@@ -17,6 +16,7 @@ BOOST_AUTO_TEST_SUITE(responses)
 /// The exact responses of nodes in three fixed states. Users' scripts depend on these formats.
 constexpr std::string_view kGoldenResponses =
 #include "tests/http/responses.inc"
+#include "tests/support/unit_test.hpp"
     ;
 
 /// Fills `node` with the state of a finished synchronous run in which every value is known.

@@ -13,6 +13,7 @@
 #include "http/server/server.hpp"
 #include "tests/http/fake_backend.hpp"
 #include "tests/http/raw_sockets.hpp"
+#include "tests/support/function_ref.hpp"
 
 namespace hogwild::http {
 
@@ -33,20 +34,23 @@ class RunningServer {
   RunningServer& operator=(const RunningServer&) = delete;
 
   /// Runs `function` on the network thread and returns its result.
-  template <typename Function>
-  std::invoke_result_t<Function&> call(Function function) {
-    std::packaged_task<std::invoke_result_t<Function&>()> task(std::move(function));
-    auto result = task.get_future();
-    boost::asio::post(context_, std::move(task));
-    return result.get();
+  template <typename Function, typename Result = std::invoke_result_t<Function>>
+  Result call(const Function& function) {
+    if constexpr (std::is_void_v<Result>) {
+      run_on_network_thread(function);
+    } else {
+      std::optional<Result> result;
+      run_on_network_thread([&] { result.emplace(function()); });
+      return std::move(*result);
+    }
   }
 
   /// Polls `predicate` on the network thread until it is true. Returns false after 20 s.
-  template <typename Predicate>
-  bool wait_until(Predicate predicate) {
-    const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(20);
+  bool wait_until(FunctionRef<bool()> predicate) {
+    // The steady clock may be stopped.
+    const auto end = std::chrono::system_clock::now() + std::chrono::seconds(20);
     while (!call(predicate)) {
-      if (std::chrono::steady_clock::now() > end) return false;
+      if (std::chrono::system_clock::now() > end) return false;
       std::this_thread::yield();
     }
     return true;
@@ -68,6 +72,13 @@ class RunningServer {
   HostPort bound;
 
  private:
+  void run_on_network_thread(FunctionRef<void()> function) {
+    std::packaged_task<void()> task(function);
+    auto done = task.get_future();
+    boost::asio::post(context_, [task = std::move(task)]() mutable { task(); });
+    done.get();
+  }
+
   boost::asio::io_context context_;
   boost::asio::executor_work_guard<boost::asio::io_context::executor_type> guard_{
       context_.get_executor()};

@@ -124,7 +124,7 @@ void SimCluster::run_for(Duration time) {
   run_until([] { return false; }, time);
 }
 
-bool SimCluster::run_until(const std::function<bool()>& condition, Duration timeout) {
+bool SimCluster::run_until(FunctionRef<bool()> condition, Duration timeout) {
   const Instant end = now_ + timeout;
   while (violation_.empty()) {
     if (condition()) return true;

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "membership/swim.hpp"
+#include "tests/support/function_ref.hpp"
 
 namespace hogwild::membership::sim {
 
@@ -99,7 +100,7 @@ class SimCluster {
   void run_for(Duration time);
   /// Runs until `condition` is true, which is checked after each event. Returns false after
   /// `timeout` or after a violation.
-  bool run_until(const std::function<bool()>& condition, Duration timeout);
+  bool run_until(FunctionRef<bool()> condition, Duration timeout);
 
   [[nodiscard]] Instant now() const { return now_; }
   [[nodiscard]] std::size_t size() const { return nodes_.size(); }

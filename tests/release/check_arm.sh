@@ -47,8 +47,7 @@ CROSS
 fi
 compile "$arm_build" daemon/hogwild
 # Emulation takes 20 times as long.
-meson test -C "$arm_build" --print-errorlogs --timeout-multiplier 20 \
-  membership sgd_data sgd_learn sgd_model sgd_run node_core daemon_base
+meson test -C "$arm_build" --print-errorlogs --timeout-multiplier 20 cluster learning learning_expensive run daemon
 
 cat >"$arm_build/hogwild" <<PROGRAM
 #!/bin/sh

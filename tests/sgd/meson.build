@@ -1,41 +1,24 @@
-sgd_data_test = executable('sgd_data_test', 'main.cpp',
-  files(
-    'base/array_test.cpp', 'base/decimal_test.cpp', 'base/parallel_test.cpp',
-    'data/cache_test.cpp', 'data/column_inference_test.cpp', 'data/column_scale_test.cpp', 'data/csv_test.cpp',
-    'data/dense_layout_test.cpp', 'data/labels_test.cpp', 'data/line_reader_test.cpp', 'data/load_test.cpp',
-    'data/parse_values_test.cpp', 'data/recipe_test.cpp', 'data/standardization_test.cpp',
-    'data/table_loader_test.cpp', 'data/table_stream_test.cpp', 'data/tokenizer_test.cpp',
-    'data/train_test_split_test.cpp', 'data/training_rows_test.cpp'),
-  dependencies: [sgd_data_dep, boost_test, openssl], cpp_args: unoptimized)
-# Mutates valid input. HOGWILD_FUZZ_CASES sets the number of cases of each kind.
-sgd_data_fuzz_test = executable('sgd_data_fuzz_test', 'main.cpp',
-  'data/fuzz_test.cpp',
-  dependencies: [sgd_data_dep, boost_test], cpp_args: unoptimized)
+# Data, learners and models.
+sgd_learning_tests = files(
+  'base/array_test.cpp', 'base/decimal_test.cpp', 'base/parallel_test.cpp',
+  'data/cache_test.cpp', 'data/column_inference_test.cpp', 'data/column_scale_test.cpp', 'data/csv_test.cpp',
+  'data/dense_layout_test.cpp', 'data/labels_test.cpp', 'data/line_reader_test.cpp', 'data/load_test.cpp',
+  'data/parse_values_test.cpp', 'data/recipe_test.cpp', 'data/standardization_test.cpp', 'data/table_loader_test.cpp',
+  'data/table_stream_test.cpp', 'data/tokenizer_test.cpp', 'data/train_test_split_test.cpp', 'data/training_rows_test.cpp',
+  'learn/calibration_test.cpp', 'learn/class_weight_test.cpp', 'learn/convergence_test.cpp', 'learn/dense_rows_test.cpp',
+  'learn/evaluation_report_test.cpp', 'learn/kernels_test.cpp', 'learn/local_model_test.cpp', 'learn/mean_loss_test.cpp',
+  'learn/metrics_test.cpp', 'learn/pending_delta_test.cpp', 'learn/round_barrier_test.cpp', 'learn/row_queue_test.cpp',
+  'learn/shared_sums_test.cpp', 'learn/solver_test.cpp', 'learn/target_scale_test.cpp', 'learn/weights_test.cpp',
+  'learn/worker_test.cpp',
+  'model/binary_model_test.cpp', 'model/feature_importance_test.cpp', 'model/model_file_test.cpp',
+  'model/prediction_table_test.cpp', 'model/predictor_test.cpp')
+sgd_learning_tests += files('learn/tsan_timed_lock.cpp')
 
-sgd_learn_test = executable('sgd_learn_test', 'main.cpp',
-  files(
-    'learn/calibration_test.cpp', 'learn/class_weight_test.cpp', 'learn/convergence_test.cpp', 'learn/evaluation_report_test.cpp',
-    'learn/dense_rows_test.cpp', 'learn/kernels_test.cpp',
-    'learn/local_model_test.cpp', 'learn/mean_loss_test.cpp', 'learn/metrics_test.cpp', 'learn/pending_delta_test.cpp',
-    'learn/round_barrier_test.cpp', 'learn/row_queue_test.cpp', 'learn/shared_sums_test.cpp', 'learn/solver_test.cpp',
-    'learn/target_scale_test.cpp', 'learn/tsan_timed_lock.cpp', 'learn/weights_test.cpp', 'learn/worker_test.cpp'),
-  dependencies: [sgd_learn_dep, eigen, boost_test], cpp_args: unoptimized)
-sgd_model_test = executable('sgd_model_test', 'main.cpp',
-  files(
-    'model/binary_model_test.cpp', 'model/feature_importance_test.cpp', 'model/model_file_test.cpp',
-    'model/prediction_table_test.cpp', 'model/predictor_test.cpp'),
-  dependencies: [sgd_model_dep, boost_test], cpp_args: unoptimized)
-
-sgd_run_test = executable('sgd_run_test', 'main.cpp',
-  files(
-    'sampling/block_counts_test.cpp', 'sampling/block_sampler_test.cpp', 'sampling/sampling_test.cpp',
-    'job/data_summary_test.cpp', 'job/defaults_test.cpp', 'job/repeated_work_test.cpp', 'job/summary_constants_test.cpp',
-    'replica/delta_log_test.cpp', 'replica/delta_test.cpp', 'replica/replica_test.cpp', 'replica/seq_window_test.cpp',
-    'run/bootstrap_test.cpp', 'run/evaluator_test.cpp', 'run/heartbeat_test.cpp', 'run/leader_test.cpp', 'run/rounds_test.cpp',
-    'run/run_test.cpp', 'run/send_window_test.cpp', 'run/lifecycle_test.cpp', 'run/snapshot_test.cpp', 'run/steps_test.cpp',
-    'run/timeouts_test.cpp', 'run/transfer_test.cpp'),
-  dependencies: [sgd_run_dep, boost_test], cpp_args: unoptimized)
-# This is a separate program, because it counts all allocations of the process.
-sgd_replica_allocation_test = executable('sgd_replica_allocation_test', 'main.cpp',
-  'replica/allocation_test.cpp',
-  dependencies: [sgd_run_dep, boost_test], cpp_args: unoptimized)
+# Jobs, and the protocol of a run.
+sgd_run_tests = files(
+  'sampling/block_counts_test.cpp', 'sampling/block_sampler_test.cpp', 'sampling/sampling_test.cpp',
+  'job/data_summary_test.cpp', 'job/defaults_test.cpp', 'job/repeated_work_test.cpp', 'job/summary_constants_test.cpp',
+  'replica/delta_log_test.cpp', 'replica/delta_test.cpp', 'replica/replica_test.cpp', 'replica/seq_window_test.cpp',
+  'run/bootstrap_test.cpp', 'run/evaluator_test.cpp', 'run/heartbeat_test.cpp', 'run/leader_test.cpp',
+  'run/lifecycle_test.cpp', 'run/rounds_test.cpp', 'run/run_test.cpp', 'run/send_window_test.cpp', 'run/snapshot_test.cpp',
+  'run/steps_test.cpp', 'run/timeouts_test.cpp', 'run/transfer_test.cpp')

@@ -2,13 +2,14 @@
 //
 // HOGWILD_SIM_SEEDS=N runs N seeds. HOGWILD_SIM_SEED=S runs only the seed S, to replay a failure.
 #include <algorithm>
-#include <boost/test/unit_test.hpp>
 #include <map>
 #include <random>
 #include <vector>
 
 #include "tests/sim/sim_checks.hpp"
+#include "tests/support/function_ref.hpp"
 #include "tests/support/seeds.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sim {
 
@@ -165,7 +166,7 @@ struct FaultInjector {
 };
 
 void for_each_seed(const std::vector<std::uint64_t>& seeds,
-                   const std::function<void(FaultInjector&)>& test) {
+                   FunctionRef<void(FaultInjector&)> test) {
   for (const std::uint64_t seed : seeds) {
     FaultInjector faults{seed};
     BOOST_TEST_CONTEXT("HOGWILD_SIM_SEED=" << seed) { test(faults); }

@@ -2,11 +2,12 @@
 // and work that was done twice does not end the run early.
 #include <algorithm>
 #include <array>
-#include <boost/test/unit_test.hpp>
 #include <limits>
 #include <vector>
 
 #include "tests/sim/sim_checks.hpp"
+#include "tests/support/labels.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sim {
 
@@ -89,7 +90,7 @@ void reunite(SimCluster& cluster) {
 
 }  // namespace
 
-BOOST_AUTO_TEST_CASE(a_healed_run_ends_as_well_as_an_undisturbed_run) {
+BOOST_AUTO_TEST_CASE(a_healed_run_ends_as_well_as_an_undisturbed_run, *expensive()) {
   const std::vector<Outage> outages{
       {{0b0011}, 0.3}, {{0b0011}, 0.9}, {{0b0001}, 0.85}, {{0b0001, 0b0010, 0b0100}, 0.6}};
   for (const sgd::Loss loss : kLosses) {
@@ -107,7 +108,8 @@ BOOST_AUTO_TEST_CASE(a_healed_run_ends_as_well_as_an_undisturbed_run) {
   }
 }
 
-BOOST_AUTO_TEST_CASE(a_run_that_stops_right_after_the_merge_is_as_good_as_its_better_side) {
+BOOST_AUTO_TEST_CASE(a_run_that_stops_right_after_the_merge_is_as_good_as_its_better_side,
+                     *expensive()) {
   for (const sgd::Loss loss : kLosses) {
     in_both_modes(learning_options(loss, SimTask::kNoisyRegression), [&](SimCluster& cluster) {
       train_apart(cluster, {{0b0011}, 0.9});

@@ -1,8 +1,8 @@
 // Tests that nothing from outside a run changes or ends it: other runs, and nodes with other
 // options.
-#include <boost/test/unit_test.hpp>
 
 #include "tests/sim/sim_checks.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sim {
 

@@ -5,14 +5,15 @@
 // With 100 seeds or more, the largest clusters have 100 nodes. --log_level=message prints the
 // statistics of each run.
 #include <algorithm>
-#include <boost/test/unit_test.hpp>
 #include <functional>
 #include <iomanip>
 #include <random>
 #include <sstream>
 
 #include "tests/sim/sim_checks.hpp"
+#include "tests/support/labels.hpp"
 #include "tests/support/seeds.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sim {
 
@@ -145,10 +146,12 @@ BOOST_AUTO_TEST_CASE(a_few_nodes_share_two_cores) {
   for (const std::uint32_t nodes : {2U, 8U}) for_some_seeds(on_two_cores(nodes));
 }
 
-BOOST_AUTO_TEST_CASE(many_nodes_share_two_cores) { for_some_seeds(on_two_cores(max_nodes())); }
+BOOST_AUTO_TEST_CASE(many_nodes_share_two_cores, *expensive()) {
+  for_some_seeds(on_two_cores(max_nodes()));
+}
 
 // Without test data there is no best model to fall back on if the last state diverges.
-BOOST_AUTO_TEST_CASE(many_nodes_without_test_data_share_one_core) {
+BOOST_AUTO_TEST_CASE(many_nodes_without_test_data_share_one_core, *expensive()) {
   SimOptions options = full_speed(std::min(48U, max_nodes()));
   options.limits.cpu.receive = options.limits.cpu.send = 7us;
   options.limits.cores = 1;
@@ -156,7 +159,7 @@ BOOST_AUTO_TEST_CASE(many_nodes_without_test_data_share_one_core) {
   for_some_seeds(options);
 }
 
-BOOST_AUTO_TEST_CASE(links_are_slow) {
+BOOST_AUTO_TEST_CASE(links_are_slow, *expensive()) {
   SimOptions options = full_speed(12);
   options.limits.link_bytes_per_second = 250e3;
   options.limits.link_queue_bytes = 32'000;
@@ -177,7 +180,7 @@ BOOST_AUTO_TEST_CASE(links_are_slow_but_drop_nothing) {
   });
 }
 
-BOOST_AUTO_TEST_CASE(receive_buffers_are_small) {
+BOOST_AUTO_TEST_CASE(receive_buffers_are_small, *expensive()) {
   SimOptions options = on_two_cores(16);
   options.limits.gossip_buffer_datagrams = 16;
   options.limits.data_buffer_datagrams = 16;
@@ -193,7 +196,7 @@ BOOST_AUTO_TEST_CASE(latency_is_high) {
   for_some_seeds(options);
 }
 
-BOOST_AUTO_TEST_CASE(a_fifth_of_the_datagrams_is_lost) {
+BOOST_AUTO_TEST_CASE(a_fifth_of_the_datagrams_is_lost, *expensive()) {
   SimOptions options = on_two_cores(16);
   options.drop = 0.2;
   options.reorder = 0.1;
@@ -207,7 +210,7 @@ BOOST_AUTO_TEST_CASE(half_of_the_nodes_are_killed) {
   });
 }
 
-BOOST_AUTO_TEST_CASE(a_cluster_slows_down_under_overload_and_recovers_afterwards) {
+BOOST_AUTO_TEST_CASE(a_cluster_slows_down_under_overload_and_recovers_afterwards, *expensive()) {
   const SimOptions options{.epochs = 100'000, .expect = 8};
   in_both_modes(options, [](SimCluster& cluster) {
     const auto deltas_in_a_second = [&] {
@@ -233,7 +236,7 @@ BOOST_AUTO_TEST_CASE(a_cluster_slows_down_under_overload_and_recovers_afterwards
   });
 }
 
-BOOST_AUTO_TEST_CASE(the_control_traffic_of_a_node_does_not_grow_with_the_cluster) {
+BOOST_AUTO_TEST_CASE(the_control_traffic_of_a_node_does_not_grow_with_the_cluster, *expensive()) {
   const auto bytes_per_second = [](std::uint32_t nodes) {
     StartedCluster cluster({.epochs = 100'000, .expect = nodes});
     require_within(cluster, 10s, [&] { return cluster.applied_updates(1) > 50'000; });
@@ -247,7 +250,7 @@ BOOST_AUTO_TEST_CASE(the_control_traffic_of_a_node_does_not_grow_with_the_cluste
   BOOST_TEST(bytes_per_second(is_thorough() ? 100 : 40) < bytes_per_second(20) * 5 / 4);
 }
 
-BOOST_AUTO_TEST_CASE(any_mix_of_limits_gives_a_good_model) {
+BOOST_AUTO_TEST_CASE(any_mix_of_limits_gives_a_good_model, *expensive()) {
   for (const std::uint64_t seed : seeds_to_run(3)) {
     std::mt19937_64 random(seed);
     const auto random_below = [&](std::uint32_t end) {

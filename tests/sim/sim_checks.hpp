@@ -1,14 +1,14 @@
 #pragma once
 
 #include <algorithm>
-#include <boost/test/unit_test.hpp>
 #include <chrono>
-#include <functional>
 #include <map>
 #include <ranges>
 
 #include "tests/sgd/run/toy_run.hpp"
 #include "tests/sim/sim_cluster.hpp"
+#include "tests/support/function_ref.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sim {
 
@@ -33,7 +33,7 @@ inline void check_invariants(SimCluster& cluster) {
 
 /// Runs the cluster until `condition()` is true. Aborts the test if that takes over `timeout`.
 inline void require_within(SimCluster& cluster, milliseconds timeout,
-                           const std::function<bool()>& condition) {
+                           FunctionRef<bool()> condition) {
   const bool is_met = cluster.run_until(condition, timeout);
   BOOST_TEST_REQUIRE(is_met, "not within " << timeout.count() << " ms" << cluster.describe());
 }
@@ -96,7 +96,7 @@ inline void require_consistent_result(SimCluster& cluster, milliseconds timeout,
 }
 
 /// Runs `test` on a started asynchronous cluster, and then on a started synchronous cluster.
-inline void in_both_modes(SimOptions options, const std::function<void(SimCluster&)>& test) {
+inline void in_both_modes(SimOptions options, FunctionRef<void(SimCluster&)> test) {
   for (const bool is_sync : {false, true}) {
     BOOST_TEST_CONTEXT("seed " << options.seed << (is_sync ? ", sync" : ", async")) {
       options.is_sync = is_sync;

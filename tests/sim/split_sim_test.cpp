@@ -1,11 +1,12 @@
 // Tests --split and --shard: each node reads only its share, and no row is missed when nodes join
 // or leave.
 #include <algorithm>
-#include <boost/test/unit_test.hpp>
 #include <random>
 
 #include "tests/sim/sim_checks.hpp"
+#include "tests/support/function_ref.hpp"
 #include "tests/support/seeds.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sim {
 
@@ -14,7 +15,7 @@ BOOST_AUTO_TEST_SUITE(split)
 namespace {
 
 /// Runs `test` with four initial members, in both modes, and on both a cache file and text.
-void in_each_mode_and_format(SimOptions options, const std::function<void(SimCluster&)>& test) {
+void in_each_mode_and_format(SimOptions options, FunctionRef<void(SimCluster&)> test) {
   options.expect = 4;
   options.is_split = true;
   for (const std::uint32_t segments : {0U, 200U}) {

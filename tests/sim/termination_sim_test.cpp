@@ -1,9 +1,10 @@
 // Tests how a run is evaluated, stopped and finished, including by members that crash or are slow.
 #include <algorithm>
-#include <boost/test/unit_test.hpp>
 #include <vector>
 
 #include "tests/sim/sim_checks.hpp"
+#include "tests/support/labels.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sim {
 
@@ -241,7 +242,8 @@ BOOST_AUTO_TEST_CASE(a_joiner_lists_a_member_that_was_lost_before_it_joined) {
 }
 
 // Without a majority, the silent members could be the larger side of a partition.
-BOOST_AUTO_TEST_CASE(silent_members_are_lost_and_make_the_result_partial_only_without_a_majority) {
+BOOST_AUTO_TEST_CASE(silent_members_are_lost_and_make_the_result_partial_only_without_a_majority,
+                     *expensive()) {
   for (const std::size_t silent : {1U, 2U}) {
     in_both_modes({.seed = 4, .epochs = 300, .expect = 4}, [&](SimCluster& cluster) {
       cluster.run_for(1s);
@@ -256,7 +258,7 @@ BOOST_AUTO_TEST_CASE(silent_members_are_lost_and_make_the_result_partial_only_wi
   }
 }
 
-BOOST_AUTO_TEST_CASE(a_silent_member_that_was_removed_or_came_back_is_not_reported) {
+BOOST_AUTO_TEST_CASE(a_silent_member_that_was_removed_or_came_back_is_not_reported, *expensive()) {
   for (const bool is_removed : {false, true}) {
     in_both_modes({.seed = 4, .epochs = 300, .expect = 3}, [&](SimCluster& cluster) {
       cluster.run_for(1s);

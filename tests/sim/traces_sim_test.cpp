@@ -3,13 +3,13 @@
 //
 // After a deliberate change of the protocol, run these tests with HOGWILD_UPDATE_GOLDEN=1, and
 // review the changes of the files.
-#include <boost/test/unit_test.hpp>
 #include <cstdlib>
 #include <fstream>
 #include <sstream>
 #include <string>
 
 #include "tests/sim/sim_checks.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sim {
 

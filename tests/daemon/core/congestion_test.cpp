@@ -1,12 +1,13 @@
 #include "daemon/core/congestion.hpp"
 
 #include <algorithm>
-#include <boost/test/unit_test.hpp>
 #include <chrono>
 #include <cstdint>
 #include <deque>
 #include <limits>
 #include <random>
+
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::daemon {
 namespace {

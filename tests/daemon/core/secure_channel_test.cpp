@@ -1,12 +1,12 @@
 #include "daemon/core/secure_channel.hpp"
 
-#include <boost/test/unit_test.hpp>
 #include <random>
 #include <set>
 #include <string>
 
 #include "daemon/core/member_meta.hpp"
 #include "tests/support/fuzz.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -2,10 +2,11 @@
 
 #include <unistd.h>
 
-#include <boost/test/unit_test.hpp>
 #include <string>
 
 #include "tests/daemon/files.hpp"
+#include "tests/support/labels.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -51,7 +52,8 @@ BOOST_AUTO_TEST_CASE(symlink_at_the_path_is_not_followed) {
 }
 
 // A user who can move the directory can also put another one in its place.
-BOOST_AUTO_TEST_CASE(symlink_in_a_replaced_directory_is_not_followed, *needs_root()) {
+BOOST_AUTO_TEST_CASE(symlink_in_a_replaced_directory_is_not_followed,
+                     *privileged() * needs_root()) {
   BOOST_TEST_REQUIRE(file.open(out / "log").has_value());
   log("ours");
   rename(out, path() / "moved");

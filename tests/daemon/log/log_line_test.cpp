@@ -1,14 +1,15 @@
 #include "daemon/log/log_line.hpp"
 
+#include <algorithm>
 #include <array>
 #include <boost/json.hpp>
-#include <boost/test/unit_test.hpp>
 #include <chrono>
 #include <limits>
 #include <random>
 #include <string>
 
 #include "daemon/log/load_display.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -89,9 +90,8 @@ BOOST_AUTO_TEST_CASE(any_bytes_give_one_text_line_and_valid_json) {
   for (int i = 0; i < 50'000; ++i) {
     std::string bytes(random() % 9, ' ');
     for (auto& byte : bytes) byte = static_cast<char>(random());
-    const auto text = as_text(bytes);
-    for (const char byte : text)
-      BOOST_TEST_REQUIRE((static_cast<unsigned char>(byte) >= 0x20 && byte != 0x7F));
+    const auto is_control = [](unsigned char byte) { return byte < 0x20 || byte == 0x7F; };
+    BOOST_TEST_REQUIRE(std::ranges::none_of(as_text(bytes), is_control));
     BOOST_TEST_REQUIRE(as_json(bytes).is_string());
   }
 }

@@ -7,11 +7,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include <boost/test/unit_test.hpp>
 #include <filesystem>
 #include <string>
 
 #include "tests/daemon/files.hpp"
+#include "tests/support/labels.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -113,7 +114,7 @@ BOOST_AUTO_TEST_CASE(symlinks_are_kept_and_their_targets_replaced) {
 }
 
 // The symlink could point to a file that its owner cannot write, and the FIFO may have no reader.
-BOOST_AUTO_TEST_CASE(links_and_pipes_of_another_user_are_replaced, *needs_root()) {
+BOOST_AUTO_TEST_CASE(links_and_pipes_of_another_user_are_replaced, *privileged() * needs_root()) {
   fs::create_symlink(write("mine", "old"), "link");
   BOOST_TEST_REQUIRE(mkfifo("pipe", 0666) == 0);
   const int reader = open("pipe", O_RDONLY | O_NONBLOCK);  // Otherwise a failure would hang.
@@ -125,7 +126,7 @@ BOOST_AUTO_TEST_CASE(links_and_pipes_of_another_user_are_replaced, *needs_root()
   BOOST_TEST(read_file_to_string("mine") == "old");
 }
 
-BOOST_AUTO_TEST_CASE(bind_mounted_file_is_overwritten_in_place, *needs_mounts()) {
+BOOST_AUTO_TEST_CASE(bind_mounted_file_is_overwritten_in_place, *privileged() * needs_mounts()) {
   write_string_to_file("container/m", "");
   for (const unsigned long flags : {0UL, 0UL | MS_RDONLY}) {  // The directory's mount flags.
     write("outside", "a longer old content");
@@ -139,7 +140,8 @@ BOOST_AUTO_TEST_CASE(bind_mounted_file_is_overwritten_in_place, *needs_mounts())
 }
 
 // As in a container without /proc.
-BOOST_AUTO_TEST_CASE(anonymous_file_that_cannot_be_linked_is_copied, *needs_mounts()) {
+BOOST_AUTO_TEST_CASE(anonymous_file_that_cannot_be_linked_is_copied,
+                     *privileged() * needs_mounts()) {
   BOOST_TEST_REQUIRE(chmod(write("f", "a longer old content").c_str(), 0640) == 0);
   BOOST_TEST(run_in_mount_namespace(
       [] { return mount("none", "/proc", "tmpfs", 0, nullptr) == 0 && write_error("f") == ""; }));
@@ -147,7 +149,7 @@ BOOST_AUTO_TEST_CASE(anonymous_file_that_cannot_be_linked_is_copied, *needs_moun
               count_directory_entries(".") == 1));
 }
 
-BOOST_AUTO_TEST_CASE(open_fails_on_read_only_mounts, *needs_mounts()) {
+BOOST_AUTO_TEST_CASE(open_fails_on_read_only_mounts, *privileged() * needs_mounts()) {
   write_string_to_file("d/old", "old");
   for (const auto& [mounted, name] :
        {std::pair("d/old", "d/old"), {"d", "d/old"}, {"d", "d/new"}}) {

@@ -1,10 +1,10 @@
 #include <boost/json.hpp>
-#include <boost/test/unit_test.hpp>
 #include <vector>
 
 #include "daemon/report/html_report.hpp"
 #include "daemon/report/run_files.hpp"
 #include "tests/daemon/files.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -1,11 +1,11 @@
 #include "daemon/training/divergence.hpp"
 
-#include <boost/test/unit_test.hpp>
 #include <limits>
 #include <memory>
 #include <vector>
 
 #include "tests/sgd/learn/toy_rows.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -1,7 +1,8 @@
 #include "daemon/training/grid_search.hpp"
 
-#include <boost/test/unit_test.hpp>
 #include <limits>
+
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::daemon {
 

@@ -1,19 +1,19 @@
 #include "daemon/training/local_trainer.hpp"
 
 #include <algorithm>
-#include <boost/test/unit_test.hpp>
 #include <vector>
 
 #include "daemon/training/worker_pool.hpp"
 #include "sgd/learn/metrics/evaluate.hpp"
-#include "tests/sgd/learn/toy_rows.hpp"
 #include "tests/sgd/learn/unbalanced_set.hpp"
+#include "tests/support/labels.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::daemon {
 
 BOOST_AUTO_TEST_SUITE(local_trainer)
 
-BOOST_AUTO_TEST_CASE(the_worst_of_fifty_runs_of_two_threads_is_near_the_median) {
+BOOST_AUTO_TEST_CASE(the_worst_of_fifty_runs_of_two_threads_is_near_the_median, *real_time()) {
   const sgd::TrainingSet& set = sgd::unbalanced_set();
   sgd::UpdateRule rule{
       .has_bias = true,
@@ -36,7 +36,13 @@ BOOST_AUTO_TEST_CASE(the_worst_of_fifty_runs_of_two_threads_is_near_the_median) 
 
 BOOST_AUTO_TEST_CASE(small_data_get_one_worker) {
   const auto workers = [](std::uint32_t rows, unsigned max_workers) {
-    return choose_worker_count(sgd::toy_rows(rows, 1000), max_workers);  // 8 nonzeros per row
+    constexpr std::uint64_t kNonzerosPerRow = 8;
+    sgd::RowMatrix matrix(rows, rows * kNonzerosPerRow);
+    std::ranges::fill(matrix.all_features(), 0U);
+    std::ranges::fill(matrix.all_values(), 1.0F);
+    for (std::uint32_t row = 0; row <= rows; ++row) matrix.starts()[row] = row * kNonzerosPerRow;
+    return choose_worker_count(sgd::TrainingRows(std::move(matrix), std::vector(rows, 1.0F), 1000),
+                               max_workers);
   };
   BOOST_TEST(workers(1'000, 4) == 1U);
   BOOST_TEST(workers(130'000, 4) == 2U);

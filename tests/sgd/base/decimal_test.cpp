@@ -1,6 +1,5 @@
 #include "sgd/base/decimal.hpp"
 
-#include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <iterator>
 #include <random>
@@ -9,6 +8,7 @@
 
 #include "sgd/base/text_buffer.hpp"
 #include "tests/sgd/data/datasets.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 namespace {

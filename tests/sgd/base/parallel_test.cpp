@@ -1,8 +1,9 @@
 #include "sgd/base/parallel.hpp"
 
-#include <boost/test/unit_test.hpp>
 #include <latch>
 #include <new>
+
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

@@ -4,7 +4,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
-#include <functional>
 #include <memory>
 #include <span>
 #include <string>
@@ -13,6 +12,7 @@
 #include "sgd/base/block_hash.hpp"
 #include "sgd/data/formats/cache_file.hpp"
 #include "tests/sgd/data/datasets.hpp"
+#include "tests/support/function_ref.hpp"
 
 namespace hogwild::sgd {
 
@@ -34,7 +34,7 @@ inline CacheHeader extract_header(const std::string& cache) {
 }
 
 /// Applies `change` to the header of `cache`, and recomputes the header checksum.
-inline std::string with_header(std::string cache, const std::function<void(CacheHeader&)>& change) {
+inline std::string with_header(std::string cache, FunctionRef<void(CacheHeader&)> change) {
   CacheHeader header = extract_header(cache);
   change(header);
   header.header_hash = hash_header(header);

@@ -6,7 +6,6 @@
 
 #include <algorithm>
 #include <array>
-#include <boost/test/unit_test.hpp>
 #include <cstddef>
 #include <expected>
 #include <random>
@@ -19,6 +18,8 @@
 #include "sgd/data/training/training_rows.hpp"
 #include "tests/sgd/data/datasets.hpp"
 #include "tests/sgd/data/files.hpp"
+#include "tests/support/labels.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -216,7 +217,7 @@ BOOST_AUTO_TEST_CASE(decompression_error_takes_precedence_over_a_parse_error) {
   }
 }
 
-BOOST_AUTO_TEST_CASE(plain_and_compressed_files_give_the_same_dataset) {
+BOOST_AUTO_TEST_CASE(plain_and_compressed_files_give_the_same_dataset, *expensive()) {
   const std::string text = write_all(synthetic_rows(4000));  // several chunks of the default size
   const Dataset expected = parse_valid(text);
   for (const std::string& path :

@@ -5,7 +5,6 @@
 #include <openssl/evp.h>
 
 #include <array>
-#include <boost/test/unit_test.hpp>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
@@ -20,6 +19,8 @@
 #include "tests/sgd/data/caches.hpp"
 #include "tests/sgd/data/datasets.hpp"
 #include "tests/sgd/data/files.hpp"
+#include "tests/support/labels.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -235,7 +236,8 @@ BOOST_AUTO_TEST_CASE(first_thousand_synthetic_rows_of_each_split_match_the_publi
              "e0ec334fef15f92232efd668a3c3905702cd38f644e26468f16c391391821c6c");
 }
 
-BOOST_AUTO_TEST_CASE(synthetic_rows_depend_only_on_seed_and_index_and_round_trip_as_text) {
+BOOST_AUTO_TEST_CASE(synthetic_rows_depend_only_on_seed_and_index_and_round_trip_as_text,
+                     *expensive()) {
   const Dataset one = valid(load("synth:rcv1?n=5000&seed=7", 1));
   BOOST_TEST(equal_contents(one, valid(load("synth:rcv1?n=5000&seed=7", 7))));
   const std::string text = write_all(one);

@@ -1,7 +1,6 @@
 #pragma once
 
 #include <algorithm>
-#include <boost/test/unit_test.hpp>
 #include <cstdint>
 #include <numeric>
 #include <optional>
@@ -16,6 +15,7 @@
 #include "sgd/data/features/tokenizer.hpp"
 #include "tests/sgd/data/datasets.hpp"
 #include "tests/sgd/data/files.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

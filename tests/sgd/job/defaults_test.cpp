@@ -1,12 +1,12 @@
 #include "sgd/job/defaults.hpp"
 
-#include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <cstdint>
 #include <functional>
 #include <vector>
 
 #include "sgd/data/features/recipe.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

@@ -1,6 +1,5 @@
 // Checks that the constants from merged summaries are those of the same rows as one data set.
 #include <algorithm>
-#include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <random>
 #include <string>
@@ -10,6 +9,7 @@
 #include "sgd/job/summary_collector.hpp"
 #include "sgd/learn/rule/class_weight.hpp"
 #include "tests/sgd/data/datasets.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

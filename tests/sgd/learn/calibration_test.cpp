@@ -1,12 +1,12 @@
 #include "sgd/learn/metrics/calibration.hpp"
 
-#include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <memory>
 #include <random>
 
 #include "sgd/learn/metrics/metrics.hpp"
 #include "tests/sgd/learn/toy_rows.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -1,12 +1,13 @@
 // Tests the convergence of many nodes, independently of CPU scheduling and of a real network.
-#include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <numeric>
 
 #include "sgd/data/load.hpp"
 #include "tests/sgd/learn/lockstep_cluster.hpp"
 #include "tests/sgd/learn/unbalanced_set.hpp"
+#include "tests/support/labels.hpp"
 #include "tests/support/seeds.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 
@@ -57,7 +58,7 @@ std::vector<std::uint32_t> nodes(std::size_t count, std::uint32_t rows_per_tick)
 
 // Sixteen nodes each train on 250 rows between exchanges. With the look-ahead they converge as well
 // as one node. Without it, each node takes a full step, and the steps add up and overshoot.
-BOOST_AUTO_TEST_CASE(many_nodes_with_long_windows_converge_only_with_the_lookahead) {
+BOOST_AUTO_TEST_CASE(many_nodes_with_long_windows_converge_only_with_the_lookahead, *expensive()) {
   const double alone = objective_after(2, {.rows_per_tick = nodes(1, 250)});
   const double together = objective_after(2, {.rows_per_tick = nodes(16, 250)});
   const double without = objective_after(2, {.rows_per_tick = nodes(16, 250), .lookahead = 1});

@@ -22,6 +22,22 @@ inline Eigen::MatrixXd random_matrix(Eigen::Index rows, Eigen::Index columns, un
   return matrix;
 }
 
+/// Solves `matrix` × x = `right` by Gauss-Jordan elimination, which is independent of the solver's
+/// decompositions and compiles much faster. REQUIRES: `matrix` is positive definite.
+inline Eigen::VectorXd solve_linear_system(Eigen::MatrixXd matrix, Eigen::VectorXd right) {
+  const Eigen::Index size = right.size();
+  for (Eigen::Index pivot = 0; pivot < size; ++pivot) {
+    for (Eigen::Index i = 0; i < size; ++i) {
+      if (i == pivot) continue;
+      const double factor = matrix(i, pivot) / matrix(pivot, pivot);
+      for (Eigen::Index j = pivot; j < size; ++j) matrix(i, j) -= factor * matrix(pivot, j);
+      right[i] -= factor * right[pivot];
+    }
+  }
+  for (Eigen::Index i = 0; i < size; ++i) right[i] /= matrix(i, i);
+  return right;
+}
+
 /// Returns the rows of `x`, labeled by a noisy linear function of the first three columns. Tasks
 /// with several outputs have three. With `is_weighted`, the sample weights cycle through 0 to 3.
 inline TrainingRows make_dense_rows(const Eigen::MatrixXd& x, Task task, bool is_weighted = false) {

@@ -1,7 +1,5 @@
 // The learner must compute the same from dense rows as from the same rows in the sparse layout,
 // which the other tests compare with the definitions.
-#include <Eigen/Cholesky>
-#include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <vector>
 
@@ -10,6 +8,7 @@
 #include "sgd/learn/solver/mean_loss.hpp"
 #include "sgd/learn/solver/solver.hpp"
 #include "tests/sgd/learn/dense_problem.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 
@@ -186,11 +185,11 @@ BOOST_AUTO_TEST_CASE(with_few_columns_the_kronecker_hessian_of_a_regression_is_e
   const Eigen::VectorXd vector = random_matrix(13, 1);
   const ColumnCovariance covariance = estimate_covariance(rows, true, {}, 2);
   const KroneckerHessian kronecker(covariance, Eigen::VectorXd::Ones(1), 1e9);
-  const Eigen::VectorXd expected = hessian.llt().solve(vector);
+  const Eigen::VectorXd expected = solve_linear_system(hessian, vector);
   BOOST_TEST(max_difference(kronecker.solve(vector, 0.2), expected) < 1e-6);
   double effective = 12.0;
   for (Eigen::Index j = 1; j <= 12; ++j) {
-    effective -= 0.2 * Eigen::VectorXd(hessian.llt().solve(Eigen::VectorXd::Unit(13, j)))[j];
+    effective -= 0.2 * solve_linear_system(hessian, Eigen::VectorXd::Unit(13, j))[j];
   }
   BOOST_TEST(std::abs(kronecker.count_effective_weights(0.2) - effective) < 0.02);
   BOOST_TEST(

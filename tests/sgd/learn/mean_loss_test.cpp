@@ -1,11 +1,11 @@
 #include "sgd/learn/solver/mean_loss.hpp"
 
 #include <algorithm>
-#include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <functional>
 
 #include "tests/sgd/learn/dense_problem.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

@@ -1,11 +1,11 @@
 #include "sgd/learn/workers/row_queue.hpp"
 
 #include <atomic>
-#include <boost/test/unit_test.hpp>
 #include <thread>
 #include <vector>
 
 #include "sgd/learn/workers/worker_control.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 
@@ -48,8 +48,8 @@ BOOST_AUTO_TEST_CASE(blocked_consumers_wake_up_on_push_and_on_close) {
         } while (queue.wait());
       });
     }
-    for (std::uint64_t i = 0; i < kRanges;) {
-      if (queue.push({i, 1})) ++i;
+    for (std::uint64_t i = 0; i < kRanges; ++i) {
+      while (!queue.push({i, 1})) std::this_thread::yield();
     }
     queue.close();
   }

@@ -1,9 +1,10 @@
 #include "sgd/learn/rule/shared_sums.hpp"
 
-#include <boost/test/unit_test.hpp>
 #include <optional>
 #include <random>
 #include <vector>
+
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

@@ -1,13 +1,13 @@
 #include "sgd/learn/solver/solver.hpp"
 
-#include <Eigen/Cholesky>
 #include <algorithm>
-#include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <utility>
 #include <vector>
 
 #include "tests/sgd/learn/dense_problem.hpp"
+#include "tests/support/labels.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 
@@ -45,7 +45,7 @@ Eigen::VectorXd solve_ridge(const Eigen::MatrixXd& x, const TrainingRows& rows, 
       right[a] += weight * value(a) * static_cast<double>(rows.target(i));
     }
   }
-  return matrix.llt().solve(right);
+  return solve_linear_system(matrix, right);
 }
 
 /// Returns the derivative of the mean squared or binary logistic loss by each weight, and last by
@@ -111,7 +111,8 @@ BOOST_AUTO_TEST_CASE(lasso_and_elastic_net_meet_their_optimality_conditions) {
   }
 }
 
-BOOST_AUTO_TEST_CASE(the_gap_bounds_the_distance_to_the_minimum_after_any_number_of_passes) {
+BOOST_AUTO_TEST_CASE(the_gap_bounds_the_distance_to_the_minimum_after_any_number_of_passes,
+                     *expensive()) {
   const TrainingRows binary =
       make_dense_rows(random_matrix(200, 6), Task::kBinary, /*is_weighted=*/true);
   const TrainingRows classes = make_dense_rows(random_matrix(200, 6), Task::kMulticlass);

@@ -1,7 +1,6 @@
 #include "sgd/learn/rule/weights.hpp"
 
 #include <algorithm>
-#include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <limits>
 #include <random>
@@ -10,6 +9,7 @@
 #include "sgd/learn/metrics/evaluate.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
 #include "tests/sgd/learn/toy_rows.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

@@ -1,14 +1,14 @@
 #include "sgd/run/steps/bootstrap.hpp"
 
-#include <boost/test/unit_test.hpp>
 #include <chrono>
-#include <functional>
 #include <map>
 #include <optional>
 #include <utility>
 #include <vector>
 
 #include "tests/sgd/run/toy_member.hpp"
+#include "tests/support/function_ref.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 
@@ -48,7 +48,7 @@ struct NewMember {
     bootstrap.on_data_loaded(now);
   }
   /// Advances time until this member creates a run, for at most an hour. Returns the elapsed time.
-  std::chrono::nanoseconds create(const std::function<void()>& on_tick = [] {}) {
+  std::chrono::nanoseconds create(FunctionRef<void()> on_tick = [] {}) {
     const Instant begin = now;
     for (; now - begin < 1h; now += 250ms) {
       on_tick();

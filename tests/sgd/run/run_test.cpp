@@ -1,9 +1,7 @@
 // Tests one Run, alone or with a faulty peer whose messages are well formed but false.
 #include "sgd/run/run.hpp"
 
-#include <boost/test/unit_test.hpp>
 #include <chrono>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -11,6 +9,8 @@
 #include <vector>
 
 #include "tests/sgd/run/toy_member.hpp"
+#include "tests/support/function_ref.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 
@@ -82,7 +82,7 @@ struct SingleNode {
     }
   }
   /// Advances time until `is_done` returns true, for at most 8 minutes. Returns the elapsed time.
-  std::chrono::nanoseconds until(const std::function<bool()>& is_done) {
+  std::chrono::nanoseconds until(FunctionRef<bool()> is_done) {
     const Instant begin = now;
     while (!is_done() && now - begin < 8min) step(kTick);
     return now - begin;

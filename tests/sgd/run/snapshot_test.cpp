@@ -1,6 +1,5 @@
 #include "sgd/run/messages/snapshot.hpp"
 
-#include <boost/test/unit_test.hpp>
 #include <limits>
 #include <memory>
 #include <numeric>
@@ -8,6 +7,7 @@
 
 #include "tests/sgd/replica/decoding.hpp"
 #include "tests/support/print_ids.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

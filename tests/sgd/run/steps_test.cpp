@@ -1,12 +1,12 @@
 // Tests the steps of a run without Run, using made-up heartbeats and states.
-#include <boost/test/unit_test.hpp>
 #include <chrono>
-#include <functional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "tests/sgd/run/toy_member.hpp"
+#include "tests/support/function_ref.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 
@@ -35,7 +35,7 @@ struct Cluster : ToyMember {
   }
   /// Delivers a heartbeat of a training member with all data, after `change` has modified it.
   void send_heartbeat(
-      PeerId from, const std::function<void(Heartbeat&)>& change = [](Heartbeat&) {}) {
+      PeerId from, FunctionRef<void(Heartbeat&)> change = [](Heartbeat&) {}) {
     Heartbeat heartbeat = make_heartbeat(kRun, OriginId(10 * from.bits));
     heartbeat.number = ++heartbeat_number;
     change(heartbeat);

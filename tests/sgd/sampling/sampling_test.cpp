@@ -1,11 +1,12 @@
 // Tests the quality of the model when BlockSampler assigns the rows, using delayed information.
-#include <boost/test/unit_test.hpp>
 #include <vector>
 
 #include "sgd/data/load.hpp"
 #include "tests/sgd/learn/lockstep_cluster.hpp"
 #include "tests/sgd/sampling/sampler_cluster.hpp"
+#include "tests/support/labels.hpp"
 #include "tests/support/seeds.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 
@@ -44,7 +45,7 @@ std::pair<double, double> objectives(const TrainingSet& set, LockstepOptions opt
 }  // namespace
 
 // The baseline is an ideal cluster whose nodes take rows from one shared cursor.
-BOOST_AUTO_TEST_CASE(slow_nodes_barely_worsen_the_objective) {
+BOOST_AUTO_TEST_CASE(slow_nodes_barely_worsen_the_objective, *expensive()) {
   const TrainingSet set = *load_training(*parse_data_source("synth:rcv1?n=50000"), /*threads=*/2);
   for (const std::size_t slow : {0U, 2U, 4U, 7U}) {
     if (slow != 4 && !is_thorough()) continue;

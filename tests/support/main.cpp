@@ -1,2 +1,2 @@
-#define BOOST_TEST_MODULE sim
+#define BOOST_TEST_MODULE hogwild
 #include <boost/test/unit_test.hpp>

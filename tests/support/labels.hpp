@@ -1,0 +1,19 @@
+#pragma once
+
+// Decorators that move a test case from the default tier to Meson's suite `slow`, which the system
+// tier runs. tests/meson.build lists the labels of each program.
+
+#include "tests/support/unit_test.hpp"
+
+namespace hogwild {
+
+/// Marks a test that keeps a core busy for about a second or more.
+inline auto expensive() { return boost::unit_test::label("expensive"); }
+
+/// Marks a test that a busy machine could fail. Try a StoppedClock first.
+inline auto real_time() { return boost::unit_test::label("real_time"); }
+
+/// Marks a test that needs root.
+inline auto privileged() { return boost::unit_test::label("privileged"); }
+
+}  // namespace hogwild
