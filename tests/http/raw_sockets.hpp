@@ -34,18 +34,23 @@ class RawSocket {
     }
     return raw;
   }
-  /// Listens on 127.0.0.1 at `port`. If `port` is 0, picks a free port and stores it in `port`.
-  static RawSocket listen(std::uint16_t& port, int backlog) {
+  /// Reserves `port` on 127.0.0.1, which then refuses connections. If `port` is 0, picks a free
+  /// port and stores it in `port`.
+  static RawSocket bind(std::uint16_t& port) {
     boost::asio::ip::tcp::endpoint at(boost::asio::ip::address_v4::loopback(), port);
     auto size = static_cast<socklen_t>(at.size());
     RawSocket raw(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
     raw.set(SO_REUSEADDR, 1);
     raw.set(SO_RCVBUF, 64 * 1024);  // Keeps a client from sending far ahead of the reads.
-    if (::bind(raw.descriptor_, at.data(), size) != 0 || ::listen(raw.descriptor_, backlog) != 0) {
-      throw std::runtime_error("cannot listen");
-    }
+    if (::bind(raw.descriptor_, at.data(), size) != 0) throw std::runtime_error("cannot bind");
     ::getsockname(raw.descriptor_, at.data(), &size);
     port = at.port();
+    return raw;
+  }
+  /// Binds to `port` like bind(), and listens.
+  static RawSocket listen(std::uint16_t& port, int backlog) {
+    RawSocket raw = bind(port);
+    if (::listen(raw.descriptor_, backlog) != 0) throw std::runtime_error("cannot listen");
     return raw;
   }
   explicit RawSocket(int descriptor) : descriptor_(descriptor) {
@@ -56,10 +61,17 @@ class RawSocket {
   ~RawSocket() { ::close(descriptor_); }
 
   [[nodiscard]] int descriptor() const { return descriptor_; }
+  /// Waits for a connection. The result has a negative descriptor if the listener was shut down.
+  RawSocket accept() {
+    const auto accepted =
+        TEMP_FAILURE_RETRY(::accept4(descriptor_, nullptr, nullptr, SOCK_CLOEXEC));
+    return RawSocket(static_cast<int>(accepted));
+  }
   /// Sends `bytes`. If the peer has closed the connection, the rest is dropped silently.
   void send(std::string_view bytes) {
     while (!bytes.empty()) {
-      const auto count = check_count(::send(descriptor_, bytes.data(), bytes.size(), MSG_NOSIGNAL));
+      const auto count = check_count(
+          TEMP_FAILURE_RETRY(::send(descriptor_, bytes.data(), bytes.size(), MSG_NOSIGNAL)));
       bytes.remove_prefix(count > 0 ? count : bytes.size());
     }
   }
@@ -116,7 +128,8 @@ class RawSocket {
   }
   bool receive() {
     std::array<char, 65536> buffer;
-    const auto count = check_count(::recv(descriptor_, buffer.data(), buffer.size(), 0));
+    const auto count =
+        check_count(TEMP_FAILURE_RETRY(::recv(descriptor_, buffer.data(), buffer.size(), 0)));
     unread_.append(buffer.data(), count);
     return count > 0;
   }
@@ -153,7 +166,7 @@ class RawServer {
  private:
   void serve(const std::vector<Script>& scripts) {
     for (std::size_t n = 0;; ++n) {
-      RawSocket client(::accept4(listener_.descriptor(), nullptr, nullptr, SOCK_CLOEXEC));
+      RawSocket client = listener_.accept();
       if (client.descriptor() < 0) return;
       const Script& script = scripts[std::min(n, scripts.size() - 1)];
       try {
@@ -178,12 +191,11 @@ class RawServer {
   std::jthread thread_;  // Declared last, because it uses all other members.
 };
 
-/// Returns a local port on which nothing is listening.
-inline std::uint16_t find_unused_port() {
+/// A local port that refuses connections, and that the kernel gives to no other program.
+struct ClosedPort {
   std::uint16_t port = 0;
-  RawSocket::listen(port, 1);
-  return port;
-}
+  RawSocket reservation = RawSocket::bind(port);
+};
 
 /// Returns the body of an HTTP message, which follows the first empty line.
 inline std::string extract_body(const std::string& message) {

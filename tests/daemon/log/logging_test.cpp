@@ -5,14 +5,16 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <boost/test/unit_test.hpp>
 #include <chrono>
 #include <sstream>
 #include <string>
 #include <thread>
 #include <vector>
 
+#include "tests/support/labels.hpp"
+#include "tests/support/stopped_clock.hpp"
 #include "tests/support/temporary_directory.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -29,7 +31,7 @@ std::string event_names(const std::string& text) {
 }
 
 /// A fixture with a log whose --log-file is in a temporary directory.
-struct OpenLog : TemporaryDirectory {
+struct OpenLog : TemporaryDirectory, StoppedClock {
   void open(int level, LogFormat format = LogFormat::kText) {
     log = Logging::open({.level = level, .format = format, .file = path() / "log"}).value();
   }
@@ -153,7 +155,8 @@ BOOST_AUTO_TEST_CASE(reopen_creates_a_new_log_file_after_rotation) {
   BOOST_TEST(events("log.1") == "old ");
 }
 
-BOOST_AUTO_TEST_CASE(stalled_reader_loses_console_lines_but_run_files_stay_complete) {
+BOOST_AUTO_TEST_CASE(stalled_reader_loses_console_lines_but_run_files_stay_complete, *real_time()) {
+  resume_clock();
   BOOST_TEST_REQUIRE(mkfifo((path() / "log").c_str(), 0600) == 0);
   const int reader = ::open((path() / "log").c_str(), O_RDONLY | O_NONBLOCK);
   open(1);

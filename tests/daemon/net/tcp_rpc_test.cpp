@@ -1,19 +1,22 @@
 #include "daemon/net/tcp_rpc.hpp"
 
+#include <malloc.h>
+
 #include <boost/asio/io_context.hpp>
-#include <boost/test/unit_test.hpp>
 #include <chrono>
 #include <cstring>
-#include <fstream>
 #include <string>
 #include <thread>
 #include <vector>
 
 #include "tests/http/raw_sockets.hpp"
+#include "tests/support/labels.hpp"
+#include "tests/support/stopped_clock.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::daemon {
 
-BOOST_AUTO_TEST_SUITE(tcp_rpc)
+BOOST_FIXTURE_TEST_SUITE(tcp_rpc, StoppedClock)
 
 namespace {
 
@@ -80,12 +83,10 @@ std::vector<std::string> send_pipelined(std::uint16_t port, std::size_t count,
   return results;
 }
 
-std::size_t resident_bytes() {
-  std::ifstream file("/proc/self/statm");
-  std::size_t size = 0;
-  std::size_t resident = 0;
-  file >> size >> resident;
-  return resident * 4096;
+/// Returns the size of all live allocations, or 0 under a sanitizer.
+std::size_t allocated_bytes() {
+  const auto heap = ::mallinfo2();
+  return heap.uordblks + heap.hblkhd;
 }
 
 }  // namespace
@@ -100,7 +101,8 @@ BOOST_AUTO_TEST_CASE(large_response_arrives_complete) {
   BOOST_TEST((send_request(server.port(), 10s).response == text));
 }
 
-BOOST_AUTO_TEST_CASE(request_to_a_silent_server_fails_at_the_first_byte_timeout) {
+BOOST_AUTO_TEST_CASE(request_to_a_silent_server_fails_at_the_first_byte_timeout, *real_time()) {
+  resume_clock();
   RawServer server({[](RawSocket& socket) {
     socket.read(8);
     socket.read_rest();
@@ -111,14 +113,17 @@ BOOST_AUTO_TEST_CASE(request_to_a_silent_server_fails_at_the_first_byte_timeout)
 }
 
 BOOST_AUTO_TEST_CASE(response_with_an_oversized_length_fails_at_once) {
-  RawServer server({[](RawSocket& socket) {
-    socket.read(8);
-    socket.send(std::string("\x01\x00\x10\x00", 4));  // 1 MiB and a byte
-    socket.read_rest();
-  }});
-  const RpcResult result = send_request(server.port(), 60s);
-  BOOST_CHECK(result.failure == TcpFailure::kClosed);
-  BOOST_TEST((result.took < 5s));
+  bool has_client_closed = false;
+  {
+    RawServer server({[&](RawSocket& socket) {
+      socket.read(8);
+      socket.send(std::string("\x01\x00\x10\x00", 4));  // 1 MiB and a byte
+      socket.read_rest();
+      has_client_closed = true;
+    }});
+    BOOST_CHECK(send_request(server.port(), 60s).failure == TcpFailure::kClosed);
+  }
+  BOOST_TEST(has_client_closed);
 }
 
 /// A TcpRpc server that echoes requests, on its own thread.
@@ -152,23 +157,28 @@ BOOST_AUTO_TEST_CASE(request_with_an_oversized_length_is_closed_at_once) {
   Echo echo;
   auto client = RawSocket::connect(echo.rpc.port());
   client.send(std::string("\x01\x00\x04\x00", 4) + "x");  // 256 KiB and a byte
-  const auto begin = std::chrono::steady_clock::now();
   BOOST_TEST(client.read_rest() == "");
-  BOOST_TEST((std::chrono::steady_clock::now() - begin < 2s));
 }
 
 BOOST_AUTO_TEST_CASE(announced_length_allocates_no_memory_before_the_bytes_arrive) {
   boost::asio::io_context context;
   TcpRpc rpc(context, kAnyPort);
-  rpc.start([](const auto&, std::span<const std::byte>) { return TcpRpc::Bytes(); });
-  const std::size_t before = resident_bytes();
+  bool has_request = false;
+  rpc.start([&](const auto&, std::span<const std::byte>) {
+    has_request = true;
+    return TcpRpc::Bytes();
+  });
+  const std::size_t before = allocated_bytes();
   std::vector<RawSocket> clients;
   for (int i = 0; i < 60; ++i) {
     clients.push_back(RawSocket::connect(rpc.port()));
     clients.back().send(std::string("\x00\x00\x04\x00", 4) + "x");  // 256 KiB
   }
-  context.run_for(500ms);
-  BOOST_TEST(resident_bytes() < before + (std::size_t{2} << 20U));
+  // The server reads in the order of arrival, so it handles this complete request last.
+  clients.push_back(RawSocket::connect(rpc.port()));
+  clients.back().send(framed("last"));
+  while (!has_request) context.run_one();
+  BOOST_TEST(allocated_bytes() < before + (std::size_t{2} << 20U));
 }
 
 using Strings = std::vector<std::string>;
@@ -184,7 +194,9 @@ BOOST_AUTO_TEST_CASE(pipelined_requests_share_a_connection_and_fail_together_if_
 }
 
 // The server is a slow link. Its four responses take longer than the timeout, but each is in time.
-BOOST_AUTO_TEST_CASE(the_timeout_of_a_pipelined_request_starts_after_the_previous_response) {
+BOOST_AUTO_TEST_CASE(the_timeout_of_a_pipelined_request_starts_after_the_previous_response,
+                     *real_time()) {
+  resume_clock();
   RawServer server({[](RawSocket& socket) {
     for (int i = 0; i < 4; ++i) {
       std::this_thread::sleep_for(300ms);

@@ -1,9 +1,9 @@
 #include "daemon/net/udp_socket.hpp"
 
-#include <boost/test/unit_test.hpp>
-#include <chrono>
 #include <string>
 #include <vector>
+
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::daemon {
 
@@ -29,7 +29,7 @@ BOOST_AUTO_TEST_CASE(an_ipv4_socket_sends_nothing_to_an_ipv6_address) {
   v6.address = {0x20, 0x01, 0x0d, 0xb8, 0, 0, 0, 0, 0, 0, 0, 0, 127, 0, 0, 1};
   sender.send(v6, std::vector(3, std::byte{'6'}), 1);
   sender.send(v4, std::vector(1, std::byte{'4'}), 1);
-  context.run_for(std::chrono::seconds(2));
+  context.run();
   BOOST_TEST(received == "4");
   BOOST_TEST(sender.counters().send_failures_total == 3U);
 }

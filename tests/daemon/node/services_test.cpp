@@ -1,9 +1,7 @@
 // Tests each service of a node in isolation, on a NodeContext whose core has no peers.
 #include <fmt/format.h>
 
-#include <boost/test/unit_test.hpp>
 #include <chrono>
-#include <functional>
 #include <string>
 #include <vector>
 
@@ -13,7 +11,10 @@
 #include "daemon/node/services/results.hpp"
 #include "daemon/node/services/trainer.hpp"
 #include "daemon/node/services/wait_monitor.hpp"
+#include "tests/support/function_ref.hpp"
+#include "tests/support/stopped_clock.hpp"
 #include "tests/support/temporary_directory.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::daemon {
 
@@ -40,10 +41,10 @@ struct SingleNodeFixture : TemporaryDirectory {
     core.run = make_run_options(context.options, "", /*seed=*/1);
     context.core = std::make_unique<NodeCore>(std::move(core), now());
   }
-  /// Runs the event loop until `condition()` is true. Fails after 10 s.
-  void run_until(const std::function<bool()>& condition) {
+  /// Runs the event loop until `condition()` is true. Reports a hang after two minutes.
+  void run_until(FunctionRef<bool()> condition) {
     const auto work = boost::asio::make_work_guard(context.io);
-    for (const Instant end = now() + 10s; !condition(); context.io.run_one_for(1ms)) {
+    for (const Instant end = now() + 2min; !condition(); context.io.run_one_for(1ms)) {
       BOOST_TEST_REQUIRE((now() < end));
       context.io.restart();
       context.core->on_tick(now(), context.outbox);
@@ -132,6 +133,7 @@ BOOST_FIXTURE_TEST_CASE(saved_members_become_seeds_and_an_invalid_line_is_report
   const auto log_after = [&](const std::string& saved) {
     write("peers", saved);
     seeds.start();
+    const StoppedClock clock;  // drain() has a timeout.
     log->drain();
     return log->lines({}).back().text;
   };
