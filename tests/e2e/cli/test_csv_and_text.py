@@ -7,7 +7,9 @@ import json
 import random
 import re
 
-from support import SwarmTest, hogwild, trained
+import pytest
+
+from support import hogwild, trained
 
 BOTH_CLASSES = r"\Apositive \S+\nnegative \S+\n\Z"
 WORDS = {
@@ -27,172 +29,174 @@ def generate_mails(count, seed):
     return mails
 
 
-class CsvAndText(SwarmTest):
-    def test_a_model_trained_on_converted_text_predicts_plain_text(self):
-        train, test = (
-            self.write(name, [f"{label}\t{text}\n" for label, text in generate_mails(count, seed)])
-            for name, count, seed in [("train.txt", 1000, 1), ("test.txt", 300, 2)]
-        )
-        recipe, rows, test_rows, report = (
-            self.directory / name for name in ["recipe", "train.hwd", "test.svm.gz", "report.json"]
-        )
-        hogwild("data", "convert", "--from", "text", "--hash", 16, "--fit", recipe, train, rows)
-        hogwild("data", "convert", "--recipe", recipe, test, test_rows)
-        for model in [self.directory / "m", self.directory / "m.bin"]:
-            result = trained(
-                rows,
-                "--test",
-                test_rows,
-                "--recipe",
-                recipe,
-                "--seed",
-                1,
-                "--threads",
-                1,
-                "--model",
-                model,
-                "--probabilities",
-            )
-            hogwild("predict", "--model", model, "--from", "text", "--data", test, "--report", report)
-            self.assertEqual(json.loads(report.read_text())["measures"], result["measures"])
-            self.assertGreater(result["test_accuracy"], 0.97)
-
-        # The input is compressed and has no labels. The empty line gets a prediction too.
-        compressed = self.write(
-            "new.txt.gz", gzip.compress(b"Free pills, winner: CLICK HERE\nthe report of the meeting\n\n")
-        )
-        completed = hogwild("predict", "--model", model, "--from", "text", "--data", compressed, "--probabilities")
-        self.assertRegex(
-            completed.stderr + completed.stdout,
-            r"^spam spam:\S+ ham:\S+\nham spam:\S+ ham:\S+\n\w+ spam:\S+ ham:\S+\n$",
-        )
-        spam, ham = ([float(p) for p in re.findall(rf"{name}:(\S+)", completed.stdout)] for name in ["spam", "ham"])
-        self.assertGreaterEqual(min(spam[0], ham[1]), 0.6)
-        self.assertLess(max(ham[0], spam[1]), 0.4)
-
-        # A node that joins without a recipe receives the run's recipe. A node with a different recipe is refused.
-        data = ["--train", rows, "--epochs", 3, "--on-finish", "serve"]
-        for node in self.start_together([*data, "--recipe", recipe], data):
-            node.await_finished()
-            self.assertTrue((node.out / "model.liblinear").read_text().endswith(recipe.read_text()))
-        other = self.write("other", recipe.read_text().replace("ngrams 1", "ngrams 2"))
-        self.launch("wrong", "--train", rows, "--recipe", other, "--join", node.gossip).assert_ends(4, "recipe")
-
-    def test_words_that_occur_in_every_text_do_not_reduce_the_accuracy(self):
-        """Centering leaves these words with tiny values, which must not set the scale of the other features."""
-        rows = "".join(
-            f"{label},please note that this is what we have found for you today {text}\n"
-            for label, text in generate_mails(600, 3)
-        )
-        mails = self.write("mails.csv", "kind,text\n" + rows)
-        self.assertGreater(
-            trained(mails, "--label", "kind", "--columns", "text=text", "--test", "20%")["test_accuracy"], 0.98
-        )
-
-    def write_reviews(self, rows):
-        """Writes a spreadsheet export with missing values, dates and quotes. Returns the options to train on it."""
-        rng = random.Random(5)
-        lines = ["date;review;price;sentiment"]
-        for _ in range(rows):
-            sentiment = rng.choice(["positive", "negative"])
-            words = [
-                rng.choice(["good", "fast"] if sentiment == "positive" else ["bad", "slow"]),
-                *(f"word{rng.randrange(90)}" for _ in range(4)),
-            ]
-            price = f"{rng.gauss(80, 9):.2f}".replace(".", ",") if rng.random() < 0.9 else ""
-            lines.append(
-                f'{rng.randrange(1, 29)}.11.2026;"{" ".join(words)}; ""{rng.randrange(9)}""";{price};{sentiment}'
-            )
-        return [
-            "--train",
-            self.write("reviews.csv", "\r\n".join(lines)),
-            "--label",
-            "sentiment",
-            "--columns",
-            "date=ignored",
-        ]
-
-    def test_nodes_train_on_a_table_and_respond_with_class_names(self):
-        data = [*self.write_reviews(600), "--test", "20%"]
-        nodes = self.start_swarm(2, "--epochs", 5, "--on-finish", "serve", data=data)
-        nodes[0].await_finished()
-        # A node without data downloads the training rows, the held-out rows and the recipe.
-        nodes.append(self.start("node-3", "--join", nodes[0].gossip, "--on-finish", "serve"))
-        statuses = [node.await_finished() for node in nodes]
-        self.assertEqual(len({status["replica"]["state_digest"] for status in statuses}), 1)
-        self.assertGreater(statuses[0]["training"]["test_accuracy"], 0.9)
-        self.assertTrue(380 < statuses[0]["run"]["rows"] < 560, statuses[0]["run"])
-        for node in nodes:
-            self.assertRegex(
-                node.text("/v1/predict?from=csv", "POST", "price,review\n80,a good one\n,slow and bad\n"), BOTH_CLASSES
-            )
-        self.assertEqual(nodes[0].request("/v1/predict?from=text", "POST", body="a good one\n")[0], 400)
-        # On all nodes, weights.csv names the columns and words. Only the local report has words of the data too.
-        (table,) = {(node.out / "weights.csv").read_text() for node in nodes}
-        self.assertTrue(table.startswith("id,weight,name,label,effect,mean,deviation\n"), table[:100])
-        self.assertRegex(table, r"\n\d+,\d\S+,review:good,positive,\d")
-        self.assertRegex(table, r"\n\d+,-\S+,review:slow,positive,-\d")
-        self.assertLessEqual(
-            {"review:good", "review:fast", "review:bad", "review:slow"},
-            {effect["name"] for effect in nodes[2].json("/v1/report")["effects"]},
-        )
-        files_with_words = {file.name for file in nodes[0].out.iterdir() if b"slow" in file.read_bytes()}
-        self.assertEqual(files_with_words, {"weights.csv", "report.html"})
-        self.assertEqual(trained(*data)["rows"], statuses[0]["run"]["rows"], "`train` holds out different rows")
-
-    def test_local_nodes_read_a_table_once(self):
-        out = self.directory / "out"
-        completed = hogwild(
-            "local", "async", "2", *self.write_reviews(300), "--test", "20%", "--epochs", "5", "--out", out
-        )
-        self.assertIn("text columns: review", completed.stdout)
-        self.assertRegex(
-            completed.stdout,
-            r'(?s)what predicts "positive".*  review:good\n.*what predicts "negative".*  review:slow\n',
-        )
-        completed = hogwild(
-            "predict",
+def test_a_model_trained_on_converted_text_predicts_plain_text(swarm):
+    train, test = (
+        swarm.write(name, [f"{label}\t{text}\n" for label, text in generate_mails(count, seed)])
+        for name, count, seed in [("train.txt", 1000, 1), ("test.txt", 300, 2)]
+    )
+    recipe, rows, test_rows, report = (
+        swarm.directory / name for name in ["recipe", "train.hwd", "test.svm.gz", "report.json"]
+    )
+    hogwild("data", "convert", "--from", "text", "--hash", 16, "--fit", recipe, train, rows)
+    hogwild("data", "convert", "--recipe", recipe, test, test_rows)
+    for model in [swarm.directory / "m", swarm.directory / "m.bin"]:
+        result = trained(
+            rows,
+            "--test",
+            test_rows,
+            "--recipe",
+            recipe,
+            "--seed",
+            1,
+            "--threads",
+            1,
             "--model",
-            out / "node-2" / "model.liblinear",
-            "--data",
-            self.write("new.csv", "review,price\na good one,80\nslow and bad,\n"),
+            model,
+            "--probabilities",
         )
-        self.assertEqual(completed.stdout, "positive\nnegative\n")
+        hogwild("predict", "--model", model, "--from", "text", "--data", test, "--report", report)
+        assert json.loads(report.read_text())["measures"] == result["measures"]
+        assert result["test_accuracy"] > 0.97
 
-    def test_a_server_answers_with_a_saved_model_and_its_class_names(self):
-        model = self.directory / "m"
-        completed = hogwild(
-            "train", *self.write_reviews(300), "--model", model, "--weights-csv", self.directory / "w.csv"
-        )
-        self.assertIn("  review:good\n", completed.stdout)
-        self.assertIn(",review:good,positive,", (self.directory / "w.csv").read_text())
-        self.assertNotIn("slow", model.read_text())
-        node = self.serve(model)
-        rows = "\ufeffreview;price\r\na good one;80\r\nslow and bad;\r\n".encode()  # as Excel writes it
-        self.assertRegex(node.text("/v1/predict?from=csv", "POST", rows), BOTH_CLASSES)
-        self.assertIn("?from=csv", node.text("/v1/predict", "POST", rows, status=400))
-        form = b'--x\r\nContent-Disposition: form-data; name="f"\r\n\r\n' + rows + b"\r\n--x--\r\n"
-        self.assertIn("--data-binary", node.request("/v1/predict?from=csv", "POST", body=form)[2])
+    # The input is compressed and has no labels. The empty line gets a prediction too.
+    compressed = swarm.write(
+        "new.txt.gz", gzip.compress(b"Free pills, winner: CLICK HERE\nthe report of the meeting\n\n")
+    )
+    completed = hogwild("predict", "--model", model, "--from", "text", "--data", compressed, "--probabilities")
+    assert re.search(
+        r"^spam spam:\S+ ham:\S+\nham spam:\S+ ham:\S+\n\w+ spam:\S+ ham:\S+\n$", completed.stderr + completed.stdout
+    )
+    spam, ham = ([float(p) for p in re.findall(rf"{name}:(\S+)", completed.stdout)] for name in ["spam", "ham"])
+    assert min(spam[0], ham[1]) >= 0.6
+    assert max(ham[0], spam[1]) < 0.4
 
-    def test_table_output_appends_the_predictions_to_each_row(self):
-        """The input has a line break in a field, and decimal commas."""
-        model, result = self.directory / "m", self.directory / "result.csv"
-        hogwild("train", *self.write_reviews(300), "--loss", "logistic", "--model", model)
-        rows = '\ufeffreview;price;sentiment\r\n"a good\r\none";80,5;positive\r\nslow and bad;;\r\n'
-        new = self.write("new.csv", rows)
-        hogwild("predict", "--model", model, "--data", new, "--output", result, "--probabilities")
-        table = result.read_text(encoding="utf-8")
-        self.assertTrue(table.startswith("\ufeff"))
-        lines = list(csv.reader(io.StringIO(table[1:]), delimiter=";"))
-        self.assertEqual(
-            lines[0],
-            ["review", "price", "sentiment", "predicted_sentiment", "probability_positive", "probability_negative"],
+    # A node that joins without a recipe receives the run's recipe. A node with a different recipe is refused.
+    data = ["--train", rows, "--epochs", 3, "--on-finish", "serve"]
+    for node in swarm.start_together([*data, "--recipe", recipe], data):
+        node.await_finished()
+        assert (node.out / "model.liblinear").read_text().endswith(recipe.read_text())
+    other = swarm.write("other", recipe.read_text().replace("ngrams 1", "ngrams 2"))
+    swarm.launch("wrong", "--train", rows, "--recipe", other, "--join", node.gossip).assert_ends(4, "recipe")
+
+
+def test_words_that_occur_in_every_text_do_not_reduce_the_accuracy(swarm):
+    """Centering leaves these words with tiny values, which must not set the scale of the other features."""
+    rows = "".join(
+        f"{label},please note that this is what we have found for you today {text}\n"
+        for label, text in generate_mails(600, 3)
+    )
+    mails = swarm.write("mails.csv", "kind,text\n" + rows)
+    assert trained(mails, "--label", "kind", "--columns", "text=text", "--test", "20%")["test_accuracy"] > 0.98
+
+
+def write_reviews(swarm, rows):
+    """Writes a spreadsheet export with missing values, dates and quotes. Returns the options to train on it."""
+    rng = random.Random(5)
+    lines = ["date;review;price;sentiment"]
+    for _ in range(rows):
+        sentiment = rng.choice(["positive", "negative"])
+        words = [
+            rng.choice(["good", "fast"] if sentiment == "positive" else ["bad", "slow"]),
+            *(f"word{rng.randrange(90)}" for _ in range(4)),
+        ]
+        price = f"{rng.gauss(80, 9):.2f}".replace(".", ",") if rng.random() < 0.9 else ""
+        lines.append(f'{rng.randrange(1, 29)}.11.2026;"{" ".join(words)}; ""{rng.randrange(9)}""";{price};{sentiment}')
+    return [
+        "--train",
+        swarm.write("reviews.csv", "\r\n".join(lines)),
+        "--label",
+        "sentiment",
+        "--columns",
+        "date=ignored",
+    ]
+
+
+def test_nodes_train_on_a_table_and_respond_with_class_names(swarm):
+    data = [*write_reviews(swarm, 600), "--test", "20%"]
+    nodes = swarm.start_swarm(2, "--epochs", 5, "--on-finish", "serve", data=data)
+    nodes[0].await_finished()
+    # A node without data downloads the training rows, the held-out rows and the recipe.
+    nodes.append(swarm.start("node-3", "--join", nodes[0].gossip, "--on-finish", "serve"))
+    statuses = [node.await_finished() for node in nodes]
+    assert len({status["replica"]["state_digest"] for status in statuses}) == 1
+    assert statuses[0]["training"]["test_accuracy"] > 0.9
+    assert 380 < statuses[0]["run"]["rows"] < 560, statuses[0]["run"]
+    for node in nodes:
+        assert re.search(
+            BOTH_CLASSES, node.text("/v1/predict?from=csv", "POST", "price,review\n80,a good one\n,slow and bad\n")
         )
-        self.assertEqual(
-            [line[:4] for line in lines[1:]],
-            [["a good\none", "80,5", "positive", "positive"], ["slow and bad", "", "", "negative"]],
-        )
-        for line in lines[1:]:
-            self.assertAlmostEqual(sum(float(field.replace(",", ".")) for field in line[4:]), 1, 5)
-        # Standard input has no file extension, so the format comes from the model's recipe.
-        self.assertEqual(hogwild("predict", "--model", model, "--data", "-", input=rows).stdout, "positive\nnegative\n")
+    assert nodes[0].request("/v1/predict?from=text", "POST", body="a good one\n")[0] == 400
+    # On all nodes, weights.csv names the columns and words. Only the local report has words of the data too.
+    (table,) = {(node.out / "weights.csv").read_text() for node in nodes}
+    assert table.startswith("id,weight,name,label,effect,mean,deviation\n"), table[:100]
+    assert re.search(r"\n\d+,\d\S+,review:good,positive,\d", table)
+    assert re.search(r"\n\d+,-\S+,review:slow,positive,-\d", table)
+    assert {"review:good", "review:fast", "review:bad", "review:slow"} <= {
+        effect["name"] for effect in nodes[2].json("/v1/report")["effects"]
+    }
+    files_with_words = {file.name for file in nodes[0].out.iterdir() if b"slow" in file.read_bytes()}
+    assert files_with_words == {"weights.csv", "report.html"}
+    assert trained(*data)["rows"] == statuses[0]["run"]["rows"], "`train` holds out different rows"
+
+
+def test_local_nodes_read_a_table_once(swarm):
+    out = swarm.directory / "out"
+    completed = hogwild(
+        "local", "async", "2", *write_reviews(swarm, 300), "--test", "20%", "--epochs", "5", "--out", out
+    )
+    assert "text columns: review" in completed.stdout
+    assert re.search(
+        r'(?s)what predicts "positive".*  review:good\n.*what predicts "negative".*  review:slow\n', completed.stdout
+    )
+    completed = hogwild(
+        "predict",
+        "--model",
+        out / "node-2" / "model.liblinear",
+        "--data",
+        swarm.write("new.csv", "review,price\na good one,80\nslow and bad,\n"),
+    )
+    assert completed.stdout == "positive\nnegative\n"
+
+
+def test_a_server_answers_with_a_saved_model_and_its_class_names(swarm):
+    model = swarm.directory / "m"
+    completed = hogwild(
+        "train", *write_reviews(swarm, 300), "--model", model, "--weights-csv", swarm.directory / "w.csv"
+    )
+    assert "  review:good\n" in completed.stdout
+    assert ",review:good,positive," in (swarm.directory / "w.csv").read_text()
+    assert "slow" not in model.read_text()
+    node = swarm.serve(model)
+    rows = "\ufeffreview;price\r\na good one;80\r\nslow and bad;\r\n".encode()  # as Excel writes it
+    assert re.search(BOTH_CLASSES, node.text("/v1/predict?from=csv", "POST", rows))
+    assert "?from=csv" in node.text("/v1/predict", "POST", rows, status=400)
+    form = b'--x\r\nContent-Disposition: form-data; name="f"\r\n\r\n' + rows + b"\r\n--x--\r\n"
+    assert "--data-binary" in node.request("/v1/predict?from=csv", "POST", body=form)[2]
+
+
+def test_table_output_appends_the_predictions_to_each_row(swarm):
+    """The input has a line break in a field, and decimal commas."""
+    model, result = swarm.directory / "m", swarm.directory / "result.csv"
+    hogwild("train", *write_reviews(swarm, 300), "--loss", "logistic", "--model", model)
+    rows = '\ufeffreview;price;sentiment\r\n"a good\r\none";80,5;positive\r\nslow and bad;;\r\n'
+    new = swarm.write("new.csv", rows)
+    hogwild("predict", "--model", model, "--data", new, "--output", result, "--probabilities")
+    table = result.read_text(encoding="utf-8")
+    assert table.startswith("\ufeff")
+    lines = list(csv.reader(io.StringIO(table[1:]), delimiter=";"))
+    assert lines[0] == [
+        "review",
+        "price",
+        "sentiment",
+        "predicted_sentiment",
+        "probability_positive",
+        "probability_negative",
+    ]
+    assert [line[:4] for line in lines[1:]] == [
+        ["a good\none", "80,5", "positive", "positive"],
+        ["slow and bad", "", "", "negative"],
+    ]
+    for line in lines[1:]:
+        assert sum(float(field.replace(",", ".")) for field in line[4:]) == pytest.approx(1, abs=5e-6)
+    # Standard input has no file extension, so the format comes from the model's recipe.
+    assert hogwild("predict", "--model", model, "--data", "-", input=rows).stdout == "positive\nnegative\n"

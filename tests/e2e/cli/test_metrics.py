@@ -3,9 +3,12 @@
 import json
 import math
 import random
+import re
 import statistics
 
-from support import SIGTERM, SwarmTest, hogwild, trained
+import pytest
+
+from support import SIGTERM, hogwild, trained
 
 
 def generate_rows(count, seed, positive_rate):
@@ -25,91 +28,99 @@ def generate_rows(count, seed, positive_rate):
     return "".join(lines)
 
 
-class Metrics(SwarmTest):
-    def setUp(self):
-        super().setUp()
-        self.test = self.write("test.svm", generate_rows(2000, 2, 0.05))
-        self.data = ["--train", self.write("train.svm", generate_rows(8000, 1, 0.05)), "--test", self.test]
-        self.labels = [int(line.split()[0]) for line in self.test.read_text().splitlines()]
+@pytest.fixture
+def held_out(swarm):
+    return swarm.write("test.svm", generate_rows(2000, 2, 0.05))
 
-    def fit(self, *arguments, model="m"):
-        return trained(*self.data, "--seed", 1, "--threads", 1, "--model", self.directory / model, *arguments)
 
-    def predict(self, output_flag, model="m"):
-        """Returns the predicted labels, the positive class's score or probability for each row, and the metrics."""
-        report = self.directory / "predicted.json"
-        lines = hogwild(
-            "predict", "--model", self.directory / model, "--data", self.test, "--report", report, output_flag
-        ).stdout.splitlines()
-        labels, values = zip(
-            *((int(fields[0]), float(fields[1].removeprefix("1:"))) for fields in map(str.split, lines))
-        )
-        return labels, values, json.loads(report.read_text())["measures"]
+@pytest.fixture
+def data(swarm, held_out):
+    return ["--train", swarm.write("train.svm", generate_rows(8000, 1, 0.05)), "--test", held_out]
 
-    def log_loss(self, probabilities):
-        return -statistics.mean(math.log(p if label == 1 else 1 - p) for p, label in zip(probabilities, self.labels))
 
-    def test_a_logistic_model_has_probabilities_and_its_metrics_match_scikit_learn(self):
-        report = self.fit("--loss", "logistic")
-        _, scores, _ = self.predict("--scores")
-        predictions, probabilities, reported = self.predict("--probabilities")
-        self.assertEqual([report["measures"], report["calibration_rows"]], [reported, 0])
-        self.assertAlmostEqual(reported["log_loss"], report["test_loss"], places=6)
-        for probability, score in zip(probabilities, scores):
-            self.assertAlmostEqual(probability, 1 / (1 + math.exp(-score)))
-        try:
-            from sklearn import metrics
-        except ImportError:
-            self.skipTest("scikit-learn is not installed")
-        self.assertEqual(reported["confusion"], metrics.confusion_matrix(self.labels, predictions).tolist())
-        self.assertGreater(reported["recall"], 0)
-        for name, value in [
-            ("precision", metrics.precision_score(self.labels, predictions)),
-            ("recall", metrics.recall_score(self.labels, predictions)),
-            ("f1", metrics.f1_score(self.labels, predictions)),
-            ("macro_f1", metrics.f1_score(self.labels, predictions, average="macro")),
-            ("balanced_accuracy", metrics.balanced_accuracy_score(self.labels, predictions)),
-            ("majority_accuracy", self.labels.count(-1) / 2000),
-            ("roc_auc", metrics.roc_auc_score(self.labels, scores)),
-            ("log_loss", metrics.log_loss(self.labels, probabilities)),
-        ]:
-            self.assertAlmostEqual(reported[name], value, places=7, msg=name)
+@pytest.fixture
+def labels(held_out):
+    return [int(line.split()[0]) for line in held_out.read_text().splitlines()]
 
-    def test_a_hinge_model_is_calibrated_by_cross_validation(self):
-        self.assertIsNone(self.fit()["measures"]["log_loss"])
-        for model in ["m", "m.bin"]:
-            report = self.fit("--probabilities", model=model)
-        self.assertEqual(
-            (report["rows"], report["calibration_rows"], report["updates"]), (8000, 0, round(report["epochs"]) * 8000)
-        )
-        _, probabilities, reported = self.predict("--probabilities")
-        self.assertEqual(self.predict("--probabilities", "m.bin")[1:], (probabilities, report["measures"]))
-        self.assertAlmostEqual(reported["log_loss"], self.log_loss(probabilities), places=6)
-        positive_rate = self.labels.count(1) / 2000
-        # The uncalibrated probability 1 / (1 + e^-score) would exceed this bound.
-        self.assertLess(reported["log_loss"], 0.8 * self.log_loss([positive_rate] * 2000))
-        self.assertAlmostEqual(statistics.mean(probabilities), positive_rate, delta=0.02)
 
-    def test_a_hinge_model_of_many_rows_is_calibrated_on_held_out_rows(self):
-        self.data[1] = self.write("many.svm", generate_rows(30000, 1, 0.05))
-        report = self.fit("--probabilities", "--epochs", 5)
-        self.assertEqual((report["rows"], report["calibration_rows"], report["updates"]), (30000, 3000, 5 * 27000))
-        _, probabilities, reported = self.predict("--probabilities")
-        positive_rate = self.labels.count(1) / 2000
-        self.assertLess(reported["log_loss"], 0.8 * self.log_loss([positive_rate] * 2000))
-        self.assertAlmostEqual(statistics.mean(probabilities), positive_rate, delta=0.02)
+def fit(swarm, data, *arguments, model="m"):
+    return trained(*data, "--seed", 1, "--threads", 1, "--model", swarm.directory / model, *arguments)
 
-    def test_all_nodes_end_with_the_same_calibrated_model(self):
-        arguments = [*self.data, "--epochs", 5, "--on-finish", "serve"]
-        # The second node adopts --probabilities from the run.
-        nodes = self.start_together([*arguments, "--probabilities"], arguments)
-        result, _ = (node.await_finished()["result"] for node in nodes)
-        (response,) = {node.text("/v1/predict?probabilities", "POST", generate_rows(50, 3, 0.5)) for node in nodes}
-        self.assertRegex(response, r"\A(-?1 1:[\d.e-]+ -1:[\d.e-]+\n){50}\Z")
-        for node in nodes:
-            node.signal(SIGTERM)
-        reported = self.assert_same_result(nodes, accuracy=0.9)["result"]["measures"]
-        self.assertEqual([reported, reported["rows"]], [nodes[1].report()["result"]["measures"], 2000])
-        for key in ["majority_accuracy", "balanced_accuracy", "f1", "roc_auc", "log_loss"]:
-            self.assertEqual(result[key], reported[key])
-        self.assertEqual(self.predict("--probabilities", "node-1/model.liblinear")[2], reported)
+
+def predict(swarm, held_out, output_flag, model="m"):
+    """Returns the predicted labels, the positive class's score or probability for each row, and the metrics."""
+    report = swarm.directory / "predicted.json"
+    lines = hogwild(
+        "predict", "--model", swarm.directory / model, "--data", held_out, "--report", report, output_flag
+    ).stdout.splitlines()
+    labels, values = zip(*((int(fields[0]), float(fields[1].removeprefix("1:"))) for fields in map(str.split, lines)))
+    return labels, values, json.loads(report.read_text())["measures"]
+
+
+def log_loss(labels, probabilities):
+    return -statistics.mean(math.log(p if label == 1 else 1 - p) for p, label in zip(probabilities, labels))
+
+
+def test_a_logistic_model_has_probabilities_and_its_metrics_match_scikit_learn(swarm, data, held_out, labels):
+    report = fit(swarm, data, "--loss", "logistic")
+    _, scores, _ = predict(swarm, held_out, "--scores")
+    predictions, probabilities, reported = predict(swarm, held_out, "--probabilities")
+    assert [report["measures"], report["calibration_rows"]] == [reported, 0]
+    assert reported["log_loss"] == pytest.approx(report["test_loss"], abs=5e-7)
+    for probability, score in zip(probabilities, scores):
+        assert probability == pytest.approx(1 / (1 + math.exp(-score)), abs=5e-8)
+    metrics = pytest.importorskip("sklearn.metrics")
+    assert reported["confusion"] == metrics.confusion_matrix(labels, predictions).tolist()
+    assert reported["recall"] > 0
+    for name, value in [
+        ("precision", metrics.precision_score(labels, predictions)),
+        ("recall", metrics.recall_score(labels, predictions)),
+        ("f1", metrics.f1_score(labels, predictions)),
+        ("macro_f1", metrics.f1_score(labels, predictions, average="macro")),
+        ("balanced_accuracy", metrics.balanced_accuracy_score(labels, predictions)),
+        ("majority_accuracy", labels.count(-1) / 2000),
+        ("roc_auc", metrics.roc_auc_score(labels, scores)),
+        ("log_loss", metrics.log_loss(labels, probabilities)),
+    ]:
+        assert reported[name] == pytest.approx(value, abs=5e-8), name
+
+
+@pytest.mark.slow
+def test_a_hinge_model_is_calibrated_by_cross_validation(swarm, data, held_out, labels):
+    assert fit(swarm, data, "--epochs", 1)["measures"]["log_loss"] is None
+    for model in ["m", "m.bin"]:
+        report = fit(swarm, data, "--probabilities", model=model)
+    assert (report["rows"], report["calibration_rows"], report["updates"]) == (8000, 0, round(report["epochs"]) * 8000)
+    _, probabilities, reported = predict(swarm, held_out, "--probabilities")
+    assert predict(swarm, held_out, "--probabilities", "m.bin")[1:] == (probabilities, report["measures"])
+    assert reported["log_loss"] == pytest.approx(log_loss(labels, probabilities), abs=5e-7)
+    positive_rate = labels.count(1) / 2000
+    # The uncalibrated probability 1 / (1 + e^-score) would exceed this bound.
+    assert reported["log_loss"] < 0.8 * log_loss(labels, [positive_rate] * 2000)
+    assert statistics.mean(probabilities) == pytest.approx(positive_rate, abs=0.02)
+
+
+def test_a_hinge_model_of_many_rows_is_calibrated_on_held_out_rows(swarm, data, held_out, labels):
+    data[1] = swarm.write("many.svm", generate_rows(30000, 1, 0.05))
+    report = fit(swarm, data, "--probabilities", "--epochs", 5)
+    assert (report["rows"], report["calibration_rows"], report["updates"]) == (30000, 3000, 5 * 27000)
+    _, probabilities, reported = predict(swarm, held_out, "--probabilities")
+    positive_rate = labels.count(1) / 2000
+    assert reported["log_loss"] < 0.8 * log_loss(labels, [positive_rate] * 2000)
+    assert statistics.mean(probabilities) == pytest.approx(positive_rate, abs=0.02)
+
+
+def test_all_nodes_end_with_the_same_calibrated_model(swarm, data, held_out):
+    arguments = [*data, "--epochs", 5, "--on-finish", "serve"]
+    # The second node adopts --probabilities from the run.
+    nodes = swarm.start_together([*arguments, "--probabilities"], arguments)
+    result, _ = (node.await_finished()["result"] for node in nodes)
+    (response,) = {node.text("/v1/predict?probabilities", "POST", generate_rows(50, 3, 0.5)) for node in nodes}
+    assert re.search(r"\A(-?1 1:[\d.e-]+ -1:[\d.e-]+\n){50}\Z", response)
+    for node in nodes:
+        node.signal(SIGTERM)
+    reported = swarm.assert_same_result(nodes, accuracy=0.9)["result"]["measures"]
+    assert [reported, reported["rows"]] == [nodes[1].report()["result"]["measures"], 2000]
+    for key in ["majority_accuracy", "balanced_accuracy", "f1", "roc_auc", "log_loss"]:
+        assert result[key] == reported[key]
+    assert predict(swarm, held_out, "--probabilities", "node-1/model.liblinear")[2] == reported
