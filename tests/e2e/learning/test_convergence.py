@@ -4,142 +4,135 @@ import json
 
 import pytest
 
-from support import (
-    DATA,
-    REAL_DATA,
-    TEST,
-    TRAIN,
-    SwarmTest,
-    cache,
-    hogwild,
-    needs_tool,
-    run,
-    shell,
-    synthetic_rows,
-    trained,
-)
+from support import DATA, REAL_DATA, TEST, TRAIN, cache, hogwild, needs_tool, run, shell, synthetic_rows, trained
 
 REPEATABLE = ["--seed", 1, "--threads", 1]
 
 
-class Quality(SwarmTest):
-    @pytest.mark.slow
-    def test_objective_and_error_are_near_the_optimum_on_the_built_in_data(self):
-        # At lambda 1e-4 the optimum is 0.25955 with an intercept and 0.25986 without (LIBLINEAR -s 3, -B 1 and -B -1).
-        data = [
-            "--train",
-            cache("synth:rcv1?part=train", "rcv1.hwd"),
-            "--test",
-            cache("synth:rcv1?part=test", "rcv1.test.hwd"),
-        ]
-        for bias, objectives in [("--bias", [0.2615, 0.2602, 0.2600]), ("--bias=false", [0.2618, 0.2605, 0.2603])]:
-            # On a busy machine, two workers see each other's updates later, so they get three attempts.
-            for threads, tries, margin in [(1, 1, 1), (2, 3, 1.0005)]:
-                for epochs, objective in enumerate(objectives, start=1):
-                    with self.subTest(bias=bias, threads=threads, epochs=epochs):
-                        for _ in range(tries):
-                            report = trained(
-                                *data, "--lambda", 1e-4, bias, "--epochs", epochs, "--threads", threads, "--seed", 1
-                            )
-                            if report["objective"] <= margin * objective:
-                                break
-                        self.assertEqual(report["updates"], epochs * 200_000)
-                        self.assertLessEqual(report["objective"], margin * objective)
-                        self.assertLessEqual(1 - report["test_accuracy"], 0.0566)
-
-    def test_the_report_has_the_documented_fields_and_predict_reproduces_its_accuracy(self):
-        model = self.directory / "m"
-        report = trained("synth:rcv1?n=20000", "--test", "synth:rcv1", "--epochs", 3, "--threads", 1, "--model", model)
-        self.assertLess({"load_s", "train_s", "nonzeros", "test_loss", "objective", "threads", "epochs"}, set(report))
-        self.assertEqual(report["updates"], 60000)
-        self.assertGreater(report["test_accuracy"], 0.9)
-        predicted = hogwild("predict", "--model", model, "--data", "synth:rcv1")
-        self.assertEqual(predicted.stdout.count("\n"), 23149)
-        self.assertIn(f"accuracy {100 * report['test_accuracy']:.4f}%", predicted.stderr)
-
-    @needs_tool("liblinear-predict")
-    def test_liblinear_makes_the_same_predictions_with_a_trained_model(self):
-        model, rows = self.directory / "m", self.write("rows.svm", synthetic_rows(2000, "test"))
-        hogwild("train", TRAIN, "--probabilities", "--model", model)
-        self.assertEqual(
-            shell(f"liblinear-predict -q {rows} {model} /dev/stdout"),
-            hogwild("predict", "--model", model, "--data", rows).stdout,
-        )
-
-    def test_every_instruction_set_reaches_the_same_objective(self):
-        objectives = []
-        for path in ["portable", "avx2"]:
-            completed = run("train", TRAIN, "--epochs", 3, *REPEATABLE, "--instructions", path, "--report", "-")
-            if completed.returncode != 2 or "this CPU does not support it" not in completed.stderr:
-                report = json.loads(completed.stdout)
-                self.assertEqual(report["instructions"], path)
-                objectives.append(report["objective"])
-        self.assertLess(max(objectives) - min(objectives), 1e-5)
-
-    def test_a_file_sorted_by_label_trains_as_well_as_a_shuffled_file(self):
-        rows = synthetic_rows(20000)
-        mixed, by_label = (
-            trained(self.write("rows.svm", lines), "--test", TEST, "--epochs", 1, *REPEATABLE)
-            for lines in [rows, sorted(rows, key=lambda line: line[0])]
-        )
-        self.assertLess(by_label["objective"], 1.01 * mixed["objective"])
-        self.assertGreater(by_label["test_accuracy"], mixed["test_accuracy"] - 0.003)
-
-    @pytest.mark.real_data
-    def test_reuters_earn_on_one_machine_and_on_four_nodes_with_faults(self):
-        data = [
-            "--train",
-            REAL_DATA / "reuters21578.train.svm.gz",
-            "--test",
-            REAL_DATA / "reuters21578.test.svm.gz",
-        ]
-        self.assertGreaterEqual(trained(*data, "--epochs", 10, *REPEATABLE)["test_accuracy"], 0.987)
-        self.assert_same_result(
-            self.start_swarm(4, "--epochs", 40, "--fault", "drop=0.1,dup=0.05,reorder=0.1", data=data), accuracy=0.985
-        )
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("bias", "objectives"), [("--bias", [0.2615, 0.2602, 0.2600]), ("--bias=false", [0.2618, 0.2605, 0.2603])]
+)
+@pytest.mark.parametrize(("threads", "tries", "margin"), [(1, 1, 1), (2, 3, 1.0005)])
+def test_objective_and_error_are_near_the_optimum_on_the_built_in_data(bias, objectives, threads, tries, margin):
+    # At lambda 1e-4 the optimum is 0.25955 with an intercept and 0.25986 without (LIBLINEAR -s 3, -B 1 and -B -1).
+    data = [
+        "--train",
+        cache("synth:rcv1?part=train", "rcv1.hwd"),
+        "--test",
+        cache("synth:rcv1?part=test", "rcv1.test.hwd"),
+    ]
+    # On a busy machine, two workers see each other's updates later, so they get three attempts.
+    for epochs, objective in enumerate(objectives, start=1):
+        for _ in range(tries):
+            report = trained(*data, "--lambda", 1e-4, bias, "--epochs", epochs, "--threads", threads, "--seed", 1)
+            if report["objective"] <= margin * objective:
+                break
+        assert report["updates"] == epochs * 200_000
+        assert report["objective"] <= margin * objective
+        assert 1 - report["test_accuracy"] <= 0.0566
 
 
-class Objectives(SwarmTest):
-    def test_two_nodes_reach_the_same_objective_as_one(self):
-        for mode, flags in [
-            ("sync", ["--loss", "squared-hinge", "--class-weight", "-1=3", "--lambda", 1e-3]),
-            ("async", ["--loss", "logistic", "--class-weight", "balanced", "--lambda", 0, "--l1", 3e-4]),
-        ]:
-            with self.subTest(flags=flags):
-                alone = trained(*DATA, "--epochs", 4, *REPEATABLE, *flags)
-                nodes = self.start_swarm(2, "--epochs", 4, "--mode", mode, *flags)
-                result = self.assert_same_result(nodes)["result"]
-                self.assertAlmostEqual(result["objective"] / alone["objective"], 1, delta=0.05)
-                # Subtract the header line and the intercept.
-                self.assertEqual(
-                    result["nonzero_weights"], len((nodes[0].out / "weights.csv").read_text().splitlines()) - 2
-                )
-                if "--l1" in flags:
-                    self.assertLess(result["nonzero_weights"], alone["features"] // 2)
+def test_the_report_has_the_documented_fields_and_predict_reproduces_its_accuracy(swarm):
+    model = swarm.directory / "m"
+    report = trained(TRAIN, "--test", "synth:rcv1", "--epochs", 3, "--threads", 1, "--model", model)
+    assert {"load_s", "train_s", "nonzeros", "test_loss", "objective", "threads", "epochs"} < set(report)
+    assert report["updates"] == 60000
+    assert report["test_accuracy"] > 0.9
+    predicted = hogwild("predict", "--model", model, "--data", "synth:rcv1")
+    assert predicted.stdout.count("\n") == 23149
+    assert f"accuracy {100 * report['test_accuracy']:.4f}%" in predicted.stderr
 
-    def test_class_weights_move_errors_to_the_other_class(self):
-        def positives(*weights):
-            return sum(row[1] for row in trained(*DATA, "--epochs", 2, "--seed", 1, *weights)["measures"]["confusion"])
 
-        self.assertGreater(positives("--class-weight", "1=5"), 1.05 * positives())
+@needs_tool("liblinear-predict")
+def test_liblinear_makes_the_same_predictions_with_a_trained_model(swarm):
+    model, rows = swarm.directory / "m", swarm.write("rows.svm", synthetic_rows(2000, "test"))
+    hogwild("train", TRAIN, "--epochs", 2, "--probabilities", "--model", model)
+    assert (
+        shell(f"liblinear-predict -q {rows} {model} /dev/stdout")
+        == hogwild("predict", "--model", model, "--data", rows).stdout
+    )
 
-    def test_a_run_starts_from_a_text_or_binary_model_and_joiners_get_the_same_initial_weights(self):
-        def objective(*arguments):
-            return trained(*DATA, "--seed", 1, *arguments)["objective"]
 
-        text, binary, other = (self.directory / name for name in ["m", "m.bin", "other"])
-        optimum = objective("--epochs", 10, "--model", text)
-        objective("--epochs", 10, "--model", binary, "--threads", 1)
-        objective("--epochs", 1, "--lambda", 1e-2, "--model", other)
-        for model in [text, binary]:  # the initial state equals the model, up to rounding of the integer sums
-            self.assertLess(objective("--init", model, "--updates", 1), 1.01 * optimum)
-        self.assertGreater(objective("--updates", 1), 1.5 * optimum)
+def test_every_instruction_set_reaches_the_same_objective():
+    objectives = []
+    for path in ["portable", "avx2"]:
+        completed = run("train", TRAIN, "--epochs", 3, *REPEATABLE, "--instructions", path, "--report", "-")
+        if completed.returncode != 2 or "this CPU does not support it" not in completed.stderr:
+            report = json.loads(completed.stdout)
+            assert report["instructions"] == path
+            objectives.append(report["objective"])
+    assert max(objectives) - min(objectives) < 1e-5
 
-        nodes = self.start_swarm(2, "--init", text, "--epochs", 1, "--rate", 8000)
-        nodes[0].await_training()
-        nodes.append(self.start("late", "--join", nodes[0].gossip))
-        self.launch("stranger", "--join", nodes[0].gossip, "--init", other).assert_ends(4, "--init is")
-        # Without --init, so few updates would reach only 1.15 times the optimum.
-        self.assertLess(self.assert_same_result(nodes)["result"]["objective"], 1.06 * optimum)
-        for node in nodes:  # a node that has not yet received the initial weights must not report a mismatch
-            self.assertNotIn("digest_mismatch", node.log)
+
+def test_a_file_sorted_by_label_trains_as_well_as_a_shuffled_file(swarm):
+    rows = synthetic_rows(20000)
+    mixed, by_label = (
+        trained(swarm.write("rows.svm", lines), "--test", TEST, "--epochs", 1, *REPEATABLE)
+        for lines in [rows, sorted(rows, key=lambda line: line[0])]
+    )
+    assert by_label["objective"] < 1.01 * mixed["objective"]
+    assert by_label["test_accuracy"] > mixed["test_accuracy"] - 0.003
+
+
+@pytest.mark.real_data
+def test_reuters_earn_on_one_machine_and_on_four_nodes_with_faults(swarm):
+    data = [
+        "--train",
+        REAL_DATA / "reuters21578.train.svm.gz",
+        "--test",
+        REAL_DATA / "reuters21578.test.svm.gz",
+    ]
+    assert trained(*data, "--epochs", 10, *REPEATABLE)["test_accuracy"] >= 0.987
+    swarm.assert_same_result(
+        swarm.start_swarm(4, "--epochs", 40, "--fault", "drop=0.1,dup=0.05,reorder=0.1", data=data), accuracy=0.985
+    )
+
+
+@pytest.mark.parametrize(
+    ("mode", "flags"),
+    [
+        ("sync", ["--loss", "squared-hinge", "--class-weight", "-1=3", "--lambda", 1e-3]),
+        ("async", ["--loss", "logistic", "--class-weight", "balanced", "--lambda", 0, "--l1", 3e-4]),
+    ],
+)
+def test_two_nodes_reach_the_same_objective_as_one(swarm, mode, flags):
+    alone = trained(*DATA, "--epochs", 4, *REPEATABLE, *flags)
+    nodes = swarm.start_swarm(2, "--epochs", 4, "--mode", mode, *flags)
+    result = swarm.assert_same_result(nodes)["result"]
+    assert result["objective"] / alone["objective"] == pytest.approx(1, abs=0.05)
+    # Subtract the header line and the intercept.
+    assert result["nonzero_weights"] == len((nodes[0].out / "weights.csv").read_text().splitlines()) - 2
+    if "--l1" in flags:
+        assert result["nonzero_weights"] < alone["features"] // 2
+
+
+def test_class_weights_move_errors_to_the_other_class():
+    def positives(*weights):
+        return sum(row[1] for row in trained(*DATA, "--epochs", 2, "--seed", 1, *weights)["measures"]["confusion"])
+
+    assert positives("--class-weight", "1=5") > 1.05 * positives()
+
+
+def test_a_run_starts_from_a_text_or_binary_model_and_joiners_get_the_same_initial_weights(swarm):
+    def objective(*arguments):
+        return trained(*DATA, "--seed", 1, *arguments)["objective"]
+
+    text, binary, other = (swarm.directory / name for name in ["m", "m.bin", "other"])
+    optimum = objective("--epochs", 10, "--model", text)
+    objective("--epochs", 10, "--model", binary, "--threads", 1)
+    objective("--epochs", 1, "--lambda", 1e-2, "--model", other)
+    for model in [text, binary]:  # the initial state equals the model, up to rounding of the integer sums
+        assert objective("--init", model, "--updates", 1) < 1.01 * optimum
+    assert objective("--updates", 1) > 1.5 * optimum
+
+    nodes = swarm.start_swarm(2, "--init", text, "--rate", 500, "--max-time", "10m")
+    nodes[0].await_training()
+    nodes.append(swarm.start("late", "--join", nodes[0].gossip, "--rate", 500))
+    swarm.launch("stranger", "--join", nodes[0].gossip, "--init", other).assert_ends(4, "--init is")
+    nodes[2].await_own_updates()
+    nodes[0].stop_run()
+    # Without --init, even a whole epoch would reach only 1.15 times the optimum.
+    assert swarm.assert_same_result(nodes)["result"]["objective"] < 1.06 * optimum
+    for node in nodes:  # a node that has not yet received the initial weights must not report a mismatch
+        assert "digest_mismatch" not in node.log

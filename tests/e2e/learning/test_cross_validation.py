@@ -5,7 +5,9 @@ import random
 import re
 import statistics
 
-from support import SwarmTest, hogwild, trained
+import pytest
+
+from support import hogwild, trained
 
 LAMBDAS = [1e-6, 1e-3, 10]
 ALL_LAMBDAS = ["--lambda", "1e-6,1e-3,10"]
@@ -25,67 +27,68 @@ def generate_rows(count, seed):
     return lines
 
 
-class SearchTestBase(SwarmTest):
-    def setUp(self):
-        super().setUp()
-        self.train, self.test = (
-            self.write("train.svm", generate_rows(1000, 1)),
-            self.write("test.svm", generate_rows(500, 2)),
-        )
-        self.data = ["--train", self.train, "--test", self.test]
-
-    def fit(self, *arguments):
-        return trained(self.train, "--seed", 1, "--epochs", 20, *arguments)
+@pytest.fixture
+def train(swarm):
+    return swarm.write("train.svm", generate_rows(1000, 1))
 
 
-class Search(SearchTestBase):
-    def test_the_lambda_with_the_best_test_loss_is_selected(self):
-        alone = [self.fit("--test", self.test, "--threads", "1", "--lambda", value)["test_loss"] for value in LAMBDAS]
-        report = self.fit("--test", self.test, "--threads", "1", *ALL_LAMBDAS)
-        search = report["search"]
-        self.assertEqual([setting["losses"] for setting in search["settings"]], [[loss] for loss in alone])
-        self.assertEqual(min(alone), alone[1])
-        self.assertEqual((report["lambda"], search["best_lambda"], search["folds"]), (0.001, 0.001, 0))
-        self.assertEqual(report["test_loss"], alone[1])
-        self.assertEqual(
-            re.findall(r"(?m)^ *(\S+) .*best$", hogwild("train", *self.data, "--epochs", 20, *ALL_LAMBDAS).stdout),
-            ["0.001"],
-        )
+@pytest.fixture
+def held_out(swarm):
+    return swarm.write("test.svm", generate_rows(500, 2))
 
-    def test_each_fold_is_evaluated_by_a_model_trained_on_the_other_folds(self):
-        report = self.fit("--cv", "5", *ALL_LAMBDAS, "--threads", "2")
-        settings = report["search"]["settings"]
-        self.assertEqual(report["lambda"], 0.001)
-        for setting in settings:
-            self.assertEqual(len(setting["losses"]), 5)
-            self.assertAlmostEqual(setting["loss"], statistics.mean(setting["losses"]))
-            self.assertAlmostEqual(setting["loss_spread"], statistics.stdev(setting["losses"]))
-            self.assertAlmostEqual(setting["accuracy"], statistics.mean(setting["accuracies"]))
-        # The model memorizes noise, so it would score much higher if it had been trained on the validation fold.
-        overfitted = self.fit("--lambda", "1e-6", "--threads", "1")
-        self.assertGreater(overfitted["train_accuracy"], settings[0]["accuracy"] + 0.05)
-        again = self.fit("--cv", "5", *ALL_LAMBDAS, "--threads", "1")
-        self.assertEqual(again["search"], report["search"])  # independent of the thread count
-        self.assertEqual(report["rows"], 1000)
-        self.assertEqual(report["updates"], 20_000)  # the final model is trained on all rows
 
-    def test_one_lambda_can_be_cross_validated(self):
-        report = self.fit("--cv", "3", "--lambda", "1e-2")
-        self.assertEqual(len(report["search"]["settings"][0]["losses"]), 3)
-        self.assertTrue(math.isfinite(report["search"]["settings"][0]["accuracy_spread"]))
+def fit(train, *arguments):
+    return trained(train, "--seed", 1, "--epochs", 20, *arguments)
 
-    def test_cross_validated_losses_match_scikit_learn(self):
-        try:
-            from sklearn.datasets import load_svmlight_file
-            from sklearn.linear_model import LogisticRegression
-            from sklearn.model_selection import cross_val_score
-        except ImportError:
-            self.skipTest("scikit-learn is not installed")
-        report = self.fit("--cv", "10", "--lambda", "1e-3,1e-2,1e-1", "--loss", "logistic", "--bias")
-        rows, labels = load_svmlight_file(str(self.train))
-        for setting in report["search"]["settings"]:
-            theirs = LogisticRegression(C=1 / (setting["lambda"] * 900), tol=1e-8, max_iter=1000)
-            losses = -cross_val_score(theirs, rows, labels, cv=10, scoring="neg_log_loss")
-            # scikit-learn uses different folds, so allow two standard errors of the difference.
-            error = math.hypot(setting["loss_spread"], statistics.stdev(losses)) / math.sqrt(10)
-            self.assertAlmostEqual(setting["loss"], statistics.mean(losses), delta=2 * error)
+
+def test_the_lambda_with_the_best_test_loss_is_selected(train, held_out):
+    alone = [fit(train, "--test", held_out, "--threads", "1", "--lambda", value)["test_loss"] for value in LAMBDAS]
+    report = fit(train, "--test", held_out, "--threads", "1", *ALL_LAMBDAS)
+    search = report["search"]
+    assert [setting["losses"] for setting in search["settings"]] == [[loss] for loss in alone]
+    assert min(alone) == alone[1]
+    assert (report["lambda"], search["best_lambda"], search["folds"]) == (0.001, 0.001, 0)
+    assert report["test_loss"] == alone[1]
+    assert re.findall(
+        r"(?m)^ *(\S+) .*best$", hogwild("train", train, "--test", held_out, "--epochs", 20, *ALL_LAMBDAS).stdout
+    ) == ["0.001"]
+
+
+def test_each_fold_is_evaluated_by_a_model_trained_on_the_other_folds(train):
+    report = fit(train, "--cv", "5", *ALL_LAMBDAS, "--threads", "2")
+    settings = report["search"]["settings"]
+    assert report["lambda"] == 0.001
+    for setting in settings:
+        assert len(setting["losses"]) == 5
+        assert setting["loss"] == pytest.approx(statistics.mean(setting["losses"]), abs=5e-8)
+        assert setting["loss_spread"] == pytest.approx(statistics.stdev(setting["losses"]), abs=5e-8)
+        assert setting["accuracy"] == pytest.approx(statistics.mean(setting["accuracies"]), abs=5e-8)
+    # The model memorizes noise, so it would score much higher if it had been trained on the validation fold.
+    overfitted = fit(train, "--lambda", "1e-6", "--threads", "1")
+    assert overfitted["train_accuracy"] > settings[0]["accuracy"] + 0.05
+    again = fit(train, "--cv", "5", *ALL_LAMBDAS, "--threads", "1")
+    assert again["search"] == report["search"]  # independent of the thread count
+    assert report["rows"] == 1000
+    assert report["updates"] == 20_000  # the final model is trained on all rows
+
+
+def test_one_lambda_can_be_cross_validated(train):
+    report = fit(train, "--cv", "3", "--lambda", "1e-2")
+    assert len(report["search"]["settings"][0]["losses"]) == 3
+    assert math.isfinite(report["search"]["settings"][0]["accuracy_spread"])
+
+
+def test_cross_validated_losses_match_scikit_learn(train):
+    pytest.importorskip("sklearn")
+    from sklearn.datasets import load_svmlight_file
+    from sklearn.linear_model import LogisticRegression
+    from sklearn.model_selection import cross_val_score
+
+    report = fit(train, "--cv", "10", "--lambda", "1e-3,1e-2,1e-1", "--loss", "logistic", "--bias")
+    rows, labels = load_svmlight_file(str(train))
+    for setting in report["search"]["settings"]:
+        theirs = LogisticRegression(C=1 / (setting["lambda"] * 900), tol=1e-8, max_iter=1000)
+        losses = -cross_val_score(theirs, rows, labels, cv=10, scoring="neg_log_loss")
+        # scikit-learn uses different folds, so allow two standard errors of the difference.
+        error = math.hypot(setting["loss_spread"], statistics.stdev(losses)) / math.sqrt(10)
+        assert setting["loss"] == pytest.approx(statistics.mean(losses), abs=2 * error)

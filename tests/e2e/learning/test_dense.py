@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from support import ENDLESS, HOGWILD, SwarmTest, hogwild, trained
+from support import ENDLESS, HOGWILD, hogwild, trained
 
 np = pytest.importorskip("numpy")
 linear_model = pytest.importorskip("sklearn.linear_model")
@@ -26,180 +26,208 @@ def make_embeddings(rows, columns, classes, separation=0.5):
     return ((centres[y] * spectrum**0.5 + random.normal(size=(rows, columns))) @ mixing + mean).astype("f4"), y
 
 
-class ArrayTest(SwarmTest):
-    def save(self, name, *arrays):
-        """Writes X, and y and the weights if they are given. Returns the DATA argument that names them."""
-        paths = [self.directory / f"{name}.{part}.npy" for part in "Xyw"[: len(arrays)]]
-        for path, array in zip(paths, arrays):
-            np.save(path, array)
-        return ",".join(map(str, paths))
+def save(swarm, name, *arrays):
+    """Writes X, and y and the weights if they are given. Returns the DATA argument that names them."""
+    paths = [swarm.directory / f"{name}.{part}.npy" for part in "Xyw"[: len(arrays)]]
+    for path, array in zip(paths, arrays):
+        np.save(path, array)
+    return ",".join(map(str, paths))
 
 
-class NumpyFiles(ArrayTest):
-    X = np.array([[1, 0, 2], [0, 3, 1], [4, 1, 0]])
-    y = np.array([1, 0, 1])
-    TEXT = "1 1:1 3:2\n0 2:3 3:1\n1 1:4 2:1\n"
-
-    def convert(self, data, **options):
-        hogwild("data", "convert", data, self.directory / "rows.svm", **options)
-        return (self.directory / "rows.svm").read_text()
-
-    def test_all_number_types_and_orders_give_the_same_rows(self):
-        for dtype in "f2 f4 f8 i1 i2 i4 i8 u1 u2 u4 u8 >f2 >f4 >f8 >i2 >i8".split():
-            for order in "CF":
-                with self.subTest(dtype=dtype, order=order):
-                    data = self.save("a", self.X.astype(dtype, order), self.y.astype(dtype)[:, None])
-                    self.assertEqual(self.convert(data), self.TEXT)
-        self.assertEqual(self.convert(self.save("b", self.X > 1, self.y > 0)), "1 3:1\n0 2:1\n1 1:1\n")
-
-    def test_every_finite_half_precision_number_is_read_exactly(self):
-        values = np.arange(2**16, dtype="u2").view("f2")
-        values = values[np.isfinite(values) & (values != 0)]
-        entries = self.convert(self.save("a", values[None, :])).split()
-        np.testing.assert_array_equal(np.array([entry.split(":")[1] for entry in entries], "f4"), values)
-
-    def test_a_large_array_in_fortran_order_has_the_rows_of_its_copy(self):
-        X, y = make_embeddings(3000, 100, 3)
-        self.assertEqual(self.convert(self.save("f", np.asfortranarray(X), y)), self.convert(self.save("c", X, y)))
-
-    def test_arrays_can_come_from_a_pipe_from_patterns_and_from_names_with_commas(self):
-        X, y = self.save("a", self.X, self.y).split(",")
-        self.assertEqual(self.convert(f"/dev/stdin,{y}", input=Path(X).read_bytes(), text=False), self.TEXT)
-        self.save("part1", self.X[:2], self.y[:2])
-        self.save("part2", self.X[2:], self.y[2:])
-        self.assertEqual(self.convert("part*.X.npy,part*.y.npy", cwd=self.directory), self.TEXT)
-        self.assertEqual(self.convert(self.save("a,b", self.X, self.y)), self.TEXT)
-        version_2 = io.BytesIO()
-        np.lib.format.write_array(version_2, self.X, version=(2, 0))
-        self.assertEqual(self.convert(f"{self.write('no-extension', version_2.getvalue())},{y}"), self.TEXT)
-
-    def test_bad_arrays_are_explained(self):
-        X, y = self.X.astype(float), self.y
-        X_path, y_path = self.save("good", X, y).split(",")
-        content = Path(X_path).read_bytes()
-        np.savez(self.directory / "both.npz", X=X, y=y)
-        for data, message in [
-            (X_path, f"no labels; name their file after a comma: {X_path},y.npy"),
-            (f"{y_path},{X_path}", "has the shape (3,); expected (rows, columns)"),
-            (f"{X_path},missing.npy", "missing.npy: cannot be opened"),
-            (f"missing.npy,{y_path}", "missing.npy: cannot be opened"),
-            (self.save("short", X, y[:2]), "has the shape (2,); expected (3,), one number for each row"),
-            (self.save("hot", X, np.eye(3)), "has the shape (3, 3); expected (3,)"),
-            (self.save("images", np.ones((3, 2, 2)), y), "X.reshape(len(X), -1)"),
-            (self.save("names", X, np.array(["a", "b", "a"])), "numpy.unique(y, return_inverse=True)"),
-            (self.save("complex", X + 1j, y), "the elements are not plain numbers"),
-            (self.save("objects", X.astype(object), y), "the elements are not plain numbers"),
-            (self.save("nan", np.where(X == 3, np.nan, X), y), "the value at [1, 1] is NaN"),
-            (self.save("huge", np.where(X == 4, 1e300, X), y), "the value at [2, 0] is infinite or too large"),
-            (self.save("unlabelled", X, [1, np.nan, 0]), ":2:1: no label"),
-            (self.save("negative", X, y, [1, -1, 1]), "the row has the weight -1"),
-            (self.save("empty", X[:0], y[:0]), "no rows"),
-            (f"{self.write('cut.npy', content[:-1])},{y_path}", "does not match the shape (3, 3)"),
-            (f"{self.write('text.npy', self.TEXT)},{y_path}", "is not a NumPy array"),
-            (self.directory / "both.npz", "an archive of NumPy arrays"),
-        ]:
-            with self.subTest(message):
-                self.assertIn(message, hogwild("train", data, code=3).stderr)
-        for piped, message in (content[:-1], b"expected a complete array"), (content * 2, b"expected only one array"):
-            self.assertIn(message, hogwild("train", "--train", f"-,{y_path}", input=piped, text=False, code=3).stderr)
-        self.assertIn(f"after a comma: {X_path},y.npy", hogwild("train", X_path, "--label", y_path, code=2).stderr)
-        self.assertIn("same file", hogwild("train", f"{X_path},{y_path}", "--report", y_path, code=2).stderr)
-
-    def test_arrays_give_the_model_and_the_predictions_of_the_same_rows_as_text(self):
-        X, y = make_embeddings(600, 40, 3)
-        arrays, text = self.save("a", np.maximum(X, 0), y, 1 + y), self.directory / "rows.svm"
-        hogwild("data", "convert", arrays, text)
-        models = [self.directory / name for name in ("arrays.model", "text.model")]
-        for data, model in zip((arrays, text), models):
-            hogwild("train", data, "--loss", "logistic", "--seed", 1, "--threads", 1, "--model", model)
-        self.assertEqual(*(model.read_bytes() for model in models))
-        dense, sparse = (
-            hogwild("predict", "--model", models[0], "--data", data, "--scores").stdout.replace(":", " ")
-            for data in (arrays.split(",")[0], text)
-        )
-        np.testing.assert_allclose(np.loadtxt(io.StringIO(dense)), np.loadtxt(io.StringIO(sparse)), rtol=1e-5)
+# ---- NumPy files ----------------------------------------------------------------------------------------------------
 
 
-class LargeArrays(ArrayTest):
-    """These arrays are just large enough for the approximate finish."""
-
-    def test_the_default_run_is_as_accurate_as_the_best_of_several_strengths(self):
-        for classes, rows, columns in (2, 9000, 600), (10, 4000, 150):
-            (X, y), test = make_embeddings(rows, columns, classes, 0.3), make_embeddings(20_000, columns, classes, 0.3)
-            mean, deviation = X.mean(axis=0), X.std(axis=0)
-            peers = [linear_model.LogisticRegression(C=C).fit((X - mean) / deviation, y) for C in (1, 0.03, 0.003)]
-            best = max(peer.score((test[0] - mean) / deviation, test[1]) for peer in peers)
-            data = [self.save("train", X, y), "--test", self.save("test", *test), "--seed", 1, "--threads", 1]
-            report = trained(*data)
-            self.assertEqual((report["loss"], report["epochs"]), ("logistic", 1))
-            self.assertLess(report["exact_passes"], 30)
-            self.assertGreater(report["test_accuracy"], best - 0.003)
-            for loss in "hinge", "squared-hinge":
-                self.assertGreater(trained(*data, "--loss", loss)["test_accuracy"], best - 0.015)
-
-    def test_more_weights_than_rows_are_not_regularized_too_strongly(self):
-        (X, y), test = make_embeddings(4000, 200, 50, 0.45), make_embeddings(30_000, 200, 50, 0.45)
-        data = [self.save("train", X, y), "--test", self.save("test", *test), "--seed", 1, "--threads", 1]
-        report = trained(*data)
-        others = [trained(*data, "--lambda", factor * report["lambda"]) for factor in (0.4, 2.5)]
-        self.assertGreater(report["test_accuracy"], max(other["test_accuracy"] for other in others) - 0.004)
-
-    def test_a_weighted_regression_has_the_objective_of_the_normal_equations(self):
-        X, _ = make_embeddings(9000, 600, 2)
-        random = np.random.default_rng(1)
-        y = 1000 + X @ random.normal(size=600) + 5 * random.normal(size=9000)
-        data = self.save("train", X, y, weights := random.uniform(0.5, 1.5, 9000))
-        residuals = y - linear_model.LinearRegression().fit(X.astype(float), y, weights).predict(X)
-        report = trained(data, "--lambda", 1e-9)
-        self.assertEqual(report["loss"], "squared")
-        self.assertAlmostEqual(report["objective"] / np.average(residuals**2 / 2, weights=weights), 1, delta=1e-3)
-
-    def test_the_report_can_leave_out_the_metrics_of_the_training_rows(self):
-        data = self.save("train", *make_embeddings(4000, 150, 10))
-        self.assertEqual(
-            set(trained(data)) - set(trained(data, "--train-metrics=false")),
-            {"objective", "train_accuracy", "train_loss"},
-        )
+SMALL_X = np.array([[1, 0, 2], [0, 3, 1], [4, 1, 0]])
+SMALL_Y = np.array([1, 0, 1])
+SMALL_TEXT = "1 1:1 3:2\n0 2:3 3:1\n1 1:4 2:1\n"
 
 
-class DenseClusters(ArrayTest):
-    SETTINGS = ("--loss", "logistic", "--lambda", 1e-2)
+def convert(swarm, data, **options):
+    hogwild("data", "convert", data, swarm.directory / "rows.svm", **options)
+    return (swarm.directory / "rows.svm").read_text()
 
-    def setUp(self):
-        super().setUp()
-        self.X, self.y = make_embeddings(4000, 150, 10)
-        self.X[:, ::3] = np.maximum(self.X[:, ::3], 0)  # so that the order by frequency is not that of the columns
-        self.train = self.save("train", self.X, self.y)
-        self.alone = trained(self.train, "--test", self.train, *self.SETTINGS)
 
-    def assert_matches_one_node(self, nodes):
-        result = self.assert_same_result(nodes, accuracy=self.alone["test_accuracy"] - 0.02)["result"]
-        self.assertAlmostEqual(result["test_loss"] / self.alone["test_loss"], 1, delta=0.02)
+def test_all_number_types_and_orders_give_the_same_rows(swarm):
+    for dtype in "f2 f4 f8 i1 i2 i4 i8 u1 u2 u4 u8 >f2 >f4 >f8 >i2 >i8".split():
+        for order in "CF":
+            data = save(swarm, "a", SMALL_X.astype(dtype, order), SMALL_Y.astype(dtype)[:, None])
+            assert convert(swarm, data) == SMALL_TEXT
+    assert convert(swarm, save(swarm, "b", SMALL_X > 1, SMALL_Y > 0)) == "1 3:1\n0 2:1\n1 1:1\n"
 
-    def test_both_modes_end_with_the_model_of_one_node(self):
-        for mode in "async", "sync":
-            with self.subTest(mode):
-                data = ("--train", self.train, "--test", self.train)
-                self.assert_matches_one_node(self.start_swarm(2, "--mode", mode, *self.SETTINGS, data=data))
 
-    def test_shards_and_split_text_end_with_the_model_of_one_node(self):
-        options = ["--test", self.train, *self.SETTINGS, "--epochs", 100, "--mode", "sync"]
-        self.alone = trained(self.train, "--test", self.train, *self.SETTINGS, "--epochs", 100)
-        options += ["--broadcast-interval", "500i", "--seed", 1]
-        with self.subTest("shard"):
-            shards = [self.save(f"shard{i}", self.X[i::2], self.y[i::2]) for i in range(2)]
-            self.assert_matches_one_node(self.start_together(*(["--shard", "--train", s, *options] for s in shards)))
-        with self.subTest("split"):
-            hogwild("data", "convert", self.train, self.directory / "rows.svm")
-            data = ("--train", self.directory / "rows.svm")
-            self.assert_matches_one_node(self.start_swarm(2, "--split", *options, data=data))
+def test_every_finite_half_precision_number_is_read_exactly(swarm):
+    values = np.arange(2**16, dtype="u2").view("f2")
+    values = values[np.isfinite(values) & (values != 0)]
+    entries = convert(swarm, save(swarm, "a", values[None, :])).split()
+    np.testing.assert_array_equal(np.array([entry.split(":")[1] for entry in entries], "f4"), values)
 
-    def test_a_joiner_without_data_downloads_dense_rows_and_trains(self):
-        donor = self.start("donor", "--train", self.train, "--test", "10%", *ENDLESS)
-        joiner = self.start("joiner", "--join", donor.gossip)
-        joiner.await_own_updates()
-        donor.stop_run()
-        self.assert_same_result([donor, joiner], accuracy=None)
+
+def test_a_large_array_in_fortran_order_has_the_rows_of_its_copy(swarm):
+    X, y = make_embeddings(3000, 100, 3)
+    assert convert(swarm, save(swarm, "f", np.asfortranarray(X), y)) == convert(swarm, save(swarm, "c", X, y))
+
+
+def test_arrays_can_come_from_a_pipe_from_patterns_and_from_names_with_commas(swarm):
+    X, y = save(swarm, "a", SMALL_X, SMALL_Y).split(",")
+    assert convert(swarm, f"/dev/stdin,{y}", input=Path(X).read_bytes(), text=False) == SMALL_TEXT
+    save(swarm, "part1", SMALL_X[:2], SMALL_Y[:2])
+    save(swarm, "part2", SMALL_X[2:], SMALL_Y[2:])
+    assert convert(swarm, "part*.X.npy,part*.y.npy", cwd=swarm.directory) == SMALL_TEXT
+    assert convert(swarm, save(swarm, "a,b", SMALL_X, SMALL_Y)) == SMALL_TEXT
+    version_2 = io.BytesIO()
+    np.lib.format.write_array(version_2, SMALL_X, version=(2, 0))
+    assert convert(swarm, f"{swarm.write('no-extension', version_2.getvalue())},{y}") == SMALL_TEXT
+
+
+def test_bad_arrays_are_explained(swarm):
+    X, y = SMALL_X.astype(float), SMALL_Y
+    X_path, y_path = save(swarm, "good", X, y).split(",")
+    content = Path(X_path).read_bytes()
+    np.savez(swarm.directory / "both.npz", X=X, y=y)
+    for data, message in [
+        (X_path, f"no labels; name their file after a comma: {X_path},y.npy"),
+        (f"{y_path},{X_path}", "has the shape (3,); expected (rows, columns)"),
+        (f"{X_path},missing.npy", "missing.npy: cannot be opened"),
+        (f"missing.npy,{y_path}", "missing.npy: cannot be opened"),
+        (save(swarm, "short", X, y[:2]), "has the shape (2,); expected (3,), one number for each row"),
+        (save(swarm, "hot", X, np.eye(3)), "has the shape (3, 3); expected (3,)"),
+        (save(swarm, "images", np.ones((3, 2, 2)), y), "X.reshape(len(X), -1)"),
+        (save(swarm, "names", X, np.array(["a", "b", "a"])), "numpy.unique(y, return_inverse=True)"),
+        (save(swarm, "complex", X + 1j, y), "the elements are not plain numbers"),
+        (save(swarm, "objects", X.astype(object), y), "the elements are not plain numbers"),
+        (save(swarm, "nan", np.where(X == 3, np.nan, X), y), "the value at [1, 1] is NaN"),
+        (save(swarm, "huge", np.where(X == 4, 1e300, X), y), "the value at [2, 0] is infinite or too large"),
+        (save(swarm, "unlabelled", X, [1, np.nan, 0]), ":2:1: no label"),
+        (save(swarm, "negative", X, y, [1, -1, 1]), "the row has the weight -1"),
+        (save(swarm, "empty", X[:0], y[:0]), "no rows"),
+        (f"{swarm.write('cut.npy', content[:-1])},{y_path}", "does not match the shape (3, 3)"),
+        (f"{swarm.write('text.npy', SMALL_TEXT)},{y_path}", "is not a NumPy array"),
+        (swarm.directory / "both.npz", "an archive of NumPy arrays"),
+    ]:
+        assert message in hogwild("train", data, code=3).stderr
+    for piped, message in (content[:-1], b"expected a complete array"), (content * 2, b"expected only one array"):
+        assert message in hogwild("train", "--train", f"-,{y_path}", input=piped, text=False, code=3).stderr
+    assert f"after a comma: {X_path},y.npy" in hogwild("train", X_path, "--label", y_path, code=2).stderr
+    assert "same file" in hogwild("train", f"{X_path},{y_path}", "--report", y_path, code=2).stderr
+
+
+def test_arrays_give_the_model_and_the_predictions_of_the_same_rows_as_text(swarm):
+    X, y = make_embeddings(600, 40, 3)
+    arrays, text = save(swarm, "a", np.maximum(X, 0), y, 1 + y), swarm.directory / "rows.svm"
+    hogwild("data", "convert", arrays, text)
+    models = [swarm.directory / name for name in ("arrays.model", "text.model")]
+    for data, model in zip((arrays, text), models):
+        hogwild("train", data, "--loss", "logistic", "--seed", 1, "--threads", 1, "--model", model)
+    assert models[0].read_bytes() == models[1].read_bytes()
+    dense, sparse = (
+        hogwild("predict", "--model", models[0], "--data", data, "--scores").stdout.replace(":", " ")
+        for data in (arrays.split(",")[0], text)
+    )
+    np.testing.assert_allclose(np.loadtxt(io.StringIO(dense)), np.loadtxt(io.StringIO(sparse)), rtol=1e-5)
+
+
+# ---- Large arrays ---------------------------------------------------------------------------------------------------
+# These arrays are just large enough for the approximate finish.
+
+
+@pytest.mark.parametrize(("classes", "rows", "columns"), [(2, 9000, 600), (10, 4000, 150)])
+@pytest.mark.slow
+def test_the_default_run_is_as_accurate_as_the_best_of_several_strengths(swarm, classes, rows, columns):
+    (X, y), test = make_embeddings(rows, columns, classes, 0.3), make_embeddings(20_000, columns, classes, 0.3)
+    mean, deviation = X.mean(axis=0), X.std(axis=0)
+    peers = [linear_model.LogisticRegression(C=C).fit((X - mean) / deviation, y) for C in (1, 0.03, 0.003)]
+    best = max(peer.score((test[0] - mean) / deviation, test[1]) for peer in peers)
+    data = [save(swarm, "train", X, y), "--test", save(swarm, "test", *test), "--seed", 1, "--threads", 1]
+    report = trained(*data)
+    assert (report["loss"], report["epochs"]) == ("logistic", 1)
+    assert report["exact_passes"] < 30
+    assert report["test_accuracy"] > best - 0.003
+    for loss in "hinge", "squared-hinge":
+        assert trained(*data, "--loss", loss)["test_accuracy"] > best - 0.015
+
+
+@pytest.mark.slow
+def test_more_weights_than_rows_are_not_regularized_too_strongly(swarm):
+    (X, y), test = make_embeddings(4000, 200, 50, 0.45), make_embeddings(30_000, 200, 50, 0.45)
+    data = [save(swarm, "train", X, y), "--test", save(swarm, "test", *test), "--seed", 1, "--threads", 1]
+    report = trained(*data)
+    others = [trained(*data, "--lambda", factor * report["lambda"]) for factor in (0.4, 2.5)]
+    assert report["test_accuracy"] > max(other["test_accuracy"] for other in others) - 0.004
+
+
+@pytest.mark.slow
+def test_a_weighted_regression_has_the_objective_of_the_normal_equations(swarm):
+    X, _ = make_embeddings(9000, 600, 2)
+    random = np.random.default_rng(1)
+    y = 1000 + X @ random.normal(size=600) + 5 * random.normal(size=9000)
+    data = save(swarm, "train", X, y, weights := random.uniform(0.5, 1.5, 9000))
+    residuals = y - linear_model.LinearRegression().fit(X.astype(float), y, weights).predict(X)
+    report = trained(data, "--lambda", 1e-9)
+    assert report["loss"] == "squared"
+    assert report["objective"] / np.average(residuals**2 / 2, weights=weights) == pytest.approx(1, abs=1e-3)
+
+
+def test_the_report_can_leave_out_the_metrics_of_the_training_rows(swarm):
+    data = save(swarm, "train", *make_embeddings(4000, 150, 10))
+    assert set(trained(data)) - set(trained(data, "--train-metrics=false")) == {
+        "objective",
+        "train_accuracy",
+        "train_loss",
+    }
+
+
+# ---- Dense clusters -------------------------------------------------------------------------------------------------
+
+
+SETTINGS = ("--loss", "logistic", "--lambda", 1e-2)
+
+
+@pytest.fixture(scope="module")
+def embeddings():
+    X, y = make_embeddings(4000, 150, 10)
+    X[:, ::3] = np.maximum(X[:, ::3], 0)  # so that the order by frequency is not that of the columns
+    return X, y
+
+
+@pytest.fixture
+def train(swarm, embeddings):
+    return save(swarm, "train", *embeddings)
+
+
+def assert_matches_one_node(swarm, nodes, alone):
+    result = swarm.assert_same_result(nodes, accuracy=alone["test_accuracy"] - 0.02)["result"]
+    assert result["test_loss"] == pytest.approx(alone["test_loss"], rel=0.02)
+
+
+@pytest.mark.parametrize("mode", ["async", "sync"])
+def test_both_modes_end_with_the_model_of_one_node(swarm, train, mode):
+    data = ("--train", train, "--test", train)
+    assert_matches_one_node(
+        swarm, swarm.start_swarm(2, "--mode", mode, *SETTINGS, data=data), trained(*data, *SETTINGS)
+    )
+
+
+@pytest.mark.slow
+def test_shards_and_split_text_end_with_the_model_of_one_node(swarm, embeddings, train):
+    X, y = embeddings
+    options = ["--test", train, *SETTINGS, "--epochs", 100]
+    alone = trained(train, *options)
+    options += ["--mode", "sync", "--broadcast-interval", "500i", "--seed", 1]
+
+    shards = [save(swarm, f"shard{i}", X[i::2], y[i::2]) for i in range(2)]
+    assert_matches_one_node(swarm, swarm.start_together(*(["--shard", "--train", s, *options] for s in shards)), alone)
+
+    text = swarm.directory / "rows.svm"
+    hogwild("data", "convert", train, text)
+    assert_matches_one_node(swarm, swarm.start_swarm(2, "--split", *options, data=("--train", text)), alone)
+
+
+def test_a_joiner_without_data_downloads_dense_rows_and_trains(swarm, train):
+    donor = swarm.start("donor", "--train", train, "--test", "10%", *ENDLESS)
+    joiner = swarm.start("joiner", "--join", donor.gossip)
+    joiner.await_own_updates()
+    donor.stop_run()
+    swarm.assert_same_result([donor, joiner], accuracy=None)
 
 
 @pytest.mark.skipif(platform.machine() != "x86_64" or not shutil.which("nm"), reason="needs x86-64 and nm")

@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from support import REAL_DATA, SwarmTest, hogwild, trained
+from support import REAL_DATA, hogwild, trained
 
 LABELS = [3, 17, 4, 100000, 9]
 REUTERS = [REAL_DATA / f"reuters21578.ml.{part}.svm.gz" for part in ["train", "test"]]
@@ -26,77 +26,81 @@ def generate_rows(count, seed, is_multilabel):
     return "".join(lines)
 
 
-class MulticlassAndMultilabel(SwarmTest):
-    def data(self, is_multilabel):
-        self.test = self.write("test.svm", generate_rows(1000, 2, is_multilabel))
-        return ["--train", self.write("train.svm", generate_rows(4000, 1, is_multilabel)), "--test", self.test]
+def write_data(swarm, is_multilabel):
+    test = swarm.write("test.svm", generate_rows(1000, 2, is_multilabel))
+    return ["--train", swarm.write("train.svm", generate_rows(4000, 1, is_multilabel)), "--test", test]
 
-    def train_and_predict(self, is_multilabel, *arguments):
-        """Returns the report, the predictions and the stderr of `predict`. Text and binary models must agree."""
-        predicted = set()
-        for model in [self.directory / "m", self.directory / "m.bin"]:
-            report = trained(*self.data(is_multilabel), "--seed", 1, "--threads", 1, "--model", model)
-            completed = hogwild("predict", "--model", model, "--data", self.test, *arguments)
-            predicted.add((completed.stdout, completed.stderr))
-        ((lines, stderr),) = predicted
-        self.assertEqual((report["labels"], report["multilabel"]), (5, is_multilabel))
-        return report, lines.splitlines(), stderr
 
-    def train_together(self, count, is_multilabel, accuracy):
-        """Trains on a cluster, and returns the result and the stderr of `predict` for its model."""
-        nodes = self.start_swarm(count, "--epochs", 5, data=self.data(is_multilabel))
-        report = self.assert_same_result(nodes, accuracy)
-        self.assertEqual((report["run"]["labels"], report["run"]["multilabel"]), (5, is_multilabel))
-        return report["result"], hogwild(
-            "predict", "--model", nodes[0].out / "model.liblinear", "--data", self.test
-        ).stderr
+def train_and_predict(swarm, is_multilabel, *arguments):
+    """Returns the report, the predictions and the stderr of `predict`. Text and binary models must agree."""
+    data, predicted = write_data(swarm, is_multilabel), set()
+    for model in [swarm.directory / "m", swarm.directory / "m.bin"]:
+        report = trained(*data, "--seed", 1, "--threads", 1, "--model", model)
+        completed = hogwild("predict", "--model", model, "--data", swarm.directory / "test.svm", *arguments)
+        predicted.add((completed.stdout, completed.stderr))
+    ((lines, stderr),) = predicted
+    assert (report["labels"], report["multilabel"]) == (5, is_multilabel)
+    return report, lines.splitlines(), stderr
 
-    def test_a_model_of_five_classes_is_trained_and_used(self):
-        report, lines, stderr = self.train_and_predict(False, "--scores")
-        self.assertGreater(report["test_accuracy"], 0.85)
-        self.assertNotIn("micro_f1", report)
-        self.assertAlmostEqual(
-            float(re.search(r"accuracy ([\d.]+)%", stderr).group(1)) / 100, report["test_accuracy"], places=5
-        )
-        for line in lines:
-            label, *scores = line.split()
-            scores = dict(score.split(":") for score in scores)
-            self.assertEqual(list(scores), sorted(map(str, LABELS), key=int))
-            self.assertEqual(label, max(scores, key=lambda key: float(scores[key])))
 
-    def test_nodes_end_with_the_same_model_of_five_classes(self):
-        result, stderr = self.train_together(2, False, accuracy=0.85)
-        self.assertNotIn("micro_f1", result)
-        self.assertIn(f"accuracy {100 * result['test_accuracy']:.4f}%", stderr)
-        rows = (self.nodes[0].out / "weights.csv").read_text().splitlines()
-        self.assertEqual(rows[0], "id,weight,label")
-        self.assertEqual({row.split(",")[2] for row in rows[1:]}, set(map(str, LABELS)))
+def train_together(swarm, count, is_multilabel, accuracy):
+    """Trains on a cluster, and returns the result and the stderr of `predict` for its model."""
+    nodes = swarm.start_swarm(count, "--epochs", 5, data=write_data(swarm, is_multilabel))
+    report = swarm.assert_same_result(nodes, accuracy)
+    assert (report["run"]["labels"], report["run"]["multilabel"]) == (5, is_multilabel)
+    return report["result"], hogwild(
+        "predict", "--model", nodes[0].out / "model.liblinear", "--data", swarm.directory / "test.svm"
+    ).stderr
 
-    def test_a_multilabel_model_is_trained_and_used(self):
-        report, lines, stderr = self.train_and_predict(True)
-        self.assertEqual(report["unknown_test_labels"], 0)
-        self.assertGreater(min(report["micro_f1"], report["macro_f1"]), 0.85)
-        exact_matches = sum(
-            set(line.split(",")) == set(row.split(" ")[0].split(","))
-            for line, row in zip(lines, self.test.read_text().splitlines(), strict=True)
-        )
-        self.assertAlmostEqual(report["test_accuracy"], exact_matches / 1000, places=12)
-        self.assertIn(f"micro-F1 {report['micro_f1']:.4f}, macro-F1 {report['macro_f1']:.4f}", stderr)
 
-    def test_nodes_end_with_the_same_multilabel_model_and_report_f1_scores(self):
-        result, stderr = self.train_together(3, True, accuracy=0.5)
-        self.assertGreater(result["macro_f1"], 0.85)
-        self.assertIn(f"micro-F1 {result['micro_f1']:.4f}, macro-F1 {result['macro_f1']:.4f}", stderr)
+def test_a_model_of_five_classes_is_trained_and_used(swarm):
+    report, lines, stderr = train_and_predict(swarm, False, "--scores")
+    assert report["test_accuracy"] > 0.85
+    assert "micro_f1" not in report
+    assert float(re.search(r"accuracy ([\d.]+)%", stderr).group(1)) / 100 == pytest.approx(
+        report["test_accuracy"], abs=5e-6
+    )
+    for line in lines:
+        label, *scores = line.split()
+        scores = dict(score.split(":") for score in scores)
+        assert list(scores) == sorted(map(str, LABELS), key=int)
+        assert label == max(scores, key=lambda key: float(scores[key]))
 
-    @pytest.mark.real_data
-    def test_reuters_topics(self):
-        # LIBLINEAR with one model per topic (hinge loss, equal lambda, regularised bias) gets micro-F1 0.8518, macro-F1
-        # 0.3027, subset accuracy 80.4 % and objective 0.5165.
-        report = trained(
-            REUTERS[0], "--test", REUTERS[1], "--lambda", "1e-4", "--bias", "--epochs", "20", "--seed", "1"
-        )
-        self.assertEqual((report["labels"], report["unknown_test_labels"]), (115, 3))
-        self.assertGreater(report["micro_f1"], 0.845)
-        self.assertGreater(report["macro_f1"], 0.285)
-        self.assertGreater(report["test_accuracy"], 0.795)
-        self.assertLess(report["objective"], 0.54)
+
+def test_nodes_end_with_the_same_model_of_five_classes(swarm):
+    result, stderr = train_together(swarm, 2, False, accuracy=0.85)
+    assert "micro_f1" not in result
+    assert f"accuracy {100 * result['test_accuracy']:.4f}%" in stderr
+    rows = (swarm.nodes[0].out / "weights.csv").read_text().splitlines()
+    assert rows[0] == "id,weight,label"
+    assert {row.split(",")[2] for row in rows[1:]} == set(map(str, LABELS))
+
+
+def test_a_multilabel_model_is_trained_and_used(swarm):
+    report, lines, stderr = train_and_predict(swarm, True)
+    assert report["unknown_test_labels"] == 0
+    assert min(report["micro_f1"], report["macro_f1"]) > 0.85
+    exact_matches = sum(
+        set(line.split(",")) == set(row.split(" ")[0].split(","))
+        for line, row in zip(lines, (swarm.directory / "test.svm").read_text().splitlines(), strict=True)
+    )
+    assert report["test_accuracy"] == pytest.approx(exact_matches / 1000, abs=5e-13)
+    assert f"micro-F1 {report['micro_f1']:.4f}, macro-F1 {report['macro_f1']:.4f}" in stderr
+
+
+def test_nodes_end_with_the_same_multilabel_model_and_report_f1_scores(swarm):
+    result, stderr = train_together(swarm, 3, True, accuracy=0.5)
+    assert result["macro_f1"] > 0.85
+    assert f"micro-F1 {result['micro_f1']:.4f}, macro-F1 {result['macro_f1']:.4f}" in stderr
+
+
+@pytest.mark.real_data
+def test_reuters_topics():
+    # LIBLINEAR with one model per topic (hinge loss, equal lambda, regularised bias) gets micro-F1 0.8518, macro-F1
+    # 0.3027, subset accuracy 80.4 % and objective 0.5165.
+    report = trained(REUTERS[0], "--test", REUTERS[1], "--lambda", "1e-4", "--bias", "--epochs", "20", "--seed", "1")
+    assert (report["labels"], report["unknown_test_labels"]) == (115, 3)
+    assert report["micro_f1"] > 0.845
+    assert report["macro_f1"] > 0.285
+    assert report["test_accuracy"] > 0.795
+    assert report["objective"] < 0.54

@@ -1,76 +1,32 @@
 """Row weights, and incremental training with --init. A "day" is one batch of new rows."""
 
+import functools
 import json
 import random
 
 import pytest
 
-from support import SwarmTest, run, synthetic_rows
+from support import TEST, run, synthetic_rows
 
 
-class TrainingTestBase(SwarmTest):
+class Trainer:
+    """Trains one model after another. `model` is the path of the latest one."""
+
+    def __init__(self, swarm):
+        self.swarm = swarm
+        self.runs = 0
+        self.model = None
+
     def train(self, rows, *arguments, code=0):
         """Trains a model and stores its path in self.model. Returns the report, or stderr if `code` is not 0."""
-        self.runs = getattr(self, "runs", 0) + 1
-        self.model = self.directory / f"model-{self.runs}"
-        report = self.directory / "report.json"
+        self.runs += 1
+        self.model = self.swarm.directory / f"model-{self.runs}"
+        report = self.swarm.directory / "report.json"
         completed = run(
             "train", "--train", rows, "--model", self.model, "--report", report, "--seed", 1, "--threads", 1, *arguments
         )
-        self.assertEqual(completed.returncode, code, completed.stderr)
+        assert completed.returncode == code, completed.stderr
         return json.loads(report.read_text()) if code == 0 else completed.stderr
-
-    def model_row_count(self):
-        return int(next(line for line in self.model.read_text().splitlines() if line.startswith("rows ")).split()[1])
-
-
-class RowWeights(TrainingTestBase):
-    @pytest.mark.slow
-    def test_integer_weights_are_equivalent_to_repeated_rows(self):
-        lines = synthetic_rows(4000)
-        classes = [f"{i % 3} {line.split(' ', 1)[1].rstrip()} {50000 + i % 3}:0.1\n" for i, line in enumerate(lines)]
-        for name, rows in [("two", lines), ("three", classes)]:
-            weights = [i * 7 % 4 for i in range(len(rows))]
-            repeated = self.write("repeated.svm", [line for line, weight in zip(rows, weights) for _ in range(weight)])
-            weighted = self.write("weighted.svm", rows)
-            self.write("weighted.svm.weight", [f"{weight}\n" for weight in weights])
-            for loss in ["hinge", "logistic", "squared-hinge"]:
-                with self.subTest(name, loss=loss):
-                    options = ["--loss", loss, "--lambda", 1e-3, "--epochs", 60]
-                    expected = self.train(repeated, *options)["objective"]
-                    self.assertAlmostEqual(
-                        self.train(weighted, *options)["objective"], expected, delta=0.001 * expected
-                    )
-                    self.assertEqual(self.model_row_count(), sum(weights))
-
-    def test_row_weights_are_transferred_to_joiners(self):
-        lines = synthetic_rows(2000)
-        rows = self.write("rows.svm", lines)
-        self.write("rows.svm.weight", [f"{i % 3 + 0.5}\n" for i in range(len(lines))])
-        first = self.start("node-1", "--train", rows, "--test", "10%", "--expect", 3, "--epochs", 5)
-        nodes = [
-            first,
-            self.start("node-2", "--join", first.gossip, "--expect", 3),
-            self.start("node-3", "--join", first.gossip, "--expect", 3, "--train", rows, "--test", "10%"),
-        ]
-        self.assert_same_result(nodes, accuracy=0.7)
-
-
-class IncrementalTraining(TrainingTestBase):
-    def test_train_suggests_using_all_files_at_once_while_there_are_few_rows(self):
-        rows = self.write("rows.svm", ["+1 1:1\n", "-1 2:1\n"] * 20000)
-
-        def is_advised(*more):
-            completed = run("train", rows, "--epochs", 1, "--model", self.directory / "next", *more)
-            self.assertEqual(completed.returncode, 0, completed.stderr)
-            return "all files at once" in completed.stdout
-
-        self.assertFalse(is_advised())
-        self.train(rows, "--epochs", 1)
-        self.assertTrue(is_advised("--init", self.model))
-        self.assertFalse(is_advised("--init", self.model, "--forget", 100))
-        self.train(rows, "--epochs", 1, "--init", self.model)
-        self.assertFalse(is_advised("--init", self.model))
 
     def objective(self, rows, strength=1e-4):
         """Returns λ/2·‖w‖² plus the mean hinge loss of self.model on `rows`."""
@@ -84,187 +40,256 @@ class IncrementalTraining(TrainingTestBase):
         """Trains on each list of rows in turn, starting each time from the previous model."""
         start = []
         for number, day in enumerate(days):
-            self.train(self.write(f"day-{number}.svm", day), *start, *arguments)
+            self.train(self.swarm.write(f"day-{number}.svm", day), *start, *arguments)
             start = ["--init", self.model]
-
-    @staticmethod
-    def table_lines():
-        rng = random.Random(1)
-        strengths = [rng.gauss(0, 1) for _ in range(40)]
-        lines = []
-        for _ in range(40000):
-            features = sorted(rng.sample(range(40), 8))
-            label = 1 if sum(strengths[j] for j in features) + rng.gauss(0, 2) > 0 else -1
-            lines.append(f"{label} " + " ".join(f"{j + 1}:0.35" for j in features) + "\n")
-        return lines
-
-    def test_a_day_with_one_class_is_weighted_by_its_row_count(self):
-        lines = self.table_lines()
-        for label, more in ("1", []), ("-1", ["--epochs", 1]):
-            days = lines[:20000], [line for line in lines[20000:] if line.split()[0] == label][:2000]
-            all_rows = self.write("all.svm", days[0] + days[1])
-            self.train(all_rows, *more)
-            expected = self.objective(all_rows)
-            self.train_days(days, *more)
-            self.assertLess(self.objective(all_rows), 1.02 * expected, label)
-
-    def test_a_day_of_one_of_three_classes_does_not_displace_the_others(self):
-        rng = random.Random(1)
-
-        def day(classes, rows):  # each class prefers a third of 60 features
-            return [
-                f"{k} "
-                + " ".join(f"{j}:1" for j in sorted({*rng.sample(range(1, 61), 10), *rng.sample(range(k, 61, 3), 4)}))
-                + "\n"
-                for k in rng.choices(classes, k=rows)
-            ]
-
-        mixed, single, new = day([1, 2, 3], 9000), day([1], 900), day([1, 2, 3], 3000)
-        for loss in "hinge", "logistic":
-            self.train_days([mixed, single], "--loss", loss, "--epochs", 5)
-            self.assertLess(self.predict(*new).count(1), 1200, loss)  # 1,000 rows are of class 1
-
-    def test_rows_just_inside_the_margin_do_not_keep_a_model_from_learning(self):
-        old = self.write(
-            "old",
-            "solver_type L2R_L1LOSS_SVC_DUAL\nnr_class 2\nlabel 1 -1\nnr_feature 2\nbias -1\nw\n-0.95\n1.5\nrows 20000\n",
-        )
-        day = ["-1 1:1\n"] * 2000 + ["1 2:1\n"] * 300 + ["1 1:0.7 3:0.7\n"] * 40  # feature 3 is new
-        self.train(self.write("day.svm", day), "--init", old, "--bias=false", "--epochs", 5)
-        self.assertGreater(float(self.model.read_text().split("\nw\n")[1].split()[2]), 0.5)
-
-    def test_a_model_keeps_its_loss_unless_another_is_given(self):
-        rows = self.write("rows.svm", ["1 1:1\n", "-1 2:1\n"] * 10)
-        self.train(rows, "--loss", "logistic")
-        for more, code in ([], 0), (["--loss", "hinge"], 3):
-            self.train(rows, "--init", self.model, *more)
-            self.assertEqual(run("predict", rows, "--model", self.model, "--probabilities").returncode, code)
-
-    def test_ten_days_are_as_good_as_all_at_once(self):
-        lines = self.table_lines()
-        all_rows = self.write("all.svm", lines)
-        self.train(all_rows)
-        expected = self.objective(all_rows)
-        self.train_days([lines[first : first + 4000] for first in range(0, 40000, 4000)])
-        self.assertEqual(self.model_row_count(), 40000)
-        self.assertLess(self.objective(all_rows), 1.005 * expected)
 
     def predict(self, *lines):
         return [
             float(number)
-            for number in run("predict", "--model", self.model, "--data", self.write("new.svm", lines)).stdout.split()
+            for number in run(
+                "predict", "--model", self.model, "--data", self.swarm.write("new.svm", lines)
+            ).stdout.split()
         ]
 
-    def test_regression_weights_the_last_day_like_earlier_days(self):
-        def day(slope, level, rows):
-            return [f"{level + slope * x} 1:{x}\n" for x in (-1, 1)] * (rows // 2)
+    def model_row_count(self):
+        return int(next(line for line in self.model.read_text().splitlines() if line.startswith("rows ")).split()[1])
 
-        self.train_days([day(10, 100, 9000), day(20, 110, 1000)], "--loss", "squared", "--epochs", 300)
-        low, high = self.predict("0 1:-1\n", "0 1:1\n")
-        self.assertAlmostEqual((high - low) / 2, 12, delta=1.5)  # least squares gives 11, and the last day alone 20
-        self.assertAlmostEqual((high + low) / 2, 101.5, delta=1)
 
-    def test_a_contradicting_day_does_not_overturn_the_model_and_is_reported(self):
-        agreeing, contrary = ["1 1:1\n", "-1 1:-1\n"], ["-1 1:1\n", "1 1:-1\n"]
-        self.train(self.write("old.svm", agreeing * 22500), "--loss", "squared")
-        for lines in [agreeing, contrary]:
-            before, self.model = self.model, self.model.with_name(self.model.name + "-next")
-            stderr = run(
-                "train",
-                self.write("day.svm", lines * 2500),
-                "--loss",
-                "squared",
-                "--init",
-                before,
-                "--model",
-                self.model,
-            ).stderr
-            self.assertEqual("worse on these rows than no model" in stderr, lines is contrary, stderr)
-        self.assertGreater(self.predict("0 1:1\n")[0], 0.3)  # least squares gives 0.82
+@pytest.fixture
+def trainer(swarm):
+    return Trainer(swarm)
 
-    def test_a_regression_day_may_have_a_single_target_value(self):
-        self.train_days([["100 1:1\n", "300 2:1\n"] * 5000, ["110 1:1\n"]], "--loss", "squared")
-        for actual, expected in zip(self.predict("0 1:1\n", "0 2:1\n"), [100, 300], strict=True):
-            self.assertAlmostEqual(actual, expected, delta=1)
 
-    @pytest.mark.slow
-    def test_fifty_increments_are_as_good_as_one_pass(self):
-        lines = synthetic_rows(50000)
-        all_rows = self.write("all.svm", lines)
-        options = ["--epochs", 1, "--lambda", 1e-4]
-        self.train(all_rows, *options)
-        expected = self.objective(all_rows)
-        self.train_days([lines[first : first + 1000] for first in range(0, 50000, 1000)], *options)
-        self.assertLess(self.objective(all_rows), 1.005 * expected)
+# ---- Row weights ----------------------------------------------------------------------------------------------------
 
-    def test_keep_state_makes_small_increments_as_good_as_one_pass_with_weak_regularisation(self):
-        lines = synthetic_rows(10000)
-        all_rows = self.write("all.svm", lines)
-        options = ["--epochs", 1, "--lambda", 1e-6, "--keep-state"]
-        self.train(all_rows, *options)
-        expected = self.objective(all_rows, 1e-6)
-        self.train_days([lines[first : first + 500] for first in range(0, 10000, 500)], *options)
-        self.assertLess(self.objective(all_rows, 1e-6), 1.005 * expected)
 
-    def test_keep_state_accumulates_gradients_of_weights_that_l1_holds_at_zero(self):
-        usual = ["1 1:1\n", "-1 2:1\n"] * 50
-        days = [usual * 10] + [usual + ["1 3:1\n"] * 10] * 6  # feature 3 exceeds 2 % of the rows only over several days
-        for more, is_used in [([], False), (["--keep-state"], True)]:
-            self.train_days(days, "--l1", 0.02, "--bias=false", "--epochs", 1, *more)
-            self.assertEqual(float(self.model.read_text().split("\nw\n")[1].split()[2]) > 0, is_used)
+@pytest.mark.slow
+def test_integer_weights_are_equivalent_to_repeated_rows(swarm, trainer):
+    lines = synthetic_rows(4000)
+    classes = [f"{i % 3} {line.split(' ', 1)[1].rstrip()} {50000 + i % 3}:0.1\n" for i, line in enumerate(lines)]
+    for rows in [lines, classes]:
+        weights = [i * 7 % 4 for i in range(len(rows))]
+        repeated = swarm.write("repeated.svm", [line for line, weight in zip(rows, weights) for _ in range(weight)])
+        weighted = swarm.write("weighted.svm", rows)
+        swarm.write("weighted.svm.weight", [f"{weight}\n" for weight in weights])
+        for loss in ["hinge", "logistic", "squared-hinge"]:
+            options = ["--loss", loss, "--lambda", 1e-3, "--epochs", 60]
+            expected = trainer.train(repeated, *options)["objective"]
+            assert trainer.train(weighted, *options)["objective"] == pytest.approx(expected, abs=0.001 * expected)
+            assert trainer.model_row_count() == sum(weights)
 
-    def test_a_day_may_add_features_omit_features_or_have_one_class(self):
-        first = ["1 1:1 3:1\n", "-1 2:1 3:1\n"] * 50
-        self.train_days([first, ["1 4:1\n", "-1 5:1\n"] * 20, ["1 6:1\n"] * 5])
-        data = self.write("each.svm", ["1 1:1\n", "-1 2:1\n", "1 4:1\n", "-1 5:1\n", "1 6:1\n"])
-        self.assertEqual(
-            run("predict", "--model", self.model, "--data", data).stdout.split(), ["1", "-1", "1", "-1", "1"]
-        )
 
-    def test_a_csv_file_is_read_with_the_recipe_of_the_first_day(self):
-        def day(name, sizes):
-            return self.write(
-                name, ["size,kind\n"] + [f"{size},{'large' if size >= 50 else 'small'}\n" for size in sizes]
-            )
+def test_row_weights_are_transferred_to_joiners(swarm):
+    lines = synthetic_rows(2000)
+    rows = swarm.write("rows.svm", lines)
+    swarm.write("rows.svm.weight", [f"{i % 3 + 0.5}\n" for i in range(len(lines))])
+    first = swarm.start("node-1", "--train", rows, "--test", "10%", "--expect", 3, "--epochs", 5)
+    nodes = [
+        first,
+        swarm.start("node-2", "--join", first.gossip, "--expect", 3),
+        swarm.start("node-3", "--join", first.gossip, "--expect", 3, "--train", rows, "--test", "10%"),
+    ]
+    swarm.assert_same_result(nodes, accuracy=0.7)
 
-        self.train(day("monday.csv", [*range(100)] * 2), "--label", "kind")
-        start = ["--init", self.model]
-        tuesday = day("tuesday.csv", range(20))  # with another mean, and without the first class
-        self.assertIn("another --label", self.train(tuesday, *start, "--label", "size", code=2))
-        self.assertIn("it predicts classes", self.train(tuesday, *start, "--loss", "squared", code=3))
-        self.train(tuesday, *start)
-        self.assertEqual(
-            run("predict", "--model", self.model, "--data", day("new.csv", [40, 60])).stdout.split(), ["small", "large"]
-        )
 
-    def test_old_rows_can_be_forgotten(self):
-        before, after = (["1 1:1\n", "-1 2:1\n"] * 5000, ["-1 1:1\n", "1 2:1\n"] * 10)
-        data = self.write("data.svm", after)
-        for more, accuracy in [([], "accuracy 0.0"), (["--forget", 10], "accuracy 100.0")]:
-            self.train(self.write("before.svm", before))
-            self.train(data, "--init", self.model, "--epochs", 5, *more)
-            self.assertIn(accuracy, run("predict", "--model", self.model, "--data", data).stderr)
-        self.assertEqual(self.model_row_count(), 30)
+# ---- Incremental training -------------------------------------------------------------------------------------------
 
-    def test_a_cluster_continues_training_from_a_model(self):
-        lines = synthetic_rows(6000)
-        self.train(self.write("old.svm", lines[:4000]), "--epochs", 5, "--keep-state")
-        common = [
-            "--train",
-            self.write("new.svm", lines[4000:]),
-            "--test",
-            "synth:rcv1?n=2000&part=test",
-            "--expect",
-            3,
+
+def test_train_suggests_using_all_files_at_once_while_there_are_few_rows(swarm, trainer):
+    rows = swarm.write("rows.svm", ["+1 1:1\n", "-1 2:1\n"] * 20000)
+
+    def is_advised(*more):
+        completed = run("train", rows, "--epochs", 1, "--model", swarm.directory / "next", *more)
+        assert completed.returncode == 0, completed.stderr
+        return "all files at once" in completed.stdout
+
+    assert not is_advised()
+    trainer.train(rows, "--epochs", 1)
+    assert is_advised("--init", trainer.model)
+    assert not is_advised("--init", trainer.model, "--forget", 100)
+    trainer.train(rows, "--epochs", 1, "--init", trainer.model)
+    assert not is_advised("--init", trainer.model)
+
+
+@functools.cache
+def table_lines():
+    rng = random.Random(1)
+    strengths = [rng.gauss(0, 1) for _ in range(40)]
+    lines = []
+    for _ in range(40000):
+        features = sorted(rng.sample(range(40), 8))
+        label = 1 if sum(strengths[j] for j in features) + rng.gauss(0, 2) > 0 else -1
+        lines.append(f"{label} " + " ".join(f"{j + 1}:0.35" for j in features) + "\n")
+    return lines
+
+
+@pytest.mark.slow
+def test_a_day_with_one_class_is_weighted_by_its_row_count(swarm, trainer):
+    lines = table_lines()
+    for label, more in ("1", []), ("-1", ["--epochs", 1]):
+        days = lines[:20000], [line for line in lines[20000:] if line.split()[0] == label][:2000]
+        all_rows = swarm.write("all.svm", days[0] + days[1])
+        trainer.train(all_rows, *more)
+        expected = trainer.objective(all_rows)
+        trainer.train_days(days, *more)
+        assert trainer.objective(all_rows) < 1.02 * expected, label
+
+
+def test_a_day_of_one_of_three_classes_does_not_displace_the_others(trainer):
+    rng = random.Random(1)
+
+    def day(classes, rows):  # each class prefers a third of 60 features
+        return [
+            f"{k} "
+            + " ".join(f"{j}:1" for j in sorted({*rng.sample(range(1, 61), 10), *rng.sample(range(k, 61, 3), 4)}))
+            + "\n"
+            for k in rng.choices(classes, k=rows)
         ]
-        first = self.start("node-1", *common, "--init", self.model, "--keep-state")
-        nodes = [
-            first,
-            self.start("node-2", *common, "--init", self.model, "--join", first.gossip),
-            self.start("node-3", "--expect", 3, "--join", first.gossip),
-        ]
-        self.assert_same_result(nodes)
-        self.model = first.out / "model.liblinear"
-        self.assertEqual(self.model_row_count(), 6000)
-        self.assertIn("\nstate ", self.model.read_text())
-        self.assertEqual(len({(node.out / "model.bin").read_bytes() for node in nodes}), 1)
+
+    mixed, single, new = day([1, 2, 3], 9000), day([1], 900), day([1, 2, 3], 3000)
+    for loss in "hinge", "logistic":
+        trainer.train_days([mixed, single], "--loss", loss, "--epochs", 5)
+        assert trainer.predict(*new).count(1) < 1200, loss  # 1,000 rows are of class 1
+
+
+def test_rows_just_inside_the_margin_do_not_keep_a_model_from_learning(swarm, trainer):
+    old = swarm.write(
+        "old",
+        "solver_type L2R_L1LOSS_SVC_DUAL\nnr_class 2\nlabel 1 -1\nnr_feature 2\nbias -1\nw\n-0.95\n1.5\nrows 20000\n",
+    )
+    day = ["-1 1:1\n"] * 2000 + ["1 2:1\n"] * 300 + ["1 1:0.7 3:0.7\n"] * 40  # feature 3 is new
+    trainer.train(swarm.write("day.svm", day), "--init", old, "--bias=false", "--epochs", 5)
+    assert float(trainer.model.read_text().split("\nw\n")[1].split()[2]) > 0.5
+
+
+def test_a_model_keeps_its_loss_unless_another_is_given(swarm, trainer):
+    rows = swarm.write("rows.svm", ["1 1:1\n", "-1 2:1\n"] * 10)
+    trainer.train(rows, "--loss", "logistic")
+    for more, code in ([], 0), (["--loss", "hinge"], 3):
+        trainer.train(rows, "--init", trainer.model, *more)
+        assert run("predict", rows, "--model", trainer.model, "--probabilities").returncode == code
+
+
+def test_ten_days_are_as_good_as_all_at_once(swarm, trainer):
+    lines = table_lines()
+    all_rows = swarm.write("all.svm", lines)
+    trainer.train(all_rows)
+    expected = trainer.objective(all_rows)
+    trainer.train_days([lines[first : first + 4000] for first in range(0, 40000, 4000)])
+    assert trainer.model_row_count() == 40000
+    assert trainer.objective(all_rows) < 1.005 * expected
+
+
+def test_regression_weights_the_last_day_like_earlier_days(trainer):
+    def day(slope, level, rows):
+        return [f"{level + slope * x} 1:{x}\n" for x in (-1, 1)] * (rows // 2)
+
+    trainer.train_days([day(10, 100, 9000), day(20, 110, 1000)], "--loss", "squared", "--epochs", 300)
+    low, high = trainer.predict("0 1:-1\n", "0 1:1\n")
+    assert (high - low) / 2 == pytest.approx(12, abs=1.5)  # least squares gives 11, and the last day alone 20
+    assert (high + low) / 2 == pytest.approx(101.5, abs=1)
+
+
+def test_a_contradicting_day_does_not_overturn_the_model_and_is_reported(swarm, trainer):
+    agreeing, contrary = ["1 1:1\n", "-1 1:-1\n"], ["-1 1:1\n", "1 1:-1\n"]
+    trainer.train(swarm.write("old.svm", agreeing * 22500), "--loss", "squared")
+    for lines in [agreeing, contrary]:
+        before, trainer.model = trainer.model, trainer.model.with_name(trainer.model.name + "-next")
+        stderr = run(
+            "train",
+            swarm.write("day.svm", lines * 2500),
+            "--loss",
+            "squared",
+            "--init",
+            before,
+            "--model",
+            trainer.model,
+        ).stderr
+        assert ("worse on these rows than no model" in stderr) == (lines is contrary), stderr
+    assert trainer.predict("0 1:1\n")[0] > 0.3  # least squares gives 0.82
+
+
+def test_a_regression_day_may_have_a_single_target_value(trainer):
+    trainer.train_days([["100 1:1\n", "300 2:1\n"] * 5000, ["110 1:1\n"]], "--loss", "squared")
+    for actual, expected in zip(trainer.predict("0 1:1\n", "0 2:1\n"), [100, 300], strict=True):
+        assert actual == pytest.approx(expected, abs=1)
+
+
+@pytest.mark.slow
+def test_fifty_increments_are_as_good_as_one_pass(swarm, trainer):
+    lines = synthetic_rows(50000)
+    all_rows = swarm.write("all.svm", lines)
+    options = ["--epochs", 1, "--lambda", 1e-4]
+    trainer.train(all_rows, *options)
+    expected = trainer.objective(all_rows)
+    trainer.train_days([lines[first : first + 1000] for first in range(0, 50000, 1000)], *options)
+    assert trainer.objective(all_rows) < 1.005 * expected
+
+
+@pytest.mark.slow
+def test_keep_state_makes_small_increments_as_good_as_one_pass_with_weak_regularisation(swarm, trainer):
+    lines = synthetic_rows(10000)
+    all_rows = swarm.write("all.svm", lines)
+    options = ["--epochs", 1, "--lambda", 1e-6, "--keep-state"]
+    trainer.train(all_rows, *options)
+    expected = trainer.objective(all_rows, 1e-6)
+    trainer.train_days([lines[first : first + 500] for first in range(0, 10000, 500)], *options)
+    assert trainer.objective(all_rows, 1e-6) < 1.005 * expected
+
+
+def test_keep_state_accumulates_gradients_of_weights_that_l1_holds_at_zero(trainer):
+    usual = ["1 1:1\n", "-1 2:1\n"] * 50
+    days = [usual * 10] + [usual + ["1 3:1\n"] * 10] * 6  # feature 3 exceeds 2 % of the rows only over several days
+    for more, is_used in [([], False), (["--keep-state"], True)]:
+        trainer.train_days(days, "--l1", 0.02, "--bias=false", "--epochs", 1, *more)
+        assert (float(trainer.model.read_text().split("\nw\n")[1].split()[2]) > 0) == is_used
+
+
+def test_a_day_may_add_features_omit_features_or_have_one_class(swarm, trainer):
+    first = ["1 1:1 3:1\n", "-1 2:1 3:1\n"] * 50
+    trainer.train_days([first, ["1 4:1\n", "-1 5:1\n"] * 20, ["1 6:1\n"] * 5])
+    data = swarm.write("each.svm", ["1 1:1\n", "-1 2:1\n", "1 4:1\n", "-1 5:1\n", "1 6:1\n"])
+    assert run("predict", "--model", trainer.model, "--data", data).stdout.split() == ["1", "-1", "1", "-1", "1"]
+
+
+def test_a_csv_file_is_read_with_the_recipe_of_the_first_day(swarm, trainer):
+    def day(name, sizes):
+        return swarm.write(name, ["size,kind\n"] + [f"{size},{'large' if size >= 50 else 'small'}\n" for size in sizes])
+
+    trainer.train(day("monday.csv", [*range(100)] * 2), "--label", "kind")
+    start = ["--init", trainer.model]
+    tuesday = day("tuesday.csv", range(20))  # with another mean, and without the first class
+    assert "another --label" in trainer.train(tuesday, *start, "--label", "size", code=2)
+    assert "it predicts classes" in trainer.train(tuesday, *start, "--loss", "squared", code=3)
+    trainer.train(tuesday, *start)
+    assert run("predict", "--model", trainer.model, "--data", day("new.csv", [40, 60])).stdout.split() == [
+        "small",
+        "large",
+    ]
+
+
+def test_old_rows_can_be_forgotten(swarm, trainer):
+    before, after = (["1 1:1\n", "-1 2:1\n"] * 5000, ["-1 1:1\n", "1 2:1\n"] * 10)
+    data = swarm.write("data.svm", after)
+    for more, accuracy in [([], "accuracy 0.0"), (["--forget", 10], "accuracy 100.0")]:
+        trainer.train(swarm.write("before.svm", before))
+        trainer.train(data, "--init", trainer.model, "--epochs", 5, *more)
+        assert accuracy in run("predict", "--model", trainer.model, "--data", data).stderr
+    assert trainer.model_row_count() == 30
+
+
+def test_a_cluster_continues_training_from_a_model(swarm, trainer):
+    lines = synthetic_rows(6000)
+    trainer.train(swarm.write("old.svm", lines[:4000]), "--epochs", 5, "--keep-state")
+    common = ["--train", swarm.write("new.svm", lines[4000:]), "--test", TEST, "--epochs", 5, "--expect", 3]
+    first = swarm.start("node-1", *common, "--init", trainer.model, "--keep-state")
+    nodes = [
+        first,
+        swarm.start("node-2", *common, "--init", trainer.model, "--join", first.gossip),
+        swarm.start("node-3", "--expect", 3, "--join", first.gossip),
+    ]
+    swarm.assert_same_result(nodes)
+    trainer.model = first.out / "model.liblinear"
+    assert trainer.model_row_count() == 6000
+    assert "\nstate " in trainer.model.read_text()
+    assert len({(node.out / "model.bin").read_bytes() for node in nodes}) == 1
