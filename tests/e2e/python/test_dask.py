@@ -27,7 +27,7 @@ from engines import (
 from scipy import sparse
 
 from hogwild import HogwildClassifier, HogwildClassifierCV, HogwildRegressor, HogwildWarning
-from support import scaled, wait_until
+from support import LIMIT_SECONDS, wait_until
 
 pytestmark = pytest.mark.filterwarnings("error::hogwild.HogwildWarning")
 engines = pytest.mark.engines
@@ -69,7 +69,7 @@ def client(cluster):
 def nodes(cluster):
     """Yields the nodes of a test, and checks that it leaves no process, file or task behind."""
     client, nodes = cluster
-    client.wait_for_workers(WORKERS, timeout=scaled(60))
+    client.wait_for_workers(WORKERS, timeout=LIMIT_SECONDS)
     # On a new worker, these imports could take longer than a test's timeout.
     client.run(lambda: importlib.import_module("hogwild._cluster.dask_engine").__name__)
     nodes.reset()

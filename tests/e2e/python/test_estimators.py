@@ -1,422 +1,452 @@
 """The scikit-learn estimators in python/hogwild, which run the program as a subprocess."""
 
 import inspect
-import os
 import pickle
 import socket
-import unittest
 import warnings
-from unittest import mock
 
 import pytest
 
-from support import REPOSITORY, SwarmTest, clean_environment, run
+from support import REPOSITORY, TEST, clean_environment, run
 
-try:
-    import numpy as np
-    from scipy import sparse
-    from sklearn.datasets import dump_svmlight_file, make_classification
-    from sklearn.linear_model import SGDClassifier
+pytest.importorskip("sklearn")
 
-    from hogwild import HogwildClassifier, HogwildClassifierCV, HogwildRegressor, HogwildWarning
+import numpy as np
+from scipy import sparse
+from sklearn.datasets import dump_svmlight_file, make_classification
+from sklearn.linear_model import SGDClassifier
 
-    HAS_SKLEARN = True
-except ImportError:
-    HAS_SKLEARN = False
+from hogwild import HogwildClassifier, HogwildClassifierCV, HogwildRegressor, HogwildWarning
 
 
-@unittest.skipUnless(HAS_SKLEARN, "scikit-learn is not installed")
-class Estimator(SwarmTest):
-    @classmethod
-    def setUpClass(cls):
-        X, y = make_classification(2000, 50, n_informative=20, n_classes=3, random_state=0)
-        cls.X, cls.y = X * (np.abs(X) > 0.5), np.array(["a", "b", "c"])[y]
+def make_three_classes():
+    X, y = make_classification(2000, 50, n_informative=20, n_classes=3, random_state=0)
+    return X * (np.abs(X) > 0.5), np.array(["a", "b", "c"])[y]
 
-    def run_estimator_checks(self, estimator):
-        from sklearn.utils.estimator_checks import check_estimator
 
-        check_estimator(estimator)
+ROWS, LABELS = make_three_classes()
 
-    def test_the_classifier_passes_the_estimator_checks(self):
-        self.run_estimator_checks(HogwildClassifier())
 
-    def test_the_svm_passes_the_estimator_checks(self):
-        self.run_estimator_checks(HogwildClassifier("hinge"))
+@pytest.fixture
+def waiting_node(swarm, monkeypatch):
+    """Starts a node without data, in the cluster that the estimators of the test join."""
+    monkeypatch.setenv("HOGWILD_CLUSTER", clean_environment()["HOGWILD_CLUSTER"])
+    return swarm.start("node-1", env={"HOGWILD_SEED": ""})  # the estimator chooses the seed
 
-    @pytest.mark.slow
-    def test_the_cv_classifier_passes_the_estimator_checks(self):
-        self.run_estimator_checks(HogwildClassifierCV())
 
-    def test_the_regressor_passes_the_estimator_checks_and_matches_least_squares(self):
-        from sklearn.datasets import load_diabetes
-        from sklearn.linear_model import LinearRegression
+@pytest.mark.parametrize(
+    "estimator",
+    [
+        HogwildClassifier(),
+        pytest.param(HogwildClassifier("hinge"), marks=pytest.mark.slow),
+        pytest.param(HogwildClassifierCV(), marks=pytest.mark.slow),
+        pytest.param(HogwildRegressor("squared_error"), marks=pytest.mark.slow),
+        pytest.param(HogwildRegressor("huber"), marks=pytest.mark.slow),
+    ],
+    ids=repr,
+)
+def test_the_estimator_checks_of_scikit_learn_pass(estimator):
+    from sklearn.utils.estimator_checks import check_estimator
 
-        for loss in ["squared_error", "huber"]:
-            self.run_estimator_checks(HogwildRegressor(loss))
-        X, y = load_diabetes(return_X_y=True)
-        ours, theirs = (model.fit(X, y).score(X, y) for model in (HogwildRegressor(), LinearRegression()))
-        self.assertGreater(ours, theirs - 0.01)
+    check_estimator(estimator)
 
-    def test_replaces_the_classifier_of_a_text_pipeline(self):
-        from joblib import parallel_backend
-        from sklearn.feature_extraction.text import TfidfVectorizer
-        from sklearn.model_selection import GridSearchCV, cross_val_score
-        from sklearn.pipeline import make_pipeline
 
-        rng = np.random.default_rng(1)
-        words = np.array([f"w{i}" for i in range(400)])
-        labels = rng.choice(["ham", "spam"], 1000)
-        texts = [" ".join(words[np.minimum(rng.geometric(0.01, 30) + 20 * (label == "spam"), 399)]) for label in labels]
-        ours, theirs = (
-            cross_val_score(make_pipeline(TfidfVectorizer(), classifier), texts, labels).mean()
-            for classifier in (HogwildClassifier(random_state=1), SGDClassifier(random_state=1))
+def test_the_regressor_matches_least_squares():
+    from sklearn.datasets import load_diabetes
+    from sklearn.linear_model import LinearRegression
+
+    X, y = load_diabetes(return_X_y=True)
+    ours, theirs = (model.fit(X, y).score(X, y) for model in (HogwildRegressor(), LinearRegression()))
+    assert ours > theirs - 0.01
+
+
+def test_replaces_the_classifier_of_a_text_pipeline():
+    from joblib import parallel_backend
+    from sklearn.feature_extraction.text import TfidfVectorizer
+    from sklearn.model_selection import GridSearchCV, cross_val_score
+    from sklearn.pipeline import make_pipeline
+
+    rng = np.random.default_rng(1)
+    words = np.array([f"w{i}" for i in range(400)])
+    labels = rng.choice(["ham", "spam"], 1000)
+    texts = [" ".join(words[np.minimum(rng.geometric(0.01, 30) + 20 * (label == "spam"), 399)]) for label in labels]
+    ours, theirs = (
+        cross_val_score(make_pipeline(TfidfVectorizer(), classifier), texts, labels).mean()
+        for classifier in (HogwildClassifier(random_state=1), SGDClassifier(random_state=1))
+    )
+    assert ours > 0.8
+    assert ours > theirs - 0.01
+    pipeline = make_pipeline(TfidfVectorizer(), HogwildClassifier("log_loss", random_state=1))
+    search = GridSearchCV(pipeline, {"hogwildclassifier__alpha": [1e-4, 1]}, cv=2, n_jobs=2, error_score="raise")
+    with parallel_backend("multiprocessing"):  # forked workers need not import scikit-learn again
+        search.fit(texts, labels)
+    again = pickle.loads(pickle.dumps(search))
+    np.testing.assert_array_equal(again.predict_proba(texts), search.predict_proba(texts))
+
+
+def test_multiclass_accuracy_matches_scikit_learn():
+    ours = HogwildClassifier(alpha=1e-3, random_state=0, n_jobs=-1).fit(ROWS, LABELS)
+    theirs = SGDClassifier(alpha=1e-3, random_state=0).fit(ROWS, LABELS)
+    assert ours.score(ROWS, LABELS) > theirs.score(ROWS, LABELS) - 0.01
+
+
+def test_a_default_fit_is_the_ridge_solution_for_the_alpha_that_it_reports():
+    from sklearn.linear_model import BayesianRidge, Ridge
+
+    rng = np.random.default_rng(0)
+    X = rng.normal(size=(200, 30)) + rng.normal(size=(200, 1))
+    X = (X - X.mean(axis=0)) / X.std(axis=0)
+    y = X @ rng.normal(size=30) + rng.normal(0, 8, 200)
+    model, bayesian = HogwildRegressor(random_state=0).fit(X, y), BayesianRidge().fit(X, y)
+    assert 200 * model.alpha_ / (bayesian.lambda_ / bayesian.alpha_) == pytest.approx(1, abs=0.15)
+    np.testing.assert_allclose(model.coef_, Ridge(200 * model.alpha_).fit(X, y).coef_, atol=1e-3)
+
+
+@pytest.mark.parametrize(
+    ("parameters", "expected"),
+    [
+        ({"max_iter": 5}, 1 / 2000),
+        ({"alpha": 0.02}, 0.02),
+        ({"penalty": None}, 0),
+        ({"penalty": "l1"}, 1e-4),
+        ({"penalty": "elasticnet"}, 1e-4),
+        ({"penalty": "elasticnet", "alpha": 0.02}, 0.02),
+        ({"penalty": "elasticnet", "l1_ratio": 0, "max_iter": 5}, 1 / 2000),
+    ],
+)
+def test_alpha_follows_the_documented_rules(tmp_path, parameters, expected):
+    model = HogwildClassifier(random_state=0, **parameters).fit(ROWS, LABELS)
+    assert model.alpha_ == pytest.approx(expected, abs=5e-13)
+    model.save(tmp_path / "model.bin")
+    assert HogwildClassifier.load(tmp_path / "model.bin").alpha_ == model.alpha_
+
+
+def test_an_automatic_alpha_falls_with_the_rows_of_partial_fit():
+    for model, y in (HogwildClassifier(), LABELS), (HogwildRegressor(), ROWS[:, 0]):
+        assert model.partial_fit(ROWS[:100], y[:100]).alpha_ == pytest.approx(1 / 100, abs=5e-8)
+        assert model.partial_fit(ROWS[100:400], y[100:400]).alpha_ == pytest.approx(1 / 400, abs=5e-8)
+        model.partial_fit(ROWS[400:600], y[400:600], sample_weight=np.full(200, 3))
+        assert model.alpha_ == pytest.approx(1 / 1000, abs=5e-8)
+        assert model.set_params(alpha=0.5).partial_fit(ROWS[:100], y[:100]).alpha_ == 0.5
+
+
+def test_a_warm_start_on_the_same_rows_keeps_the_automatic_alpha_and_the_model():
+    model = HogwildClassifier("log_loss", warm_start=True, random_state=0).fit(ROWS, LABELS)
+    alpha, before = model.alpha_, model.predict(ROWS)
+    assert model.fit(ROWS, LABELS).alpha_ == alpha
+    assert np.mean(model.predict(ROWS) == before) > 0.97
+
+
+def test_a_warm_start_drops_class_weights_that_were_unset():
+    model = HogwildClassifier("log_loss", class_weight={"a": 0.05}, warm_start=True, random_state=0)
+    assert np.mean(model.fit(ROWS, LABELS).predict(ROWS) == "a") < 0.1
+    assert np.mean(model.set_params(class_weight=None).fit(ROWS, LABELS).predict(ROWS) == "a") > 0.25
+
+
+def test_balanced_class_weights_count_sample_weights():
+    y, weights = np.arange(100) < 50, np.repeat([4.5, 0.5], 50)
+    model = HogwildClassifier("log_loss", class_weight="balanced").fit(np.zeros((100, 1)), y, weights)
+    np.testing.assert_allclose(model.predict_proba([[0]]), [[0.5, 0.5]], atol=1e-3)
+
+
+def test_classes_are_found_and_weighted_in_all_parts_of_a_long_y():
+    y = np.repeat([3, 5, 7], [200_000, 90_000, 10_000])
+    weights = np.where(y == 5, 4.0, 0.5)
+    model = HogwildClassifier(class_weight="balanced").fit(np.ones((len(y), 1)), y, weights)
+    np.testing.assert_array_equal(model.classes_, [3, 5, 7])
+    np.testing.assert_allclose(model.predict_proba([[1]]), [[1 / 3] * 3], atol=5e-3)
+
+
+def test_only_a_fit_that_ends_far_from_the_optimum_warns():
+    from sklearn.exceptions import ConvergenceWarning
+
+    rng = np.random.default_rng(0)
+    X = rng.normal(size=(2000, 1)) + rng.normal(0, 0.01, (2000, 2))  # two nearly equal columns
+    y = X[:, 0] - X[:, 1] + rng.normal(0, 0.001, 2000)
+    for model, target in (HogwildRegressor(alpha=1e-8), y), (HogwildClassifier("log_loss", alpha=1e-8), y > 0):
+        with warnings.catch_warnings():
+            warnings.simplefilter("error", ConvergenceWarning)
+            model.partial_fit(X, target)
+            assert model.fit(X, target).score(X, target) > 0.95
+        with pytest.warns(ConvergenceWarning, match="after 2 epochs; increase max_iter"):
+            model.set_params(max_iter=2).fit(X, target)
+
+
+def test_chooses_the_alpha_with_the_best_accuracy():
+    from sklearn.model_selection import KFold
+
+    alphas = [10, 1e-2, 1e-6]
+    for cv, folds in (4, 4), (KFold(2), 2):
+        model = HogwildClassifierCV(alphas=alphas, n_jobs=2, cv=cv, random_state=0).fit(ROWS, LABELS)
+        assert model.scores_.shape == (3, folds)
+        assert model.alpha_ == alphas[model.scores_.mean(axis=1).argmax()]
+        assert model.n_iter_ <= 20
+        assert model.score(ROWS, LABELS) > model.scores_.mean(axis=1)[0]
+
+
+def test_partial_fit_is_as_good_as_one_pass_over_all_rows():
+    at_once = HogwildClassifier("log_loss", max_iter=1, random_state=0).fit(ROWS, LABELS)
+    model = HogwildClassifier("log_loss", random_state=0)
+    for batch in np.array_split(np.arange(2000), 10):
+        model.partial_fit(ROWS[batch], LABELS[batch], classes=["a", "b", "c"])
+    assert model.score(ROWS, LABELS) > at_once.score(ROWS, LABELS) - 0.015
+    model.partial_fit(ROWS[:1], LABELS[:1])  # rows of one class
+    with pytest.raises(ValueError, match="classes that the first call did not name"):
+        model.partial_fit(ROWS[:2], ["a", "d"])
+
+
+def test_data_with_few_distinct_rows_is_learned_in_one_pass_and_cross_validated_correctly():
+    rng = np.random.default_rng(0)
+    X = rng.integers(0, 2, (9000, 4))
+    y = X @ [2, -2, 1, 0] + rng.logistic(size=9000) > 0.5  # the best accuracy is 75 %
+    assert HogwildClassifier(random_state=0).partial_fit(X, y).score(X, y) > 0.72
+    assert HogwildClassifierCV(random_state=0).fit(X, y).scores_.min() > 0.7
+
+
+def test_a_column_of_tiny_values_and_a_large_alpha_do_no_harm():
+    X = np.c_[ROWS, ROWS[:, 0] * 1e-25]
+    assert HogwildClassifierCV(alphas=[1e-3, 1e4], random_state=0).fit(X, LABELS).score(X, LABELS) > 0.6
+
+
+def test_a_damaged_model_file_is_refused(tmp_path):
+    file = tmp_path / "model.bin"
+    HogwildClassifier(max_iter=1).fit(ROWS, LABELS).save(file)
+    content = bytearray(file.read_bytes())
+    content[-20] ^= 1
+    file.write_bytes(content)
+    with pytest.raises(ValueError, match="checksum"):
+        HogwildClassifier.load(file)
+
+
+def test_uniform_sample_weights_count_relative_to_other_batches(tmp_path):
+    model = HogwildRegressor(random_state=0)
+    for weight in [5, 1]:
+        model.partial_fit(ROWS[:100], ROWS[:100, 0], sample_weight=np.full(100, weight))
+    model.save(tmp_path / "model.bin")
+    completed = run("train", TEST, "--loss", "squared", "--epochs", 1, "--init", tmp_path / "model.bin")
+    assert "it counts as 600 rows" in completed.stdout
+
+
+def test_takes_the_usual_arguments_of_scikit_learn():
+    assert HogwildClassifier(penalty=None, max_iter=5, tol=None).fit(ROWS, LABELS).n_iter_ == 5
+    assert HogwildClassifier(max_iter=1000, tol=1e-3).fit(ROWS, LABELS).n_iter_ < 1000
+
+
+def test_the_weighted_objective_on_standardized_columns_matches_scikit_learn():
+    from sklearn.linear_model import LogisticRegression
+
+    X, y = make_classification(10000, 50, n_informative=20, n_classes=3, random_state=0)
+    X, y = X * (np.abs(X) > 0.5), y == 0
+    weights = np.random.default_rng(0).uniform(0, 2, len(y))
+    deviations = np.sqrt(np.cov(X.T, aweights=weights, ddof=0).diagonal())
+
+    def objective(coef, intercept):
+        losses = np.logaddexp(0, -np.where(y, 1, -1) * (X @ coef[0] + intercept))
+        return 0.005 * np.sum((coef * deviations) ** 2) + np.average(losses, weights=weights)
+
+    theirs = LogisticRegression(C=1 / (0.01 * weights.sum()), tol=1e-8, max_iter=1000).fit(X / deviations, y, weights)
+    ours = HogwildClassifier("log_loss", alpha=0.01, random_state=0).fit(X, y, weights)
+    assert objective(ours.coef_, ours.intercept_) < 1.00001 * objective(theirs.coef_ / deviations, theirs.intercept_)
+
+
+@pytest.mark.slow
+def test_large_sample_weights_converge_to_the_weighted_optimum():
+    from sklearn.linear_model import LogisticRegression, Ridge
+
+    rng = np.random.default_rng(0)
+
+    def relative_gap(ours, theirs, X, y, loss):
+        weights = np.where(rng.random(len(y)) < 0.01, 100.0, 1.0)
+        models = ours.fit(X, y, weights), theirs(1e-4 * weights.sum()).fit(X, y, weights)
+        objectives = [
+            5e-5 * np.sum(model.coef_**2)
+            + np.average(loss(X @ model.coef_.ravel() + model.intercept_, y), weights=weights)
+            for model in models
+        ]
+        return objectives[0] / objectives[1] - 1
+
+    def make_labels(X):
+        scores = X @ rng.normal(size=X.shape[1])
+        return np.sign(scores - np.median(scores) + rng.normal(0, scores.std() / 2, len(scores)))
+
+    table = (rng.random((20000, 100)) < rng.random(100) ** 4).astype(float)  # frequent and rare categories
+    assert (
+        relative_gap(
+            HogwildClassifier("log_loss", alpha=1e-4, random_state=0),
+            lambda alpha: LogisticRegression(C=1 / alpha, tol=1e-8, max_iter=1000),
+            table,
+            make_labels(table),
+            lambda score, y: np.logaddexp(0, -score * y),
         )
-        self.assertGreater(ours, 0.8)
-        self.assertGreater(ours, theirs - 0.01)
-        pipeline = make_pipeline(TfidfVectorizer(), HogwildClassifier("log_loss", random_state=1))
-        search = GridSearchCV(pipeline, {"hogwildclassifier__alpha": [1e-4, 1]}, cv=2, n_jobs=2, error_score="raise")
-        with parallel_backend("multiprocessing"):  # forked workers need not import scikit-learn again
-            search.fit(texts, labels)
-        again = pickle.loads(pickle.dumps(search))
-        np.testing.assert_array_equal(again.predict_proba(texts), search.predict_proba(texts))
-
-    def test_multiclass_accuracy_matches_scikit_learn(self):
-        ours = HogwildClassifier(alpha=1e-3, random_state=0, n_jobs=-1).fit(self.X, self.y)
-        theirs = SGDClassifier(alpha=1e-3, random_state=0).fit(self.X, self.y)
-        self.assertGreater(ours.score(self.X, self.y), theirs.score(self.X, self.y) - 0.01)
-
-    def test_a_default_fit_is_the_ridge_solution_for_the_alpha_that_it_reports(self):
-        from sklearn.linear_model import BayesianRidge, Ridge
-
-        rng = np.random.default_rng(0)
-        X = rng.normal(size=(200, 30)) + rng.normal(size=(200, 1))
-        X = (X - X.mean(axis=0)) / X.std(axis=0)
-        y = X @ rng.normal(size=30) + rng.normal(0, 8, 200)
-        model, bayesian = HogwildRegressor(random_state=0).fit(X, y), BayesianRidge().fit(X, y)
-        self.assertAlmostEqual(200 * model.alpha_ / (bayesian.lambda_ / bayesian.alpha_), 1, delta=0.15)
-        np.testing.assert_allclose(model.coef_, Ridge(200 * model.alpha_).fit(X, y).coef_, atol=1e-3)
-
-    def test_alpha_follows_the_documented_rules(self):
-        for parameters, expected in [
-            ({"max_iter": 5}, 1 / 2000),
-            ({"alpha": 0.02}, 0.02),
-            ({"penalty": None}, 0),
-            ({"penalty": "l1"}, 1e-4),
-            ({"penalty": "elasticnet"}, 1e-4),
-            ({"penalty": "elasticnet", "alpha": 0.02}, 0.02),
-            ({"penalty": "elasticnet", "l1_ratio": 0, "max_iter": 5}, 1 / 2000),
-        ]:
-            with self.subTest(**parameters):
-                model = HogwildClassifier(random_state=0, **parameters).fit(self.X, self.y)
-                self.assertAlmostEqual(model.alpha_, expected, places=12)
-                model.save(self.directory / "model.bin")
-                self.assertEqual(HogwildClassifier.load(self.directory / "model.bin").alpha_, model.alpha_)
-
-    def test_an_automatic_alpha_falls_with_the_rows_of_partial_fit(self):
-        for model, y in (HogwildClassifier(), self.y), (HogwildRegressor(), self.X[:, 0]):
-            self.assertAlmostEqual(model.partial_fit(self.X[:100], y[:100]).alpha_, 1 / 100)
-            self.assertAlmostEqual(model.partial_fit(self.X[100:400], y[100:400]).alpha_, 1 / 400)
-            model.partial_fit(self.X[400:600], y[400:600], sample_weight=np.full(200, 3))
-            self.assertAlmostEqual(model.alpha_, 1 / 1000)
-            self.assertEqual(model.set_params(alpha=0.5).partial_fit(self.X[:100], y[:100]).alpha_, 0.5)
-
-    def test_a_warm_start_on_the_same_rows_keeps_the_automatic_alpha_and_the_model(self):
-        model = HogwildClassifier("log_loss", warm_start=True, random_state=0).fit(self.X, self.y)
-        alpha, before = model.alpha_, model.predict(self.X)
-        self.assertEqual(model.fit(self.X, self.y).alpha_, alpha)
-        self.assertGreater(np.mean(model.predict(self.X) == before), 0.97)
-
-    def test_a_warm_start_drops_class_weights_that_were_unset(self):
-        model = HogwildClassifier("log_loss", class_weight={"a": 0.05}, warm_start=True, random_state=0)
-        self.assertLess(np.mean(model.fit(self.X, self.y).predict(self.X) == "a"), 0.1)
-        self.assertGreater(
-            np.mean(model.set_params(class_weight=None).fit(self.X, self.y).predict(self.X) == "a"), 0.25
+        < 0.002
+    )
+    text = sparse.csr_matrix((np.full(240000, 20**-0.5), rng.integers(0, 20000, 240000), np.arange(0, 240001, 20)))
+    assert (
+        relative_gap(
+            HogwildRegressor(alpha=1e-4, max_iter=5, random_state=0),
+            lambda alpha: Ridge(alpha, tol=1e-8),
+            text,
+            make_labels(text),
+            lambda score, y: (score - y) ** 2 / 2,
         )
+        < 0.1
+    )
 
-    def test_balanced_class_weights_count_sample_weights(self):
-        y, weights = np.arange(100) < 50, np.repeat([4.5, 0.5], 50)
-        model = HogwildClassifier("log_loss", class_weight="balanced").fit(np.zeros((100, 1)), y, weights)
-        np.testing.assert_allclose(model.predict_proba([[0]]), [[0.5, 0.5]], atol=1e-3)
 
-    def test_classes_are_found_and_weighted_in_all_parts_of_a_long_y(self):
-        y = np.repeat([3, 5, 7], [200_000, 90_000, 10_000])
-        weights = np.where(y == 5, 4.0, 0.5)
-        model = HogwildClassifier(class_weight="balanced").fit(np.ones((len(y), 1)), y, weights)
-        np.testing.assert_array_equal(model.classes_, [3, 5, 7])
-        np.testing.assert_allclose(model.predict_proba([[1]]), [[1 / 3] * 3], atol=5e-3)
+def test_join_trains_together_with_waiting_nodes(swarm, waiting_node):
+    others = [waiting_node, swarm.start("node-2", "--join", waiting_node.gossip)]
+    waiting_node.await_alive(2)
+    model = HogwildClassifier("log_loss", max_iter=20, join=waiting_node.gossip).fit(ROWS, LABELS)
+    assert model.score(ROWS, LABELS) > 0.6
+    digests = set()
+    for node in others:
+        assert node.end() == 0, node.log
+        digests.add((node.out / "model.bin").read_bytes())
+    assert digests == {model._model.content}
 
-    def test_only_a_fit_that_ends_far_from_the_optimum_warns(self):
-        from sklearn.exceptions import ConvergenceWarning
 
-        rng = np.random.default_rng(0)
-        X = rng.normal(size=(2000, 1)) + rng.normal(0, 0.01, (2000, 2))  # two nearly equal columns
-        y = X[:, 0] - X[:, 1] + rng.normal(0, 0.001, 2000)
-        for model, target in (HogwildRegressor(alpha=1e-8), y), (HogwildClassifier("log_loss", alpha=1e-8), y > 0):
-            with warnings.catch_warnings():
-                warnings.simplefilter("error", ConvergenceWarning)
-                model.partial_fit(X, target)
-                self.assertGreater(model.fit(X, target).score(X, target), 0.95)
-            with self.assertWarnsRegex(ConvergenceWarning, "after 2 epochs; increase max_iter"):
-                model.set_params(max_iter=2).fit(X, target)
+def test_join_trains_on_a_table_and_passes_on_the_warnings(waiting_node):
+    from customers import make_customers, to_classes
 
-    def test_chooses_the_alpha_with_the_best_accuracy(self):
-        from sklearn.model_selection import KFold
-
-        alphas = [10, 1e-2, 1e-6]
-        for cv, folds in (4, 4), (KFold(2), 2):
-            model = HogwildClassifierCV(alphas=alphas, n_jobs=2, cv=cv, random_state=0).fit(self.X, self.y)
-            self.assertEqual(model.scores_.shape, (3, folds))
-            self.assertEqual(model.alpha_, alphas[model.scores_.mean(axis=1).argmax()])
-            self.assertLessEqual(model.n_iter_, 20)
-            self.assertGreater(model.score(self.X, self.y), model.scores_.mean(axis=1)[0])
-
-    def test_partial_fit_is_as_good_as_one_pass_over_all_rows(self):
-        at_once = HogwildClassifier("log_loss", max_iter=1, random_state=0).fit(self.X, self.y)
-        model = HogwildClassifier("log_loss", random_state=0)
-        for batch in np.array_split(np.arange(2000), 10):
-            model.partial_fit(self.X[batch], self.y[batch], classes=["a", "b", "c"])
-        self.assertGreater(model.score(self.X, self.y), at_once.score(self.X, self.y) - 0.015)
-        model.partial_fit(self.X[:1], self.y[:1])  # rows of one class
-        with self.assertRaisesRegex(ValueError, "classes that the first call did not name"):
-            model.partial_fit(self.X[:2], ["a", "d"])
-
-    def test_data_with_few_distinct_rows_is_learned_in_one_pass_and_cross_validated_correctly(self):
-        rng = np.random.default_rng(0)
-        X = rng.integers(0, 2, (9000, 4))
-        y = X @ [2, -2, 1, 0] + rng.logistic(size=9000) > 0.5  # the best accuracy is 75 %
-        self.assertGreater(HogwildClassifier(random_state=0).partial_fit(X, y).score(X, y), 0.72)
-        self.assertGreater(HogwildClassifierCV(random_state=0).fit(X, y).scores_.min(), 0.7)
-
-    def test_a_column_of_tiny_values_and_a_large_alpha_do_no_harm(self):
-        X = np.c_[self.X, self.X[:, 0] * 1e-25]
-        self.assertGreater(HogwildClassifierCV(alphas=[1e-3, 1e4], random_state=0).fit(X, self.y).score(X, self.y), 0.6)
-
-    def test_a_damaged_model_file_is_refused(self):
-        file = self.directory / "model.bin"
-        HogwildClassifier(max_iter=1).fit(self.X, self.y).save(file)
-        content = bytearray(file.read_bytes())
-        content[-20] ^= 1
-        file.write_bytes(content)
-        with self.assertRaisesRegex(ValueError, "checksum"):
-            HogwildClassifier.load(file)
-
-    def test_uniform_sample_weights_count_relative_to_other_batches(self):
-        model = HogwildRegressor(random_state=0)
-        for weight in [5, 1]:
-            model.partial_fit(self.X[:100], self.X[:100, 0], sample_weight=np.full(100, weight))
-        model.save(self.directory / "model.bin")
-        completed = run(
-            "train", "synth:rcv1?n=100", "--loss", "squared", "--epochs", 1, "--init", self.directory / "model.bin"
+    X, score = make_customers()
+    with pytest.warns(HogwildWarning, match='"key" has a diff'):
+        model = HogwildClassifier(join=waiting_node.gossip).fit(
+            X.assign(key=[f"k{i}" for i in X.index]), to_classes(score)
         )
-        self.assertIn("it counts as 600 rows", completed.stdout)
+    assert model.score(X, to_classes(score)) > 0.85
+    assert model.get_weights()["review:great"] > 0
 
-    def test_takes_the_usual_arguments_of_scikit_learn(self):
-        self.assertEqual(HogwildClassifier(penalty=None, max_iter=5, tol=None).fit(self.X, self.y).n_iter_, 5)
-        self.assertLess(HogwildClassifier(max_iter=1000, tol=1e-3).fit(self.X, self.y).n_iter_, 1000)
 
-    def test_the_weighted_objective_on_standardized_columns_matches_scikit_learn(self):
-        from sklearn.linear_model import LogisticRegression
+@pytest.mark.timing  # the warning must come before the timeout
+def test_join_without_waiting_nodes_warns_and_then_gives_up(monkeypatch):
+    monkeypatch.setattr("hogwild._training.JOIN_TIMEOUT_S", 3)
+    with socket.socket(type=socket.SOCK_DGRAM) as silent:
+        silent.bind(("127.0.0.1", 0))
+        model = HogwildClassifier(join=f"127.0.0.1:{silent.getsockname()[1]}")
+        with pytest.warns(HogwildWarning, match="no response"):
+            with pytest.raises(RuntimeError, match="cannot join .* start them again for each fit"):
+                model.fit(ROWS, LABELS)
 
-        X, y = make_classification(10000, 50, n_informative=20, n_classes=3, random_state=0)
-        X, y = X * (np.abs(X) > 0.5), y == 0
-        weights = np.random.default_rng(0).uniform(0, 2, len(y))
-        deviations = np.sqrt(np.cov(X.T, aweights=weights, ddof=0).diagonal())
 
-        def objective(coef, intercept):
-            losses = np.logaddexp(0, -np.where(y, 1, -1) * (X @ coef[0] + intercept))
-            return 0.005 * np.sum((coef * deviations) ** 2) + np.average(losses, weights=weights)
+def test_a_warning_of_the_program_becomes_a_python_warning():
+    X = ROWS.copy()
+    X[0, 3] = 1e9
+    with pytest.warns(HogwildWarning, match="^a few values of the column with index 3 dwarf"):
+        HogwildClassifier().fit(X, LABELS)
 
-        theirs = LogisticRegression(C=1 / (0.01 * weights.sum()), tol=1e-8, max_iter=1000).fit(
-            X / deviations, y, weights
-        )
-        ours = HogwildClassifier("log_loss", alpha=0.01, random_state=0).fit(X, y, weights)
-        self.assertLess(
-            objective(ours.coef_, ours.intercept_), 1.00001 * objective(theirs.coef_ / deviations, theirs.intercept_)
-        )
 
-    def test_large_sample_weights_converge_to_the_weighted_optimum(self):
-        from sklearn.linear_model import LogisticRegression, Ridge
+def test_dense_and_sparse_rows_give_the_same_model_in_any_order():
+    dense, reversed_sparse = (
+        HogwildClassifier(max_iter=20, random_state=0).fit(X, y).coef_
+        for X, y in ((ROWS, LABELS), (sparse.csr_matrix(ROWS[::-1]), LABELS[::-1]))
+    )
+    np.testing.assert_allclose(dense, reversed_sparse, atol=1e-3)
 
-        rng = np.random.default_rng(0)
 
-        def relative_gap(ours, theirs, X, y, loss):
-            weights = np.where(rng.random(len(y)) < 0.01, 100.0, 1.0)
-            models = ours.fit(X, y, weights), theirs(1e-4 * weights.sum()).fit(X, y, weights)
-            objectives = [
-                5e-5 * np.sum(model.coef_**2)
-                + np.average(loss(X @ model.coef_.ravel() + model.intercept_, y), weights=weights)
-                for model in models
-            ]
-            return objectives[0] / objectives[1] - 1
+@pytest.mark.parametrize("classes", [[-1, 1], [3, 1, 7]])
+def test_the_estimator_and_the_program_read_each_others_model_files(tmp_path, classes):
+    rows, file = tmp_path / "rows.svm", tmp_path / "model.bin"
+    y = np.array(classes)[np.unique(LABELS, return_inverse=True)[1] % len(classes)]
+    dump_svmlight_file(ROWS.astype(np.float32), y, str(rows), zero_based=False)
+    assert run("train", "--train", rows, "--model", file, "--loss", "logistic").returncode == 0
+    loaded = HogwildClassifier.load(file)
+    ours = run("predict", "--model", file, "--data", rows).stdout.split()
+    assert list(map(int, ours)) == list(loaded.predict(ROWS))
+    HogwildClassifier("log_loss").fit(ROWS, y).save(file)
+    assert list(HogwildClassifier.load(file).classes_) == sorted(classes)
+    assert run("predict", "--model", file, "--data", rows).returncode == 0
 
-        def make_labels(X):
-            scores = X @ rng.normal(size=X.shape[1])
-            return np.sign(scores - np.median(scores) + rng.normal(0, scores.std() / 2, len(scores)))
 
-        table = (rng.random((20000, 100)) < rng.random(100) ** 4).astype(float)  # frequent and rare categories
-        self.assertLess(
-            relative_gap(
-                HogwildClassifier("log_loss", alpha=1e-4, random_state=0),
-                lambda alpha: LogisticRegression(C=1 / alpha, tol=1e-8, max_iter=1000),
-                table,
-                make_labels(table),
-                lambda score, y: np.logaddexp(0, -score * y),
-            ),
-            0.002,
-        )
-        text = sparse.csr_matrix((np.full(240000, 20**-0.5), rng.integers(0, 20000, 240000), np.arange(0, 240001, 20)))
-        self.assertLess(
-            relative_gap(
-                HogwildRegressor(alpha=1e-4, max_iter=5, random_state=0),
-                lambda alpha: Ridge(alpha, tol=1e-8),
-                text,
-                make_labels(text),
-                lambda score, y: (score - y) ** 2 / 2,
-            ),
-            0.1,
-        )
+def test_a_loaded_model_accepts_trailing_all_zero_columns(tmp_path):
+    wide, file = np.pad(ROWS, [(0, 0), (0, 7)]), tmp_path / "model.bin"
+    y = LABELS == "a"
+    model = HogwildClassifier(max_iter=1).fit(wide, y.astype(int))
+    model.save(file)
+    loaded = HogwildClassifier.load(file)
+    for rows in wide, sparse.csr_matrix(wide):
+        np.testing.assert_allclose(loaded.decision_function(rows), model.decision_function(rows))
+    with pytest.raises(ValueError, match="X has 5 features"):
+        loaded.partial_fit(wide[:, :5], y)
+    assert loaded.partial_fit(wide, y).n_features_in_ == 57
 
-    def test_join_trains_together_with_waiting_nodes(self):
-        first = self.start("node-1", env={"HOGWILD_SEED": ""})  # the estimator chooses the seed
-        others = [first, self.start("node-2", "--join", first.gossip)]
-        first.await_alive(2)
-        with mock.patch.dict(os.environ, clean_environment()):
-            model = HogwildClassifier("log_loss", max_iter=20, join=first.gossip).fit(self.X, self.y)
-        self.assertGreater(model.score(self.X, self.y), 0.6)
-        digests = set()
-        for node in others:
-            self.assertEqual(node.end(), 0, node.log)
-            digests.add((node.out / "model.bin").read_bytes())
-        self.assertEqual(digests, {model._model.content})
 
-    def test_join_trains_on_a_table_and_passes_on_the_warnings(self):
-        from customers import make_customers, to_classes
+def test_a_warm_start_with_other_columns_or_classes_is_refused_and_changes_nothing():
+    model = HogwildClassifier(max_iter=1, warm_start=True).fit(ROWS, LABELS)
+    before = model.predict(ROWS)
+    with pytest.raises(ValueError, match="X has 5 features"):
+        model.fit(ROWS[:, :5], LABELS)
+    with pytest.raises(ValueError, match="the classes were"):
+        model.fit(ROWS, LABELS == "a")
+    np.testing.assert_array_equal(model.predict(ROWS), before)
 
-        X, score = make_customers()
-        node = self.start("node-1", env={"HOGWILD_SEED": ""})
-        with (
-            mock.patch.dict(os.environ, clean_environment()),
-            self.assertWarnsRegex(HogwildWarning, '"key" has a diff'),
-        ):
-            model = HogwildClassifier(join=node.gossip).fit(X.assign(key=[f"k{i}" for i in X.index]), to_classes(score))
-        self.assertGreater(model.score(X, to_classes(score)), 0.85)
-        self.assertGreater(model.get_weights()["review:great"], 0)
 
-    def test_join_without_waiting_nodes_warns_and_then_gives_up(self):
-        with socket.socket(type=socket.SOCK_DGRAM) as silent, mock.patch("hogwild._training.JOIN_TIMEOUT_S", 3):
-            silent.bind(("127.0.0.1", 0))
-            model = HogwildClassifier(join=f"127.0.0.1:{silent.getsockname()[1]}")
-            with self.assertWarnsRegex(HogwildWarning, "no response"):
-                with self.assertRaisesRegex(RuntimeError, "cannot join .* start them again for each fit"):
-                    model.fit(self.X, self.y)
+def test_options_in_the_environment_do_not_change_a_fit(monkeypatch):
+    model = HogwildClassifier(max_iter=1, random_state=0)
+    expected = model.fit(ROWS, LABELS).coef_
+    monkeypatch.setenv("HOGWILD_CLASS_WEIGHT", "0=9")
+    monkeypatch.setenv("HOGWILD_TEST", "50%")
+    monkeypatch.setenv("HOGWILD_NO_OPTION", "1")
+    np.testing.assert_array_equal(model.fit(ROWS, LABELS).coef_, expected)
 
-    def test_a_warning_of_the_program_becomes_a_python_warning(self):
-        X = self.X.copy()
-        X[0, 3] = 1e9
-        with self.assertWarnsRegex(HogwildWarning, "^a few values of the column with index 3 dwarf"):
-            HogwildClassifier().fit(X, self.y)
 
-    def test_dense_and_sparse_rows_give_the_same_model_in_any_order(self):
-        dense, reversed_sparse = (
-            HogwildClassifier(max_iter=20, random_state=0).fit(X, y).coef_
-            for X, y in ((self.X, self.y), (sparse.csr_matrix(self.X[::-1]), self.y[::-1]))
-        )
-        np.testing.assert_allclose(dense, reversed_sparse, atol=1e-3)
+def test_rows_of_zeros_train_the_intercept():
+    zeros = np.zeros((100, 50))
+    model = HogwildRegressor(random_state=0).partial_fit(ROWS[:100], ROWS[:100, 0])
+    before = model.intercept_[0]
+    assert model.partial_fit(zeros, np.full(100, 5)).intercept_[0] > before
+    assert HogwildClassifier().fit(zeros, np.arange(100) < 80).predict(zeros[:1]) == [True]
 
-    def test_the_estimator_and_the_program_read_each_others_model_files(self):
-        rows, file = self.directory / "rows.svm", self.directory / "model.bin"
-        for classes in [[-1, 1], [3, 1, 7]]:
-            with self.subTest(classes=classes):
-                y = np.array(classes)[np.unique(self.y, return_inverse=True)[1] % len(classes)]
-                dump_svmlight_file(self.X.astype(np.float32), y, str(rows), zero_based=False)
-                self.assertEqual(run("train", "--train", rows, "--model", file, "--loss", "logistic").returncode, 0)
-                loaded = HogwildClassifier.load(file)
-                ours = run("predict", "--model", file, "--data", rows).stdout.split()
-                self.assertEqual(list(map(int, ours)), list(loaded.predict(self.X)))
-                HogwildClassifier("log_loss").fit(self.X, y).save(file)
-                self.assertEqual(list(HogwildClassifier.load(file).classes_), sorted(classes))
-                self.assertEqual(run("predict", "--model", file, "--data", rows).returncode, 0)
 
-    def test_a_loaded_model_accepts_trailing_all_zero_columns(self):
-        wide, file = np.pad(self.X, [(0, 0), (0, 7)]), self.directory / "model.bin"
-        y = self.y == "a"
-        model = HogwildClassifier(max_iter=1).fit(wide, y.astype(int))
-        model.save(file)
-        loaded = HogwildClassifier.load(file)
-        for rows in wide, sparse.csr_matrix(wide):
-            np.testing.assert_allclose(loaded.decision_function(rows), model.decision_function(rows))
-        with self.assertRaisesRegex(ValueError, "X has 5 features"):
-            loaded.partial_fit(wide[:, :5], y)
-        self.assertEqual(loaded.partial_fit(wide, y).n_features_in_, 57)
+def test_a_class_of_weight_zero_is_not_predicted():
+    model = HogwildClassifier(class_weight={"a": 0}, max_iter=5, random_state=0).fit(ROWS, LABELS)
+    assert np.mean(model.predict(ROWS) == "a") < 0.01
+    for label in "ab":  # one batch with only that class, and one without it
+        model.partial_fit(ROWS[LABELS == label][:20], [label] * 20)
+    assert np.mean(model.predict(ROWS) == "a") < 0.01
+    assert model.score(ROWS[LABELS != "a"], LABELS[LABELS != "a"]) > 0.7
 
-    def test_a_warm_start_with_other_columns_or_classes_is_refused_and_changes_nothing(self):
-        model = HogwildClassifier(max_iter=1, warm_start=True).fit(self.X, self.y)
-        before = model.predict(self.X)
-        with self.assertRaisesRegex(ValueError, "X has 5 features"):
-            model.fit(self.X[:, :5], self.y)
-        with self.assertRaisesRegex(ValueError, "the classes were"):
-            model.fit(self.X, self.y == "a")
-        np.testing.assert_array_equal(model.predict(self.X), before)
 
-    def test_options_in_the_environment_do_not_change_a_fit(self):
-        model = HogwildClassifier(max_iter=1, random_state=0)
-        expected = model.fit(self.X, self.y).coef_
-        with mock.patch.dict(os.environ, HOGWILD_CLASS_WEIGHT="0=9", HOGWILD_TEST="50%", HOGWILD_NO_OPTION="1"):
-            np.testing.assert_array_equal(model.fit(self.X, self.y).coef_, expected)
+def test_the_guide_lists_each_unsupported_scikit_learn_name():
+    from sklearn.linear_model import SGDRegressor
 
-    def test_rows_of_zeros_train_the_intercept(self):
-        zeros = np.zeros((100, 50))
-        model = HogwildRegressor(random_state=0).partial_fit(self.X[:100], self.X[:100, 0])
-        before = model.intercept_[0]
-        self.assertGreater(model.partial_fit(zeros, np.full(100, 5)).intercept_[0], before)
-        self.assertEqual(HogwildClassifier().fit(zeros, np.arange(100) < 80).predict(zeros[:1]), [True])
+    def names(model):
+        methods = [name for name, _ in inspect.getmembers(type(model), callable) if not name.startswith("_")]
+        return {*model.get_params(), *methods, *inspect.signature(model.fit).parameters}
 
-    def test_a_class_of_weight_zero_is_not_predicted(self):
-        model = HogwildClassifier(class_weight={"a": 0}, max_iter=5, random_state=0).fit(self.X, self.y)
-        self.assertLess(np.mean(model.predict(self.X) == "a"), 0.01)
-        for label in "ab":  # one batch with only that class, and one without it
-            model.partial_fit(self.X[self.y == label][:20], [label] * 20)
-        self.assertLess(np.mean(model.predict(self.X) == "a"), 0.01)
-        self.assertGreater(model.score(self.X[self.y != "a"], self.y[self.y != "a"]), 0.7)
+    differences = (REPOSITORY / "docs/python.md").read_text().partition("## Differences")[2]
+    for ours, theirs in (HogwildClassifier(), SGDClassifier()), (HogwildRegressor(), SGDRegressor()):
+        assert [name for name in names(theirs) - names(ours) if f"`{name}`" not in differences] == []
 
-    def test_the_guide_lists_each_unsupported_scikit_learn_name(self):
-        from sklearn.linear_model import SGDRegressor
 
-        def names(model):
-            methods = [name for name, _ in inspect.getmembers(type(model), callable) if not name.startswith("_")]
-            return {*model.get_params(), *methods, *inspect.signature(model.fit).parameters}
+def test_an_invalid_parameter_raises_with_the_reason():
+    with pytest.raises(ValueError, match="alpha=-1"):
+        HogwildClassifier(alpha=-1).fit(ROWS, LABELS)
+    with pytest.raises(ValueError, match="alpha='best'; expected 'auto' or a number"):
+        HogwildClassifier(alpha="best").fit(ROWS, LABELS)
+    with pytest.raises(ValueError, match="loss='log'; expected one of 'log_loss'"):
+        HogwildClassifier("log").fit(ROWS, LABELS)
 
-        differences = (REPOSITORY / "docs/python.md").read_text().partition("## Differences")[2]
-        for ours, theirs in (HogwildClassifier(), SGDClassifier()), (HogwildRegressor(), SGDRegressor()):
-            self.assertEqual([name for name in names(theirs) - names(ours) if f"`{name}`" not in differences], [])
 
-    def test_an_invalid_parameter_raises_with_the_reason(self):
-        with self.assertRaisesRegex(ValueError, "alpha=-1"):
-            HogwildClassifier(alpha=-1).fit(self.X, self.y)
-        with self.assertRaisesRegex(ValueError, "alpha='best'; expected 'auto' or a number"):
-            HogwildClassifier(alpha="best").fit(self.X, self.y)
-        with self.assertRaisesRegex(ValueError, "loss='log'; expected one of 'log_loss'"):
-            HogwildClassifier("log").fit(self.X, self.y)
+def test_divergence_raises_an_exception():
+    rng = np.random.default_rng(0)
+    X, y = rng.normal(size=(3000, 10)), rng.normal(size=3000)
+    X[::100] *= 300  # steps of the squared loss overshoot on these rows
+    model = HogwildRegressor(max_iter=1, random_state=0)
+    with pytest.raises(RuntimeError, match="^training diverged"):
+        model.fit(X, y)
+    assert not hasattr(model, "coef_")
 
-    def test_divergence_raises_an_exception(self):
-        rng = np.random.default_rng(0)
-        X, y = rng.normal(size=(3000, 10)), rng.normal(size=3000)
-        X[::100] *= 300  # steps of the squared loss overshoot on these rows
-        model = HogwildRegressor(max_iter=1, random_state=0)
-        with self.assertRaisesRegex(RuntimeError, "^training diverged"):
-            model.fit(X, y)
-        self.assertFalse(hasattr(model, "coef_"))
 
-    def test_text_features_match_the_hashing_vectorizer(self):
-        from sklearn.datasets import load_svmlight_file
-        from sklearn.feature_extraction.text import HashingVectorizer, TfidfTransformer
-        from sklearn.pipeline import make_pipeline
+def test_text_features_match_the_hashing_vectorizer(tmp_path):
+    from sklearn.datasets import load_svmlight_file
+    from sklearn.feature_extraction.text import HashingVectorizer, TfidfTransformer
+    from sklearn.pipeline import make_pipeline
 
-        texts = ["The cat sat; the cat ran.", "A dog sat", "Dogs and cats_2 ran, ran", "nothing of it", "x"]
-        raw, rows = self.directory / "raw.txt", self.directory / "rows.svm"
-        raw.write_text("".join(f"1\t{text}\n" for text in texts))
-        completed = run("data", "convert", "--from", "text", raw, rows)
-        self.assertEqual(completed.returncode, 0, completed.stderr)
-        terms = make_pipeline(HashingVectorizer(n_features=2**18, alternate_sign=False, norm=None), TfidfTransformer())
-        ours, _ = load_svmlight_file(str(rows), n_features=2**18, zero_based=False)
-        self.assertLess(abs(ours - terms.fit_transform(texts)).max(), 1e-6)
+    texts = ["The cat sat; the cat ran.", "A dog sat", "Dogs and cats_2 ran, ran", "nothing of it", "x"]
+    raw, rows = tmp_path / "raw.txt", tmp_path / "rows.svm"
+    raw.write_text("".join(f"1\t{text}\n" for text in texts))
+    completed = run("data", "convert", "--from", "text", raw, rows)
+    assert completed.returncode == 0, completed.stderr
+    terms = make_pipeline(HashingVectorizer(n_features=2**18, alternate_sign=False, norm=None), TfidfTransformer())
+    ours, _ = load_svmlight_file(str(rows), n_features=2**18, zero_based=False)
+    assert abs(ours - terms.fit_transform(texts)).max() < 1e-6

@@ -27,6 +27,7 @@ def test_the_package_needs_no_dependencies_and_names_the_extra_for_the_estimator
     assert completed.stderr.endswith("install it with: pip install 'hogwild[sklearn]'\n")
 
 
+@pytest.mark.slow
 def test_only_tables_with_more_than_numbers_need_pyarrow():
     pytest.importorskip("pandas")
     code = """
