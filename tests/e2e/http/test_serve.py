@@ -9,7 +9,9 @@ import pathlib
 import ssl
 import threading
 
-from support import REPOSITORY, SIGHUP, SIGTERM, SwarmTest, connect, hogwild, scaled, shell, wait_until
+import pytest
+
+from support import LIMIT_SECONDS, REPOSITORY, SIGHUP, SIGTERM, connect, hogwild, shell, wait_until
 
 ROW = [{"1": 1}]
 LARGE_REQUEST = ROW * 500  # too large for the network thread
@@ -20,124 +22,130 @@ def make_model(weight):
     return f"solver_type L2R_LR\nnr_class 2\nlabel 1 -1\nnr_feature 1\nbias -1\nw\n{weight}\n"
 
 
-class Serve(SwarmTest):
-    def setUp(self):
-        super().setUp()
-        self.model = self.write("my.model", make_model(1))
+@pytest.fixture
+def model(swarm):
+    return swarm.write("my.model", make_model(1))
 
-    def test_the_printed_command_gets_a_prediction_and_only_the_http_port_is_open(self):
-        hogwild("train", REPOSITORY / "docs/examples/penguins.csv", "--label", "species", "--model", self.model)
-        server = self.serve(self.model)
-        self.assertTrue(server.text("/").startswith(server.stdout))
-        self.assertIn("label", json.loads(shell(server.stdout.splitlines()[-1]))["predictions"][0])
-        self.assertIn("<html", server.request("/", headers={"Accept": "text/html"})[2])
-        self.assertEqual([server.text(path) for path in ["/livez", "/readyz", "/startupz"]], ["ok\n"] * 3)
 
-        def has_one_socket():
-            with contextlib.suppress(FileNotFoundError):  # The connections above may just be closing.
-                files = pathlib.Path(f"/proc/{server.process.pid}/fd").iterdir()
-                return sum(os.readlink(file).startswith("socket:") for file in files) == 1
+def test_the_printed_command_gets_a_prediction_and_only_the_http_port_is_open(swarm, model):
+    hogwild("train", REPOSITORY / "docs/examples/penguins.csv", "--label", "species", "--model", model)
+    server = swarm.serve(model)
+    assert server.text("/").startswith(server.stdout)
+    assert "label" in json.loads(shell(server.stdout.splitlines()[-1]))["predictions"][0]
+    assert "<html" in server.request("/", headers={"Accept": "text/html"})[2]
+    assert [server.text(path) for path in ["/livez", "/readyz", "/startupz"]] == ["ok\n"] * 3
 
-        wait_until(has_one_socket, "only the listening socket is open")
+    def has_one_socket():
+        with contextlib.suppress(FileNotFoundError):  # The connections above may just be closing.
+            files = pathlib.Path(f"/proc/{server.process.pid}/fd").iterdir()
+            return sum(os.readlink(file).startswith("socket:") for file in files) == 1
 
-    def test_errors_at_the_start_have_exit_codes(self):
-        self.assertIn("MODEL", hogwild("serve", code=2).stderr)
-        self.assertIn("both or neither", hogwild("serve", self.model, "--http-key", self.model, code=2).stderr)
-        self.assertIn("nothing", hogwild("serve", self.directory / "nothing", code=3).stderr)
-        taken = self.serve(self.model).http
-        self.assertIn("another port", hogwild("serve", self.model, "--http", taken, code=1).stderr)
+    wait_until(has_one_socket, "only the listening socket is open")
 
-    def test_sighup_replaces_the_model_while_every_request_is_answered(self):
-        server = self.serve(self.model)
-        is_done = threading.Event()
 
-        def ask(rows):
-            scores = []
-            with contextlib.closing(http.client.HTTPConnection(server.http, timeout=scaled(10))) as connection:
-                while not is_done.is_set():
-                    connection.request("POST", "/v1/predict?from=json", json.dumps(rows))
-                    (score,) = {row["score"] for row in json.load(connection.getresponse())["predictions"]}
-                    scores.append(score)
-            return scores
+def test_errors_at_the_start_have_exit_codes(swarm, model):
+    assert "MODEL" in hogwild("serve", code=2).stderr
+    assert "both or neither" in hogwild("serve", model, "--http-key", model, code=2).stderr
+    assert "nothing" in hogwild("serve", swarm.directory / "nothing", code=3).stderr
+    taken = swarm.serve(model).http
+    assert "another port" in hogwild("serve", model, "--http", taken, code=1).stderr
 
-        with concurrent.futures.ThreadPoolExecutor() as pool:
-            clients = [pool.submit(ask, rows) for rows in [ROW, LARGE_REQUEST]]
-            try:
-                digests = {server.json("/v1/model")["digest"]}
-                for weight in range(2, 12):
-                    self.write("next", make_model(weight)).replace(self.model)
-                    server.signal(SIGHUP)
-                    wait_until(lambda w=weight: server.predict(ROW)["predictions"][0]["score"] == w, "the new model")
-                    digests.add(server.json("/v1/model")["digest"])
-            finally:
-                is_done.set()
-        self.assertEqual(len(digests), 11)
-        for client in clients:
-            self.assertEqual(client.result(), sorted(client.result()))
 
-    def test_a_broken_file_leaves_the_old_model_in_place(self):
-        server = self.serve(self.model)
-        before = server.json("/v1/model")
+def test_sighup_replaces_the_model_while_every_request_is_answered(swarm, model):
+    server = swarm.serve(model)
+    is_done = threading.Event()
 
-        def reload(result, count):
-            server.signal(SIGHUP)
-            line = f'hogwild_model_reloads_total{{result="{result}"}} {count}\n'
-            wait_until(lambda: line in server.text("/metrics"), line)
+    def ask(rows):
+        scores = []
+        with contextlib.closing(http.client.HTTPConnection(server.http, timeout=LIMIT_SECONDS)) as connection:
+            while not is_done.is_set():
+                connection.request("POST", "/v1/predict?from=json", json.dumps(rows))
+                (score,) = {row["score"] for row in json.load(connection.getresponse())["predictions"]}
+                scores.append(score)
+        return scores
 
-        damages = [
-            lambda: self.model.write_text(make_model(5)[:-2]),
-            lambda: self.model.write_text(make_model(5) + "recipe 1\nnonsense\n"),
-            self.model.unlink,
-            lambda: os.mkfifo(self.model),
-        ]
-        for count, damage in enumerate(damages, 1):
-            damage()
-            reload("failed", count)
-            self.assertEqual(server.predict(ROW)["predictions"][0]["score"], 1)
-            summary = server.json("/v1/model")
-            self.assertTrue(summary["reload_error"])
-            self.assertEqual(summary | {"reload_error": None}, before)
-        server.await_log("event=model_kept .*my.model")
-        self.write("next", make_model(2)).replace(self.model)
-        reload("ok", 1)
-        self.assertIsNone(server.json("/v1/model")["reload_error"])
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        clients = [pool.submit(ask, rows) for rows in [ROW, LARGE_REQUEST]]
+        try:
+            digests = {server.json("/v1/model")["digest"]}
+            for weight in range(2, 12):
+                swarm.write("next", make_model(weight)).replace(model)
+                server.signal(SIGHUP)
+                wait_until(lambda w=weight: server.predict(ROW)["predictions"][0]["score"] == w, "the new model")
+                digests.add(server.json("/v1/model")["digest"])
+        finally:
+            is_done.set()
+    assert len(digests) == 11
+    for client in clients:
+        assert client.result() == sorted(client.result())
 
-    def test_two_hundred_waiting_requests_are_all_answered_by_servers_and_nodes(self):
-        body = "1:1\n" * 2000
-        for process in [self.serve(self.model), self.start_finished()]:
-            connections = [http.client.HTTPConnection(process.http, timeout=scaled(30)) for _ in range(200)]
-            for connection in connections:
-                self.addCleanup(connection.close)
-                connection.connect()  # all before the first request, so that they are open at the same time
-            for connection in connections:
-                connection.request("POST", "/v1/predict", body.encode())
-            self.assertEqual({connection.getresponse().status for connection in connections}, {200})
 
-    def test_sigterm_lets_an_open_request_finish(self):
-        server = self.serve(self.model)
-        with connect(server.http) as client, client.makefile("rb") as response:
-            client.sendall(
-                b"POST /v1/predict HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: 3\r\n\r\n"
-            )
-            self.assertIn(b" 100 ", response.readline())
-            server.signal(SIGTERM)
-            server.await_log("event=stopping")
-            client.sendall(b"1:2")
-            self.assertTrue(response.read().endswith(b"\r\n\r\n1 2\n"))
-        server.assert_ends(0)
+def test_a_broken_file_leaves_the_old_model_in_place(swarm, model):
+    server = swarm.serve(model)
+    before = server.json("/v1/model")
 
-    def test_https_offers_only_authenticated_encryption(self):
-        certificate, key = self.certificate()
-        server = self.serve(self.model, "--http-cert", certificate, "--http-key", key)
+    def reload(result, count):
+        server.signal(SIGHUP)
+        line = f'hogwild_model_reloads_total{{result="{result}"}} {count}\n'
+        wait_until(lambda: line in server.text("/metrics"), line)
 
-        def fetch_index(ciphers):
-            context = ssl.create_default_context(cafile=certificate)
-            context.maximum_version = ssl.TLSVersion.TLSv1_2
-            context.set_ciphers(ciphers)
-            with contextlib.closing(http.client.HTTPSConnection(server.http, context=context)) as connection:
-                connection.request("GET", "/")
-                return connection.getresponse().read().decode()
+    damages = [
+        lambda: model.write_text(make_model(5)[:-2]),
+        lambda: model.write_text(make_model(5) + "recipe 1\nnonsense\n"),
+        model.unlink,
+        lambda: os.mkfifo(model),
+    ]
+    for count, damage in enumerate(damages, 1):
+        damage()
+        reload("failed", count)
+        assert server.predict(ROW)["predictions"][0]["score"] == 1
+        summary = server.json("/v1/model")
+        assert summary["reload_error"]
+        assert summary | {"reload_error": None} == before
+    server.await_log("event=model_kept .*my.model")
+    swarm.write("next", make_model(2)).replace(model)
+    reload("ok", 1)
+    assert server.json("/v1/model")["reload_error"] is None
 
-        self.assertIn(f"curl https://{server.http}/v1/predict", fetch_index("ECDHE+AESGCM"))
-        with self.assertRaises((ssl.SSLError, ConnectionError)):
-            fetch_index("ALL:!AESGCM:!CHACHA20")
+
+def test_two_hundred_waiting_requests_are_all_answered_by_servers_and_nodes(swarm, model):
+    body = "1:1\n" * 2000
+    for process in [swarm.serve(model), swarm.start_finished()]:
+        connections = [http.client.HTTPConnection(process.http, timeout=LIMIT_SECONDS) for _ in range(200)]
+        for connection in connections:
+            swarm.defer(connection.close)
+            connection.connect()  # all before the first request, so that they are open at the same time
+        for connection in connections:
+            connection.request("POST", "/v1/predict", body.encode())
+        assert {connection.getresponse().status for connection in connections} == {200}
+
+
+def test_sigterm_lets_an_open_request_finish(swarm, model):
+    server = swarm.serve(model)
+    with connect(server.http) as client, client.makefile("rb") as response:
+        client.sendall(
+            b"POST /v1/predict HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: 3\r\n\r\n"
+        )
+        assert b" 100 " in response.readline()
+        server.signal(SIGTERM)
+        server.await_log("event=stopping")
+        client.sendall(b"1:2")
+        assert response.read().endswith(b"\r\n\r\n1 2\n")
+    server.assert_ends(0)
+
+
+def test_https_offers_only_authenticated_encryption(swarm, model):
+    certificate, key = swarm.certificate()
+    server = swarm.serve(model, "--http-cert", certificate, "--http-key", key)
+
+    def fetch_index(ciphers):
+        context = ssl.create_default_context(cafile=certificate)
+        context.maximum_version = ssl.TLSVersion.TLSv1_2
+        context.set_ciphers(ciphers)
+        with contextlib.closing(http.client.HTTPSConnection(server.http, context=context)) as connection:
+            connection.request("GET", "/")
+            return connection.getresponse().read().decode()
+
+    assert f"curl https://{server.http}/v1/predict" in fetch_index("ECDHE+AESGCM")
+    with pytest.raises((ssl.SSLError, ConnectionError)):
+        fetch_index("ALL:!AESGCM:!CHACHA20")

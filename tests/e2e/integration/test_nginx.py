@@ -2,7 +2,9 @@
 
 import subprocess
 
-from support import FILES, SwarmTest, enter_own_network, needs_tool, wait_until
+import pytest
+
+from support import FILES, needs_tool, own_network, wait_until
 
 CONFIGURATION = """
 daemon off;
@@ -27,28 +29,26 @@ http {{
 """
 
 
-@needs_tool("nginx")
-class Nginx(SwarmTest):
-    def setUp(self):
-        super().setUp()
-        enter_own_network(self)
-        configuration = self.write("nginx.conf", CONFIGURATION.format(directory=self.directory))
-        self.addCleanup(
-            self.enterContext(
-                subprocess.Popen(["nginx", "-e", "stderr", "-p", self.directory, "-c", configuration])
-            ).terminate
-        )
-        wait_until((self.directory / "nginx.pid").exists, "nginx listens")
+@pytest.fixture
+def url(swarm):
+    """Starts nginx, and returns the URL of a folder that accepts uploads."""
+    swarm.enter(own_network())
+    configuration = swarm.write("nginx.conf", CONFIGURATION.format(directory=swarm.directory))
+    nginx = swarm.enter(subprocess.Popen(["nginx", "-e", "stderr", "-p", swarm.directory, "-c", configuration]))
+    swarm.defer(nginx.terminate)
+    wait_until((swarm.directory / "nginx.pid").exists, "nginx listens")
+    return "http://127.0.0.1:8080/run"
 
-    def test_every_file_arrives_and_its_link_is_printed(self):
-        url = "http://127.0.0.1:8080/run"
-        nodes = self.start_swarm(2, "--epochs", "2", "--upload", url, "--upload-model")
-        report = self.assert_same_result(nodes, accuracy=0.5)
-        stored = self.directory / "files" / "run"
-        self.assertEqual(sorted(path.name for path in stored.iterdir()), FILES)
-        self.assertEqual((stored / "model.liblinear").read_bytes(), (nodes[0].out / "model.liblinear").read_bytes())
-        self.assertEqual(set(report["links"]), set(FILES))
-        self.assertEqual(nodes[0].report()["links"], nodes[1].report()["links"])
-        for node in nodes:
-            for name in FILES:
-                node.await_log(f"{url}/{name}")
+
+@needs_tool("nginx")
+def test_every_file_arrives_and_its_link_is_printed(swarm, url):
+    nodes = swarm.start_swarm(2, "--epochs", "2", "--upload", url, "--upload-model")
+    report = swarm.assert_same_result(nodes, accuracy=0.5)
+    stored = swarm.directory / "files" / "run"
+    assert sorted(path.name for path in stored.iterdir()) == FILES
+    assert (stored / "model.liblinear").read_bytes() == (nodes[0].out / "model.liblinear").read_bytes()
+    assert set(report["links"]) == set(FILES)
+    assert nodes[0].report()["links"] == nodes[1].report()["links"]
+    for node in nodes:
+        for name in FILES:
+            node.await_log(f"{url}/{name}")

@@ -10,7 +10,16 @@ import urllib.parse
 
 import pytest
 
-from support import ENDLESS, IDLE, REPOSITORY, SwarmTest, free_port, needs_tool, shell, wait_until
+from support import (
+    ENDLESS,
+    IDLE,
+    LIMIT_SECONDS,
+    REPOSITORY,
+    free_port,
+    needs_tool,
+    shell,
+    wait_until,
+)
 
 MONITORING = REPOSITORY / "manifests" / "components" / "monitoring"
 RULES = textwrap.dedent((MONITORING / "rules.yaml").read_text().split("\nspec:\n")[1])
@@ -44,112 +53,110 @@ def expect_result(query, labels="{}"):
     return {"expr": query, "eval_time": "9m", "exp_samples": [{"labels": labels, "value": 1}]}
 
 
-class Monitoring(SwarmTest):
-    def metrics_after_a_restart(self):
-        """Returns the metrics of a healthy run in which a node was killed and restarted under the same name."""
-        settings = ["--mode", "sync", "--max-time", "10m", "--rate", "2000"]
-        first, second = self.start_swarm(2, *settings)
-        second.await_training()
-        second.process.kill()
-        first.await_status(lambda s: s["cluster"]["members"]["dead"] == 1, "node-2 is dead")
-        self.start("node-2", *settings, "--join", first.gossip)
-        first.await_status(
-            lambda s: s["cluster"]["members"]["alive"] == 2 and s["training"]["test_loss"], "node-2 has rejoined"
-        )
-        return dict(re.findall(r"(?m)^(\w.*) (\S+)$", first.request("/metrics")[2]))
+def metrics_after_a_restart(swarm):
+    """Returns the metrics of a healthy run in which a node was killed and restarted under the same name."""
+    settings = ["--mode", "sync", "--max-time", "10m", "--rate", "2000"]
+    first, second = swarm.start_swarm(2, *settings)
+    second.await_training()
+    second.process.kill()
+    first.await_status(lambda s: s["cluster"]["members"]["dead"] == 1, "node-2 is dead")
+    swarm.start("node-2", *settings, "--join", first.gossip)
+    first.await_status(
+        lambda s: s["cluster"]["members"]["alive"] == 2 and s["training"]["test_loss"], "node-2 has rejoined"
+    )
+    return dict(re.findall(r"(?m)^(\w.*) (\S+)$", first.request("/metrics")[2]))
 
-    @needs_tool("promtool")
-    def test_panels_have_data_and_alerts_fire_for_their_faults_only(self):
-        self.assertEqual(re.findall(r"alert: Hogwild(\w+)", RULES), list(FAULTS))
-        healthy = {name: f"{value}+0x9" for name, value in self.metrics_after_a_restart().items()}
-        healthy['hogwild_updates_total{source="local"}'] = "0+1000x9"
-        # These two depend on the load of the machine.
-        healthy["hogwild_local_health_score"] = healthy["hogwild_replica_divergence"] = "0x9"
-        self.assertEqual([alert for alert, (name, _) in FAULTS.items() if name not in healthy], [])
-        queries = [
-            target["expr"].replace("$namespace", "ns").replace("[1m]", "[5m]")
-            for panel in PANELS
-            for target in panel["targets"]
-        ]
-        tests = [
+
+@needs_tool("promtool")
+def test_panels_have_data_and_alerts_fire_for_their_faults_only(swarm):
+    assert re.findall(r"alert: Hogwild(\w+)", RULES) == list(FAULTS)
+    healthy = {name: f"{value}+0x9" for name, value in metrics_after_a_restart(swarm).items()}
+    healthy['hogwild_updates_total{source="local"}'] = "0+1000x9"
+    # These two depend on the load of the machine.
+    healthy["hogwild_local_health_score"] = healthy["hogwild_replica_divergence"] = "0x9"
+    assert [alert for alert, (name, _) in FAULTS.items() if name not in healthy] == []
+    queries = [
+        target["expr"].replace("$namespace", "ns").replace("[1m]", "[5m]")
+        for panel in PANELS
+        for target in panel["targets"]
+    ]
+    tests = [
+        {
+            "input_series": make_input_series("a", healthy) + make_input_series("b", healthy),
+            "promql_expr_test": [
+                expect_result("absent(ALERTS)"),
+                *(expect_result(f"group({query})") for query in queries),
+            ],
+        }
+    ]
+    for alert, (name, values) in FAULTS.items():
+        tests.append(
             {
-                "input_series": make_input_series("a", healthy) + make_input_series("b", healthy),
+                "input_series": make_input_series("a", healthy) + make_input_series("b", {**healthy, name: values}),
                 "promql_expr_test": [
-                    expect_result("absent(ALERTS)"),
-                    *(expect_result(f"group({query})") for query in queries),
+                    expect_result(
+                        'group by (alertname) (ALERTS{alertstate="firing"})', f'{{alertname="Hogwild{alert}"}}'
+                    )
                 ],
             }
-        ]
-        for alert, (name, values) in FAULTS.items():
-            tests.append(
-                {
-                    "input_series": make_input_series("a", healthy) + make_input_series("b", {**healthy, name: values}),
-                    "promql_expr_test": [
-                        expect_result(
-                            'group by (alertname) (ALERTS{alertstate="firing"})', f'{{alertname="Hogwild{alert}"}}'
-                        )
-                    ],
-                }
-            )
-        suite = {
-            "rule_files": [self.write("rules.yaml", RULES).name],
-            "tests": [{"interval": "1m", **test} for test in tests],
-        }
-        shell(f"promtool test rules {self.write('tests.yaml', json.dumps(suite))}")
-
-
-class RealPrometheus(SwarmTest):
-    @needs_tool("prometheus")
-    @pytest.mark.timing
-    def test_it_scrapes_a_cluster_without_errors(self):
-        nodes = self.start_swarm(2, *ENDLESS)
-        nodes[0].await_training()
-        targets = json.dumps([node.http for node in nodes])
-        config = self.write(
-            "prometheus.yml",
-            "global: {scrape_interval: 500ms, scrape_timeout: 400ms}\n"
-            f"scrape_configs: [{{job_name: hogwild, static_configs: [{{targets: {targets}}}]}}]\n",
         )
-        port = free_port()
-        process = self.enterContext(
-            subprocess.Popen(
-                [
-                    "prometheus",
-                    f"--config.file={config}",
-                    f"--web.listen-address=127.0.0.1:{port}",
-                    "--log.level=error",
-                    f"--storage.tsdb.path={self.directory}/tsdb",
-                ]
-            )
+    suite = {
+        "rule_files": [swarm.write("rules.yaml", RULES).name],
+        "tests": [{"interval": "1m", **test} for test in tests],
+    }
+    shell(f"promtool test rules {swarm.write('tests.yaml', json.dumps(suite))}")
+
+
+@needs_tool("prometheus")
+@pytest.mark.timing
+def test_it_scrapes_a_cluster_without_errors(swarm):
+    nodes = swarm.start_swarm(2, *ENDLESS)
+    nodes[0].await_training()
+    targets = json.dumps([node.http for node in nodes])
+    config = swarm.write(
+        "prometheus.yml",
+        "global: {scrape_interval: 500ms, scrape_timeout: 400ms}\n"
+        f"scrape_configs: [{{job_name: hogwild, static_configs: [{{targets: {targets}}}]}}]\n",
+    )
+    port = free_port()
+    process = swarm.enter(
+        subprocess.Popen(
+            [
+                "prometheus",
+                f"--config.file={config}",
+                f"--web.listen-address=127.0.0.1:{port}",
+                "--log.level=error",
+                f"--storage.tsdb.path={swarm.directory}/tsdb",
+            ]
         )
-        self.addCleanup(process.kill)
+    )
+    swarm.defer(process.kill)
 
-        def query(expression):
-            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=5)) as connection:
-                connection.request("GET", "/api/v1/query?query=" + urllib.parse.quote(expression))
-                return [
-                    float(each["value"][1]) for each in json.loads(connection.getresponse().read())["data"]["result"]
-                ]
+    def query(expression):
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=LIMIT_SECONDS)) as connection:
+            connection.request("GET", "/api/v1/query?query=" + urllib.parse.quote(expression))
+            return [float(each["value"][1]) for each in json.loads(connection.getresponse().read())["data"]["result"]]
 
-        def is_scraped():
-            self.assertIsNone(process.poll())
-            with contextlib.suppress(OSError, http.client.HTTPException, ValueError):
-                return query('sum(rate(hogwild_updates_total{source="local"}[5s])) > 0')
-            return None
+    def is_scraped():
+        assert process.poll() is None
+        with contextlib.suppress(OSError, http.client.HTTPException, ValueError):
+            return query('sum(rate(hogwild_updates_total{source="local"}[5s])) > 0')
+        return None
 
-        rates = wait_until(is_scraped, "Prometheus has a rate")
-        self.assertEqual(query("up"), [1, 1])
-        self.assertEqual(query('hogwild_members{state="alive"}'), [2, 2])
-        self.assertEqual(query('hogwild_training_state{state="training"}'), [1, 1])
-        self.assertLess(rates[0], 20000)
-        self.assertGreater(query("sum(hogwild_delta_bytes_total)")[0], 0)
-        self.assertEqual(query('count(hogwild_probe_rtt_seconds_bucket{le="+Inf"})'), [2])
+    rates = wait_until(is_scraped, "Prometheus has a rate")
+    assert query("up") == [1, 1]
+    assert query('hogwild_members{state="alive"}') == [2, 2]
+    assert query('hogwild_training_state{state="training"}') == [1, 1]
+    assert rates[0] < 20000
+    assert query("sum(hogwild_delta_bytes_total)")[0] > 0
+    assert query('count(hogwild_probe_rtt_seconds_bucket{le="+Inf"})') == [2]
 
-    @needs_tool("promtool")
-    def test_metrics_pass_promtool_and_counters_start_at_zero(self):
-        self.assertEqual(
-            shell(f"promtool check metrics <{self.write('metrics', self.start_finished().text('/metrics'))} 2>&1"), ""
-        )
-        metrics = self.start("idle", *IDLE).text("/metrics")
-        for name in ["coordinator", "elections_total", "sync_stragglers_total", "delta_lost_total"]:
-            self.assertIn(f"\nhogwild_{name} 0\n", metrics)
+
+@needs_tool("promtool")
+def test_metrics_pass_promtool_and_counters_start_at_zero(swarm):
+    assert (
+        shell(f"promtool check metrics <{swarm.write('metrics', swarm.start_finished().text('/metrics'))} 2>&1") == ""
+    )
+    metrics = swarm.start("idle", *IDLE).text("/metrics")
+    for name in ["coordinator", "elections_total", "sync_stragglers_total", "delta_lost_total"]:
+        assert f"\nhogwild_{name} 0\n" in metrics
