@@ -58,7 +58,7 @@ def model(swarm):
 @pytest.fixture
 def endless(data):
     """Returns the arguments of a training that lasts until the test ends it."""
-    return ["train", data, "--epochs", 1_000_000]
+    return ["train", data, "--epochs", "1000000"]
 
 
 def test_a_signal_terminates_each_command_and_leaves_no_file(swarm, data, model):
