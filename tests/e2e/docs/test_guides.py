@@ -1,4 +1,7 @@
-"""Runs every command in README.md and in the guides in docs/, verbatim and in order, as a new user would."""
+"""Runs every command in README.md and in the guides in docs/, verbatim and in order, as a new user would.
+
+Commands with fixed ports or host names need a network namespace, so the system tier runs them.
+"""
 
 import contextlib
 import csv
@@ -6,14 +9,14 @@ import gzip
 import importlib.util
 import os
 import re
-import unittest
+
+import pytest
 
 from support import (
     HOGWILD,
     REPOSITORY,
     SIGTERM,
-    SwarmTest,
-    enter_own_network,
+    own_network,
     run,
     shell,
     synthetic_rows,
@@ -23,8 +26,9 @@ from support.markdown import parse_sections
 from support.terminal import Terminal, strip_ansi_escapes
 from support.wordnet import needs_wordnet
 
-needs_python_packages = unittest.skipUnless(
-    all(map(importlib.util.find_spec, ["sklearn", "pandas", "pyarrow"])), "needs scikit-learn, pandas and pyarrow"
+needs_python_packages = pytest.mark.skipif(
+    not all(map(importlib.util.find_spec, ["sklearn", "pandas", "pyarrow"])),
+    reason="needs scikit-learn, pandas and pyarrow",
 )
 
 # Prefixes of indented blocks that are not commands.
@@ -69,12 +73,11 @@ ROW = r"(?m)^ +\d+\.\d+ +\d+\.\d\d +\d+ "  # a row of the evaluation table
 LONG_RUNNING = {
     "hogwild node --train train.svm --http": ROW,
     "hogwild node": "https?://",
-    "hogwild demo": "http://",
+    "hogwild demo": ROW,
     "hogwild serve": "https?://",
     "hogwild watch": ROW,
     "curl -N": "data",
 }
-ROWS = synthetic_rows(10000)
 
 
 def to_screen_regex(expected):
@@ -98,13 +101,13 @@ def to_screen_regex(expected):
     return re.sub("|".join(f"({token})" for token in replacements) + r"|[^\W\d]+|.", translate, expected)
 
 
-class Guides(SwarmTest):
-    def setUp(self):
-        super().setUp()
-        enter_own_network(self)
-        shell(f"mount --bind {self.write('hosts', '127.0.0.1 localhost alpha node')} /etc/hosts")
-        os.chdir(self.directory)
-        self.write_data()
+class Reader:
+    """Follows a document in `directory`, and keeps the terminal of each command in `screens`."""
+
+    def __init__(self, swarm):
+        self.swarm = swarm
+        self.directory = swarm.directory
+        (self.directory / "docs").symlink_to(REPOSITORY / "docs")
         self.environment = {
             "HOME": str(self.directory),
             "BINARY": str(HOGWILD),
@@ -134,19 +137,20 @@ class Guides(SwarmTest):
             "prices.csv": ["area,price", *prices],
         }.items():
             (self.directory / name).write_text("\n".join(lines) + "\n")
+        synthetic = synthetic_rows(10000)
         for name, rows in {
-            "train": ROWS[:8000],
-            "test": ROWS[8000:],
-            "new": ROWS[-50:],
-            "monday": ROWS[:1000],
-            "tuesday": ROWS[1000:2000],
-            "mine": ROWS[2000:3000],
+            "train": synthetic[:8000],
+            "test": synthetic[8000:],
+            "new": synthetic[-50:],
+            "monday": synthetic[:1000],
+            "tuesday": synthetic[1000:2000],
+            "mine": synthetic[2000:3000],
         }.items():
             (self.directory / f"{name}.svm").write_text("".join(rows))
         (self.directory / "clicks").mkdir()
         for index in range(2):
             (self.directory / "clicks" / f"part-{index}.gz").write_bytes(
-                gzip.compress("".join(ROWS[index::2]).encode())
+                gzip.compress("".join(synthetic[index::2]).encode(), compresslevel=1)
             )
         (self.directory / ".curlrc").write_text("fail-with-body\n")
         (self.directory / "run.sh").symlink_to(REPOSITORY / "run.sh")
@@ -154,7 +158,7 @@ class Guides(SwarmTest):
     def run_command(self, command):
         """Runs a command until it exits, or until it is ready if it is listed in LONG_RUNNING."""
         line = command.removesuffix(" &")
-        terminal = self.enterContext(
+        terminal = self.swarm.enter(
             Terminal(["sh", "-c", line if line.startswith("(") else f"exec {line}"], **self.environment)
         )
         self.screens[command] = terminal
@@ -162,36 +166,40 @@ class Guides(SwarmTest):
             (ready_pattern for prefix, ready_pattern in LONG_RUNNING.items() if command.startswith(prefix)), None
         )
         if ready_pattern is None:
-            self.assertEqual(terminal.end(), 0, f"{command}\n{terminal.read()}")
+            assert terminal.end() == 0, f"{command}\n{terminal.read()}"
         else:
             self.running.append((command, terminal))
-            # The demo first generates 200,000 rows.
-            self.await_output(terminal, ready_pattern, 60 if command == "hogwild demo" else 20)
+            self.await_output(terminal, ready_pattern)
 
-    def await_output(self, terminal, expected, limit=20):
+    def await_output(self, terminal, expected):
         def has_matched_or_exited():
             return re.search(expected, strip_ansi_escapes(terminal.read())) or terminal.process.poll() is not None
 
         with contextlib.suppress(AssertionError):  # the assertion below also shows the screen
-            wait_until(has_matched_or_exited, expected, limit)
-        self.assertRegex(strip_ansi_escapes(terminal.read()), expected)
+            wait_until(has_matched_or_exited, expected)
+        # On a busy machine, `hogwild status` adds a line about the bottleneck.
+        screen = re.sub(r"(?m)^limit {5}.*\n", "", strip_ansi_escapes(terminal.read()))
+        assert re.search(expected, screen), screen
 
     def stop_running_commands(self):
         for command, terminal in self.running:
             if terminal.process.poll() is None:
                 terminal.process.terminate()
-            self.assertIn(terminal.end(), [0, 130, 143, -SIGTERM], f"{command}\n{terminal.read()}")
+            assert terminal.end() in [0, 130, 143, -SIGTERM], f"{command}\n{terminal.read()}"
         self.running = []
 
-    def run_guide(self, document, before=None, after=None):
+    def run_guide(self, document, before=None, after=None, skip=()):
         """Runs all code blocks of a document.
 
         `before` maps a heading to setup commands, and `after` maps a heading to a function that checks the result.
+        The sections whose headings are in `skip` do not run.
         """
         before, after = before or {}, after or {}
         found = parse_sections(document)
-        self.assertLessEqual({*before, *after}, set(found))
+        assert {*before, *after, *skip} <= set(found)
         for heading, blocks in found.items():
+            if heading in skip:
+                continue
             for command in before.get(heading, []):
                 self.run_command(command)
             for language, block in blocks:
@@ -202,7 +210,7 @@ class Guides(SwarmTest):
 
     def run_block(self, language, block):
         if language == "python":
-            exec(block, self.python_globals)  # pylint: disable=exec-used
+            exec(block, self.python_globals)
         elif block.startswith("$ "):
             command, expected = block[2:].split("\n", 1)
             self.run_command(command)
@@ -215,169 +223,203 @@ class Guides(SwarmTest):
     def await_same_models(self, count):
         """Checks that all running commands exit with 0, and report identical models on `count` nodes."""
         for command, terminal in self.running:
-            self.assertEqual(terminal.end(), 0, f"{command}\n{terminal.read()}")
+            assert terminal.end() == 0, f"{command}\n{terminal.read()}"
             nodes = "both" if int(count) == 2 else f"all {count}"
-            self.assertIn(f"model identical on {nodes} nodes", terminal.read(), command)
-
-    @needs_wordnet
-    def test_readme_example(self):
-        _, (_, expected) = parse_sections("README.md")["Try it"]
-        self.environment.update(TRAIN="", TEST="")
-        example = self.enterContext(Terminal(["sh", REPOSITORY / "run.sh", "async", "4", "1"], **self.environment))
-        self.await_output(example, r"slowed down to 30 seconds.* async 4 1 \| cat")
-        self.await_output(example, r"[\r\n] +\d+\.\d+ +[1-4]\.\d\d ")  # the model has seen every definition
-        commands = dict(re.findall(r"(?m)^(\w+ \w+(?: node)?): +(.*?)\r?$", strip_ansi_escapes(example.read())))
-        for title in ["Ask a node", "Classify text", "Add a node"]:
-            self.run_command(commands[title].replace(str(HOGWILD.resolve()), "hogwild"))
-        self.assertIn("training", self.screens[commands["Ask a node"]].read())
-        self.assertRegex(self.screens[commands["Classify text"]].read(), r"^living \S+\n$")
-        self.await_output(example, "joined; 5 nodes now")
-        self.run_command(f"sh -c '{commands['Kill a node']}'")
-        self.await_output(example, "node-4 died")
-        self.await_output(self.running[0][1], ROW)  # the new node has the state of the run
-        self.run_command("hogwild stop")
-        self.assertEqual(example.end(), 0, example.read())
-        self.assertRegex(strip_ansi_escapes(example.read()), to_screen_regex(expected))
-        self.stop_running_commands()
-
-    @needs_python_packages
-    def test_readme(self):
-        def check_predictions():
-            with (self.directory / "predicted.csv").open() as table:
-                rows = list(csv.DictReader(table))
-            self.assertEqual(len(rows), 344)
-            self.assertGreater(sum(row["species"] == row["predicted_species"] for row in rows), 338)
-
-        def check_nodes():
-            self.await_output(self.screens["hogwild watch"], "model identical on both nodes")
-            self.assertIn("100.00 %", self.screens["curl localhost:7421/"].read())
-
-        (self.directory / "docs").symlink_to(REPOSITORY / "docs")
-        self.run_guide("README.md", after={"Train on a table": check_predictions, "Clusters": check_nodes})
-
-    @needs_python_packages
-    def test_data(self):
-        import numpy as np
-
-        X = np.random.default_rng(0).normal(size=(400, 8))
-        np.save(self.directory / "X.npy", X)
-        np.save(self.directory / "y.npy", X[:, 0] > 0)
-        others = [
-            "hogwild node --name a --shard --train monday.svm --expect 3",
-            "hogwild node --name b --shard --train tuesday.svm --expect 3 --join alpha",
-        ]
-        self.run_guide("docs/data.md", {"Private parts": others}, {"Private parts": lambda: self.await_same_models(3)})
-
-    def test_install(self):
-        def start_third_node():
-            self.run_command("hogwild node --key-file cluster.key --join alpha")
-            self.await_same_models(3)
-
-        self.run_guide("docs/install.md", after={"Three machines, step by step": start_third_node})
-
-    def test_large(self):
-        for name in ["day-1", "day-2", "last-hour"]:
-            rows = [f"site-{i % 7},ad-{i % 11},{int(i % 7 < 2)}\n" for i in range(500)]
-            (self.directory / f"{name}.csv").write_text("site,ad,clicked\n" + "".join(rows))
-
-        def start_two_more_nodes():
-            for _ in range(2):
-                self.run_command(self.running[1][0])
-            self.await_same_models(4)
-            self.await_output(self.running[0][1], r"accuracy +100\.00 %")
-
-        self.run_guide(
-            "docs/large.md",
-            {"Prepare the files": ["mkdir days", "(umask 077; hogwild keygen > cluster.key)"]},
-            {"Train": start_two_more_nodes},
-        )
-
-    def test_serving(self):
-        (self.directory / "docs").symlink_to(REPOSITORY / "docs")
-        self.run_guide("docs/serving.md")
-
-    def test_results(self):
-        self.run_guide(
-            "docs/results.md", {"Watch a run": ["hogwild demo --train train.svm --test test.svm --max-time 30s"]}
-        )
-
-    def test_operations(self):
-        def start_second_node():
-            self.run_command("hogwild node --state s2 --join localhost")
-            self.await_same_models(2)
-
-        self.run_guide(
-            "docs/operations.md",
-            {"Check that a run is healthy": ["hogwild node --train train.svm --test test.svm --rate 5000"]},
-            {"Stop and restart the whole cluster": start_second_node},
-        )
-
-    def test_security(self):
-        keys = []
-
-        def record_key():
-            keys.append((self.directory / "cluster.key").read_text())
-
-        self.run_guide(
-            "docs/security.md", after={"Keys": record_key, "Change the key of a running cluster": record_key}
-        )
-        self.assertNotEqual(*keys)
-        self.assertEqual(*[len(text.splitlines()) for text in keys])  # the old key is gone
-
-    def test_http(self):
-        self.environment.update(HOGWILD_NAME="node", HOGWILD_RATE="5000", HOGWILD_SEED="1")
-        start_training = ["hogwild node --train train.svm --test test.svm"]
-        certificate = [
-            "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=node "
-            "-addext subjectAltName=DNS:node -keyout key.pem -out cert.pem",
-            "cp cert.pem ca.pem",
-        ]
-        self.run_guide(
-            "docs/http.md",
-            {
-                "HTTP API": start_training,
-                "HTTPS": certificate,
-                "Predictions": [
-                    "hogwild train train.svm --model my.model",
-                    "hogwild serve my.model --http localhost:7421",
-                ],
-                "Events": start_training,
-                "Logs": start_training,
-            },
-        )
-
-    @needs_python_packages
-    def test_python(self):
-        self.environment["HOGWILD_SEED"] = ""  # the estimator chooses the seed
-        (self.directory / "docs").symlink_to(REPOSITORY / "docs")
-
-        def fit_on_all_machines():
-            rows, labels = self.python_globals["rows"], self.python_globals["labels"]
-            self.assertGreater(self.python_globals["fit_on_all_machines"](rows, labels).score(rows, labels), 0.9)
-
-        self.run_guide("docs/python.md", after={"Several machines": fit_on_all_machines})
+            assert f"model identical on {nodes} nodes" in terminal.read(), command
 
 
-class References(unittest.TestCase):
-    """Checks that the documents, this file and the program's options stay consistent."""
+@pytest.fixture
+def reader(swarm):
+    """Returns a Reader with the input files of the guides, in a network of its own."""
+    swarm.enter(own_network())  # this also restores the working directory
+    shell(f"mount --bind {swarm.write('hosts', '127.0.0.1 localhost alpha node')} /etc/hosts")
+    os.chdir(swarm.directory)
+    reader = Reader(swarm)
+    reader.write_data()
+    return reader
 
-    def test_each_guide_has_a_test(self):
-        guides = re.search(r"(?s)\* Guides: (.*?)\n\*", (REPOSITORY / "README.md").read_text()).group(1)
-        for name in set(re.findall(r"docs/(\w+)\.md", guides)) - set(TESTED_ELSEWHERE):
-            self.assertTrue(hasattr(Guides, f"test_{name}"), name)
 
-    def test_each_skipped_command_appears_in_a_guide(self):
-        guides = "".join(path.read_text() for path in [REPOSITORY / "README.md", *(REPOSITORY / "docs").glob("*.md")])
-        for prefix in [*NON_COMMAND_BLOCKS, *NOT_RUN]:
-            self.assertIn(f"\n    {prefix}", guides)
+@needs_python_packages
+def test_readme(swarm, monkeypatch):
+    monkeypatch.chdir(swarm.directory)
+    Reader(swarm).run_guide("README.md", skip={"Serve the model", "Clusters"})
+    with open("predicted.csv") as table:
+        rows = list(csv.DictReader(table))
+    assert len(rows) == 344
+    assert sum(row["species"] == row["predicted_species"] for row in rows) > 338
 
-    def test_each_documented_option_exists(self):
-        known = run("--help").stdout
-        commands = re.findall(r"(?m)^  ((?:data )?[a-z]+)\b", known)
-        self.assertGreater(len(commands), 10)
-        known += "".join(run(*command.split(), "--help").stdout for command in commands)
-        known += "".join(path.read_text() for path in (REPOSITORY / "bench").rglob("*.py"))
-        documents = [REPOSITORY / "README.md", REPOSITORY / "bench/README.md", *(REPOSITORY / "docs").glob("*.md")]
-        option = r"(?<![\w-])--[a-z][a-z0-9-]+"
-        documented = {name for document in documents for name in re.findall(option, document.read_text())}
-        self.assertEqual(documented - set(re.findall(option, known)) - THIRD_PARTY_OPTIONS, set())
+
+@needs_wordnet
+@pytest.mark.timing  # the example ends after 30 seconds
+def test_readme_example(swarm, reader):
+    _, (_, expected) = parse_sections("README.md")["Try it"]
+    reader.environment.update(TRAIN="", TEST="")
+    example = swarm.enter(Terminal(["sh", REPOSITORY / "run.sh", "async", "4", "1"], **reader.environment))
+    reader.await_output(example, r"(?s)slowed down to 30 seconds.* async 4 1 \| cat")
+    reader.await_output(example, r"[\r\n] +\d+\.\d+ +[1-4]\.\d\d ")  # the model has seen every definition
+    screen = strip_ansi_escapes(example.read()).replace("\\\n", "")  # joins continued lines
+    commands = dict(re.findall(r"(?m)^(\w+ \w+(?: node)?): +(.*?)\r?$", screen))
+    for title in ["Ask a node", "Classify text", "Add a node"]:
+        reader.run_command(commands[title].replace(str(HOGWILD.resolve()), "hogwild"))
+    assert "training" in reader.screens[commands["Ask a node"]].read()
+    assert re.search(r"^living \S+\n$", reader.screens[commands["Classify text"]].read())
+    reader.await_output(example, "joined; 5 nodes now")
+    reader.run_command(f"sh -c '{commands['Kill a node']}'")
+    reader.await_output(example, "node-4 died")
+    reader.await_output(reader.running[0][1], ROW)  # the new node has the state of the run
+    reader.run_command("hogwild stop")
+    assert example.end() == 0, example.read()
+    assert re.search(to_screen_regex(expected), strip_ansi_escapes(example.read()))
+    reader.stop_running_commands()
+
+
+@pytest.mark.system
+def test_readme_sections_with_fixed_ports(reader):
+    def check_nodes():
+        reader.await_output(reader.screens["hogwild watch"], "model identical on both nodes")
+        assert "100.00 %" in reader.screens["curl localhost:7421/"].read()
+
+    reader.run_guide("README.md", after={"Clusters": check_nodes}, skip={"Python"})
+
+
+@needs_python_packages
+@pytest.mark.system
+def test_data(reader):
+    import numpy as np
+
+    X = np.random.default_rng(0).normal(size=(400, 8))
+    np.save(reader.directory / "X.npy", X)
+    np.save(reader.directory / "y.npy", X[:, 0] > 0)
+    others = [
+        "hogwild node --name a --shard --train monday.svm --expect 3",
+        "hogwild node --name b --shard --train tuesday.svm --expect 3 --join alpha",
+    ]
+    reader.run_guide("docs/data.md", {"Private parts": others}, {"Private parts": lambda: reader.await_same_models(3)})
+
+
+@pytest.mark.system
+def test_install(reader):
+    def start_third_node():
+        reader.run_command("hogwild node --key-file cluster.key --join alpha")
+        reader.await_same_models(3)
+
+    reader.run_guide("docs/install.md", after={"Three machines, step by step": start_third_node})
+
+
+@pytest.mark.system
+def test_large(reader):
+    for name in ["day-1", "day-2", "last-hour"]:
+        rows = [f"site-{i % 7},ad-{i % 11},{int(i % 7 < 2)}\n" for i in range(500)]
+        (reader.directory / f"{name}.csv").write_text("site,ad,clicked\n" + "".join(rows))
+
+    def start_two_more_nodes():
+        for _ in range(2):
+            reader.run_command(reader.running[1][0])
+        reader.await_same_models(4)
+        reader.await_output(reader.running[0][1], r"accuracy +100\.00 %")
+
+    reader.run_guide(
+        "docs/large.md",
+        {"Prepare the files": ["mkdir days", "(umask 077; hogwild keygen > cluster.key)"]},
+        {"Train": start_two_more_nodes},
+    )
+
+
+@pytest.mark.system
+def test_serving(reader):
+    reader.run_guide("docs/serving.md")
+
+
+@pytest.mark.timing  # the guide shows a run with seconds left
+def test_results(reader):
+    reader.run_guide(
+        "docs/results.md", {"Watch a run": ["hogwild demo --train train.svm --test test.svm --max-time 30s"]}
+    )
+
+
+@pytest.mark.system
+def test_operations(reader):
+    def start_second_node():
+        reader.run_command("hogwild node --state s2 --join localhost")
+        reader.await_same_models(2)
+
+    reader.run_guide(
+        "docs/operations.md",
+        {"Check that a run is healthy": ["hogwild node --train train.svm --test test.svm --rate 5000"]},
+        {"Stop and restart the whole cluster": start_second_node},
+    )
+
+
+@pytest.mark.system
+def test_security(reader):
+    keys = []
+
+    def record_key():
+        keys.append((reader.directory / "cluster.key").read_text())
+
+    reader.run_guide("docs/security.md", after={"Keys": record_key, "Change the key of a running cluster": record_key})
+    before, after = keys
+    assert after != before
+    assert len(after.splitlines()) == len(before.splitlines())  # the old key is gone
+
+
+@pytest.mark.system
+def test_http(reader):
+    reader.environment.update(HOGWILD_NAME="node", HOGWILD_RATE="5000", HOGWILD_SEED="1")
+    start_training = ["hogwild node --train train.svm --test test.svm"]
+    certificate = [
+        "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=node "
+        "-addext subjectAltName=DNS:node -keyout key.pem -out cert.pem",
+        "cp cert.pem ca.pem",
+    ]
+    reader.run_guide(
+        "docs/http.md",
+        {
+            "HTTP API": start_training,
+            "HTTPS": certificate,
+            "Predictions": [
+                "hogwild train train.svm --model my.model",
+                "hogwild serve my.model --http localhost:7421",
+            ],
+            "Events": start_training,
+            "Logs": start_training,
+        },
+    )
+
+
+@needs_python_packages
+@pytest.mark.system
+def test_python(reader):
+    reader.environment["HOGWILD_SEED"] = ""  # the estimator chooses the seed
+
+    def fit_on_all_machines():
+        rows, labels = reader.python_globals["rows"], reader.python_globals["labels"]
+        assert reader.python_globals["fit_on_all_machines"](rows, labels).score(rows, labels) > 0.9
+
+    reader.run_guide("docs/python.md", after={"Several machines": fit_on_all_machines})
+
+
+def test_each_guide_has_a_test():
+    guides = re.search(r"(?s)\* Guides: (.*?)\n\*", (REPOSITORY / "README.md").read_text()).group(1)
+    for name in set(re.findall(r"docs/(\w+)\.md", guides)) - set(TESTED_ELSEWHERE):
+        assert f"test_{name}" in globals(), name
+
+
+def test_each_skipped_command_appears_in_a_guide():
+    guides = "".join(path.read_text() for path in [REPOSITORY / "README.md", *(REPOSITORY / "docs").glob("*.md")])
+    for prefix in [*NON_COMMAND_BLOCKS, *NOT_RUN]:
+        assert f"\n    {prefix}" in guides
+
+
+def test_each_documented_option_exists():
+    known = run("--help").stdout
+    commands = re.findall(r"(?m)^  ((?:data )?[a-z]+)\b", known)
+    assert len(commands) > 10
+    known += "".join(run(*command.split(), "--help").stdout for command in commands)
+    known += "".join(path.read_text() for path in (REPOSITORY / "bench").rglob("*.py"))
+    documents = [REPOSITORY / "README.md", REPOSITORY / "bench/README.md", *(REPOSITORY / "docs").glob("*.md")]
+    option = r"(?<![\w-])--[a-z][a-z0-9-]+"
+    documented = {name for document in documents for name in re.findall(option, document.read_text())}
+    # Only the manual lists the options for tuning and testing, so ask the parser. It names the first unknown option.
+    for name in documented - set(re.findall(option, known)) - THIRD_PARTY_OPTIONS:
+        assert "--no-such-option: unknown option" in run("node", f"{name}=1", "--no-such-option").stderr
