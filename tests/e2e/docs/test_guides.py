@@ -101,6 +101,11 @@ def to_screen_regex(expected):
     return re.sub("|".join(f"({token})" for token in replacements) + r"|[^\W\d]+|.", translate, expected)
 
 
+def join_continued_lines(text):
+    """Removes the line continuations of shell commands, which depend on the lengths of paths."""
+    return re.sub(r"\\\n +", "", text)
+
+
 class Reader:
     """Follows a document in `directory`, and keeps the terminal of each command in `screens`."""
 
@@ -255,7 +260,7 @@ def test_readme_example(swarm, reader):
     _, (_, expected) = parse_sections("README.md")["Try it"]
     reader.environment.update(TRAIN="", TEST="")
     example = swarm.enter(Terminal(["sh", REPOSITORY / "run.sh", "async", "4", "1"], **reader.environment))
-    reader.await_output(example, r"(?s)slowed down to 30 seconds.* async 4 1 \| cat")
+    reader.await_output(example, r"(?s)slowed down to 30 seconds.*\n.* async 4 1 \| cat")
     reader.await_output(example, r"[\r\n] +\d+\.\d+ +[1-4]\.\d\d ")  # the model has seen every definition
     screen = strip_ansi_escapes(example.read()).replace("\\\n", "")  # joins continued lines
     commands = dict(re.findall(r"(?m)^(\w+ \w+(?: node)?): +(.*?)\r?$", screen))
@@ -269,7 +274,8 @@ def test_readme_example(swarm, reader):
     reader.await_output(reader.running[0][1], ROW)  # the new node has the state of the run
     reader.run_command("hogwild stop")
     assert example.end() == 0, example.read()
-    assert re.search(to_screen_regex(expected), strip_ansi_escapes(example.read()))
+    screen = join_continued_lines(strip_ansi_escapes(example.read()))
+    assert re.search(to_screen_regex(join_continued_lines(expected)), screen)
     reader.stop_running_commands()
 
 
@@ -412,10 +418,9 @@ def test_each_skipped_command_appears_in_a_guide():
 
 
 def test_each_documented_option_exists():
-    known = run("--help").stdout
-    commands = re.findall(r"(?m)^  ((?:data )?[a-z]+)\b", known)
-    assert len(commands) > 10
-    known += "".join(run(*command.split(), "--help").stdout for command in commands)
+    # --help omits the options for tuning and testing.
+    table = (REPOSITORY / "daemon/options/option_table.cpp").read_text()
+    known = run("--help").stdout + "".join(f"--{name}\n" for name in re.findall(r'(?m)^    \{"([\w-]+)",', table))
     known += "".join(path.read_text() for path in (REPOSITORY / "bench").rglob("*.py"))
     documents = [REPOSITORY / "README.md", REPOSITORY / "bench/README.md", *(REPOSITORY / "docs").glob("*.md")]
     option = r"(?<![\w-])--[a-z][a-z0-9-]+"
