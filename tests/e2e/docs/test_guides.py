@@ -260,9 +260,9 @@ def test_readme_example(swarm, reader):
     _, (_, expected) = parse_sections("README.md")["Try it"]
     reader.environment.update(TRAIN="", TEST="")
     example = swarm.enter(Terminal(["sh", REPOSITORY / "run.sh", "async", "4", "1"], **reader.environment))
-    reader.await_output(example, r"(?s)slowed down to 30 seconds.*\n.* async 4 1 \| cat")
+    reader.await_output(example, r"slowed down to 30 seconds.*\n.* async 4 1 \| cat")
     reader.await_output(example, r"[\r\n] +\d+\.\d+ +[1-4]\.\d\d ")  # the model has seen every definition
-    screen = strip_ansi_escapes(example.read()).replace("\\\n", "")  # joins continued lines
+    screen = join_continued_lines(strip_ansi_escapes(example.read()))
     commands = dict(re.findall(r"(?m)^(\w+ \w+(?: node)?): +(.*?)\r?$", screen))
     for title in ["Ask a node", "Classify text", "Add a node"]:
         reader.run_command(commands[title].replace(str(HOGWILD.resolve()), "hogwild"))
