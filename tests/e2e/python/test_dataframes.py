@@ -236,7 +236,7 @@ def test_searches_and_pickles_take_tables(model):
 
 
 @pytest.mark.parametrize(
-    "changes, expected",
+    ("changes", "expected"),
     [
         ({"plan": "gold"}, 'column "plan": 500 of 500 values did not occur in training, such as "gold"'),
         ({"age": "old"}, 'column "age": 500 of 500 values are not numbers and count as missing, such as "old"'),
@@ -256,7 +256,7 @@ def test_fit_warns_of_an_integer_id_at_the_line_of_the_caller():
 
 
 @pytest.mark.parametrize(
-    "column, expected",
+    ("column", "expected"),
     [
         ({"key": [f"k{i}" for i in range(1500)]}, 'so it is ignored; column_kinds={"key": "categorical"} uses it'),
         ({"price": X.index.astype(str)}, "convert the column to a numeric type"),
@@ -270,7 +270,7 @@ def test_training_warns_of_columns_that_may_be_misread(column, expected):
 
 
 @pytest.mark.parametrize(
-    "parameters, table, y, expected",
+    ("parameters", "table", "y", "expected"),
     [
         ({}, X.assign(age=np.inf), Y, "column 'age' of X contains infinity"),
         ({}, X.assign(age=[[1]] * 1500), Y, "column 'age' of X has the type list"),

@@ -72,7 +72,7 @@ def test_the_program_reads_a_model_of_a_table(target):
 
 
 @pytest.mark.parametrize(
-    "target, flags",
+    ("target", "flags"),
     [
         *((target, []) for target in TARGETS),
         ("two classes", ["--loss=hinge", "--probabilities", "--cross=plan:age", "--ngrams=2"]),
@@ -141,7 +141,7 @@ def test_the_program_keeps_the_class_names_when_it_continues_a_model():
 
 
 @pytest.mark.parametrize(
-    "header, weights, classes, coef",
+    ("header", "weights", "classes", "coef"),
     [
         ("solver_type L2R_LR\nnr_class 2\nlabel 0 1", "2\n", [0, 1], [[-2]]),
         ("solver_type MCSVM_CS\nnr_class 3\nlabel 7 0.1 3", "1 2 3\n", [0.1, 3, 7], [[2], [3], [1]]),
