@@ -4,7 +4,7 @@ data_args = meson.get_compiler('cpp').get_supported_arguments('-fvect-cost-model
 data_deps = [threads, boost, fmt, zlib, bzip2, zstd, lzma, utf8proc]
 sgd_rows_lib = static_library('hogwild_sgd_rows',
   files(
-    'base/array.cpp', 'base/byte_io.cpp', 'base/decimal.cpp', 'base/strings.cpp', 'base/text_buffer.cpp',
+    'base/array.cpp', 'base/byte_io.cpp', 'base/decimal.cpp', 'base/parallel.cpp', 'base/strings.cpp', 'base/text_buffer.cpp',
     'data/io/input_file.cpp', 'data/io/line_reader.cpp',
     'data/dataset/dataset.cpp', 'data/dataset/dataset_builder.cpp', 'data/dataset/labels.cpp', 'data/dataset/row_matrix.cpp',
     'data/dataset/spill.cpp',

@@ -4,11 +4,9 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
-#include <exception>
 #include <expected>
-#include <mutex>
+#include <functional>
 #include <optional>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -20,39 +18,13 @@ namespace hogwild::sgd {
 /// Tasks start in ascending order. If a task throws, no further task starts, and the first
 /// exception is rethrown after the running tasks have finished.
 /// Cost: each call starts its own threads, at about 20 µs each.
-template <class Work>
-void parallel_for(std::size_t task_count, unsigned threads, const Work& work) {
-  std::atomic<std::size_t> next{0};
-  std::atomic<bool> failed{false};
-  std::exception_ptr failure;
-  const auto run = [&] {
-    // Relaxed: the counter only hands out tasks; joining the threads publishes their results.
-    for (std::size_t task = next.fetch_add(1, std::memory_order_relaxed); task < task_count;
-         task = next.fetch_add(1, std::memory_order_relaxed)) {
-      try {
-        work(task);
-      } catch (...) {
-        if (!failed.exchange(true)) failure = std::current_exception();
-        next.store(task_count, std::memory_order_relaxed);
-      }
-    }
-  };
-  {
-    std::vector<std::jthread> helpers;
-    const std::size_t thread_count = std::min<std::size_t>(threads, task_count);
-    for (std::size_t i = 1; i < thread_count; ++i) helpers.emplace_back(run);
-    run();
-  }
-  if (failure) std::rethrow_exception(failure);
-}
+void parallel_for(std::size_t task_count, unsigned threads,
+                  const std::function<void(std::size_t)>& work);
 
 /// Splits [0, size) into ranges of at most `step` items and calls `work(first, last)` for each
 /// half-open range, on up to `threads` threads. Exceptions are handled as in parallel_for().
-template <class Work>
-void parallel_for_ranges(std::size_t size, std::size_t step, unsigned threads, const Work& work) {
-  parallel_for((size + step - 1) / step, threads,
-               [&](std::size_t task) { work(task * step, std::min(size, (task + 1) * step)); });
-}
+void parallel_for_ranges(std::size_t size, std::size_t step, unsigned threads,
+                         const std::function<void(std::size_t, std::size_t)>& work);
 
 /// A work item's ticket for the ordered critical section of parallel_for_ordered().
 ///
@@ -76,22 +48,25 @@ class OrderedTicket {
   /// Returns true if wait() would not block.
   [[nodiscard]] bool is_ready() const { return current_ >= position_; }
   /// Blocks until all earlier items have released their tickets. Returns false if an item failed.
-  [[nodiscard]] bool wait() const {
-    for (std::uint32_t seen = current_; seen < position_; seen = current_) current_.wait(seen);
-    return current_ != kFailed;
-  }
+  [[nodiscard]] bool wait() const;
   /// Leaves the critical section early and admits the next item. Otherwise that happens when the
   /// work function returns. REQUIRES: wait() returned true, and this item will not return an error.
-  void release() {
-    if (auto expected = position_; current_.compare_exchange_strong(expected, expected + 1))
-      current_.notify_all();
-  }
+  void release();
 
  private:
   Current& current_;
   std::uint32_t position_;
   std::size_t thread_;
 };
+
+/// Runs the loop of parallel_for_ordered(), without knowing the types of its items and errors.
+///
+/// Each idle thread calls `fetch(thread)` under a lock, and then `work(ticket)`. The first returns
+/// false at the end of the stream, and the second if its item has failed. Returns the thread whose
+/// item was the earliest to fail, or std::nullopt if no item has failed.
+[[nodiscard]] std::optional<std::size_t> run_ordered_loop(
+    unsigned threads, const std::function<bool(std::size_t)>& fetch,
+    const std::function<bool(OrderedTicket&)>& work);
 
 /// Processes a stream of items in parallel, with a critical section that runs in stream order.
 ///
@@ -102,42 +77,20 @@ class OrderedTicket {
 /// Exceptions from `next` or `work` are rethrown.
 template <class Next, class Work>
 [[nodiscard]] auto parallel_for_ordered(unsigned threads, Next next, const Work& work) {
-  decltype(work(*next(), std::declval<OrderedTicket&>())) outcome;
-  OrderedTicket::Current current{0};
-  const auto fail = [&current] {
-    current = OrderedTicket::kFailed;
-    current.notify_all();
+  using Outcome = decltype(work(*next(), std::declval<OrderedTicket&>()));
+  std::vector<decltype(next())> items(threads);
+  std::vector<Outcome> outcomes(threads);
+  const auto fetch = [&](std::size_t thread) {
+    items[thread] = next();
+    return items[thread].has_value();
   };
-  std::mutex fetch_mutex;  // guards next(), fetched and is_done
-  std::uint32_t fetched = 0;
-  bool is_done = false;
-  const auto work_on_next = [&](std::size_t thread) {
-    std::unique_lock lock(fetch_mutex);
-    if (std::exchange(is_done, true)) return false;  // stays true if next() throws
-    auto item = next();
-    if (!item) return false;
-    is_done = false;
-    OrderedTicket ticket(current, fetched++, thread);
-    lock.unlock();
-    auto result = work(std::move(*item), ticket);
-    if (!ticket.wait()) return false;
-    if (result) {
-      ticket.release();
-      return true;
-    }
-    outcome = std::move(result);
-    fail();
-    return false;
+  const auto work_on_item = [&](OrderedTicket& ticket) {
+    Outcome& outcome = outcomes[ticket.thread()];
+    outcome = work(*std::exchange(items[ticket.thread()], std::nullopt), ticket);
+    return outcome.has_value();
   };
-  parallel_for(threads, threads, [&](std::size_t thread) {
-    try {
-      while (work_on_next(thread)) continue;
-    } catch (...) {
-      fail();
-      throw;
-    }
-  });
-  return outcome;
+  const std::optional<std::size_t> failed = run_ordered_loop(threads, fetch, work_on_item);
+  return failed ? std::move(outcomes[*failed]) : Outcome();
 }
 
 /// Splits [0, size) into ranges of at most `step` items and calls `work(first, last, ticket)` for

@@ -3,6 +3,7 @@
 #include <Eigen/Core>
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 
 #include "sgd/base/error.hpp"
 #include "sgd/base/parallel.hpp"
@@ -13,9 +14,9 @@ namespace hogwild::sgd {
 /// Divides `rows` into `ranges` equal ranges, calls add_rows(range, sums) for each on up to
 /// `threads` threads, and returns the total of the sums, which have `size` elements and start at 0.
 /// The ranges are added in order, so the result does not depend on `threads`.
-template <class AddRows>
-[[nodiscard]] Eigen::VectorXd sum_in_order(RowSpan rows, std::size_t ranges, unsigned threads,
-                                           Eigen::Index size, const AddRows& add_rows) {
+[[nodiscard]] inline Eigen::VectorXd sum_in_order(
+    RowSpan rows, std::size_t ranges, unsigned threads, Eigen::Index size,
+    const std::function<void(RowSpan, double*)>& add_rows) {
   Eigen::VectorXd total;
   const auto add_range = [&](std::size_t i, std::size_t /*last*/, OrderedTicket& ticket) {
     Eigen::VectorXd sums = Eigen::VectorXd::Zero(size);
