@@ -5,7 +5,8 @@
 
 #include <array>
 #include <boost/asio/write.hpp>
-#include <boost/beast/http/read.hpp>
+#include <boost/beast/core/read_size.hpp>
+#include <boost/beast/http/error.hpp>
 #include <cerrno>
 #include <system_error>
 #include <utility>
@@ -19,57 +20,17 @@ namespace asio = boost::asio;
 namespace beast = boost::beast;
 namespace ssl = asio::ssl;
 
-TlsContext make_context(ssl::context::method method) {
-  auto context = std::make_shared<ssl::context>(method);
-  context->set_options(ssl::context::default_workarounds | ssl::context::no_tlsv1 |
-                       ssl::context::no_tlsv1_1 | SSL_OP_NO_RENEGOTIATION);
-  return context;
+/// Returns true if `received`, which is not empty, may be a part of the last chunk of a body.
+///
+/// Beast 1.81 fails an assertion if it sees an incomplete last chunk twice. Every chunked body ends
+/// with at least five bytes, so waiting for them never blocks a valid message.
+bool may_be_incomplete_last_chunk(const beast::flat_buffer& received) {
+  constexpr std::size_t kLastChunkBytes = 5;
+  return received.size() < kLastChunkBytes &&
+         *static_cast<const char*>(received.data().data()) == '0';
 }
 
 }  // namespace
-
-std::expected<TlsContext, std::string> make_client_tls(const std::filesystem::path& ca_file) {
-  auto context = make_context(ssl::context::tls_client);
-  context->set_verify_mode(ssl::verify_peer);
-  // Like curl, trust every certificate in the file, even if it is not a root.
-  X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context->native_handle()),
-                              X509_V_FLAG_PARTIAL_CHAIN);
-  boost::system::error_code error;
-  if (ca_file.empty()) {
-    context->set_default_verify_paths(error);
-  } else {
-    context->load_verify_file(ca_file.string(), error);
-  }
-  if (!error) return context;
-  return std::unexpected("cannot load the certificates to trust" +
-                         (ca_file.empty() ? "" : " from " + ca_file.string()) + ": " +
-                         error.message());
-}
-
-std::expected<TlsContext, std::string> make_server_tls(const std::filesystem::path& certificate,
-                                                       const std::filesystem::path& key) {
-  auto context = make_context(ssl::context::tls_server);
-  // TLS 1.2 gets what TLS 1.3 always has: forward secrecy and authenticated encryption (RFC 9325).
-  if (SSL_CTX_set_cipher_list(context->native_handle(), "ECDHE+AESGCM:ECDHE+CHACHA20") != 1) {
-    return std::unexpected("OpenSSL has no cipher with ECDHE and AES-GCM or ChaCha20");
-  }
-  // Without this callback, OpenSSL would block on a password prompt for an encrypted key.
-  context->set_password_callback([](std::size_t, auto) { return std::string(); });
-  boost::system::error_code error;
-  context->use_certificate_chain_file(certificate.string(), error);
-  if (error) {
-    return std::unexpected("cannot use the certificate " + certificate.string() + ": " +
-                           error.message());
-  }
-  context->use_private_key_file(key.string(), ssl::context::pem, error);
-  if (error) return std::unexpected("cannot use the key " + key.string() + ": " + error.message());
-  // Loading checks that key and certificate match only if they have the same type, such as RSA.
-  if (SSL_CTX_check_private_key(context->native_handle()) != 1) {
-    return std::unexpected("the key " + key.string() + " does not match the certificate " +
-                           certificate.string());
-  }
-  return context;
-}
 
 Connection::Operation Connection::connect(std::span<const asio::ip::tcp::endpoint> addresses,
                                           std::chrono::milliseconds timeout_per_address) {
@@ -112,8 +73,8 @@ Connection::Operation Connection::write(std::string_view first, std::string_view
   co_return error;
 }
 
-Connection::Operation Connection::read_some() {
-  const auto free_space = buffer.prepare(8 * 1024);
+Connection::Operation Connection::read_some(std::size_t max_bytes) {
+  const auto free_space = buffer.prepare(max_bytes);
   auto reading = tls_ ? tls_->async_read_some(free_space, kAwait)
                       : stream_.async_read_some(free_space, kAwait);
   const auto [error, count] = co_await std::move(reading);
@@ -121,29 +82,26 @@ Connection::Operation Connection::read_some() {
   co_return error;
 }
 
+// Beast's async_read_some() would pass through the event loop even if the buffer has enough bytes.
+// It would also instantiate all of TLS and the timeouts again for each kind of parser.
 template <bool kIsRequest>
 Connection::Operation Connection::read_some(beast::http::basic_parser<kIsRequest>& parser) {
-  // Beast 1.81 fails an assertion if it sees an incomplete last chunk twice. Every chunked body
-  // ends with at least this many bytes, so waiting for them never blocks a valid message.
-  constexpr std::size_t kLastChunkBytes = 5;
+  constexpr std::size_t kMaxReadBytes = 64 * 1024;
   const bool is_chunked = parser.is_header_done() && parser.chunked();
-  const auto may_be_last_chunk = [this] {
-    return buffer.size() == 0 || *static_cast<const char*>(buffer.data().data()) == '0';
-  };
-  while (is_chunked && buffer.size() < kLastChunkBytes && may_be_last_chunk()) {
-    const Error read_error = co_await read_some();
-    if (read_error == asio::error::eof) co_return Error(beast::http::error::partial_message);
-    if (read_error) co_return read_error;
+  Error error;
+  while (!error) {
+    if (buffer.size() > 0 && !(is_chunked && may_be_incomplete_last_chunk(buffer))) {
+      buffer.consume(parser.put(buffer.data(), error));
+      if (error != beast::http::error::need_more) co_return error;
+    }
+    const std::size_t free_bytes = beast::read_size(buffer, kMaxReadBytes);
+    if (free_bytes == 0) co_return Error(beast::http::error::buffer_overflow);
+    error = co_await read_some(free_bytes);
   }
-  // Beast would also parse the buffer first, but would then pass through the event loop.
-  if (buffer.size() > 0) {
-    Error parse_error;
-    buffer.consume(parser.put(buffer.data(), parse_error));
-    if (parse_error != beast::http::error::need_more) co_return parse_error;
-  }
-  auto reading = tls_ ? beast::http::async_read_some(*tls_, buffer, parser, kAwait)
-                      : beast::http::async_read_some(stream_, buffer, parser, kAwait);
-  const auto [error, count] = co_await std::move(reading);
+  if (error != asio::error::eof) co_return error;
+  if (!parser.got_some()) co_return Error(beast::http::error::end_of_stream);
+  error.clear();
+  parser.put_eof(error);  // Completes a body that has no stated length.
   co_return error;
 }
 template Connection::Operation Connection::read_some(beast::http::basic_parser<true>&);

@@ -12,9 +12,9 @@
 //   page/    the web page of a node, which is embedded in the program
 //
 // The files at this level are shared by the server and the clients: Connection (this file) is a
-// TCP connection with optional TLS and timeouts, body.hpp defines message bodies, url.hpp parses
-// addresses and URLs, and resolver.hpp resolves host names. I/O uses Asio coroutines, and Beast
-// parses the messages.
+// TCP connection with optional TLS and timeouts, tls_context.hpp loads certificates, body.hpp
+// defines message bodies, url.hpp parses addresses and URLs, and resolver.hpp resolves host names.
+// I/O uses Asio coroutines, and Beast parses the messages.
 
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/ssl/context.hpp>
@@ -26,31 +26,17 @@
 #include <chrono>
 #include <cstdint>
 #include <expected>
-#include <filesystem>
 #include <functional>
-#include <memory>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
 
 #include "http/body.hpp"
+#include "http/tls_context.hpp"
 #include "http/util/format.hpp"
 
 namespace hogwild::http {
-
-/// A shared TLS configuration that allows TLS 1.2 and later.
-using TlsContext = std::shared_ptr<boost::asio::ssl::context>;
-
-/// Creates a TLS context for a client that trusts the CA certificates in the PEM file `ca_file`.
-/// If `ca_file` is empty, it trusts the system's CAs (or SSL_CERT_FILE and SSL_CERT_DIR). Returns
-/// an error message if the certificates cannot be loaded.
-[[nodiscard]] std::expected<TlsContext, std::string> make_client_tls(
-    const std::filesystem::path& ca_file);
-/// Creates a TLS context for a server from two PEM files: the certificate followed by its chain,
-/// and the private key. Returns an error message if a file is unusable or the two do not match.
-[[nodiscard]] std::expected<TlsContext, std::string> make_server_tls(
-    const std::filesystem::path& certificate, const std::filesystem::path& key);
 
 /// A TCP connection with optional TLS, used by the server, the client and the uploader.
 ///
@@ -78,8 +64,8 @@ class Connection {
   Operation handshake(boost::asio::ssl::context& context, std::string host = {});
   /// Writes all of `first` followed by all of `second`, without concatenating them.
   Operation write(std::string_view first, std::string_view second = {});
-  /// Reads at least one byte and appends it to the member `buffer`.
-  Operation read_some();
+  /// Reads between one and `max_bytes` bytes, and appends them to the member `buffer`.
+  Operation read_some(std::size_t max_bytes = 8 * 1024);
   /// Reads from the connection, and feeds `parser` either the complete message header or the next
   /// chunk of the body. REQUIRES: `parser` is not eager until it has the header.
   template <bool kIsRequest>

@@ -1,0 +1,62 @@
+#include "http/tls_context.hpp"
+
+#include <boost/asio/ssl/context.hpp>
+
+namespace hogwild::http {
+namespace {
+
+namespace ssl = boost::asio::ssl;
+
+TlsContext make_context(ssl::context::method method) {
+  auto context = std::make_shared<ssl::context>(method);
+  context->set_options(ssl::context::default_workarounds | ssl::context::no_tlsv1 |
+                       ssl::context::no_tlsv1_1 | SSL_OP_NO_RENEGOTIATION);
+  return context;
+}
+
+}  // namespace
+
+std::expected<TlsContext, std::string> make_client_tls(const std::filesystem::path& ca_file) {
+  auto context = make_context(ssl::context::tls_client);
+  context->set_verify_mode(ssl::verify_peer);
+  // Like curl, trust every certificate in the file, even if it is not a root.
+  X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context->native_handle()),
+                              X509_V_FLAG_PARTIAL_CHAIN);
+  boost::system::error_code error;
+  if (ca_file.empty()) {
+    context->set_default_verify_paths(error);
+  } else {
+    context->load_verify_file(ca_file.string(), error);
+  }
+  if (!error) return context;
+  return std::unexpected("cannot load the certificates to trust" +
+                         (ca_file.empty() ? "" : " from " + ca_file.string()) + ": " +
+                         error.message());
+}
+
+std::expected<TlsContext, std::string> make_server_tls(const std::filesystem::path& certificate,
+                                                       const std::filesystem::path& key) {
+  auto context = make_context(ssl::context::tls_server);
+  // TLS 1.2 gets what TLS 1.3 always has: forward secrecy and authenticated encryption (RFC 9325).
+  if (SSL_CTX_set_cipher_list(context->native_handle(), "ECDHE+AESGCM:ECDHE+CHACHA20") != 1) {
+    return std::unexpected("OpenSSL has no cipher with ECDHE and AES-GCM or ChaCha20");
+  }
+  // Without this callback, OpenSSL would block on a password prompt for an encrypted key.
+  context->set_password_callback([](std::size_t, auto) { return std::string(); });
+  boost::system::error_code error;
+  context->use_certificate_chain_file(certificate.string(), error);
+  if (error) {
+    return std::unexpected("cannot use the certificate " + certificate.string() + ": " +
+                           error.message());
+  }
+  context->use_private_key_file(key.string(), ssl::context::pem, error);
+  if (error) return std::unexpected("cannot use the key " + key.string() + ": " + error.message());
+  // Loading checks that key and certificate match only if they have the same type, such as RSA.
+  if (SSL_CTX_check_private_key(context->native_handle()) != 1) {
+    return std::unexpected("the key " + key.string() + " does not match the certificate " +
+                           certificate.string());
+  }
+  return context;
+}
+
+}  // namespace hogwild::http
