@@ -190,6 +190,31 @@ std::string_view find_description(std::string_view name) {
   return {};
 }
 
+/// A member of a struct, and the function that returns the schema of its type.
+struct Property {
+  const char* name;
+  json::object (*make_schema)();
+};
+
+json::object make_object_schema(std::initializer_list<Property> members) {
+  json::object properties;
+  json::array required;
+  for (const Property& member : members) {
+    json::object schema = member.make_schema();
+    if (const auto text = find_description(member.name); !text.empty())
+      schema["description"] = text;
+    properties[member.name] = std::move(schema);
+    required.emplace_back(member.name);
+  }
+  return {{"type", "object"}, {"required", required}, {"properties", properties}};
+}
+
+json::object make_nullable(json::object schema) {
+  schema["type"] = {schema["type"], "null"};
+  if (auto* values = schema.if_contains("enum")) values->as_array().emplace_back(nullptr);
+  return schema;
+}
+
 /// Returns the schema (JSON Schema 2020-12) of the JSON that format_json() writes for a T.
 template <typename T>
 json::object make_schema() {
@@ -209,22 +234,13 @@ json::object make_schema() {
   } else if constexpr (StringLike<T>) {
     return {{"type", "string"}};
   } else if constexpr (OptionalLike<T>) {
-    json::object schema = make_schema<typename T::value_type>();
-    schema["type"] = {schema["type"], "null"};
-    if (auto* values = schema.if_contains("enum")) values->as_array().emplace_back(nullptr);
-    return schema;
+    return make_nullable(make_schema<typename T::value_type>());
   } else if constexpr (Described<T>) {
-    json::object properties;
-    json::array required;
-    for_each_member<T>([&](auto member) {
-      using Member = std::remove_cvref_t<decltype(std::declval<T>().*member.pointer)>;
-      json::object schema = make_schema<Member>();
-      if (const auto text = find_description(member.name); !text.empty())
-        schema["description"] = text;
-      properties[member.name] = std::move(schema);
-      required.emplace_back(member.name);
-    });
-    return {{"type", "object"}, {"required", required}, {"properties", properties}};
+    return []<class... Member>(boost::mp11::mp_list<Member...>) {
+      return make_object_schema({Property{
+          Member::name,
+          make_schema<std::remove_cvref_t<decltype(std::declval<T>().*Member::pointer)>>}...});
+    }(Members<T>());
   } else if constexpr (MapLike<T>) {
     return {{"type", "object"},
             {"additionalProperties", make_schema<typename T::value_type::second_type>()}};

@@ -64,7 +64,9 @@ constexpr std::size_t kShortIdDigits = 8;
 template <Described Row>
 std::string format_rows(const std::vector<Row>& values) {
   TableRow columns;
-  for_each_member<Row>([&](auto member) { columns.emplace_back(member.name); });
+  [&]<class... Member>(boost::mp11::mp_list<Member...>) {
+    (columns.emplace_back(Member::name), ...);
+  }(Members<Row>());
   if (columns.front() == "id") std::ranges::rotate(columns, columns.begin() + 1);
   std::vector<TableRow> rows;
   for (const Row& each : values) {

@@ -14,6 +14,12 @@ void append_quoted(std::string& out, std::string_view text) {
   }
 }
 
+void append_key(std::string& out, std::string_view name) {
+  if (out.back() != '{') out += ',';
+  append_quoted(out, name);
+  out += ':';
+}
+
 std::string format_json_value(const json::value& value) { return format_json(value); }
 
 json::value parse_json(std::string_view text) {

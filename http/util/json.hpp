@@ -6,7 +6,7 @@
 #include <boost/describe/members.hpp>
 #include <boost/json.hpp>
 #include <boost/json/visit.hpp>
-#include <boost/mp11/algorithm.hpp>
+#include <boost/mp11/list.hpp>
 #include <concepts>
 #include <limits>
 #include <optional>
@@ -59,39 +59,39 @@ bool is_omitted(const Omissible<T>& member) {
   return !member;
 }
 
-/// Calls `visit` with the Boost.Describe descriptor (`name`, `pointer`) of each public member of T,
+/// The list of the Boost.Describe descriptors (`name`, `pointer`) of the public members of T,
 /// inherited members first.
+///
+/// Expand it into calls of a function that depends only on the member's type. A generic lambda
+/// would be compiled once for each of several hundred members.
 template <Described T>
-void for_each_member(auto visit) {
-  using namespace boost::describe;
-  boost::mp11::mp_for_each<describe_members<T, mod_public | mod_inherited>>(visit);
-}
-/// Calls `visit(name, member)` for each member of `value`, except for empty Omissible members.
-template <Described T>
-void for_each_member(const T& value, auto visit) {
-  for_each_member<T>([&](auto member) {
-    if (!is_omitted(value.*member.pointer)) visit(member.name, value.*member.pointer);
-  });
-}
+using Members =
+    boost::mp11::mp_rename<boost::describe::describe_members<T, boost::describe::mod_public |
+                                                                    boost::describe::mod_inherited>,
+                           boost::mp11::mp_list>;
 
 // ── Writing ──
 
 /// Appends `text` to `out` as a quoted and escaped JSON string. Invalid UTF-8 becomes U+FFFD.
 void append_quoted(std::string& out, std::string_view text);
 
+/// Appends the key `name` to the JSON object that is being written at the end of `out`.
+void append_key(std::string& out, std::string_view name);
+
+template <typename T>
+void append_json(std::string& out, const T& value);
+
+/// Appends `member` to the JSON object that is being written, unless it is omitted.
+void append_member(std::string& out, const char* name, const auto& member) {
+  if (is_omitted(member)) return;
+  append_key(out, name);
+  append_json(out, member);
+}
+
 /// Appends `value` to `out` as JSON. It writes the text directly, because building a
 /// boost::json::value first would take three times as long.
 template <typename T>
 void append_json(std::string& out, const T& value) {
-  const auto append_all = [&out](char open, const auto& elements, char close, auto append) {
-    out += open;
-    const std::size_t begin = out.size();
-    for (const auto& element : elements) {
-      if (out.size() > begin) out += ',';
-      append(element);
-    }
-    out += close;
-  };
   if constexpr (std::is_null_pointer_v<T>) {
     out += "null";
   } else if constexpr (std::same_as<T, bool>) {
@@ -111,22 +111,25 @@ void append_json(std::string& out, const T& value) {
   } else if constexpr (std::same_as<T, boost::json::value>) {
     boost::json::visit([&out](const auto& held) -> void { append_json(out, held); }, value);
   } else if constexpr (Described<T>) {
-    char separator = '{';
-    for_each_member(value, [&](const char* name, const auto& member) {
-      out.append(1, separator).append(1, '"').append(name).append("\":");
-      append_json(out, member);
-      separator = ',';
-    });
+    out += '{';
+    [&]<class... Member>(boost::mp11::mp_list<Member...>) {
+      (append_member(out, Member::name, value.*Member::pointer), ...);
+    }(Members<T>());
     out += '}';
   } else if constexpr (MapLike<T>) {
-    append_all('{', value, '}', [&out](const auto& named) {
-      const auto& [name, element] = named;
-      append_quoted(out, name);
-      out += ':';
+    out += '{';
+    for (const auto& [name, element] : value) {
+      append_key(out, name);
       append_json(out, element);
-    });
+    }
+    out += '}';
   } else {
-    append_all('[', value, ']', [&out](const auto& element) { append_json(out, element); });
+    out += '[';
+    for (const auto& element : value) {
+      if (out.back() != '[') out += ',';
+      append_json(out, element);
+    }
+    out += ']';
   }
 }
 
@@ -142,6 +145,14 @@ template <typename T>
 /// converts to boost::json::value.
 [[nodiscard]] std::string format_json_value(const boost::json::value& value);
 
+template <typename T>
+boost::json::value to_json(const T& value);
+
+/// Stores `member` in `object` under `name`, unless it is omitted.
+void store_member(boost::json::object& object, const char* name, const auto& member) {
+  if (!is_omitted(member)) object[name] = to_json(member);
+}
+
 /// Converts `value` to a JSON tree, for code that iterates over or edits its members.
 template <typename T>
 [[nodiscard]] boost::json::value to_json(const T& value) {
@@ -153,8 +164,9 @@ template <typename T>
     return value ? to_json(*value) : boost::json::value();
   } else if constexpr (Described<T>) {
     boost::json::object object;
-    for_each_member(value,
-                    [&](const char* name, const auto& each) { object[name] = to_json(each); });
+    [&]<class... Member>(boost::mp11::mp_list<Member...>) {
+      (store_member(object, Member::name, value.*Member::pointer), ...);
+    }(Members<T>());
     return object;
   } else if constexpr (MapLike<T>) {
     boost::json::object object;
@@ -176,6 +188,21 @@ template <typename T>
 /// Returns the member `name` of `from`, or JSON null if `from` is not an object with that member.
 [[nodiscard]] const boost::json::value& get_member(const boost::json::value& from,
                                                    std::string_view name);
+
+template <typename T>
+T from_json(const boost::json::value& from);
+
+/// Sets `member` to the member `name` of the object `from`, as from_json() converts it.
+template <typename T>
+void load_member(const boost::json::value& from, const char* name, T& member) {
+  member = from_json<T>(get_member(from, name));
+  // A member that is present but null was unknown to the writer, rather than omitted.
+  if constexpr (std::same_as<T, Omissible<double>>) {
+    if (!member && from.is_object() && from.get_object().contains(name)) {
+      member = std::numeric_limits<double>::quiet_NaN();
+    }
+  }
+}
 
 /// Converts JSON that format_json() wrote back to a T, for display. Control characters in strings
 /// are replaced by "?".
@@ -209,16 +236,9 @@ template <typename T>
     }
     if (!from.is_null() && !error) value = from_json<Value>(from);
   } else if constexpr (Described<T>) {
-    for_each_member<T>([&](auto member) {
-      auto& each = value.*member.pointer;
-      each = from_json<std::remove_cvref_t<decltype(each)>>(get_member(from, member.name));
-      // A member that is present but null was unknown to the writer, rather than omitted.
-      if constexpr (std::same_as<decltype(each), Omissible<double>&>) {
-        if (!each && from.is_object() && from.get_object().contains(member.name)) {
-          each = std::numeric_limits<double>::quiet_NaN();
-        }
-      }
-    });
+    [&]<class... Member>(boost::mp11::mp_list<Member...>) {
+      (load_member(from, Member::name, value.*Member::pointer), ...);
+    }(Members<T>());
   } else if constexpr (MapLike<T>) {
     if (!from.is_object()) return value;
     for (const auto& [name, each] : from.get_object()) {
