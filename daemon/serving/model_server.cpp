@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <boost/asio/post.hpp>
 #include <chrono>
 #include <cmath>
 #include <csignal>
@@ -14,6 +13,7 @@
 #include <utility>
 
 #include "daemon/os/clocks.hpp"
+#include "daemon/os/task.hpp"
 #include "daemon/os/version.hpp"
 #include "sgd/base/block_hash.hpp"
 #include "sgd/model/binary_model.hpp"
@@ -126,7 +126,7 @@ void ModelServer::predict(http::PredictionQuery query,
   if (query.rows.size() <= kMaxInlineBytes) return completion(model_.served->predict(query));
   auto reservation = waiting_bytes_.reserve(query);
   if (!reservation) return completion(std::unexpected(std::move(reservation.error())));
-  boost::asio::post(
+  post_task(
       workers_,
       [served = model_.served, query = std::move(query), completion = std::move(completion),
        reservation = std::move(*reservation)]() mutable { completion(served->predict(query)); });
@@ -192,8 +192,8 @@ void ModelServer::reload_files() {
 void ModelServer::start_model_reload() {
   is_reload_pending_ = std::exchange(is_reloading_, true);
   if (is_reload_pending_) return;
-  boost::asio::post(loader_, [this, path = options_.model] {
-    boost::asio::post(io_, [this, loaded = reload_served_model(path)]() mutable {
+  post_task(loader_, [this, path = options_.model] {
+    post_task(io_, [this, loaded = reload_served_model(path)]() mutable {
       finish_model_reload(std::move(loaded));
     });
   });
@@ -203,7 +203,7 @@ void ModelServer::finish_model_reload(sgd::Result<LoadedModel> loaded) {
   if (loaded) {
     ++reloads_total_;
     // Freeing a large model takes time, too.
-    boost::asio::post(loader_, [old = std::exchange(model_, std::move(*loaded))] {});
+    post_task(loader_, [old = std::exchange(model_, std::move(*loaded))] {});
     log_.event(LogLevel::kMinimal, "model_reloaded", {{"digest", *model_.summary.digest}});
   } else {
     ++failed_reloads_total_;

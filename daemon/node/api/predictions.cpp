@@ -1,10 +1,10 @@
 // POST /v1/predict on a node, whose model changes while it trains.
 
-#include <boost/asio/post.hpp>
 #include <chrono>
 #include <utility>
 
 #include "daemon/node/api/backend.hpp"
+#include "daemon/os/task.hpp"
 #include "daemon/serving/served_model.hpp"
 
 namespace hogwild::daemon {
@@ -78,15 +78,15 @@ void NodeBackend::predict(http::PredictionQuery query,
 
 // Freeing a large model takes time, too.
 void NodeBackend::drop_cached_model() {
-  boost::asio::post(context_.background, [stale = std::move(cached_model_)] {});
+  post_task(context_.background, [stale = std::move(cached_model_)] {});
 }
 
 void NodeBackend::start_predictions() {
   for (PredictionRequest& waiting : waiting_predictions_) {
-    boost::asio::post(context_.background,
-                      [cached = cached_model_, request = std::move(waiting)]() mutable {
-                        request.completion(cached->predict(request.query));
-                      });
+    post_task(context_.background,
+              [cached = cached_model_, request = std::move(waiting)]() mutable {
+                request.completion(cached->predict(request.query));
+              });
   }
   waiting_predictions_.clear();
 }

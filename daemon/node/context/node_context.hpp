@@ -16,7 +16,6 @@
 
 #include <atomic>
 #include <boost/asio/io_context.hpp>
-#include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <boost/asio/thread_pool.hpp>
 #include <chrono>
@@ -34,6 +33,7 @@
 #include "daemon/options/options.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/process.hpp"
+#include "daemon/os/task.hpp"
 
 namespace hogwild::daemon {
 
@@ -140,10 +140,9 @@ struct NodeContext {
   template <typename Attempt, typename OnDone>
   void repeat_until_done(Attempt attempt, OnDone on_done) {
     if (auto value = attempt()) return on_done(std::move(*value));
-    boost::asio::post(io,
-                      [this, attempt = std::move(attempt), on_done = std::move(on_done)]() mutable {
-                        repeat_until_done(std::move(attempt), std::move(on_done));
-                      });
+    post_task(io, [this, attempt = std::move(attempt), on_done = std::move(on_done)]() mutable {
+      repeat_until_done(std::move(attempt), std::move(on_done));
+    });
   }
   /// Calls `on_done(sgd::ModelState)` with a copy of the model, without blocking the network
   /// thread. REQUIRES: the node has joined a run.
@@ -159,7 +158,7 @@ struct NodeContext {
   /// Runs `job` on `thread`, and then `on_done(result)` on the network thread.
   template <typename Job, typename OnDone>
   void run_on(boost::asio::thread_pool& thread, Job job, OnDone on_done) {
-    boost::asio::post(thread, [this, job = std::move(job), on_done = std::move(on_done)]() mutable {
+    post_task(thread, [this, job = std::move(job), on_done = std::move(on_done)]() mutable {
       run_and_post_result(job, std::move(on_done));
     });
   }
@@ -168,11 +167,11 @@ struct NodeContext {
   template <typename Job, typename OnDone>
   void run_and_post_result(Job& job, OnDone on_done) {
     try {
-      boost::asio::post(io, [result = job(), on_done = std::move(on_done)]() mutable {
+      post_task(io, [result = job(), on_done = std::move(on_done)]() mutable {
         on_done(std::move(result));
       });
     } catch (...) {
-      boost::asio::post(io, [error = std::current_exception()] { std::rethrow_exception(error); });
+      post_task(io, [error = std::current_exception()] { std::rethrow_exception(error); });
     }
   }
 };

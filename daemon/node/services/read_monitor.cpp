@@ -1,11 +1,11 @@
 #include "daemon/node/services/read_monitor.hpp"
 
-#include <boost/asio/post.hpp>
 #include <cstdint>
 #include <utility>
 
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/memory_limits.hpp"
+#include "daemon/os/task.hpp"
 
 namespace hogwild::daemon {
 
@@ -15,18 +15,18 @@ ReadMonitor::ReadMonitor(NodeContext& context) : context_(context) {
   boost::asio::io_context& io = context.io;
   ReadHandlers& handlers = context.options.learn.read_handlers;
   handlers.on_wait_started = [this, &io](const sgd::DataError& error) {
-    boost::asio::post(io, [this, error] { on_wait_started(error); });
+    post_task(io, [this, error] { on_wait_started(error); });
   };
-  handlers.on_wait_ended = [this, &io] { boost::asio::post(io, [this] { on_wait_ended(); }); };
+  handlers.on_wait_ended = [this, &io] { post_task(io, [this] { on_wait_ended(); }); };
   handlers.on_failure = [this, &io](const sgd::DataError& error) {
-    boost::asio::post(io, [this, error] { on_failure(error); });
+    post_task(io, [this, error] { on_failure(error); });
     throw sgd::UnreadableRows();
   };
   // The reserve is for copies of the model, and for parsing the next segments.
   const std::uint64_t reserve = available_memory_bytes() / 3;
   handlers.on_disk_full = [this, &io, reserve](const std::string& reason, std::uint64_t bytes) {
     const bool is_kept = available_memory_bytes() > reserve + bytes;
-    boost::asio::post(io, [this, reason, is_kept] { on_disk_full(reason, is_kept); });
+    post_task(io, [this, reason, is_kept] { on_disk_full(reason, is_kept); });
     return is_kept;
   };
 }
