@@ -2,7 +2,7 @@
 
 #include <spdlog/async_logger.h>
 #include <spdlog/details/thread_pool.h>
-#include <spdlog/sinks/base_sink.h>
+#include <spdlog/sinks/sink.h>
 #include <sys/stat.h>
 
 #include <algorithm>
@@ -42,8 +42,8 @@ constexpr LogLevel from_spdlog(spdlog::level::level_enum level) {
 
 }  // namespace
 
-/// Passes lines to the console, the files and the ring buffers. spdlog holds mutex_ for each line.
-class Logging::Sink final : public spdlog::sinks::base_sink<std::mutex> {
+/// Passes lines to the console, the files and the ring buffers.
+class Logging::Sink final : public spdlog::sinks::sink {
  public:
   explicit Sink(const LogOptions& options)
       : level(static_cast<LogLevel>(options.level)), console(options) {}
@@ -54,8 +54,7 @@ class Logging::Sink final : public spdlog::sinks::base_sink<std::mutex> {
 
   std::atomic<LogLevel> level;  // Relaxed: a line may see the old level, which is harmless.
 
-  // Guarded by mutex_.
-  using base_sink::mutex_;
+  std::mutex mutex;  // Guards the rest of this group.
   Console console;
   LogFile filtered{kMaxFileBytes};
   LogFile all{kMaxFileBytes};
@@ -67,8 +66,8 @@ class Logging::Sink final : public spdlog::sinks::base_sink<std::mutex> {
   std::uint64_t last_sequence = 0;
   std::array<std::deque<http::LogLine>, kLogLevelCount> recent;
 
- private:
-  void sink_it_(const spdlog::details::log_msg& message) override {
+  void log(const spdlog::details::log_msg& message) override {
+    const std::scoped_lock lock(mutex);
     const std::string_view text(message.payload.data(), message.payload.size());
     const LogLevel line_level = from_spdlog(message.level);
     if (is_enabled(line_level))
@@ -76,7 +75,7 @@ class Logging::Sink final : public spdlog::sinks::base_sink<std::mutex> {
     if (message.logger_name != kConsoleOnlyLogger) {
       if (is_enabled(line_level)) filtered.append(line_level, text);
       all.append(line_level, text);
-      const std::scoped_lock lock(recent_mutex);
+      const std::scoped_lock recent_lock(recent_mutex);
       auto& lines = recent[std::to_underlying(line_level)];
       if (lines.size() == kRingLinesPerLevel) lines.pop_front();
       lines.push_back({++last_sequence, floor<std::chrono::milliseconds>(message.time),
@@ -85,10 +84,14 @@ class Logging::Sink final : public spdlog::sinks::base_sink<std::mutex> {
     ++handled;
     line_handled.notify_all();
   }
-  void flush_() override {
+  void flush() override {
+    const std::scoped_lock lock(mutex);
     filtered.flush();
     all.flush();
   }
+  // Lines arrive formatted, so the program needs none of spdlog's formatters.
+  void set_pattern(const std::string& /*pattern*/) override {}
+  void set_formatter(std::unique_ptr<spdlog::formatter> /*formatter*/) override {}
 };
 
 std::expected<std::unique_ptr<Logging>, std::string> Logging::open(const LogOptions& options) {
@@ -155,12 +158,12 @@ std::vector<http::LogLine> Logging::lines(const http::LogQuery& query) const {
 }
 
 std::expected<void, std::string> Logging::reopen() {
-  const std::scoped_lock lock(sink_->mutex_);
+  const std::scoped_lock lock(sink_->mutex);
   return sink_->console.open();
 }
 
 std::expected<void, std::string> Logging::open_files(const std::filesystem::path& directory) {
-  const std::scoped_lock lock(sink_->mutex_);
+  const std::scoped_lock lock(sink_->mutex);
   const auto filtered = sink_->filtered.open(directory / "filtered_logs.txt");
   const auto all = sink_->all.open(directory / "all_logs.txt");
   return filtered ? all : filtered;
@@ -172,7 +175,7 @@ std::expected<void, std::string> Logging::finish_files() {
     warning("log_lines_dropped", {{"lines", dropped}});
     drain();
   }
-  const std::scoped_lock lock(sink_->mutex_);
+  const std::scoped_lock lock(sink_->mutex);
   const auto filtered = sink_->filtered.finish();
   const auto all = sink_->all.finish();
   return filtered ? all : filtered;
@@ -180,7 +183,7 @@ std::expected<void, std::string> Logging::finish_files() {
 
 bool Logging::drain() {
   const auto queued = queued_lines_.load(std::memory_order_relaxed);
-  std::unique_lock lock(sink_->mutex_);
+  std::unique_lock lock(sink_->mutex);
   const bool is_done = sink_->line_handled.wait_for(lock, std::chrono::seconds(2), [&] {
     return sink_->handled + pool_->overrun_counter() >= queued;
   });
@@ -190,7 +193,7 @@ bool Logging::drain() {
 }
 
 std::uint64_t Logging::dropped_lines() {
-  const std::scoped_lock lock(sink_->mutex_);
+  const std::scoped_lock lock(sink_->mutex);
   return dropped_lines_.load(std::memory_order_relaxed) + pool_->overrun_counter() +
          sink_->filtered.dropped_lines() + sink_->all.dropped_lines();
 }
