@@ -104,7 +104,7 @@ void Run::set_members(const std::vector<MemberView>& members, Instant now, RunOu
     const std::optional<ShardKey>& shard = peer.heartbeat.shard;
     if (phase() == Phase::kTraining && lifecycle().is_staying() && shard &&
         peers().is_in_run(peer) && !run_->is_shard_present(*shard)) {
-      out.events.emplace_back(notice::ShardLost{id, shard->rows});
+      out.events.push_back(notice::ShardLost{id, shard->rows});
     }
   }
   fetcher_.on_members_changed(now);
@@ -139,7 +139,7 @@ void Run::pause_if_data_missing(Instant now, RunOutbox& out) {
       pause_.since && now - *pause_.since - since_tick >= kMissingDataWarningDelay;
   if (!pause_.since) pause_.since = now;
   if (was_reported || now - *pause_.since < kMissingDataWarningDelay) return;
-  out.events.emplace_back(notice::DataMissing{run_ ? run_->spec().id : 0});
+  out.events.push_back(notice::DataMissing{run_ ? run_->spec().id : 0});
 }
 
 // ── Workers and evaluations ──
@@ -148,7 +148,7 @@ void Run::check_workers(const WorkerChannel& workers, Instant now, RunOutbox& ou
   // Relaxed, because the flag guards no other data.
   if (has_overflowed_ || !workers.control.has_overflowed.load(std::memory_order_relaxed)) return;
   has_overflowed_ = true;
-  out.events.emplace_back(command::LeaveOverflowed{});
+  out.events.push_back(command::LeaveOverflowed{});
   leave(now, out);
 }
 

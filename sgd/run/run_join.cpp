@@ -72,10 +72,10 @@ void Run::request_rows(RunOutbox& out) {
   if (awaits_rows_ || !options().is_trainer || !lifecycle().is_staying()) return;
   const StatsAssignment share = bootstrap_.assigned_share();
   if (run_ && !run_->has_indexed_rows()) {
-    out.events.emplace_back(command::IndexRows{});
+    out.events.push_back(command::IndexRows{});
     awaits_rows_ = true;
   } else if (!run_ && share.count > 0 && share != local_.data()->summarized_share()) {
-    out.events.emplace_back(command::ComputeStatistics{share});
+    out.events.push_back(command::ComputeStatistics{share});
     awaits_rows_ = true;
   }
 }
@@ -93,7 +93,7 @@ void Run::start_workers_if_ready(Instant now, RunOutbox& out) {
 
 void Run::refuse(std::string reason, Instant now, RunOutbox& out) {
   if (!lifecycle().is_staying()) return;
-  out.events.emplace_back(command::LeaveRefused{std::move(reason)});
+  out.events.push_back(command::LeaveRefused{std::move(reason)});
   leave(now, out);
 }
 
@@ -136,7 +136,7 @@ void Run::consider_run(PeerId from, const Peer& peer, Instant now, RunOutbox& ou
   if (run_ && heartbeat.phase >= Phase::kTraining && heartbeat.job_key != run_->job_key() &&
       run_->ignored_runs.size() < kMaxReportedRuns &&
       run_->ignored_runs.insert(heartbeat.run).second) {
-    out.events.emplace_back(notice::RunIgnored{heartbeat.run, from});
+    out.events.push_back(notice::RunIgnored{heartbeat.run, from});
   }
   if (input_jobs_ > 0 || next_run_ || !lifecycle().is_staying() ||
       !bootstrap_.should_join(peer, joined(), now)) {
@@ -223,7 +223,7 @@ void Run::enter_run(PreparedRun run, SnapshotSource source, Instant now, RunOutb
   adopt_termination(state, now, out);
   const bool lacks_rows = !local_.data()->has_train && !options().names_training_data;
   if (lacks_rows && options().is_trainer && !run_->spec().is_built_from_summaries())
-    out.events.emplace_back(command::ObtainRows{});
+    out.events.push_back(command::ObtainRows{});
   request_rows(out);
   start_workers_if_ready(now, out);
 }

@@ -75,7 +75,7 @@ bool Evaluator::append(HistoryPoint point, std::vector<std::int64_t> scalars, Ru
   if (!history_.empty()) point.t_seconds = std::max(point.t_seconds, history_.back().t_seconds);
   history_.push_back(point);
   scalars_ = std::move(scalars);
-  out.events.emplace_back(notice::HistoryChanged{});
+  out.events.push_back(notice::HistoryChanged{});
   return true;
 }
 

@@ -47,12 +47,12 @@ void Lifecycle::drop_target(Instant now) {
 void Lifecycle::enter_run(SnapshotSource source, Instant now, RunOutbox& out) {
   assert(state_ == State::kJoining || state_ == State::kFollowing || state_ == State::kStopped);
   assert(target_run_ != 0 && is_staying());
-  if (state_ != State::kJoining) out.events.emplace_back(notice::RunAbandoned{target_run_});
+  if (state_ != State::kJoining) out.events.push_back(notice::RunAbandoned{target_run_});
   target_run_ = 0;
   stop_order_.reset();
   final_record_.reset();
   become(State::kFollowing, now);
-  out.events.emplace_back(notice::RunEntered{source});
+  out.events.push_back(notice::RunEntered{source});
 }
 
 // ── Training ──
@@ -60,13 +60,13 @@ void Lifecycle::enter_run(SnapshotSource source, Instant now, RunOutbox& out) {
 void Lifecycle::start_workers(Instant now, RunOutbox& out) {
   assert(state_ == State::kFollowing && is_staying());
   become(State::kTraining, now);
-  out.events.emplace_back(command::StartWorkers{});
+  out.events.push_back(command::StartWorkers{});
 }
 
 void Lifecycle::stop_workers(Instant now, RunOutbox& out) {
   assert(state_ == State::kTraining);
   become(State::kDraining, now);
-  out.events.emplace_back(command::StopWorkers{});
+  out.events.push_back(command::StopWorkers{});
 }
 
 void Lifecycle::on_workers_stopped(Instant now) {
@@ -82,7 +82,7 @@ void Lifecycle::adopt_stop(const StopOrder& order, Instant now, RunOutbox& out) 
   if (stop_order_ && !order.is_before(*stop_order_)) return;
   ticks_.announce_change(now);
   if (std::exchange(stop_order_, order)) return;
-  out.events.emplace_back(notice::StopOrdered{order.peer, order.reason});
+  out.events.push_back(notice::StopOrdered{order.peer, order.reason});
   if (state_ == State::kTraining) stop_workers(now, out);
   if (state_ == State::kFollowing) become(State::kStopped, now);
 }
@@ -104,13 +104,13 @@ void Lifecycle::confirm(Instant now, RunOutbox& out) {
   assert(state_ == State::kStopped && final_record_);
   target_run_ = 0;  // A run with a result is never given up.
   become(State::kConfirmed, now);
-  out.events.emplace_back(notice::StateConfirmed{final_record_->leader});
+  out.events.push_back(notice::StateConfirmed{final_record_->leader});
 }
 
 void Lifecycle::finish(Instant now, RunOutbox& out) {
   assert(state_ == State::kConfirmed);
   become(State::kDone, now);
-  out.events.emplace_back(command::ExportModel{});
+  out.events.push_back(command::ExportModel{});
 }
 
 // ── Leaving ──

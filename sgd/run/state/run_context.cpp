@@ -98,7 +98,7 @@ bool RunContext::try_take_task(Instant now, RunOutbox& out, bool is_capable) {
   }
   if (current.members_ahead() > 0 &&
       std::exchange(bypassed_leader_, current.leader()) != current.leader()) {
-    out.events.emplace_back(notice::LeaderBypassed{bypassed_leader_});
+    out.events.push_back(notice::LeaderBypassed{bypassed_leader_});
   }
   return true;
 }
@@ -118,7 +118,7 @@ void RunContext::check_overflow(Instant now, RunOutbox& out) {
   const SharedSums& sums = replica_->sums();
   if (const std::int64_t index = sums.overflowed_index(); index >= 0 && !stop_order()) {
     const std::size_t rank = static_cast<std::size_t>(index) / sums.layout().outputs();
-    out.events.emplace_back(notice::SumOverflowed{spec_->constants.feature_ids[rank]});
+    out.events.push_back(notice::SumOverflowed{spec_->constants.feature_ids[rank]});
     request_stop("overflow", now, out);
   }
   if (sums.updates() > ByteReader::kMaxCounter / 2) request_stop("overflow", now, out);
@@ -152,7 +152,7 @@ void RunContext::continue_evaluation(Instant now, RunOutbox& out) {
   const double at_s = kind == EvaluationKind::kPeriodic ? elapsed_s(now) : stopped_at_s();
   EvaluationRequest request = evaluator_.begin(kind, std::move(sums), at_s);
   request.skips_finish = lifecycle().is_interrupted();
-  out.events.emplace_back(command::Evaluate{std::move(request)});
+  out.events.push_back(command::Evaluate{std::move(request)});
 }
 
 // ── Time ──

@@ -40,7 +40,7 @@ void AntiEntropy::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant 
   const bool has_state = heartbeat.phase >= Phase::kTraining;
   if (has_state && heartbeat.applied_hash == replica.applied_hash() &&
       heartbeat.digest != replica.digest() && !std::exchange(has_mismatch_, true)) {
-    out.events.emplace_back(notice::DigestMismatch{from});
+    out.events.push_back(notice::DigestMismatch{from});
   }
 }
 
@@ -182,7 +182,7 @@ void AntiEntropy::trim_delta_log(Instant now) {
 void AntiEntropy::fall_back_to_snapshot(PeerId source, Instant now, RunOutbox& out) {
   if (std::exchange(needs_snapshot_, true)) return;
   if (!behind_since_) behind_since_ = now;
-  out.events.emplace_back(notice::FellBehind{source});
+  out.events.push_back(notice::FellBehind{source});
 }
 
 // With a final record, only members that hold the final state can help. Before that, prefer the
@@ -237,7 +237,7 @@ bool AntiEntropy::try_install(const StateSnapshot& state, PeerId donor, Instant 
   // A gap that no member can fill would block all later deltas of this origin, so start a new
   // origin.
   if (const std::uint64_t lost = replica.lost_local_deltas(); lost > 0) {
-    out.events.emplace_back(notice::WorkLost{lost});
+    out.events.push_back(notice::WorkLost{lost});
     replica.switch_origin(OriginId(run_.local().generate_id()));
   }
   run_.mode().on_snapshot_installed(state, now);

@@ -176,7 +176,7 @@ void Termination::adopt(const FinalRecord& record, std::optional<BestModel> best
   run_.lifecycle().adopt_stop(record.stop, now, out);
   run_.lifecycle().adopt_record(record, now);
   run_.evaluator().set_history(record.history, run_.replica().sums().copy_scalars(), now);
-  out.events.emplace_back(notice::HistoryChanged{});
+  out.events.push_back(notice::HistoryChanged{});
   confirm_if_equal(now, out);
 }
 
@@ -264,14 +264,14 @@ void Termination::set_links(UploadLinks links, Instant now, RunOutbox& out) {
   if (links_) return;
   links_ = std::move(links);
   run_.local().ticks().announce_change(now);
-  out.events.emplace_back(notice::LinksKnown{});
+  out.events.push_back(notice::LinksKnown{});
 }
 
 void Termination::upload_if_due(Instant now, RunOutbox& out) {
   const auto has_links = [](const Peer& peer) { return peer.heartbeat.has_links; };
   if (is_uploader_ || links_ || run_.peers().any_in_run(has_links)) return;
   is_uploader_ = run_.try_take_task(now, out, /*is_capable=*/run_.local().options().can_upload);
-  if (is_uploader_) out.events.emplace_back(command::UploadResults{});
+  if (is_uploader_) out.events.push_back(command::UploadResults{});
 }
 
 bool Termination::can_exit(Instant now) const {

@@ -171,7 +171,7 @@ bool Rounds::apply(RoundCommit commit, Instant now, RunOutbox& out) {
                               &OriginCut::origin, &OriginCut::origin);
   cuts.insert(cuts.end(), dropped.begin(), dropped.end());
   if (!replica_.is_frozen() && !replica_.commit(cuts)) {
-    out.events.emplace_back(notice::FellBehind{coordinator_.id});
+    out.events.push_back(notice::FellBehind{coordinator_.id});
     return false;
   }
   const bool is_later = commit.round > commit_.round;
@@ -182,7 +182,7 @@ bool Rounds::apply(RoundCommit commit, Instant now, RunOutbox& out) {
                             replica_.last_committed_seq(replica_.self()) >= contribution_.last_seq;
   if (is_member() && is_committed) contribution_.committed_at = now;
   next_deadline_ = now;
-  if (is_later) out.events.emplace_back(notice::RoundCommitted{{.round = commit_.round}});
+  if (is_later) out.events.push_back(notice::RoundCommitted{{.round = commit_.round}});
   return true;
 }
 
@@ -272,9 +272,9 @@ void Rounds::on_report(PeerId from, const RoundReport& report, Instant now, RunO
 void Rounds::set_coordinator(PeerId peer, std::uint64_t term, std::string reason, Instant now,
                              RunOutbox& out) {
   if (peer == 0) {
-    out.events.emplace_back(notice::CoordinatorLost{coordinator_.id, reason});
+    out.events.push_back(notice::CoordinatorLost{coordinator_.id, reason});
   } else {
-    out.events.emplace_back(notice::CoordinatorChanged{peer, term, reason});
+    out.events.push_back(notice::CoordinatorChanged{peer, term, reason});
   }
   if (peer == self_) {
     timing_.opened_at = timing_.deltas_received_at = now;

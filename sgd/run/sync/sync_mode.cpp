@@ -294,7 +294,7 @@ void SyncMode::on_round_committed(Instant now, RunOutbox& out) {
   if (summary.contributors == 0 || before == Instant{}) return;
   summary.seconds = seconds_between(before, now);
   last_ = summary;
-  out.events.emplace_back(notice::RoundCommitted{summary});
+  out.events.push_back(notice::RoundCommitted{summary});
   ++(summary.contributors < feeder_.trainers(now).size() ? partial_total_ : complete_total_);
 }
 
