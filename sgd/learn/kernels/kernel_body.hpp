@@ -96,13 +96,15 @@ inline float l1_threshold(const WindowParams& params, double weight) {
 
 /// Trains a model with one output. Computes all margins of a group of rows first, without branches,
 /// so that the loads of different rows overlap. Then updates the rows that have a nonzero slope.
-template <class Groups, Loss kLoss, bool kL1>
+template <class Groups, Loss kLoss>
 void train_single_output(const TrainingRows& rows, RowRange range, const WindowParams& params,
                          LocalModelView model, WindowStats& stats) {
   // The logistic loss updates every row, so a small group keeps the rows in the L1 cache. With the
   // squared losses, similar rows in one group overshoot together, and more so in a larger group.
   constexpr std::uint32_t kGroup = kLoss == Loss::kHinge ? 16 : 4;
   const Groups groups(rows.unverified(), model, stats);  // the worker has verified the checksums
+  const auto dot_one =
+      params.l1 > 0.0 ? &Groups::template dot_one<true> : &Groups::template dot_one<false>;
   const float* const row_targets = rows.targets().data();
   const float* const sample_weights = rows.weights().empty() ? nullptr : rows.weights().data();
   const auto lookahead = static_cast<float>(params.lookahead);
@@ -113,7 +115,7 @@ void train_single_output(const TrainingRows& rows, RowRange range, const WindowP
     const auto size = static_cast<std::uint32_t>(std::min<std::uint64_t>(kGroup, end - first));
     float dot[kGroup] = {};
     float target[kGroup] = {};
-    groups.template dot_one<kL1>({first, size}, l1_threshold(params, stats.weight), dot);
+    (groups.*dot_one)({first, size}, l1_threshold(params, stats.weight), dot);
     for (std::uint32_t r = 0; r < size; ++r) target[r] = row_targets[first + r];
     const auto denominator = static_cast<float>(params.denominator + growth * stats.weight);
     const double update_weight = params.weight_after(stats.updates);
@@ -260,17 +262,19 @@ inline void compute_row_steps(const TrainingRows& rows, const Groups& groups, st
 
 /// Trains a model with several outputs. One pass over a group of rows computes all their scores,
 /// and a second pass updates the weights.
-template <class Groups, Loss kLoss, bool kL1>
+template <class Groups, Loss kLoss>
 void train_multi_output(const TrainingRows& rows, RowRange range, const WindowParams& params,
                         LocalModelView model, WindowStats& stats) {
   const Groups groups(rows.unverified(), model, stats);  // the worker has verified the checksums
   const std::size_t outputs = params.bias.size();
+  const auto dot_many =
+      params.l1 > 0.0 ? &Groups::template dot_many<true> : &Groups::template dot_many<false>;
   const std::uint32_t group_size = groups.group_size();
   float* const dots = stats.scratch.data() + outputs;
   float* const steps = dots + group_size * outputs;
   for (std::uint32_t done = 0; done < range.count; done += group_size) {
     const RowRange group{range.first + done, std::min(group_size, range.count - done)};
-    groups.template dot_many<kL1>(group, l1_threshold(params, stats.weight), dots);
+    (groups.*dot_many)(group, l1_threshold(params, stats.weight), dots);
     for (std::uint32_t r = 0; r < group.count; ++r) {
       compute_row_steps<kLoss>(rows, groups, group.first + r, params, dots + r * outputs,
                                steps + r * outputs, stats);
@@ -280,22 +284,15 @@ void train_multi_output(const TrainingRows& rows, RowRange range, const WindowPa
   }
 }
 
-template <class Groups, Loss kLoss, bool kL1>
+template <class Groups, Loss kLoss>
 void dispatch_by_outputs(const TrainingRows& rows, RowRange range, const WindowParams& params,
                          LocalModelView model, WindowStats& stats) {
   if constexpr (!is_regression(kLoss)) {  // a regression has one output
     if (params.bias.size() > 1) {
-      return train_multi_output<Groups, kLoss, kL1>(rows, range, params, model, stats);
+      return train_multi_output<Groups, kLoss>(rows, range, params, model, stats);
     }
   }
-  train_single_output<Groups, kLoss, kL1>(rows, range, params, model, stats);
-}
-
-template <class Groups, Loss kLoss>
-void dispatch_by_l1(const TrainingRows& rows, RowRange range, const WindowParams& params,
-                    LocalModelView model, WindowStats& stats) {
-  (params.l1 > 0.0 ? dispatch_by_outputs<Groups, kLoss, true>
-                   : dispatch_by_outputs<Groups, kLoss, false>)(rows, range, params, model, stats);
+  train_single_output<Groups, kLoss>(rows, range, params, model, stats);
 }
 
 template <class Groups>
@@ -303,15 +300,15 @@ void dispatch_by_loss(const TrainingRows& rows, RowRange range, Loss loss,
                       const WindowParams& params, LocalModelView model, WindowStats& stats) {
   switch (loss) {
     case Loss::kHinge:
-      return dispatch_by_l1<Groups, Loss::kHinge>(rows, range, params, model, stats);
+      return dispatch_by_outputs<Groups, Loss::kHinge>(rows, range, params, model, stats);
     case Loss::kLogistic:
-      return dispatch_by_l1<Groups, Loss::kLogistic>(rows, range, params, model, stats);
+      return dispatch_by_outputs<Groups, Loss::kLogistic>(rows, range, params, model, stats);
     case Loss::kSquaredHinge:
-      return dispatch_by_l1<Groups, Loss::kSquaredHinge>(rows, range, params, model, stats);
+      return dispatch_by_outputs<Groups, Loss::kSquaredHinge>(rows, range, params, model, stats);
     case Loss::kSquared:
-      return dispatch_by_l1<Groups, Loss::kSquared>(rows, range, params, model, stats);
+      return dispatch_by_outputs<Groups, Loss::kSquared>(rows, range, params, model, stats);
     case Loss::kHuber:
-      return dispatch_by_l1<Groups, Loss::kHuber>(rows, range, params, model, stats);
+      return dispatch_by_outputs<Groups, Loss::kHuber>(rows, range, params, model, stats);
   }
 }
 

@@ -18,6 +18,8 @@
 //   scaled_square()   returns Σ x_j²·im_j for one row and output
 //   count_entries()   returns the number of values in the rows
 //
+// The long loops are not inlined, so that they are compiled once and not for each loss.
+//
 // Like kernel_body.hpp, this header must be included after the pragma that selects the target.
 
 namespace hogwild::sgd {
@@ -77,7 +79,7 @@ class SparseGroups {
 
   /// Lists the rows with a nonzero step first, so that the loop has no unpredictable branch.
   template <std::uint32_t kMaxRows>
-  void update_one(RowRange group, const float* step) const {
+  [[gnu::noinline]] void update_one(RowRange group, const float* step) const {
     std::uint32_t active[kMaxRows];
     std::uint32_t count = 0;
     for (std::uint32_t r = 0; r < group.count; ++r) {
@@ -94,7 +96,7 @@ class SparseGroups {
   }
 
   /// Skips the outputs with a zero step if at most 1 in 8 is nonzero.
-  void update_many(RowRange group, const float* step) const {
+  [[gnu::noinline]] void update_many(RowRange group, const float* step) const {
     const std::size_t outputs = outputs_;
     const LocalModelView model = model_;
     std::size_t active = 0;
@@ -125,7 +127,7 @@ class SparseGroups {
     }
   }
 
-  [[nodiscard]] float scaled_square(std::uint64_t row, std::size_t output) const {
+  [[nodiscard, gnu::noinline]] float scaled_square(std::uint64_t row, std::size_t output) const {
     float sum = 0.0F;
     for (std::uint64_t i = start_[row]; i < start_[row + 1]; ++i) {
       sum += value_[i] * value_[i] * model_.inverse_scale[feature_[i] * outputs_ + output];
@@ -236,12 +238,12 @@ class DenseGroups {
   }
 
   template <std::uint32_t kMaxRows>
-  void update_one(RowRange group, const float* step) const {
+  [[gnu::noinline]] void update_one(RowRange group, const float* step) const {
     if (!sum_steps(group, step)) return;
     for (std::size_t j = 0; j < columns_; ++j) model_.u[j] += model_.inverse_scale[j] * buffer_[j];
   }
 
-  void update_many(RowRange group, const float* step) const {
+  [[gnu::noinline]] void update_many(RowRange group, const float* step) const {
     if (!sum_steps(group, step)) return;
     for (std::size_t j = 0, i = 0; j < columns_; ++j) {
       for (std::size_t c = 0; c < outputs_; ++c, ++i) {
@@ -250,7 +252,7 @@ class DenseGroups {
     }
   }
 
-  [[nodiscard]] float scaled_square(std::uint64_t row, std::size_t output) const {
+  [[nodiscard, gnu::noinline]] float scaled_square(std::uint64_t row, std::size_t output) const {
     const float* const value = value_ + row * columns_;
     float sum = 0.0F;
     for (std::size_t j = 0; j < columns_; ++j) {
