@@ -37,7 +37,13 @@ double fit_residual_spread(const Eigen::MatrixXd& x, const Eigen::VectorXd& y) {
     const Eigen::MatrixXd weighted = weight.asDiagonal() * x;
     Eigen::MatrixXd gram = weighted.transpose().lazyProduct(x);  // compiles much faster than *
     gram.diagonal() *= 1 + 1e-10;  // columns may be linearly dependent
-    residual = y - x * gram.ldlt().solve(weighted.transpose() * y);
+    // A column of zeros gets the coefficient 0.
+    for (Eigen::Index j = 0; j < gram.rows(); ++j) {
+      if (gram(j, j) == 0.0) gram(j, j) = 1.0;
+    }
+    const Eigen::VectorXd moments = weighted.transpose().lazyProduct(y);
+    const Eigen::VectorXd coefficients = gram.llt().solve(moments);
+    residual = y - x.lazyProduct(coefficients);
   }
 }
 

@@ -2,9 +2,11 @@
 
 #include <Eigen/Eigenvalues>
 #include <algorithm>
+#include <limits>
 #include <vector>
 
 #include "sgd/base/mix64.hpp"
+#include "sgd/learn/kernels/dense_products.hpp"
 #include "sgd/learn/solver/ordered_sum.hpp"
 
 namespace hogwild::sgd {
@@ -14,6 +16,29 @@ constexpr Eigen::Index kMaxRank = 64;
 constexpr std::uint64_t kCovarianceRows = 4096;
 /// Keeps divisions finite for constant columns, without curvature and without regularization.
 constexpr double kMinCurvature = 1e-12;
+
+// Eigen instantiates its kernels for each shape of expression, so all products go through these
+// two.
+
+/// Returns a·b.
+Eigen::MatrixXd product(const Eigen::MatrixXd& a, const Eigen::MatrixXd& b) {
+  Eigen::MatrixXd result(a.rows(), b.cols());
+  const DenseBlock<double> block{b.data(), static_cast<std::size_t>(b.cols()),
+                                 static_cast<std::size_t>(b.rows())};
+  kPortableDenseKernels.doubles.multiply(block, a.data(), static_cast<std::size_t>(a.rows()),
+                                         result.data());
+  return result;
+}
+
+/// Returns a·bᵀ.
+Eigen::MatrixXd product_transposed(const Eigen::MatrixXd& a, const Eigen::MatrixXd& b) {
+  Eigen::MatrixXd result = Eigen::MatrixXd::Zero(a.rows(), b.rows());
+  const DenseBlock<double> block{a.data(), static_cast<std::size_t>(a.cols()),
+                                 static_cast<std::size_t>(a.rows())};
+  kPortableDenseKernels.doubles.add_transposed(block, b.data(), static_cast<std::size_t>(b.rows()),
+                                               result.data());
+  return result;
+}
 
 /// Computes weighted means over a sample of the rows.
 class RowSample {
@@ -33,7 +58,7 @@ class RowSample {
   /// Returns `directions` (rank, features) times the covariance around `mean`.
   [[nodiscard]] Eigen::MatrixXd multiply_covariance(const Eigen::MatrixXd& directions,
                                                     const Eigen::VectorXd& mean) const {
-    const Eigen::VectorXd offsets = -directions * mean;
+    const Eigen::VectorXd offsets = -product(directions, mean);
     // A scorer for each block would convert the weights each time.
     struct Projector {
       const TrainingRows& rows;
@@ -88,6 +113,35 @@ class RowSample {
   double total_weight_ = 0.0;
 };
 
+/// The eigenvalues of a symmetric matrix in ascending order, and an eigenvector (column) for each.
+struct Eigensystem {
+  Eigen::VectorXd values;
+  Eigen::MatrixXd vectors;
+};
+
+/// Decomposes the symmetric matrix that has the lower triangle of `matrix`, which is not empty.
+///
+/// SelfAdjointEigenSolver::compute() takes the same steps, but also has a blocked algorithm for
+/// large matrices, which takes seconds to compile.
+Eigensystem decompose_symmetric(Eigen::MatrixXd matrix) {
+  // Eigen's test for convergence expects entries of about 1.
+  const double scale = std::max(matrix.cwiseAbs().maxCoeff(), std::numeric_limits<double>::min());
+  matrix /= scale;
+  const Eigen::Tridiagonalization<Eigen::MatrixXd> reduced(matrix);
+  Eigen::SelfAdjointEigenSolver<Eigen::MatrixXd> solver;
+  solver.computeFromTridiagonal(reduced.diagonal(), reduced.subDiagonal());
+  Eigensystem result{scale * solver.eigenvalues(), solver.eigenvectors()};
+  const Eigen::VectorXd factors = reduced.householderCoefficients();
+  for (Eigen::Index k = matrix.rows() - 2; k >= 0; --k) {
+    Eigen::VectorXd reflector = reduced.packedMatrix().col(k);
+    reflector.head(k + 1).setZero();
+    reflector[k + 1] = 1.0;
+    for (auto vector : result.vectors.colwise())
+      vector -= factors[k] * reflector.dot(vector) * reflector;
+  }
+  return result;
+}
+
 /// The result of whiten().
 struct Whitened {
   Eigen::MatrixXd rows{};
@@ -99,19 +153,18 @@ struct Whitened {
 Whitened whiten(const Eigen::MatrixXd& rows, const Eigen::MatrixXd& gram, double tolerance) {
   const Whitened none{.rows = Eigen::MatrixXd(0, rows.cols())};
   if (gram.size() == 0 || !gram.allFinite()) return none;
-  const Eigen::SelfAdjointEigenSolver<Eigen::MatrixXd> solver(gram);
-  const Eigen::VectorXd& ascending = solver.eigenvalues();
+  const auto [ascending, vectors] = decompose_symmetric(gram);
   const Eigen::Index rank =
       (ascending.array() > tolerance * ascending.cwiseAbs().maxCoeff()).count();
   const Eigen::MatrixXd transform = ascending.tail(rank).cwiseSqrt().cwiseInverse().asDiagonal() *
-                                    solver.eigenvectors().rightCols(rank).transpose();
-  return {transform * rows, ascending.tail(rank)};
+                                    vectors.rightCols(rank).transpose();
+  return {product(transform, rows), ascending.tail(rank)};
 }
 
 /// Returns orthonormal rows that span `rows`, and the squares of its singular values.
 Whitened orthonormalize(const Eigen::MatrixXd& rows) {
   constexpr double kTolerance = 1e-10;
-  return whiten(rows, rows * rows.transpose(), kTolerance);
+  return whiten(rows, product_transposed(rows, rows), kTolerance);
 }
 
 /// Returns a fixed matrix of pseudo-random numbers between −1 and 1.
@@ -127,12 +180,13 @@ Eigen::MatrixXd make_random_directions(Eigen::Index features) {
 void fit_remainder(const Eigen::ArrayXd& variances, ColumnCovariance& covariance) {
   constexpr double kMinShare = 0.05;  // A smaller share would magnify the error of the estimate.
   const Eigen::MatrixXd squares = covariance.directions.array().square();
-  const Eigen::ArrayXd explained = squares.transpose() * covariance.variances;
+  const Eigen::ArrayXd explained = product(squares.transpose(), covariance.variances);
   covariance.remaining_shares = (1.0 - squares.colwise().sum().array()).max(0.0).transpose();
   covariance.remaining_variances = (variances - explained).max(1e-6 * variances) /
                                    covariance.remaining_shares.array().max(kMinShare);
   // The Nyström method underestimates eigenvalues that hardly stand out from the rest.
-  covariance.variances = covariance.variances.cwiseMax(squares * covariance.remaining_variances);
+  covariance.variances =
+      covariance.variances.cwiseMax(product(squares, covariance.remaining_variances));
 }
 
 }  // namespace
@@ -153,7 +207,8 @@ ColumnCovariance estimate_covariance(const TrainingRows& rows, bool is_centred,
       search.multiply_covariance(make_random_directions(rows.feature_count()), covariance.mean));
   if (found.rows.rows() > 0) {
     const Eigen::MatrixXd image = measured.multiply_covariance(found.rows, covariance.mean);
-    found = orthonormalize(whiten(image, image * found.rows.transpose(), kFloatTolerance).rows);
+    found =
+        orthonormalize(whiten(image, product_transposed(image, found.rows), kFloatTolerance).rows);
   }
   covariance.directions = std::move(found.rows);
   covariance.variances = std::move(found.eigenvalues);
@@ -174,21 +229,22 @@ Eigen::VectorXd KroneckerHessian::solve(const Eigen::VectorXd& vector, double l2
   const Eigen::Index outputs = curvatures_.size();
   const Eigen::MatrixXd& directions = covariance_->directions;
   const auto divide = [&](const Eigen::MatrixXd& matrix, const Eigen::VectorXd& variances) {
-    const Eigen::ArrayXXd divisors = (curvatures_ * variances.transpose()).array();
-    return Eigen::MatrixXd(matrix.array() / (divisors + l2 + kMinCurvature));
+    const Eigen::MatrixXd divisors = product_transposed(curvatures_, variances);
+    return Eigen::MatrixXd(matrix.array() / (divisors.array() + l2 + kMinCurvature));
   };
   const Eigen::VectorXd intercepts = vector.head(outputs);
   const Eigen::MatrixXd centred =
       vector.tail(vector.size() - outputs).reshaped(outputs, directions.cols()) -
-      intercepts * covariance_->mean.transpose();
-  const Eigen::MatrixXd leading = centred * directions.transpose();
+      product_transposed(intercepts, covariance_->mean);
+  const Eigen::MatrixXd leading = product_transposed(centred, directions);
   Eigen::MatrixXd weights =
-      divide(centred - leading * directions, covariance_->remaining_variances);
+      divide(centred - product(leading, directions), covariance_->remaining_variances);
   const Eigen::MatrixXd correction =
-      divide(leading, covariance_->variances) - weights * directions.transpose();
-  weights.noalias() += correction * directions;
+      divide(leading, covariance_->variances) - product_transposed(weights, directions);
+  weights += product(correction, directions);
   Eigen::VectorXd result(vector.size());
-  result << intercepts.cwiseQuotient(curvatures_) - weights * covariance_->mean, weights.reshaped();
+  result << intercepts.cwiseQuotient(curvatures_) - product(weights, covariance_->mean),
+      weights.reshaped();
   return result;
 }
 

@@ -117,7 +117,8 @@ Eigen::MatrixXd QuadraticModel::regularized_head() const {
 Eigen::VectorXd QuadraticModel::precondition(const Eigen::VectorXd& vector) const {
   if (kronecker_) return kronecker_->solve(vector, l2_);
   Eigen::VectorXd result = vector.array() / (hessian_.diagonal.array() + l2_ + kDamping);
-  result.head(factors_.rows()) = factors_.solve(vector.head(factors_.rows()));
+  const Eigen::VectorXd head = vector.head(factors_.rows());
+  result.head(factors_.rows()) = Eigen::VectorXd(factors_.solve(head));
   return result;
 }
 
