@@ -55,7 +55,7 @@ sgd_learn_lib = static_library('hogwild_sgd_learn',
 sgd_solver_lib = static_library('hogwild_sgd_solver',
   files(
     'learn/solver/kronecker_hessian.cpp', 'learn/solver/mean_loss.cpp', 'learn/solver/problem_size.cpp',
-    'learn/solver/quadratic_model.cpp', 'learn/solver/row_loss.cpp', 'learn/solver/solver.cpp'),
+    'learn/solver/quadratic_model.cpp', 'learn/solver/row_loss.cpp', 'learn/solver/solver.cpp', 'job/initial_gradients.cpp'),
   include_directories: root_include, dependencies: [eigen, sgd_data_dep], cpp_args: data_args)
 sgd_learn_dep = declare_dependency(link_with: [sgd_solver_lib, sgd_learn_lib, sgd_kernels_lib, sgd_weights_lib] + sgd_dense_libs,
   dependencies: sgd_data_dep)

@@ -2,13 +2,13 @@
 
 #include <fmt/format.h>
 
-#include <Eigen/Core>
 #include <algorithm>
 #include <boost/json/array.hpp>
 #include <cmath>
 #include <cstddef>
 #include <cstdint>
 #include <limits>
+#include <numeric>
 #include <utility>
 
 #include "daemon/training/folds.hpp"
@@ -28,9 +28,11 @@ struct FoldScores {
   template <class Getter>
   FoldScores(const GridSearchResult& result, Getter get_score) {
     for (const sgd::Evaluation& fold : result.folds) values.push_back(std::invoke(get_score, fold));
-    const auto all = Eigen::ArrayXd::Map(values.data(), std::ssize(values));
-    mean = all.mean();
-    stddev = std::sqrt((all - mean).square().sum() / static_cast<double>(all.size() - 1));
+    const auto count = static_cast<double>(values.size());
+    mean = std::accumulate(values.begin(), values.end(), 0.0) / count;
+    double squares = 0.0;
+    for (const double value : values) squares += (value - mean) * (value - mean);
+    stddev = std::sqrt(squares / (count - 1));
   }
 
   std::vector<double> values;
