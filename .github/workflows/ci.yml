@@ -29,6 +29,7 @@ jobs:
     env:
       CCACHE_DIR: /var/cache/ccache
       CCACHE_MAXSIZE: 1G
+      E2E_USER: nobody
       TIER: ${{ matrix.tier }}
     steps:
       - name: Install git

@@ -11,7 +11,7 @@ cd "$repository"
 arm_build=$repository/build-arm
 root=$arm_build/root
 
-install_packages g++-aarch64-linux-gnu mmdebstrap python3-pytest qemu-user || die 1 'cannot install the tools for Arm'
+install_packages g++-aarch64-linux-gnu mmdebstrap python3-pytest python3-pytest-timeout qemu-user || die 1 'cannot install the tools for Arm'
 build_targets daemon/hogwild
 mkdir -p "$arm_build"
 

@@ -10,6 +10,8 @@ venv=$build/venv
 
 # Lets all clones share one compiler cache, if ccache is installed.
 export CCACHE_BASEDIR="$repository" CCACHE_NOHASHDIR=1
+# Many container images set this. Each Python process of the tests would then compile scikit-learn again.
+unset PYTHONDONTWRITEBYTECODE
 
 # ---- Results --------------------------------------------------------------------------------------------------------
 
@@ -77,13 +79,18 @@ pip_install() {
   "$venv/bin/python" -m pip install --quiet --disable-pip-version-check --no-compile --retries 1 --requirement "$1"
 }
 
+# try_pip_install REQUIREMENTS_FILE: tests whose packages are still missing are skipped.
+try_pip_install() {
+  pip_install "$1" || say "Could not install all of $1"
+}
+
 # prepare_pytest [REQUIREMENTS_FILE]: provides pytest, and the packages in the file if PyPI can be reached.
 prepare_pytest() {
-  try_install_packages python3-pytest python3-pytest-xdist python3-venv ca-certificates
+  try_install_packages python3-pytest python3-pytest-timeout python3-pytest-xdist python3-venv ca-certificates
   prepare_python
-  python -c 'import xdist' 2>/dev/null || python -m pip install --quiet pytest pytest-xdist ||
-    die 1 'the tests need pytest and pytest-xdist'
-  if [ $# -gt 0 ]; then pip_install "$1" || say "Could not install all of $1"; fi
+  python -c 'import pytest_timeout, xdist' 2>/dev/null || python -m pip install --quiet pytest pytest-timeout pytest-xdist ||
+    die 1 'the tests need pytest, pytest-timeout and pytest-xdist'
+  if [ $# -gt 0 ]; then try_pip_install "$1"; fi
 }
 
 # ---- Steps ----------------------------------------------------------------------------------------------------------
@@ -103,8 +110,9 @@ meson_test() {
   mv -- "$1"/meson-logs/*.boost.xml "$reports" && return "$meson_status"
 }
 
+# run_unit_tests MESON_TEST_OPTION...: builds the unit tests, and runs those that the options select.
 run_unit_tests() {
-  compile "$build" unit_tests && meson_test "$build" --no-rebuild --no-suite fuzz
+  compile "$build" unit_tests && meson_test "$build" --no-rebuild "$@"
 }
 
 # sanitize NAME SANITIZERS [MESON_TEST_OPTION...]: builds unit tests in build/NAME, and runs them.
@@ -119,29 +127,26 @@ run_pytest() {
   "$venv/bin/python" -m pytest "--junitxml=$reports/pytest.xml" "$@"
 }
 
-# Runs pytest so that tests can create network namespaces. Users other than root need a user namespace for that.
-run_pytest_with_namespaces() {
+# Runs pytest as the user $E2E_USER, who then can neither write to the checkout nor create a user namespace. Needs root.
+#
+# The kernel refuses user namespaces in a chroot. The checkout appears there as /mnt, because the user may not be
+# allowed to enter its parent directories.
+run_pytest_unprivileged() {
+  new_root=$(mktemp -d) && home=$(mktemp -d) && chown "$E2E_USER" "$home" || return
+  pytest_status=0
   # shellcheck disable=SC2016 # the inner shell expands it
-  loopback_up='PATH=$PATH:/usr/sbin:/sbin ip link set lo up'
-  if [ "$(id -u)" -ne 0 ] && unshare --map-root-user --net --mount sh -c "$loopback_up" 2>/dev/null; then
-    # By default pytest would use /tmp/pytest-of-root, which may belong to the real root.
-    unshare --map-root-user --net --mount sh -c "$loopback_up"' && exec "$@"' sh \
-      "$venv/bin/python" -m pytest "--basetemp=$build/pytest-tmp" "--junitxml=$reports/pytest.xml" "$@"
-  else
-    run_pytest "$@"
-  fi
+  unshare --mount sh -c 'mount --rbind / "$0" && mount --bind -o ro . "$0/mnt" && exec chroot "$0" "$@"' "$new_root" \
+    setpriv --reuid "$E2E_USER" --regid "$(id -g "$E2E_USER")" --clear-groups \
+    env --chdir=/mnt HOME="$home" USER="$E2E_USER" LOGNAME="$E2E_USER" PYTHONPYCACHEPREFIX="$home/bytecode" \
+    PATH=/mnt/build/venv/bin:/usr/local/bin:/usr/bin:/bin \
+    python -m pytest -o "cache_dir=$home/cache" "--junitxml=$home/pytest.xml" "$@" || pytest_status=$?
+  cp "$home/pytest.xml" "$reports" || pytest_status=1
+  rmdir "$new_root"
+  rm -rf -- "$home"
+  return "$pytest_status"
 }
 
-# run_end_to_end TIER [PYTEST_ARGUMENT...]: runs the timing tests of a tier one at a time, then the others in parallel.
-run_end_to_end() {
-  tier=$1
-  shift
-  if [ $# -gt 0 ]; then
-    step "$tier end-to-end tests" run_pytest_with_namespaces -m "$tier" "$@"
-    return
-  fi
-  step "$tier timing tests" run_pytest_with_namespaces -m "$tier and timing"
-  # More workers than CPUs, because most tests wait for nodes most of the time.
-  step "$tier end-to-end tests" run_pytest_with_namespaces -m "$tier and not timing" \
-    --numprocesses $((3 * $(nproc))) --maxprocesses 16
+# in_parallel PYTEST_COMMAND...: runs the command with more workers than CPUs, because tests often wait for nodes.
+in_parallel() {
+  "$@" --numprocesses $((2 * $(nproc))) --maxprocesses 16
 }

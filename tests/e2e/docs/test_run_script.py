@@ -9,7 +9,7 @@ import subprocess
 import pytest
 
 from support import HOGWILD, LIMIT_SECONDS, REPOSITORY, TEST, TRAIN, clean_environment
-from support.wordnet import INSTALLED_WORDNET, NOUNS, needs_wordnet
+from support.wordnet import INSTALLED_WORDNET, needs_wordnet
 
 UNREACHABLE = "127.0.0.1:9"  # used as a proxy, so that no upload leaves this machine
 
@@ -38,6 +38,14 @@ def run_script(swarm, *arguments, script=REPOSITORY / "run.sh", **overrides):
     )
 
 
+def run_example(swarm, *arguments, **overrides):
+    """Runs the example in a copy of the scripts, because it writes its rows into the checkout."""
+    checkout, _ = copy_scripts(swarm)
+    (checkout / "build").mkdir()
+    (checkout / "build/wordnet").symlink_to(REPOSITORY / "build/wordnet")
+    return run_script(swarm, *arguments, script=checkout / "run.sh", TRAIN="", TEST="", **overrides)
+
+
 def test_a_run_takes_its_settings_from_the_environment(swarm):
     completed = run_script(swarm, "sync", "2", "", HOGWILD_EPOCHS="2", HOGWILD_LAMBDA="1e-3")
     assert completed.returncode == 0, completed.stdout + completed.stderr
@@ -50,7 +58,7 @@ def test_a_run_takes_its_settings_from_the_environment(swarm):
 def test_its_defaults_do_not_override_user_settings(swarm):
     config = swarm.write("run.toml", 'upload = "none"\nloss = "logistic"\n')
     settings = {"HOGWILD_MODE": "sync", "HOGWILD_UPDATES": "500000", "HOGWILD_CONFIG": str(config)}
-    completed = run_script(swarm, TRAIN="", TEST="", UPLOAD="", https_proxy=UNREACHABLE, **settings)
+    completed = run_example(swarm, UPLOAD="", https_proxy=UNREACHABLE, **settings)
     assert "Starting 4 nodes, sync" in completed.stdout
     # The example's limit of 5 epochs would have stopped the run earlier.
     assert "stop reason: updates" in completed.stdout
@@ -62,7 +70,7 @@ def test_its_defaults_do_not_override_user_settings(swarm):
 @needs_wordnet
 def test_the_example_takes_the_options_that_its_output_suggests(swarm):
     options = ["--epochs", "1", "--upload=none"]
-    completed = run_script(swarm, "sync", "1", *options, TRAIN="", TEST="", UPLOAD=f"http://{UNREACHABLE}")
+    completed = run_example(swarm, "sync", "1", *options, UPLOAD=f"http://{UNREACHABLE}")
     assert completed.returncode == 0, completed.stdout + completed.stderr
     assert re.search(r"= 1\.\d\d epochs", completed.stdout)
     assert UNREACHABLE not in completed.stdout
@@ -98,14 +106,15 @@ def test_only_the_example_is_uploaded_by_default(swarm):
 
 @needs_wordnet
 def test_in_a_pipe_the_example_runs_at_full_speed_and_reports_a_failed_upload_in_one_line(swarm):
-    completed = run_script(swarm, "async", "4", "1", TRAIN="", TEST="", UPLOAD="", https_proxy=UNREACHABLE)
+    completed = run_example(swarm, "async", "4", "1", UPLOAD="", https_proxy=UNREACHABLE)
     assert (completed.returncode, completed.stderr) == (0, ""), completed.stdout
     assert "slowed down" not in completed.stdout
     accuracy = float(re.search(r"(?m)^accuracy +([\d.]+) %", completed.stdout).group(1))
     assert accuracy == pytest.approx(95.1, abs=0.5)
     assert completed.stdout.count("test_loss") == 1  # the table of evaluations is not repeated
     assert re.search(r"^The upload to https://transfer\.sh failed \(.*refused\); ", completed.stdout.splitlines()[-1])
-    labels = collections.Counter(line.split("\t")[0] for line in NOUNS.read_text().splitlines())
+    nouns = swarm.directory / "checkout/build/wordnet-nouns.txt"
+    labels = collections.Counter(line.split("\t")[0] for line in nouns.read_text().splitlines())
     assert labels == {"living": 26626, "other": 55489}
 
 
