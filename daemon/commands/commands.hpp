@@ -1,8 +1,8 @@
 #pragma once
 
-// daemon/commands/ contains main() and the subcommands of the `hogwild` program.
+// daemon/commands/ contains the subcommands of the `hogwild` program.
 //
-// main() parses the command line into Options (daemon/options/) and calls one of the run_*()
+// dispatch.cpp parses the command line into Options (daemon/options/) and calls one of the run_*()
 // functions below. Each runs its command to completion and returns an ExitCode. Results go to
 // standard output, and errors to standard error through report_error().
 //

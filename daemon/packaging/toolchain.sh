@@ -194,6 +194,11 @@ can_link_statically() {
       $(pkg-config --static --libs openssl liblzma libutf8proc libzstd zlib) -lbz2 2>/dev/null
 }
 
+# Prints how many compilers fit into the available memory. The largest unit needs 2.4 GB.
+count_compilers_in_memory() {
+  awk '$1 == "MemAvailable:" { kilobytes = $2 } END { print int(kilobytes / 2400000) }' /proc/meminfo
+}
+
 # is_configured DIRECTORY: succeeds if the build directory is set up for the prepared toolchain.
 is_configured() {
   [ -f "$1/build.ninja" ] && [ "$(cat "$1/toolchain" 2>/dev/null)" = "$toolchain" ]
@@ -210,6 +215,8 @@ configure_build() (
   rm -rf -- "$directory/meson-private" # left by an interrupted set-up, or by another toolchain
   [ -f "$chart_js" ] || say 'Chart.js is not available, so the web page will show tables instead of charts.'
   if [ "${CI:-}" = true ]; then set -- --werror "$@"; fi
+  # Smaller units take longer in total, but need less memory.
+  if [ "$(count_compilers_in_memory)" -eq 0 ]; then set -- -Dunity_size=16 "$@"; fi
   {
     say '[properties]'
     if [ "$toolchain" = conda ]; then
@@ -231,9 +238,9 @@ configure_build() (
 compile() (
   cd "$1" || exit 1
   shift
-  jobs=$(awk -v cpus="$(nproc)" '$1 == "MemAvailable:" { jobs = int($2 / 1500000) }
-    END { if (jobs > cpus || jobs == "") jobs = cpus; print jobs < 1 ? 1 : jobs }' /proc/meminfo)
-  set -- ninja -j "$jobs" "$@"
+  jobs=$(count_compilers_in_memory)
+  if [ "$jobs" -gt "$(nproc)" ]; then jobs=$(nproc); fi
+  set -- ninja -j "$((jobs > 0 ? jobs : 1))" "$@"
   if setpriv --pdeathsig TERM true 2>/dev/null; then set -- setpriv --pdeathsig TERM "$@"; fi # the build ends with the script
   NINJA_STATUS='[%f/%t, %e s] ' exec "$@"
 )
@@ -253,7 +260,7 @@ build_targets() {
     if can_link_statically; then static=true; fi
     configure_build "$build" "-Dprefer_static=$static" || exit
   fi
-  [ -x "$build/daemon/hogwild" ] || say 'Compiling; this takes a few minutes on two cores'
+  [ -x "$build/daemon/hogwild" ] || say 'Compiling; this takes two to three minutes on two cores'
   compile "$build" "$@" || die 1 'the build failed'
   exec 9>&-
 }

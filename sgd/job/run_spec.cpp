@@ -22,7 +22,7 @@ constexpr std::size_t kMaxFeatureNamesBytes = std::size_t{1} << 28U;  // enough 
 constexpr std::size_t kMaxRecipeBytes = std::size_t{1} << 29U;        // enough for 2²⁴ features
 constexpr double kMaxRunSeconds = 1e9;                                // about 30 years
 /// The largest 0-based feature id.
-constexpr std::uint32_t kMaxFeatureId = DeclaredSchema::kMaxFeatures - 1;
+constexpr std::uint32_t kMaxZeroBasedFeatureId = DeclaredSchema::kMaxFeatures - 1;
 
 }  // namespace
 
@@ -58,7 +58,7 @@ std::size_t RunSpec::max_trainers() const {
 bool are_valid_feature_ids(std::vector<std::uint32_t> features) {
   std::ranges::sort(features);
   return std::ranges::adjacent_find(features) == features.end() &&
-         (features.empty() || features.back() <= kMaxFeatureId);
+         (features.empty() || features.back() <= kMaxZeroBasedFeatureId);
 }
 
 std::uint64_t count_segment_rows(const std::vector<SegmentSummary>& segments) {

@@ -2,7 +2,7 @@
 fuzz_targets = {
   'encryption': [['fuzz_encryption.cpp'], node_core_dep],
   'node': [['fuzz_node.cpp'], simulator_dep],
-  'http': [['fuzz_http.cpp'], http_dep],
+  'http': [['fuzz_http.cpp'], network_dep],
 }
 foreach name, target : fuzz_targets
   common = {'sources': target[0], 'build_by_default': false, 'include_directories': root_include}

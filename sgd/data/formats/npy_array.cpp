@@ -1,7 +1,6 @@
 #include "sgd/data/formats/npy_array.hpp"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>
@@ -92,7 +91,9 @@ std::optional<std::vector<std::uint64_t>> parse_shape(std::string_view text) {
 }  // namespace
 
 std::string NpyArray::format_shape() const {
-  return fmt::format("({}{})", fmt::join(shape_, ", "), shape_.size() == 1 ? "," : "");
+  std::string sizes;
+  for (const auto size : shape_) sizes += (sizes.empty() ? "" : ", ") + std::to_string(size);
+  return fmt::format("({}{})", sizes, shape_.size() == 1 ? "," : "");
 }
 
 Result<void> NpyArray::read_exactly(std::span<char> buffer) {

@@ -3,22 +3,10 @@
 //
 // Eigen selects its instructions by compiler flags, so the whole file is compiled for AVX2. If the
 // rest of the program shared an inline function with it, the linker could choose this file's copy,
-// which would crash on older CPUs. So the file uses nothing but Eigen, and gives Eigen a namespace
-// of its own. tests/e2e/learning/test_dense.py checks the symbols.
+// which would crash on older CPUs. So the file uses nothing but Eigen, and the build gives that
+// Eigen a namespace of its own. tests/e2e/learning/test_dense.py checks the symbols.
 
 #include "sgd/learn/kernels/dense_products.hpp"
-
-#define HOGWILD_JOIN_TOKENS(a, b) a##b
-#define HOGWILD_JOIN(a, b) HOGWILD_JOIN_TOKENS(a, b)
-#define Eigen HOGWILD_JOIN(EigenFor_, HOGWILD_DENSE_KERNELS)
-
-// Without these two, the order of the additions would depend on the size of the CPU's caches, and
-// for tiny products on the alignment of the result.
-#define EIGEN_NO_CPUID
-#define EIGEN_GEMM_TO_COEFFBASED_THRESHOLD 0
-// Eigen's temporary blocks up to this size are on the stack, so that a worker does not allocate.
-#define EIGEN_STACK_ALLOCATION_LIMIT 524288
-#define EIGEN_NO_IO
 
 #include <Eigen/Core>
 

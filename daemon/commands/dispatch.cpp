@@ -1,3 +1,5 @@
+#include "daemon/commands/dispatch.hpp"
+
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -24,7 +26,7 @@
 #include "daemon/os/http_token.hpp"
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
-#include "http/connection.hpp"
+#include "http/tls_context.hpp"
 #include "http/util/strings.hpp"
 
 namespace hogwild::daemon {
@@ -186,17 +188,18 @@ int run_command_line(int count, char** arguments) {
 }
 
 }  // namespace
-}  // namespace hogwild::daemon
 
-int main(int count, char** arguments) {
-  hogwild::daemon::reserve_standard_streams();
-  hogwild::daemon::install_signal_handlers();
+int run_program(int count, char** arguments) {
+  reserve_standard_streams();
+  install_signal_handlers();
   try {
-    return hogwild::daemon::run_command_line(count, arguments);
+    return run_command_line(count, arguments);
   } catch (const std::bad_alloc&) {
     std::fputs("hogwild: out of memory\n", stderr);
   } catch (const std::exception& error) {
-    hogwild::daemon::print_to(stderr, "hogwild: {}\n", error.what());
+    print_to(stderr, "hogwild: {}\n", error.what());
   }
-  return hogwild::daemon::kFailed;
+  return kFailed;
 }
+
+}  // namespace hogwild::daemon
