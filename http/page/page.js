@@ -88,12 +88,11 @@ async function failOver() {
   }
 }
 
-async function showNoResponse() {
+function showNoResponse() {
   const subject = isServer() ? "The server" : "This node";
   setHeadline("No response", $("origin").textContent);
   renderProblems([lastResponseMs ? `${subject} has not responded since ${formatTime(lastResponseMs)}. The page shows its last known state.`
                                  : `${subject} is not responding.`]);
-  if (failedPolls > 1) await failOver();  // Wait once, because all nodes exit together after a run.
 }
 
 async function refresh() {
@@ -102,8 +101,9 @@ async function refresh() {
   document.body.classList.toggle("stale", !isFresh && !hasEnded);
   document.body.classList.toggle("exited", !isFresh && hasEnded);
   if (!isFresh) {
-    ++failedPolls;
-    return hasEnded ? undefined : showNoResponse();
+    if (!hasEnded) showNoResponse();
+    if (++failedPolls > 1) await failOver();  // Wait once, because all nodes exit together after a run.
+    return;
   }
   lastResponseMs = Date.now();
   failedPolls = 0;
