@@ -179,9 +179,9 @@ void add_training(SummaryBuilder& summary, const RunOverview& run, const Trainin
                      format_display("{} repeated", sampling->repeated_blocks)});
   }
   if (training.waiting_ratio > 0.2) {
-    summary.add_row("limit",
-                    {format_percent(training.waiting_ratio) +
-                     " of the time workers wait for the network; more nodes will not help"});
+    summary.add_row("limit", {format_percent(training.waiting_ratio) +
+                                  " of the time workers wait for the network",
+                              "so more nodes will not help"});
   }
 }
 

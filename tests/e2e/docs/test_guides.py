@@ -183,7 +183,7 @@ class Reader:
         with contextlib.suppress(AssertionError):  # the assertion below also shows the screen
             wait_until(has_matched_or_exited, expected)
         # On a busy machine, `hogwild status` adds a line about the bottleneck.
-        screen = re.sub(r"(?m)^limit {5}.*\n", "", strip_ansi_escapes(terminal.read()))
+        screen = re.sub(r"(?m)^limit {5}.*\n.*\n", "", strip_ansi_escapes(terminal.read()))
         assert re.search(expected, screen), screen
 
     def stop_running_commands(self):
