@@ -8,10 +8,9 @@ from .process import REPOSITORY
 
 INSTALLED_WORDNET = pathlib.Path("/usr/share/wordnet/data.noun")
 UNPACKED_WORDNET = REPOSITORY / "build/wordnet" / INSTALLED_WORDNET.relative_to("/")
-NOUNS = REPOSITORY / "build/wordnet-nouns.txt"
 
 needs_wordnet = pytest.mark.skipif(
-    not (INSTALLED_WORDNET.exists() or NOUNS.exists() or (REPOSITORY / "build/wordnet").exists()),
+    not (INSTALLED_WORDNET.exists() or UNPACKED_WORDNET.exists()),
     reason="Debian's package wordnet-base is neither installed nor unpacked into build/wordnet",
 )
 
