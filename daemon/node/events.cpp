@@ -155,6 +155,10 @@ void Node::handle(const sgd::notice::RunEntered& notice) {
                       {"seed", spec.settings.seed}});
   timeline_.start();
   if (context_.options.mode == NodeMode::kIdle) return;
+  if (const auto limit = context_.run().rate_limit(); limit && !context_.options.rate) {
+    context_.log.event(LogLevel::kEvaluations, "rate_inherited",
+                       {{"rate", *limit}, {"hint", "--rate gives this node a limit of its own"}});
+  }
   if (const auto opened = results_.open(); !opened) {
     context_.log.warning("out_unusable",
                          {{"reason", opened.error()}, {"hint", "give this node another --out"}});

@@ -222,6 +222,10 @@ class Run {
   [[nodiscard]] PeerId leader() const { return run_ ? run_->ranking().leader() : 0; }
   /// Returns this member's updates per second, or 0 if the rate is unknown.
   [[nodiscard]] double local_rate() const { return run_ ? run_->feeder.rate() : 0.0; }
+  /// Returns this member's own or inherited limit in updates per second; see RowFeeder.
+  [[nodiscard]] std::optional<double> rate_limit() const {
+    return run_ ? run_->feeder.rate_limit() : std::nullopt;
+  }
   /// Returns the updates per second of all training members together.
   [[nodiscard]] double cluster_rate() const;
 

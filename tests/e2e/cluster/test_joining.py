@@ -41,6 +41,7 @@ def test_a_plain_join_through_the_url_of_a_node_inherits_its_rate_limit(swarm):
     seed = swarm.start("seed", "--train", "synth:rcv1?n=500", "--rate", rate, "--max-time", "10m")
     seed.await_training()
     joiner = swarm.start("joiner", "--join", f"http://{seed.http}/", env=UNNAMED)
+    joiner.await_log(f" event=rate_inherited rate={rate} ")
     joiner.await_own_updates()
     joiner.stop_run()
     joiner.assert_ends()
