@@ -23,8 +23,6 @@ sgd_rows_sources = files(
   'model/predictor.cpp',
   'replica/delta.cpp', 'replica/delta_log.cpp', 'replica/replica.cpp', 'replica/seq_window.cpp',
   'sampling/block_counts.cpp')
-sgd_rows_lib = static_library('hogwild_sgd_rows', sgd_rows_sources,
-  include_directories: root_include, dependencies: sgd_deps, cpp_args: loop_args + vectorize_args)
 
 # The learner, and everything else that needs Eigen.
 sgd_learn_sources = files(
@@ -37,7 +35,8 @@ sgd_learn_sources = files(
   'learn/workers/local_model.cpp', 'learn/workers/pending_delta.cpp', 'learn/workers/row_queue.cpp',
   'learn/workers/worker.cpp',
   'model/feature_importance.cpp')
-sgd_learn_lib = static_library('hogwild_sgd_learn', sgd_learn_sources,
+
+sgd_loops_lib = static_library('hogwild_sgd_loops', sgd_rows_sources, sgd_learn_sources,
   include_directories: root_include, dependencies: [sgd_deps, eigen],
   # The bits of the weights must not depend on whether the compiler uses fused multiply-add.
   cpp_args: loop_args + vectorize_args + ['-ffp-contract=off', '-DHOGWILD_DENSE_KERNELS=kPortableDenseKernels'])
@@ -46,7 +45,7 @@ sgd_learn_lib = static_library('hogwild_sgd_learn', sgd_learn_sources,
 sgd_kernels_lib = static_library('hogwild_sgd_kernels', 'learn/kernels/avx2.cpp', 'learn/kernels/portable.cpp',
   include_directories: root_include, cpp_args: loop_args + ['-O3'], override_options: ['unity=off'])
 
-sgd_libs = [sgd_rows_lib, sgd_learn_lib, sgd_kernels_lib]
+sgd_libs = [sgd_loops_lib, sgd_kernels_lib]
 if host_machine.cpu_family() == 'x86_64'
   # Eigen's products once more, for AVX2. The file says why Eigen is renamed.
   sgd_libs += static_library('hogwild_sgd_dense_avx2', 'learn/kernels/dense_products.cpp',

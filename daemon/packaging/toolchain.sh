@@ -194,9 +194,9 @@ can_link_statically() {
       $(pkg-config --static --libs openssl liblzma libutf8proc libzstd zlib) -lbz2 2>/dev/null
 }
 
-# Prints how many compilers fit into the available memory. The largest unit needs 2.4 GB.
+# Prints how many compilers fit into the available memory. The largest unit needs 2.8 GB.
 count_compilers_in_memory() {
-  awk '$1 == "MemAvailable:" { kilobytes = $2 } END { print int(kilobytes / 2400000) }' /proc/meminfo
+  awk '$1 == "MemAvailable:" { kilobytes = $2 } END { print int(kilobytes / 2800000) }' /proc/meminfo
 }
 
 # is_configured DIRECTORY: succeeds if the build directory is set up for the prepared toolchain.
