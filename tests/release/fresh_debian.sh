@@ -4,7 +4,7 @@
 #   sudo sh tests/release/fresh_debian.sh root    as root
 #   sudo sh tests/release/fresh_debian.sh user    as a user with sudo, who has python3-sklearn installed
 #
-# The copy of the checkout has no .git and no build directory. Needs debootstrap and git, and takes about 15 minutes on two cores.
+# The copy of the checkout has no .git and no build directory. Needs debootstrap and git, and takes about 10 minutes on two cores.
 set -eu
 
 case ${1:-} in
@@ -54,7 +54,7 @@ inside root "chown -R $user /srv/hogwild"
 list_packages >"$root/packages-before"
 services_before=$(list_services)
 
-timed 'sh run.sh async 4 1'
+for mode in async sync; do timed "sh run.sh $mode 4 1 && test -s build/wordnet-nouns.txt"; done
 timed 'sh tests/run.sh'
 
 removed=$(list_packages | comm -13 - "$root/packages-before")
