@@ -260,7 +260,7 @@ build_targets() {
     if can_link_statically; then static=true; fi
     configure_build "$build" "-Dprefer_static=$static" || exit
   fi
-  [ -x "$build/daemon/hogwild" ] || say 'Compiling; this takes two to three minutes on two cores'
+  [ -x "$build/daemon/hogwild" ] || say 'Compiling; this takes about three minutes on two cores'
   compile "$build" "$@" || die 1 'the build failed'
   exec 9>&-
 }
