@@ -116,12 +116,10 @@ def test_two_newcomers_with_the_same_wrong_copy_do_not_end_a_run(swarm):
     wrong = write_parts(swarm, "wrong", [row for at in range(0, ROW_COUNT, 200) for row in rows[at : at + 200][::-1]])
     (first,) = start_split(swarm, 1, right, *ENDLESS)
     first.await_training()
-    # With more newcomers than segments, two of them must report the same segment.
-    for number in range(13):
-        swarm.launch(f"wrong-{number}", "--split", "--train", wrong, "--join", first.gossip).assert_ends(3)
-        if "event=fault_not_confirmed" in first.log:
-            break
-    first.await_log("event=fault_not_confirmed")
+    # Each newcomer reports one segment, so sooner or later two of them report the same one.
+    while "event=fault_not_confirmed" not in first.log:
+        assert first.process.poll() is None, first.log
+        swarm.launch(f"wrong-{len(swarm.nodes)}", "--split", "--train", wrong, "--join", first.gossip).assert_ends(3)
     first.stop_run()
     first.assert_ends()
 
