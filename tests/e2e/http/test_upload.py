@@ -136,7 +136,9 @@ def test_the_result_is_shown_during_the_upload_and_a_failure_afterwards(swarm):
         assert terminal.end() == 0, terminal.read()
     screen = strip_ansi_escapes(terminal.read())
     assert re.search(rf"\nThe upload to {target.url} failed \(.* 403 .*report\.html\.\n{TABLE_HEADING}", screen)
-    assert (screen.count("model identical"), screen.count("event=")) == (1, 0), screen
+    # A parallel test may still probe the default ports, which `hogwild local` uses.
+    log_lines = [line for line in screen.splitlines() if "event=" in line and "reason=other_cluster" not in line]
+    assert (screen.count("model identical"), log_lines) == (1, []), screen
 
 
 def test_a_signal_during_the_upload_does_not_hide_the_result(swarm):
