@@ -47,6 +47,14 @@ const Confirmation& Run::confirmation() const {
   return run_ ? run_->termination.confirmation() : kNone<Confirmation>;
 }
 
+std::optional<Outcome> Run::outcome() const {
+  if (phase() != Phase::kDone) return std::nullopt;
+  return derive_outcome(run_->spec(), final_record()->result,
+                        {.is_interrupted = lifecycle().is_interrupted(),
+                         .missing_rows = final_record()->missing_rows(),
+                         .has_majority = !confirmation().is_partial()});
+}
+
 const Solution* Run::solution() const {
   return phase() >= Phase::kConfirmed ? final_record()->result.solution.get() : nullptr;
 }

@@ -41,6 +41,7 @@
 #include <vector>
 
 #include "sgd/job/export_model.hpp"
+#include "sgd/job/outcome.hpp"
 #include "sgd/run/state/transfer.hpp"
 #include "sgd/run/steps/anti_entropy.hpp"
 #include "sgd/run/steps/bootstrap.hpp"
@@ -216,6 +217,8 @@ class Run {
   [[nodiscard]] const Solution* solution() const;
   /// Returns which members hold the result, once the run is done.
   [[nodiscard]] const Confirmation& confirmation() const;
+  /// Returns whether the job was done as stated, once the run is done.
+  [[nodiscard]] std::optional<Outcome> outcome() const;
   /// Returns the URLs of the uploaded result files, once they are known.
   [[nodiscard]] const std::optional<UploadLinks>& links() const;
   /// Returns the member that evaluates and finishes the run.
