@@ -198,18 +198,15 @@ void record_evaluation(TrainingOutcome& trained, double train_loss) {
     point.test_rmse = trained.test->regression->rmse;
     point.test_r2 = trained.test->regression->r2;
   }
-  trained.saved_row = trained.history.size();
   trained.history.push_back(point);
 }
 
-/// Trains until a limit is reached. With early stopping, returns the best weights by test loss.
+/// Trains until a limit is reached.
 DataResult<TrainingOutcome> train_and_evaluate(const TrainJob& job, LocalTrainer& trainer) {
   const std::uint64_t rows = job.spec.trained_rows();
   const std::uint64_t patience = job.data.test ? job.spec.settings.early_stopping : 0;
   TrainingOutcome trained;
   const std::vector<sgd::HistoryPoint>& history = trained.history;
-  sgd::EarlyStoppingState improvement;
-  std::pair<sgd::Weights, std::optional<sgd::Evaluation>> best;
   do {
     const LocalProgress before = trained.progress;
     trained.progress = trainer.train_to_next_evaluation();
@@ -229,23 +226,11 @@ DataResult<TrainingOutcome> train_and_evaluate(const TrainJob& job, LocalTrainer
                       job.learn.train, job.data.train->scale.max_norm, trained.progress.updates));
     }
     if (patience == 0) continue;
-    improvement = sgd::compute_early_stopping_state(history, rows);
-    if (improvement.best_row == history.size() - 1) best = {trained.weights, trained.test};
+    const auto improvement = sgd::compute_early_stopping_state(history, rows);
     if (improvement.epochs_since_best >= patience) break;
   } while (!trained.progress.is_done);
   if (trained.progress.updates == 0 && Interruption::is_requested()) {
     return data_failure(kInterrupted, "interrupted: nothing was saved");
-  }
-  if (!improvement.best_row || !sgd::is_clearly_better(best.second->mean_loss, trained.test_loss(),
-                                                       trained.test->loss_error)) {
-    return trained;
-  }
-  std::tie(trained.weights, trained.test) = std::move(best);
-  trained.saved_row = *improvement.best_row;
-  if (job.progress_format == ProgressFormat::kText) {
-    print_prose(stdout,
-                fmt::format("keeping the model of epoch {}, whose test loss is clearly lower",
-                            history[*improvement.best_row].updates / rows));
   }
   return trained;
 }

@@ -11,6 +11,7 @@
 #include "daemon/load/warm_start.hpp"
 #include "daemon/os/output_file.hpp"
 #include "daemon/training/local_trainer.hpp"
+#include "sgd/learn/metrics/history.hpp"
 #include "sgd/model/feature_importance.hpp"
 
 // The state of `hogwild train`, shared by its stages (train_command.cpp) and its output
@@ -57,7 +58,6 @@ struct TrainingOutcome {
   std::optional<sgd::Solution> solution{};   ///< The result of the exact finish, if there was one.
   double excess = sgd::kUnknown;             ///< See sgd::estimate_excess().
   std::vector<sgd::HistoryPoint> history{};  ///< All evaluations, oldest first.
-  std::size_t saved_row = 0;  ///< The index in `history` of the evaluation of `weights`.
 
   /// Returns the mean test loss, or sgd::kUnknown without test rows.
   [[nodiscard]] double test_loss() const { return test ? test->mean_loss : sgd::kUnknown; }

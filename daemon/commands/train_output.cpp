@@ -64,7 +64,6 @@ ReportedResult make_reported_result(const TrainJob& job, const TrainingOutcome& 
   if (trained.solution) reported.optimality_gap = trained.solution->gap;
   reported.nonzero_weights = result.model.nonzero_weights();
   reported.elapsed_seconds = trained.progress.train_s;
-  reported.best_row = trained.saved_row;
   reported.diverged = trained.has_diverged;
   const std::string advice =
       trained.has_diverged ? std::string(sgd::kDivergedWarning) : find_advice(job, trained, result);
@@ -153,7 +152,7 @@ std::string find_advice(const TrainJob& job, const TrainingOutcome& trained,
 
 void print_result(const TrainJob& job, const TrainingOutcome& trained, const TrainResult& result) {
   const auto& [progress, weights, test, losses, train_evaluation, objective, diverged, solution,
-               excess, history, saved_row] = trained;
+               excess, history] = trained;
   if (job.progress_format == ProgressFormat::kJson) {
     print_json_event(stdout, LogLevel::kEvaluations, "result",
                      {{"objective", objective},

@@ -161,7 +161,7 @@ constexpr OptionSpec kOptions[] = {
      member_target<&Options::learn, &LearnOptions::seed>()},
     // Stopping.
     {"epochs", "E", kLearning,
-     {}, "5, or up to 1,000 for small data sets; no limit if another limit is set",
+     {}, "5, or up to 1,000 for small data sets; no limit with --updates or --max-time",
      "Stop after E passes over the training data, summed over all nodes.",
      member_target<&Options::stop, &StopOptions::epochs>(), ValueRange{0, 1e6, true}},
     {"updates", "N", kLearning, {}, "no limit",
@@ -174,10 +174,9 @@ constexpr OptionSpec kOptions[] = {
      "Stop when the validation loss falls below X. For --loss squared and huber, X is the RMSE. A "
      "lower X gives a better model, but takes longer.",
      member_target<&Options::stop, &StopOptions::min_loss>(), ValueRange{0, 1e6}},
-    {"early-stopping", "K", kLearning, {},
-     "60% of the default epochs; 0 with an exact finish, --epochs, --updates or --max-time",
-     "Stop after K epochs without a relative improvement of 1e-4 in the validation loss. An earlier "
-     "model is kept if its loss is lower by more than a standard error. 0 disables early stopping.",
+    {"early-stopping", "K", kLearning, {}, "off",
+     "Stop after K epochs without a relative improvement of 1e-4 in the test loss. The result is "
+     "the last model. It needs --test. 0 disables early stopping.",
      member_target<&Options::stop, &StopOptions::early_stopping>(), ValueRange{0, 1e9}},
     // Cluster.
     {"name", "NAME", kNodeCommand, {}, "the host name, plus -PORT unless the port is 7420",

@@ -170,7 +170,6 @@ struct StopOptions {
   std::optional<Duration> max_time;
   std::optional<double> min_loss;  ///< The target for the validation loss.
   /// The number of epochs without improvement before training stops; 0 disables early stopping.
-  /// If unset, it is 3, or 0 if another limit is set.
   std::optional<std::uint64_t> early_stopping;
 };
 

@@ -18,10 +18,9 @@ constexpr std::size_t kMaxChartRows = 2000;
 struct ReportContent {
   NodeReport report;
   std::vector<http::HistoryRow> history;
-  std::optional<http::HistoryRow> saved;  ///< The evaluation of the saved model.
   std::vector<std::string> files;
 };
-BOOST_DESCRIBE_STRUCT(ReportContent, (), (report, history, saved, files))
+BOOST_DESCRIBE_STRUCT(ReportContent, (), (report, history, files))
 
 ReportContent make_content(const NodeReport& report, std::span<const sgd::HistoryPoint> history,
                            std::span<const http::ReportFile> files) {
@@ -37,13 +36,10 @@ ReportContent make_content(const NodeReport& report, std::span<const sgd::Histor
                             .test_rmse = point.test_rmse,
                             .test_r2 = point.test_r2};
   };
-  ReportContent content{report, {}, {}, {}};
+  ReportContent content{report, {}, {}};
   const std::size_t stride = history.size() / kMaxChartRows + 1;
   for (std::size_t i = 0; i < history.size(); ++i) {
-    const bool is_saved = i == report.result.best_row;
-    if (is_saved) content.saved = to_row(history[i]);
-    if (i % stride == 0 || is_saved || i + 1 == history.size())
-      content.history.push_back(to_row(history[i]));
+    if (i % stride == 0 || i + 1 == history.size()) content.history.push_back(to_row(history[i]));
   }
   for (const http::ReportFile& file : files) {
     if (file.name != "report.html") content.files.push_back(file.name);

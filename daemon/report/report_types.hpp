@@ -93,7 +93,6 @@ struct ReportedResult {
   std::optional<std::uint64_t> nonzero_weights;  ///< Empty if no model was written.
   std::optional<double> elapsed_seconds;         ///< Empty if the node left before the end.
   std::optional<std::string> stop_reason;
-  std::optional<std::uint64_t> best_row;  ///< The saved model's row in val_stats.csv, from 0.
   /// A warning about the model, such as divergence or a poor fit, with a suggested remedy.
   std::optional<std::string> advice;
   bool diverged = false;
@@ -109,8 +108,8 @@ struct ReportedResult {
 BOOST_DESCRIBE_STRUCT(ReportedResult, (),
                       (state_digest, updates, epochs, test_accuracy, test_loss, micro_f1, macro_f1,
                        measures, objective, optimality_gap, nonzero_weights, elapsed_seconds,
-                       stop_reason, best_row, advice, diverged, sampling, partial, unreached, lost,
-                       nodes, missing_rows, shards))
+                       stop_reason, advice, diverged, sampling, partial, unreached, lost, nodes,
+                       missing_rows, shards))
 
 /// Identifies the node that wrote a report. This is the `node` object of report.json.
 struct ReportingNode {

@@ -25,7 +25,6 @@ void add_final_record(const sgd::RunSpec& run, const sgd::FinalRecord& record,
   if (final_result.solution) result.optimality_gap = final_result.solution->gap;
   result.elapsed_seconds = final_result.elapsed_s;
   result.stop_reason = record.stop.reason;
-  if (!record.history.empty()) result.best_row = record.model_row();
   result.advice = diagnose_final_model(run, record);
   result.diverged = final_result.has_diverged;
   result.missing_rows = record.missing_rows();

@@ -23,12 +23,12 @@ function smoothTrainLoss(history) {
 }
 
 /// Returns a function that makes a series from `getValue(row, index)`. A long history is thinned to
-/// what a chart can show, but keeps its last row and the row `best`.
-function makeSeriesBuilder(history, best) {
+/// what a chart can show, but keeps its last row and the row `marked`.
+function makeSeriesBuilder(history, marked) {
   const kMaxPoints = 600;
   const stride = Math.ceil(history.length / kMaxPoints);
   const indices = [...history.keys()].filter((index) =>
-    index % stride === 0 || index === history.length - 1 || history[index] === best);
+    index % stride === 0 || index === history.length - 1 || history[index] === marked);
   return (options, getValue) => ({
     borderWidth: 2,
     spanGaps: true,
@@ -52,7 +52,7 @@ function fitYAxis(series, endSeconds) {
 }
 
 /// Draws the loss, or the RMSE of a regression with test data.
-function drawLossChart(figure, {history, best, isFinished, lossName, endSeconds, markers}) {
+function drawLossChart(figure, {history, marked, isFinished, lossName, endSeconds, markers}) {
   const showsRmse = history.some((row) => isKnown(row.test_rmse));
   const getTest = (row) => (showsRmse ? row.test_rmse : row.test_loss);
   const scaleTrain = (loss) => {
@@ -60,10 +60,10 @@ function drawLossChart(figure, {history, best, isFinished, lossName, endSeconds,
     return lossName === "squared" && isKnown(loss) ? Math.sqrt(2 * loss) : null;  // That loss is half the squared error.
   };
   const smoothed = smoothTrainLoss(history);
-  const makeSeries = makeSeriesBuilder(history, best);
+  const makeSeries = makeSeriesBuilder(history, marked);
   const curves = [
     makeSeries({label: isFinished ? "saved model" : "lowest so far", colour: "good", pointRadius: 4, pointHoverRadius: 5, clip: 6},
-      (row) => (row === best ? getTest(row) : null)),
+      (row) => (row === marked ? getTest(row) : null)),
     makeSeries({label: "test", colour: "accent"}, getTest),
     makeSeries({label: "training, smoothed", colour: "train"}, (_, index) => scaleTrain(smoothed[index])),
   ].filter(hasValues);

@@ -3,7 +3,7 @@
 "use strict";
 
 /// Returns the run of summary.js. A node that left early has no result, so its last evaluation is used.
-function toReportedRun({report, history, saved}) {
+function toReportedRun({report, history}) {
   const {result, settings, timeline} = report;
   const isFinished = isKnown(result.elapsed_seconds);
   const measures = result.measures ?? {};
@@ -19,7 +19,7 @@ function toReportedRun({report, history, saved}) {
                      : {accuracy: last.test_accuracy, loss: last.test_loss, rmse: last.test_rmse, r2: last.test_r2},
     baseline: {accuracy: measures.majority_accuracy, rmse: measures.mean_rmse},
     history,
-    best: saved && history.findLast((row) => row.t_seconds === saved.t_seconds && row.test_loss === saved.test_loss),
+    marked: isFinished ? history.at(-1) : undefined,
     timeline,
     updates,
     seconds,

@@ -68,7 +68,7 @@ function toRun({cluster, run, training, result}, history, timeline, nowMs) {
     test: {accuracy: training.test_accuracy, loss: training.test_loss, rmse: training.test_rmse, r2: training.test_r2, mae: result?.mae},
     baseline: {accuracy: result?.majority_accuracy ?? training.majority_accuracy, rmse: result?.mean_rmse},
     history,
-    best: evaluated.findLast((row) => row.test_loss === (result ? training.test_loss : training.best_test_loss)),
+    marked: result ? history.at(-1) : evaluated.findLast((row) => row.test_loss === training.best_test_loss),
     timeline,
     updates: training.updates_total,
     seconds,

@@ -8,7 +8,7 @@
 //   test         the latest test metrics: {accuracy, loss, rmse, r2, mae}
 //   baseline     the metrics of the best constant prediction: {accuracy, rmse}
 //   history      the evaluations, as in GET /v1/training/history
-//   best         the row of `history` with the saved model, or with the lowest test loss so far
+//   marked       the last row of `history` if the run is finished, else that with the lowest test loss
 //   timeline     as in GET /v1/training/timeline
 //   updates      the number of rows trained on, which took `seconds`
 //   rate         the current number of rows per second, or the mean of a finished run
@@ -24,10 +24,10 @@ function renderTiles(tiles) {
     element("h2", {}, title), element("b", {class: "figure"}, value), element("p", {class: "soft"}, note))));
 }
 
-function describeBest({best, isFinished}, formatMetric) {
-  if (!best) return "";
-  return isFinished ? `the saved model, after epoch ${formatEpoch(best.epoch)}`
-                    : `lowest: ${formatMetric(best)} in epoch ${formatEpoch(best.epoch)}`;
+function describeMarked({marked, isFinished}, formatMetric) {
+  if (!marked) return "";
+  return isFinished ? `the saved model, after epoch ${formatEpoch(marked.epoch)}`
+                    : `lowest: ${formatMetric(marked)} in epoch ${formatEpoch(marked.epoch)}`;
 }
 
 function makeQualityTiles(run) {
@@ -41,7 +41,7 @@ function makeQualityTiles(run) {
   }
   if (isRegressionRun(run)) {
     return [
-      {id: "metric", title: "Test RMSE", value: formatNumber(test.rmse), note: describeBest(run, (row) => formatNumber(row.test_rmse))},
+      {id: "metric", title: "Test RMSE", value: formatNumber(test.rmse), note: describeMarked(run, (row) => formatNumber(row.test_rmse))},
       {id: "loss", title: "Explained variance", value: formatPercent(test.r2),
        note: isKnown(test.mae) && `MAE ${formatNumber(test.mae)}; always predicting the mean has RMSE ${formatNumber(baseline.rmse)}`},
     ];
@@ -49,7 +49,7 @@ function makeQualityTiles(run) {
   return [
     {id: "metric", title: "Test accuracy", value: formatPercent(test.accuracy),
      note: isKnown(baseline.accuracy) && `always the largest class: ${formatPercent(baseline.accuracy)}`},
-    {id: "loss", title: "Test loss", value: formatLoss(test.loss), note: describeBest(run, (row) => formatLoss(row.test_loss))},
+    {id: "loss", title: "Test loss", value: formatLoss(test.loss), note: describeMarked(run, (row) => formatLoss(row.test_loss))},
   ];
 }
 

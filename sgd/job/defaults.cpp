@@ -52,10 +52,9 @@ bool can_afford_solver(const ProblemSize& size) {
          kValuesPerWeight * size.outputs <= size.rows;
 }
 
-Finish choose_finish(const RunSpec& spec, const SettingValues& explicit_settings,
-                     const ProblemSize& size) {
+Finish choose_finish(const RunSpec& spec, const ProblemSize& size) {
   const RunSettings& settings = spec.settings;
-  if (settings.has_limit() || explicit_settings.contains("early-stopping") || size.nonzeros == 0 ||
+  if (settings.has_limit() || settings.stops_on_test_loss() || size.nonzeros == 0 ||
       !settings.init.empty() || settings.is_split || settings.is_sharded) {
     return Finish::kNone;
   }
@@ -146,22 +145,10 @@ void apply_defaults(const SettingValues& explicit_settings, std::uint64_t nonzer
   }
   const ProblemSize size{spec.trained_rows(), nonzeros, spec.layout().features(),
                          spec.constants.labels.output_count()};
-  settings.finish = choose_finish(spec, explicit_settings, size);
+  settings.finish = choose_finish(spec, size);
   settings.is_lambda_automatic = settings.lambda == kAutomaticLambda;
   if (settings.is_lambda_automatic) settings.lambda = default_lambda(spec, initial);
-  const bool is_unlimited = !settings.has_limit() && nonzeros > 0;
-  if (is_unlimited) settings.epochs = choose_epochs(spec, size);
-  if (explicit_settings.contains("early-stopping") || settings.finish != Finish::kNone) return;
-  if (is_unlimited && settings.has_private_test) {
-    settings.early_stopping =
-        0;  // The loss on one member's rows may rise while the model improves.
-  } else if (is_unlimited) {
-    // One short epoch shows little progress, so early stopping waits for 60 % of the epochs.
-    settings.early_stopping = static_cast<std::uint64_t>(0.6 * settings.epochs);
-  } else {
-    const bool has_length = settings.epochs > 0 || settings.updates > 0 || settings.max_time_s > 0;
-    settings.early_stopping = has_length ? 0 : 3;
-  }
+  if (!settings.has_limit() && nonzeros > 0) settings.epochs = choose_epochs(spec, size);
 }
 
 }  // namespace hogwild::sgd

@@ -26,7 +26,7 @@ inline constexpr double kMinDefaultEpochs = 5;
 /// nonzeros and model outputs, but between kMinDefaultEpochs and 1,000.
 [[nodiscard]] double default_epochs(std::uint64_t nonzeros, std::uint32_t outputs);
 
-/// Completes spec.settings: λ, the finish, the epochs, early stopping and the length of a round.
+/// Completes spec.settings: λ, the finish, the epochs and the length of a round.
 /// `explicit_settings` has the options that the user set, and `nonzeros` counts the values in the
 /// training rows. `initial` is the --init model, or null.
 /// REQUIRES: the constants and the recipe of `spec` are set.

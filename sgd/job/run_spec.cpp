@@ -3,12 +3,10 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
-#include <cstring>
 #include <limits>
 #include <string_view>
 #include <utility>
 
-#include "sgd/base/mix64.hpp"
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/data/training/training_rows.hpp"
 #include "sgd/learn/solver/problem_size.hpp"
@@ -193,18 +191,6 @@ void code(Codec& codec, RunSpec& spec) {
             std::ranges::all_of(spec.prior_preconditioner, is_valid_entry));
   });
   codec.check([&] { return is_consistent(spec); });
-}
-
-std::uint64_t hash_constants(RunConstants constants) {
-  constants.test_fingerprint = 0;
-  const Bytes bytes = encode(constants);
-  std::uint64_t hash = bytes.size();
-  for (std::size_t i = 0; i < bytes.size(); i += sizeof(std::uint64_t)) {
-    std::uint64_t word = 0;
-    std::memcpy(&word, bytes.data() + i, std::min(sizeof word, bytes.size() - i));
-    hash = mix64(hash ^ word);
-  }
-  return hash;
 }
 
 }  // namespace hogwild::sgd

@@ -213,8 +213,5 @@ void code(Codec& codec, TargetStats& stats);
 void code(Codec& codec, SegmentSummary& segment);
 /// Encodes or decodes `spec`, depending on the direction of `codec`. Decoding validates it.
 void code(Codec& codec, RunSpec& spec);
-/// Returns a hash of all fields of `constants` except test_fingerprint. Members compare it to check
-/// that they have the same training data.
-[[nodiscard]] std::uint64_t hash_constants(RunConstants constants);
 
 }  // namespace hogwild::sgd

@@ -82,13 +82,10 @@ struct RunSettings {
 
   /// Returns true if the run trains in synchronous rounds.
   [[nodiscard]] bool is_sync() const { return mode == "sync"; }
-  /// Returns true if --epochs, --updates, --max-time or --min-loss is set.
-  [[nodiscard]] bool has_limit() const {
-    return epochs > 0 || updates > 0 || max_time_s > 0 || min_loss > 0;
-  }
-  /// Returns true if an earlier model with a lower test loss may become the result. During a run,
-  /// only the leader's private test rows are evaluated, and they do not represent the other shards.
-  [[nodiscard]] bool keeps_best_model() const { return !has_private_test; }
+  /// Returns true if --epochs, --updates or --max-time is set, so that the run is sure to end.
+  [[nodiscard]] bool has_limit() const { return epochs > 0 || updates > 0 || max_time_s > 0; }
+  /// Returns true if --min-loss or --early-stopping may end the run before its limit.
+  [[nodiscard]] bool stops_on_test_loss() const { return min_loss > 0 || early_stopping > 0; }
   /// Returns the name of an option in use that requires one member to read all rows before the run,
   /// such as "--init". Returns an empty string if there is none.
   [[nodiscard]] std::string_view option_requiring_all_rows() const;

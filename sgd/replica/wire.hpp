@@ -33,7 +33,7 @@ enum class Rejection : std::uint8_t {
   kEmpty,            ///< the delta has no entries
   kTooManyOrigins,   ///< the delta is from a new origin, but too many origins are active
   kBadMessage,       ///< a message other than a delta is malformed or of unknown type
-  kBadSnapshot,      ///< a snapshot or best model is malformed or inconsistent
+  kBadSnapshot,      ///< a snapshot is malformed or inconsistent
 };
 /// The number of values of Rejection.
 inline constexpr std::size_t kRejectionReasonCount = 8;

@@ -74,9 +74,8 @@ std::optional<ModelState> Run::try_copy_model() {
   if (phase() >= Phase::kConfirmed) {
     model.solution = final_record()->result.solution;
     model.sigmoids = final_record()->result.sigmoids;
-    if (final_record()->best_row) model.sums = run_->evaluator().best_model()->sums;
   }
-  if (!model.solution && !model.sums) model.sums = run_->try_copy_sums();
+  if (!model.solution) model.sums = run_->try_copy_sums();
   return model.solution || model.sums ? std::optional(std::move(model)) : std::nullopt;
 }
 
@@ -96,7 +95,6 @@ std::optional<SharedSnapshot> Run::try_copy_run(Instant now) {
 std::optional<SharedSnapshot> Run::try_copy_checkpoint(Instant now) {
   auto copy = try_copy_run(now);
   if (!copy) return std::nullopt;
-  copy->state.best_model = run_->evaluator().best_model();
   copy->state.lost = peers().list_lost(/*is_for_checkpoint=*/true);
   if (stop_order() && stop_order()->reason == StopOrder::kInterrupted)
     copy->state.stop.reset();  // A restart continues the run.

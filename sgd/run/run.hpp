@@ -45,6 +45,7 @@
 #include "sgd/run/state/transfer.hpp"
 #include "sgd/run/steps/anti_entropy.hpp"
 #include "sgd/run/steps/bootstrap.hpp"
+#include "sgd/run/steps/stop_rules.hpp"
 #include "sgd/run/steps/termination.hpp"
 #include "sgd/run/sync/sync_mode.hpp"
 
@@ -240,7 +241,7 @@ class Run {
     RowFeeder feeder;
     StopRules stop_rules{*this};
     AntiEntropy anti_entropy{*this};
-    Termination termination{*this, stop_rules, feeder};
+    Termination termination{*this, feeder};
     std::unique_ptr<TrainingMode> training_mode;
     /// True if a peer has history rows, a final record or links to fetch.
     bool needs_report = false;
@@ -301,7 +302,7 @@ class Run {
   [[nodiscard]] std::function<JobCompletion(Snapshot)> make_preparer(SnapshotSource source);
   void on_run_prepared(PreparedRun run, SnapshotSource source, Instant now, RunOutbox& out);
   void enter_run(PreparedRun run, SnapshotSource source, Instant now, RunOutbox& out);
-  void adopt_termination(StateSnapshot& state, Instant now, RunOutbox& out);
+  void adopt_termination(const StateSnapshot& state, Instant now, RunOutbox& out);
   void share_constants();
   void request_rows(RunOutbox& out);
   void start_workers_if_ready(Instant now, RunOutbox& out);
@@ -315,7 +316,6 @@ class Run {
   [[nodiscard]] RunJob make_decoder(FetchResult fetched);
   void on_fetched(Snapshot snapshot, PeerId from, Instant now, RunOutbox& out);
   void on_fetched(RunReport report, PeerId from, Instant now, RunOutbox& out);
-  void on_fetched(BestModel best_model, PeerId from, Instant now, RunOutbox& out);
   void on_fetched(HoldoutResult result, PeerId from, Instant now, RunOutbox& out);
   [[nodiscard]] bool can_serve(TransferKind kind) const;
   [[nodiscard]] std::size_t estimate_bytes(TransferKind kind) const;

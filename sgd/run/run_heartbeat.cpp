@@ -118,7 +118,6 @@ Heartbeat Run::build_heartbeat(Instant now) const {
   heartbeat.final_record_id = final_record() ? final_record()->id() : 0;
   if (const auto& holdout = run_->termination.holdouts().local_result())
     heartbeat.holdout_hash = holdout->applied_hash;
-  if (evaluator.best_model()) heartbeat.best_row = evaluator.best_model()->row;
   const std::vector<HistoryPoint>& history = evaluator.history();
   heartbeat.history_size = history.size();
   heartbeat.first_recent_row = history.size() - std::min(history.size(), kRecentRowsPerHeartbeat);

@@ -228,10 +228,9 @@ void Run::enter_run(PreparedRun run, SnapshotSource source, Instant now, RunOutb
   start_workers_if_ready(now, out);
 }
 
-void Run::adopt_termination(StateSnapshot& state, Instant now, RunOutbox& out) {
+void Run::adopt_termination(const StateSnapshot& state, Instant now, RunOutbox& out) {
   if (state.stop) local_.lifecycle().adopt_stop(*state.stop, now, out);
-  if (state.final_record)
-    run_->termination.adopt(*state.final_record, std::move(state.best_model), now, out);
+  if (state.final_record) run_->termination.adopt(*state.final_record, now, out);
 }
 
 }  // namespace hogwild::sgd

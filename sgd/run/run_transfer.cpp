@@ -47,9 +47,7 @@ std::optional<FetchTarget> Run::find_fetch_target() const {
     });
     if (!donors.empty()) return FetchTarget{TransferKind::kReport, run, std::move(donors)};
   }
-  if (auto holdout = from_source(TransferKind::kHoldout, run_->termination.holdout_source()))
-    return holdout;
-  return from_source(TransferKind::kBestModel, run_->stop_rules.best_model_source());
+  return from_source(TransferKind::kHoldout, run_->termination.holdout_source());
 }
 
 void Run::request_missing_state(Instant now, RunOutbox& out) {
@@ -81,8 +79,6 @@ void Run::on_response(std::uint64_t token, std::optional<std::span<const std::by
       return start_input_job(bytes, make_summary_decoder(std::move(*result)), now, out);
     case TransferKind::kReport:
       return start_input_job(bytes, make_decoder<RunReport>(std::move(*result)), now, out);
-    case TransferKind::kBestModel:
-      return start_input_job(bytes, make_decoder<BestModel>(std::move(*result)), now, out);
     case TransferKind::kHoldout:
       return start_input_job(bytes, make_decoder<HoldoutResult>(std::move(*result)), now, out);
   }
@@ -171,17 +167,11 @@ void Run::on_fetched(Snapshot snapshot, PeerId from, Instant now, RunOutbox& out
 void Run::on_fetched(RunReport report, PeerId /*from*/, Instant now, RunOutbox& out) {
   run_->needs_report = false;
   if (report.final_record) {
-    run_->termination.adopt(*report.final_record, std::move(report.best_model), now, out);
+    run_->termination.adopt(*report.final_record, now, out);
   } else if (!final_record()) {
     run_->stop_rules.copy_rows(0, report.history, now, out);
   }
   if (report.links && phase() == Phase::kDone) set_links(std::move(*report.links), now, out);
-}
-
-void Run::on_fetched(BestModel best_model, PeerId /*from*/, Instant /*now*/, RunOutbox& /*out*/) {
-  if (final_record()) return;  // The record has settled which model is the best.
-  run_->evaluator().offer_best_model(std::move(best_model));
-  local_.ticks().note_change();
 }
 
 void Run::on_fetched(HoldoutResult result, PeerId from, Instant /*now*/, RunOutbox& /*out*/) {
@@ -206,7 +196,6 @@ Bytes Run::on_request(PeerId from, std::span<const std::byte> request, Instant n
 bool Run::can_serve(TransferKind kind) const {
   if (kind == TransferKind::kDataSummary) return local_.data() && local_.data()->summary;
   if (!run_ || next_run_) return false;
-  if (kind == TransferKind::kBestModel) return run_->evaluator().best_model().has_value();
   if (kind == TransferKind::kHoldout)
     return run_->termination.holdouts().local_result().has_value();
   // A member that is about to leave this run, or is missing the final state, has no snapshot.
@@ -219,9 +208,8 @@ std::size_t Run::estimate_bytes(TransferKind kind) const {
   if (kind == TransferKind::kDataSummary)
     return sizeof(double) * local_.data()->summary->features.size();
   const auto& record = final_record();
-  const bool has_model =
-      kind == TransferKind::kSnapshot || kind == TransferKind::kBestModel ||
-      (kind == TransferKind::kReport && record && (record->best_row || record->result.solution));
+  const bool has_model = kind == TransferKind::kSnapshot ||
+                         (kind == TransferKind::kReport && record && record->result.solution);
   return has_model ? sizeof(std::int32_t) * run_->spec().layout().sum_count() : 0;
 }
 
@@ -233,16 +221,12 @@ Run::Encoder Run::try_make_encoder(TransferKind kind, Instant now) {
     return
         [object = std::move(object), spec = run_->shared_spec()] { return encode(object, *spec); };
   };
-  const std::optional<BestModel>& best_model = run_->evaluator().best_model();
-  if (kind == TransferKind::kBestModel) return encode_later(*best_model);
   if (kind == TransferKind::kHoldout)
     return encode_later(*run_->termination.holdouts().local_result());
-  const auto result_model = final_record() && final_record()->best_row ? best_model : std::nullopt;
   if (kind == TransferKind::kReport)
-    return encode_later(RunReport{history(), final_record(), result_model, links()});
+    return encode_later(RunReport{history(), final_record(), links()});
   auto copy = try_copy_run(now);
   if (!copy) return nullptr;
-  copy->state.best_model = result_model;
   copy->state.final_record = final_record();
   copy->state.lost = peers().list_lost(/*is_for_checkpoint=*/false);
   return [snapshot = std::move(*copy)] { return snapshot.encode(); };

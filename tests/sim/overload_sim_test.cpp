@@ -150,7 +150,6 @@ BOOST_AUTO_TEST_CASE(many_nodes_share_two_cores, *expensive()) {
   for_some_seeds(on_two_cores(max_nodes()));
 }
 
-// Without test data there is no best model to fall back on if the last state diverges.
 BOOST_AUTO_TEST_CASE(many_nodes_without_test_data_share_one_core, *expensive()) {
   SimOptions options = full_speed(std::min(48U, max_nodes()));
   options.limits.cpu.receive = options.limits.cpu.send = 7us;

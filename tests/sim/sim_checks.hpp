@@ -79,7 +79,7 @@ inline void require_consistent_result(SimCluster& cluster, milliseconds timeout,
       BOOST_TEST(record.updates > 0U);
       BOOST_TEST(run.history().back().updates == record.updates);
       if (const auto& sums = cluster.node(node).model->sums)
-        BOOST_TEST(run.history().at(record.model_row()).updates == sums->updates());
+        BOOST_TEST(record.updates == sums->updates());
       is_partial_by_digest[record.run][record.digest] |= run.confirmation().is_partial();
       // The result may not have clearly fewer updates than a node had, unless it was unreached.
       const auto misses_node = [&](std::size_t other) {

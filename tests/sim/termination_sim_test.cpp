@@ -44,31 +44,10 @@ BOOST_AUTO_TEST_CASE(early_stopping_counts_epochs_without_improvement) {
   require_consistent_result(cluster, 60s);
   const sgd::Run& run = cluster.run(0);
   BOOST_TEST(run.stop_order()->reason == "early_stopping");
-  const std::uint64_t row = run.final_record()->model_row();
   const std::uint64_t rows = run.spec()->trained_rows();
-  const std::uint64_t since = run.history().back().updates - run.history()[row].updates;
+  const std::uint64_t since = run.history().back().updates - rows;
   BOOST_TEST(since >= 3 * rows);
   BOOST_TEST(since < 5 * rows);
-}
-
-// The leader may crash at any moment without losing the best model.
-BOOST_AUTO_TEST_CASE(the_best_model_survives_a_crash_of_the_leader) {
-  for (const milliseconds delay : {0ms, 30ms, 100ms, 400ms}) {
-    StartedCluster cluster({.seed = 24, .drop = 0.1, .epochs = 12, .expect = 4, .best_epoch = 4});
-    const auto is_past_best = [&] {
-      const auto& points = cluster.run(0).history();
-      return !points.empty() && points.back().updates > 5 * 20'000U;
-    };
-    require_within(cluster, 30s, is_past_best);
-    cluster.run_for(delay);
-    cluster.crash(0);
-    require_consistent_result(cluster, 60s);
-    const double model_epoch = static_cast<double>(cluster.node(1).model->sums->updates()) / 20'000;
-    BOOST_TEST(model_epoch > 3.0);
-    BOOST_TEST(model_epoch < 5.0);
-    const sgd::FinalRecord& record = *cluster.run(1).final_record();
-    BOOST_TEST(record.result.test_loss == record.history.at(record.best_row.value()).test_loss);
-  }
 }
 
 // Only epochs trigger evaluations here, not the clock. The leader crashes during an evaluation.
@@ -103,12 +82,11 @@ BOOST_AUTO_TEST_CASE(slow_evaluations_leave_all_nodes_with_the_same_history) {
   BOOST_TEST(cluster.events<notice::LeaderBypassed>().empty());
 }
 
-// Only the first node has test data. It runs two final evaluations of 25 s each.
+// Only the first node has test data. Its final evaluation takes 25 s.
 BOOST_AUTO_TEST_CASE(a_slow_final_evaluation_causes_no_leader_takeover) {
   in_both_modes({.seed = 12,
                  .epochs = 8,
                  .expect = 3,
-                 .best_epoch = 4,
                  .final_evaluation_time = 25s,
                  .nodes_with_test_data = 1},
                 [](SimCluster& cluster) {
@@ -117,7 +95,6 @@ BOOST_AUTO_TEST_CASE(a_slow_final_evaluation_causes_no_leader_takeover) {
                   require_consistent_result(cluster, 200s);
                   const sgd::FinalRecord& record = *cluster.run(1).final_record();
                   BOOST_TEST(record.result.test_loss > 0.0);
-                  BOOST_TEST(record.best_row.has_value());
                   BOOST_TEST(record.leader == cluster.peer_id(0));
                   BOOST_TEST(cluster.events<notice::LeaderBypassed>().empty());
                 });
@@ -139,13 +116,11 @@ BOOST_AUTO_TEST_CASE(a_member_that_wakes_up_during_the_final_evaluation_waits_fo
   }
 }
 
-// An earlier model has a lower test loss here, but must not replace the solution.
 BOOST_AUTO_TEST_CASE(survivors_share_one_solution_if_the_leader_crashes_during_the_exact_finish) {
   for (std::uint64_t seed = 1; seed <= 3; ++seed) {
     const SimOptions options{.seed = seed,
                              .drop = 0.1,
                              .expect = 4,
-                             .best_epoch = 2,
                              .has_exact_finish = true,
                              .final_evaluation_time = 5s};
     in_both_modes(options, [](SimCluster& cluster) {
@@ -162,7 +137,6 @@ BOOST_AUTO_TEST_CASE(survivors_share_one_solution_if_the_leader_crashes_during_t
       const auto successor =
           cluster.find([&](std::size_t i) { return cluster.peer_id(i) == record.leader; });
       BOOST_TEST_REQUIRE((successor && *successor != leader));
-      BOOST_TEST(!record.best_row);
       const std::vector expected(cluster.options().features, static_cast<double>(*successor));
       for (const std::size_t node : cluster.up_nodes()) {
         const sgd::Solution* solution = cluster.run(node).solution();

@@ -210,8 +210,7 @@ std::string NodeBackend::model_tag() const {
   const sgd::FinalRecord& record = *run.final_record();
   // The exact finish and the calibration change the model but not the digest, so the tag marks
   // them.
-  return hex(record.best_row ? record.best_digest : record.digest) +
-         (record.result.solution ? "-" + hex(record.id()) : "") +
+  return hex(record.digest) + (record.result.solution ? "-" + hex(record.id()) : "") +
          (record.result.sigmoids.empty() ? "" : "-p");
 }
 

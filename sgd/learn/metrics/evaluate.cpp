@@ -18,14 +18,11 @@ struct ScoreSums {
   std::uint64_t correct = 0;
   double loss = 0.0;
   double weight = 0.0;  ///< The total sample weight of the rows.
-  // The sums of weight² times 1, the loss and the squared loss, for the standard error.
-  Eigen::Array3d spread = Eigen::Array3d::Zero();
   RegressionAccumulator regression{};
 
   void add_loss(double row_loss, double row_weight) {
     loss += row_weight * row_loss;
     weight += row_weight;
-    spread += row_weight * row_weight * Eigen::Array3d(1.0, row_loss, row_loss * row_loss);
   }
 };
 
@@ -216,18 +213,13 @@ Evaluation evaluate(const Weights& weights, const TrainingRows& rows, RowSpan sp
     all.correct += chunk.correct;
     all.loss += chunk.loss;
     all.weight += chunk.weight;
-    all.spread += chunk.spread;
     all.regression += chunk.regression;
     for (std::size_t c = 0; c < evaluator.counts().size(); ++c) counts[c] += evaluator.counts()[c];
     return Result<void>();
   };
   parallel_for_ranges_ordered(span.count(), step, threads, add).value();
   Evaluation total{.rows = span.count(), .correct = all.correct, .weight = all.weight};
-  if (all.weight > 0.0) {
-    const double mean = total.mean_loss = all.loss / all.weight;
-    const double squares = (all.spread * Eigen::Array3d(mean * mean, -2.0 * mean, 1.0)).sum();
-    total.loss_error = std::sqrt(std::max(0.0, squares)) / all.weight;
-  }
+  if (all.weight > 0.0) total.mean_loss = all.loss / all.weight;
   if (is_regression(loss)) total.regression = all.regression.scores();
   if (rows.labels().is_multilabel()) total.f1 = compute_f1(counts);
   return total;

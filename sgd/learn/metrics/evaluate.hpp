@@ -119,7 +119,6 @@ struct Evaluation {
   /// The mean loss per row, summed over the outputs and weighted by class and sample weights. It
   /// excludes the regularization penalty.
   double mean_loss = 0.0;
-  double loss_error = 0.0;                       ///< The standard error of `mean_loss`.
   std::optional<F1Scores> f1{};                  ///< Set only for multilabel data.
   std::optional<RegressionScores> regression{};  ///< Set only for regression.
   double weight = 0.0;                           ///< The total sample weight of the rows.

@@ -127,7 +127,6 @@ Metrics merge_metrics(Reports reports) {
 
 void set_test_results(const Evaluation& evaluation, EvaluationReport& report) {
   report.test_loss = evaluation.mean_loss;
-  report.test_loss_error = evaluation.loss_error;
   report.test_accuracy = evaluation.accuracy();
   report.test_weight = evaluation.weight;
   if (evaluation.regression) {
@@ -158,12 +157,7 @@ EvaluationReport merge_test_results(EvaluationReport own,
   all.test_accuracy = average(
       reports, [](const auto& report) { return report.test_accuracy; }, count_test_rows);
   all.test_weight = 0.0;
-  double error_of_sum = 0.0;
-  for (const EvaluationReport* report : reports) {
-    all.test_weight += report->test_weight;
-    error_of_sum = std::hypot(error_of_sum, report->test_weight * report->test_loss_error);
-  }
-  all.test_loss_error = all.test_weight > 0.0 ? error_of_sum / all.test_weight : 0.0;
+  for (const EvaluationReport* report : reports) all.test_weight += report->test_weight;
   if (all.metrics.is_regression()) {
     all.test_rmse = all.metrics.regression.rmse;
     all.test_r2 = all.metrics.regression.r2;

@@ -39,7 +39,6 @@ struct EvaluationReport {
   double elapsed_s = 0.0;  ///< The duration of the run until it stopped. Only in a final record.
   /// True if a final evaluation found that training diverged. The run then fails.
   bool has_diverged = false;
-  double test_loss_error = 0.0;  ///< The standard error of `test_loss`.
   /// The result of the exact finish, or null. If it is set, it is the model that was evaluated, in
   /// place of the state in the request. Only in a final evaluation.
   std::shared_ptr<const Solution> solution{};
@@ -56,8 +55,7 @@ void set_test_results(const Evaluation& evaluation, EvaluationReport& report);
 /// their rows. The reports are final evaluations of the same model on different rows. Reports
 /// without test rows are ignored.
 ///
-/// The results are exact up to rounding, with two exceptions. The ROC AUC is within 0.001 of the
-/// exact value. The standard error of the loss ignores the differences between the reports.
+/// The results are exact up to rounding, except for the ROC AUC, which is within 0.001.
 /// REQUIRES: the reports belong to one run, as their decoding checks.
 [[nodiscard]] EvaluationReport merge_test_results(EvaluationReport own,
                                                   std::span<const EvaluationReport> others);

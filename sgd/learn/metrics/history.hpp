@@ -77,12 +77,6 @@ inline constexpr std::string_view kDivergedWarning =
 /// Returns true if `loss` is lower than `baseline` by more than 0.01 % of `baseline`.
 [[nodiscard]] bool is_improvement(double loss, double baseline);
 
-/// Returns true if an earlier model with the test loss `earlier` should replace the last model,
-/// whose test loss `last` has the standard error `error`. A smaller difference is likely chance.
-[[nodiscard]] inline bool is_clearly_better(double earlier, double last, double error) {
-  return std::isfinite(last) ? is_improvement(earlier + error, last) : std::isfinite(earlier);
-}
-
 /// The best evaluation of a run so far, and its age. It is computed from the history alone, so it
 /// is the same on all members.
 struct EarlyStoppingState {

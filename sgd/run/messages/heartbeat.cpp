@@ -69,10 +69,8 @@ void code(Codec& codec, Heartbeat& heartbeat) {
   if (heartbeat.holdout_hash) codec.fixed(*heartbeat.holdout_hash);
   if (heartbeat.rate_limit) codec.fixed(*heartbeat.rate_limit);
   codec.check([&] { return !heartbeat.rate_limit || *heartbeat.rate_limit > 0; });
-  std::uint64_t best_row_code = heartbeat.best_row ? *heartbeat.best_row + 1 : 0;
   codec.counter(heartbeat.updates, heartbeat.last_seq, heartbeat.rate, heartbeat.first_epoch,
-                best_row_code, heartbeat.text_id);
-  if (codec.is_reading() && best_row_code > 0) heartbeat.best_row = best_row_code - 1;
+                heartbeat.text_id);
   codec.bounded(heartbeat.summarized_share.index, kMaxTextSegments);
   codec.bounded(heartbeat.summarized_share.count, kMaxTextSegments);
   if (heartbeat.run == 0) {

@@ -113,8 +113,6 @@ struct Heartbeat {
   std::optional<double> rate_limit;  ///< See RowFeeder::rate_limit().
   /// The first epoch in which the sender owns a partition of the rows.
   std::uint64_t first_epoch = 0;
-  /// The index in the history of the best model that the sender stores.
-  std::optional<std::uint64_t> best_row;
   std::optional<ShardKey> shard;  ///< The sender's private shard (--shard), if it has rows.
   std::uint64_t job_key = 0;      ///< See RunContext::job_key(); 0 before kTraining.
   /// The `applied_hash` of the state that the sender has evaluated on its private test rows.

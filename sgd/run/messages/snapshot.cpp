@@ -30,8 +30,8 @@ bool matches_labels(const Metrics& metrics, const RunSpec& spec) {
 }  // namespace
 
 std::uint64_t FinalRecord::id() const {
-  const std::uint64_t hash = mix64(
-      run.bits ^ mix64(leader.bits ^ mix64(applied_hash ^ mix64(digest ^ mix64(best_digest)))));
+  const std::uint64_t hash =
+      mix64(run.bits ^ mix64(leader.bits ^ mix64(applied_hash ^ mix64(digest))));
   return hash == 0 ? 1 : hash;
 }
 
@@ -93,8 +93,8 @@ static void code(Codec& codec, Solution& solution, const RunSpec& spec) {
 
 void code(Codec& codec, EvaluationReport& result, const RunSpec& spec) {
   codec.fixed(result.test_loss, result.test_accuracy, result.objective, result.micro_f1,
-              result.macro_f1, result.elapsed_s, result.excess, result.test_loss_error,
-              result.test_rmse, result.test_r2, result.test_weight);
+              result.macro_f1, result.elapsed_s, result.excess, result.test_rmse, result.test_r2,
+              result.test_weight);
   bool has_solution = result.solution != nullptr;
   codec.flags(result.has_diverged, has_solution);
   if (has_solution) {
@@ -130,25 +130,14 @@ static void code(Codec& codec, FinalRecord& record, const RunSpec& spec) {
   code(codec, record.stop);
   code(codec, record.result, spec);
   codec.list(record.history, kMaxHistoryPoints);
-  codec.flags(record.best_row);
-  if (record.best_row) codec.counter(*record.best_row);
-  codec.fixed(record.best_digest);
   codec.counter(record.closed_epochs);
   codec.list(record.shards, Replica::kMaxShards);
-  codec.check(
-      [&] { return record.run == spec.id && record.best_row.value_or(0) < record.history.size(); });
+  codec.check([&] { return record.run == spec.id && !record.history.empty(); });
 }
 
 static void code(Codec& codec, SumsSnapshot& sums, const RunSpec& spec) {
   codec.raw(sums.scalars, spec.layout().scalar_count());
   codec.raw(sums.sums, spec.layout().sum_count());
-}
-
-void code(Codec& codec, BestModel& best_model, const RunSpec& spec) {
-  codec.counter(best_model.row);
-  if (codec.is_reading()) best_model.sums = std::make_shared<SumsSnapshot>();
-  // The sums are new if the codec reads, and a writing codec does not modify them.
-  code(codec, const_cast<SumsSnapshot&>(*best_model.sums), spec);
 }
 
 // Leaves out the sums, which precede it.
@@ -170,9 +159,8 @@ static void code(Codec& codec, StateSnapshot& state, const RunSpec& spec) {
   codec.fixed(state.elapsed_s);
   code(codec, state.replica, spec);
   codec.list(state.history, kMaxHistoryPoints);
-  codec.flags(state.best_model, state.stop, state.final_record, state.commit);
+  codec.flags(state.stop, state.final_record, state.commit);
   codec.list(state.lost, kMaxLostMembers);
-  if (state.best_model) code(codec, *state.best_model, spec);
   if (state.stop) code(codec, *state.stop);
   if (state.final_record) code(codec, *state.final_record, spec);
   if (state.commit) code(codec, *state.commit);
@@ -183,9 +171,8 @@ static void code(Codec& codec, StateSnapshot& state, const RunSpec& spec) {
 
 void code(Codec& codec, RunReport& report, const RunSpec& spec) {
   codec.list(report.history, kMaxHistoryPoints);
-  codec.flags(report.final_record, report.best_model, report.links);
+  codec.flags(report.final_record, report.links);
   if (report.final_record) code(codec, *report.final_record, spec);
-  if (report.best_model) code(codec, *report.best_model, spec);
   if (report.links) codec.string_pairs(*report.links, kMaxUploadLinks, kMaxUploadLinkBytes);
 }
 

@@ -19,13 +19,6 @@
 
 namespace hogwild::sgd {
 
-/// A saved copy of the model state that had the lowest test loss so far. It becomes the result of
-/// the run if the final state is worse.
-struct BestModel {
-  std::uint64_t row = 0;  ///< The index of the model's evaluation in the history.
-  std::shared_ptr<const SumsSnapshot> sums;  ///< Never null.
-};
-
 /// The evaluation of a run's final model.
 using RunResult = EvaluationReport;
 
@@ -63,19 +56,12 @@ struct FinalRecord {
   RunResult result;
   /// The whole evaluation history. Its last row is the final state.
   std::vector<HistoryPoint> history{};
-  /// The index of an earlier history row whose test loss was better than that of the final state.
-  /// If it is set, the model of that row is the run's result.
-  std::optional<std::uint64_t> best_row{};
-  std::uint64_t best_digest = 0;  ///< The checksum of the model at best_row, or 0.
   /// The number of epochs for which the counts of missed and repeated rows are final.
   std::uint64_t closed_epochs = 0;
   std::vector<ShardResult> shards{};  ///< Empty unless the run uses --shard.
 
   /// Returns the number of training rows that are missing from the model; see ShardResult.
   [[nodiscard]] std::uint64_t missing_rows() const;
-  /// Returns the index of the history row that describes the resulting model.
-  /// REQUIRES: the history is not empty.
-  [[nodiscard]] std::uint64_t model_row() const { return best_row.value_or(history.size() - 1); }
   /// Returns a nonzero hash that identifies this record in heartbeats.
   [[nodiscard]] std::uint64_t id() const;
   /// Returns true if another final record of the same run wins over this record. The record with
@@ -117,9 +103,6 @@ struct StateSnapshot {
   double elapsed_s = 0.0;   ///< The time since the start of the run.
   ReplicaSnapshot replica;  ///< The sums, and the version vector of the deltas that they contain.
   std::vector<HistoryPoint> history;
-  /// The model with the best test loss so far. Checkpoints include it. Other members receive it
-  /// only if the final record names it as the result.
-  std::optional<BestModel> best_model;
   std::optional<StopOrder> stop;
   /// Absent in checkpoints, because a finished run is not resumed.
   std::optional<FinalRecord> final_record;
@@ -141,7 +124,6 @@ struct Snapshot {
 struct RunReport {
   std::vector<HistoryPoint> history;
   std::optional<FinalRecord> final_record;
-  std::optional<BestModel> best_model;  ///< Present if the final record has a best_row.
   std::optional<UploadLinks> links;
 };
 
@@ -159,9 +141,6 @@ void code(Codec& codec, RunReport& report, const RunSpec& spec);
 /// Encodes or decodes all fields of `result` except its number, depending on the direction of
 /// `codec`. Decoding fails if it does not match the run that `spec` describes.
 void code(Codec& codec, EvaluationReport& result, const RunSpec& spec);
-/// Encodes or decodes `best_model`, depending on the direction of `codec`. Decoding fails if it
-/// does not match the run that `spec` describes.
-void code(Codec& codec, BestModel& best_model, const RunSpec& spec);
 /// Encodes or decodes `result`, depending on the direction of `codec`. Decoding fails if it does
 /// not match the run that `spec` describes.
 void code(Codec& codec, HoldoutResult& result, const RunSpec& spec);

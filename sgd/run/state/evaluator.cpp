@@ -86,15 +86,4 @@ void Evaluator::set_history(std::vector<HistoryPoint> history, std::vector<std::
   schedule_after(history_.empty() ? 0 : history_.back().updates, now);
 }
 
-void Evaluator::offer_best_model(BestModel best_model) {
-  // After a partition, the history has rows from both sides, and each side has its own best model.
-  const auto loss = [this](const BestModel& state) { return history_[state.row].test_loss; };
-  if (matches_history(best_model) &&
-      !(best_model_ && matches_history(*best_model_) && loss(*best_model_) < loss(best_model))) {
-    set_best_model(std::move(best_model));
-  } else if (best_model.row < history_.size()) {
-    rejected_rows_ = best_model.row + 1;
-  }
-}
-
 }  // namespace hogwild::sgd

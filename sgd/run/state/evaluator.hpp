@@ -1,6 +1,5 @@
 #pragma once
 
-#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <optional>
@@ -16,14 +15,13 @@ namespace hogwild::sgd {
 
 /// The purpose of an evaluation, which also determines the state that is evaluated.
 enum class EvaluationKind : std::uint8_t {
-  kPeriodic,   ///< The current state during training, for a new history row.
-  kFinal,      ///< The final state, on the training set too.
-  kBestModel,  ///< The best model, on the training set too, because it beat the final state.
-  kHoldout,    ///< The final state, only on this member's private test rows.
+  kPeriodic,  ///< The current state during training, for a new history row.
+  kFinal,     ///< The final state, on the training set too.
+  kHoldout,   ///< The final state, only on this member's private test rows.
 };
 
-/// Holds a run's evaluation history and its best model, and schedules the next evaluation. It only
-/// creates requests and processes reports; the caller of Run computes the metrics.
+/// Holds a run's evaluation history, and schedules the next evaluation. It only creates requests
+/// and processes reports; the caller of Run computes the metrics.
 ///
 /// Every member keeps a copy of the history, so that any member can take over from the leader. At
 /// most one evaluation is in progress at a time.
@@ -72,25 +70,6 @@ class Evaluator {
   void set_history(std::vector<HistoryPoint> history, std::vector<std::int64_t> scalars,
                    Instant now);
 
-  /// Returns the saved model with the lowest test loss so far, if this member has one.
-  [[nodiscard]] const std::optional<BestModel>& best_model() const { return best_model_; }
-  /// Replaces the saved model with the lowest test loss, without any checks.
-  void set_best_model(BestModel best_model) { best_model_ = std::move(best_model); }
-  /// Returns true if `best_model` has the update count of its row in the local history. They differ
-  /// if another leader has written different rows, for example during a partition.
-  [[nodiscard]] bool matches_history(const BestModel& best_model) const {
-    return best_model.row < history_.size() &&
-           history_[best_model.row].updates == best_model.sums->updates();
-  }
-  /// Adopts a best model from another member or a checkpoint, if it matches the local history and
-  /// its test loss is no worse than that of the stored model.
-  void offer_best_model(BestModel best_model);
-  /// Returns the number of leading history rows whose models are not worth fetching, because the
-  /// model of this or a later row was already stored or rejected.
-  [[nodiscard]] std::uint64_t rows_considered() const {
-    return std::max(best_model_ ? best_model_->row + 1 : 0, rejected_rows_);
-  }
-
  private:
   struct PendingEvaluation {
     std::uint64_t number;
@@ -110,9 +89,6 @@ class Evaluator {
   std::optional<PendingEvaluation> pending_;
   std::vector<HistoryPoint> history_;
   std::vector<std::int64_t> scalars_;  ///< The state's counters at the last history row.
-  std::optional<BestModel> best_model_;
-  /// One more than the row of the last model that offer_best_model() rejected.
-  std::uint64_t rejected_rows_ = 0;
 };
 
 }  // namespace hogwild::sgd

@@ -55,7 +55,6 @@ RunContext::RunContext(LocalMember& local, PreparedRun& run, SnapshotSource sour
                   [this](const HistoryPoint& point) { return point.updates > updates(); });
   }
   evaluator_.set_history(std::move(state.history), state.replica.sums.scalars, now);
-  if (resumed_ && state.best_model) evaluator_.offer_best_model(std::move(*state.best_model));
 }
 
 // ── The leader's tasks ──
@@ -146,7 +145,7 @@ void RunContext::begin_evaluation(EvaluationKind kind, Instant now, RunOutbox& o
 void RunContext::continue_evaluation(Instant now, RunOutbox& out) {
   if (!wanted_evaluation_) return;
   const EvaluationKind kind = *wanted_evaluation_;
-  auto sums = kind == EvaluationKind::kBestModel ? evaluator_.best_model()->sums : try_copy_sums();
+  auto sums = try_copy_sums();
   if (!sums) return local_.ticks().wake_at(now);
   wanted_evaluation_.reset();
   const double at_s = kind == EvaluationKind::kPeriodic ? elapsed_s(now) : stopped_at_s();

@@ -12,7 +12,7 @@
 // * Peers has the other members and their newest heartbeats. It feeds round-trip times to Timeouts.
 // * timeouts.hpp has every time constant of the protocol.
 // * LeaderRanking and TakeoverTimer (leader.hpp) choose the member that does a task for all.
-// * Evaluator has the evaluation history and the best model.
+// * Evaluator has the evaluation history.
 // * TrainingMode is the interface behind which asynchronous and synchronous runs differ.
 // * Donor and Fetcher (transfer.hpp) transfer snapshots and data sets in chunks over TCP.
 
@@ -58,7 +58,7 @@ struct ResumeInfo {
 /// Thread safety: network thread only.
 class RunContext {
  public:
-  /// Takes the replica, the history and the best model out of `run`, which comes from `source`.
+  /// Takes the replica and the history out of `run`, which comes from `source`.
   /// `local` must outlive this object. Call set_mode() next.
   RunContext(LocalMember& local, PreparedRun& run, SnapshotSource source, Instant now);
   RunContext(const RunContext&) = delete;
@@ -109,9 +109,8 @@ class RunContext {
   /// Returns a copy of the current sums, or null if the copy is not complete yet. Each call copies
   /// at most RunOptions::max_inline_bytes. Callers share a copy until the sums change.
   [[nodiscard]] std::shared_ptr<const SumsSnapshot> try_copy_sums();
-  /// Starts an evaluation of the current state, or of the best model if `kind` says so. The
-  /// Evaluate command is added to `out` here, or by continue_evaluation() if the state is large.
-  /// REQUIRES: !is_evaluating().
+  /// Starts an evaluation of the current state. The Evaluate command is added to `out` here, or by
+  /// continue_evaluation() if the state is large. REQUIRES: !is_evaluating().
   void begin_evaluation(EvaluationKind kind, Instant now, RunOutbox& out);
   /// Continues to copy the state for the evaluation that has begun, if any. Call it on every tick.
   void continue_evaluation(Instant now, RunOutbox& out);

@@ -5,12 +5,6 @@
 #include <utility>
 
 namespace hogwild::sgd {
-namespace {
-
-/// The number of members besides the leader that keep the best model, in case the leader dies.
-constexpr int kBestModelBackups = 2;
-
-}  // namespace
 
 void StopRules::on_tick(Instant now, RunOutbox& out) {
   if (run_.phase() != Phase::kTraining || !run_.lifecycle().is_staying() || run_.stop_order())
@@ -32,13 +26,10 @@ void StopRules::on_evaluated(Evaluator::Outcome outcome, Instant now, RunOutbox&
   if (run_.stop_order() || outcome.is_superseded) return;
   const RunSettings& settings = run_.spec().settings;
   const std::vector<HistoryPoint>& history = run_.evaluator().history();
-  const bool is_new_row = run_.evaluator().append(outcome.point, outcome.sums->scalars, out);
+  run_.evaluator().append(outcome.point, outcome.sums->scalars, out);
   run_.local().ticks().note_change();
   const EarlyStoppingState improvement =
       compute_early_stopping_state(history, run_.spec().trained_rows());
-  if (settings.keeps_best_model() && is_new_row && improvement.best_row == history.size() - 1) {
-    run_.evaluator().set_best_model({history.size() - 1, std::move(outcome.sums)});
-  }
   const double loss =
       is_regression(settings.loss) ? outcome.point.test_rmse : outcome.point.test_loss;
   if (settings.min_loss > 0 && loss <= settings.min_loss) {
@@ -69,20 +60,6 @@ void StopRules::copy_rows(std::uint64_t first, const std::vector<HistoryPoint>& 
     evaluator.schedule_after(rows[i].updates, now);
     if (!run_.stop_order()) run_.note_task_done(now);
   }
-}
-
-PeerId StopRules::best_model_source() const {
-  if (run_.final_record() || run_.ranking().members_ahead() > kBestModelBackups) return 0;
-  std::uint64_t min_row = run_.evaluator().rows_considered();
-  PeerId source = 0;
-  for (const auto& [id, peer] : run_.peers().in_run()) {
-    const std::optional<std::uint64_t>& row = peer.heartbeat.best_row;
-    if (!row || *row < min_row) continue;
-    if (*row >= run_.evaluator().history().size()) continue;  // the row has not arrived yet
-    min_row = *row + 1;
-    source = id;
-  }
-  return source;
 }
 
 }  // namespace hogwild::sgd

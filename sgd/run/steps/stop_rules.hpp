@@ -24,9 +24,8 @@ class StopRules {
   /// evaluation, if one is due and this member is the leader or takes over for it. Adds the stop
   /// events or the Evaluate command to `out`.
   void on_tick(Instant now, RunOutbox& out);
-  /// Appends the result of this member's periodic evaluation to the history, and updates the best
-  /// model. Orders the stop if --min-loss or --early-stopping is met. Adds HistoryChanged and any
-  /// stop events to `out`.
+  /// Appends the result of this member's periodic evaluation to the history. Orders the stop if
+  /// --min-loss or --early-stopping is met. Adds HistoryChanged and any stop events to `out`.
   void on_evaluated(Evaluator::Outcome outcome, Instant now, RunOutbox& out);
   /// Copies new rows of the evaluation history from a heartbeat, and adds HistoryChanged notices to
   /// `out`. Returns false if earlier rows are missing, in which case the caller must fetch a
@@ -39,9 +38,6 @@ class StopRules {
   /// REQUIRES: the local history has at least `first` rows.
   void copy_rows(std::uint64_t first, const std::vector<HistoryPoint>& rows, Instant now,
                  RunOutbox& out);
-  /// Returns a member from which to fetch a newer best model (the one with the lowest test loss),
-  /// or 0 if no fetch is needed. Only the leader and its next two successors keep that model.
-  [[nodiscard]] PeerId best_model_source() const;
 
  private:
   RunContext& run_;

@@ -16,7 +16,6 @@ void Termination::on_tick(bool is_fetching, Instant now, RunOutbox& out) {
 }
 
 void Termination::on_leave_begun() {
-  has_companions_ = !run_.peers().in_run().empty();
   for (const auto& [shard, work] : run_.replica().shard_work()) {
     if (run_.is_shard_present(shard)) shards_at_leave_.insert(shard);
   }
@@ -74,7 +73,7 @@ bool Termination::is_ready_to_evaluate(Instant now) const {
   if (now - run_.lifecycle().state_since() > run_.timeouts().extended(kMaxBarrierWait)) return true;
   // A resumed run may reach its end before the test rows are loaded.
   if (run_.spec().constants.test_fingerprint != 0 && !run_.can_evaluate()) return false;
-  return stop_rules_.best_model_source() == 0 && is_barrier_passed();
+  return is_barrier_passed();
 }
 
 void Termination::evaluate_if_due(Instant now, RunOutbox& out) {
@@ -120,21 +119,11 @@ void Termination::on_evaluated(const EvaluationReport& local_report, Evaluator::
   outcome.point.test_rmse = report.test_rmse;
   outcome.point.test_r2 = report.test_r2;
   Evaluator& evaluator = run_.evaluator();
-  const std::optional<BestModel>& best_model = evaluator.best_model();
-  const bool is_best_model = outcome.kind == EvaluationKind::kBestModel;
-  if (!is_best_model) {
-    // A state that was already evaluated just before the stop gets no second history row, unless
-    // the exact finish has changed its model.
-    const auto& history = evaluator.history();
-    if (history.empty() || history.back().updates != outcome.point.updates || report.solution) {
-      evaluator.append(outcome.point, outcome.sums->scalars, out);
-    }
-    if (run_.spec().settings.finish == Finish::kNone && best_model && !has_companions_ &&
-        evaluator.matches_history(*best_model) &&
-        is_clearly_better(history[best_model->row].test_loss, report.test_loss,
-                          report.test_loss_error)) {
-      return run_.begin_evaluation(EvaluationKind::kBestModel, now, out);
-    }
+  // A state that was already evaluated just before the stop gets no second history row, unless
+  // the exact finish has changed its model.
+  const auto& history = evaluator.history();
+  if (history.empty() || history.back().updates != outcome.point.updates || report.solution) {
+    evaluator.append(outcome.point, outcome.sums->scalars, out);
   }
   Replica& replica = run_.replica();
   feeder_.close_passed_epochs(now);
@@ -150,28 +139,16 @@ void Termination::on_evaluated(const EvaluationReport& local_report, Evaluator::
   record.shards = summarize_shards();
   if (run_.lifecycle().is_interrupted()) record.stop.reason = StopOrder::kInterrupted;
   record.result.elapsed_s = run_.stopped_at_s();
-  if (is_best_model) {
-    record.best_row = best_model->row;
-    record.best_digest = compute_digest(*best_model->sums);
-  }
-  adopt(record, is_best_model ? best_model : std::nullopt, now, out);
+  adopt(record, now, out);
 }
 
-void Termination::adopt(const FinalRecord& record, std::optional<BestModel> best_model, Instant now,
-                        RunOutbox& out) {
+void Termination::adopt(const FinalRecord& record, Instant now, RunOutbox& out) {
   if (run_.phase() == Phase::kDone || record.id() == abandoned_record_id_) return;
   if (run_.final_record() && !run_.final_record()->is_superseded_by(record.updates, record.id()))
     return;
   if (is_clearly_ahead(run_.updates(), record.updates)) {
     abandoned_record_id_ = record.id();
     return;
-  }
-  if (record.best_row) {
-    if (!best_model || best_model->row != *record.best_row ||
-        compute_digest(*best_model->sums) != record.best_digest) {
-      return run_.peers().record_rejection(0, Rejection::kBadSnapshot);
-    }
-    run_.evaluator().set_best_model(std::move(*best_model));
   }
   run_.lifecycle().adopt_stop(record.stop, now, out);
   run_.lifecycle().adopt_record(record, now);

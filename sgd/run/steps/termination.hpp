@@ -7,7 +7,6 @@
 
 #include "sgd/run/steps/holdouts.hpp"
 #include "sgd/run/steps/row_feeder.hpp"
-#include "sgd/run/steps/stop_rules.hpp"
 
 namespace hogwild::sgd {
 
@@ -35,26 +34,22 @@ struct Confirmation {
 class Termination {
  public:
   /// All arguments must outlive this object.
-  Termination(RunContext& run, const StopRules& stop_rules, RowFeeder& feeder)
-      : run_(run), stop_rules_(stop_rules), feeder_(feeder) {}
+  Termination(RunContext& run, RowFeeder& feeder) : run_(run), feeder_(feeder) {}
 
   /// Advances a stopped member through the final evaluation, the confirmation and the upload.
   /// `is_fetching` is true while a snapshot is being downloaded. Adds the events of these stages
   /// (such as Evaluate, ExportModel and UploadResults) to `out`.
   void on_tick(bool is_fetching, Instant now, RunOutbox& out);
   /// Handles the result of the final evaluation. `local_report` has the metrics that the caller
-  /// computed, and `outcome` has the evaluated state and its history row. If an earlier model had a
-  /// clearly lower test loss, adds an Evaluate command for that model to `out`. Otherwise creates
-  /// the final record (the run's agreed outcome), adopts it, and adds the resulting events to
-  /// `out`.
+  /// computed, and `outcome` has the evaluated state and its history row. Creates the final
+  /// record, adopts it, and adds the resulting events to `out`.
   void on_evaluated(const EvaluationReport& local_report, Evaluator::Outcome outcome, Instant now,
                     RunOutbox& out);
   /// Adopts `record` as the run's agreed outcome, unless the current record wins over it or the
   /// local state is clearly ahead of it. A partition can produce two records, of which the record
-  /// with more updates wins. If `record` has a best_row, `best_model` must be the model of that
-  /// row. Adds HistoryChanged to `out`, and the events of stopping and confirming if they follow.
-  void adopt(const FinalRecord& record, std::optional<BestModel> best_model, Instant now,
-             RunOutbox& out);
+  /// with more updates wins. Adds HistoryChanged to `out`, and the events of stopping and
+  /// confirming if they follow.
+  void adopt(const FinalRecord& record, Instant now, RunOutbox& out);
   /// Enters kConfirmed if this member has stopped, and its state equals that of the final record.
   void confirm_if_equal(Instant now, RunOutbox& out);
   /// Notes which members and shards are present, because they may leave together with this member.
@@ -96,14 +91,11 @@ class Termination {
   void upload_if_due(Instant now, RunOutbox& out);
 
   RunContext& run_;
-  const StopRules& stop_rules_;
   RowFeeder& feeder_;
   Holdouts holdouts_{run_};
   Confirmation confirmation_;
   std::optional<UploadLinks> links_;
   bool is_leading_ = false;  ///< True once this member has taken the task of the final record.
-  /// True if other members may end the run alone at the same time. They may lack the best model.
-  bool has_companions_ = false;
   std::set<ShardKey> shards_at_leave_;  ///< The shards that were present when the leave began.
   bool is_uploader_ = false;
   /// The id of a final record that was rejected or whose state no member has.

@@ -19,7 +19,7 @@ const auto kReport = http::from_json<NodeReport>(json::parse(R"json({
   "settings":{"loss":"hinge","lambda":0.0001,"bias":false,"updates":null},
   "result":{"state_digest":"d68b576db87ffb56","updates":2500,"epochs":2.5,"test_accuracy":0.9441,
             "test_loss":0.2096,"objective":0.26025,"elapsed_seconds":0.5,"stop_reason":"epochs",
-            "best_row":1,"partial":false},
+            "partial":false},
   "nodes":[{"id":"a","name":"node-1","state":"alive","gossip":"127.0.0.1:7420"}],
   "members":[{"time":"t","name":"<b>","event":"member_failed","evidence":"no answer & no ack",
               "t_seconds":0.3}],
@@ -50,7 +50,6 @@ BOOST_AUTO_TEST_CASE(page_has_the_result_and_the_history_and_loads_nothing) {
   const json::value content = extract_content(page);
   BOOST_TEST(content.at_pointer("/report/result/state_digest") == "d68b576db87ffb56");
   BOOST_TEST(content.at_pointer("/history/2/test_loss") == 0.2096);
-  BOOST_TEST(content.at_pointer("/saved/updates") == 1000);
   BOOST_TEST(content.at("files") == json::array({"weights.csv", "val_stats.csv"}));
 }
 
@@ -70,13 +69,12 @@ BOOST_AUTO_TEST_CASE(a_page_without_names_gives_none_back) {
   BOOST_TEST(!extract_data_names("<html>"));
 }
 
-BOOST_AUTO_TEST_CASE(a_long_history_is_thinned_but_keeps_the_saved_and_the_last_evaluation) {
+BOOST_AUTO_TEST_CASE(a_long_history_is_thinned_but_keeps_the_last_evaluation) {
   std::vector<sgd::HistoryPoint> history(50'000);
   for (std::size_t i = 0; i < history.size(); ++i) history[i].updates = i;
   const json::value content = extract_content(render_html_report(kReport, history, {}, {}));
   const json::array& rows = content.at("history").as_array();
   BOOST_TEST(rows.size() <= 2002U);
-  BOOST_TEST(rows.at(1).at("updates") == 1);
   BOOST_TEST(rows.back().at("updates") == 49'999);
 }
 
@@ -115,7 +113,6 @@ BOOST_AUTO_TEST_CASE(missing_or_corrupt_values_are_shown_as_unknown) {
       const std::string page = render_html_report(http::from_json<NodeReport>(json::parse(report)),
                                                   parse_stats_csv(stats, stats), {}, {});
       BOOST_TEST(page.contains("<h1>Not finished"));
-      BOOST_TEST(extract_content(page).at("saved").is_null());
     }
   }
 }

@@ -39,8 +39,8 @@ def test_four_nodes_with_several_threads_end_with_the_same_model_and_each_writes
         ]
         assert {"run", "settings", "result", "nodes", "members", "links"} <= set(node.report())
         result = node.report()["result"]
-        best_accuracy = float(validation[1 + result["best_row"]].split(",")[3])
-        assert best_accuracy == pytest.approx(result["test_accuracy"], abs=5e-7)
+        last_accuracy = float(validation[-1].split(",")[3])
+        assert last_accuracy == pytest.approx(result["test_accuracy"], abs=5e-7)
         assert not re.search(b"[\r\x1b]", pathlib.Path(f"{node.out}.log").read_bytes()), (
             "the log file contains terminal control codes"
         )

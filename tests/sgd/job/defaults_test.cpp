@@ -148,23 +148,20 @@ BOOST_AUTO_TEST_CASE(a_limit_a_warm_start_or_divided_data_turn_the_finish_off) {
   BOOST_TEST(find_finish(make_table(), [](auto& s) { s.init = "0123456789abcdef"; }) == "none");
   BOOST_TEST(find_finish(make_table(), [](auto& s) { s.is_split = true; }) == "none");
   BOOST_TEST(find_finish(make_table(), [](auto& s) { s.is_sharded = true; }) == "none");
-  BOOST_CHECK(complete(make_table(), {{"early-stopping", "0"}}).finish == Finish::kNone);
+  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.early_stopping = 3; }) == "none");
 }
 
 BOOST_AUTO_TEST_CASE(without_a_finish_smaller_data_get_more_epochs) {
   BOOST_TEST(complete(make_text()).epochs == 500.0);
-  BOOST_TEST(complete(make_text()).early_stopping == 300U);
+  BOOST_TEST(complete(make_text()).early_stopping == 0U);
   BOOST_TEST(complete(make_text(), {}, 1'000).epochs == 1'000.0);
   BOOST_TEST(complete(with_rows(make_text(), 10'000'000), {}, 1'000'000'000).epochs == 5.0);
 }
 
-BOOST_AUTO_TEST_CASE(private_test_rows_neither_stop_a_run_nor_choose_its_model_by_default) {
+BOOST_AUTO_TEST_CASE(a_run_that_may_never_reach_its_min_loss_gets_the_default_epochs) {
   RunSpec spec = make_text();
-  spec.settings.is_sharded = spec.settings.has_private_test = true;
-  BOOST_TEST(complete(spec).early_stopping == 0U);
-  BOOST_TEST(!complete(spec).keeps_best_model());
-  spec.settings.early_stopping = 4;
-  BOOST_TEST(!complete(spec, {{"early-stopping", "4"}}).keeps_best_model());
+  spec.settings.min_loss = 1e-9;
+  BOOST_TEST(complete(spec).epochs == 500.0);
 }
 
 BOOST_AUTO_TEST_CASE(the_choices_of_the_user_are_kept) {

@@ -72,7 +72,6 @@ void check_merge(const LabelEncoding& encoding, const LabelRule& find_labels) {
         &EvaluationReport::macro_f1, &EvaluationReport::test_weight}) {
     check_close(merged.*field, whole.*field);
   }
-  check_close(merged.test_loss_error, whole.test_loss_error, 0.2);
   BOOST_TEST(merged.metrics.rows == kTestRows);
   BOOST_CHECK(merged.metrics.labels == whole.metrics.labels);
   BOOST_TEST(merged.metrics.unseen == whole.metrics.unseen);

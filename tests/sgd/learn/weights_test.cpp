@@ -297,22 +297,6 @@ BOOST_AUTO_TEST_CASE(a_multilabel_row_is_correct_only_if_all_its_outputs_are) {
   BOOST_TEST((evaluate_one({0, 1}).f1 == F1Scores{.micro = 2.0 / 4.0, .macro = 1.0 / 3.0}));
 }
 
-BOOST_AUTO_TEST_CASE(the_loss_error_is_the_standard_error_of_the_weighted_mean) {
-  const auto compute_error = [](const std::vector<float>& sample_weights) {
-    RowLabels labels(std::vector(4, 1.0F));
-    labels.set_weights(sample_weights);
-    // The hinge losses are 0, 0, 2 and 6.
-    const TrainingRows rows =
-        make_rows({{{0, 1.0F}}, {{0, 3.0F}}, {{0, -1.0F}}, {{0, -5.0F}}}, labels, 1);
-    return evaluate({.w = {1.0}}, rows, Loss::kHinge, 1).loss_error;
-  };
-  const auto tolerance = boost::test_tools::tolerance(1e-12);
-  BOOST_TEST(compute_error({}) == std::sqrt(4.0 + 4 + 0 + 16) / 4, tolerance);
-  BOOST_TEST(compute_error({8, 8, 8, 8}) == compute_error({}), tolerance);
-  BOOST_TEST(compute_error({3, 0, 0, 1}) == std::hypot(3 * 1.5, 4.5) / 4, tolerance);
-  BOOST_TEST(compute_error({1, 1, 0, 0}) == 0.0);
-}
-
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace hogwild::sgd

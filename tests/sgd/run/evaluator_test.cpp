@@ -167,17 +167,6 @@ BOOST_AUTO_TEST_CASE(history_timestamps_never_decrease) {
   BOOST_TEST(evaluator.history().at(1).t_seconds == 5.0);
 }
 
-BOOST_AUTO_TEST_CASE(a_best_model_from_another_member_does_not_replace_a_better_model) {
-  const RunSpec spec = make_spec(100, {});
-  Evaluator evaluator(spec, Instant{});
-  evaluator.set_history(make_history({{100, 0.3}, {200, 0.4}, {300, 0.2}}), {}, {});
-  for (const auto& [row, expected_row] : {std::pair(0U, 0U), {1U, 0U}, {2U, 2U}}) {
-    evaluator.offer_best_model({row, share({.scalars = {100 * (row + 1)}, .sums = {}})});
-    BOOST_TEST(evaluator.best_model()->row == expected_row);
-    BOOST_TEST(evaluator.rows_considered() == row + 1);
-  }
-}
-
 BOOST_AUTO_TEST_CASE(an_improvement_is_more_than_a_ten_thousandth) {
   BOOST_TEST(is_improvement(0.9998, 1.0));
   BOOST_TEST(!is_improvement(0.99991, 1.0));
@@ -228,15 +217,6 @@ BOOST_AUTO_TEST_CASE(the_history_has_capacity_until_the_end_of_a_very_long_run) 
   BOOST_TEST(points[kMaxHistoryPoints / 2 - 1].updates == kMaxHistoryPoints / 2 * kInterval);
   BOOST_TEST(points.size() < kMaxHistoryPoints);
   BOOST_TEST(updates - points.back().updates <= updates / 5000 + kInterval);
-}
-
-BOOST_AUTO_TEST_CASE(an_earlier_model_must_be_better_by_a_standard_error) {
-  BOOST_TEST(is_clearly_better(0.89, 1.0, 0.1));
-  BOOST_TEST(!is_clearly_better(0.91, 1.0, 0.1));
-  BOOST_TEST(!is_clearly_better(1.0, 1.0, 0.0));
-  BOOST_TEST(is_clearly_better(5.0, kUnknown, kUnknown));  // The last model has diverged.
-  BOOST_TEST(!is_clearly_better(kUnknown, 1.0, 0.1));
-  BOOST_TEST(!is_clearly_better(kUnknown, kUnknown, 0.0));
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -211,13 +211,10 @@ BOOST_AUTO_TEST_CASE(history_rows_newer_than_the_checkpoint_are_dropped) {
   Creator before;
   Snapshot saved = before.copy_checkpoint();
   saved.state.history = {{.updates = 0, .test_loss = 0.3}, {.updates = 65, .test_loss = 0.2}};
-  saved.state.best_model =
-      BestModel{1, std::make_shared<const SumsSnapshot>(saved.state.replica.sums)};
   SingleNode after;
   after.run.set_checkpoint(std::move(saved));
   after.begin();
   BOOST_TEST(after.run.history().size() == 1U);
-  BOOST_TEST(!after.copy_checkpoint().state.best_model.has_value());
 }
 
 BOOST_AUTO_TEST_CASE(a_long_stop_reason_is_truncated_at_a_character_boundary) {
@@ -369,19 +366,6 @@ BOOST_AUTO_TEST_CASE(an_overflow_names_its_feature) {
   node.drive_workers();
   BOOST_TEST(last_event<notice::SumOverflowed>(node.out.events).feature == 1U);
   BOOST_TEST(node.run.stop_order().value().reason == "overflow");
-}
-
-BOOST_FIXTURE_TEST_CASE(an_unavailable_report_does_not_block_fetching_the_best_model, Creator) {
-  Heartbeat heartbeat = in_run();
-  heartbeat.final_record_id = 9;
-  send_heartbeat(heartbeat);
-  heartbeat.final_record_id = 0;  // the peer has abandoned that record
-  heartbeat.recent_rows = {{.updates = 1}};
-  heartbeat.history_size = 1;
-  heartbeat.best_row = 0;
-  send_heartbeat(heartbeat);
-  run.on_tick(now, out);
-  BOOST_CHECK(decode<ChunkRequest>(out.requests.at(0).bytes)->kind == TransferKind::kBestModel);
 }
 
 BOOST_FIXTURE_TEST_CASE(a_run_for_regression_is_not_joined_by_a_member_with_class_labels,

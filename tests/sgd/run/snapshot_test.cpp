@@ -64,11 +64,7 @@ Snapshot full_snapshot() {
   record.result.sigmoids = {{-1.0, 0.5}, {-2.0, 0.0}, {-3.0, -0.5}};
   record.history = snapshot.state.history;
   record.shards = {{{31, 60}, "a", 120, 1.0, 0}, {{32, 40}, "", 10, 0.25, 30}};
-  record.best_row = 0;
-  record.best_digest = compute_digest(snapshot.state.replica.sums);
   snapshot.state.final_record = record;
-  snapshot.state.best_model =
-      BestModel{0, std::make_shared<const SumsSnapshot>(snapshot.state.replica.sums)};
   snapshot.state.lost = {{13, "c"}, {14, "d", /*is_from_checkpoint=*/true}};
   return snapshot;
 }
@@ -151,12 +147,10 @@ BOOST_AUTO_TEST_CASE(an_evaluation_report_keeps_what_is_needed_to_merge_it) {
   const Snapshot snapshot = full_snapshot();
   EvaluationReport sent = snapshot.state.final_record->result;
   sent.test_weight = 12.5;
-  sent.test_loss_error = 0.125;
   sent.metrics.regression.mean_target = 3;
   sent.metrics.score_quantiles = {{{-1.0F, 0.5F}, {2.0F}}};
   const auto got = decode<EvaluationReport>(encode(sent, snapshot.spec), snapshot.spec).value();
   BOOST_TEST(got.test_weight == 12.5);
-  BOOST_TEST(got.test_loss_error == 0.125);
   BOOST_CHECK(got.metrics == sent.metrics);
   sent.metrics.score_quantiles[1] = {std::numeric_limits<float>::quiet_NaN()};
   BOOST_TEST(!decode<EvaluationReport>(encode(sent, snapshot.spec), snapshot.spec));
@@ -182,8 +176,6 @@ BOOST_AUTO_TEST_CASE(a_snapshot_round_trips) {
   BOOST_TEST(got.state.final_record->result.macro_f1 == 0.5);
   BOOST_CHECK(got.state.final_record->result.metrics == sent.state.final_record->result.metrics);
   BOOST_CHECK(got.state.final_record->result.sigmoids == sent.state.final_record->result.sigmoids);
-  BOOST_TEST(got.state.final_record->best_row.value() == 0U);
-  BOOST_TEST(compute_digest(*got.state.best_model->sums) == sent.state.final_record->best_digest);
   BOOST_TEST(got.spec.layout().outputs() == 3U);
 }
 
@@ -246,7 +238,6 @@ BOOST_AUTO_TEST_CASE(a_run_report_round_trips) {
   const auto got = checked_decode<RunReport>(encode(sent, spec), spec);
   BOOST_TEST((got.links == sent.links));
   BOOST_TEST(!got.final_record);
-  BOOST_TEST(!decode<BestModel>({}, spec));
 }
 
 BOOST_AUTO_TEST_CASE(an_inconsistent_snapshot_is_rejected) {
@@ -269,12 +260,7 @@ BOOST_AUTO_TEST_CASE(an_inconsistent_snapshot_is_rejected) {
   // A synchronous run needs a commit.
   BOOST_TEST(is_refused([](Snapshot& s) { s.spec.settings.mode = "sync"; }));
   BOOST_TEST(is_refused([](Snapshot& s) { s.state.elapsed_s = 1e300; }));
-  BOOST_TEST(is_refused([](Snapshot& s) {
-    s.state.best_model.reset();
-    s.state.final_record->best_row.reset();
-    s.state.final_record->best_digest = 0;
-    s.state.final_record->history.clear();
-  }));
+  BOOST_TEST(is_refused([](Snapshot& s) { s.state.final_record->history.clear(); }));
   BOOST_TEST(is_refused([](Snapshot& s) { s.state.final_record->run = 6; }));
 }
 

@@ -242,14 +242,8 @@ BOOST_FIXTURE_TEST_CASE(termination_waits_for_training_members_and_lists_unreach
   send_heartbeat(12, stop);
   BOOST_TEST(!termination.is_barrier_complete());
   BOOST_TEST(!is_evaluating());
-  BOOST_TEST(run.evaluator().append({}, run.replica().sums().copy_scalars(), out));
-  send_heartbeat(17, [&](Heartbeat& heartbeat) {
-    stop(heartbeat);
-    heartbeat.best_row = 0;  // a best model that this member has not fetched yet
-  });
-  BOOST_TEST(termination.is_barrier_complete());
-  BOOST_TEST(!is_evaluating());
   send_heartbeat(17, stop);
+  BOOST_TEST(termination.is_barrier_complete());
   BOOST_TEST(is_evaluating());
 
   termination.on_evaluated({}, *run.evaluator().complete({.number = evaluation_number()}), now,
@@ -283,24 +277,18 @@ BOOST_FIXTURE_TEST_CASE(a_finished_member_waits_a_minute_for_the_upload_links, C
   BOOST_TEST(termination.can_exit(now + 61s));
 }
 
-BOOST_FIXTURE_TEST_CASE(a_final_record_with_far_fewer_updates_or_the_wrong_best_model_is_rejected,
-                        Cluster) {
+BOOST_FIXTURE_TEST_CASE(a_final_record_with_far_fewer_updates_is_rejected, Cluster) {
   add_members({3});
   train(30, 1, 100'000);
   FinalRecord record{.run = kRun, .leader = 3, .updates = 50'000, .stop = {}, .result = {}};
-  termination.adopt(record, {}, now, out);
+  termination.adopt(record, now, out);
   BOOST_TEST(!run.final_record());
   Heartbeat heartbeat;
   heartbeat.final_record_id = record.id();
   BOOST_TEST(!termination.needs_report_from(heartbeat));
   record.updates = 90'000;
   record.digest = 1;
-  record.best_row = 0;
-  const BestModel best{0, run.try_copy_sums()};
-  termination.adopt(record, best, now, out);
-  BOOST_TEST(!run.final_record());
-  record.best_digest = compute_digest(*best.sums);
-  termination.adopt(record, best, now, out);
+  termination.adopt(record, now, out);
   BOOST_TEST(run.final_record().has_value());
 }
 

@@ -11,6 +11,7 @@
 
 #include "sgd/run/async/async_mode.hpp"
 #include "sgd/run/steps/compatibility.hpp"
+#include "sgd/run/steps/stop_rules.hpp"
 #include "sgd/run/steps/termination.hpp"
 #include "sgd/run/sync/sync_mode.hpp"
 #include "tests/sgd/run/toy_run.hpp"
@@ -94,7 +95,7 @@ struct ToyMember {
   RowFeeder feeder{run, /*is_late_joiner=*/false};
   StopRules stop_rules{run};
   AntiEntropy anti_entropy{run};
-  Termination termination{run, stop_rules, feeder};
+  Termination termination{run, feeder};
   std::unique_ptr<TrainingMode> mode;
   RunOutbox out;
 };
