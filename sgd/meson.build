@@ -56,7 +56,7 @@ endif
 
 # The code that plans and steers a run. daemon/meson.build compiles it together with the rest of the logic of a node.
 sgd_control_sources = files(
-  'base/array.cpp', 'base/parallel.cpp', 'base/strings.cpp',
+  'base/array.cpp', 'base/memory_fault.cpp', 'base/parallel.cpp', 'base/strings.cpp',
   'data/data_source.cpp', 'data/load.cpp',
   'data/dataset/spill.cpp',
   'data/features/column_inference.cpp', 'data/features/recipe_file.cpp', 'data/features/recipe_fitter.cpp',

@@ -28,6 +28,7 @@
 #include "daemon/os/messages.hpp"
 #include "http/tls_context.hpp"
 #include "http/util/strings.hpp"
+#include "sgd/base/memory_fault.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -41,9 +42,9 @@ void reserve_standard_streams() {
   }
 }
 
-/// Handles SIGBUS, which is raised on reading past the end of a mapped cache file that was
-/// truncated. The signal is synchronous, so the handler is not limited to async-signal-safe calls.
-void handle_sigbus(int signal, siginfo_t* info, void*) {
+/// Exits with a message if the fault `info` lies in a mapped file. The signal is synchronous, so
+/// its handler is not limited to async-signal-safe calls.
+void exit_if_file_is_truncated(const siginfo_t* info) {
   const auto address = reinterpret_cast<std::uintptr_t>(info->si_addr);
   std::ifstream maps("/proc/self/maps");
   for (std::string line; std::getline(maps, line);) {  // BEGIN-END … /PATH
@@ -56,7 +57,23 @@ void handle_sigbus(int signal, siginfo_t* info, void*) {
              line.substr(path));
     ::_exit(kBadData);
   }
-  static_cast<void>(std::signal(signal, SIG_DFL));  // Not in a mapped file: a bug, so crash.
+}
+
+/// Handles `kSignal`, which a changed mapped file may cause. Training recovers from it, and writes
+/// its model. Loading and converting have no model to save, and exit.
+template <int kSignal>
+void install_fault_handler() {
+  static struct sigaction previous {};
+  struct sigaction action {};
+  action.sa_flags = SA_SIGINFO | SA_NODEFER;
+  action.sa_sigaction = [](int, siginfo_t* info, void*) {
+    const bool is_fault = info->si_code > 0;  // Otherwise a process has sent the signal.
+    if (is_fault) sgd::recover_from_memory_fault(kSignal);
+    if (is_fault && kSignal == SIGBUS) exit_if_file_is_truncated(info);
+    ::sigaction(kSignal, &previous, nullptr);  // A bug: the instruction faults again, and crashes.
+    if (!is_fault) static_cast<void>(std::raise(kSignal));
+  };
+  ::sigaction(kSignal, &action, &previous);
 }
 
 /// Ignores SIGPIPE and SIGXFSZ, so that they become write errors. Installs handlers for the
@@ -69,10 +86,8 @@ void install_signal_handlers() {
     const auto end = [](int number) { ::_exit(128 + number); };
     if (std::signal(signal, end) == SIG_IGN) static_cast<void>(std::signal(signal, SIG_IGN));
   }
-  struct sigaction bus_error {};
-  bus_error.sa_sigaction = handle_sigbus;
-  bus_error.sa_flags = SA_SIGINFO;
-  ::sigaction(SIGBUS, &bus_error, nullptr);
+  install_fault_handler<SIGBUS>();
+  install_fault_handler<SIGSEGV>();
 }
 
 /// Validates the token, certificate and key files, so that a mistake is found before a long run.

@@ -148,7 +148,8 @@ bool are_labels_compatible(const sgd::LabelEncoding& test, const sgd::LabelEncod
 DataResult<void> add_fetched_test(const std::string& path, const sgd::RunConstants& constants,
                                   unsigned threads, sgd::LoadProgress* progress,
                                   TrainingData& data) {
-  auto test = sgd::open_cache(path, threads, progress);
+  auto test = sgd::open_cache(path, threads, progress, data.read_handlers.on_failure,
+                              /*verifies_now=*/true);
   if (!test) return bad_data(test.error());
   if (test->fingerprint != constants.test_fingerprint ||
       !are_labels_compatible(test->labels, constants.labels) ||
@@ -422,7 +423,8 @@ DataResult<TrainingData> load_fetched_data(const FetchedData& fetched, const Lea
     if (!loaded) return loaded;
     data = std::move(*loaded);
   } else {
-    auto train = sgd::open_cache(fetched.train_cache, learn.threads, progress);
+    auto train = sgd::open_cache(fetched.train_cache, learn.threads, progress,
+                                 learn.read_handlers.on_failure, /*verifies_now=*/true);
     if (!train) return bad_data(train.error());
     const auto fits = check_memory("the run's data", data.train.emplace(std::move(*train)), learn);
     if (!fits) return std::unexpected(fits.error());

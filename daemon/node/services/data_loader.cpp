@@ -71,9 +71,10 @@ std::optional<sgd::OfferedData> make_data_offer(std::shared_ptr<const TrainingDa
   // Omit the feature names. The run's spec has them, and not every donor knows them.
   const auto cache = std::make_shared<const sgd::VirtualCacheFile>(
       *set, std::ranges::max(constants.feature_ids) + 1, "", 1);
-  return sgd::OfferedData{
-      cache->id(), cache->file_bytes(),
-      [set, cache](std::uint64_t offset, std::span<std::byte> out) { cache->read(offset, out); }};
+  return sgd::OfferedData{cache->id(), cache->file_bytes(),
+                          [set, cache](std::uint64_t offset, std::span<std::byte> out) {
+                            set->rows.guard([&] { cache->read(offset, out); });
+                          }};
 }
 
 /// Describes the `loaded` data to the run, in O(features) time. They have the feature order of the

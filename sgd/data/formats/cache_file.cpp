@@ -5,15 +5,20 @@
 #include <algorithm>
 #include <bit>
 #include <cassert>
+#include <chrono>
 #include <cmath>
+#include <csignal>
 #include <cstdlib>
 #include <cstring>
 #include <expected>
 #include <functional>
 #include <memory>
+#include <mutex>
+#include <thread>
 #include <utility>
 
 #include "sgd/base/block_hash.hpp"
+#include "sgd/base/memory_fault.hpp"
 #include "sgd/base/parallel.hpp"
 #include "sgd/data/io/input_file.hpp"
 
@@ -150,14 +155,6 @@ struct MappedCache {
     return true;
   }
 
-  /// Checks a block's checksum, indices and values. REQUIRES: the row offsets are valid.
-  [[nodiscard]] bool is_block_valid(std::uint64_t index) const {
-    const RowMatrix all = rows();
-    const auto [features, values] = find_block_entries(all, index);
-    return hash_checksum_block(all, index) == array<std::uint64_t>(kBlockHashes)[index] &&
-           all_below(features, header.index_count) && all_finite(values);
-  }
-
   /// Returns the stored TrainingSet. REQUIRES: has_valid_features() and has_valid_labels().
   [[nodiscard]] TrainingSet training_set(std::shared_ptr<const RowVerifier> verifier) const {
     const LabelEncoding encoding{copy<float>(kLabels), header.is_multilabel != 0};
@@ -177,6 +174,91 @@ struct MappedCache {
             .shared_source = {array<char>(kSource).data(), header.source_bytes},
             .names = {array<char>(kNames).data(), header.names_bytes}};
   }
+};
+
+/// The RowVerifier of a cache file.
+class CacheVerifier final : public RowVerifier {
+ public:
+  /// Watches `input`, which `cache` maps. `version` is that of the file before it was validated.
+  CacheVerifier(const MappedCache& cache, std::unique_ptr<const InputFile> input,
+                std::uint64_t version, CorruptionHandler on_corruption)
+      : RowVerifier(cache.copy<std::uint64_t>(CacheSection::kBlockHashes)),
+        cache_(cache),
+        input_(std::move(input)),
+        on_corruption_(std::move(on_corruption)),
+        version_(version) {}
+
+  /// Checks a block's checksum, indices and values. REQUIRES: the row offsets are valid.
+  [[nodiscard]] bool is_block_valid(std::uint64_t block) const {
+    const auto [features, values] = find_block_entries(rows_, block);
+    return hash_checksum_block(rows_, block) == hashes[block] &&
+           all_below(features, cache_.header.index_count) && all_finite(values);
+  }
+  [[nodiscard]] DataError describe_damage(std::uint64_t block) const {
+    const std::string reason = fmt::format("damaged in the {} rows after row {}",
+                                           kChecksumBlockRows, block * kChecksumBlockRows);
+    return corrupt_cache_error(input_->name(), reason).error();
+  }
+
+  void verify_block(std::uint64_t block) const override {
+    guard([&] {
+      if (is_block_valid(block)) return;
+      DataError error = describe_damage(block);
+      error.part = block;
+      fail(error);
+    });
+  }
+
+  // A program that rewrites the file begins with the header, which takes no system call to compare.
+  void guard(const std::function<void()>& read) const override {
+    const auto signal = catch_memory_fault([&] {
+      if (has_changed_ ||
+          std::memcmp(cache_.file->data(), &cache_.header, sizeof cache_.header) != 0)
+        fail_as_changed();
+      read();
+    });
+    if (signal == SIGSEGV && input_->read_version() == version_) std::abort();  // A bug.
+    if (signal) fail_as_changed();
+  }
+
+  // A new version may still have the same rows, as after `touch` or a rename.
+  void verify_unchanged() const override {
+    if (has_changed_) fail_as_changed();
+    if (input_->read_version() == version_) return;
+    const std::lock_guard lock(recheck_mutex_);
+    const std::uint64_t version = input_->read_version();
+    if (version == version_) return;
+    // Writes within one tick of the kernel's clock share a version, so let that tick pass.
+    std::this_thread::sleep_for(std::chrono::milliseconds(20));
+    guard([&] {
+      const std::uint64_t starts_hash =
+          cache_.header.section_hash[std::to_underlying(CacheSection::kStarts)];
+      if (hash_bytes(std::as_bytes(rows_.starts()), 1) != starts_hash) fail_as_changed();
+      for (std::size_t block = 0; block < hashes.size(); ++block) {
+        if (is_verified[block] && !is_block_valid(block)) fail_as_changed();
+      }
+    });
+    version_ = version;
+  }
+
+ private:
+  [[noreturn]] void fail(const DataError& error) const {
+    if (on_corruption_) on_corruption_(error);
+    throw std::runtime_error(error.message());
+  }
+  [[noreturn]] void fail_as_changed() const {
+    has_changed_ = true;
+    fail({.file = input_->name(),
+          .reason = "the file was truncated or overwritten while in use, or its disk failed"});
+  }
+
+  const MappedCache cache_;
+  const RowMatrix rows_ = cache_.rows();
+  const std::unique_ptr<const InputFile> input_;
+  const CorruptionHandler on_corruption_;
+  mutable std::mutex recheck_mutex_;
+  mutable std::atomic<std::uint64_t> version_;  ///< The last version whose rows were intact.
+  mutable std::atomic<bool> has_changed_ = false;
 };
 
 // ── Writing ──
@@ -306,10 +388,12 @@ std::uint64_t hash_checksum_block(const RowMatrix& rows, std::uint64_t index) {
 }
 
 Result<TrainingSet> open_cache(const std::string& path, unsigned threads, LoadProgress* progress,
-                               const CorruptionHandler& on_corruption) {
+                               const CorruptionHandler& on_corruption, bool verifies_now) {
   LoadProgress ignored_progress;
   if (progress == nullptr) progress = &ignored_progress;
-  const auto file = InputFile(path, progress).map();
+  auto input = std::make_unique<const InputFile>(path, progress);
+  const std::uint64_t version = input->read_version();
+  const auto file = input->map();
   if (!file) return std::unexpected(file.error());
   const auto header = read_header(path, **file);
   if (!header) return std::unexpected(header.error());
@@ -333,25 +417,17 @@ Result<TrainingSet> open_cache(const std::string& path, unsigned threads, LoadPr
   if (!has_valid_offsets || !cache.has_valid_features() || !cache.has_valid_labels()) {
     return invalid_contents;
   }
-  const auto block_error = [path](std::uint64_t index) {
-    return corrupt_cache_error(path, fmt::format("damaged in the {} rows after row {}",
-                                                 kChecksumBlockRows, index * kChecksumBlockRows));
-  };
   const auto verifier =
-      std::make_shared<RowVerifier>(cache.copy<std::uint64_t>(CacheSection::kBlockHashes));
-  verifier->verify_block = [cache, block_error, on_corruption](std::uint64_t index) {
-    if (cache.is_block_valid(index)) return;
-    DataError error = block_error(index).error();
-    error.part = index;
-    on_corruption(error);
-    std::abort();
-  };
-  if (!on_corruption) {
+      std::make_shared<CacheVerifier>(cache, std::move(input), version, on_corruption);
+  if (verifies_now || !on_corruption) {
     auto& is_valid = verifier->is_verified;
     parallel_for(is_valid.size(), threads,
-                 [&](std::size_t i) { is_valid[i] = cache.is_block_valid(i); });
+                 [&](std::size_t i) { is_valid[i] = verifier->is_block_valid(i); });
     const auto bad = std::find(is_valid.begin(), is_valid.end(), false);
-    if (bad != is_valid.end()) return block_error(static_cast<std::size_t>(bad - is_valid.begin()));
+    if (bad != is_valid.end()) {
+      return std::unexpected(
+          verifier->describe_damage(static_cast<std::size_t>(bad - is_valid.begin())));
+    }
     progress->bytes +=
         cache.layout[CacheSection::kIndices].bytes + cache.layout[CacheSection::kValues].bytes;
   }

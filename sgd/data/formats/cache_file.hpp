@@ -125,16 +125,17 @@ struct CacheLayout {
 /// Maps and validates a cache file (`.hwd`), and returns the exact TrainingSet that was stored.
 ///
 /// The rows are not copied: processes share one copy in the page cache, and rows that do not fit in
-/// memory are paged in again. If another process truncates the file, this process gets SIGBUS.
+/// memory are paged in again. Another process may change the file; see TrainingRows::guard().
 ///
 /// Every count, checksum and index is validated before use, so even a forged file is memory-safe to
 /// train on, although it may repeat a feature within a row. By default, the whole file is verified
-/// now. If `on_corruption` is set, entries are verified on first access instead, and failures are
-/// reported to that handler. `progress` may be null.
+/// now. If `on_corruption` is set, later failures are reported to that handler, and entries are
+/// verified on first access, unless `verifies_now` is true. `progress` may be null.
 /// Errors: not a cache; wrong version or byte order; truncated; corrupt.
 [[nodiscard]] Result<TrainingSet> open_cache(const std::string& path, unsigned threads,
                                              LoadProgress* progress = nullptr,
-                                             const CorruptionHandler& on_corruption = {});
+                                             const CorruptionHandler& on_corruption = {},
+                                             bool verifies_now = false);
 
 /// Serializes `set` in the cache format (`.hwd`) to `sink`. Fails only if the sink does.
 [[nodiscard]] WriteResult write_cache(const TrainingSet& set, unsigned threads,

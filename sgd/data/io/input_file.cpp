@@ -15,6 +15,8 @@
 #include <system_error>
 #include <utility>
 
+#include "sgd/base/mix64.hpp"
+
 namespace hogwild::sgd {
 
 namespace {
@@ -111,6 +113,15 @@ Result<MappedFile> InputFile::map() const {
     delete bytes;
   };
   return MappedFile(new std::string_view(static_cast<const char*>(memory), size_), unmap);
+}
+
+std::uint64_t InputFile::read_version() const {
+  struct stat file {};
+  if (fstat(descriptor_, &file) != 0) return 0;
+  std::uint64_t hash = 0;
+  for (const std::int64_t part : {file.st_size, file.st_ctim.tv_sec, file.st_ctim.tv_nsec})
+    hash = mix64(hash ^ static_cast<std::uint64_t>(part));
+  return hash;
 }
 
 /// Returns the offset of the first line that starts at or after `offset`, or the end of the file.

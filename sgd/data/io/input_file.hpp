@@ -47,7 +47,7 @@ inline constexpr std::string_view kWeightSuffix = ".weight";
 [[nodiscard]] std::uint64_t regular_file_size(const std::string& file);
 
 /// A read-only memory mapping of a file, which is unmapped when the last copy of the pointer is
-/// destroyed. Access raises SIGBUS if another process truncates the file; main() handles that.
+/// destroyed. Access raises SIGBUS if another process truncates the file; see memory_fault.hpp.
 using MappedFile = std::shared_ptr<const std::string_view>;
 
 /// Returns up to `size` leading bytes of a regular file, or an empty string for any other path.
@@ -72,6 +72,8 @@ class InputFile {
 
   /// Maps the whole file into memory. Fails for a pipe, standard input or an empty file.
   [[nodiscard]] Result<MappedFile> map() const;
+  /// Returns a hash of the file's current size and time of last change. Any thread may call this.
+  [[nodiscard]] std::uint64_t read_version() const;
   /// Limits the input to the lines whose first byte lies in the byte range [first, last).
   /// REQUIRES: the input is a regular file, and nothing has been read yet.
   void restrict_to_lines(std::uint64_t first, std::uint64_t last);

@@ -385,11 +385,12 @@ class ValueTransform {
   std::uint32_t uniform_from_ = 0;  ///< all features from this index on have the same transform
 };
 
-/// Sets each row i of `target` to the transformed row source_row(i) of `source`. Both matrices are
+/// Sets each row i of `target` to the transformed row source_row(i) of `rows`. Both matrices are
 /// dense, and may be the same.
 template <class SourceRow>
-void standardize_dense(const RowMatrix& source, const SourceRow& source_row,
+void standardize_dense(const TrainingRows& rows, const SourceRow& source_row,
                        const ValueTransform& transform_value, unsigned threads, RowMatrix& target) {
+  const RowMatrix& source = rows.unverified();
   const bool has_zeros = source.nonzero_count() < source.entry_count();
   std::atomic<std::uint64_t> nonzeros{0};
   const auto transform_rows = [&](std::size_t first, std::size_t last) {
@@ -401,15 +402,19 @@ void standardize_dense(const RowMatrix& source, const SourceRow& source_row,
     }
     nonzeros += count;
   };
-  parallel_for_ranges(target.row_count(), kRowsPerTask, threads, transform_rows);
+  parallel_for_ranges(target.row_count(), kRowsPerTask, threads,
+                      [&](std::size_t first, std::size_t last) {
+                        rows.guard([&] { transform_rows(first, last); });
+                      });
   target.set_nonzero_count(nonzeros);
 }
 
 /// Transforms the values in place. Returns false and does nothing if a row lacks a centred column.
-bool standardize_in_place(RowMatrix& rows, const ValueTransform& transform_value,
+bool standardize_in_place(TrainingRows& owner, const ValueTransform& transform_value,
                           unsigned threads) {
+  RowMatrix& rows = owner.mutable_matrix();
   if (rows.is_dense()) {
-    standardize_dense(rows, std::identity(), transform_value, threads, rows);
+    standardize_dense(owner, std::identity(), transform_value, threads, rows);
     return true;
   }
   constexpr std::size_t kStep = std::size_t{1} << 16U;
@@ -428,17 +433,22 @@ bool standardize_in_place(RowMatrix& rows, const ValueTransform& transform_value
 
 /// Does the work of copy_standardized() for sparse rows, which get an entry for each centred
 /// column.
-RowMatrix copy_standardized_sparse(const RowMatrix& rows, std::span<const std::size_t> selected,
+RowMatrix copy_standardized_sparse(const TrainingRows& source,
+                                   std::span<const std::size_t> selected,
                                    const ValueTransform& transform_value, unsigned threads,
                                    const TempFileFactory& create_file) {
+  const RowMatrix& rows = source.unverified();
   const std::vector<std::uint32_t> centred = transform_value.centred();
   std::vector<std::uint64_t> lengths(selected.size());  // including all centred columns
   parallel_for_ranges(
       selected.size(), kRowsPerTask, threads, [&](std::size_t first, std::size_t last) {
-        for (std::size_t row = first; row < last; ++row) {
-          const auto features = rows.features(selected[row]);
-          lengths[row] = features.size() + centred.size() - transform_value.count_centred(features);
-        }
+        source.guard([&] {
+          for (std::size_t row = first; row < last; ++row) {
+            const auto features = rows.features(selected[row]);
+            lengths[row] =
+                features.size() + centred.size() - transform_value.count_centred(features);
+          }
+        });
       });
   const auto entries = std::accumulate(lengths.begin(), lengths.end(), std::uint64_t{0});
   RowMatrix changed = allocate_rows({selected.size(), entries}, create_file);
@@ -448,23 +458,25 @@ RowMatrix copy_standardized_sparse(const RowMatrix& rows, std::span<const std::s
         // Per feature: 1 + the last row that had it. Centred features are frequent, so this is
         // short.
         std::vector<std::uint64_t> seen_in(centred.empty() ? 0 : centred.back() + 1);
-        for (std::size_t row = first; row < last; ++row) {
-          const auto features = rows.features(selected[row]);
-          const auto values = rows.values(selected[row]);
-          std::uint64_t entry = changed.starts()[row];
-          const auto add = [&](std::uint32_t j, float value) {
-            changed.all_features()[entry] = j;
-            changed.all_values()[entry++] = transform_value(j, value);
-          };
-          for (std::size_t i = 0; i < features.size(); ++i) {
-            add(features[i], values[i]);
-            if (features[i] < seen_in.size()) seen_in[features[i]] = row + 1;
+        source.guard([&] {
+          for (std::size_t row = first; row < last; ++row) {
+            const auto features = rows.features(selected[row]);
+            const auto values = rows.values(selected[row]);
+            std::uint64_t entry = changed.starts()[row];
+            const auto add = [&](std::uint32_t j, float value) {
+              changed.all_features()[entry] = j;
+              changed.all_values()[entry++] = transform_value(j, value);
+            };
+            for (std::size_t i = 0; i < features.size(); ++i) {
+              add(features[i], values[i]);
+              if (features[i] < seen_in.size()) seen_in[features[i]] = row + 1;
+            }
+            if (entry == changed.starts()[row + 1]) continue;
+            for (const std::uint32_t j : centred) {
+              if (seen_in[j] != row + 1) add(j, 0.0F);
+            }
           }
-          if (entry == changed.starts()[row + 1]) continue;
-          for (const std::uint32_t j : centred) {
-            if (seen_in[j] != row + 1) add(j, 0.0F);
-          }
-        }
+        });
       });
   return changed;
 }
@@ -490,17 +502,17 @@ TrainingRows copy_standardized(const TrainingRows& rows, std::span<const std::si
   if (source.is_dense()) {
     changed = allocate_rows(RowShape::like(source, selected.size(), 0), create_file);
     const auto source_row = [selected](std::size_t row) { return selected[row]; };
-    standardize_dense(source, source_row, transform_value, threads, changed);
+    standardize_dense(rows, source_row, transform_value, threads, changed);
   } else {
-    changed = copy_standardized_sparse(source, selected, transform_value, threads, create_file);
+    changed = copy_standardized_sparse(rows, selected, transform_value, threads, create_file);
   }
+  rows.verify_unchanged();
   return {std::move(changed), rows.labels().select_rows(selected), rows.feature_count()};
 }
 
 void standardize(TrainingRows& rows, const Standardization& standardization, unsigned threads,
                  const SpillPolicy& spill) {
-  if (rows.owns_memory() &&
-      standardize_in_place(rows.mutable_matrix(), ValueTransform(standardization), threads))
+  if (rows.owns_memory() && standardize_in_place(rows, ValueTransform(standardization), threads))
     return;
   if (rows.unverified().byte_count() <= spill.memory_bytes) {
     rows = copy_standardized(rows, make_index_range(0, rows.row_count()), standardization, threads);

@@ -46,12 +46,22 @@ namespace hogwild::sgd {
 /// verification, and a multiple of every training block size.
 inline constexpr std::uint64_t kChecksumBlockRows = 256;
 
-/// The state for verifying the rows of a mapped cache lazily, one checksum block at a time, so that
-/// opening the cache need not read them. Thread safety: any thread may use a const instance.
+/// Verifies the rows of a mapped cache lazily, one checksum block at a time, so that opening the
+/// cache need not read them, and notices if the file changes later. Its functions do not return if
+/// the rows are unusable; see CorruptionHandler.
+/// Thread safety: any thread may use a const instance.
 struct RowVerifier {
+  explicit RowVerifier(std::vector<std::uint64_t> stored) : hashes(std::move(stored)) {}
+  virtual ~RowVerifier() = default;
+
+  /// Verifies that a block matches its checksum and is safe to train on.
+  virtual void verify_block(std::uint64_t block) const = 0;
+  /// Implements TrainingRows::guard().
+  virtual void guard(const std::function<void()>& read) const = 0;
+  /// Implements TrainingRows::verify_unchanged().
+  virtual void verify_unchanged() const = 0;
+
   std::vector<std::uint64_t> hashes;  ///< the stored checksum of each block
-  /// Verifies that a block matches its checksum and is safe to train on. Does not return otherwise.
-  std::function<void(std::uint64_t block)> verify_block{};
   /// One flag per block. Relaxed ordering suffices, because the rows are immutable and the flag
   /// publishes no data.
   mutable std::vector<std::atomic<bool>> is_verified =
@@ -183,6 +193,18 @@ class TrainingRows {
       verifier_->verify_block(i);
       verifier_->is_verified[i].store(true, std::memory_order_relaxed);
     }
+  }
+  /// Calls `read`, which reads entries of these rows. Does not return if they are in a cache that
+  /// was truncated or rewritten. Every read after the start of training needs this guard.
+  /// REQUIRES: `read` suits catch_memory_fault().
+  template <class Read>
+  void guard(const Read& read) const {
+    verifier_ ? verifier_->guard(std::cref(read)) : read();
+  }
+  /// Verifies that the rows that were read so far are still those of the cache, if they come from
+  /// one. Call it before using a result. It takes a system call, and does not return on failure.
+  void verify_unchanged() const {
+    if (verifier_) verifier_->verify_unchanged();
   }
   /// Returns the checksum state if the rows come from a cache file, and null otherwise.
   [[nodiscard]] const RowVerifier* verifier() const { return verifier_.get(); }

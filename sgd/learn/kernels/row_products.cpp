@@ -1,7 +1,5 @@
 #include "sgd/learn/kernels/row_products.hpp"
 
-#include <utility>
-
 namespace hogwild::sgd {
 namespace {
 
@@ -11,10 +9,12 @@ template <class Visit>
 void for_each_part(const TrainingRows& rows, std::uint64_t first, std::size_t count,
                    const Visit& visit) {
   for (std::size_t done = 0; done < count;) {
-    const auto [segment, row] = rows.find(first + done);
-    const std::size_t size = std::min<std::uint64_t>(count - done, segment.row_count() - row);
-    segment.verify(row, size);
-    visit(segment.unverified(), row, size, std::exchange(done, done + size));
+    const TrainingRows::Location part = rows.find(first + done);
+    const std::size_t size =
+        std::min<std::uint64_t>(count - done, part.rows.row_count() - part.row);
+    part.rows.verify(part.row, size);
+    part.rows.guard([&] { visit(part.rows.unverified(), part.row, size, done); });
+    done += size;
   }
 }
 

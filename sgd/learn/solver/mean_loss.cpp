@@ -189,8 +189,10 @@ void MeanLoss::add_to_head_by_rows(const Eigen::VectorXd& parameters, RowSpan po
   const auto add_row = [&](const ScoredRow& row) {
     if (!pack_hessian(row, by_scores)) return;
     entries.assign(1, {0, constant_});
-    rows_.for_each_nonzero(row.row, [&](std::size_t index, float value) {
-      if (index < features) entries.emplace_back(index + 1, value);
+    rows_.guard([&] {
+      rows_.for_each_nonzero(row.row, [&](std::size_t index, float value) {
+        if (index < features) entries.emplace_back(index + 1, value);
+      });
     });
     add_entry_pairs(entries, by_scores, blocks);
   };
@@ -218,8 +220,10 @@ void MeanLoss::add_to_head_by_products(const Eigen::VectorXd& parameters, RowSpa
     double* const x = values.data() + count * columns;
     std::fill_n(x, columns, 0.0);
     x[0] = constant_;
-    rows_.for_each_nonzero(row.row, [&](std::size_t index, float value) {
-      if (index + 1 < columns) x[index + 1] = value;
+    rows_.guard([&] {
+      rows_.for_each_nonzero(row.row, [&](std::size_t index, float value) {
+        if (index + 1 < columns) x[index + 1] = value;
+      });
     });
     for (double* out = scaled.data() + count * block * columns; const double entry : by_scores) {
       for (std::size_t a = 0; a < columns; ++a) *out++ = entry * x[a];

@@ -63,10 +63,21 @@ Worker::Worker(const WorkerContext& context, std::uint32_t index)
   factors_.rho.resize(context.pending.layout().outputs());
 }
 
+// After a read error, nothing more is merged, because the window may have seen damaged rows.
 void Worker::run() {
-  if (context_.barrier != nullptr) return run_rounds();
+  try {
+    context_.barrier != nullptr ? run_rounds() : run_windows();
+  } catch (const UnreadableRows&) {
+    if (context_.barrier == nullptr) return;
+    do {  // The other workers must not wait for this one.
+      context_.barrier->finish(index_);
+    } while (context_.barrier->wait_for_round(index_));
+  }
+}
+
+void Worker::run_windows() {
   exchange();
-  while (!has_read_error_ && !context_.control.has_overflowed.load(std::memory_order_relaxed)) {
+  while (!context_.control.has_overflowed.load(std::memory_order_relaxed)) {
     const std::uint64_t size = window_size();
     while (stats_.updates < size && take_rows()) {
       train(
@@ -93,12 +104,11 @@ void Worker::run() {
 void Worker::run_rounds() {
   RoundBarrier& barrier = *context_.barrier;
   while (barrier.wait_for_round(index_)) {
-    if (!has_read_error_ && !context_.control.has_overflowed.load(std::memory_order_relaxed)) {
+    if (!context_.control.has_overflowed.load(std::memory_order_relaxed)) {
       exchange();
       while (const auto rows = barrier.next(index_)) {
         rows_ = *rows;
         train(rows_.count);
-        if (has_read_error_) break;
       }
       exchange();
       merge_remaining();
@@ -136,7 +146,6 @@ bool Worker::is_full_exchange_due() const {
 }
 
 bool Worker::take_rows() {
-  if (has_read_error_) return false;
   if (rows_.count > 0) return true;
   rows_ = context_.queue.pop().value_or(RowRange{});
   if (rows_.count == 0) return false;
@@ -144,32 +153,23 @@ bool Worker::take_rows() {
   return true;
 }
 
-bool Worker::load_rows(std::uint32_t count) {
-  try {
-    auto lease = context_.rows.load(rows_.first, [this] { return context_.queue.is_stopped(); });
-    if (!lease) return false;
-    lease_ = std::move(*lease);
-    lease_.rows->verify(lease_.row,
-                        std::min<std::uint64_t>(count, lease_.rows->row_count() - lease_.row));
-    return true;
-  } catch (const UnreadableRows&) {
-    has_read_error_ = true;
-    return false;
-  }
-}
-
 void Worker::train(std::uint32_t count) {
   while (count > 0) {
-    if (!load_rows(count)) {
+    auto lease = context_.rows.load(rows_.first, [this] { return context_.queue.is_stopped(); });
+    if (!lease) {
       rows_ = {};
       return;
     }
+    lease_ = std::move(*lease);
     const TrainingRows& rows = *lease_.rows;
     const std::uint64_t first = lease_.row;
     const auto segment_rows =
         static_cast<std::uint32_t>(std::min<std::uint64_t>(count, rows.row_count() - first));
-    context_.kernels.train_window(rows, {first, segment_rows}, context_.rule.loss, params_,
-                                  model_.view(), stats_);
+    rows.verify(first, segment_rows);
+    rows.guard([&] {
+      context_.kernels.train_window(rows, {first, segment_rows}, context_.rule.loss, params_,
+                                    model_.view(), stats_);
+    });
     rows_.first += segment_rows;
     rows_.count -= segment_rows;
     count -= segment_rows;
@@ -177,6 +177,7 @@ void Worker::train(std::uint32_t count) {
 }
 
 void Worker::exchange(ExchangeScope scope) {
+  context_.rows.verify_unchanged();
   if (scope == ExchangeScope::kFull) rows_since_full_exchange_ = 0;
   const auto is_finite = [](double value) { return std::isfinite(value); };
   if (!std::all_of(stats_.loss.begin(), stats_.loss.end(), is_finite) ||

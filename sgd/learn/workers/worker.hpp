@@ -118,12 +118,10 @@ class Worker {
     double bias;
   };
 
+  void run_windows();
   void run_rounds();
   [[nodiscard]] std::uint64_t window_size() const;
   [[nodiscard]] bool take_rows();
-  /// Makes `lease_` refer to the first of `rows_`, and verifies up to `count` rows from there on.
-  /// Returns false if the worker was stopped meanwhile, or if the rows cannot be read.
-  [[nodiscard]] bool load_rows(std::uint32_t count);
   void train(std::uint32_t count);
   void exchange(ExchangeScope scope = ExchangeScope::kFull);
   [[nodiscard]] bool is_alone() const;
@@ -146,7 +144,6 @@ class Worker {
   // The worker's thread only.
   RowRange rows_;                    ///< Rows that were taken but are not yet trained.
   TrainingRows::Lease lease_;        ///< The segment that this worker trained on last.
-  bool has_read_error_ = false;      ///< True after UnreadableRows. The worker takes no more rows.
   bool has_skipped_stripe_ = false;  ///< True if the last exchange skipped a locked stripe.
   std::uint64_t rows_since_full_exchange_ = 0;
   LocalModel model_;

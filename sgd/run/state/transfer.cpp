@@ -5,6 +5,7 @@
 #include <memory>
 #include <utility>
 
+#include "sgd/base/error.hpp"
 #include "sgd/base/mix64.hpp"
 
 namespace hogwild::sgd {
@@ -87,7 +88,11 @@ Bytes Donor::on_request(PeerId from, const ChunkRequest& request, const Serializ
   writer.u64(total);
   writer.u64(offset);
   response.resize(kResponseHeaderBytes + size);
-  offer.data.read(offset, std::span(response).subspan(kResponseHeaderBytes));
+  try {
+    offer.data.read(offset, std::span(response).subspan(kResponseHeaderBytes));
+  } catch (const UnreadableRows&) {
+    return {std::byte{kAbsent}};
+  }
   offer.read_at = now;
   if (offset + size < total) {
     offer.readers.insert(from);
