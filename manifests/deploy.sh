@@ -338,6 +338,9 @@ watch_run() {
     wait "$printer"
     printer=
     [ "$code" -ne 0 ] || return 0
+    if grep -q '^outcome  *incomplete' "$scratch/shown"; then
+      die "$code" "the result is incomplete (to delete the deployment, run: $down_command)"
+    fi
     if cmp -s "$scratch/shown" "$scratch/known"; then attempts=$((attempts + 1)); else attempts=0; fi
     if [ "$attempts" -eq 60 ] || grep -q 'statefulsets.* not found\|forbidden' "$scratch/kube-error"; then
       die_if_pods_cannot_start

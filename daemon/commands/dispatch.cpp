@@ -11,7 +11,6 @@
 #include <cstring>
 #include <exception>
 #include <fstream>
-#include <new>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -209,10 +208,8 @@ int run_program(int count, char** arguments) {
   install_signal_handlers();
   try {
     return run_command_line(count, arguments);
-  } catch (const std::bad_alloc&) {
-    std::fputs("hogwild: out of memory\n", stderr);
   } catch (const std::exception& error) {
-    print_to(stderr, "hogwild: {}\n", error.what());
+    print_to(stderr, "hogwild: {}\n", describe_exception(error));
   }
   return kFailed;
 }

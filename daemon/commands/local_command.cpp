@@ -192,8 +192,11 @@ class LocalCluster {
     const std::filesystem::path requested = options_.out.empty() ? "hogwild-out" : options_.out;
     options_.out = requested;
     for (int number = 2;; ++number) {
-      const auto locked = daemon::lock_directory(options_.out);
-      if (locked) break;
+      auto locked = DirectoryLock::acquire(options_.out);
+      if (locked) {
+        out_lock_.emplace(std::move(*locked));
+        break;
+      }
       if (!locked.error().is_in_use) return std::unexpected(locked.error().message);
       options_.out = fmt::format("{}-{}", requested.string(), number);
     }
@@ -458,15 +461,13 @@ class LocalCluster {
   /// Waits until all children have exited or a termination signal arrives. Returns the exit code.
   int supervise() {
     int watcher_exit_code = -1;
-    int failure = kDone;                         // The exit code of the first node that failed.
-    const NodeProcess* finished_node = nullptr;  // A node that exited with a result.
-    int outcome = kDone;                         // kDiverged if the model diverged.
+    int failure = kDone;             // The exit code of the first node that failed.
+    std::optional<int> result_code;  // The exit code of a node that has written a model.
     for (std::size_t remaining = nodes_.size(); remaining > 0 || watcher_exit_code < 0;) {
       std::fflush(stdout);
       const auto exited =
           children_.wait(remaining > 0 ? std::nullopt : std::optional(kResultTimeout));
       if (!exited) break;
-      if (exited->exit_code == kDiverged) outcome = kDiverged;
       if (exited->pid == watcher_) {
         watcher_exit_code = exited->exit_code;
         if (has_run_result(watcher_exit_code) && options_.on_finish == OnFinish::kServe &&
@@ -477,8 +478,8 @@ class LocalCluster {
       }
       --remaining;
       const auto node = std::ranges::find(nodes_, exited->pid, &NodeProcess::pid);
-      if (has_run_result(exited->exit_code)) {
-        finished_node = &*node;
+      if (has_written_model(static_cast<std::size_t>(node - nodes_.begin()))) {
+        if (result_code != kDone) result_code = exited->exit_code;
         continue;
       }
       if (failure == kDone) failure = exited->exit_code;
@@ -488,16 +489,20 @@ class LocalCluster {
                exited->exit_code);
     }
     has_printed_result_ = has_run_result(watcher_exit_code);
-    // The run may be over although no node could write its files.
-    const bool is_lost = finished_node == nullptr && failure == kFailed;
-    if (children_.signal() != 0 || (has_printed_result_ && !is_lost)) return finish(outcome);
-    if (finished_node == nullptr) return finish(failure);
-    // The run ended before the watcher connected, so print the result from a node's files.
-    Options report;
-    report.out = options_.out / fmt::format("node-{}", finished_node - nodes_.data() + 1);
-    const int report_exit_code = run_report(report);
-    has_printed_result_ = true;
-    return finish(report_exit_code == kDone ? outcome : report_exit_code);
+    // The watcher decides if no node can: they still serve, were killed, or left the run to others.
+    const bool were_killed = result_code > 128 && watcher_exit_code == kDone;
+    const bool could_not_write = !result_code && failure == kFailed;
+    if (has_printed_result_ &&
+        (children_.signal() != 0 || were_killed || (!result_code && !could_not_write))) {
+      return finish(watcher_exit_code);
+    }
+    return finish(result_code.value_or(failure));
+  }
+
+  [[nodiscard]] bool has_written_model(std::size_t node) const {
+    std::error_code error;
+    return last_write_time(options_.out / format_node_name(node) / "model.bin", error) >=
+           started_at_;
   }
 
   /// Stops all children. Returns `code`, or 128 + N if signal N arrived. As for a single node,
@@ -512,18 +517,17 @@ class LocalCluster {
       std::fflush(stdout);
     }
     children_.stop();
-    if (!has_printed_result_) print_model_so_far();
+    if (!has_printed_result_) print_written_result(/*is_interrupted=*/signal != 0);
     return signal == 0 || (signal == SIGTERM && has_printed_result_) ? code : 128 + signal;
   }
 
-  /// Prints the report of a node that wrote a model when it left, if there is one.
-  void print_model_so_far() const {
+  /// Prints the report of a node that has written a model, for a result that the watcher missed.
+  void print_written_result(bool is_interrupted) const {
     for (std::size_t index = 0; index < nodes_.size(); ++index) {
+      if (!has_written_model(index)) continue;
       Options report;
       report.out = options_.out / format_node_name(index);
-      std::error_code error;
-      if (last_write_time(report.out / "model.bin", error) < started_at_) continue;
-      print_to(stdout, "The nodes have written the model so far:\n");
+      if (is_interrupted) print_to(stdout, "The nodes have written the model so far:\n");
       static_cast<void>(run_report(report));
       return;
     }
@@ -531,6 +535,7 @@ class LocalCluster {
 
   std::filesystem::file_time_type started_at_ = std::filesystem::file_time_type::clock::now();
   Options options_;
+  std::optional<DirectoryLock> out_lock_;
   bool is_demo_;
   bool is_text_input_;  ///< True if the model classifies lines of text.
   std::vector<NodeProcess> nodes_;

@@ -105,8 +105,7 @@ class TerminalView {
     if (watcher_ <= 0) return;
     std::error_code error;
     const bool has_result = last_write_time(directory_ / "model.bin", error) >= started_at_;
-    for (int remaining = has_run_result(exit_code) || has_result ? 200 : 0; remaining > 0;
-         --remaining) {
+    for (int remaining = exit_code == kDone || has_result ? 200 : 0; remaining > 0; --remaining) {
       if (::waitpid(watcher_, nullptr, WNOHANG) != 0) return;
       std::this_thread::sleep_for(std::chrono::milliseconds(10));
     }

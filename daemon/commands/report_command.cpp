@@ -70,6 +70,8 @@ void print_report(const RunDirectory& run) {
                                     http::kNoTestData),
                   format_fixed(result.test_loss, 5), format_fixed(result.objective, 5)),
       kLabelColumns);
+  if (result.outcome_reason)
+    print_to(stdout, "outcome   {}\n", http::format_outcome(result.outcome, result.outcome_reason));
   if (result.diverged)
     print_prose(stdout, fmt::format("FAILED    {}", sgd::kDivergedWarning), kLabelColumns);
   print_prose(stdout,
@@ -78,7 +80,7 @@ void print_report(const RunDirectory& run) {
                           http::format_elapsed(result.elapsed_seconds.value_or(NAN)),
                           to_display(result.stop_reason)),
               kLabelColumns);
-  print_to(stdout, "digest    {}\n", to_display(result.state_digest));
+  print_to(stdout, "digest    {}\n", to_display(result.digest));
   print_to(stdout, "files     {}\n", run.path.string());
   for (const http::ReportFile& file : list_run_files(run.path)) {
     const auto link = find_link(report.links, file.name);

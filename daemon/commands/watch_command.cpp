@@ -82,6 +82,8 @@ void print_run_result(const HostPort& from, const http::FinishedEvent& end,
   const http::TrainingInfo& training = status.training;
   const auto result = status.result.value_or(http::ResultInfo());
   print_to(stdout, "\n");
+  if (result.outcome_reason)
+    print_field("outcome", http::format_outcome(result.outcome, result.outcome_reason));
   print_quality(status, result);
   print_field("updates",
               fmt::format("{} = {} epochs in {} s, stop reason: {}",
@@ -91,7 +93,7 @@ void print_run_result(const HostPort& from, const http::FinishedEvent& end,
   // Before a run ends, the members confirm that their models are bit-identical.
   const bool has_reached_all = result.unreached.empty();
   const std::string nodes = format_count(result.nodes, "node");
-  print_field("digest", fmt::format("{}, model {}{}{}", to_display(status.replica.state_digest),
+  print_field("digest", fmt::format("{}, model {}{}{}", to_display(result.digest),
                                     result.nodes == 1   ? "on " + nodes
                                     : !has_reached_all  ? "identical on " + nodes
                                     : result.nodes == 2 ? "identical on both nodes"
@@ -364,7 +366,8 @@ class RunWatcher {
       print_run_result(node, end, seconds_);
       if (options_.log.level > 0) print_effects(end);
     }
-    if (end.status.result && end.status.result->diverged) exit_code_ = kDiverged;
+    if (const auto& result = end.status.result; result && result->outcome == "incomplete")
+      exit_code_ = result->diverged ? kDiverged : kIncomplete;
     if (!end.report.complete) {
       live_ = "uploading to " + end.report.upload.value_or(http::UploadStatus()).url;
       return;

@@ -1,5 +1,7 @@
 #include "daemon/log/errors.hpp"
 
+#include <new>
+
 #include "daemon/log/console.hpp"
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/messages.hpp"
@@ -14,6 +16,10 @@ void print_json_event(std::FILE* stream, LogLevel level, std::string_view event,
                              .event = event,
                              .fields = {fields.begin(), fields.size()}}));
   std::fflush(stream);
+}
+
+const char* describe_exception(const std::exception& error) {
+  return dynamic_cast<const std::bad_alloc*>(&error) != nullptr ? "out of memory" : error.what();
 }
 
 int report_error(std::string_view command, std::string_view message, int exit_code) {

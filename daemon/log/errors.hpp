@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdio>
+#include <exception>
 #include <initializer_list>
 #include <string_view>
 
@@ -11,6 +12,9 @@ namespace hogwild::daemon {
 /// Prints an event as one line of JSON, in the format of a node's log, and flushes `stream`.
 void print_json_event(std::FILE* stream, LogLevel level, std::string_view event,
                       std::initializer_list<LogField> fields);
+
+/// Returns the message for the user that stands for `error`.
+[[nodiscard]] const char* describe_exception(const std::exception& error);
 
 /// True if report_error() prints JSON (`--log-format json`). main() sets it before a command runs.
 inline bool use_json_errors = false;

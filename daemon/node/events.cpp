@@ -115,8 +115,18 @@ void Node::handle(const sgd::command::Evaluate& command) {
       [this](const auto& result) {
         const auto& [report, seconds] = result;
         backend_->observe_evaluation_duration(seconds);
-        context_.call_run(&sgd::Run::on_evaluated, report);
-      });
+        on_evaluated(report);
+      },
+      /*on_error=*/[this, number = command.request.number] { on_evaluated({.number = number}); });
+}
+
+// The evaluation of a node that has failed may lack steps. It must not become the result of the
+// members that stay, so it is held back until this node has left them.
+void Node::on_evaluated(const sgd::EvaluationReport& report) {
+  constexpr std::chrono::milliseconds kPollInterval{10};
+  if (context_.is_leaving && is_failure(context_.exit_code) && !context_.run().has_left())
+    return context_.schedule(kPollInterval, [this, report] { on_evaluated(report); });
+  context_.call_run(&sgd::Run::on_evaluated, report);
 }
 
 void Node::handle(const sgd::command::LeaveRefused& command) {
@@ -159,11 +169,7 @@ void Node::handle(const sgd::notice::RunEntered& notice) {
     context_.log.event(LogLevel::kEvaluations, "rate_inherited",
                        {{"rate", *limit}, {"hint", "--rate gives this node a limit of its own"}});
   }
-  if (const auto opened = results_.open(); !opened) {
-    context_.log.warning("out_unusable",
-                         {{"reason", opened.error()}, {"hint", "give this node another --out"}});
-    return context_.leave(kFailed, "--out " + opened.error());
-  }
+  results_.open();
   loader_.offer_data();
 }
 

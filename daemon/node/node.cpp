@@ -53,7 +53,7 @@ Node::Node(NodeOptions options, KeyRing keys, std::optional<sgd::Snapshot> check
     : context_(std::move(options), log,
                membership::NodeId::from_words(random_uint64(), random_uint64())),
       loader_(context_, initial_model),
-      results_(context_, checkpointer_, timeline_, [this] { backend_->publish_result(); }),
+      results_(context_, timeline_, [this] { backend_->publish_result(); }),
       backend_(std::make_unique<NodeBackend>(context_, transport_, seeds_, loader_, wait_monitor_,
                                              trainer_, checkpointer_, timeline_, results_)),
       suspended_time_(total_suspended_time()) {
@@ -106,8 +106,16 @@ void Node::init_name_and_directories() {
   if (options.name.empty()) options.name = default_node_name(host_name(), options.gossip.port);
   if (options.out.empty()) options.out = "hogwild-out/" + options.name;
   if (!options.state.empty()) {
-    const auto lock = lock_directory(options.state);
+    auto lock = DirectoryLock::acquire(options.state);
     if (!lock) throw std::runtime_error("--state " + lock.error().message);
+    state_lock_.emplace(std::move(*lock));
+  }
+  if (options.mode != NodeMode::kIdle) {  // An idle node seldom writes files.
+    if (const auto locked = results_.lock_directory(); !locked) {
+      context_.log.warning("out_unusable",
+                           {{"reason", locked.error()}, {"hint", "give this node another --out"}});
+      throw std::runtime_error("--out " + locked.error());
+    }
   }
   backend_->configure_access();
 }
@@ -152,7 +160,7 @@ int Node::run() {
     std::fflush(nullptr);
     ::_exit(context_.exit_code);
   }
-  return context_.exit_code == kFailed && results_.has_diverged() ? kDiverged : context_.exit_code;
+  return context_.exit_code;
 }
 
 void Node::log_start() {

@@ -16,10 +16,11 @@
 //   network     the thread that calls Node::run(); it owns the core, and no other thread uses it
 //   workers     train on rows, and wake the network thread when they need more rows
 //   loader      reads a data set, one job at a time
-//   background  evaluates and exports models, and computes predictions
+//   background  evaluates and writes models
+//   serving     computes predictions, and formats models for HTTP
 //   protocol    encodes and decodes large snapshots, and builds the state of a run
 //   disk        writes checkpoints and downloads
-// The last four post their results to the network thread, which itself never does work in
+// The last five post their results to the network thread, which itself never does work in
 // proportion to the size of the model.
 
 #include <boost/asio/signal_set.hpp>
@@ -53,7 +54,7 @@ class NodeBackend;
 /// Thread safety: construct it and call run() on one thread, which becomes the network thread.
 class Node {
  public:
-  /// Opens the sockets and locks the --state directory.
+  /// Opens the sockets and locks the --state and --out directories.
   /// `keys` encrypt the traffic between nodes; if empty, it is not encrypted. `checkpoint` is the
   /// saved run found in --state, if any. `initial_model` is the model from --init, or null. `log`
   /// must outlive the node.
@@ -125,7 +126,9 @@ class Node {
     return context_.core->member_name(peer);
   }
   void log_evaluation();
+  void on_evaluated(const sgd::EvaluationReport& report);
 
+  std::optional<DirectoryLock> state_lock_;  ///< It outlives the threads of context_.
   NodeContext context_;
   // Components
   Transport transport_{context_};

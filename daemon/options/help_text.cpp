@@ -210,7 +210,8 @@ std::string format_general_help(HelpLength length, std::size_t columns) {
     help.separate();
     help.add_paragraph(
         "Exit codes: 0 success, 1 failure or diverged model, 2 usage error, 3 invalid data, "
-        "4 rejected by the cluster, 130 interrupted, 143 terminated before completion.");
+        "4 rejected by the cluster, 5 incomplete result, 130 interrupted, 143 terminated before "
+        "completion.");
   }
   help.separate();
   help.add_paragraph("`hogwild COMMAND -h` shows the common options, and --help shows more.");

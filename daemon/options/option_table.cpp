@@ -282,7 +282,8 @@ constexpr OptionSpec kOptions[] = {
      member_target<&Options::ca_file>()},
     {"model", kFileValue, kLearning | kPredictCommand, {}, "not written",
      "Model file. A name ending in .bin selects the smaller binary format. Any other name selects "
-     "LIBLINEAR's text format. Endings of other formats, such as .onnx or .json, are not written.",
+     "LIBLINEAR's text format. Endings of other formats, such as .onnx or .json, are not written. "
+     "An incomplete result never replaces this file.",
      member_target<&Options::model>(), {}, kPredictCommand},
     {"weights-csv", kOutputFileValue, kLearning, {}, "not written",
      "Write the weights to this CSV file. For CSV and text input, it includes column names and "

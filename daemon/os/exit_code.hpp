@@ -12,8 +12,8 @@ enum ExitCode : int {
   kIncomplete = 5,     ///< The result lacks training rows or a planned step.
   kInterrupted = 130,  ///< SIGINT.
   kTerminated = 143,   ///< SIGTERM, before the work was done.
-  /// The run has a result, but its model diverged. Only child processes of hogwild exit with this
-  /// code, so that their parent can tell it from other failures. main() turns it into kFailed.
+  /// The run has a result, but its model diverged. Only a watcher in a child process exits with
+  /// this code, so that its parent can tell it from other failures. main() turns it into kFailed.
   kDiverged = 100,
 };
 
@@ -22,9 +22,9 @@ enum ExitCode : int {
   return exit_code != kDone && exit_code != kInterrupted && exit_code != kTerminated;
 }
 
-/// Returns true if `exit_code` means that the run ended with a model, even a diverged one.
+/// Returns true if a watcher's `exit_code` means that it has printed a result, of any outcome.
 [[nodiscard]] constexpr bool has_run_result(int exit_code) {
-  return exit_code == kDone || exit_code == kDiverged;
+  return exit_code == kDone || exit_code == kIncomplete || exit_code == kDiverged;
 }
 
 }  // namespace hogwild::daemon

@@ -66,7 +66,8 @@ std::string render_man_page() {
   page +=
       ".SH EXIT STATUS\n"
       "0 success; 1 runtime failure or diverged model; 2 usage error; 3 invalid data or model;\n"
-      "4 rejected by the cluster; 130 interrupted; 143 terminated before completion.\n"
+      "4 rejected by the cluster; 5 incomplete result;\n"
+      "130 interrupted; 143 terminated before completion.\n"
       ".SH SIGNALS\n"
       "SIGTERM and SIGINT make a node leave its cluster and exit. SIGHUP makes it reload its key\n"
       "file and reopen its log file, or leave if its terminal has been closed.\n"

@@ -51,8 +51,9 @@ ReportContent make_content(const NodeReport& report, std::span<const sgd::Histor
 std::string format_title(const NodeReport& report) {
   const ReportedResult& result = report.result;
   const std::string outcome = result.diverged                   ? "Diverged"
-                              : report.node.state == "finished" ? "Finished"
-                                                                : "Not finished";
+                              : report.node.state != "finished" ? "Not finished"
+                              : result.outcome == "incomplete"  ? "Incomplete"
+                                                                : "Finished";
   if (report.rmse()) return outcome + ": RMSE " + http::to_display(report.rmse());
   if (!std::isfinite(result.test_accuracy)) return outcome;
   return outcome + ": " + http::format_percent(result.test_accuracy) + " accuracy";

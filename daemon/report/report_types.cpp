@@ -6,6 +6,8 @@
 #include <cmath>
 #include <cstring>
 
+#include "daemon/os/exit_code.hpp"
+
 namespace hogwild::daemon {
 namespace {
 
@@ -44,6 +46,16 @@ json::object settings_to_json(const sgd::RunSettings& settings) {
   for (const auto& [name, text] : settings.items()) result[name] = setting_to_json(name, text);
   if (settings.lambda == sgd::kAutomaticLambda) result["lambda"] = nullptr;  // not chosen yet
   return result;
+}
+
+int choose_exit_code(const sgd::Outcome& outcome, int cause) {
+  using enum sgd::Shortfall;
+  if (outcome.shortfall == kInterrupted) return cause == kDone ? kTerminated : cause;
+  // SIGTERM came too late to interrupt the run, so a supervisor must not repeat the job for it.
+  if (cause != kDone && cause != kTerminated) return cause;
+  if (!outcome.is_incomplete()) return kDone;
+  const bool lacks_work = outcome.shortfall == kRowsMissing || outcome.shortfall == kStepSkipped;
+  return lacks_work ? kIncomplete : kFailed;
 }
 
 bool node_name_less(const std::string& name, const std::string& other) {

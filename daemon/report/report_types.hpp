@@ -17,6 +17,7 @@
 
 #include "daemon/report/metrics_report.hpp"
 #include "http/api/timeline.hpp"
+#include "sgd/job/outcome.hpp"
 #include "sgd/job/run_spec.hpp"
 #include "sgd/learn/metrics/history.hpp"
 
@@ -24,6 +25,10 @@ namespace hogwild::daemon {
 
 /// The name and the URL of each uploaded file.
 using ReportedLinks = std::vector<std::pair<std::string, std::string>>;
+
+/// Returns the exit code of a process whose run has ended with `outcome`. `cause` is the code of
+/// the signal or the failure that is ending the process, or kDone if there is none.
+[[nodiscard]] int choose_exit_code(const sgd::Outcome& outcome, int cause);
 
 /// Converts a run's settings to a JSON object that is keyed by flag name. Durations include their
 /// unit, and unset settings are null. The seed is a string, because JSON parsers may round it.
@@ -80,6 +85,9 @@ BOOST_DESCRIBE_STRUCT(ReportedRun, (),
 
 /// The outcome of a run and the metrics of its model. This is the `result` object of report.json.
 struct ReportedResult {
+  std::optional<std::string> outcome;         ///< "complete", "partial" or "incomplete".
+  std::optional<std::string> outcome_reason;  ///< Why the outcome is not complete.
+  std::optional<std::string> digest;          ///< A checksum of the model, once it is exported.
   std::optional<std::string> state_digest;  ///< A checksum of the state, equal on nodes that agree.
   std::optional<std::uint64_t> updates;  ///< The number of rows that the whole cluster trained on.
   double epochs = sgd::kUnknown;
@@ -106,10 +114,10 @@ struct ReportedResult {
   std::vector<http::ShardInfo> shards;  ///< Empty without --shard.
 };
 BOOST_DESCRIBE_STRUCT(ReportedResult, (),
-                      (state_digest, updates, epochs, test_accuracy, test_loss, micro_f1, macro_f1,
-                       measures, objective, optimality_gap, nonzero_weights, elapsed_seconds,
-                       stop_reason, advice, diverged, sampling, partial, unreached, lost, nodes,
-                       missing_rows, shards))
+                      (outcome, outcome_reason, digest, state_digest, updates, epochs,
+                       test_accuracy, test_loss, micro_f1, macro_f1, measures, objective,
+                       optimality_gap, nonzero_weights, elapsed_seconds, stop_reason, advice,
+                       diverged, sampling, partial, unreached, lost, nodes, missing_rows, shards))
 
 /// Identifies the node that wrote a report. This is the `node` object of report.json.
 struct ReportingNode {

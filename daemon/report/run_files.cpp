@@ -11,7 +11,9 @@
 
 #include "daemon/os/messages.hpp"
 #include "daemon/os/output_file.hpp"
+#include "daemon/report/report_types.hpp"
 #include "http/util/format.hpp"
+#include "http/util/json.hpp"
 #include "http/util/strings.hpp"
 #include "sgd/model/binary_model.hpp"
 
@@ -54,11 +56,17 @@ std::vector<http::ReportFile> list_run_files(const std::filesystem::path& direct
   return files;
 }
 
-std::expected<void, std::string> archive_earlier_files(const std::filesystem::path& directory) {
+std::expected<void, std::string> archive_earlier_files(const std::filesystem::path& directory,
+                                                       std::string_view run_id) {
   keep_crash_logs(directory);
   const auto files = list_run_files(directory);
   const bool has_model = !files.empty() && files.front().name.starts_with("model.");
-  const std::filesystem::path earlier = directory / "earlier";
+  const auto report = http::from_json<NodeReport>(
+      http::parse_json(read_file(directory / "report.json").value_or("")));
+  const bool is_incomplete = report.result.outcome == "incomplete";
+  if (has_model && !is_incomplete && report.run && report.run->id == run_id) return {};
+  const std::filesystem::path earlier =
+      directory / (is_incomplete ? "earlier/incomplete" : "earlier");
   std::error_code error;
   if (has_model) {
     std::filesystem::create_directories(earlier, error);
@@ -155,50 +163,18 @@ sgd::WriteResult write_model(OutputFile& file, const sgd::LinearModel& model, un
   if (file.path().extension() == ".bin") return file.commit(sgd::to_binary(model));
   const auto valid = validate_model_path(file.path(), model.feature_count, model.output_count());
   if (!valid) return std::unexpected(valid.error());
-  const auto written = sgd::write_liblinear(
-      model, threads, [&](std::string_view chunk) { return file.write(chunk); });
+  int cause = 0;  // Each thread has its own errno.
+  const auto written = sgd::write_liblinear(model, threads, [&](std::string_view chunk) {
+    auto result = file.write(chunk);
+    cause = errno;
+    return result;
+  });
+  errno = cause;
   return written ? file.commit() : written;
 }
 
-std::vector<WriteFailure> write_result_files(const NodeOptions& options,
-                                             const sgd::LinearModel& model,
-                                             const sgd::FeatureInfo& feature_info,
-                                             const std::vector<sgd::HistoryPoint>& history,
-                                             std::set<std::filesystem::path>& written) {
-  std::vector<WriteFailure> failures;
-  const auto save = [&](const std::filesystem::path& path, const auto& write) {
-    if (path.empty() || written.contains(path)) return;
-    errno = 0;
-    if (const sgd::WriteResult result = write(); !result) {
-      const bool is_disk_full = errno == ENOSPC || errno == EDQUOT;
-      return failures.push_back({result.error(), is_disk_full});
-    }
-    written.insert(path);
-  };
-  const auto save_content = [&](const std::filesystem::path& path, std::string_view content) {
-    save(path, [&] { return write_file(path, content); });
-  };
-  const auto save_model = [&](const std::filesystem::path& path) {
-    save(path, [&] {
-      const auto file = OutputFile::open(path);
-      return file ? write_model(**file, model, /*threads=*/1) : std::unexpected(file.error());
-    });
-  };
-  // This file comes first, because write_file() recreates --out if it was removed.
-  save_content(options.out / "model.bin", sgd::to_binary(model));
-  if (sgd::validate_liblinear_size(model.feature_count, model.output_count())) {
-    save_model(options.out / "model.liblinear");
-  }
-  save_model(options.model);
-  const std::string weights = sgd::to_weights_csv(model, feature_info);
-  save_content(options.out / "weights.csv", weights);
-  save_content(options.weights, weights);
-  save_content(options.out / "val_stats.csv", format_val_stats_csv(history));
-  save_content(options.out / "train_stats.csv", format_train_stats_csv(history));
-  return failures;
-}
-
-std::expected<int, DirectoryError> lock_directory(const std::filesystem::path& directory) {
+std::expected<DirectoryLock, DirectoryError> DirectoryLock::acquire(
+    const std::filesystem::path& directory) {
   std::error_code error;
   std::filesystem::create_directories(directory, error);
   const int probe = open_anonymous_file(directory, 0600);
@@ -214,7 +190,11 @@ std::expected<int, DirectoryError> lock_directory(const std::filesystem::path& d
         DirectoryError{.message = directory.string() + ": another process uses this directory",
                        .is_in_use = true});
   }
-  return lock;
+  return DirectoryLock(lock);
+}
+
+DirectoryLock::~DirectoryLock() {
+  if (descriptor_ >= 0) ::close(descriptor_);
 }
 
 }  // namespace hogwild::daemon

@@ -4,17 +4,15 @@
 #include <expected>
 #include <filesystem>
 #include <functional>
-#include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
-#include "daemon/options/options.hpp"
 #include "daemon/os/output_file.hpp"
 #include "http/api/types.hpp"
 #include "http/client/uploader.hpp"
 #include "sgd/learn/metrics/history.hpp"
-#include "sgd/model/feature_importance.hpp"
 #include "sgd/model/model_file.hpp"
 
 namespace hogwild::daemon {
@@ -23,10 +21,12 @@ namespace hogwild::daemon {
 /// order.
 [[nodiscard]] std::vector<http::ReportFile> list_run_files(const std::filesystem::path& directory);
 /// Moves the output files of an earlier run to `directory`/earlier, replacing the files there.
-/// If that run has no model, deletes its files instead, so that an archived model survives.
+/// Only another good result displaces an archived one: an incomplete result goes to
+/// earlier/incomplete, the files of a run without a model are deleted, and the result of the
+/// run `run_id` itself stays in place.
 /// The logs of a killed process stay, with ".crashed" appended to their names.
 [[nodiscard]] std::expected<void, std::string> archive_earlier_files(
-    const std::filesystem::path& directory);
+    const std::filesystem::path& directory, std::string_view run_id);
 
 /// Lists the output files of a run that are to be uploaded, in order.
 struct UploadPlan {
@@ -59,37 +59,32 @@ using ReportGenerator = std::function<std::string(const http::UploadOutcome&)>;
 [[nodiscard]] std::expected<void, std::string> validate_model_path(
     const std::filesystem::path& path, std::uint64_t feature_count, std::uint64_t output_count);
 /// Writes `model` to `file` and commits the file. Uses the binary format if the name ends in
-/// `.bin`, and otherwise LIBLINEAR's text format, which `threads` threads produce.
+/// `.bin`, and otherwise LIBLINEAR's text format, which `threads` threads produce. After a
+/// failure of the file, errno has the cause.
 [[nodiscard]] sgd::WriteResult write_model(OutputFile& file, const sgd::LinearModel& model,
                                            unsigned threads);
-
-/// The reason why an output file could not be written.
-struct WriteFailure {
-  std::string message;
-  bool is_disk_full = false;  ///< True if the disk or the user's quota has no room.
-};
-
-/// Writes the model, the weights and the statistics to --out, and to --model and --weights-csv if
-/// they are set. `feature_info` names the features, and `history` has one entry per evaluation.
-/// Skips model.liblinear if the model is too large for that format.
-/// Continues after a failure, and returns one entry per file that could not be written.
-///
-/// Skips the files in `written`, and adds those that it writes. So a retry on a nearly full disk
-/// needs no room for second copies.
-[[nodiscard]] std::vector<WriteFailure> write_result_files(
-    const NodeOptions& options, const sgd::LinearModel& model, const sgd::FeatureInfo& feature_info,
-    const std::vector<sgd::HistoryPoint>& history, std::set<std::filesystem::path>& written);
 
 /// The reason why a directory could not be created or locked.
 struct DirectoryError {
   std::string message;     ///< A message for the user that begins with the path.
   bool is_in_use = false;  ///< True if another process holds the lock.
 };
-/// Creates `directory` if needed and locks it with flock(), so that two processes cannot overwrite
-/// each other's results. Returns the descriptor that holds the lock until it is closed, or -1 if
-/// the directory cannot be opened. A file system without locks is not an error.
-/// Fails if the directory is not writable or another process holds the lock.
-[[nodiscard]] std::expected<int, DirectoryError> lock_directory(
-    const std::filesystem::path& directory);
+
+/// Holds a directory's flock(), so that two processes cannot overwrite each other's results.
+class DirectoryLock {
+ public:
+  /// Creates `directory` if needed, and locks it. Fails if it is not writable or is already locked.
+  /// A file system without locks is not an error.
+  [[nodiscard]] static std::expected<DirectoryLock, DirectoryError> acquire(
+      const std::filesystem::path& directory);
+  DirectoryLock(DirectoryLock&& other) noexcept
+      : descriptor_(std::exchange(other.descriptor_, -1)) {}
+  ~DirectoryLock();
+
+ private:
+  explicit DirectoryLock(int descriptor) : descriptor_(descriptor) {}
+
+  int descriptor_;
+};
 
 }  // namespace hogwild::daemon

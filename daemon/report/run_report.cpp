@@ -41,7 +41,11 @@ ReportedResult make_result(const sgd::Run& run) {
   if (spec.constants.labels.is_multilabel) result.micro_f1 = result.macro_f1 = sgd::kUnknown;
   if (run.final_record()) add_final_record(spec, *run.final_record(), result);
   result.sampling = to_sampling_info(replica);
-  result.partial = run.confirmation().is_partial();
+  if (const auto outcome = run.outcome()) {
+    result.outcome = outcome->name();
+    result.outcome_reason = outcome->reason();
+    result.partial = !outcome->has_majority;
+  }
   result.unreached = run.confirmation().unreached;
   result.lost = run.confirmation().lost;
   result.nodes = run.confirmation().confirmed;

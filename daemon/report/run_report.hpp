@@ -8,6 +8,7 @@
 //   metrics_report   test metrics as JSON and as text tables
 //   run_timeline     the throughput of each node over time, and the events of the run
 //   html_report      report.html, a self-contained page that is built from the files of http/page/
+//   model_writer     writes a model, and retries or rescues it if that fails
 //   run_files        the output directory: locking, models, CSV statistics, and the upload list
 //
 // make_node_report() copies the facts of a run into a NodeReport, and the node adds its members,

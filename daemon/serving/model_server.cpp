@@ -15,7 +15,6 @@
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/task.hpp"
 #include "daemon/os/version.hpp"
-#include "sgd/base/block_hash.hpp"
 #include "sgd/model/binary_model.hpp"
 
 namespace hogwild::daemon {
@@ -63,10 +62,9 @@ sgd::Result<LoadedModel> load_served_model(const std::filesystem::path& path) {
   auto served = ServedModel::create(std::move(*read), path.string());
   if (!served) return std::unexpected(std::move(served.error()));
   const sgd::LinearModel& model = (*served)->model();
-  const std::string bytes = sgd::to_binary(model);
   http::ModelSummary summary = describe_interface(model, (*served)->recipe());
   summary.file = path.filename().string();
-  summary.digest = fmt::format("{:016x}", sgd::hash_chunk(std::as_bytes(std::span(bytes))));
+  summary.digest = sgd::compute_model_digest(model);
   summary.loaded_at = wall_now();
   if (model.rows > 0) summary.rows = model.rows;
   summary.features = model.feature.size();

@@ -32,5 +32,5 @@ srun --no-kill --kill-on-bad-exit=0 --wait=0 sh -c '
 ' "$run" --key-file "$run/key" --gossip "0.0.0.0:$port" --http 127.0.0.1:0 --join "$seeds" \
   --expect "$SLURM_JOB_NUM_NODES" --join-timeout 10m --model "$run/model.bin" "$@" || true
 
-# All nodes end with the same model, so the job has succeeded if one of them has.
+# A node exits with 0 only if the whole job was done, so one such node is enough.
 test -f "$run/finished"

@@ -224,6 +224,8 @@ void add_result(SummaryBuilder& summary, const ResultInfo& result,
          result.roc_auc ? "ROC AUC " + format_fixed(result.roc_auc, 4) : "",
          result.log_loss ? "log loss " + format_fixed(result.log_loss, 4) : ""});
   }
+  if (result.outcome_reason)
+    summary.add_row("outcome", {format_outcome(result.outcome, result.outcome_reason)});
   summary.add_row("warning", {result.advice.value_or("")});
   if (!reason) return;
   summary.add_row("stopped",
@@ -231,6 +233,14 @@ void add_result(SummaryBuilder& summary, const ResultInfo& result,
 }
 
 }  // namespace
+
+std::string format_outcome(std::optional<std::string_view> outcome,
+                           std::optional<std::string_view> reason) {
+  std::string text(outcome.value_or("-"));
+  if (reason) text.append(": ").append(*reason);
+  std::ranges::replace(text, '_', ' ');
+  return to_printable(text);
+}
 
 std::string format_text(const NodeStatus& status) { return format_leaves(status); }
 std::string format_text(const ModelSummary& model) { return format_leaves(model); }

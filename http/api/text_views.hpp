@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -31,6 +32,9 @@ namespace hogwild::http {
 
 /// The text that is shown instead of a test metric if the run has no test data.
 inline constexpr std::string_view kNoTestData = "unknown without test data, see --test";
+/// Formats an outcome and its reason for people, as in "incomplete: rows missing".
+[[nodiscard]] std::string format_outcome(std::optional<std::string_view> outcome,
+                                         std::optional<std::string_view> reason);
 /// Returns the name of the main test metric for a loss: "RMSE" for regression, else "accuracy".
 [[nodiscard]] constexpr std::string_view primary_metric_name(std::string_view loss) {
   return loss == "squared" || loss == "huber" ? "RMSE" : "accuracy";

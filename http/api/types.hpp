@@ -272,6 +272,9 @@ BOOST_DESCRIBE_STRUCT(ShardInfo, (), (fingerprint, node, rows, epochs, absent))
 
 /// The outcome of a finished run and the metrics of its model: the `result` field of the status.
 struct ResultInfo {
+  std::optional<std::string> outcome;         ///< "complete", "partial" or "incomplete".
+  std::optional<std::string> outcome_reason;  ///< Why the outcome is not complete.
+  std::optional<std::string> digest;          ///< A checksum of the model, once it is exported.
   bool partial = false;                ///< True if some members may have ended with another model.
   std::vector<std::string> unreached;  ///< The names of those members.
   std::vector<std::string> lost;       ///< The members that fell silent and did not return.
@@ -298,9 +301,10 @@ struct ResultInfo {
   std::vector<ShardInfo> shards;      ///< Empty without `--shard`.
 };
 BOOST_DESCRIBE_STRUCT(ResultInfo, (),
-                      (partial, unreached, lost, nodes, objective, optimality_gap, finish,
-                       majority_accuracy, balanced_accuracy, f1, positive, roc_auc, log_loss, rmse,
-                       mae, r2, mean_rmse, advice, diverged, missing_rows, shards))
+                      (outcome, outcome_reason, digest, partial, unreached, lost, nodes, objective,
+                       optimality_gap, finish, majority_accuracy, balanced_accuracy, f1, positive,
+                       roc_auc, log_loss, rmse, mae, r2, mean_rmse, advice, diverged, missing_rows,
+                       shards))
 
 /// The response of `GET /v1/status`: the state of the node, its cluster and its run.
 struct NodeStatus {

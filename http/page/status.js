@@ -14,7 +14,7 @@ function formatHeadline({node, training, result}) {
   if (node.wait_reason === "join") return "Waiting to join a cluster";  // findProblems() gives the cause.
   if (node.waiting_for) return `Waiting for ${node.waiting_for}`;
   const epoch = formatEpoch(training.epoch);
-  const outcome = result?.diverged ? "Diverged" : "Finished";
+  const outcome = result?.diverged ? "Diverged" : result?.outcome === "incomplete" ? "Incomplete" : "Finished";
   switch (node.state) {
     case "training":
       return `Training: epoch ${epoch}${isKnown(training.eta_seconds) ? `, ${formatDuration(training.eta_seconds)} left` : ""}`;

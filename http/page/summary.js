@@ -91,8 +91,9 @@ function describeFinalNodes({nodes, lost, unreached}) {
 }
 
 /// Returns the warnings about a finished run, as sentences.
-function describeResultProblems({nodes, partial, lost, unreached, advice}, events) {
+function describeResultProblems({outcome, outcome_reason: reason, nodes, partial, lost, unreached, advice}, events) {
   const problems = [];
+  if (outcome === "incomplete") problems.push(`Incomplete result (${reason.replaceAll("_", " ")}): the job was not done as stated.`);
   if (partial) {
     problems.push(`Partial result: ${formatNames(unreached)} did not confirm this model, and may have ended with another one.`);
   } else if (lost.length > 0) {

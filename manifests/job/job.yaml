@@ -1,4 +1,4 @@
-# A run as a batch job. All pods exit with code 0 when the run ends. A lost pod is replaced, and the new pod joins the run.
+# A run as a batch job. All pods exit with code 0 when the job is done. A lost pod is replaced, and the new pod joins the run.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -8,7 +8,7 @@ spec:
   completions: 4
   parallelism: 4
   backoffLimit: 50
-  # A pod that leaves an unfinished run exits with code 143, so it does not count as a success.
+  # A pod that leaves an unfinished run exits with code 143, and an incomplete result gives 1 or 5. Neither is a success.
   # Once one pod succeeds, the run is over for all. A replacement pod would then find no cluster to join.
   successPolicy:
     rules:

@@ -77,7 +77,7 @@ def train(
     ValueError
         If the program rejects the options or the data.
     RuntimeError
-        If training diverges or fails for another reason.
+        If the result is incomplete, or training fails for another reason.
     """
     with tempfile.TemporaryDirectory(prefix="hogwild-") as directory, ExitStack() as files:
         options = [*options, f"--train={data.path}", *data.options, "--exit-with-parent"]
@@ -141,7 +141,7 @@ class _NodeLog:
         event = json.loads(line)
         if self._verbose and event["level"] <= 1:
             print(*(f"{key}={value}" for key, value in event.items() if key != "level"), flush=True)
-        if event["event"] == "error":
+        if event["event"] in ("error", "result_incomplete"):
             return event["reason"] + "\n"
         problem = self._describe_problem(event)
         if problem is None:

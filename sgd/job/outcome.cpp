@@ -1,5 +1,7 @@
 #include "sgd/job/outcome.hpp"
 
+#include <utility>
+
 namespace hogwild::sgd {
 namespace {
 
@@ -22,6 +24,22 @@ std::optional<Shortfall> find_shortfall(const RunSpec& spec, const EvaluationRep
 std::string_view Outcome::name() const {
   if (is_incomplete()) return "incomplete";
   return is_partial() ? "partial" : "complete";
+}
+
+std::optional<std::string_view> Outcome::reason() const {
+  if (is_partial()) return "no_majority";
+  if (!shortfall) return std::nullopt;
+  switch (*shortfall) {
+    case Shortfall::kInterrupted:
+      return "interrupted";
+    case Shortfall::kDiverged:
+      return "diverged";
+    case Shortfall::kRowsMissing:
+      return "rows_missing";
+    case Shortfall::kStepSkipped:
+      return "step_skipped";
+  }
+  std::unreachable();
 }
 
 Outcome derive_outcome(const RunSpec& spec, const EvaluationReport& result, const RunEnd& end) {

@@ -30,6 +30,8 @@ struct Outcome {
   [[nodiscard]] bool is_partial() const { return !shortfall && !has_majority; }
   /// Returns "complete", "partial" or "incomplete".
   [[nodiscard]] std::string_view name() const;
+  /// Returns the reason as an identifier, such as "rows_missing", unless the outcome is complete.
+  [[nodiscard]] std::optional<std::string_view> reason() const;
 };
 
 /// The facts about the end of a run that its final evaluation does not show.

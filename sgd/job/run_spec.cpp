@@ -176,6 +176,7 @@ static void code(Codec& codec, RunConstants& constants) {
 
 void code(Codec& codec, RunSpec& spec) {
   codec.fixed(spec.id);
+  codec.fixed(spec.creator_start_time);
   code(codec, spec.settings);
   code(codec, spec.constants);
   codec.array(spec.initial_members, kMaxInitialMembers);

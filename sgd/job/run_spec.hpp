@@ -121,6 +121,9 @@ struct RunSpec {
   /// The root mean square of each feature in the rows that the --init model was trained on, by
   /// feature index. Empty unless that model was saved with --keep-state.
   std::vector<float> prior_preconditioner{};
+  /// When the node that created the run started, as Unix time in milliseconds. No older file can
+  /// hold a result of this run.
+  std::uint64_t creator_start_time = 0;
 
   /// Returns the number of rows in one epoch: the training rows minus those reserved for
   /// calibrating probabilities.

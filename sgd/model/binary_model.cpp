@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "sgd/base/block_hash.hpp"
 #include "sgd/base/codec.hpp"
 #include "sgd/base/mix64.hpp"
 
@@ -196,6 +197,11 @@ static void code(Codec& codec, LinearModel& model) {
   code_features(codec, header, model.feature);
   code_weights(codec, header, model.weight);
   if (header.has(kStateFlag)) code_state(codec, header, model.state);
+}
+
+std::string compute_model_digest(const LinearModel& model) {
+  const std::string bytes = to_binary(model);
+  return fmt::format("{:016x}", hash_chunk(std::as_bytes(std::span(bytes))));
 }
 
 std::string to_binary(const LinearModel& model) {

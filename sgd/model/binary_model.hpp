@@ -37,6 +37,8 @@ namespace hogwild::sgd {
 
 /// Serializes `model` in hogwild's binary model format. Equal models give equal bytes.
 [[nodiscard]] std::string to_binary(const LinearModel& model);
+/// Returns the digest that identifies `model`: a checksum of to_binary(), as 16 hexadecimal digits.
+[[nodiscard]] std::string compute_model_digest(const LinearModel& model);
 
 /// Returns true if `bytes` starts like a binary model file. Checks only the first byte.
 [[nodiscard]] bool is_binary_model(std::string_view bytes);

@@ -136,6 +136,8 @@ class Run {
   /// Reports that the `workers` have exited, and publishes their remaining updates.
   /// REQUIRES: is_training().
   void on_workers_stopped(WorkerChannel& workers, Instant now, RunOutbox& out);
+  /// Reports that the StartWorkers command has failed. REQUIRES: leave() has been called.
+  void on_workers_not_started(Instant now) { local_.lifecycle().on_workers_stopped(now); }
   /// Handles the result of an Evaluate command. Reports for outdated requests are ignored.
   void on_evaluated(const EvaluationReport& report, Instant now, RunOutbox& out);
   /// Orders all members to stop training and finish the run. `reason` is a short name for the

@@ -163,6 +163,7 @@ void Run::start_run_if_due(Instant now, RunOutbox& out) {
   auto plan = bootstrap_.plan_run(now);
   request_rows(out);
   if (!plan) return;
+  plan->creator_start_time = local_.start_time();
   local_.lifecycle().aim_at(plan->id, now);
   auto job = [this, prepare = make_preparer(SnapshotSource::kNewRun),
               plan = *plan]() -> JobCompletion {

@@ -174,7 +174,8 @@ void NodeBackend::start_next_export() {
     std::vector<ExportRequest> served;
     for (ExportRequest& request : std::exchange(waiting_exports_, {}))
       (request.format == format ? served : waiting_exports_).push_back(std::move(request));
-    context_.run_in_background(
+    context_.run_on(
+        context_.serving_thread,
         [source = std::move(source), format] { return format_model(source, format); },
         [this, served = std::move(served)](http::ApiResult<std::string> bytes) mutable {
           const auto body = std::make_shared<std::string>(bytes ? std::move(*bytes) : "");

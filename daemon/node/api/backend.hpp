@@ -10,7 +10,7 @@
 //   predictions.cpp  POST /v1/predict, with a recent copy of the model
 //
 // Requests are handled on the network thread and must not block. To build a model, the backend
-// copies the state, and continues on the background thread. Node calls the publish_...() functions
+// copies the state, and continues on the serving thread. Node calls the publish_...() functions
 // to send server-sent events. Nothing in this folder depends on Node.
 
 #include <cstdint>

@@ -79,6 +79,11 @@ void NodeBackend::add_training_metrics(http::MetricsWriter& out) const {
   for (const std::string_view name : http::kNodeStates) {
     out.sample(name == enum_name(state()), {{"state", name}});
   }
+  out.gauge("hogwild_run_outcome", "1 for the outcome of a run that has ended, 0 for the others.");
+  const auto outcome = run.outcome();
+  for (const std::string_view name : {"complete", "partial", "incomplete"}) {
+    out.sample(outcome && outcome->name() == name, {{"outcome", name}});
+  }
   out.counter("hogwild_updates_total",
               "Rows processed by this node (local) and by others (remote).")
       .sample(info.node_updates_total, {{"source", "local"}});

@@ -18,7 +18,7 @@ constexpr std::chrono::seconds kMaxCachedModelAge{1};
 /// A copy of the run's model that answers requests. The first request builds it.
 ///
 /// Thread safety: `tag` and `created_at` never change, so any thread may read them. Everything else
-/// belongs to the background thread.
+/// belongs to the serving thread.
 struct CachedModel {
   /// A string that changes whenever the model changes, to detect that this copy is stale.
   std::string tag;
@@ -27,7 +27,11 @@ struct CachedModel {
   sgd::Result<std::shared_ptr<const ServedModel>> served{};
 
   http::PredictResult predict(const http::PredictionQuery& query) {
-    if (build) served = ServedModel::create(std::exchange(build, nullptr)(), "recipe");
+    try {
+      if (build) served = ServedModel::create(std::exchange(build, nullptr)(), "recipe");
+    } catch (const std::exception& error) {  // A request must not end the run.
+      served = sgd::file_error("the model", describe_exception(error));
+    }
     if (served) return (*served)->predict(query);
     return std::unexpected(http::ApiError{http::ApiError::kUnavailable, served.error().message()});
   }
@@ -78,12 +82,12 @@ void NodeBackend::predict(http::PredictionQuery query,
 
 // Freeing a large model takes time, too.
 void NodeBackend::drop_cached_model() {
-  post_task(context_.background, [stale = std::move(cached_model_)] {});
+  post_task(context_.serving_thread, [stale = std::move(cached_model_)] {});
 }
 
 void NodeBackend::start_predictions() {
   for (PredictionRequest& waiting : waiting_predictions_) {
-    post_task(context_.background,
+    post_task(context_.serving_thread,
               [cached = cached_model_, request = std::move(waiting)]() mutable {
                 request.completion(cached->predict(request.query));
               });

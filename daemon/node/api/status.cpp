@@ -273,10 +273,13 @@ http::NodeStatus NodeBackend::status() const {
                     .published_seq = run.replica()->last_seq()};
   status.network.datagrams_lost_total = run.replica()->counters().lost_total;
   status.network.datagrams_repaired_total = run.replica()->counters().repaired_total;
-  if (run.phase() == sgd::Phase::kDone) {
+  if (const auto outcome = run.outcome()) {
     status.result.emplace();
+    status.result->outcome = outcome->name();
+    status.result->outcome_reason = outcome->reason();
+    status.result->digest = results_.digest();
     const sgd::Confirmation& confirmation = run.confirmation();
-    status.result->partial = confirmation.is_partial();
+    status.result->partial = !outcome->has_majority;
     status.result->unreached = confirmation.unreached;
     status.result->lost = confirmation.lost;
     status.result->nodes = confirmation.confirmed;

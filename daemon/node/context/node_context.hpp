@@ -28,6 +28,7 @@
 #include <utility>
 
 #include "daemon/core/node_core.hpp"
+#include "daemon/log/errors.hpp"
 #include "daemon/log/logging.hpp"
 #include "daemon/node/context/failure_report.hpp"
 #include "daemon/options/options.hpp"
@@ -47,7 +48,9 @@ struct NodeContext {
   NodeContext(NodeOptions node_options, Logging& node_log, membership::NodeId node_id)
       : options(std::move(node_options)), log(node_log), id(node_id) {}
   ~NodeContext() {
-    for (boost::asio::thread_pool* thread : {&background, &protocol_thread, &disk_thread}) {
+    is_leaving = true;
+    for (boost::asio::thread_pool* thread :
+         {&background, &serving_thread, &protocol_thread, &disk_thread}) {
       thread->stop();
       thread->join();
     }
@@ -60,17 +63,18 @@ struct NodeContext {
   const membership::NodeId id;
   /// The time at which this node was created.
   const Instant started_at = Clock::now();
-  boost::asio::io_context io{1};   ///< The event loop of the network thread.
-  std::unique_ptr<NodeCore> core;  ///< Null until the sockets are open.
-  NodeOutbox outbox;               ///< Messages and events that the core has queued.
-  int exit_code = 0;               ///< The process's exit code, as known so far.
-  bool has_failed = false;         ///< True after fail().
-  bool is_leaving = false;         ///< True after leave().
-  bool is_closed = false;          ///< True after shutdown. Scheduled actions no longer run.
+  boost::asio::io_context io{1};         ///< The event loop of the network thread.
+  std::unique_ptr<NodeCore> core;        ///< Null until the sockets are open.
+  NodeOutbox outbox;                     ///< Messages and events that the core has queued.
+  int exit_code = 0;                     ///< The process's exit code, as known so far.
+  bool has_failed = false;               ///< True after fail().
+  std::atomic<bool> is_leaving = false;  ///< True after leave(). Any thread may read it.
+  bool is_closed = false;                ///< True after shutdown. Scheduled actions no longer run.
   /// True once an exact finish that is running should end early. Any thread may read it.
   std::atomic<bool> cancels_finish{false};
-  // Three threads, so that a long evaluation or a slow disk does not delay a joining member.
-  boost::asio::thread_pool background{1};       ///< Evaluates, predicts and exports the model.
+  // Four threads, so that a long evaluation or a slow disk delays no joiner and no prediction.
+  boost::asio::thread_pool background{1};       ///< Evaluates and writes the model.
+  boost::asio::thread_pool serving_thread{1};   ///< Answers HTTP requests that need the model.
   boost::asio::thread_pool protocol_thread{1};  ///< Runs the jobs of the core.
   boost::asio::thread_pool disk_thread{1};      ///< Writes checkpoints and downloads.
 
@@ -103,7 +107,7 @@ struct NodeContext {
     if (exit_code == kDone && is_failure(code)) set_failure(code, reason, fault);
     // An earlier failure code is kept. Only Ctrl-C overrides it.
     if (exit_code == kDone || code == kInterrupted) exit_code = code;
-    if (std::exchange(is_leaving, true)) return;
+    if (is_leaving.exchange(true)) return;
     log.event(LogLevel::kMembership, "leave_begins", {{"why", reason}});
     notify_systemd("STOPPING=1");
     core->leave(Clock::now(), outbox);
@@ -150,29 +154,39 @@ struct NodeContext {
   void copy_model(OnDone on_done) {
     repeat_until_done([this] { return run().try_copy_model(); }, std::move(on_done));
   }
-  /// Runs `job` on the background thread, and then `on_done(result)` on the network thread.
+  /// Calls run_and_post_result() on the background thread.
   template <typename Job, typename OnDone>
-  void run_in_background(Job job, OnDone on_done) {
-    run_on(background, std::move(job), std::move(on_done));
+  void run_in_background(Job job, OnDone on_done, Task on_error = {}) {
+    run_on(background, std::move(job), std::move(on_done), std::move(on_error));
   }
-  /// Runs `job` on `thread`, and then `on_done(result)` on the network thread.
+  /// Calls run_and_post_result() on `thread`.
   template <typename Job, typename OnDone>
-  void run_on(boost::asio::thread_pool& thread, Job job, OnDone on_done) {
-    post_task(thread, [this, job = std::move(job), on_done = std::move(on_done)]() mutable {
-      run_and_post_result(job, std::move(on_done));
+  void run_on(boost::asio::thread_pool& thread, Job job, OnDone on_done, Task on_error = {}) {
+    post_task(thread, [this, job = std::move(job), on_done = std::move(on_done),
+                       on_error = std::move(on_error)]() mutable {
+      run_and_post_result(job, std::move(on_done), std::move(on_error));
     });
   }
   /// Runs `job` on the calling thread, and posts `on_done(result)` to the network thread. If `job`
-  /// throws, the exception is rethrown on the network thread. Any thread may call this.
+  /// throws, it posts fail() and `on_error` instead. A job that a leaving node waits for needs an
+  /// `on_error` that ends the wait. Any thread may call this.
   template <typename Job, typename OnDone>
-  void run_and_post_result(Job& job, OnDone on_done) {
+  void run_and_post_result(Job& job, OnDone on_done, Task on_error = {}) {
     try {
       post_task(io, [result = job(), on_done = std::move(on_done)]() mutable {
         on_done(std::move(result));
       });
-    } catch (...) {
-      post_task(io, [error = std::current_exception()] { std::rethrow_exception(error); });
+    } catch (const std::exception& error) {
+      post_failure(describe_exception(error), std::move(on_error));
     }
+  }
+
+ private:
+  void post_failure(std::string reason, Task on_error) {
+    post_task(io, [this, reason = std::move(reason), on_error = std::move(on_error)]() mutable {
+      fail(reason);
+      if (on_error) on_error();
+    });
   }
 };
 

@@ -73,7 +73,8 @@ void Checkpointer::write(sgd::SharedSnapshot snapshot) {
         written_at_ = NodeContext::Clock::now();
         context_.log.event(LogLevel::kTraffic, "checkpoint_written",
                            {{"updates", updates}, {"bytes", *bytes}, {"seconds", seconds}});
-      });
+      },
+      /*on_error=*/[this] { is_saving_ = false; });
 }
 
 // A failed write is not fatal. It only means that a restart of all nodes would lose more work.

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -18,6 +19,7 @@
 #include "daemon/report/metrics_report.hpp"
 #include "http/api/text_views.hpp"
 #include "sgd/job/export_model.hpp"
+#include "sgd/model/binary_model.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -53,6 +55,58 @@ std::string format_evaluation_table(const sgd::Run& run) {
   return table;
 }
 
+/// Returns true if a result with `outcome` is written to `path`, the value of --model or
+/// --weights-csv. A file from after `began_unix_ms` is taken for another member's result.
+bool should_write_to(const std::filesystem::path& path, const sgd::Outcome& outcome,
+                     std::uint64_t began_unix_ms, Logging& log) {
+  if (path.empty()) return false;
+  struct stat file {};
+  const bool is_of_this_run =
+      ::stat(path.c_str(), &file) == 0 && S_ISREG(file.st_mode) &&
+      std::cmp_greater(file.st_mtim.tv_sec * 1000 + file.st_mtim.tv_nsec / 1'000'000,
+                       began_unix_ms);
+  if (!outcome.is_incomplete() && !(outcome.is_partial() && is_of_this_run)) return true;
+  log.warning("file_not_written", {{"file", path.native()}, {"outcome", outcome.name()}});
+  return false;
+}
+
+void warn_of_outcome(const sgd::Outcome& outcome, Logging& log) {
+  if (outcome.is_partial()) {
+    log.warning("result_partial", {{"reason",
+                                    "the result is partial: no majority of the nodes has confirmed "
+                                    "this model, so other nodes may have ended with another one"}});
+  } else if (outcome.is_incomplete()) {
+    log.warning(
+        "result_incomplete",
+        {{"reason", "the result is " + http::format_outcome(outcome.name(), outcome.reason())}});
+  }
+}
+
+/// Writes the model, its weights and the statistics to the files that `options` name. While the
+/// disk is full, waits until there is room or `is_leaving` is set.
+ModelWriter::Failures write_result_files(const NodeOptions& options, const sgd::LinearModel& model,
+                                         const sgd::FeatureInfo& feature_info,
+                                         const std::vector<sgd::HistoryPoint>& history,
+                                         Logging& log, const std::atomic<bool>& is_leaving) {
+  ModelWriter writer(model, /*threads=*/1);
+  writer.add_model(options.out / "model.bin");
+  if (sgd::validate_liblinear_size(model.feature_count, model.output_count()))
+    writer.add_model(options.out / "model.liblinear");
+  if (!options.model.empty()) writer.add_model(options.model);
+  std::string weights = sgd::to_weights_csv(model, feature_info);
+  if (!options.weights.empty()) writer.add_text(options.weights, weights);
+  writer.add_text(options.out / "weights.csv", std::move(weights));
+  writer.add_text(options.out / "val_stats.csv", format_val_stats_csv(history));
+  writer.add_text(options.out / "train_stats.csv", format_train_stats_csv(history));
+  const auto warn = [&](const std::string& reason) {
+    const std::string hint =
+        fmt::format("free some space; this node retries, and serves the model at {}/v1/model.bin",
+                    options.http_url());
+    log.warning("disk_full", {{"reason", reason}, {"hint", hint}});
+  };
+  return writer.write(options.name, warn, [&] { return !is_leaving; });
+}
+
 }  // namespace
 
 NodeReport RunResults::build_report(std::string state,
@@ -60,6 +114,7 @@ NodeReport RunResults::build_report(std::string state,
   NodeReport report = make_node_report(context_.run());
   report.node = {context_.options.name, std::move(state)};
   report.result.nonzero_weights = nonzero_weights_;
+  report.result.digest = digest_;
   for (const membership::Member& member : context_.members().all()) {
     ReportedNode node{membership::to_string(member.profile.id), member.profile.name,
                       std::string(membership::to_string(member.state)),
@@ -90,23 +145,25 @@ DataNames RunResults::data_names() const {
   return names;
 }
 
-std::expected<void, std::string> RunResults::open() {
-  if (out_) return {};
-  const std::filesystem::path& directory = context_.options.out;
+std::expected<void, std::string> RunResults::lock_directory() {
   std::error_code error;  // If --out is the --state directory, it is already locked.
-  if (!std::filesystem::equivalent(directory, context_.options.state, error)) {
-    if (const auto lock = lock_directory(directory); !lock) {
-      return std::unexpected(lock.error().message);
-    }
-  }
-  if (const auto moved = archive_earlier_files(directory); !moved) {
+  if (lock_ || equivalent(context_.options.out, context_.options.state, error)) return {};
+  auto lock = DirectoryLock::acquire(context_.options.out);
+  if (!lock) return std::unexpected(lock.error().message);
+  lock_.emplace(std::move(*lock));
+  return {};
+}
+
+void RunResults::open() {
+  if (out_) return;
+  out_ = context_.options.out;
+  if (const auto moved = archive_earlier_files(*out_, sgd::hex(context_.run().spec()->id));
+      !moved) {
     context_.log.warning("earlier_files_stay", {{"reason", moved.error()}});
   }
-  out_ = directory;
   if (const auto opened = context_.log.open_files(*out_); !opened) {
     context_.log.warning("log_files_unusable", {{"reason", opened.error()}});
   }
-  return {};
 }
 
 void RunResults::record_member_change(MemberChange change) {
@@ -121,20 +178,18 @@ void RunResults::export_model() {
   context_.log.event(LogLevel::kMembership, "run_finished",
                      {{"digest", sgd::hex(run.replica()->digest())},
                       {"updates", run.replica()->sums().updates()}});
-  if (run.final_record()->result.has_diverged) {
-    has_diverged_ = true;
-    if (context_.exit_code == kDone) context_.exit_code = kFailed;
-  }
+  context_.exit_code = choose_exit_code(*run.outcome(), context_.exit_code);
   // An idle member writes no files, unless no member that trains is left to write them.
   const auto writes_model = [](const sgd::Peer& peer) {
     const sgd::Heartbeat& heartbeat = peer.heartbeat;
     return heartbeat.has_train && (!heartbeat.is_leaving || heartbeat.phase == sgd::Phase::kDone);
   };
-  if (!out_ && run.peers().any_in_run(writes_model)) return on_exported(/*is_complete=*/true);
-  if (const auto opened = open(); !opened) {
-    context_.log.warning("export_failed", {{"reason", opened.error()}});
-    context_.set_failure(kFailed, "--out " + opened.error());
-    return on_exported(/*is_complete=*/false);
+  if (!out_ && !run.peers().any_in_run(writes_model)) {
+    if (const auto locked = lock_directory()) {
+      open();
+    } else {
+      log_failures({.messages = {"--out " + locked.error()}});
+    }
   }
   is_exporting_ = true;
   context_.copy_model([this](sgd::ModelState state) { write_model(std::move(state)); });
@@ -142,32 +197,46 @@ void RunResults::export_model() {
 
 void RunResults::write_model(sgd::ModelState state) {
   const sgd::RunContext& run = *context_.run().joined();
+  // The creator's clock may be ahead, and this node may have restarted after the others finished.
+  const std::uint64_t began_unix_ms =
+      std::min(run.spec().creator_start_time, context_.members().self().profile.start_time_unix_ms);
   context_.run_in_background(
       [state = std::move(state), spec = run.shared_spec(), history = context_.run().history(),
-       rule = run.rule()]() mutable {
-        sgd::LinearModel model = sgd::to_linear_model(std::move(state), *spec, *rule);
-        sgd::FeatureInfo feature_info = sgd::make_feature_info(model, *spec);
-        const auto exported = std::make_shared<const ModelExport>(
-            ModelExport{std::move(model), std::move(feature_info), history});
-        return std::tuple(exported, exported->model.nonzero_weights(),
-                          sgd::rank_features(exported->model, exported->feature_info));
+       rule = run.rule(), outcome = *context_.run().outcome(), options = context_.options,
+       began_unix_ms, has_files = out_.has_value(), &log = context_.log,
+       &is_leaving = context_.is_leaving]() mutable {
+        const sgd::LinearModel model = sgd::to_linear_model(std::move(state), *spec, *rule);
+        const sgd::FeatureInfo feature_info = sgd::make_feature_info(model, *spec);
+        ModelWriter::Failures failures;
+        if (has_files) {
+          for (std::filesystem::path* path : {&options.model, &options.weights}) {
+            if (!should_write_to(*path, outcome, began_unix_ms, log)) path->clear();
+          }
+          failures = write_result_files(options, model, feature_info, history, log, is_leaving);
+        }
+        return std::tuple(failures, sgd::compute_model_digest(model), model.nonzero_weights(),
+                          to_feature_effects(sgd::rank_features(model, feature_info)));
       },
-      [this](const auto& built) {
-        const auto& [exported, nonzero_weights, importances] = built;
-        nonzero_weights_ = nonzero_weights;
-        effects_ = to_feature_effects(importances);
-        writer_.write(exported, [this](bool is_complete) { on_exported(is_complete); });
-      });
+      [this](auto exported) {
+        ModelWriter::Failures failures;
+        std::tie(failures, digest_, nonzero_weights_, effects_) = std::move(exported);
+        log_failures(failures);
+        on_exported();
+      },
+      /*on_error=*/[this] { on_exported(); });
 }
 
-// An interrupted run keeps its checkpoint, so that a restart continues it.
-void RunResults::on_exported(bool is_complete) {
+void RunResults::log_failures(const ModelWriter::Failures& failures) {
+  for (const std::string& message : failures.messages)
+    context_.log.warning("export_failed", {{"reason", message}});
+  if (failures.rescue_copy)
+    context_.log.warning("model_rescued", {{"file", failures.rescue_copy->native()}});
+  if (!failures.messages.empty()) context_.set_failure(kFailed, failures.messages.front());
+}
+
+void RunResults::on_exported() {
   is_exporting_ = false;
   is_exported_ = true;
-  if (!is_complete || context_.run().lifecycle().is_interrupted()) return;
-  checkpointer_.discard();
-  // The run is complete after all, so a supervisor must not start it again.
-  if (context_.exit_code == kTerminated) context_.exit_code = has_diverged_ ? kFailed : kDone;
 }
 
 void RunResults::step(Instant now) {
@@ -316,6 +385,7 @@ void RunResults::print_result() {
   if (std::exchange(is_printed_, true)) return;
   const sgd::Run& run = context_.run();
   const sgd::FinalRecord& record = *run.final_record();
+  const sgd::Outcome outcome = *run.outcome();
   const auto rows = static_cast<double>(run.spec()->trained_rows());
   const sgd::Metrics& metrics = record.result.metrics;
   const bool is_regression = sgd::is_regression(run.spec()->settings.loss);
@@ -332,15 +402,18 @@ void RunResults::print_result() {
                      {{metric_name, is_regression ? rmse : record.result.test_accuracy},
                       {"test_loss", record.result.test_loss},
                       {"objective", record.result.objective},
-                      {"diverged", has_diverged_},
+                      {"diverged", record.result.has_diverged},
                       {"updates", record.updates},
                       {"epochs", static_cast<double>(record.updates) / rows},
                       {"seconds", record.result.elapsed_s},
                       {"stop_reason", record.stop.reason},
-                      {"digest", sgd::hex(record.digest)},
-                      {"partial", run.confirmation().is_partial()},
+                      {"digest", digest_.value_or("")},
+                      {"partial", !outcome.has_majority},
                       {"missing_rows", record.missing_rows()},
+                      {"outcome", outcome.name()},
+                      {"outcome_reason", outcome.reason().value_or("")},
                       {"files", out_ ? out_->string() : std::string()}});
+  if (!context_.options.log.has_viewer) warn_of_outcome(outcome, context_.log);
   if (const auto& lost = run.confirmation().lost; !lost.empty()) {
     context_.log.event(LogLevel::kEvaluations, "nodes_lost",
                        {{"names", fmt::to_string(fmt::join(lost, ", "))}});
@@ -349,7 +422,8 @@ void RunResults::print_result() {
     context_.log.event(LogLevel::kEvaluations, "advice",
                        {{"hint", fmt::format("{} is {}", metric_name, http::kNoTestData)}});
   }
-  if (has_diverged_ && !context_.options.log.has_viewer) {  // A viewer prints it with the result.
+  if (record.result.has_diverged &&
+      !context_.options.log.has_viewer) {  // A viewer prints it with the result.
     context_.log.warning("diverged", {{"reason", sgd::kDivergedWarning}});
   } else if (const auto advice = diagnose_final_model(*run.spec(), record)) {
     context_.log.event(LogLevel::kMinimal, "advice", {{"hint", *advice}});

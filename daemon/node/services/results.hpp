@@ -11,10 +11,9 @@
 #include <vector>
 
 #include "daemon/node/context/node_context.hpp"
-#include "daemon/node/services/checkpoints.hpp"
-#include "daemon/node/services/model_writer.hpp"
 #include "daemon/node/services/timeline_recorder.hpp"
 #include "daemon/report/html_report.hpp"
+#include "daemon/report/model_writer.hpp"
 #include "daemon/report/run_files.hpp"
 #include "daemon/report/run_report.hpp"
 #include "http/client/uploader.hpp"
@@ -27,20 +26,18 @@ namespace hogwild::daemon {
 /// Thread safety: network thread only. The model is written on the background thread.
 class RunResults {
  public:
-  /// Creates the service without touching the disk. It deletes the checkpoint through
-  /// `checkpointer` once the result is written. The reports include `timeline`. `on_result` is
+  /// Creates the service. The reports include `timeline`. `on_result` is
   /// called when all output files are complete. With --upload, it is also called earlier, as soon
   /// as the model is written.
-  RunResults(NodeContext& context, Checkpointer& checkpointer, const TimelineRecorder& timeline,
+  RunResults(NodeContext& context, const TimelineRecorder& timeline,
              std::function<void()> on_result)
-      : context_(context),
-        checkpointer_(checkpointer),
-        timeline_(timeline),
-        on_result_(std::move(on_result)) {}
+      : context_(context), timeline_(timeline), on_result_(std::move(on_result)) {}
 
-  /// Locks --out, archives the files of an earlier run, and opens the log files there. Repeated
-  /// calls do nothing. Returns a message for the user if the directory cannot be used.
-  [[nodiscard]] std::expected<void, std::string> open();
+  /// Locks --out. Returns a message for the user if it cannot be used. Repeated calls do nothing.
+  [[nodiscard]] std::expected<void, std::string> lock_directory();
+  /// Archives the files of an earlier run in --out, and opens the log files there. Repeated calls
+  /// do nothing. REQUIRES: lock_directory() has succeeded, and the node has joined a run.
+  void open();
   /// Records a membership change for report.json, with the time since the run started.
   void record_member_change(MemberChange change);
   /// Writes the final model and the statistics in the background. REQUIRES: the run has finished,
@@ -57,7 +54,7 @@ class RunResults {
   /// Announces a result that close() has written. Call it once the log files are complete, too.
   void on_logs_closed();
 
-  /// Returns the --out directory, or std::nullopt before open() has succeeded.
+  /// Returns the --out directory, or std::nullopt before open().
   [[nodiscard]] const std::optional<std::filesystem::path>& directory() const { return out_; }
   /// Returns true while the model is being written, or waits for room on a full disk.
   [[nodiscard]] bool is_exporting() const { return is_exporting_; }
@@ -65,8 +62,8 @@ class RunResults {
   [[nodiscard]] bool is_reported() const { return is_reported_; }
   /// Returns true once all output files are complete, including the logs of a node that stays up.
   [[nodiscard]] bool has_all_files() const { return has_all_files_; }
-  /// Returns true if the run has ended with a diverged model.
-  [[nodiscard]] bool has_diverged() const { return has_diverged_; }
+  /// Returns the digest of the model, once it is exported.
+  [[nodiscard]] const std::optional<std::string>& digest() const { return digest_; }
   /// Returns the model's most important features. Empty until the model is exported.
   [[nodiscard]] const std::vector<http::FeatureEffect>& effects() const { return effects_; }
   /// Returns the state of the upload, or std::nullopt without --upload or before the export.
@@ -82,7 +79,8 @@ class RunResults {
 
  private:
   void write_model(sgd::ModelState state);
-  void on_exported(bool is_complete);
+  void log_failures(const ModelWriter::Failures& failures);
+  void on_exported();
   void finish_logs();
   void upload_if_requested();
   void start_upload();
@@ -98,10 +96,9 @@ class RunResults {
   [[nodiscard]] DataNames data_names() const;
 
   NodeContext& context_;
-  Checkpointer& checkpointer_;
   const TimelineRecorder& timeline_;
   std::function<void()> on_result_;
-  ModelWriter writer_{context_};
+  std::optional<DirectoryLock> lock_;
   std::optional<std::filesystem::path> out_;
   std::vector<MemberChange> member_changes_;
   std::optional<http::Uploader> uploader_;
@@ -110,13 +107,13 @@ class RunResults {
   std::map<std::string, std::uint64_t> uploads_total_{{"success", 0}, {"failure", 0}};
   std::vector<http::FeatureEffect> effects_;
   std::optional<std::uint64_t> nonzero_weights_;  ///< Set when the model is exported.
+  std::optional<std::string> digest_;             ///< Set when the model is exported.
   bool is_exporting_ = false;
   bool is_exported_ = false;
   bool should_upload_ = false;
   bool is_printed_ = false;
   bool is_reported_ = false;
   bool has_all_files_ = false;
-  bool has_diverged_ = false;
 };
 
 }  // namespace hogwild::daemon

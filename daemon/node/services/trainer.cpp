@@ -35,7 +35,8 @@ void Trainer::start(std::shared_ptr<const TrainingData> data) {
             data->train->rows, *run.rule(), run.replica().sums(), sgd::get_kernels(instructions),
             workers, pin, run.spec().settings.is_sync(), [this] { wake_.raise(); });
       },
-      [this, workers](auto session) { start_session(std::move(session), workers); });
+      [this, workers](auto session) { start_session(std::move(session), workers); },
+      /*on_error=*/[this] { context_.run().on_workers_not_started(NodeContext::Clock::now()); });
 }
 
 void Trainer::start_session(std::unique_ptr<TrainingSession> session, unsigned workers) {

@@ -13,6 +13,12 @@ spec:
           annotations:
             summary: '{{ $labels.instance }} had a fatal error and left the run'
             description: 'Search its log for event=failed to find the reason.'
+        - alert: HogwildResultIncomplete
+          expr: hogwild_run_outcome{outcome="incomplete"} == 1
+          labels: {severity: critical}
+          annotations:
+            summary: '{{ $labels.instance }} serves the model of a job that was not done as stated'
+            description: 'Run `hogwild status` to see the reason.'
         - alert: HogwildMembersDead
           expr: max without (instance, pod) (hogwild_members{state="dead"}) > 0
           for: 2m

@@ -17,6 +17,7 @@ from .plan import Plan
 
 _SIGNAL_EXIT_CODES = (130, 143)
 _REFUSED_EXIT_CODE = 4
+_INCOMPLETE_EXIT_CODE = 5
 
 
 class Node:
@@ -112,7 +113,7 @@ class Node:
                 self._emit(messages.Training(self._run))
             case "evaluation" if self._is_verbose:
                 self._emit(messages.Progress(f"epoch {event['epoch']:.2f}, training loss {event['train_loss']}"))
-            case "features_badly_scaled" | "data_warning":
+            case "features_badly_scaled" | "data_warning" | "result_partial":
                 self._warnings.append(reword(event["reason"]))
             case _ if event["level"] == 0 and event.get("reason") and event["reason"] not in self._problems:
                 self._problems.append(event["reason"])
@@ -125,7 +126,7 @@ class Node:
             self._run,
             error=self._make_error(exit_code),
             was_killed=exit_code < 0 or exit_code in _SIGNAL_EXIT_CODES,
-            lacks_rows=any(shard["absent"] for shard in shards),
+            lacks_rows=exit_code == _INCOMPLETE_EXIT_CODE or any(shard["absent"] for shard in shards),
             missed_share=messages.compute_missed_share(shards),
         )
 

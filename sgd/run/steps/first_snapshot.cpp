@@ -46,6 +46,7 @@ std::expected<Snapshot, std::string> build_first_snapshot(const RunPlan& plan) {
   auto spec = build_spec(plan);
   if (!spec) return std::unexpected(std::move(spec.error()));
   Snapshot snapshot{.spec = std::move(*spec), .state = {}};
+  snapshot.spec.creator_start_time = plan.creator_start_time;
   ReplicaSnapshot& replica = snapshot.state.replica;
   if (const auto& initial = plan.data->initial_model) {
     auto sums = make_initial_sums(*initial, snapshot.spec.rule());

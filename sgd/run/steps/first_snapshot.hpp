@@ -18,6 +18,7 @@ struct RunPlan {
   std::shared_ptr<const LocalData> data;
   /// With --shard, and with --split on text, the statistics of all parts of the data.
   std::vector<std::shared_ptr<const DataSummary>> summaries{};
+  std::uint64_t creator_start_time = 0;  ///< See RunSpec::creator_start_time.
 };
 
 /// Builds the snapshot with which a new run begins. It merges the summaries, applies the defaults,

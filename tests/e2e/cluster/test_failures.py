@@ -9,7 +9,7 @@ import re
 
 import pytest
 
-from support import DATA, ENDLESS, IDLE, SIGKILL, SIGTERM, TRAIN, hogwild, synthetic_rows, wait_until
+from support import DATA, ENDLESS, IDLE, SIGKILL, SIGTERM, TEST, TRAIN, hogwild, synthetic_rows, wait_until
 
 ROW_COUNT = 2400
 SECRET = "s3cret"
@@ -42,21 +42,24 @@ def test_the_reason_of_a_failure_is_in_members_log_watch_and_report(swarm):
     first.await_training()
     watch = swarm.spawn("watch", second.http)
     watch.stdout.readline()
-    (swarm.directory / "bad").write_text("a file in the place of --out")
-    swarm.launch("bad", *DATA, "--join", first.gossip).assert_ends(1)
-    reason = "--out .*bad: cannot create a file there"
+    cache = swarm.write("bad.hwd", pathlib.Path(TRAIN).read_bytes())
+    bad = swarm.start("bad", "--train", cache, "--test", TEST, "--join", first.gossip)
+    bad.await_own_updates()
+    cache.write_bytes(b"")
+    bad.assert_ends(3)
+    reason = f"{cache}: invalid or changed data"
     second.await_members(left=1)
-    first.await_log(f"event=member_left name=bad .*failed with exit code 1: {reason}")
+    first.await_log(f"event=member_left name=bad .*failed with exit code 3: {reason}")
     (member,) = second.json("/v1/members?state=left")["members"]
-    assert member["exit_code"] == 1
+    assert member["exit_code"] == 3
     assert re.search(reason, member["failure"])
-    assert re.search(f"(?s)exit code 1.*bad failed: {reason}", hogwild("members", second.http).stdout)
+    assert re.search(f"(?s)exit code 3.*bad failed: {reason}", hogwild("members", second.http).stdout)
     first.stop_run()
-    assert re.search(rf"bad failed with exit code 1 \({reason}", watch.stdout.read())
+    assert re.search(rf"bad failed with exit code 3 \({reason}", watch.stdout.read())
     second.assert_ends()
     assert "event=member_left" not in second.log  # only the oldest member logs it
     nodes = {node["name"]: node for node in second.report()["nodes"]}
-    assert (nodes["bad"]["exit_code"], nodes["node-1"]["exit_code"]) == (1, None)
+    assert (nodes["bad"]["exit_code"], nodes["node-1"]["exit_code"]) == (3, None)
     assert re.search(reason, (second.out / "report.html").read_text())
 
 

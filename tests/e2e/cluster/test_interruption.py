@@ -17,6 +17,7 @@ def assert_has_model_so_far(node):
     assert sorted(path.name for path in node.out.iterdir()) == FILES
     report = node.report()
     assert (report["node"]["state"], report["result"]["stop_reason"]) == ("left", "interrupted")
+    assert (report["result"]["outcome"], report["result"]["outcome_reason"]) == ("incomplete", "interrupted")
     assert report["result"]["updates"] > 3000
     assert re.search(r"\b[789]\d\.\d+", hogwild("predict", "--model", node.out / "model.bin", "--data", TEST).stderr)
 
@@ -38,7 +39,7 @@ def test_every_way_to_end_the_only_node_keeps_the_model(swarm, mode, end, code):
     node.assert_ends(code)
     assert_has_model_so_far(node)
     assert node.report()["result"]["test_accuracy"] > 0.7
-    assert model.is_file()
+    assert not model.exists()
 
 
 def test_only_the_last_of_several_nodes_writes_the_model(swarm):

@@ -82,7 +82,7 @@ def test_the_result_says_which_shards_had_an_effect_on_the_model(swarm, is_kille
     # However late a node has started or died, most of the run comes after that.
     nodes[0].await_updates(max(4 * 6000, 4 * nodes[0].status()["training"]["updates_total"]))
     nodes[0].stop_run()
-    result = swarm.assert_same_result(nodes, accuracy=None)["result"]
+    result = swarm.assert_same_result(nodes, accuracy=None, code=5 if is_killed else 0)["result"]
     weight = dict(csv.reader((nodes[0].out / "weights.csv").read_text().splitlines()))
     weights = [abs(float(weight.get(str(row + 1), 0))) for row in range(6000)]
     effects = [statistics.mean(weights[first : first + 2000]) for first in (0, 2000, 4000)]
@@ -126,7 +126,8 @@ def test_a_late_shard_may_use_declared_features_and_labels(swarm):
     first.await_training()
     rows = swarm.write("later.svm", [f"3 20:1 {3 + i % 7}:0.5\n" for i in range(400)])
     later = swarm.start("later", "--shard", "--train", rows, *ENDLESS, "--join", first.gossip)
-    later.await_own_updates()
+    for node in [first, later]:
+        node.await_status(lambda s: (s["training"]["node_updates_total"] or 0) > 400, "one pass over the shard")
     first.await_status(lambda s: s["training"]["test_accuracy"] == 1, "the late shard's class is learned")
     first.stop_run()
     report = swarm.assert_same_result([first, later])
@@ -168,11 +169,12 @@ def test_a_lost_shard_is_reported_and_a_replacement_must_be_compatible(swarm):
         "node-3", "--shard", "--train", swarm.directory / "part-2.svm", *ENDLESS, "--join", second.gossip
     )
     await_all_shards(first, second, again)
-    first.await_updates(9000)
+    for node in [first, second, again]:
+        node.await_status(lambda s: (s["training"]["node_updates_total"] or 0) > 3000, "one pass over the shard")
     first.stop_run()
     result = swarm.assert_same_result([first, second, again])["result"]
     assert [shard["node"] for shard in result["shards"]] == ["node-1", "node-2", "node-3"]
-    assert result["missing_rows"] < 3000  # only the rows that neither process has reached
+    assert result["missing_rows"] == 0
 
 
 @pytest.mark.slow
@@ -197,7 +199,7 @@ def test_a_resumed_run_waits_for_all_shards_unless_fewer_are_expected(swarm):
     # Rows of its own shard would count as missing too, if the node had not reached them yet.
     alone.await_status(lambda s: (s["training"]["node_updates_total"] or 0) > 3000, "one pass over the shard")
     alone.stop_run()
-    advice = swarm.assert_same_result([alone], accuracy=None)["result"]["advice"]
+    advice = swarm.assert_same_result([alone], accuracy=None, code=5)["result"]["advice"]
     assert "3000 of the 6000 training rows are missing" in advice
 
 

@@ -27,6 +27,7 @@ PANELS = json.loads((MONITORING / "grafana-dashboard.json").read_text())["panels
 # For each alert, the series of one pod that must raise it. The values are one per minute: `0+5x9` is 0, 5, ... 45.
 FAULTS = {
     "NodeFailed": ('hogwild_training_state{state="failed"}', "1x9"),
+    "ResultIncomplete": ('hogwild_run_outcome{outcome="incomplete"}', "1x9"),
     "MembersDead": ('hogwild_members{state="dead"}', "1x9"),
     "ViewsDiffer": ('hogwild_members{state="alive"}', "1x9"),
     "StandsStill": ('hogwild_updates_total{source="local"}', "5x9"),

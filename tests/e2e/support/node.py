@@ -176,8 +176,8 @@ class Node:
         return json.loads((self.out / "report.json").read_text())
 
     def digest(self):
-        """Returns the digest of the final state, from report.json."""
-        return self.report()["result"]["state_digest"]
+        """Returns the digest of the model, from report.json."""
+        return self.report()["result"]["digest"]
 
 
 class Server(Node):
@@ -307,18 +307,18 @@ class Swarm:
             node.await_alive(count)
         return nodes
 
-    def assert_same_result(self, nodes, accuracy=0.85, silent=()):
-        """Checks that all nodes exit with 0 and have identical states and models. Returns the first node's report.
+    def assert_same_result(self, nodes, accuracy=0.85, silent=(), code=0):
+        """Checks that all nodes exit with `code` and have identical models. Returns the first node's report.
 
         The test accuracy must be at least `accuracy`, unless that is None. Only the nodes in `silent` may be reported
         as unreached.
         """
         for node in nodes:
-            node.assert_ends()
+            node.assert_ends(code)
         report = nodes[0].report()
         result = report["result"]
-        assert re.fullmatch(r"[0-9a-f]{16}", result["state_digest"])
-        assert [node.digest() for node in nodes] == [result["state_digest"]] * len(nodes)
+        assert re.fullmatch(r"[0-9a-f]{16}", result["digest"])
+        assert [node.digest() for node in nodes] == [result["digest"]] * len(nodes)
         for name in ["model.liblinear", "weights.csv", "val_stats.csv"]:
             versions = len({(node.out / name).read_bytes() for node in nodes})
             assert versions == 1, f"{name} differs"

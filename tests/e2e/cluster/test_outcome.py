@@ -1,0 +1,136 @@
+"""The outcome of a run decides the exit code and --model, and every failure writes the model so far."""
+
+import os
+import shutil
+
+import pytest
+
+from support import DATA, ENDLESS, FILES, SIGKILL, SIGTERM, TEST, TRAIN, hogwild, synthetic_rows
+
+GOOD = "the last good model"
+
+
+def empty(cache):
+    os.truncate(cache, 0)
+
+
+def shorten(cache):
+    os.truncate(cache, 5000)
+
+
+def rewrite(cache):
+    shutil.copyfile(TEST, cache)
+
+
+def scribble(cache):
+    """Overwrites all but the header in place."""
+    with open(cache, "r+b") as file:
+        file.seek(4096)
+        file.write(b"\x7f" * (os.path.getsize(cache) - 4096))
+
+
+DAMAGES = [empty, shorten, rewrite, scribble]
+
+
+def get_outcome(report):
+    return report["result"]["outcome"], report["result"]["outcome_reason"]
+
+
+@pytest.fixture
+def cache(swarm):
+    return shutil.copyfile(TRAIN, swarm.directory / "rows.hwd")
+
+
+@pytest.fixture
+def model(swarm):
+    return swarm.write("live.bin", GOOD)
+
+
+def test_a_complete_result_replaces_the_model_and_its_digest_names_that_file(swarm, model):
+    node = swarm.start_finished("--model", model)
+    assert get_outcome(node.status()) == get_outcome(node.report()) == ("complete", None)
+    assert 'hogwild_run_outcome{outcome="complete"} 1' in node.text("/metrics")
+    assert node.digest() == node.status()["result"]["digest"] == swarm.serve(model).json("/v1/model")["digest"]
+    node.await_log(f"event=result .*digest={node.digest()} .*outcome=complete")
+
+
+def test_a_terminated_node_leaves_the_model_and_the_weights_alone(swarm, model):
+    weights = swarm.write("live.csv", GOOD)
+    node = swarm.start("node", *DATA, *ENDLESS, "--model", model, "--weights-csv", weights)
+    node.await_training()
+    node.signal(SIGTERM)
+    node.assert_ends(143, "event=result_incomplete")
+    assert model.read_text() == weights.read_text() == GOOD
+    assert sorted(os.listdir(node.out)) == FILES
+
+
+def test_a_run_without_one_of_its_shards_is_incomplete(swarm):
+    rows, final = synthetic_rows(6000), swarm.directory / "final.bin"
+    common = ["--shard", *ENDLESS, "--model", final, "--on-finish", "serve"]
+    first, second = swarm.start_together(
+        [*common, "--train", swarm.write("a.svm", rows[:1500])], [*common, "--train", swarm.write("b.svm", rows[1500:])]
+    )
+    second.await_own_updates()
+    first.await_own_updates()
+    second.signal(SIGKILL)
+    first.await_alive(1)
+    first.stop_run()
+    assert "outcome    incomplete: rows missing" in hogwild("watch", first.http, code=5).stdout
+    first.signal(SIGTERM)
+    first.assert_ends(5)
+    assert get_outcome(first.report()) == ("incomplete", "rows_missing")
+    assert "<h1>Incomplete" in (first.out / "report.html").read_text()
+    assert (first.out / "model.bin").exists()
+    assert not final.exists()
+
+
+@pytest.mark.parametrize("is_written_by_peer", [False, True])
+def test_a_partial_result_replaces_only_a_model_from_before_the_run(swarm, model, is_written_by_peer):
+    first, second = swarm.start_swarm(2, *ENDLESS, "--model", model)
+    for node in [first, second]:
+        node.await_updates(3000)
+    second.signal(SIGKILL)
+    if is_written_by_peer:
+        model.write_text(GOOD)
+    first.stop_run()
+    first.assert_ends(0, "event=result_partial")
+    assert get_outcome(first.report()) == ("partial", "no_majority")
+    assert (model.read_bytes() == GOOD.encode()) == is_written_by_peer
+
+
+@pytest.mark.parametrize("mode", ["async", "sync"])
+@pytest.mark.parametrize("damage", DAMAGES)
+def test_a_node_whose_cache_changes_writes_the_model_so_far(swarm, cache, damage, mode):
+    node = swarm.start("node", "--train", cache, "--test", TEST, *ENDLESS, "--mode", mode, "--threads", 2)
+    node.await_updates(2000)
+    damage(cache)
+    node.assert_ends(3, "event=data_unusable .*rows.hwd")
+    assert sorted(os.listdir(node.out)) == FILES
+    assert get_outcome(node.report()) == ("incomplete", "interrupted")
+    assert node.report()["result"]["test_accuracy"] > 0.7
+
+
+def test_a_damaged_cache_does_not_harm_the_other_nodes(swarm, cache):
+    damaged, healthy = swarm.start_together(["--train", cache, "--test", TEST, *ENDLESS], [*DATA, *ENDLESS])
+    healthy.await_updates(5000)
+    scribble(cache)
+    damaged.assert_ends(3)
+    healthy.stop_run()
+    assert get_outcome(swarm.assert_same_result([healthy], accuracy=0.8)) == ("complete", None)
+
+
+def test_a_cache_may_be_touched_and_replaced_by_a_rename(swarm, cache):
+    node = swarm.start("node", "--train", cache, *ENDLESS)
+    node.await_training()
+    cache.touch()
+    swarm.write("new.hwd", "other rows").replace(cache)
+    node.await_updates(node.status()["training"]["updates_total"] + 1000)
+    node.stop_run()
+    node.assert_ends(0)
+
+
+def test_the_output_directory_is_locked_before_the_run(swarm):
+    waiting = swarm.start("waiting", *DATA, "--expect", 2)
+    (swarm.directory / "other").symlink_to(waiting.out)
+    swarm.launch("other", *DATA, "--join", waiting.gossip).assert_ends(1, "another process uses this directory")
+    assert waiting.status()["run"]["id"] is None
