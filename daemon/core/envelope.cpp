@@ -60,8 +60,7 @@ std::expected<Envelope, RefusalReason> decode_envelope(std::span<const std::byte
   if (header.magic != kMagic) return std::unexpected(RefusalReason::kWrongProtocol);
   if (header.version != protocol_version()) return std::unexpected(RefusalReason::kOtherVersion);
   if (message.size() < Envelope::kBytes) return std::unexpected(RefusalReason::kTruncated);
-  if (channel < 1 || channel > 4 || channel == kHintChannel)
-    return std::unexpected(RefusalReason::kBadChannel);
+  if (channel < 1 || channel >= kHintChannel) return std::unexpected(RefusalReason::kBadChannel);
   if (header.cluster != cluster) return std::unexpected(RefusalReason::kOtherCluster);
   if (header.sender == 0) return std::unexpected(RefusalReason::kWrongProtocol);
   if (header.recipient != 0 && header.recipient != self)

@@ -16,7 +16,6 @@ namespace hogwild::daemon {
 enum class Channel : std::uint8_t {
   kMembership = 1,   ///< Membership (SWIM).
   kReplication = 2,  ///< The training run.
-  kTimeline = 4,     ///< The request for a member's record of the run's throughput. TCP only.
 };
 
 /// The reason why a node dropped a received message. The values are sent in RefusalHint messages,

@@ -66,8 +66,6 @@ MessageKind classify_message(Channel channel, Carrier carrier, std::span<const s
       return {is_request ? "membership_request" : "membership_response"};
     case Channel::kReplication:
       return {is_request ? "chunk_request" : "chunk_response"};
-    case Channel::kTimeline:
-      return {is_request ? "timeline_request" : "timeline_response"};
   }
   return {kUnknownKind};
 }

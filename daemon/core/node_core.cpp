@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstring>
+#include <functional>
 #include <string_view>
 
 #include "sgd/base/mix64.hpp"
@@ -129,9 +130,6 @@ Bytes NodeCore::on_tcp_request(Endpoint from, std::span<const std::byte> request
   Bytes response;
   if (channel == Channel::kReplication) {
     response = run_.on_request(sgd::PeerId(decrypted->envelope.sender), decrypted->payload, now);
-  } else if (channel == Channel::kTimeline) {
-    const membership::Member* member = swim_.members().find(decrypted->envelope.sender);
-    if (encode_timeline_ && member != nullptr && member->is_live()) response = encode_timeline_();
   } else {
     membership::Outbox actions;
     response =
@@ -180,18 +178,8 @@ void NodeCore::on_tcp_response(
   if (request.channel == Channel::kMembership) {
     return call_swim(now, out, &Swim::on_tcp_response, request.token, response);
   }
-  if (request.channel == Channel::kTimeline) {
-    out.timelines.push_back(response ? Bytes(response->begin(), response->end()) : Bytes());
-    return;
-  }
   call_run(now, out, &sgd::Run::on_response, request.token,
            response ? std::optional(*response) : std::nullopt);
-}
-
-void NodeCore::request_timeline(sgd::PeerId peer, NodeOutbox& out) {
-  const membership::Member* member = swim_.members().find(peer.bits);
-  const Endpoint to = member == nullptr ? Endpoint{} : member->profile.gossip;
-  send_tcp_request(to, peer.bits, Channel::kTimeline, /*token=*/0, {}, kChunkTimeout, out);
 }
 
 void NodeCore::record_refusal(RefusalReason reason, Endpoint from, Instant now, NodeOutbox& out) {

@@ -21,7 +21,6 @@
 
 #include <array>
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <optional>
 #include <span>
@@ -111,9 +110,7 @@ struct NodeOutbox {
   std::vector<RefusalEvent> refusals;
   std::vector<AdoptionEvent> adoptions;
   std::vector<sgd::FetchResult> chunks;  ///< Downloaded chunks of the run's data set.
-  /// The responses to NodeCore::request_timeline(). A failed request gives an empty entry.
-  std::vector<Bytes> timelines;
-  std::vector<MessageTrace> traces;  ///< See NodeCore::set_tracing().
+  std::vector<MessageTrace> traces;      ///< See NodeCore::set_tracing().
 
   /// Returns the bytes of a batch in `datagrams`. They are valid until the outbox changes.
   [[nodiscard]] std::span<const std::byte> datagram_bytes(const OutgoingDatagrams& batch) const {
@@ -122,7 +119,7 @@ struct NodeOutbox {
   [[nodiscard]] bool empty() const {
     return datagrams.empty() && tcp_requests.empty() && member_events.empty() &&
            run_events.empty() && jobs.empty() && refusals.empty() && adoptions.empty() &&
-           chunks.empty() && timelines.empty() && traces.empty();
+           chunks.empty() && traces.empty();
   }
   /// Empties all lists and keeps their capacity, so that sending does not allocate.
   void clear() {
@@ -135,7 +132,6 @@ struct NodeOutbox {
     refusals.clear();
     adoptions.clear();
     chunks.clear();
-    timelines.clear();
     traces.clear();
   }
 };
@@ -224,12 +220,6 @@ class NodeCore {
   /// happens only with `adopts_cluster_name`, and only until this node has accepted a message from
   /// another node or has a run. After that, a seed with another name refuses this node as usual.
   void join_and_adopt_name(Endpoint seed, Instant now, NodeOutbox& out);
-  /// Responds to other members' request_timeline() with the result of `encode`, which is opaque to
-  /// the core. Until this is called, the response is empty.
-  void serve_timeline(std::function<Bytes()> encode) { encode_timeline_ = std::move(encode); }
-  /// Requests the timeline of the member `peer` over TCP. The response will be appended to
-  /// NodeOutbox::timelines.
-  void request_timeline(sgd::PeerId peer, NodeOutbox& out);
   /// Turns on or off the recording of sent and accepted messages in NodeOutbox::traces.
   void set_tracing(bool is_tracing) { is_tracing_ = is_tracing; }
   /// Replaces the cluster keys. `meta` is this node's encoded MemberMeta with the new key ids;
@@ -359,7 +349,6 @@ class NodeCore {
   sgd::Run run_;
   std::unordered_map<std::uint64_t, InFlightRequest> pending_tcp_;
   std::uint64_t last_token_ = 0;
-  std::function<Bytes()> encode_timeline_;
   std::map<std::uint64_t, PeerTraffic> peers_;
   CongestionControl congestion_;
   double latency_s_ = 0;  ///< The result of measure_latency_s() at the last tick.

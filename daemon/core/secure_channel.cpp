@@ -141,8 +141,6 @@ std::expected<DecryptedMessage, RefusalReason> SecureChannel::decrypt(bool is_tc
                                                                       ByteView request) {
   const auto envelope = decode_envelope(message, cluster_hash_, self_);
   if (!envelope) return std::unexpected(envelope.error());
-  if (!is_tcp && envelope->channel == Channel::kTimeline)
-    return std::unexpected(RefusalReason::kBadChannel);
   if (envelope->is_encrypted != is_encrypted()) {
     return std::unexpected(is_encrypted() ? RefusalReason::kNotEncrypted
                                           : RefusalReason::kEncrypted);

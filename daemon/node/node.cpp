@@ -250,7 +250,6 @@ void Node::drain_outbox() {
     }
     for (const RefusalEvent& refusal : outbox.refusals) on_refusal(refusal);
     for (sgd::FetchResult& chunk : outbox.chunks) loader_.store_chunk(std::move(chunk));
-    for (const Bytes& response : outbox.timelines) timeline_.on_fetched(response);
     outbox.clear();
   }
 }

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <cmath>
 #include <cstdint>
-#include <functional>
-#include <ranges>
 #include <utility>
 
 namespace hogwild::daemon {
@@ -12,8 +10,6 @@ namespace {
 
 /// Rates come from other nodes. This limit keeps them within the integers that JSON parsers handle.
 constexpr double kMaxRowsPerSecond = 1e15;
-/// Two nodes record the same event at most this far apart.
-constexpr double kMaxEventSkewSeconds = 1;
 
 bool is_valid_period(double begin_s, double end_s) {
   return 0 <= begin_s && begin_s < end_s && std::isfinite(end_s);
@@ -39,42 +35,8 @@ void RunTimeline::add_rates(double begin_s, double end_s, std::span<const NodeRa
 }
 
 void RunTimeline::add_event(http::TimelineEvent event) {
-  const auto is_repeated = [&](const http::TimelineEvent& earlier) {
-    return earlier.name == event.name && earlier.change == event.change &&
-           std::abs(earlier.t_seconds - event.t_seconds) < kMaxEventSkewSeconds;
-  };
-  if (!std::isfinite(event.t_seconds) || std::ranges::any_of(events_, is_repeated)) return;
-  const auto position =
-      std::ranges::upper_bound(events_, event.t_seconds, {}, &http::TimelineEvent::t_seconds);
-  events_.insert(position, std::move(event));
+  events_.push_back(std::move(event));
   if (events_.size() > kMaxEvents) events_.pop_front();
-}
-
-void RunTimeline::prepend(const http::Timeline& other, double before_s) {
-  if (!is_valid_period(0, before_s)) return;
-  extend_to(before_s);
-  const auto nodes = other.nodes | std::views::take(kMaxNodes + 1);
-  // The other node's series come first, so that all nodes show the same order.
-  std::vector<Series> own_series = std::exchange(series_, {});
-  for (std::size_t i = 0; i < kMaxIntervals; ++i) {
-    const double begin_s = static_cast<double>(i) * other.interval_seconds;
-    const double end_s = std::min({begin_s + other.interval_seconds, other.end_seconds, before_s});
-    if (!is_valid_period(begin_s, end_s)) break;
-    bool is_observed = false;
-    for (const auto& [name, rates] : nodes) {
-      if (i >= rates.size() || !rates[i]) continue;
-      is_observed = true;
-      accumulate(find_or_add_series(name).rows, begin_s, end_s, static_cast<double>(*rates[i]));
-    }
-    if (is_observed) accumulate(observed_s_, begin_s, end_s, 1);
-  }
-  for (const Series& own : own_series) {
-    std::vector<double>& rows = find_or_add_series(own.name).rows;
-    std::ranges::transform(rows, own.rows, rows.begin(), std::plus());
-  }
-  // The clocks of two nodes differ slightly, so `before_s` cannot tell which events are missing.
-  for (const http::TimelineEvent& event : other.events | std::views::take(kMaxEvents))
-    add_event(event);
 }
 
 http::Timeline RunTimeline::to_response() const {

@@ -33,12 +33,8 @@ class RunTimeline {
   /// Records that from `begin_s` to `end_s`, the nodes in `rates` trained at these rates, and all
   /// other nodes did not train. Ignores a period that is empty, negative or not finite.
   void add_rates(double begin_s, double end_s, std::span<const NodeRate> rates);
-  /// Adds `event`, unless an event with the same node and change lies within a second of it. Drops
-  /// the oldest event if there are more than kMaxEvents.
+  /// Appends `event`, and drops the oldest event if there are more than kMaxEvents.
   void add_event(http::TimelineEvent event);
-  /// Copies the events of another node's timeline, and its rates before `before_s`, which is the
-  /// time at which this timeline begins. `other` may hold any values.
-  void prepend(const http::Timeline& other, double before_s);
 
   /// Returns the mean rates in each interval, and the events.
   [[nodiscard]] http::Timeline to_response() const;

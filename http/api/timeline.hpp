@@ -15,7 +15,7 @@ struct NodeThroughput {
   /// exceed the limit on the number of series.
   std::optional<std::string> name;
   /// The mean number of rows per second in each interval. Unset for an interval that was not
-  /// observed, such as one before the run was resumed from a checkpoint.
+  /// observed, such as one before the responding node entered the run.
   std::vector<std::optional<std::uint64_t>> updates_per_second;
 };
 BOOST_DESCRIBE_STRUCT(NodeThroughput, (), (name, updates_per_second))

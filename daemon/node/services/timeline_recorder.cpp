@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "daemon/report/report_types.hpp"
-#include "http/util/json.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -14,20 +13,12 @@ constexpr std::chrono::milliseconds kRateSampleInterval{500};
 /// The longest time that one sample stands for. If this node stalls for longer, it does not know
 /// what the others did meanwhile.
 constexpr double kMaxSampleSeconds = 3;
-/// A node that enters a run within this time has missed nothing that is worth fetching.
-constexpr double kMaxMissedSeconds = 0.25;
-constexpr std::size_t kMaxTimelineFetches = 3;
 
 }  // namespace
 
 void TimelineRecorder::start() {
   timeline_ = {};
-  entered_at_s_ = sampled_at_s_ = context_.run().joined()->elapsed_s(NodeContext::Clock::now());
-  context_.core->serve_timeline([this] { return encode_for_peer(); });
-  lacks_earlier_part_ = entered_at_s_ > kMaxMissedSeconds;
-  if (!lacks_earlier_part_) sampled_at_s_ = 0;
-  fetch_attempts_ = 0;
-  fetch_earlier_part();
+  sampled_at_s_ = context_.run().joined()->elapsed_s(NodeContext::Clock::now());
   if (!std::exchange(is_sampling_, true)) schedule_sample();
 }
 
@@ -37,8 +28,6 @@ void TimelineRecorder::record_event(std::string_view change, std::string name, s
   timeline_.add_event({run->elapsed_s(NodeContext::Clock::now()), std::string(change),
                        std::move(name), std::move(detail)});
 }
-
-// ── Sampling ──
 
 void TimelineRecorder::schedule_sample() {
   context_.schedule(kRateSampleInterval, [this] {
@@ -67,40 +56,6 @@ std::vector<NodeRate> TimelineRecorder::current_rates(Instant now) const {
   }
   std::ranges::sort(rates, node_name_less, &NodeRate::name);
   return rates;
-}
-
-// ── The part of the run before this node entered it ──
-
-void TimelineRecorder::fetch_earlier_part() {
-  if (!lacks_earlier_part_ || fetch_attempts_ == kMaxTimelineFetches) return;
-  const sgd::Peers& peers = context_.run().peers();
-  std::vector<sgd::PeerId> members = peers.filter_in_run(
-      [](const sgd::Peer& peer) { return peer.heartbeat.phase >= sgd::Phase::kTraining; });
-  if (fetch_attempts_ >= members.size()) return;
-  std::ranges::sort(members, {}, [&](sgd::PeerId id) { return peers.find(id)->start_time; });
-  context_.core->request_timeline(members[fetch_attempts_++], context_.outbox);
-}
-
-Bytes TimelineRecorder::encode_for_peer() const {
-  if (context_.run().spec() == nullptr) return {};
-  const std::string text = http::format_json_value(
-      {{"run", sgd::hex(context_.run().spec()->id)}, {"timeline", http::to_json(timeline())}});
-  const auto bytes = std::as_bytes(std::span(text));
-  return {bytes.begin(), bytes.end()};
-}
-
-void TimelineRecorder::on_fetched(std::span<const std::byte> response) {
-  if (!lacks_earlier_part_ || context_.run().spec() == nullptr) return;
-  const boost::json::value message =
-      http::parse_json({reinterpret_cast<const char*>(response.data()), response.size()});
-  const auto run = http::from_json<std::string>(http::get_member(message, "run"));
-  if (run != sgd::hex(context_.run().spec()->id)) return fetch_earlier_part();
-  lacks_earlier_part_ = false;
-  const auto earlier = http::from_json<http::Timeline>(http::get_member(message, "timeline"));
-  timeline_.prepend(earlier, entered_at_s_);
-  // The member's last sample was taken a moment before this node entered the run. If this node has
-  // no sample yet, its first one closes that gap.
-  if (sampled_at_s_ == entered_at_s_) sampled_at_s_ = std::min(sampled_at_s_, earlier.end_seconds);
 }
 
 }  // namespace hogwild::daemon

@@ -1,7 +1,5 @@
 #pragma once
 
-#include <cstddef>
-#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -15,7 +13,7 @@ namespace hogwild::daemon {
 /// page and the report.
 ///
 /// Every heartbeat carries its sender's rate, so each node records the whole cluster without extra
-/// traffic. A node that enters a run late fetches the earlier part from an older member.
+/// traffic. The timeline begins when this node enters the run.
 ///
 /// Thread safety: network thread only.
 class TimelineRecorder {
@@ -27,8 +25,6 @@ class TimelineRecorder {
   /// Records an event at the current time; see http::TimelineEvent for the arguments. Does nothing
   /// before the node has entered a run, or after the run has its final model.
   void record_event(std::string_view change, std::string name, std::string detail);
-  /// Handles a member's response to the request for its timeline. It is empty after a failure.
-  void on_fetched(std::span<const std::byte> response);
 
   /// Returns the timeline of the current run. It is empty without a run.
   [[nodiscard]] http::Timeline timeline() const { return timeline_.to_response(); }
@@ -37,16 +33,10 @@ class TimelineRecorder {
   void schedule_sample();
   void sample();
   [[nodiscard]] std::vector<NodeRate> current_rates(Instant now) const;
-  /// Requests the timeline of the oldest member that has not been asked yet.
-  void fetch_earlier_part();
-  [[nodiscard]] Bytes encode_for_peer() const;
 
   NodeContext& context_;
   RunTimeline timeline_;
-  double entered_at_s_ = 0;  ///< The time in the run at which this node entered it.
   double sampled_at_s_ = 0;  ///< The time in the run of the last sample.
-  std::size_t fetch_attempts_ = 0;
-  bool lacks_earlier_part_ = false;
   bool is_sampling_ = false;
 };
 

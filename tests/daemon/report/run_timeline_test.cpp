@@ -62,31 +62,12 @@ BOOST_AUTO_TEST_CASE(nodes_and_events_beyond_the_limits_do_not_grow_the_timeline
   BOOST_TEST(timeline.to_response().events.back().name == "999");
 }
 
-BOOST_AUTO_TEST_CASE(a_late_node_takes_only_the_earlier_part_from_another_node) {
-  RunTimeline old_node;
-  old_node.add_rates(0.5, 1, Rates{{"dead", 70}, {"old", 100}});
-  old_node.add_rates(1, 2, Rates{{"old", 100}});
-  old_node.add_event({1, "failed", "dead", ""});
-  old_node.add_event({1.55, "joined", "late", ""});
-  old_node.add_event({1.8, "left", "idle", ""});
-  RunTimeline late_node;
-  late_node.add_rates(1.5, 2, Rates{{"late", 50}, {"old", 120}});
-  late_node.add_event({1.81, "left", "idle", ""});
-  late_node.prepend(old_node.to_response(), 1.5);
-  BOOST_TEST(format_series(late_node) ==
-             "dead [null,70,0,0]\nold [null,100,100,120]\nlate [null,0,0,50]\n");
-  std::vector<double> times;
-  for (const auto& event : late_node.to_response().events) times.push_back(event.t_seconds);
-  BOOST_TEST(times == (std::vector{1.0, 1.55, 1.81}), boost::test_tools::per_element());
-}
-
 BOOST_AUTO_TEST_CASE(absurd_times_and_rates_keep_the_timeline_small_and_finite) {
   const std::vector<double> values{NAN, -INFINITY, -1, 0, 1e-300, 1, 1e300, INFINITY};
   for (const double first : values) {
     for (const double second : values) {
       RunTimeline timeline;
       timeline.add_rates(first, second, Rates{{"a", first}, {"b", second}});
-      timeline.prepend({first, second, {{"c", {UINT64_MAX, 1}}, {"d", {}}}, {}}, second);
       for (const auto& node : timeline.to_response().nodes) {
         BOOST_TEST(node.updates_per_second.size() <= RunTimeline::kMaxIntervals);
         for (const auto& rate : node.updates_per_second)

@@ -1,6 +1,6 @@
 """Each node records the throughput of all nodes and the events of the run, for the page and the report."""
 
-from support import ENDLESS, SIGKILL, hogwild, wait_until
+from support import ENDLESS, SIGKILL, wait_until
 
 
 def await_timeline(node, condition, description):
@@ -21,24 +21,20 @@ def get_events(timeline):
     return [(each["name"], each["change"]) for each in timeline["events"]]
 
 
-def test_a_late_node_knows_the_rates_and_the_death_of_a_node_that_it_never_met(swarm):
-    key = swarm.write("key", hogwild("keygen").stdout)
-    first, second = swarm.start_swarm(2, *ENDLESS, "--key-file", key)
+def test_each_node_records_the_rates_and_the_events_since_it_entered_the_run(swarm):
+    first, second = swarm.start_swarm(2, *ENDLESS)
     await_timeline(first, lambda rates: len(rates) == 2, "both nodes train")
     second.signal(SIGKILL)
     first.await_members(dead=1)
-    before = await_timeline(first, lambda rates: rates["node-2"][-2:] == [0, 0], "node-2 has no throughput")
+    await_timeline(first, lambda rates: rates["node-2"][-2:] == [0, 0], "node-2 has no throughput")
 
-    late = swarm.start("node-3", "--join", first.gossip, "--rate", 1000, "--key-file", key)
-    after = await_timeline(late, lambda rates: len(rates) == 3, "it knows all three nodes")
-    complete = len(get_rates(before)["node-1"]) - 1  # the last interval was still growing
-    for name in ["node-1", "node-2"]:
-        assert get_rates(after)[name][:complete] == get_rates(before)[name][:complete]
-    assert not any(get_rates(after)["node-3"][:complete])
-    assert get_events(after) == [("node-2", "failed"), ("node-3", "joined")]
+    late = swarm.start("node-3", "--join", first.gossip, "--rate", 1000)
+    timeline = await_timeline(late, lambda rates: set(rates) == {"node-1", "node-3"}, "it knows the live nodes")
+    assert get_rates(timeline)["node-1"][0] is None
+    await_timeline(first, lambda rates: len(rates) == 3, "it knows all three nodes")
 
     first.stop_run()
-    late.assert_ends()
-    reported = late.report()["timeline"]
-    assert get_events(reported) == [*get_events(after), ("node-1", "stopped")]
+    first.assert_ends()
+    reported = first.report()["timeline"]
+    assert get_events(reported) == [("node-2", "failed"), ("node-3", "joined"), ("node-1", "stopped")]
     assert set(get_rates(reported)) == {"node-1", "node-2", "node-3"}
