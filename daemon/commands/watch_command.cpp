@@ -146,6 +146,10 @@ std::optional<HostPort> reachable_http_address(const http::MemberStatus& member)
   return *http;
 }
 
+bool is_live_member(const http::MemberStatus& member) {
+  return member.state == http::MemberState::kAlive || member.state == http::MemberState::kSuspect;
+}
+
 /// Says how a member that is dead or has left went away, such as "died".
 std::string describe_departure(const http::MemberStatus& member) {
   if (!member.exit_code) return member.state == http::MemberState::kDead ? "died" : "left";
@@ -187,13 +191,15 @@ class RunWatcher {
       for (std::size_t i = 0; i < nodes_.size(); ++i) {  // follow() may append to nodes_.
         has_responded_ = false;
         const http::FetchError failure = follow(HostPort(nodes_[i]));
-        if (has_ended_) return exit_code_;
+        if (has_result_) {
+          follow_upload();
+          return exit_code_;
+        }
         if (has_responded_) last_response = Clock::now();
         is_any_node_up = is_any_node_up || has_responded_ || !failure.is_node_down;
         reason = failure.message;
       }
       const bool is_lost = !is_any_node_up || Clock::now() - last_response > kUnreachableTimeout;
-      if (is_lost && has_result_) return exit_code_;  // Only the upload links are missing.
       if (!live_.empty() && is_lost) print_to(stdout, "\n");
       if (members_.empty()) {
         const bool needs_hint = !is_any_node_up && options_.command == kWatchCommand;
@@ -261,6 +267,20 @@ class RunWatcher {
     return {node.text() + " has ended", true};
   }
 
+  /// Moves to the node that uploads, if the outcome of its upload has not been printed yet.
+  void follow_upload() {
+    if (!awaited_uploader_) return;
+    const http::MemberStatus uploader = members_[*awaited_uploader_];
+    has_ended_ = false;
+    if (const auto address = reachable_http_address(uploader)) follow(*address);
+    if (!awaited_uploader_) return;
+    print_prose(
+        stdout,
+        fmt::format("\nNo links: {} had to upload the files, and cannot be reached. If its log has "
+                    "no links, run hogwild report DIR --upload URL on any node.\n{}",
+                    uploader.name.empty() ? "another node" : uploader.name, deferred_table_));
+  }
+
   /// Fetches the members and evaluations from before the event stream was opened.
   void catch_up(const HostPort& node) {
     const bool is_first = members_.empty();
@@ -296,6 +316,10 @@ class RunWatcher {
   }
 
   void handle_status(const HostPort& node, const http::NodeStatus& status) {
+    if (has_result_ && status.node.id != awaited_uploader_) {  // Another process has its address.
+      has_ended_ = true;
+      return;
+    }
     has_run_ = status.run.id.has_value();
     handle_coordinator(status.cluster.coordinator);
     if (status.result) {
@@ -329,18 +353,18 @@ class RunWatcher {
   }
 
   void handle_member(const http::MemberStatus& member, bool should_announce) {
-    using enum http::MemberState;
-    const bool is_live = member.state == kAlive || member.state == kSuspect;
+    const bool is_live = is_live_member(member);
     const auto address = reachable_http_address(member);
     if (is_live && address && std::ranges::find(nodes_, *address) == nodes_.end()) {
       nodes_.push_back(*address);
     }
-    const auto [known, is_new] = members_.try_emplace(member.id, is_live);
-    const bool was_live = std::exchange(known->second, is_live);
+    const auto [known, is_new] = members_.try_emplace(member.id, member);
+    const bool was_live = is_live_member(std::exchange(known->second, member));
     if (has_result_) return;  // Nodes are expected to leave after the run.
     if (!should_announce || options_.log.level == 0 || (was_live == is_live && !is_new)) return;
     if (is_live && !has_run_) return;  // Do not announce the initial members.
-    const auto live = std::ranges::count_if(members_, [](const auto& each) { return each.second; });
+    const auto live = std::ranges::count_if(
+        members_, [](const auto& each) { return is_live_member(each.second); });
     print_prose(stdout,
                 fmt::format("{} {}; {} {}", member.name,
                             is_live ? (is_new ? "joined" : "is back") : describe_departure(member),
@@ -365,6 +389,7 @@ class RunWatcher {
     if (!std::exchange(has_result_, true)) {
       print_run_result(node, end, seconds_);
       if (options_.log.level > 0) print_effects(end);
+      awaited_uploader_ = end.report.uploader;
     }
     if (const auto& result = end.status.result; result && result->outcome == "incomplete")
       exit_code_ = result->diverged ? kDiverged : kIncomplete;
@@ -373,19 +398,22 @@ class RunWatcher {
       return;
     }
     print_upload(end.report, deferred_table_);
+    if (awaited_uploader_ == end.status.node.id) awaited_uploader_.reset();
     has_ended_ = true;
   }
 
   const Options& options_;
   const Clock::time_point started_ = Clock::now();
-  std::vector<HostPort> nodes_;          ///< The endpoints to try, in order.
-  std::map<std::string, bool> members_;  ///< Maps member ids to true if alive or suspect.
+  std::vector<HostPort> nodes_;                        ///< The endpoints to try, in order.
+  std::map<std::string, http::MemberStatus> members_;  ///< The known members, by id.
   CoordinatorHandler on_coordinator_;
   std::string coordinator_id_;  ///< The id of the last coordinator that was announced.
   bool has_run_ = false;
   bool has_responded_ = false;  ///< True once the current node has sent an event.
   bool has_result_ = false;     ///< True once the result is printed; uploads may continue.
-  bool has_ended_ = false;
+  bool has_ended_ = false;      ///< True once the current node has nothing more to report.
+  /// The id of the member that uploads, until the outcome of its upload is printed.
+  std::optional<std::string> awaited_uploader_;
   int exit_code_ = kDone;       ///< Valid once there is a result.
   std::string deferred_table_;  ///< The evaluation table, unless it was printed intact.
   http::HistoryRow last_row_;

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
@@ -27,16 +26,15 @@ struct MemberMeta {
   std::string http;                   ///< HOST:PORT of the node's HTTP API.
   std::string version;                ///< Version of the program.
   std::vector<std::uint16_t> keys{};  ///< Ids of the node's cluster keys; the first encrypts.
+  bool has_upload_url = false;        ///< True if the node writes output files and has --upload.
 
   friend bool operator==(const MemberMeta&, const MemberMeta&) = default;
-  /// Encodes or decodes the fields. The key ids have no count, so decoding needs the total `size`
-  /// of the encoded metadata in bytes.
-  friend void code(sgd::Codec& codec, MemberMeta& meta, std::size_t size) {
+  friend void code(sgd::Codec& codec, MemberMeta& meta) {
     codec.fixed(meta.data_port);
     codec.array(meta.http, kMaxHttpBytes);
     codec.array(meta.version, kMaxVersionBytes);
-    codec.raw(meta.keys,
-              std::min(kMaxKeys, (size - 4 - meta.http.size() - meta.version.size()) / 2));
+    codec.array(meta.keys, kMaxKeys);
+    codec.flags(meta.has_upload_url);
   }
 };
 
@@ -45,12 +43,12 @@ struct MemberMeta {
 [[nodiscard]] inline std::vector<std::byte> encode_meta(MemberMeta meta) {
   meta.http = meta.http.substr(0, MemberMeta::kMaxHttpBytes);
   meta.version = meta.version.substr(0, MemberMeta::kMaxVersionBytes);
-  return sgd::encode(meta, std::size_t{0});
+  return sgd::encode(meta);
 }
 
 /// Decodes the metadata in a member's profile. Returns nullopt if the bytes are malformed.
 [[nodiscard]] inline std::optional<MemberMeta> decode_meta(std::span<const std::byte> bytes) {
-  return sgd::decode<MemberMeta>(bytes, bytes.size());
+  return sgd::decode<MemberMeta>(bytes);
 }
 
 /// Returns a member's UDP port for training traffic from its encoded MemberMeta, or 0 if `bytes` is

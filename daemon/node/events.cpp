@@ -93,7 +93,6 @@ void Node::handle(const sgd::command::ObtainRows&) { loader_.obtain_rows(); }
 void Node::handle(const sgd::command::StartWorkers&) { trainer_.start(loader_.run_data()); }
 void Node::handle(const sgd::command::StopWorkers&) { trainer_.stop(); }
 void Node::handle(const sgd::command::ExportModel&) { results_.export_model(); }
-void Node::handle(const sgd::command::UploadResults&) { results_.request_upload(); }
 
 void Node::handle(const sgd::command::Evaluate& command) {
   const sgd::RunContext& run = *context_.run().joined();
@@ -164,6 +163,7 @@ void Node::handle(const sgd::notice::RunEntered& notice) {
                       {"updates", replica.sums().updates()},
                       {"seed", spec.settings.seed}});
   timeline_.start();
+  results_.on_run_entered();
   if (context_.options.mode == NodeMode::kIdle) return;
   if (const auto limit = context_.run().rate_limit(); limit && !context_.options.rate) {
     context_.log.event(LogLevel::kEvaluations, "rate_inherited",
@@ -217,10 +217,6 @@ void Node::handle(const sgd::notice::StateConfirmed& notice) {
                       {"finisher", name_of(notice.leader)}});
 }
 
-void Node::handle(const sgd::notice::LinksKnown&) {
-  context_.log.event(LogLevel::kMembership, "links_known");
-}
-
 void Node::handle(const sgd::notice::FellBehind& notice) {
   context_.log.event(LogLevel::kMembership, "fell_behind", {{"asking", name_of(notice.source)}});
 }
@@ -229,7 +225,7 @@ void Node::handle(const sgd::notice::LeaderBypassed& notice) {
   context_.log.warning("leader_skipped",
                        {{"node", name_of(notice.leader)},
                         {"reason",
-                         "the leader made no progress on evaluating, finishing or uploading; this "
+                         "the leader made no progress on evaluating or finishing; this "
                          "node takes over"}});
 }
 

@@ -286,7 +286,7 @@ void Node::handle_exit_signal(int signal) {
 
 void Node::check_shutdown(Instant now) {
   const sgd::Run& run = context_.run();
-  if (run.phase() == sgd::Phase::kDone && !context_.is_leaving) {
+  if (run.phase() == sgd::Phase::kDone && (!context_.is_leaving || results_.is_uploading())) {
     results_.step(now);
     const bool keeps_serving = context_.options.on_finish == OnFinish::kServe;
     if (results_.is_reported() && run.can_exit(now) && !keeps_serving)
@@ -296,7 +296,7 @@ void Node::check_shutdown(Instant now) {
     context_.cancels_finish.store(true, std::memory_order_relaxed);
   if (context_.is_leaving && run.has_left() && !checkpointer_.flush_before_exit() &&
       context_.core->has_left(now) && !results_.is_exporting() &&
-      !backend_->is_page_awaiting_result(now)) {
+      !results_.is_upload_delaying_exit(now) && !backend_->is_page_awaiting_result(now)) {
     shut_down();
   }
 }

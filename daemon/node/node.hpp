@@ -101,7 +101,6 @@ class Node {
   void handle(const sgd::command::StartWorkers&);
   void handle(const sgd::command::StopWorkers&);
   void handle(const sgd::command::ExportModel&);
-  void handle(const sgd::command::UploadResults&);
   void handle(const sgd::command::Evaluate& command);
   void handle(const sgd::command::LeaveRefused& command);
   void handle(const sgd::command::LeaveOverflowed&);
@@ -113,7 +112,6 @@ class Node {
   void handle(const sgd::notice::HistoryChanged&);
   void handle(const sgd::notice::StopOrdered& notice);
   void handle(const sgd::notice::StateConfirmed& notice);
-  void handle(const sgd::notice::LinksKnown&);
   void handle(const sgd::notice::FellBehind& notice);
   void handle(const sgd::notice::LeaderBypassed& notice);
   void handle(const sgd::notice::WorkLost& notice);

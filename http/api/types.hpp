@@ -538,10 +538,12 @@ struct ReportStatus {
   std::vector<ReportFile> files;
   /// The most important features of each class. Empty if the features have no names.
   std::vector<FeatureEffect> effects{};
-  /// The state of the upload. Unset without --upload, and until the model has been written.
+  /// The state of the upload. Set only on the uploader, once it has written the model.
   std::optional<UploadStatus> upload{};
+  /// The id of the member that uploads its files. Only that member knows the links.
+  std::optional<std::string> uploader{};
 };
-BOOST_DESCRIBE_STRUCT(ReportStatus, (), (complete, directory, files, effects, upload))
+BOOST_DESCRIBE_STRUCT(ReportStatus, (), (complete, directory, files, effects, upload, uploader))
 
 // Event data for /v1/events. The other events carry a NodeStatus, a MemberStatus or a HistoryRow.
 

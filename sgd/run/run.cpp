@@ -40,9 +40,6 @@ void Run::start_input_job(std::size_t bytes, RunJob job, Instant now, RunOutbox&
 const std::vector<HistoryPoint>& Run::history() const {
   return run_ ? run_->evaluator().history() : kNone<std::vector<HistoryPoint>>;
 }
-const std::optional<UploadLinks>& Run::links() const {
-  return run_ ? run_->termination.links() : kNone<std::optional<UploadLinks>>;
-}
 const Confirmation& Run::confirmation() const {
   return run_ ? run_->termination.confirmation() : kNone<Confirmation>;
 }

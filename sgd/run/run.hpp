@@ -148,11 +148,6 @@ class Run {
   /// Starts a graceful departure. This member stops training, and the run continues without it.
   /// Keep driving this object until has_left() is true and is_ending_alone() is false.
   void leave(Instant now, RunOutbox& out);
-  /// Records the URLs of the uploaded result files, and shares them with the other members. Only
-  /// the first call has an effect. REQUIRES: joined().
-  void set_links(UploadLinks links, Instant now, RunOutbox& out) {
-    run_->termination.set_links(std::move(links), now, out);
-  }
   /// Allows this member to create a run without having met a peer. Call it if the addresses of
   /// --join resolve only to this member.
   void allow_solo_start(Instant now) {
@@ -222,8 +217,6 @@ class Run {
   [[nodiscard]] const Confirmation& confirmation() const;
   /// Returns whether the job was done as stated, once the run is done.
   [[nodiscard]] std::optional<Outcome> outcome() const;
-  /// Returns the URLs of the uploaded result files, once they are known.
-  [[nodiscard]] const std::optional<UploadLinks>& links() const;
   /// Returns the member that evaluates and finishes the run.
   [[nodiscard]] PeerId leader() const { return run_ ? run_->ranking().leader() : 0; }
   /// Returns this member's updates per second, or 0 if the rate is unknown.
@@ -245,7 +238,7 @@ class Run {
     AntiEntropy anti_entropy{*this};
     Termination termination{*this, feeder};
     std::unique_ptr<TrainingMode> training_mode;
-    /// True if a peer has history rows, a final record or links to fetch.
+    /// True if a peer has history rows or a final record to fetch.
     bool needs_report = false;
     std::set<RunId> ignored_runs;  ///< The runs for which RunIgnored has been emitted.
   };

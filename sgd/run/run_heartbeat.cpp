@@ -103,8 +103,7 @@ Heartbeat Run::build_heartbeat(Instant now) const {
   heartbeat.has_train = run_->can_train();
   heartbeat.has_test = run_->can_evaluate();
   heartbeat.has_workers = is_training();
-  heartbeat.has_links = links().has_value();
-  heartbeat.has_leader_task = run_->is_evaluating() || (stop_order() && !links());
+  heartbeat.has_leader_task = run_->is_evaluating() || (stop_order() && phase() != Phase::kDone);
   heartbeat.is_barrier_complete = run_->termination.is_barrier_complete();
   heartbeat.may_have_ended = peers().may_have_ended();
   heartbeat.stop = stop_order();

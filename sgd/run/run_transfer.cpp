@@ -40,9 +40,8 @@ std::optional<FetchTarget> Run::find_fetch_target() const {
   if (auto donors = run_->anti_entropy.donors(); !donors.empty()) {
     return FetchTarget{TransferKind::kSnapshot, run, std::move(donors)};
   }
-  if (run_->needs_report) {
+  if (run_->needs_report && phase() != Phase::kDone) {
     auto donors = peers().filter_in_run([&](const Peer& peer) {
-      if (phase() == Phase::kDone) return peer.heartbeat.has_links;
       return peer.heartbeat.final_record_id != 0 || peer.heartbeat.history_size > history().size();
     });
     if (!donors.empty()) return FetchTarget{TransferKind::kReport, run, std::move(donors)};
@@ -171,7 +170,6 @@ void Run::on_fetched(RunReport report, PeerId /*from*/, Instant now, RunOutbox& 
   } else if (!final_record()) {
     run_->stop_rules.copy_rows(0, report.history, now, out);
   }
-  if (report.links && phase() == Phase::kDone) set_links(std::move(*report.links), now, out);
 }
 
 void Run::on_fetched(HoldoutResult result, PeerId from, Instant /*now*/, RunOutbox& /*out*/) {
@@ -223,8 +221,7 @@ Run::Encoder Run::try_make_encoder(TransferKind kind, Instant now) {
   };
   if (kind == TransferKind::kHoldout)
     return encode_later(*run_->termination.holdouts().local_result());
-  if (kind == TransferKind::kReport)
-    return encode_later(RunReport{history(), final_record(), links()});
+  if (kind == TransferKind::kReport) return encode_later(RunReport{history(), final_record()});
   auto copy = try_copy_run(now);
   if (!copy) return nullptr;
   copy->state.final_record = final_record();

@@ -51,7 +51,7 @@ columns            -
 === new: /v1/logs?format=text
 
 === new: /v1/report?format=json
-{"complete":false,"directory":null,"files":[],"effects":[],"upload":null}
+{"complete":false,"directory":null,"files":[],"effects":[],"upload":null,"uploader":null}
 
 === new: /v1/report?format=text
 name  bytes  link  error
@@ -243,7 +243,7 @@ event=member_joined name=b
 end
 
 === sync: /v1/report?format=json
-{"complete":true,"directory":"out","files":[{"name":"report.json","bytes":5,"link":"http://x/y","error":null},{"name":"all_logs.txt","bytes":6,"link":null,"error":"refused"}],"effects":[{"name":"town=Ulm","label":"yes","effect":0.5}],"upload":null}
+{"complete":true,"directory":"out","files":[{"name":"report.json","bytes":5,"link":"http://x/y","error":null},{"name":"all_logs.txt","bytes":6,"link":null,"error":"refused"}],"effects":[{"name":"town=Ulm","label":"yes","effect":0.5}],"upload":null,"uploader":null}
 
 === sync: /v1/report?format=text
 name          bytes  link        error
@@ -408,7 +408,7 @@ columns            -
 ?[2J"\??�?é
 
 === odd: /v1/report?format=json
-{"complete":false,"directory":"\u001b[2J\"\\\n\t�é","files":[{"name":"\u001b[2J\"\\\n\t�é","bytes":18446744073709551615,"link":"\u001b[2J\"\\\n\t�é","error":"\u001b[2J\"\\\n\t�é"}],"effects":[],"upload":null}
+{"complete":false,"directory":"\u001b[2J\"\\\n\t�é","files":[{"name":"\u001b[2J\"\\\n\t�é","bytes":18446744073709551615,"link":"\u001b[2J\"\\\n\t�é","error":"\u001b[2J\"\\\n\t�é"}],"effects":[],"upload":null,"uploader":null}
 
 === odd: /v1/report?format=text
 name                        bytes  link         error

@@ -110,7 +110,6 @@ BOOST_AUTO_TEST_CASE(a_joiner_of_a_finished_run_gets_its_result) {
   cluster.start({1});
   cluster.run_for(1s);
   require_consistent_result(cluster, 5s);
-  BOOST_TEST(cluster.run(2).links().has_value());
 }
 
 // Both sides of a partition have finished, so the joiner receives heartbeats from two runs.

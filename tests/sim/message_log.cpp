@@ -35,7 +35,6 @@ std::string describe_heartbeat(const sgd::Heartbeat& heartbeat) {
     text += heartbeat.settings.empty() ? ", agrees" : ", decides the settings";
   if (heartbeat.stop) text += ", stop order";
   if (heartbeat.final_record_id != 0) text += ", final record";
-  if (heartbeat.has_links) text += ", links";
   if (heartbeat.is_leaving) text += ", leaving";
   return text;
 }

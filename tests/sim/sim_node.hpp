@@ -65,7 +65,6 @@ struct SimOptions {
   std::chrono::milliseconds final_evaluation_time{3};
   /// The extra delay of TCP responses of 1 kB or more.
   std::chrono::milliseconds transfer_time{0};
-  std::chrono::milliseconds upload_time{10};
   std::size_t nodes_with_test_data = 1000;  ///< Nodes from this index on have no test data.
   /// True to train and evaluate a real model on SimData. Excludes shards and split text.
   bool is_learning = false;

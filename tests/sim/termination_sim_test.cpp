@@ -253,21 +253,6 @@ BOOST_AUTO_TEST_CASE(a_silent_member_that_was_removed_or_came_back_is_not_report
   }
 }
 
-BOOST_AUTO_TEST_CASE(files_are_uploaded_once_however_long_it_takes_unless_the_uploader_stalls) {
-  for (const bool stalls : {false, true}) {
-    in_both_modes(
-        {.seed = 3, .drop = 0.2, .expect = 4, .upload_time = 40s}, [&](SimCluster& cluster) {
-          require_consistent_result(cluster, 30s);
-          cluster.run_for(1s);
-          if (stalls) cluster.stall(*cluster.leader(), 3s);
-          cluster.run_for(50s);
-          BOOST_TEST(cluster.events<command::UploadResults>().size() == (stalls ? 2U : 1U));
-          for (const std::size_t i : cluster.up_nodes())
-            BOOST_TEST(cluster.run(i).links().has_value());
-        });
-  }
-}
-
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace hogwild::sim

@@ -127,12 +127,13 @@ http::ReportStatus NodeBackend::report() const {
   report.complete = results_.has_all_files();
   report.effects = results_.effects();
   report.upload = results_.upload_status();
+  if (const auto& id = results_.uploader_id()) report.uploader = membership::to_string(*id);
   if (!results_.directory()) return report;
   report.directory = results_.directory()->string();
   report.files = list_run_files(*report.directory);
-  const auto& errors = results_.upload_errors();
+  const auto& errors = results_.upload().errors;
   for (http::ReportFile& file : report.files) {
-    file.link = find_link(context_.run().links(), file.name);
+    file.link = find_link(results_.upload().links, file.name);
     if (errors.contains(file.name)) file.error = errors.at(file.name);
   }
   return report;

@@ -217,7 +217,9 @@ void NodeBackend::metrics(http::MetricsWriter& out) const {
   if (context_.options.metrics_per_peer) add_peer_metrics(out);
   server_.metrics().write_to(out);
   out.counter("hogwild_uploads_total", "Files uploaded, by result.")
-      .samples("result", results_.uploads_total());
+      .samples("result",
+               std::map<std::string, std::uint64_t>{{"success", results_.upload().links.size()},
+                                                    {"failure", results_.upload().errors.size()}});
 }
 
 }  // namespace hogwild::daemon

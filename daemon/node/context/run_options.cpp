@@ -12,7 +12,6 @@ sgd::RunOptions make_run_options(const NodeOptions& options, const std::string& 
   run.must_meet_peer = !options.join.empty();
   run.is_trainer = options.mode != NodeMode::kIdle;
   run.names_training_data = !options.learn.train.empty();
-  run.can_upload = run.is_trainer && !options.upload.empty();
   run.rate_limit = options.rate.value_or(0);
   return run;
 }

@@ -74,6 +74,8 @@ Bytes Transport::member_meta(const KeyRing& keys) const {
   MemberMeta meta{is_mapped ? address_.port : data_socket_->port(), context_.options.http.text(),
                   std::string(version())};
   for (const ClusterKey& key : keys) meta.keys.push_back(key.id);
+  meta.has_upload_url =
+      !context_.options.upload.empty() && context_.options.mode != NodeMode::kIdle;
   return encode_meta(meta);
 }
 

@@ -26,6 +26,9 @@ namespace {
 
 /// The maximum number of membership changes in report.json. Later changes are only in the logs.
 constexpr std::size_t kMaxMemberChanges = 10'000;
+/// The time that `hogwild watch` has to move from another node to the uploader, however fast the
+/// upload is.
+constexpr std::chrono::seconds kWatcherHandoverTime{2};
 
 /// Returns the command with which the user can upload this node's files later.
 std::string format_upload_command(const NodeOptions& options) {
@@ -109,8 +112,7 @@ ModelWriter::Failures write_result_files(const NodeOptions& options, const sgd::
 
 }  // namespace
 
-NodeReport RunResults::build_report(std::string state,
-                                    std::optional<sgd::UploadLinks> links) const {
+NodeReport RunResults::build_report(std::string state) const {
   NodeReport report = make_node_report(context_.run());
   report.node = {context_.options.name, std::move(state)};
   report.result.nonzero_weights = nonzero_weights_;
@@ -127,8 +129,8 @@ NodeReport RunResults::build_report(std::string state,
   }
   report.members = member_changes_;
   report.timeline = timeline_.timeline();
-  report.links = std::move(links);
-  if (uploader_) report.upload = {context_.options.upload, upload_errors_};
+  if (is_exported_) report.links = upload_.links;
+  if (upload_started_at_) report.upload = {context_.options.upload, upload_.errors};
   return report;
 }
 
@@ -179,6 +181,7 @@ void RunResults::export_model() {
                      {{"digest", sgd::hex(run.replica()->digest())},
                       {"updates", run.replica()->sums().updates()}});
   context_.exit_code = choose_exit_code(*run.outcome(), context_.exit_code);
+  choose_uploader();
   // An idle member writes no files, unless no member that trains is left to write them.
   const auto writes_model = [](const sgd::Peer& peer) {
     const sgd::Heartbeat& heartbeat = peer.heartbeat;
@@ -241,15 +244,14 @@ void RunResults::on_exported() {
 
 void RunResults::step(Instant now) {
   if (is_reported_ || !is_exported_) return;
-  if (upload_status() && !is_printed_) {  // Show the result without waiting for the upload.
+  if (is_uploading() && !upload_started_at_) {  // Show the result without waiting for the upload.
+    upload_started_at_ = now;
     write_report("finished");
     print_result();
     on_result_();
+    start_upload();
   }
-  upload_if_requested();
-  // Wait for the upload links. If they never arrive, they are null in the report.
-  const sgd::Run& run = context_.run();
-  if (!run.links() && !run.can_exit(now)) return;
+  if (is_uploading()) return;
   is_reported_ = true;
   write_report("finished");
   print_result();
@@ -269,6 +271,7 @@ void RunResults::finish_logs() {
 }
 
 void RunResults::close() {
+  if (uploader_) upload_.first_error = "it was interrupted";
   uploader_.reset();
   if (is_reported_) return;
   const bool has_finished = is_exported_ && !context_.run().lifecycle().is_interrupted();
@@ -284,23 +287,47 @@ void RunResults::on_logs_closed() {
 
 // ── Upload ──
 
-std::optional<http::UploadStatus> RunResults::upload_status() const {
-  if (!is_exported_ || !out_ || context_.options.upload.empty()) return std::nullopt;
-  if (context_.run().lifecycle().is_interrupted()) return std::nullopt;
-  http::UploadStatus status{.url = context_.options.upload, .done = is_reported_};
-  if (!upload_failure_.empty()) {
-    status.error = upload_failure_;
-  } else if (is_reported_ && context_.run().links().value_or(sgd::UploadLinks()).empty()) {
-    status.error = "the node that finished the run uploaded no files";
+// Of the members with --upload, the author of the final record uploads, or else the oldest.
+void RunResults::choose_uploader() {
+  const sgd::Run& run = context_.run();
+  if (run.lifecycle().is_interrupted()) return;
+  const auto is_candidate = [&](const membership::Member& member) {
+    const auto meta = decode_meta(member.profile.meta);
+    if (!meta || !meta->has_upload_url) return false;
+    if (member.is_self) return !is_result_old_;
+    const sgd::Peer* peer = run.peers().find(sgd::PeerId(member.short_id()));
+    return peer != nullptr && run.peers().is_in_run(*peer);
+  };
+  const auto rank = [&](const membership::Member& member) {
+    return std::tuple(member.short_id() != run.final_record()->leader.bits,
+                      member.profile.start_time_unix_ms, member.short_id());
+  };
+  const membership::Member* first = nullptr;
+  for (const membership::Member& member : context_.members().all()) {
+    if (is_candidate(member) && (first == nullptr || rank(member) < rank(*first))) first = &member;
   }
-  return status;
+  if (first != nullptr) uploader_id_ = first->profile.id;
 }
 
-void RunResults::upload_if_requested() {
-  if (!is_exported_ || !std::exchange(should_upload_, false) || context_.run().links()) return;
-  const bool is_interrupted = context_.exit_code == kInterrupted;  // Ctrl-C
-  if (!out_ || context_.options.upload.empty() || is_interrupted) return on_upload_finished({});
-  start_upload();
+bool RunResults::is_uploading() const {
+  if (uploader_id_ != context_.id || !out_ || context_.exit_code == kInterrupted) return false;
+  return !upload_started_at_ || uploader_;
+}
+
+bool RunResults::is_upload_delaying_exit(Instant now) const {
+  return is_uploading() || (upload_started_at_ && context_.members().all().size() > 1 &&
+                            now - *upload_started_at_ < kWatcherHandoverTime);
+}
+
+std::optional<http::UploadStatus> RunResults::upload_status() const {
+  if (!upload_started_at_) return std::nullopt;
+  http::UploadStatus status{.url = context_.options.upload, .done = has_all_files_};
+  if (upload_.links.empty() && !upload_.errors.empty()) {
+    status.error = upload_.errors.begin()->second;  // All files failed, so omit the name.
+  } else if (!upload_.first_error.empty()) {
+    status.error = upload_.first_error;
+  }
+  return status;
 }
 
 // Files are uploaded from --out. The logs are still being written, so they end at this moment.
@@ -309,8 +336,8 @@ void RunResults::start_upload() {
                                            context_.members().self().short_id());
   if (!options) return on_upload_finished({.first_error = options.error()});
   const auto report_with = [this](const http::UploadOutcome& outcome_so_far) {
-    upload_errors_ = outcome_so_far.errors;
-    return build_report("finished", outcome_so_far.links);
+    upload_ = outcome_so_far;
+    return build_report("finished");
   };
   context_.log.drain();  // The uploaded log must include all lines so far.
   auto [files, bytes] = plan_upload(
@@ -333,8 +360,6 @@ void RunResults::start_upload() {
 }
 
 void RunResults::on_upload_finished(http::UploadOutcome outcome) {
-  uploads_total_["success"] += outcome.links.size();
-  uploads_total_["failure"] += outcome.errors.size();
   if (!outcome.first_error.empty()) {
     for (const auto& [name, reason] : outcome.errors) {
       context_.log.event(LogLevel::kMembership, "file_not_uploaded",
@@ -353,12 +378,9 @@ void RunResults::on_upload_finished(http::UploadOutcome outcome) {
       context_.log.drain();
       write_with_timeout(STDOUT_FILENO, format_evaluation_table(context_.run()));
     }
-    upload_failure_ = outcome.links.empty() && !outcome.errors.empty()
-                          ? outcome.errors.begin()->second  // All failed, so omit the name.
-                          : outcome.first_error;
   }
-  upload_errors_ = std::move(outcome.errors);
-  context_.call_run(&sgd::Run::set_links, std::move(outcome.links));
+  upload_ = std::move(outcome);
+  uploader_.reset();
 }
 
 // ── Reports ──
@@ -376,7 +398,7 @@ void RunResults::write_report(std::string_view state) {
     write("val_stats.csv", format_val_stats_csv(context_.run().history()));
     write("train_stats.csv", format_train_stats_csv(context_.run().history()));
   }
-  const NodeReport content = build_report(std::string(state), context_.run().links());
+  const NodeReport content = build_report(std::string(state));
   write("report.json", http::format_json(content) + '\n');
   write("report.html", render_report_html(content, data_names()));
 }
@@ -450,13 +472,16 @@ void RunResults::print_result() {
 }
 
 void RunResults::print_links() {
-  const sgd::UploadLinks links = context_.run().links().value_or(sgd::UploadLinks());
-  // The leader had no --upload, or its upload failed.
-  if (links.empty() && !uploader_ && out_ && !context_.options.upload.empty()) {
-    context_.log.event(LogLevel::kMinimal, "not_uploaded",
-                       {{"again", format_upload_command(context_.options)}});
+  if (!upload_started_at_ && out_ && !context_.options.upload.empty()) {
+    const std::string command = format_upload_command(context_.options);
+    if (uploader_id_ && uploader_id_ != context_.id) {
+      const std::string name = context_.core->member_name(sgd::PeerId(uploader_id_->short_id()));
+      context_.log.event(LogLevel::kMinimal, "uploader", {{"node", name}, {"again", command}});
+    } else {
+      context_.log.event(LogLevel::kMinimal, "not_uploaded", {{"again", command}});
+    }
   }
-  for (const auto& [name, link] : links) {
+  for (const auto& [name, link] : upload_.links) {
     context_.log.event(LogLevel::kMinimal, "link", {{"file", name}, {"url", link}});
   }
 }

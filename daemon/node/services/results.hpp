@@ -4,7 +4,6 @@
 #include <expected>
 #include <filesystem>
 #include <functional>
-#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -23,12 +22,13 @@ namespace hogwild::daemon {
 /// Produces this node's output for a run: it writes the model and the reports to --out, uploads
 /// them, and logs the result.
 ///
+/// One member uploads, after the run is over. No other member waits for it or takes over.
+///
 /// Thread safety: network thread only. The model is written on the background thread.
 class RunResults {
  public:
-  /// Creates the service. The reports include `timeline`. `on_result` is
-  /// called when all output files are complete. With --upload, it is also called earlier, as soon
-  /// as the model is written.
+  /// Creates the service. The reports include `timeline`. `on_result` is called when all output
+  /// files are complete. On the uploader, it is also called as soon as the model is written.
   RunResults(NodeContext& context, const TimelineRecorder& timeline,
              std::function<void()> on_result)
       : context_(context), timeline_(timeline), on_result_(std::move(on_result)) {}
@@ -38,15 +38,14 @@ class RunResults {
   /// Archives the files of an earlier run in --out, and opens the log files there. Repeated calls
   /// do nothing. REQUIRES: lock_directory() has succeeded, and the node has joined a run.
   void open();
+  /// Notes whether the run already had its result, which must not be uploaded a second time.
+  void on_run_entered() { is_result_old_ = context_.run().final_record().has_value(); }
   /// Records a membership change for report.json, with the time since the run started.
   void record_member_change(MemberChange change);
   /// Writes the final model and the statistics in the background. REQUIRES: the run has finished,
   /// or this node has ended it as the last one out.
   void export_model();
-  /// Makes this node upload the run's output files to --upload. step() starts the upload once the
-  /// model is written.
-  void request_upload() { should_upload_ = true; }
-  /// Once the model is written, starts a requested upload, writes the reports and logs the result.
+  /// Once the model is written, starts any upload, writes the reports and logs the result.
   /// Call it in every turn of the event loop. REQUIRES: the run has finished.
   void step(Instant now);
   /// Cancels any upload at shutdown. If no final report exists, writes one with the results so far.
@@ -66,31 +65,33 @@ class RunResults {
   [[nodiscard]] const std::optional<std::string>& digest() const { return digest_; }
   /// Returns the model's most important features. Empty until the model is exported.
   [[nodiscard]] const std::vector<http::FeatureEffect>& effects() const { return effects_; }
-  /// Returns the state of the upload, or std::nullopt without --upload or before the export.
+  /// Returns the member that uploads its files, if the run has ended and there is such a member.
+  [[nodiscard]] const std::optional<membership::NodeId>& uploader_id() const {
+    return uploader_id_;
+  }
+  /// Returns true if this node's upload is due or under way. Ctrl-C cancels it; SIGTERM does not,
+  /// because a Kubernetes Job terminates all pods as soon as one has succeeded.
+  [[nodiscard]] bool is_uploading() const;
+  /// Returns true while this node uploads, or watchers of other nodes may still ask for the links.
+  [[nodiscard]] bool is_upload_delaying_exit(Instant now) const;
+  /// Returns the state of this node's upload, or std::nullopt if none has started.
   [[nodiscard]] std::optional<http::UploadStatus> upload_status() const;
-  /// Returns the error message of each file whose upload failed, keyed by file name.
-  [[nodiscard]] const std::map<std::string, std::string>& upload_errors() const {
-    return upload_errors_;
-  }
-  /// Returns the number of uploaded files, keyed by "success" and "failure".
-  [[nodiscard]] const std::map<std::string, std::uint64_t>& uploads_total() const {
-    return uploads_total_;
-  }
+  /// Returns the links and the errors of this node's upload.
+  [[nodiscard]] const http::UploadOutcome& upload() const { return upload_; }
 
  private:
   void write_model(sgd::ModelState state);
   void log_failures(const ModelWriter::Failures& failures);
   void on_exported();
   void finish_logs();
-  void upload_if_requested();
+  void choose_uploader();
   void start_upload();
   void on_upload_finished(http::UploadOutcome outcome);
   /// Writes report.json and report.html. `state` is "finished", "failed" or "left".
   void write_report(std::string_view state);
   void print_result();
   void print_links();
-  [[nodiscard]] NodeReport build_report(std::string state,
-                                        std::optional<sgd::UploadLinks> links) const;
+  [[nodiscard]] NodeReport build_report(std::string state) const;
   [[nodiscard]] std::string render_report_html(const NodeReport& report,
                                                const std::optional<DataNames>& names) const;
   [[nodiscard]] DataNames data_names() const;
@@ -101,16 +102,16 @@ class RunResults {
   std::optional<DirectoryLock> lock_;
   std::optional<std::filesystem::path> out_;
   std::vector<MemberChange> member_changes_;
-  std::optional<http::Uploader> uploader_;
-  std::map<std::string, std::string> upload_errors_;
-  std::string upload_failure_;  ///< Empty unless this node's upload has failed.
-  std::map<std::string, std::uint64_t> uploads_total_{{"success", 0}, {"failure", 0}};
+  std::optional<membership::NodeId> uploader_id_;
+  std::optional<Instant> upload_started_at_;
+  std::optional<http::Uploader> uploader_;  ///< Set while files are being sent.
+  http::UploadOutcome upload_;
   std::vector<http::FeatureEffect> effects_;
   std::optional<std::uint64_t> nonzero_weights_;  ///< Set when the model is exported.
   std::optional<std::string> digest_;             ///< Set when the model is exported.
   bool is_exporting_ = false;
   bool is_exported_ = false;
-  bool should_upload_ = false;
+  bool is_result_old_ = false;
   bool is_printed_ = false;
   bool is_reported_ = false;
   bool has_all_files_ = false;

@@ -48,8 +48,6 @@ struct Evaluate {
 };
 /// Write the model, which is final now.
 struct ExportModel {};
-/// Upload the result files, then call Run::set_links().
-struct UploadResults {};
 /// Leave the cluster, because this node's options or data conflict with the run.
 struct LeaveRefused {
   std::string reason;  ///< May quote class names, which are user data.
@@ -94,8 +92,6 @@ struct StopOrdered {
 struct StateConfirmed {
   PeerId leader;
 };
-/// The URLs of the uploaded files are known.
-struct LinksKnown {};
 /// Retransmission by `source` failed, so this member fetches a snapshot.
 struct FellBehind {
   PeerId source;
@@ -135,13 +131,14 @@ struct CoordinatorLost {
 }  // namespace notice
 
 /// A command or a notice from Run to its caller.
-using RunEvent = std::variant<
-    command::ComputeStatistics, command::IndexRows, command::ObtainRows, command::StartWorkers,
-    command::StopWorkers, command::Evaluate, command::ExportModel, command::UploadResults,
-    command::LeaveRefused, command::LeaveOverflowed, notice::RunEntered, notice::RunAbandoned,
-    notice::RunIgnored, notice::DataMissing, notice::ShardLost, notice::HistoryChanged,
-    notice::StopOrdered, notice::StateConfirmed, notice::LinksKnown, notice::FellBehind,
-    notice::LeaderBypassed, notice::WorkLost, notice::DigestMismatch, notice::SumOverflowed,
-    notice::RoundCommitted, notice::CoordinatorChanged, notice::CoordinatorLost>;
+using RunEvent =
+    std::variant<command::ComputeStatistics, command::IndexRows, command::ObtainRows,
+                 command::StartWorkers, command::StopWorkers, command::Evaluate,
+                 command::ExportModel, command::LeaveRefused, command::LeaveOverflowed,
+                 notice::RunEntered, notice::RunAbandoned, notice::RunIgnored, notice::DataMissing,
+                 notice::ShardLost, notice::HistoryChanged, notice::StopOrdered,
+                 notice::StateConfirmed, notice::FellBehind, notice::LeaderBypassed,
+                 notice::WorkLost, notice::DigestMismatch, notice::SumOverflowed,
+                 notice::RoundCommitted, notice::CoordinatorChanged, notice::CoordinatorLost>;
 
 }  // namespace hogwild::sgd

@@ -59,8 +59,8 @@ void code(Codec& codec, Heartbeat& heartbeat) {
   codec.bounded(heartbeat.phase, Phase::kDone);
   codec.check([&] { return (heartbeat.run == 0) == (heartbeat.phase == Phase::kNoRun); });
   codec.check([&] { return heartbeat.origin != 0 || heartbeat.phase < Phase::kTraining; });
-  codec.flags(heartbeat.has_train, heartbeat.has_test, heartbeat.is_loaded, heartbeat.has_links,
-              heartbeat.stop, heartbeat.names_training_data, heartbeat.is_barrier_complete,
+  codec.flags(heartbeat.has_train, heartbeat.has_test, heartbeat.is_loaded, heartbeat.stop,
+              heartbeat.names_training_data, heartbeat.is_barrier_complete,
               heartbeat.has_checkpoint);
   codec.flags(heartbeat.has_leader_task, heartbeat.has_workers, heartbeat.is_leaving,
               heartbeat.knows_receiver_leaves, heartbeat.may_have_ended, heartbeat.shard,

@@ -90,7 +90,6 @@ struct Heartbeat {
   bool is_loaded = false;  ///< True if the sender has loaded its data, or has no data to load.
   /// True if the sender's process started with a checkpoint, so its predecessor had not finished.
   bool has_checkpoint = false;
-  bool has_links = false;  ///< True if the sender knows the URLs of the uploaded result files.
   /// In kStopped, true if the sender knows that all live members have stopped with the same deltas.
   /// In kDone, true if all members have confirmed the final state. Receivers trust this flag, so a
   /// broken link between two members does not delay the end of the run.

@@ -34,7 +34,7 @@ struct PeerRequest {
 /// The kinds of objects that one member can fetch from another over TCP.
 enum class TransferKind : std::uint8_t {
   kSnapshot,     ///< A Snapshot, for a member that joins or has fallen behind.
-  kReport,       ///< A RunReport, with the history, the final record and the upload links.
+  kReport,       ///< A RunReport, with the history and the final record.
   kDataSummary,  ///< The DataSummary of a member's rows, for the member that creates the run.
   kHoldout,      ///< The HoldoutResult of a member's private test rows, for the leader.
   kTrain,        ///< The run's training rows, in the cache file format.

@@ -12,8 +12,6 @@ namespace hogwild::sgd {
 namespace {
 
 constexpr std::size_t kMaxMemberNameBytes = 63;
-constexpr std::size_t kMaxUploadLinks = 32;
-constexpr std::size_t kMaxUploadLinkBytes = 2048;
 
 /// Returns true if the per-label arrays of `metrics` have the sizes that the run's labels imply.
 bool matches_labels(const Metrics& metrics, const RunSpec& spec) {
@@ -171,9 +169,8 @@ static void code(Codec& codec, StateSnapshot& state, const RunSpec& spec) {
 
 void code(Codec& codec, RunReport& report, const RunSpec& spec) {
   codec.list(report.history, kMaxHistoryPoints);
-  codec.flags(report.final_record, report.links);
+  codec.flags(report.final_record);
   if (report.final_record) code(codec, *report.final_record, spec);
-  if (report.links) codec.string_pairs(*report.links, kMaxUploadLinks, kMaxUploadLinkBytes);
 }
 
 void code(Codec& codec, HoldoutResult& result, const RunSpec& spec) {

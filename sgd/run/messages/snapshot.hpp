@@ -77,9 +77,6 @@ struct HoldoutResult {
   EvaluationReport report;
 };
 
-/// Pairs of file name and URL, one for each uploaded result file.
-using UploadLinks = std::vector<std::pair<std::string, std::string>>;
-
 /// A member of the run that has fallen silent, and may go on with the run elsewhere.
 struct LostMember {
   PeerId id = 0;
@@ -119,12 +116,10 @@ struct Snapshot {
 };
 
 /// A member's evaluation history and its knowledge of the run's outcome. Other members fetch it
-/// over TCP when a heartbeat shows that they miss history rows, the final record or the upload
-/// links.
+/// over TCP when a heartbeat shows that they miss history rows or the final record.
 struct RunReport {
   std::vector<HistoryPoint> history;
   std::optional<FinalRecord> final_record;
-  std::optional<UploadLinks> links;
 };
 
 /// Serializes a run's fixed description `spec` and its changing `state` as one Snapshot, without

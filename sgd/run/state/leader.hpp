@@ -10,10 +10,10 @@
 #include "sgd/run/state/timeouts.hpp"
 
 // Leader selection. One member does each of these tasks for all members: creating the run,
-// coordinating its rounds, evaluating the model, creating the final record, and uploading the
-// result. Every member sorts all members by LeaderRank. The first member is the leader, and does a
-// task at once. The second takes over if it sees no activity for Timeouts::leader_timeout(), the
-// third waits twice as long, and so on.
+// coordinating its rounds, evaluating the model, and creating the final record. Every member sorts
+// all members by LeaderRank. The first member is the leader, and does a task at once. The second
+// takes over if it sees no activity for Timeouts::leader_timeout(), the third waits twice as long,
+// and so on.
 //
 // There is no election, because doing a task twice is safe. Of two runs or two final records, one
 // wins deterministically, and round commits merge. The only restriction is that a member with less

@@ -32,7 +32,6 @@ struct RunOptions {
   /// The number of origins without a live owner that stay active; see Replica. Their deltas can
   /// still be retransmitted, so it exceeds the number of members that may be cut off at once.
   std::size_t max_ended_origins = 512;
-  bool can_upload = true;      ///< False if this node has no destination for the result files.
   std::string name{};          ///< This member's name.
   std::uint64_t name_key = 0;  ///< A hash of this member's name, which selects its rows.
   /// The rate limit for all TCP transfers to other members; 0 means no limit.

@@ -88,11 +88,11 @@ LeaderRanking RunContext::ranking(Instant seen_since) const {
   return ranking;
 }
 
-bool RunContext::try_take_task(Instant now, RunOutbox& out, bool is_capable) {
+bool RunContext::try_take_task(Instant now, RunOutbox& out) {
   takeover_timer_.restart(lifecycle().state_since());  // Each state has tasks of its own.
   const LeaderRanking current = ranking();
-  if (!takeover_timer_.try_take_task(current, is_capable && current.has_equal_data(),
-                                     timeouts().leader_timeout(), now)) {
+  if (!takeover_timer_.try_take_task(current, current.has_equal_data(), timeouts().leader_timeout(),
+                                     now)) {
     return false;
   }
   if (current.members_ahead() > 0 &&

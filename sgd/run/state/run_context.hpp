@@ -87,14 +87,12 @@ class RunContext {
   /// members that hold the run's state and have sent a heartbeat since `seen_since`.
   [[nodiscard]] LeaderRanking ranking(Instant seen_since = {}) const;
   /// Returns true if this member should now do a task that one member does for all, such as an
-  /// evaluation or the upload. Call it on every tick while the task is due.
+  /// evaluation. Call it on every tick while the task is due.
   ///
   /// The leader gets true at once. Another member gets true when all members before it in the order
   /// of succession (by available data, then by age) have been inactive for a timeout each. It then
-  /// adds a LeaderBypassed notice to `out`, once per leader. Pass false for `is_capable` if this
-  /// member would do the task worse, for example without an upload destination. It then waits
-  /// kTaskTimeout for each member before it.
-  [[nodiscard]] bool try_take_task(Instant now, RunOutbox& out, bool is_capable = true);
+  /// adds a LeaderBypassed notice to `out`, once per leader.
+  [[nodiscard]] bool try_take_task(Instant now, RunOutbox& out);
   /// Restarts the wait of try_take_task(), because another member has done the task.
   void note_task_done(Instant now) { takeover_timer_.restart(now); }
 

@@ -130,10 +130,6 @@ inline constexpr std::chrono::seconds kMaxConfirmationWait{15};
 /// A confirmed member's wait for a member without a run to join. A short run may end before that
 /// member has learned of it. Extended.
 inline constexpr std::chrono::seconds kMaxJoinWait{2};
-/// A finished member's wait for the links, which covers an upload with its retries. Extended.
-inline constexpr std::chrono::seconds kMaxUploadWait{60};
-/// The additional time that a member with the links waits for the others to fetch them.
-inline constexpr std::chrono::seconds kMaxLinkSpreadWait{3};
 /// A resumed run does not end before this time, because other members may have newer checkpoints.
 inline constexpr std::chrono::seconds kMinTimeAfterResume{10};
 /// A leaving member's wait for the others to take its deltas. It covers a change of coordinator,

@@ -12,7 +12,6 @@ void Termination::on_tick(bool is_fetching, Instant now, RunOutbox& out) {
     run_.final_record() ? abandon_orphaned_record(is_fetching, now) : evaluate_if_due(now, out);
   }
   if (run_.phase() == Phase::kConfirmed) finish_if_confirmed(now, out);
-  if (run_.phase() == Phase::kDone) upload_if_due(now, out);
 }
 
 void Termination::on_leave_begun() {
@@ -170,7 +169,7 @@ void Termination::confirm_if_equal(Instant now, RunOutbox& out) {
 }
 
 bool Termination::needs_report_from(const Heartbeat& heartbeat) const {
-  if (run_.phase() == Phase::kDone) return heartbeat.has_links && !links_;
+  if (run_.phase() == Phase::kDone) return false;
   if (heartbeat.final_record_id == 0 || heartbeat.final_record_id == abandoned_record_id_)
     return false;
   // A member that has confirmed a record has as many updates as the record.
@@ -195,7 +194,7 @@ void Termination::abandon_orphaned_record(bool is_fetching, Instant now) {
   run_.lifecycle().abandon_record(now);
 }
 
-// ── Confirmation and upload ──
+// ── Confirmation ──
 
 // Enters kDone when all live members have confirmed the final state, or when that wait times out.
 void Termination::finish_if_confirmed(Instant now, RunOutbox& out) {
@@ -237,33 +236,18 @@ void Termination::finish_if_confirmed(Instant now, RunOutbox& out) {
   run_.lifecycle().finish(now, out);
 }
 
-void Termination::set_links(UploadLinks links, Instant now, RunOutbox& out) {
-  if (links_) return;
-  links_ = std::move(links);
-  run_.local().ticks().announce_change(now);
-  out.events.push_back(notice::LinksKnown{});
-}
-
-void Termination::upload_if_due(Instant now, RunOutbox& out) {
-  const auto has_links = [](const Peer& peer) { return peer.heartbeat.has_links; };
-  if (is_uploader_ || links_ || run_.peers().any_in_run(has_links)) return;
-  is_uploader_ = run_.try_take_task(now, out, /*is_capable=*/run_.local().options().can_upload);
-  if (is_uploader_) out.events.push_back(command::UploadResults{});
-}
-
 bool Termination::can_exit(Instant now) const {
   if (run_.phase() != Phase::kDone) return false;
   const auto since = now - run_.lifecycle().state_since();
-  if (!links_) return !is_uploader_ && since > run_.timeouts().extended(kMaxUploadWait);
-  // Stay until the other members have the links. Also stay while a member is still loading, because
+  // Stay until the other members have finished. Also stay while a member is still loading, because
   // it would otherwise find no run and train a model of its own.
   return std::ranges::none_of(run_.peers(), [&](const auto& entry) {
     const Peer& peer = entry.second;
     if (!run_.peers().is_in_run(peer)) {
       return peer.has_heartbeat && !peer.heartbeat.is_loaded && since < kTaskTimeout;
     }
-    return (peer.heartbeat.phase != Phase::kDone || !peer.heartbeat.has_links) &&
-           since <= run_.timeouts().extended(kMaxUploadWait + kMaxLinkSpreadWait);
+    return peer.heartbeat.phase != Phase::kDone &&
+           since <= run_.timeouts().extended(kMaxConfirmationWait);
   });
 }
 

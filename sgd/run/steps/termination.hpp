@@ -27,8 +27,7 @@ struct Confirmation {
 ///
 /// It waits until all live members have stopped with the same deltas. The leader then evaluates
 /// that state, which includes the exact finish if the run has one, and creates the FinalRecord, and
-/// every member confirms that it holds the recorded state. Finally one member uploads the results.
-/// Every wait has a timeout.
+/// every member confirms that it holds the recorded state. Every wait has a timeout.
 ///
 /// Thread safety: network thread only.
 class Termination {
@@ -36,9 +35,9 @@ class Termination {
   /// All arguments must outlive this object.
   Termination(RunContext& run, RowFeeder& feeder) : run_(run), feeder_(feeder) {}
 
-  /// Advances a stopped member through the final evaluation, the confirmation and the upload.
+  /// Advances a stopped member through the final evaluation and the confirmation.
   /// `is_fetching` is true while a snapshot is being downloaded. Adds the events of these stages
-  /// (such as Evaluate, ExportModel and UploadResults) to `out`.
+  /// (such as Evaluate and ExportModel) to `out`.
   void on_tick(bool is_fetching, Instant now, RunOutbox& out);
   /// Handles the result of the final evaluation. `local_report` has the metrics that the caller
   /// computed, and `outcome` has the evaluated state and its history row. Creates the final
@@ -56,19 +55,14 @@ class Termination {
   void on_leave_begun();
   /// Ends the run without the other members, because this member is the last one out.
   void end_alone(Instant now, RunOutbox& out);
-  /// Records the URLs of the uploaded result files. Only the first call has an effect.
-  void set_links(UploadLinks links, Instant now, RunOutbox& out);
 
   /// Returns true if all live members have stopped with the same deltas (in kStopped), or all
   /// members have confirmed the final state (in kDone).
   [[nodiscard]] bool is_barrier_complete() const;
-  /// Returns true if the sender of `heartbeat` has a final record that this member should adopt, or
-  /// upload links that this member is missing.
+  /// Returns true if the sender of `heartbeat` has a final record that this member should adopt.
   [[nodiscard]] bool needs_report_from(const Heartbeat& heartbeat) const;
   /// Returns which members hold the result. It is empty before kDone.
   [[nodiscard]] const Confirmation& confirmation() const { return confirmation_; }
-  /// Returns the URLs of the uploaded result files, once they are known.
-  [[nodiscard]] const std::optional<UploadLinks>& links() const { return links_; }
   /// Returns the results on the members' private test rows.
   [[nodiscard]] Holdouts& holdouts() { return holdouts_; }
   [[nodiscard]] const Holdouts& holdouts() const { return holdouts_; }
@@ -88,16 +82,13 @@ class Termination {
   [[nodiscard]] std::vector<ShardResult> summarize_shards() const;
   void abandon_orphaned_record(bool is_fetching, Instant now);
   void finish_if_confirmed(Instant now, RunOutbox& out);
-  void upload_if_due(Instant now, RunOutbox& out);
 
   RunContext& run_;
   RowFeeder& feeder_;
   Holdouts holdouts_{run_};
   Confirmation confirmation_;
-  std::optional<UploadLinks> links_;
   bool is_leading_ = false;  ///< True once this member has taken the task of the final record.
   std::set<ShardKey> shards_at_leave_;  ///< The shards that were present when the leave began.
-  bool is_uploader_ = false;
   /// The id of a final record that was rejected or whose state no member has.
   std::uint64_t abandoned_record_id_ = 0;
   /// The time since which no live member has held the final state.

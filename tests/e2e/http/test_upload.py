@@ -3,10 +3,14 @@
 import json
 import os
 import re
+import signal
 import ssl
+
+import pytest
 
 from support import (
     DATA,
+    ENDLESS,
     FILES,
     HOGWILD,
     LIMIT_SECONDS,
@@ -18,7 +22,7 @@ from support import (
     wait_until,
 )
 from support.terminal import Terminal, strip_ansi_escapes
-from support.upload_server import Target
+from support.upload_server import SENT_FILES, Target
 
 TABLE_HEADING = r" +seconds +epoch +rows .* test_loss +accuracy\n"
 
@@ -141,32 +145,67 @@ def test_the_result_is_shown_during_the_upload_and_a_failure_afterwards(swarm):
     assert (screen.count("model identical"), log_lines) == (1, []), screen
 
 
-def test_a_signal_during_the_upload_does_not_hide_the_result(swarm):
+def await_uploader(target, nodes):
+    """Waits until an upload stalls at `target`, and returns the node that sends it."""
+    assert target.stalled.wait(LIMIT_SECONDS)
+    return wait_until(lambda: next((node for node in nodes if "event=uploading" in node.log), None), "an uploader")
+
+
+def watch_and_stop(swarm, node):
+    """Starts `hogwild watch` on a node, stops the run once the command follows it, and returns its terminal."""
+    node.await_own_updates()
+    terminal = swarm.enter(Terminal([HOGWILD, "watch", node.http], columns=500))  # no line is wrapped
+    terminal.await_text("epoch")
+    node.stop_run()
+    return terminal
+
+
+def test_ctrl_c_cancels_the_upload_and_does_not_hide_the_result(swarm):
     with Target(["stall"]) as target:
         node = swarm.start("node-1", *DATA, "--epochs", "1", "--upload", target.url)
-        assert target.stalled.wait(LIMIT_SECONDS)
-        node.await_log("event=result ")
-        node.process.terminate()
-        node.assert_ends(0, "event=result ")
-        assert node.report()["node"]["state"] == "finished"
+        await_uploader(target, [node]).signal(signal.SIGINT)
+        node.assert_ends(130, "event=result ")
+        assert (node.report()["node"]["state"], target.stored) == ("finished", {})
 
 
-def test_a_node_that_does_not_upload_logs_the_command_to_do_so(swarm):
-    run = [*DATA, "--epochs", 1]
-    _, second = swarm.start_together(run, [*run, "--upload", "http://127.0.0.1:9"])
-    second.assert_ends(0, r"event=not_uploaded again=\"hogwild report \S+ --upload http://127.0.0.1:9")
+def test_nobody_waits_for_the_uploader_and_it_completes_after_sigterm_as_in_a_kubernetes_job(swarm):
+    target = swarm.enter(Target(["stall"]))
+    nodes = swarm.start_swarm(3, "--epochs", "1", "--upload", target.url)
+    uploader = await_uploader(target, nodes)
+    for node in set(nodes) - {uploader}:
+        node.assert_ends(0, rf'(?s)event=result .*event=uploader node={uploader.name} again="hogwild report ')
+    uploader.process.terminate()
+    uploader.await_log("event=leaving")
+    target.released.set()
+    uploader.assert_ends(0, "event=link file=report.json")
+    assert sorted(uploader.report()["links"]) == SENT_FILES
+    assert len(target.requests) == len(SENT_FILES) + 1  # the stalled request was repeated
 
 
-def test_the_next_member_uploads_the_files_if_the_uploader_dies(swarm):
-    with Target(["stall"]) as target:
-        nodes = swarm.start_swarm(3, "--epochs", "1", "--upload", target.url, "--upload-model")
-        assert target.stalled.wait(LIMIT_SECONDS)
-        uploader = wait_until(
-            lambda: next((node for node in nodes if "event=uploading" in node.log), None), "an uploader"
-        )
-        uploader.signal(SIGKILL)
-        rest = [node for node in nodes if node is not uploader]
-        report = swarm.assert_same_result(rest, accuracy=0.5)
-        assert sorted(target.stored) == FILES
-        assert "report.json" in report["links"]
-        assert len({str(node.report()["links"]) for node in rest}) == 1
+@pytest.mark.parametrize("uploader", [0, 1], ids=["leader", "joiner"])
+def test_the_only_node_with_the_option_uploads_and_a_watcher_of_another_node_prints_the_links(swarm, uploader):
+    target = swarm.enter(Target())
+    arguments = [[*DATA, *ENDLESS], [*DATA, *ENDLESS]]
+    arguments[uploader] += ["--upload", target.url]
+    terminal = watch_and_stop(swarm, swarm.start_together(*arguments)[1 - uploader])
+    assert terminal.end() == 0, terminal.read()
+    assert sorted(re.findall(rf"{target.url}/link/(\S+)", terminal.read())) == SENT_FILES
+
+
+@pytest.mark.parametrize("watched", [0, 1])
+def test_a_watcher_prints_the_result_and_how_to_upload_it_if_the_uploader_dies(swarm, watched):
+    target = swarm.enter(Target(["stall"]))
+    nodes = swarm.start_swarm(2, *ENDLESS, "--upload", target.url)
+    terminal = watch_and_stop(swarm, nodes[watched])
+    terminal.await_text("model identical on both nodes")
+    uploader = await_uploader(target, nodes)
+    uploader.signal(SIGKILL)
+    assert terminal.end() == 0, terminal.read()
+    assert re.search(f"No links: {uploader.name} .* hogwild report DIR --upload URL", terminal.read())
+
+
+def test_a_node_that_enters_a_finished_run_does_not_upload(swarm):
+    target = swarm.enter(Target())
+    late = swarm.start("node-2", "--join", swarm.start_finished().gossip, *DATA, "--upload", target.url)
+    late.assert_ends(0, "event=result ")
+    assert target.requests == []

@@ -43,12 +43,11 @@ def url(swarm):
 @needs_tool("nginx")
 def test_every_file_arrives_and_its_link_is_printed(swarm, url):
     nodes = swarm.start_swarm(2, "--epochs", "2", "--upload", url, "--upload-model")
-    report = swarm.assert_same_result(nodes, accuracy=0.5)
+    swarm.assert_same_result(nodes, accuracy=0.5)
     stored = swarm.directory / "files" / "run"
     assert sorted(path.name for path in stored.iterdir()) == FILES
     assert (stored / "model.liblinear").read_bytes() == (nodes[0].out / "model.liblinear").read_bytes()
-    assert set(report["links"]) == set(FILES)
-    assert nodes[0].report()["links"] == nodes[1].report()["links"]
-    for node in nodes:
-        for name in FILES:
-            node.await_log(f"{url}/{name}")
+    [uploader] = [node for node in nodes if node.report()["links"]]
+    assert set(uploader.report()["links"]) == set(FILES)
+    for name in FILES:
+        uploader.await_log(f"{url}/{name}")

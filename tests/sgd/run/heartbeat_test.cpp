@@ -84,17 +84,11 @@ BOOST_AUTO_TEST_CASE(the_job_the_shard_and_the_holdout_of_a_member_round_trip) {
 }
 
 BOOST_AUTO_TEST_CASE(each_flag_round_trips_on_its_own) {
-  constexpr std::array kFlags{&Heartbeat::has_train,
-                              &Heartbeat::has_test,
-                              &Heartbeat::names_training_data,
-                              &Heartbeat::is_loaded,
-                              &Heartbeat::has_checkpoint,
-                              &Heartbeat::has_links,
-                              &Heartbeat::is_barrier_complete,
-                              &Heartbeat::has_leader_task,
-                              &Heartbeat::has_workers,
-                              &Heartbeat::is_leaving,
-                              &Heartbeat::knows_receiver_leaves,
+  constexpr std::array kFlags{&Heartbeat::has_train,           &Heartbeat::has_test,
+                              &Heartbeat::names_training_data, &Heartbeat::is_loaded,
+                              &Heartbeat::has_checkpoint,      &Heartbeat::is_barrier_complete,
+                              &Heartbeat::has_leader_task,     &Heartbeat::has_workers,
+                              &Heartbeat::is_leaving,          &Heartbeat::knows_receiver_leaves,
                               &Heartbeat::may_have_ended};
   for (const auto set : kFlags) {
     Heartbeat sent;

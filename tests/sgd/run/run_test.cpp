@@ -285,7 +285,7 @@ BOOST_AUTO_TEST_CASE(the_next_member_stops_and_finishes_a_run_whose_leader_is_in
   BOOST_TEST((node.until(add_row_until_done) < 40s));
   BOOST_TEST(node.run.confirmation().unreached == std::vector<std::string>{"faulty"});
   BOOST_TEST(count_events<notice::LeaderBypassed>(node.events) == 1U);
-  BOOST_TEST(count_events<command::UploadResults>(node.events) == 1U);
+  BOOST_TEST(count_events<command::ExportModel>(node.events) == 1U);
 }
 
 // Joining would discard the checkpoint's work. A snapshot of such a run is refused with a reason.

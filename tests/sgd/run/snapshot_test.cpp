@@ -233,10 +233,9 @@ BOOST_AUTO_TEST_CASE(a_finish_that_the_solver_cannot_run_is_rejected) {
 BOOST_AUTO_TEST_CASE(a_run_report_round_trips) {
   RunReport sent;
   sent.history = {{0.5, 64, 0.4, 0.8, 0.3, 0.9}};
-  sent.links = UploadLinks{{"report.json", "http://host/report.json"}};
   const RunSpec spec = full_snapshot().spec;
   const auto got = checked_decode<RunReport>(encode(sent, spec), spec);
-  BOOST_TEST((got.links == sent.links));
+  BOOST_TEST(got.history.at(0).updates == 64U);
   BOOST_TEST(!got.final_record);
 }
 

@@ -168,23 +168,6 @@ BOOST_AUTO_TEST_CASE(reaching_min_loss_stops_the_run) {
   }
 }
 
-BOOST_AUTO_TEST_CASE(the_leader_uploads_and_the_next_member_takes_over_only_if_no_links_are_known) {
-  const auto upload_after = [](PeerId leader, bool has_links, bool can_upload = true) {
-    Cluster cluster({}, {.settings = {}, .explicit_settings = {}, .can_upload = can_upload});
-    cluster.add_members({3, 12});
-    cluster.send_heartbeat(12, [&](Heartbeat& heartbeat) { heartbeat.has_links = has_links; });
-    cluster.finish(leader);
-    return cluster.time_until<command::UploadResults>(
-        [&] { cluster.termination.on_tick(false, cluster.now, cluster.out); });
-  };
-  BOOST_CHECK(upload_after(kSelf, false) == 0s);
-  BOOST_CHECK(upload_after(3, false) == kMinLeaderTimeout);
-  BOOST_CHECK(upload_after(12, false) == 2 * kMinLeaderTimeout);
-  BOOST_CHECK(upload_after(3, true) == 1min);
-  // A member without --upload would publish empty links and cut the leader's upload short.
-  BOOST_CHECK(upload_after(3, false, /*can_upload=*/false) == 1min);
-}
-
 BOOST_AUTO_TEST_CASE(rounds_have_the_configured_number_of_updates_and_the_last_round_has_the_rest) {
   Cluster alone({.mode = "sync", .updates = 450, .broadcast_interval = {true, 200}});
   PendingDelta& pending = alone.workers.pending;
@@ -271,10 +254,9 @@ BOOST_FIXTURE_TEST_CASE(a_member_with_different_deltas_delays_termination_for_te
               10'100ms);
 }
 
-BOOST_FIXTURE_TEST_CASE(a_finished_member_waits_a_minute_for_the_upload_links, Cluster) {
+BOOST_FIXTURE_TEST_CASE(a_finished_member_without_peers_exits_at_once, Cluster) {
   finish(kSelf);
-  BOOST_TEST(!termination.can_exit(now + 60s));
-  BOOST_TEST(termination.can_exit(now + 61s));
+  BOOST_TEST(termination.can_exit(now));
 }
 
 BOOST_FIXTURE_TEST_CASE(a_final_record_with_far_fewer_updates_is_rejected, Cluster) {
