@@ -201,7 +201,8 @@ def measure_idle(cluster, options):
     time.sleep(10)
     pids = [process.pid for process in cluster.nodes.values()]
     seconds, before = 20, read_totals()
-    nft(f"add rule inet bench input udp dport {GOSSIP}-{GOSSIP + 999} counter name gossip")
+    is_gossip = "@th,64,32 & 0xffff007f != 0x68770002"  # The heartbeats of a run begin with "hw", a version and 2.
+    nft(f"add rule inet bench input udp dport {GOSSIP}-{GOSSIP + 999} {is_gossip} counter name gossip")
     time.sleep(seconds)
     for title, total in read_totals().items():
         yield title, (total - before[title]) / seconds / len(pids)

@@ -7,7 +7,6 @@ namespace hogwild::daemon {
 namespace {
 
 constexpr std::array<char, 2> kMagic{'h', 'w'};
-constexpr std::uint8_t kEncryptedBit = 0x80;
 constexpr std::uint8_t kHintChannel = 3;
 
 /// The wire layout of an envelope. A hint uses the first 16 bytes of the same layout, with the
@@ -20,6 +19,7 @@ struct WireEnvelope {
   std::uint64_t sender;
   std::uint64_t recipient;
 };
+static_assert(offsetof(WireEnvelope, channel) == Envelope::kChannelOffset);
 
 /// Reads the envelope at the start of `message`. Pads a short message with zeros.
 WireEnvelope read_wire_envelope(std::span<const std::byte> message) {
@@ -47,7 +47,7 @@ std::uint32_t hash_cluster_name(std::string_view cluster_name) {
 
 EnvelopeBytes encode(const Envelope& envelope, std::uint32_t cluster) {
   auto channel = static_cast<std::uint8_t>(envelope.channel);
-  if (envelope.is_encrypted) channel |= kEncryptedBit;
+  if (envelope.is_encrypted) channel |= Envelope::kEncryptedBit;
   return std::bit_cast<EnvelopeBytes>(WireEnvelope{kMagic, protocol_version(), channel, cluster,
                                                    envelope.sender, envelope.recipient});
 }
@@ -55,7 +55,7 @@ EnvelopeBytes encode(const Envelope& envelope, std::uint32_t cluster) {
 std::expected<Envelope, RefusalReason> decode_envelope(std::span<const std::byte> message,
                                                        std::uint32_t cluster, std::uint64_t self) {
   const WireEnvelope header = read_wire_envelope(message);
-  const int channel = header.channel & ~kEncryptedBit;
+  const int channel = header.channel & ~Envelope::kEncryptedBit;
   if (message.size() < sizeof(HintBytes)) return std::unexpected(RefusalReason::kTruncated);
   if (header.magic != kMagic) return std::unexpected(RefusalReason::kWrongProtocol);
   if (header.version != protocol_version()) return std::unexpected(RefusalReason::kOtherVersion);

@@ -53,6 +53,9 @@ inline constexpr std::size_t kRefusalReasonCount = 11;
 struct Envelope {
   /// The size of the encoded header.
   static constexpr std::size_t kBytes = 24;
+  /// The position of the byte that holds the channel and kEncryptedBit.
+  static constexpr std::uint32_t kChannelOffset = 3;
+  static constexpr std::uint8_t kEncryptedBit = 0x80;
 
   Channel channel = Channel::kMembership;
   bool is_encrypted = false;

@@ -2,7 +2,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <cstring>
 #include <optional>
 #include <span>
 #include <string>
@@ -21,8 +20,6 @@ struct MemberMeta {
   /// The maximum length of `version`. encode_meta() truncates a longer string.
   static constexpr std::size_t kMaxVersionBytes = 32;
 
-  /// UDP port for the messages of the training run, at the same IP address as the gossip port.
-  std::uint16_t data_port = 0;
   std::string http;                   ///< HOST:PORT of the node's HTTP API.
   std::string version;                ///< Version of the program.
   std::vector<std::uint16_t> keys{};  ///< Ids of the node's cluster keys; the first encrypts.
@@ -30,7 +27,6 @@ struct MemberMeta {
 
   friend bool operator==(const MemberMeta&, const MemberMeta&) = default;
   friend void code(sgd::Codec& codec, MemberMeta& meta) {
-    codec.fixed(meta.data_port);
     codec.array(meta.http, kMaxHttpBytes);
     codec.array(meta.version, kMaxVersionBytes);
     codec.array(meta.keys, kMaxKeys);
@@ -49,14 +45,6 @@ struct MemberMeta {
 /// Decodes the metadata in a member's profile. Returns nullopt if the bytes are malformed.
 [[nodiscard]] inline std::optional<MemberMeta> decode_meta(std::span<const std::byte> bytes) {
   return sgd::decode<MemberMeta>(bytes);
-}
-
-/// Returns a member's UDP port for training traffic from its encoded MemberMeta, or 0 if `bytes` is
-/// too short. Does not allocate, because it runs for each datagram that is sent.
-[[nodiscard]] inline std::uint16_t decode_data_port(std::span<const std::byte> bytes) {
-  std::uint16_t port = 0;
-  if (bytes.size() >= sizeof port) std::memcpy(&port, bytes.data(), sizeof port);
-  return port;
 }
 
 }  // namespace hogwild::daemon

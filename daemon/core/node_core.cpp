@@ -45,10 +45,6 @@ struct UnicastTrailer {
 };
 static_assert(sizeof(UnicastTrailer) == 12);
 
-Endpoint data_endpoint(const membership::Member& member) {
-  return {member.profile.gossip.address, decode_data_port(member.profile.meta)};
-}
-
 /// Returns true for a nack or a retransmitted delta. Both may be dropped, because nacks repeat.
 bool is_repair(const sgd::PeerDatagram& datagram) {
   const auto type = static_cast<sgd::MessageType>(datagram.bytes.front());
@@ -221,12 +217,7 @@ void NodeCore::forget_refusal(Endpoint at) {
 }
 
 void NodeCore::on_port_unreachable(Endpoint endpoint, Instant now, NodeOutbox& out) {
-  // Deltas are sent continuously, so the data port usually causes the first ICMP error.
-  for (const membership::Member& member : swim_.members().all()) {
-    if (member.is_self || !member.is_live()) continue;
-    if (endpoint != member.profile.gossip && endpoint != data_endpoint(member)) continue;
-    return call_swim(now, out, &Swim::on_port_unreachable, member.profile.gossip);
-  }
+  call_swim(now, out, &Swim::on_port_unreachable, endpoint);
 }
 
 void NodeCore::on_host_resumed(Instant now, NodeOutbox& out) {
@@ -427,8 +418,7 @@ void NodeCore::send(Endpoint to, Channel channel, EncodedBatch datagrams, NodeOu
 
 void NodeCore::send_to_peer(sgd::PeerId peer, EncodedBatch datagrams, NodeOutbox& out) {
   const membership::Member* receiver = swim_.members().find(peer.bits);
-  const Endpoint to = receiver == nullptr ? Endpoint{} : data_endpoint(*receiver);
-  if (datagrams.size == 0 || to.port == 0) return;
+  if (datagrams.size == 0 || receiver == nullptr) return;
   if (peers_.size() >= kMaxTrackedPeers && !peers_.contains(peer.bits)) {
     std::erase_if(peers_, [&](const auto& entry) {
       const membership::Member* member = swim_.members().find(entry.first);
@@ -442,7 +432,7 @@ void NodeCore::send_to_peer(sgd::PeerId peer, EncodedBatch datagrams, NodeOutbox
   traffic.bytes_sent_total += datagrams.size;
   traffic_.delta_datagrams_sent_total += count;
   traffic_.delta_bytes_sent_total += datagrams.size;
-  send(to, Channel::kReplication, datagrams, out);
+  send(receiver->profile.gossip, Channel::kReplication, datagrams, out);
 }
 
 void NodeCore::trace(Direction direction, std::uint64_t peer, Channel channel, Carrier carrier,

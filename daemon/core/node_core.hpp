@@ -9,7 +9,7 @@
 //   sender and the recipient.
 // * SecureChannel encrypts and authenticates messages with the keys from cluster_key.hpp.
 // * CongestionControl (congestion.hpp) adapts the send rate to the measured packet loss.
-// * MemberMeta is the data port, HTTP address, version and key ids that a node gossips.
+// * MemberMeta is the HTTP address, version and key ids that a node gossips.
 //
 // Each input is a call with the current time. The output accumulates in a NodeOutbox:
 //
@@ -200,7 +200,7 @@ class NodeCore {
   void on_tcp_response(std::uint64_t token,
                        std::expected<std::span<const std::byte>, membership::TcpFailure> response,
                        Instant now, NodeOutbox& out);
-  /// Handles an ICMP "port unreachable" error for a member's gossip or data port. ICMP errors can
+  /// Handles an ICMP "port unreachable" error for a member's gossip port. ICMP errors can
   /// be forged, so this only appends a TCP probe of the member to `out`.
   void on_port_unreachable(Endpoint endpoint, Instant now, NodeOutbox& out);
   /// Handles the resumption of the host after a suspend, during which the monotonic clock stood

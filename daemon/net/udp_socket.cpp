@@ -1,6 +1,7 @@
 #include "daemon/net/udp_socket.hpp"
 
 #include <linux/errqueue.h>
+#include <linux/filter.h>
 #include <netinet/in.h>
 #include <netinet/udp.h>
 #include <sys/socket.h>
@@ -131,13 +132,14 @@ struct UdpSocket::ReceiveBatch {
 };
 
 UdpSocket::UdpSocket(boost::asio::io_context& context, const ip::udp::endpoint& bind,
-                     int buffer_bytes, bool use_gro)
+                     int buffer_bytes)
     : socket_(context), is_v6_(bind.address().is_v6()) {
   socket_.open(bind.protocol());
-  socket_.bind(bind);
-  socket_.non_blocking(true);
   const int handle = socket_.native_handle();
   const int on = 1;
+  static_cast<void>(::setsockopt(handle, SOL_SOCKET, SO_REUSEPORT, &on, sizeof on));
+  socket_.bind(bind);
+  socket_.non_blocking(true);
   for (const auto& [privileged, unprivileged] :
        {std::pair(SO_RCVBUFFORCE, SO_RCVBUF), std::pair(SO_SNDBUFFORCE, SO_SNDBUF)}) {
     if (::setsockopt(handle, SOL_SOCKET, privileged, &buffer_bytes, sizeof(int)) != 0) {
@@ -150,12 +152,32 @@ UdpSocket::UdpSocket(boost::asio::io_context& context, const ip::udp::endpoint& 
   // Test whether the kernel supports UDP_SEGMENT. The value 0 does not change any send.
   const int none = 0;
   has_segmentation_ = ::setsockopt(handle, SOL_UDP, UDP_SEGMENT, &none, sizeof none) == 0;
-  const bool is_coalesced = use_gro && ::setsockopt(handle, SOL_UDP, UDP_GRO, &on, sizeof on) == 0;
+  const bool is_coalesced = ::setsockopt(handle, SOL_UDP, UDP_GRO, &on, sizeof on) == 0;
   batch_ = is_coalesced ? std::make_unique<ReceiveBatch>(kCoalescedBatchSize, kCoalescedBytes)
                         : std::make_unique<ReceiveBatch>(kReceiveBatchSize, kSlotBytes);
 }
 
 UdpSocket::~UdpSocket() = default;
+
+bool UdpSocket::divert_to_second_socket(DatagramFilter bulk) {
+  const int handle = socket_.native_handle();
+  // The receiver coalesces the datagrams between two ports (GRO) before it chooses a socket. A hop
+  // limit of their own keeps this socket's datagrams out of the other socket's batches.
+  const int hops = 128;
+  static_cast<void>(::setsockopt(handle, IPPROTO_IP, IP_TTL, &hops, sizeof hops));
+  static_cast<void>(::setsockopt(handle, IPPROTO_IPV6, IPV6_UNICAST_HOPS, &hops, sizeof hops));
+  // Classic BPF needs no privileges. The program returns the index of a socket, and 0 if the
+  // datagram is too short.
+  std::array<sock_filter, 5> instructions{{
+      BPF_STMT(BPF_LD | BPF_B | BPF_ABS, bulk.offset),
+      BPF_STMT(BPF_ALU | BPF_AND | BPF_K, ~std::uint32_t{bulk.ignored_bits}),
+      BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, bulk.value, 0, 1),
+      BPF_STMT(BPF_RET | BPF_K, 1),
+      BPF_STMT(BPF_RET | BPF_K, 0),
+  }};
+  const sock_fprog program{instructions.size(), instructions.data()};
+  return ::setsockopt(handle, SOL_SOCKET, SO_ATTACH_REUSEPORT_CBPF, &program, sizeof program) == 0;
+}
 
 void UdpSocket::start(const FaultSpec& fault, ReceiveHandler receive,
                       UnreachableHandler unreachable) {

@@ -3,8 +3,8 @@
 // daemon/net/ holds the sockets for the traffic between nodes. It moves bytes and does not
 // interpret them: envelopes, encryption and routing are in daemon/core/.
 //
-// * UdpSocket (this file) sends and receives datagrams in batches. A node has two of them, one for
-//   membership gossip and one for the messages of the training run.
+// * UdpSocket (this file) sends and receives datagrams in batches. A node has two of them on the
+//   gossip port, one for membership and one for the messages of the training run.
 // * TcpRpc (tcp_rpc.hpp) sends and serves requests over TCP, on the gossip port. It
 //   carries member lists, probes, snapshots and chunks of data.
 // * addresses.hpp converts between Asio addresses and membership::Endpoint, resolves names, and
@@ -37,6 +37,13 @@ struct UdpCounters {
   std::uint64_t receive_drops_total = 0;
 };
 
+/// Selects the datagrams whose byte at `offset` equals `value`, apart from its `ignored_bits`.
+struct DatagramFilter {
+  std::uint32_t offset = 0;
+  std::uint8_t value = 0;
+  std::uint8_t ignored_bits = 0;
+};
+
 /// A non-blocking UDP socket that sends and receives datagrams in batches.
 ///
 /// If the kernel supports it, one system call transfers many datagrams of equal size (UDP_SEGMENT,
@@ -53,10 +60,16 @@ class UdpSocket {
 
   /// Opens and binds the socket. Throws boost::system::system_error on failure. `buffer_bytes` is
   /// the requested size of each kernel buffer; a privileged process can exceed the system's limit.
-  /// `use_gro` lets the kernel coalesce received datagrams, which needs 512 KiB of buffers.
+  /// Other sockets of the same user can bind the same port (SO_REUSEPORT).
   UdpSocket(boost::asio::io_context& context, const boost::asio::ip::udp::endpoint& bind,
-            int buffer_bytes, bool use_gro);
+            int buffer_bytes);
   ~UdpSocket();
+
+  /// Makes the kernel deliver the datagrams that match `bulk` to the second socket on this port,
+  /// and all others to this socket, where they do not queue behind bulk traffic. Returns false if
+  /// the kernel cannot do that; either socket may then receive any datagram. REQUIRES: this is the
+  /// first of two sockets that were bound to the port.
+  [[nodiscard]] bool divert_to_second_socket(DatagramFilter bulk);
 
   /// Starts to receive. Calls `receive` for each datagram, after injecting the drops, duplicates
   /// and reordering that `fault` specifies. Calls `unreachable` for each ICMP "port unreachable"

@@ -1,5 +1,5 @@
-# Ingress: any port from other hogwild pods, because the UDP port for deltas is not fixed, and HTTP from the namespace.
-# Egress: other hogwild pods, DNS, and HTTP and HTTPS for uploads.
+# Ingress: the gossip port from other hogwild pods, and HTTP from the namespace.
+# Egress: other hogwild pods (their HTTP port is for `hogwild watch`), DNS, and HTTP and HTTPS for uploads.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -14,6 +14,11 @@ spec:
         - podSelector:
             matchLabels:
               app.kubernetes.io/name: hogwild
+      ports:
+        - protocol: UDP
+          port: 7420
+        - protocol: TCP
+          port: 7420
     - from:
         - podSelector: {}
       ports:
@@ -24,6 +29,13 @@ spec:
         - podSelector:
             matchLabels:
               app.kubernetes.io/name: hogwild
+      ports:
+        - protocol: UDP
+          port: 7420
+        - protocol: TCP
+          port: 7420
+        - protocol: TCP
+          port: 7421
     - ports:
         - protocol: UDP
           port: 53

@@ -61,12 +61,12 @@ void SimCluster::send_datagram(std::size_t from, const daemon::OutgoingDatagrams
   }
   const auto to = node_at(datagrams.to);
   if (!to || is_cut(from, *to)) return;
-  const Endpoint source = node_endpoint(from, datagrams.is_data ? kDataPort : kGossipPort);
+  const Endpoint source = node_endpoint(from, kGossipPort);
   const int copies = draw_bernoulli(options_.duplicate) ? 2 : 1;
   for (int copy = 0; copy < copies; ++copy) {
     if (draw_bernoulli(options_.drop)) continue;
     schedule(*departure - now() + draw_latency(),
-             [this, from, to = *to, is_data = datagrams.to.port == kDataPort,
+             [this, from, to = *to, is_data = datagrams.is_data,
               datagram = Datagram{source, {content.begin(), content.end()}}]() mutable {
                if (is_up(to) && !is_cut(from, to)) cross_downlink(to, is_data, std::move(datagram));
              });

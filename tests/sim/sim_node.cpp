@@ -59,7 +59,7 @@ daemon::NodeCoreOptions make_core_options(const SimOptions& options, std::size_t
       1 + static_cast<std::uint64_t>(now.time_since_epoch() / std::chrono::milliseconds(1));
   core.run.must_meet_peer = must_meet_peer;
   core.run.names_training_data = names_training_data;
-  core.self.meta = daemon::encode_meta({kDataPort, "127.0.0.1:7421", "sim"});
+  core.self.meta = daemon::encode_meta({"127.0.0.1:7421", "sim"});
   if (options.is_encrypted) core.keys.emplace_back().id = 1;
   sgd::RunSettings& settings = core.run.settings;
   settings.epochs = options.epochs;

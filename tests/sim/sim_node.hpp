@@ -85,7 +85,6 @@ struct SimOptions {
 };
 
 inline constexpr std::uint16_t kGossipPort = 7420;
-inline constexpr std::uint16_t kDataPort = 7422;
 
 /// Returns the name of the node with this index.
 inline std::string node_name(std::size_t node) { return "node-" + std::to_string(node); }

@@ -29,11 +29,13 @@ void Transport::open() {
   for (int attempts_left = address.port == 0 ? kMaxPortAttempts : 1; attempts_left > 0;
        --attempts_left) {
     try {
+      // Only the TCP port keeps another node off the shared UDP port, so it is held for longer.
+      data_socket_.reset();
+      gossip_socket_.reset();
       tcp_.emplace(context_.io, ip::tcp::endpoint(bind, address.port));
-      gossip_socket_.emplace(context_.io, ip::udp::endpoint(bind, tcp_->port()),
-                             kReceiveBufferBytes / 8, /*use_gro=*/false);
-      data_socket_.emplace(context_.io, ip::udp::endpoint(bind, 0), kReceiveBufferBytes,
-                           /*use_gro=*/true);
+      const ip::udp::endpoint udp(bind, tcp_->port());
+      gossip_socket_.emplace(context_.io, udp, kReceiveBufferBytes / 8);
+      data_socket_.emplace(context_.io, udp, kReceiveBufferBytes);
       break;
     } catch (const boost::system::system_error& error) {
       if (attempts_left > 1) continue;
@@ -68,11 +70,7 @@ void Transport::find_advertised_address() {
 }
 
 Bytes Transport::member_meta(const KeyRing& keys) const {
-  // If NAT maps the gossip port to a different port, the data port is not reachable. Deltas are
-  // then sent to the gossip socket.
-  const bool is_mapped = address_.port != tcp_->port();
-  MemberMeta meta{is_mapped ? address_.port : data_socket_->port(), context_.options.http.text(),
-                  std::string(version())};
+  MemberMeta meta{context_.options.http.text(), std::string(version())};
   for (const ClusterKey& key : keys) meta.keys.push_back(key.id);
   meta.has_upload_url =
       !context_.options.upload.empty() && context_.options.mode != NodeMode::kIdle;
@@ -80,6 +78,12 @@ Bytes Transport::member_meta(const KeyRing& keys) const {
 }
 
 void Transport::start() {
+  if (!gossip_socket_->divert_to_second_socket({.offset = Envelope::kChannelOffset,
+                                                .value = std::to_underlying(Channel::kReplication),
+                                                .ignored_bits = Envelope::kEncryptedBit})) {
+    context_.log.event(LogLevel::kMembership, "notice",
+                       {{"text", "this kernel cannot give probes a receive queue of their own"}});
+  }
   context_.core->set_tracing(context_.log.is_enabled(LogLevel::kTraffic));
   const auto receive = [this](const Endpoint& from, std::span<const std::byte> bytes) {
     received_.add(1, bytes.size());

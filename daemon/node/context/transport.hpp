@@ -25,9 +25,9 @@ struct PortInUse : std::runtime_error {
 /// Owns the sockets that connect this node to other nodes, and moves bytes between them and the
 /// protocol core. It also finds the address to advertise, and reloads the cluster keys.
 ///
-/// Gossip (UDP) and requests (TCP) share the --gossip port. Model updates use a separate UDP
-/// socket.
-/// Thread safety: network thread only.
+/// All traffic uses the --gossip port, so a firewall needs one rule for TCP and one for UDP. Two
+/// UDP sockets share the port, so that a flood of deltas fills other buffers than those of the
+/// probes. Thread safety: network thread only.
 class Transport {
  public:
   explicit Transport(NodeContext& context) : context_(context) {}
@@ -59,8 +59,8 @@ class Transport {
 
   /// Returns the gossip address that open() chose to advertise. join() may advertise a better one.
   [[nodiscard]] const Endpoint& address() const { return address_; }
-  /// Returns the encoded metadata that this node gossips: its UDP port for training traffic, its
-  /// HTTP address, its version and the ids of `keys`.
+  /// Returns the encoded metadata that this node gossips: its HTTP address, its version and the
+  /// ids of `keys`.
   [[nodiscard]] Bytes member_meta(const KeyRing& keys) const;
   /// Returns the UDP socket for membership gossip. REQUIRES: open() has succeeded.
   [[nodiscard]] const UdpSocket& gossip_socket() const { return *gossip_socket_; }

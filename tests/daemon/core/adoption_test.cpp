@@ -38,7 +38,7 @@ class JoinNetwork {
     options.self.name = "node-" + std::to_string(processes_);
     options.self.gossip = host.address;
     options.self.start_time_unix_ms = processes_;
-    options.self.meta = encode_meta({1, "127.0.0.1:7421", "test"});
+    options.self.meta = encode_meta({"127.0.0.1:7421", "test"});
     options.adopts_cluster_name = !cluster;
     if (cluster) options.cluster = *cluster;
     if (key != 0) {

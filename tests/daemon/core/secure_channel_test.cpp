@@ -262,11 +262,10 @@ BOOST_AUTO_TEST_CASE(no_hint_is_sent_for_forged_or_replayed_requests_or_for_hint
 BOOST_AUTO_TEST_CASE(mutated_envelopes_and_metas_are_decoded_or_refused) {
   a.set_keys({});
   b.set_keys({});
-  const MemberMeta meta{0x0102, "h:1", "0.1", {3, 4}, true};
-  const std::string meta_text("\2\1\3h:1\0030.1\2\3\0\4\0\1", 16);
+  const MemberMeta meta{"h:1", "0.1", {3, 4}, true};
+  const std::string meta_text("\3h:1\0030.1\2\3\0\4\0\1", 14);
   BOOST_TEST(as_string(encode_meta(meta)) == meta_text);
-  BOOST_TEST(
-      (decode_meta(bytes(meta_text)) == meta && decode_data_port(bytes(meta_text)) == 0x0102));
+  BOOST_TEST((decode_meta(bytes(meta_text)) == meta));
   fuzz(20'000, [&](FuzzRandom& random) -> std::string {
     std::string text = random.one_in(2) ? meta_text : as_string(datagram(a, meta_text));
     mutate(random, {"hw", "\x01", "\x02", "\x81", "\x82", "\xff"}, text);

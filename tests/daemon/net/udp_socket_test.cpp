@@ -13,8 +13,8 @@ BOOST_AUTO_TEST_CASE(an_ipv4_socket_sends_nothing_to_an_ipv6_address) {
   namespace ip = boost::asio::ip;
   boost::asio::io_context context;
   const ip::udp::endpoint loopback(ip::address_v4::loopback(), 0);
-  UdpSocket sender(context, loopback, 65'536, false);
-  UdpSocket receiver(context, loopback, 65'536, false);
+  UdpSocket sender(context, {ip::make_address("127.0.0.2"), 0}, 65'536);
+  UdpSocket receiver(context, loopback, 65'536);
   std::string received;
   receiver.start(
       {},
@@ -32,6 +32,32 @@ BOOST_AUTO_TEST_CASE(an_ipv4_socket_sends_nothing_to_an_ipv6_address) {
   context.run();
   BOOST_TEST(received == "4");
   BOOST_TEST(sender.counters().send_failures_total == 3U);
+}
+
+BOOST_AUTO_TEST_CASE(a_flood_of_diverted_datagrams_neither_delays_nor_drops_the_others) {
+  namespace ip = boost::asio::ip;
+  boost::asio::io_context context;
+  // Sockets that ask for any port may get the same one, so no other test uses this address.
+  const ip::address host = ip::make_address("127.0.0.3");
+  UdpSocket probes(context, {host, 0}, 65'536);
+  UdpSocket bulk(context, {host, probes.port()}, 65'536);
+  BOOST_REQUIRE(probes.divert_to_second_socket({.offset = 3, .value = 'B', .ignored_bits = 0x20}));
+  std::string received;
+  probes.start(
+      {},
+      [&](const membership::Endpoint&, std::span<const std::byte> datagram) {
+        received += std::to_integer<char>(datagram.front());
+        if (received.size() == 2) context.stop();
+      },
+      [](const membership::Endpoint&) {});
+
+  const auto to = membership::Endpoint::v4({127, 0, 0, 3}, probes.port());
+  for (const std::byte kind : {std::byte{'B'}, std::byte{'b'}})
+    bulk.send(to, std::vector(1'000'000, kind), 1'000);
+  probes.send(to, std::vector(4, std::byte{'p'}), 4);
+  probes.send(to, std::vector(1, std::byte{'p'}), 1);  // too short for the filter
+  context.run();
+  BOOST_TEST(received == "pp");
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -103,7 +103,7 @@ def test_an_unauthenticated_datagram_gets_no_response(swarm):
     node = start_with_key(swarm, "node", *IDLE)
     rng = random.Random(7)
     ports = [port for protocol, port in list_bound_ports(node.process.pid) if protocol == "udp"]
-    assert len(ports) == 2
+    assert len(ports) == 1
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
         probe.settimeout(0.3)
         for port in ports:
@@ -118,9 +118,7 @@ def test_only_the_documented_ports_are_open(swarm, has_key):
     node = start_with_key(swarm, "node", *IDLE) if has_key else swarm.start("node", *IDLE)
     ports = list_bound_ports(node.process.pid)
     gossip, http = (int(address.rsplit(":", 1)[1]) for address in [node.gossip, node.http])
-    assert {("tcp", gossip), ("udp", gossip), ("tcp", http)} <= ports
-    # The second UDP port carries the deltas.
-    assert sorted(protocol for protocol, _ in ports) == ["tcp", "tcp", "udp", "udp"]
+    assert {("tcp", gossip), ("udp", gossip), ("tcp", http)} == ports
 
 
 # Only root can read the environment of a process that has a key.
