@@ -66,6 +66,8 @@ sgd_control_sources = files(
   'data/training/declared_schema.cpp',
   'job/data_summary.cpp', 'job/defaults.cpp', 'job/exact_finish.cpp', 'job/hyperparameters.cpp',
   'job/outcome.cpp', 'job/repeated_work.cpp', 'job/run_spec.cpp', 'job/settings.cpp', 'job/summary_constants.cpp',
+  'job/stages/advice.cpp', 'job/stages/conclusion.cpp', 'job/stages/divergence.cpp', 'job/stages/plan.cpp',
+  'job/stages/stop_rule.cpp',
   'learn/metrics/evaluation_report.cpp', 'learn/metrics/history.cpp',
   'learn/rule/class_weight.cpp', 'learn/rule/update_rule.cpp',
   'learn/solver/problem_size.cpp',

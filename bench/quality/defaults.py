@@ -113,26 +113,26 @@ def write_splits(name: str, work: Path, count: int) -> Iterator[tuple[Path, Path
             return
 
 
+def read_training(report_file: Path, seconds: float) -> Training:
+    """Read the report of a run that took `seconds`."""
+    report = json.loads(report_file.read_text())
+    settings, result = report["settings"], report["result"]
+    gap = np.nan if result["optimality_gap"] is None else result["optimality_gap"]
+    return Training(settings["loss"], settings["lambda"], result["exact_passes"], gap, seconds)
+
+
 def train_alone(hogwild: Path, model: Path, *arguments: str | Path) -> Training:
     """Run `hogwild train`, which writes `model`."""
     report_file = model.with_suffix(".json")
     seconds = time_command([hogwild, "train", *arguments, "--model", model, "--report", report_file]).seconds
-    report = json.loads(report_file.read_text())
-    gap = report["optimality_gap"]
-    return Training(
-        report["loss"], report["lambda"], report["exact_passes"] or 0, np.nan if gap is None else gap, seconds
-    )
+    return read_training(report_file, seconds)
 
 
 def train_on_nodes(hogwild: Path, nodes: int, model: Path, *arguments: str | Path) -> Training:
     """Run `hogwild local`, which writes `model`."""
     out = model.with_suffix(".out")
     seconds = time_command([hogwild, "local", "async", nodes, *arguments, "--model", model, "--out", out]).seconds
-    settings = json.loads((out / "node-1/report.json").read_text())["settings"]
-    events = re.findall(r"event=exact_finish (.*)", (out / "node-1/all_logs.txt").read_text())
-    finish = dict(re.findall(r"(\w+)=([-+.e\d]+)", events[-1])) if events else {}
-    passes, gap = int(finish.get("passes", 0)), float(finish.get("optimality_gap", np.nan))
-    return Training(settings["loss"], settings["lambda"], passes, gap, seconds)
+    return read_training(out / "node-1/report.json", seconds)
 
 
 def log_loss(labels: pd.Series, probabilities: Iterable[dict[str, float]]) -> float:

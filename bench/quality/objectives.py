@@ -106,7 +106,7 @@ def train_hogwild(args, rows, loss, l2, l1, class_weight):
     if class_weight:
         command += ["--class-weight", class_weight]
     w, seconds = run_trainer(command, rows, model)
-    reported = json.loads(report.read_text())["objective"]
+    reported = json.loads(report.read_text())["result"]["objective"]
     computed = rows.objective(w, loss, l2, l1, rows.class_weights(class_weight))
     if not math.isclose(reported, computed, rel_tol=1e-4):
         raise RunError(f"hogwild reports the objective {reported}, but its model has {computed}")

@@ -19,6 +19,7 @@
 #include "http/api/text_views.hpp"
 #include "http/client/uploader.hpp"
 #include "http/util/json.hpp"
+#include "sgd/job/stages/advice.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -55,11 +56,12 @@ void print_report(const RunDirectory& run) {
   constexpr std::size_t kLabelColumns = 10;
   const auto report = http::from_json<NodeReport>(run.report);
   const ReportedResult& result = report.result;
-  print_prose(stdout,
-              fmt::format("run       {}, {} on {}, {} nodes", report.run ? report.run->id : "-",
-                          report.node.state, report.node.name,
-                          report.nodes.empty() ? "-" : to_display(report.nodes.size())),
-              kLabelColumns);
+  print_prose(
+      stdout,
+      fmt::format("run       {}, {} on {}, {} nodes", report.run ? to_display(report.run->id) : "-",
+                  report.node.state, report.node.name,
+                  report.nodes.empty() ? "-" : to_display(report.nodes.size())),
+      kLabelColumns);
   print_prose(
       stdout,
       fmt::format("result    {}, test loss {}, objective {}",

@@ -25,16 +25,16 @@
 #include "daemon/os/messages.hpp"
 #include "daemon/os/process.hpp"
 #include "daemon/report/run_files.hpp"
-#include "daemon/training/divergence.hpp"
 #include "daemon/training/folds.hpp"
 #include "daemon/training/grid_search.hpp"
 #include "daemon/training/worker_pool.hpp"
 #include "http/util/json.hpp"
 #include "sgd/base/strings.hpp"
-#include "sgd/job/defaults.hpp"
-#include "sgd/job/exact_finish.hpp"
 #include "sgd/job/export_model.hpp"
-#include "sgd/learn/metrics/history.hpp"
+#include "sgd/job/stages/advice.hpp"
+#include "sgd/job/stages/conclusion.hpp"
+#include "sgd/job/stages/plan.hpp"
+#include "sgd/job/stages/stop_rule.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
 #include "sgd/model/binary_model.hpp"
 
@@ -107,7 +107,7 @@ StageResult load_data(TrainJob& job) {
   return job.initial ? prepare_warm_start(*job.initial, settings, job.data) : StageResult();
 }
 
-/// Validates the loaded data against the options, and derives the run's constants and limits.
+/// Validates the loaded data against the options, and plans the job.
 StageResult prepare_run(TrainJob& job) {
   TrainingData& data = job.data;
   sgd::TrainingSet& train = *data.train;
@@ -126,14 +126,16 @@ StageResult prepare_run(TrainJob& job) {
       !valid) {
     return data_failure(kBadData, job.learn.train + ": " + valid.error());
   }
-  job.spec.constants = compute_run_constants(data);
+  sgd::JobStatistics statistics{compute_run_constants(data),
+                                std::max<std::uint64_t>(1, train.rows.nonzero_count())};
   train.mean_square = std::vector<double>();  // Free this memory for training.
   job.spec.recipe = std::move(data.recipe);
   job.spec.feature_names = std::move(train.names);
-  sgd::RunSettings& settings = job.spec.settings;
-  const std::uint64_t nonzeros = std::max<std::uint64_t>(1, train.rows.nonzero_count());
-  sgd::apply_defaults(job.explicit_settings, nonzeros, job.spec, data.initial.get());
-  job.limits = {settings.epochs, settings.updates, settings.max_time_s};
+  auto planned = sgd::plan_job(std::move(job.spec), job.explicit_settings, std::move(statistics),
+                               data.initial.get());
+  if (!planned) return data_failure(kBadData, planned.error());
+  job.spec = std::move(planned->spec);
+  job.initial_sums = std::move(planned->initial_sums);
   return {};
 }
 
@@ -143,7 +145,6 @@ StageResult search_lambda(TrainJob& job) {
   const GridSearchPlan plan{
       .lambdas = given.empty() ? std::vector{job.spec.settings.lambda} : given,
       .folds = job.options.folds,
-      .limits = job.limits,
       .threads = job.learn.threads};
   if (plan.folds == 0 && plan.lambdas.size() == 1) return {};
   const sgd::TrainingRows& rows = job.data.train->rows;
@@ -187,148 +188,89 @@ StageResult search_lambda(TrainJob& job) {
 
 // ── Training ──
 
-/// Appends the evaluation of the current weights to the history.
+/// Appends the latest evaluation to the history.
 void record_evaluation(TrainingOutcome& trained, double train_loss) {
-  sgd::HistoryPoint point{.t_seconds = trained.progress.train_s,
-                          .updates = trained.progress.updates,
-                          .train_loss = train_loss,
-                          .test_loss = trained.test_loss(),
-                          .test_accuracy = trained.test_accuracy()};
-  if (trained.test && trained.test->regression) {
-    point.test_rmse = trained.test->regression->rmse;
-    point.test_r2 = trained.test->regression->r2;
-  }
-  trained.history.push_back(point);
+  const sgd::EvaluationReport& evaluation = trained.evaluation;
+  trained.history.push_back({.t_seconds = trained.progress.train_s,
+                             .updates = trained.progress.updates,
+                             .train_loss = train_loss,
+                             .test_loss = evaluation.test_loss,
+                             .test_accuracy = evaluation.test_accuracy,
+                             .test_rmse = evaluation.test_rmse,
+                             .test_r2 = evaluation.test_r2});
 }
 
-/// Trains until a limit is reached.
-DataResult<TrainingOutcome> train_and_evaluate(const TrainJob& job, LocalTrainer& trainer) {
-  const std::uint64_t rows = job.spec.trained_rows();
-  const std::uint64_t patience = job.data.test ? job.spec.settings.early_stopping : 0;
+/// Trains until the job should stop, or until it is interrupted.
+DataResult<TrainingOutcome> run_epochs(const TrainJob& job, LocalTrainer& trainer) {
   TrainingOutcome trained;
-  const std::vector<sgd::HistoryPoint>& history = trained.history;
-  do {
-    const LocalProgress before = trained.progress;
-    trained.progress = trainer.train_to_next_evaluation();
-    trained.weights = sgd::compute_weights(trainer.snapshot(), trainer.rule());
-    if (job.data.test) {
-      trained.test = sgd::evaluate(trained.weights, *job.data.test, job.spec.settings.loss,
-                                   job.learn.threads, trainer.rule().class_weight);
-    }
-    trained.losses.add(trained.progress.train_loss, trained.test_loss());
-    record_evaluation(trained, trained.progress.train_loss);
+  LocalProgress& progress = trained.progress;
+  while (!progress.is_done && trained.stop_reason.empty()) {
+    const LocalProgress before = std::exchange(progress, trainer.train_to_next_evaluation());
+    trained.sums = std::make_shared<const sgd::SumsSnapshot>(trainer.snapshot());
+    trained.evaluation =
+        sgd::evaluate_state({.sums = trained.sums}, job.spec, trainer.rule(), to_job_rows(job.data),
+                            {.resources = {job.learn.threads}});
+    record_evaluation(trained, progress.train_loss);
     print_evaluation(job, trained, before);
-    if (trained.progress.has_overflowed) {
-      return data_failure(
-          kFailed,
-          fmt::format("{}: values are too large (rows have norms up to {:.3g}, "
-                      "after {} updates); scale the columns to a similar size",
-                      job.learn.train, job.data.train->scale.max_norm, trained.progress.updates));
-    }
-    if (patience == 0) continue;
-    const auto improvement = sgd::compute_early_stopping_state(history, rows);
-    if (improvement.epochs_since_best >= patience) break;
-  } while (!trained.progress.is_done);
-  if (trained.progress.updates == 0 && Interruption::is_requested()) {
+    trained.stop_reason =
+        sgd::find_stop_reason(job.spec, {progress.updates, progress.train_s}, trained.history)
+            .value_or("");
+  }
+  if (progress.has_overflowed) {
+    return data_failure(
+        kFailed, fmt::format("{}: values are too large (rows have norms up to {:.3g}, "
+                             "after {} updates); scale the columns to a similar size",
+                             job.learn.train, job.data.train->scale.max_norm, progress.updates));
+  }
+  if (progress.updates == 0 && Interruption::is_requested()) {
     return data_failure(kInterrupted, "interrupted: nothing was saved");
   }
   return trained;
 }
 
-/// Replaces the weights of SGD by the result of the exact finish.
-void finish(const TrainJob& job, TrainingOutcome& trained) {
+/// Runs the final evaluation, which includes the exact finish and the calibration.
+void conclude(const TrainJob& job, const sgd::UpdateRule& rule, TrainingOutcome& trained) {
+  const bool is_printed = job.progress_format != ProgressFormat::kNone;
+  const sgd::EvaluationRequest request{
+      .is_final = true, .sums = trained.sums, .skips_finish = Interruption::is_requested()};
+  const sgd::EvaluationOptions options{
+      .resources = {job.learn.threads, job.learn.instructions, Interruption::is_requested},
+      .train_fold = make_fold_trainer(job.data, job.spec),
+      .needs_excess = is_printed || job.report,
+      .needs_train_metrics = is_printed || (job.report && job.options.has_train_metrics),
+      .recent_train_loss = trained.progress.train_loss};
   const auto start = std::chrono::steady_clock::now();
-  trained.solution = sgd::finish_exactly(
-      job.spec, job.data.train->rows, calibration_rows(job.spec), trained.weights,
-      {job.learn.threads, job.learn.instructions, Interruption::is_requested});
-  trained.progress.train_s +=
-      std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
-  trained.weights = trained.solution->weights;
-  trained.losses = {};  // They describe SGD, whose model is gone.
-  if (job.data.test) {
-    trained.test = sgd::evaluate(trained.weights, *job.data.test, job.spec.settings.loss,
-                                 job.learn.threads, job.spec.class_weights());
+  trained.evaluation = sgd::evaluate_state(request, job.spec, rule, to_job_rows(job.data), options);
+  if (trained.evaluation.solution) {
+    trained.progress.train_s +=
+        std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
+    record_evaluation(trained, /*train_loss=*/sgd::kUnknown);
   }
-  record_evaluation(trained, /*train_loss=*/sgd::kUnknown);
+  if (Interruption::is_requested()) trained.stop_reason = sgd::stop_reason::kInterrupted;
 }
 
-/// Evaluates the final weights on the training rows, and checks them for divergence.
-void evaluate_final_model(const TrainJob& job, const sgd::UpdateRule& rule,
-                          TrainingOutcome& trained) {
-  const std::uint64_t rows = job.spec.trained_rows();
-  const auto evaluate = [&](std::uint64_t count) {
-    return sgd::evaluate(trained.weights, job.data.train->rows, {0, count}, rule.loss,
-                         job.learn.threads, rule.class_weight);
-  };
-  const auto check_divergence = [&] {
-    trained.objective = sgd::objective(trained.weights, rule, trained.train_evaluation.mean_loss);
-    const FinalModel model{.weights = trained.weights,
-                           .updates = trained.progress.updates,
-                           .loss = {trained.train_evaluation.mean_loss, rows}};
-    trained.has_diverged = has_diverged(model, job.spec, rule, &job.data, job.learn.threads);
-  };
-  const bool is_reported =
-      job.progress_format != ProgressFormat::kNone || (job.report && job.options.has_train_metrics);
-  if (!is_reported && trained.solution && trained.solution->has_converged) return;
-  // If the metrics are not reported, a sample suffices, unless it suggests divergence.
-  constexpr std::uint64_t kSampleRows = 10'000;
-  if (!is_reported && rows > kSampleRows) {
-    trained.train_evaluation.mean_loss =
-        std::max(evaluate(kSampleRows).mean_loss, trained.progress.train_loss);
-    check_divergence();
-    if (!trained.has_diverged) return;
-  }
-  trained.train_evaluation = evaluate(rows);
-  check_divergence();
-}
-
-DataResult<TrainingOutcome> train(TrainJob& job) {
+DataResult<TrainingOutcome> train(const TrainJob& job) {
   const LearnOptions& learn = job.learn;
   const sgd::TrainingRows& rows = job.data.train->rows;
-  std::optional<sgd::SumsSnapshot> start;
-  if (job.data.initial) {
-    job.spec.prior_preconditioner = job.data.initial->preconditioner;
-    start = sgd::make_initial_sums(*job.data.initial, job.spec.rule());
-    if (!start)
-      return data_failure(kBadData, "--init: its weights are too large to continue training");
-  }
-  job.limits.is_interrupted = Interruption::begin_training();
-  LocalTrainer trainer(rows, calibration_rows(job.spec), job.spec.rule(), job.limits,
+  LocalLimits limits = to_local_limits(job.spec.settings);
+  limits.is_interrupted = Interruption::begin_training();
+  LocalTrainer trainer(rows, calibration_rows(job.spec), job.spec.rule(), limits,
                        job.spec.settings.seed, sgd::get_kernels(learn.instructions),
                        choose_worker_count(rows, learn.threads), learn.pin,
-                       start ? &*start : nullptr);
-  auto trained = train_and_evaluate(job, trainer);
-  if (!trained) return trained;
-  sgd::UpdateRule rule = trainer.rule();
-  if (job.spec.settings.finish != sgd::Finish::kNone && !Interruption::is_requested()) {
-    finish(job, *trained);
-    rule.lambda *= trained->solution->lambda_ratio;
-  } else if (job.progress_format != ProgressFormat::kNone || job.report) {
-    trained->excess = sgd::estimate_excess(job.spec, rows, trained->weights);
-  }
-  evaluate_final_model(job, rule, *trained);
+                       job.initial_sums ? &*job.initial_sums : nullptr);
+  auto trained = run_epochs(job, trainer);
+  if (trained) conclude(job, trainer.rule(), *trained);
   return trained;
 }
 
 // ── After training ──
 
 TrainResult make_result(const TrainJob& job, const TrainingOutcome& trained) {
-  const sgd::TrainingSet& train = *job.data.train;
-  const sgd::Weights& weights = trained.weights;
-  const sgd::Sigmoids sigmoids = calibrate(job.data, job.spec, weights, job.learn.threads);
+  const sgd::ModelState state{trained.sums, trained.evaluation.solution,
+                              trained.evaluation.sigmoids};
   TrainResult result;
-  if (trained.test && trained.test->regression) {
-    result.metrics = {.rows = trained.test->rows, .regression = *trained.test->regression};
-  } else if (trained.test) {
-    result.metrics = sgd::compute_metrics(
-        weights, *job.data.test,
-        sgd::resolve_sigmoids(job.spec.settings.loss, sigmoids, weights.output_count()),
-        job.learn.threads);
-  }
-  result.model =
-      sgd::to_linear_model(weights, job.spec, sigmoids, &train.feature_index, job.learn.threads);
-  result.model.settings->lambda =
-      job.spec.final_lambda(trained.solution ? &*trained.solution : nullptr);
+  result.model = sgd::to_linear_model(state, job.spec, job.spec.rule(),
+                                      &job.data.train->feature_index, job.learn.threads);
   if (job.initial && result.model.recipe.empty())
     result.model.class_names = job.initial->model.class_names;
   result.feature_info = sgd::make_feature_info(result.model, job.spec);
@@ -353,9 +295,9 @@ int save(TrainJob& job, const TrainingOutcome& trained, const TrainResult& resul
   if (report) {
     check(report->commit(is_html_path(job.options.report)
                              ? make_html_report(job, trained, result)
-                             : http::format_json_value(make_report(job, trained, result)) + "\n"));
+                             : http::format_json(make_report(job, trained, result)) + "\n"));
   }
-  if (trained.has_diverged) code = report_error("train", sgd::kDivergedWarning, kFailed);
+  if (trained.evaluation.has_diverged) code = report_error("train", sgd::kDivergedWarning, kFailed);
   if (code != kDone && is_continued) {  // Retrying from the new model would count rows twice.
     return report_error("train", job.options.model.string() + " has the new model", code);
   }

@@ -2,32 +2,28 @@
 #include <fmt/format.h>
 
 #include <boost/json.hpp>
+#include <cmath>
 #include <cstdio>
 
 #include "daemon/commands/train_job.hpp"
 #include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
 #include "daemon/os/messages.hpp"
-#include "daemon/os/version.hpp"
 #include "daemon/report/html_report.hpp"
 #include "daemon/report/metrics_report.hpp"
 #include "daemon/training/worker_pool.hpp"
 #include "http/util/json.hpp"
 #include "sgd/job/exact_finish.hpp"
+#include "sgd/job/stages/advice.hpp"
+#include "sgd/job/stages/stop_rule.hpp"
 
 namespace hogwild::daemon {
 namespace {
 
 /// Returns the model's main test metric as a log field: RMSE for regression, otherwise accuracy.
-LogField primary_metric_field(const TrainingOutcome& trained) {
-  if (trained.test && trained.test->regression)
-    return {"test_rmse", trained.test->regression->rmse};
-  return {"test_accuracy", trained.test_accuracy()};
-}
-
-/// Returns the proven bound on the relative distance from the minimum, or sgd::kUnknown.
-double optimality_gap(const TrainingOutcome& trained) {
-  return trained.solution ? trained.solution->gap.value_or(sgd::kUnknown) : sgd::kUnknown;
+LogField primary_metric_field(const sgd::EvaluationReport& evaluation) {
+  if (evaluation.metrics.is_regression()) return {"test_rmse", evaluation.test_rmse};
+  return {"test_accuracy", evaluation.test_accuracy};
 }
 
 /// Returns the loss and the regularization that the run starts with, for the user.
@@ -52,23 +48,19 @@ boost::json::array list_data_warnings(const TrainingData& data) {
   return warnings;
 }
 
-ReportedResult make_reported_result(const TrainJob& job, const TrainingOutcome& trained,
-                                    const TrainResult& result) {
-  ReportedResult reported;
-  reported.updates = trained.progress.updates;
-  reported.epochs = job.to_epochs(trained.progress.updates);
-  reported.test_accuracy = trained.test_accuracy();
-  reported.test_loss = trained.test_loss();
-  reported.measures = make_metrics_report(result.metrics, job.data.train->labels.labels);
-  if (job.options.has_train_metrics) reported.objective = trained.objective;
-  if (trained.solution) reported.optimality_gap = trained.solution->gap;
-  reported.nonzero_weights = result.model.nonzero_weights();
-  reported.elapsed_seconds = trained.progress.train_s;
-  reported.diverged = trained.has_diverged;
-  const std::string advice =
-      trained.has_diverged ? std::string(sgd::kDivergedWarning) : find_advice(job, trained, result);
-  if (!advice.empty()) reported.advice = advice;
-  return reported;
+/// Returns NodeReport::train.
+boost::json::object describe_command(const TrainJob& job, const TrainingOutcome& trained) {
+  const LearnOptions& learn = job.learn;
+  return {{"data", learn.train},
+          {"test", learn.test},
+          {"init", learn.init.string()},
+          {"threads", learn.threads},
+          {"instructions", sgd::to_string(learn.instructions)},
+          {"load_seconds", job.data.load_s},
+          {"nonzeros", trained.progress.nonzeros},
+          {"unknown_test_labels", job.data.unknown_test_labels},
+          {"data_warnings", list_data_warnings(job.data)},
+          {"search", job.search}};
 }
 
 }  // namespace
@@ -119,154 +111,105 @@ void print_start(const TrainJob& job) {
 void print_evaluation(const TrainJob& job, const TrainingOutcome& trained,
                       const LocalProgress& before) {
   const LocalProgress& progress = trained.progress;
+  const sgd::EvaluationReport& evaluation = trained.evaluation;
   if (job.progress_format == ProgressFormat::kJson) {
     print_json_event(stdout, LogLevel::kEvaluations, "evaluation",
                      {{"t_seconds", progress.train_s},
-                      {"epoch", job.to_epochs(progress.updates)},
+                      {"epoch", job.spec.to_epochs(progress.updates)},
                       {"updates", progress.updates},
                       {"train_loss", progress.train_loss},
-                      {"test_loss", trained.test_loss()},
-                      primary_metric_field(trained)});
+                      {"test_loss", evaluation.test_loss},
+                      primary_metric_field(evaluation)});
   }
   if (job.progress_format != ProgressFormat::kText) return;
-  http::HistoryRow row{progress.train_s,        progress.updates,
-                       progress.train_loss,     trained.test_loss(),
-                       trained.test_accuracy(), job.to_epochs(progress.updates)};
+  http::HistoryRow row{progress.train_s,         progress.updates,
+                       progress.train_loss,      evaluation.test_loss,
+                       evaluation.test_accuracy, job.spec.to_epochs(progress.updates)};
   http::HistoryRow previous;
   previous.t_seconds = before.train_s;
   previous.updates = before.updates;
-  if (trained.test && trained.test->regression) row.test_rmse = trained.test->regression->rmse;
+  row.test_rmse = evaluation.test_rmse;
   const auto f1 =
-      trained.test && trained.test->f1 ? std::optional(trained.test->f1->micro) : std::nullopt;
+      std::isnan(evaluation.micro_f1) ? std::nullopt : std::optional(evaluation.micro_f1);
   print_to(stdout, "{}",
            format_evaluation_row(row, previous, sgd::is_regression(job.spec.settings.loss), f1));
   std::fflush(stdout);
 }
 
-std::string find_advice(const TrainJob& job, const TrainingOutcome& trained,
-                        const TrainResult& result) {
-  const std::string search = job.search.is_null() ? "--cv 5 --lambda 1e-4,1e-3,1e-2,1e-1" : "";
-  const std::string advice = sgd::describe_excess(job.spec, trained.excess);
-  return advice.empty() ? sgd::diagnose_model(trained.losses, result.metrics, search) : advice;
-}
-
 void print_result(const TrainJob& job, const TrainingOutcome& trained, const TrainResult& result) {
-  const auto& [progress, weights, test, losses, train_evaluation, objective, diverged, solution,
-               excess, history] = trained;
+  const sgd::EvaluationReport& evaluation = trained.evaluation;
+  const sgd::Solution* const solution = evaluation.solution.get();
+  const double objective = evaluation.objective;
+  const double seconds = trained.progress.train_s;
+  const bool has_test = job.data.test.has_value();
   if (job.progress_format == ProgressFormat::kJson) {
-    print_json_event(stdout, LogLevel::kEvaluations, "result",
-                     {{"objective", objective},
-                      {"lambda", result.model.settings->lambda},
-                      {"optimality_gap", optimality_gap(trained)},
-                      {"diverged", diverged},
-                      {"train_accuracy", train_evaluation.accuracy()},
-                      primary_metric_field(trained),
-                      {"t_seconds", progress.train_s}});
+    print_json_event(
+        stdout, LogLevel::kEvaluations, "result",
+        {{"objective", objective},
+         {"lambda", result.model.settings->lambda},
+         {"optimality_gap", solution && solution->gap ? *solution->gap : sgd::kUnknown},
+         {"diverged", evaluation.has_diverged},
+         {"train_accuracy", evaluation.train_accuracy},
+         primary_metric_field(evaluation),
+         {"t_seconds", seconds}});
   }
   if (job.progress_format != ProgressFormat::kText) return;
   if (solution) print_prose(stdout, sgd::describe_finish(job.spec, *solution));
   std::string summary;
-  if (train_evaluation.regression) {
+  if (result.model.is_regression()) {
     summary += fmt::format("objective {}, train RMSE {}", http::format_rounded(objective),
-                           http::format_rounded(train_evaluation.regression->rmse));
+                           http::format_rounded(evaluation.train_rmse));
   } else {
     summary += fmt::format("objective {:.6f}, train accuracy {}", objective,
-                           http::format_percent(train_evaluation.accuracy(), "%"));
-    if (test)
-      summary +=
-          fmt::format(", test accuracy {}", highlight(http::format_percent(test->accuracy(), "%")));
+                           http::format_percent(evaluation.train_accuracy, "%"));
+    if (has_test)
+      summary += fmt::format(", test accuracy {}",
+                             highlight(http::format_percent(evaluation.test_accuracy, "%")));
   }
-  if (test && test->f1) {
-    summary += fmt::format(", micro-F1 {:.4f}, macro-F1 {:.4f}", test->f1->micro, test->f1->macro);
+  if (!std::isnan(evaluation.micro_f1)) {
+    summary +=
+        fmt::format(", micro-F1 {:.4f}, macro-F1 {:.4f}", evaluation.micro_f1, evaluation.macro_f1);
   }
   if (job.spec.settings.l1 > 0) {
     summary += fmt::format(", {} of {} weights are nonzero", result.model.nonzero_weights(),
-                           weights.w.size());
+                           job.spec.layout().sum_count());
   }
-  print_prose(stdout, fmt::format("{}; trained in {:.4f} s", summary, progress.train_s));
-  if (!test && job.options.folds == 0) {
+  print_prose(stdout, fmt::format("{}; trained in {:.4f} s", summary, seconds));
+  if (!has_test && job.options.folds == 0) {
     print_prose(stdout,
                 fmt::format("{} on new rows is unknown without test data; --test 10% measures it",
-                            train_evaluation.regression ? "the error" : "the accuracy"));
+                            result.model.is_regression() ? "the error" : "the accuracy"));
   }
-  const std::string advice = find_advice(job, trained, result);
-  if (!advice.empty() && !diverged) print_prose(stdout, advice);
+  const auto advice = sgd::advise(job.spec, evaluation, trained.history, trained.stop_reason);
+  if (advice && !evaluation.has_diverged) print_prose(stdout, *advice);
   const auto& labels = job.data.train->labels.labels;
-  if (test)
-    print_prose(stdout, format_metrics(result.metrics, labels, result.feature_info.classes));
+  if (has_test)
+    print_prose(stdout, format_metrics(evaluation.metrics, labels, result.feature_info.classes));
   print_prose(stdout, sgd::format_feature_importance(
                           sgd::rank_features(result.model, result.feature_info),
-                          result.metrics.relative_error(), result.model.is_regression()));
+                          evaluation.metrics.relative_error(), result.model.is_regression()));
 }
 
-boost::json::object make_report(const TrainJob& job, const TrainingOutcome& trained,
-                                const TrainResult& result) {
-  const LearnOptions& learn = job.learn;
-  const sgd::TrainingSet& train = *job.data.train;
-  const auto& test = trained.test;
-  boost::json::object report = {
-      {"version", std::string(version())},
-      {"train", learn.train},
-      {"test", learn.test},
-      {"loss", sgd::to_string(job.spec.settings.loss)},
-      {"lambda", result.model.settings->lambda},
-      {"l1", job.spec.settings.l1},
-      {"class_weight", learn.class_weight.to_string()},
-      {"init", learn.init.string()},
-      {"bias", learn.bias},
-      {"seed", std::to_string(job.spec.settings.seed)},
-      {"threads", learn.threads},
-      {"instructions", sgd::to_string(learn.instructions)},
-      {"rows", train.rows.row_count()},
-      {"calibration_rows", calibration_rows(job.spec).count()},
-      {"features", train.rows.feature_count()},
-      {"labels", train.labels.labels.size()},
-      {"multilabel", train.labels.is_multilabel},
-      {"load_s", job.data.load_s},
-      {"train_s", trained.progress.train_s},
-      {"updates", trained.progress.updates},
-      {"epochs", job.to_epochs(trained.progress.updates)},
-      {"nonzeros", trained.progress.nonzeros},
-      {"train_accuracy", trained.train_evaluation.accuracy()},
-      {"train_loss", trained.train_evaluation.mean_loss},
-      {"test_accuracy", trained.test_accuracy()},
-      {"test_loss", trained.test_loss()},
-      {"objective", trained.objective},
-      {"exact_passes", trained.solution ? trained.solution->passes : 0},
-      {"optimality_gap", optimality_gap(trained)},
-      {"warning", sgd::describe_excess(job.spec, trained.excess)},
-      {"data_warnings", list_data_warnings(job.data)},
-      {"diverged", trained.has_diverged},
-      {"nonzero_weights", result.model.nonzero_weights()},
-      {"search", job.search},
-      {"measures", http::to_json(make_metrics_report(result.metrics, train.labels.labels))},
-  };
-  if (trained.train_evaluation.regression)
-    report["train_rmse"] = trained.train_evaluation.regression->rmse;
+NodeReport make_report(const TrainJob& job, const TrainingOutcome& trained,
+                       const TrainResult& result) {
+  NodeReport report = make_job_report(job.spec, trained.progress.updates, trained.evaluation);
+  report.node.state = trained.stop_reason == sgd::stop_reason::kInterrupted ? "left" : "finished";
+  report.train = describe_command(job, trained);
+  ReportedResult& reported = report.result;
+  reported.nonzero_weights = result.model.nonzero_weights();
+  reported.elapsed_seconds = trained.progress.train_s;
+  reported.stop_reason = trained.stop_reason;
+  reported.advice = sgd::advise(job.spec, trained.evaluation, trained.history, trained.stop_reason);
   if (!job.options.has_train_metrics) {
-    for (const auto* key : {"objective", "train_accuracy", "train_loss", "train_rmse"})
-      report.erase(key);
-  }
-  if (train.labels.is_multilabel) {
-    report["micro_f1"] = test ? test->f1->micro : sgd::kUnknown;
-    report["macro_f1"] = test ? test->f1->macro : sgd::kUnknown;
-    report["unknown_test_labels"] = job.data.unknown_test_labels;
+    reported.objective = reported.train_loss = sgd::kUnknown;
+    reported.train_accuracy = reported.train_rmse = sgd::kUnknown;
   }
   return report;
 }
 
 std::string make_html_report(const TrainJob& job, const TrainingOutcome& trained,
                              const TrainResult& result) {
-  const bool is_interrupted = *job.limits.is_interrupted;
-  sgd::RunSettings settings = job.spec.settings;
-  settings.lambda = result.model.settings->lambda;
-  NodeReport report;
-  report.node.state = is_interrupted ? "left" : "finished";
-  report.version = version();
-  report.run = to_reported_run(job.spec);
-  report.settings = settings_to_json(settings);
-  report.result = make_reported_result(job, trained, result);
-  if (is_interrupted) report.result.stop_reason = "interrupted";
+  const NodeReport report = make_report(job, trained, result);
   const DataNames names{job.learn.train, result.feature_info.classes,
                         to_feature_effects(sgd::rank_features(result.model, result.feature_info))};
   return render_html_report(report, trained.history, /*files=*/{}, names);

@@ -322,32 +322,6 @@ std::expected<void, std::string> validate_split(const LearnOptions& learn,
   return {};
 }
 
-std::string_view diagnose_split(const std::vector<sgd::SegmentSummary>& segments,
-                                std::size_t members) {
-  if (members < 2) return {};
-  const auto rows = static_cast<double>(sgd::count_segment_rows(segments));
-  double mean = 0;
-  double mean_square = 0;
-  for (const sgd::SegmentSummary& segment : segments) {
-    mean += segment.label_sum / rows;
-    mean_square += segment.label_squares / rows;
-  }
-  // The variance of a member's mean label if segments are assigned at random.
-  double variance_of_shares = 0;
-  // The size of the largest segment, relative to one member's fair share of the rows.
-  double largest = 0;
-  for (const sgd::SegmentSummary& segment : segments) {
-    const auto size = static_cast<double>(segment.rows);
-    variance_of_shares +=
-        static_cast<double>(members) * std::pow((segment.label_sum - mean * size) / rows, 2);
-    largest = std::max(largest, static_cast<double>(members) * size / rows);
-  }
-  if (variance_of_shares > (mean_square - mean * mean) / 16) {
-    return "the files are sorted by label, so the model may be much worse than it could be";
-  }
-  return largest > 1.5 ? "there are too few files to give all nodes equal shares" : "";
-}
-
 std::uint64_t compute_text_id(const std::vector<sgd::TextSegment>& segments) {
   std::uint64_t hash = 0;
   for (const sgd::TextSegment& segment : segments) hash = sgd::mix64(hash + segment.bytes);

@@ -32,12 +32,6 @@ namespace hogwild::daemon {
 [[nodiscard]] std::expected<void, std::string> validate_split(const LearnOptions& learn,
                                                               const sgd::RunSettings& settings);
 
-/// Returns a warning if dividing `segments` (byte ranges of the training files) among `members`
-/// nodes would train badly, because the text is sorted by label or the segments are too few.
-/// Otherwise returns an empty string.
-[[nodiscard]] std::string_view diagnose_split(const std::vector<sgd::SegmentSummary>& segments,
-                                              std::size_t members);
-
 /// Returns a nonzero hash of the sizes of `segments` (byte ranges of the training files), or 0 if
 /// there are none. Nodes compare it to check that they have the same files.
 [[nodiscard]] std::uint64_t compute_text_id(const std::vector<sgd::TextSegment>& segments);

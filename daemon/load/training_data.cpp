@@ -25,6 +25,7 @@
 #include "sgd/data/formats/cache_file.hpp"
 #include "sgd/data/load.hpp"
 #include "sgd/job/defaults.hpp"
+#include "sgd/job/stages/plan.hpp"
 #include "sgd/job/summary_collector.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
 
@@ -496,37 +497,7 @@ std::optional<TrainingData> standardize_copy(TrainingData& data, const sgd::RunS
 }
 
 sgd::RunConstants compute_run_constants(const TrainingData& data) {
-  const sgd::TrainingSet& train = *data.train;
-  sgd::RunConstants constants;
-  constants.rows = train.rows.row_count();
-  constants.scale_exponent = std::ilogb(train.scale.factor);
-  constants.train_fingerprint = train.fingerprint;
-  constants.test_fingerprint = data.test_fingerprint;
-  constants.labels = train.labels;
-  if (train.labels.is_regression()) {
-    constants.positive_shares = {0};
-    constants.target_stats = sgd::compute_target_stats(train.rows);
-  } else {
-    constants.positive_shares = sgd::compute_positive_shares(train.rows.labels());
-  }
-  constants.mean_weight = train.rows.labels().mean_weight();
-  constants.preconditioner = sgd::compute_preconditioner(train.mean_square, constants.rows);
-  constants.feature_ids.assign(train.feature_index.features().begin(),
-                               train.feature_index.features().end());
-  if (const sgd::Standardization& standardization = data.standardization;
-      standardization.changes_rows()) {
-    constants.feature_scale = standardization.factor;
-    for (float& factor : constants.feature_scale) factor /= standardization.common_factor;
-    constants.outliers = standardization.outliers;
-    constants.feature_mean = standardization.mean;
-    for (float& mean : constants.feature_mean)
-      mean *= standardization.common_factor / train.scale.factor;
-  }
-  return constants;
-}
-
-sgd::RowSpan calibration_rows(const sgd::RunSpec& spec) {
-  return {spec.trained_rows(), spec.constants.rows};
+  return sgd::compute_run_constants(*data.train, data.standardization, data.test_fingerprint);
 }
 
 std::expected<void, std::string> validate_calibration_rows(const LearnOptions& learn,

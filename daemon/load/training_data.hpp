@@ -39,6 +39,7 @@
 #include "sgd/data/training/training_rows.hpp"
 #include "sgd/job/data_summary.hpp"
 #include "sgd/job/run_spec.hpp"
+#include "sgd/job/stages/job_rows.hpp"
 #include "sgd/learn/metrics/evaluate.hpp"
 
 namespace hogwild::daemon {
@@ -230,9 +231,12 @@ struct FetchedData {
 /// the labels, and the order and scaling of the features. REQUIRES: data.train is set.
 [[nodiscard]] sgd::RunConstants compute_run_constants(const TrainingData& data);
 
-/// Returns the rows at the end of the training set that are reserved for calibrating probabilities,
-/// and so are not trained on. The range may be empty.
-[[nodiscard]] sgd::RowSpan calibration_rows(const sgd::RunSpec& spec);
+/// Returns a view of the rows in `data`, which must outlive it.
+[[nodiscard]] inline sgd::JobRows to_job_rows(const TrainingData& data) {
+  return {data.train ? &data.train->rows : nullptr, data.test ? &*data.test : nullptr,
+          data.initial.get()};
+}
+
 /// Checks that a training set of `rows` rows is large enough to calibrate the probabilities of a
 /// model with `loss`, if `learn` asks for that. The error is a message for the user.
 [[nodiscard]] std::expected<void, std::string> validate_calibration_rows(const LearnOptions& learn,

@@ -10,7 +10,7 @@
 #include "daemon/node/node.hpp"
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/exit_code.hpp"
-#include "daemon/training/state_evaluation.hpp"
+#include "daemon/training/folds.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -107,8 +107,11 @@ void Node::handle(const sgd::command::Evaluate& command) {
         const auto start = Clock::now();
         const unsigned threads = request.is_final ? all_threads : 1;
         const auto is_cancelled = [&] { return cancels_finish.load(std::memory_order_relaxed); };
-        auto report = evaluate_state(request, *spec, *rule, data.get(),
-                                     {threads, instructions, is_cancelled});
+        const sgd::EvaluationOptions options{
+            .resources = {threads, instructions, is_cancelled},
+            .train_fold = data ? make_fold_trainer(*data, *spec) : nullptr};
+        auto report = sgd::evaluate_state(request, *spec, *rule,
+                                          data ? to_job_rows(*data) : sgd::JobRows(), options);
         return std::pair(std::move(report), sgd::seconds_between(start, Clock::now()));
       },
       [this](const auto& result) {

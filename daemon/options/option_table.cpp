@@ -170,9 +170,9 @@ constexpr OptionSpec kOptions[] = {
     {"max-time", kTimeValue, kLearning, {}, "no limit",
      "Stop after this much time, measured from the first update.",
      member_target<&Options::stop, &StopOptions::max_time>(), ValueRange{0.001, kSecondsPerYear}},
-    {"min-loss", "X", kNodes, {}, "off",
-     "Stop when the validation loss falls below X. For --loss squared and huber, X is the RMSE. A "
-     "lower X gives a better model, but takes longer.",
+    {"min-loss", "X", kLearning, {}, "off",
+     "Stop when the test loss falls to X. For --loss squared and huber, X is the RMSE. It needs "
+     "--test. If X is not reached, the run ends after --epochs or their default.",
      member_target<&Options::stop, &StopOptions::min_loss>(), ValueRange{0, 1e6}},
     {"early-stopping", "K", kLearning, {}, "off",
      "Stop after K epochs without a relative improvement of 1e-4 in the test loss. The result is "

@@ -253,6 +253,14 @@ void validate_learning(const Options& options, UsageErrors& errors) {
   errors.add_if(learn.holdout_fraction() && learn.train.empty(),
                 "--test {}: a percentage needs training data; add --train, or use --test DATA",
                 learn.test);
+  // A joiner gets the test rows from its run.
+  const bool states_job =
+      !learn.train.empty() && (options.join.empty() || options.explicit_options.contains("expect"));
+  for (const auto& [name, is_set] : {std::pair("min-loss", options.stop.min_loss > 0.0),
+                                     {"early-stopping", options.stop.early_stopping > 0U}}) {
+    errors.add_if(is_set && states_job && learn.test.empty(),
+                  "--{}: it needs a test loss; add --test DATA or --test 10%", name);
+  }
 }
 
 void validate_network(const Options& options, UsageErrors& errors) {
@@ -304,18 +312,6 @@ void validate_model_files(const Options& options, UsageErrors& errors) {
   }
 }
 
-/// Rejects runs that could never end.
-void validate_termination(const Options& options, UsageErrors& errors) {
-  const StopOptions& stop = options.stop;
-  const bool has_no_test_data = !options.learn.train.empty() && options.learn.test.empty() &&
-                                options.join.empty() && options.expect == 1;
-  errors.add_if(
-      stop.min_loss && has_no_test_data && !stop.epochs && !stop.updates && !stop.max_time,
-      "--min-loss: it needs a validation loss; add --test DATA or --test 10%");
-  errors.add_if(options.command != kNodeCommand && options.mode == NodeMode::kIdle,
-                "--mode idle: no node would train; expected async or sync");
-}
-
 /// Rejects options that contradict each other.
 void validate_combinations(const Options& options, UsageErrors& errors) {
   if ((options.command & (kNodeCommand | kLocalCommand | kDemoCommand)) != 0) {
@@ -324,7 +320,8 @@ void validate_combinations(const Options& options, UsageErrors& errors) {
     if (options.shard) validate_shard(options, errors);
     errors.add_if(options.learn.shard_id && !options.shard, "--shard-id: expected --shard too");
     validate_model_files(options, errors);
-    validate_termination(options, errors);
+    errors.add_if(options.command != kNodeCommand && options.mode == NodeMode::kIdle,
+                  "--mode idle: no node would train; expected async or sync");
   } else if (options.command == kTrainCommand && !options.learn.train.empty()) {
     validate_learning(options, errors);
   } else if ((options.command & (kDataConvertCommand | kDataInfoCommand)) != 0) {

@@ -7,6 +7,9 @@
 #include <cstring>
 
 #include "daemon/os/exit_code.hpp"
+#include "daemon/os/version.hpp"
+#include "sgd/data/features/recipe.hpp"
+#include "sgd/job/stages/advice.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -37,6 +40,47 @@ json::value setting_to_json(std::string_view name, const std::string& text) {
   // Keep whole numbers as JSON integers.
   if (const auto count = http::parse_integer<std::int64_t>(text, 0, INT64_MAX)) return *count;
   return *number;
+}
+
+ReportedRun to_reported_run(const sgd::RunSpec& spec) {
+  const auto format_hash = [](std::uint64_t hash) {
+    return hash == 0 ? std::nullopt : std::optional(sgd::hex(hash));
+  };
+  const sgd::RunConstants& constants = spec.constants;
+  return {.id = format_hash(spec.id.bits),
+          .rows = constants.rows,
+          .calibration_rows = constants.rows - spec.trained_rows(),
+          .features = constants.preconditioner.size(),
+          .labels = constants.labels.labels.size(),
+          .multilabel = constants.labels.is_multilabel,
+          .train_fingerprint = format_hash(constants.train_fingerprint),
+          .test_fingerprint = format_hash(constants.test_fingerprint),
+          .row_scale = std::ldexp(1.0, constants.scale_exponent)};
+}
+
+ReportedResult to_reported_result(const sgd::RunSpec& spec, std::uint64_t updates,
+                                  const sgd::EvaluationReport& evaluation) {
+  ReportedResult result;
+  result.updates = updates;
+  result.epochs = spec.to_epochs(updates);
+  result.test_accuracy = evaluation.test_accuracy;
+  result.test_loss = evaluation.test_loss;
+  if (spec.constants.labels.is_multilabel) {
+    result.micro_f1 = evaluation.micro_f1;
+    result.macro_f1 = evaluation.macro_f1;
+  }
+  result.measures = make_metrics_report(evaluation.metrics, spec.constants.labels.labels);
+  result.objective = evaluation.objective;
+  result.train_loss = evaluation.train_loss;
+  result.train_accuracy = evaluation.train_accuracy;
+  result.train_rmse = evaluation.train_rmse;
+  if (evaluation.solution) {
+    result.exact_passes = evaluation.solution->passes;
+    result.optimality_gap = evaluation.solution->gap;
+  }
+  result.far_from_optimum = sgd::is_far_from_optimum(evaluation);
+  result.diverged = evaluation.has_diverged;
+  return result;
 }
 
 }  // namespace
@@ -76,17 +120,19 @@ std::optional<std::string> find_link(const std::optional<ReportedLinks>& links,
   return {};
 }
 
-ReportedRun to_reported_run(const sgd::RunSpec& spec) {
-  const sgd::RunConstants& constants = spec.constants;
-  return {sgd::hex(spec.id),
-          constants.rows,
-          constants.preconditioner.size(),
-          constants.labels.labels.size(),
-          constants.labels.is_multilabel,
-          sgd::hex(constants.train_fingerprint),
-          constants.test_fingerprint == 0 ? std::nullopt
-                                          : std::optional(sgd::hex(constants.test_fingerprint)),
-          std::ldexp(1.0, constants.scale_exponent)};
+NodeReport make_job_report(const sgd::RunSpec& spec, std::uint64_t updates,
+                           const sgd::EvaluationReport& evaluation) {
+  // Reports may be uploaded, so class names, which are user data, are replaced by class numbers.
+  sgd::RunSettings settings = spec.settings;
+  settings.class_weight =
+      settings.class_weight.with_numeric_labels(sgd::parse_class_names(spec.recipe));
+  settings.lambda = spec.final_lambda(evaluation.solution.get());
+  NodeReport report;
+  report.version = version();
+  report.run = to_reported_run(spec);
+  report.settings = settings_to_json(settings);
+  report.result = to_reported_result(spec, updates, evaluation);
+  return report;
 }
 
 }  // namespace hogwild::daemon

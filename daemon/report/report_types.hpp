@@ -19,7 +19,7 @@
 #include "http/api/timeline.hpp"
 #include "sgd/job/outcome.hpp"
 #include "sgd/job/run_spec.hpp"
-#include "sgd/learn/metrics/history.hpp"
+#include "sgd/learn/metrics/evaluation_report.hpp"
 
 namespace hogwild::daemon {
 
@@ -65,23 +65,21 @@ BOOST_DESCRIBE_STRUCT(MemberChange, (), (time, name, event, evidence, t_seconds)
 
 /// Identifies a run and describes its data. This is the `run` object of report.json.
 struct ReportedRun {
-  std::string id;
-  std::uint64_t rows = 0;  ///< The number of training rows.
+  std::optional<std::string> id;       ///< Empty in `hogwild train`, as is `train_fingerprint`.
+  std::uint64_t rows = 0;              ///< The number of training rows.
+  std::uint64_t calibration_rows = 0;  ///< How many of them were reserved for --probabilities.
   std::uint64_t features = 0;
-  std::uint64_t labels = 0;                     ///< The number of distinct labels.
-  bool multilabel = false;                      ///< True if a row may have several labels.
-  std::string train_fingerprint;                ///< A hash of the training data, in hex.
-  std::optional<std::string> test_fingerprint;  ///< Empty without test data.
+  std::uint64_t labels = 0;                      ///< The number of distinct labels.
+  bool multilabel = false;                       ///< True if a row may have several labels.
+  std::optional<std::string> train_fingerprint;  ///< A hash of the training data, in hex.
+  std::optional<std::string> test_fingerprint;   ///< Empty without test data.
   double row_scale = 0;  ///< The power of two by which feature values were multiplied for training.
   std::optional<std::string> resumed_from{};  ///< The run id of the checkpoint, if one was resumed.
   std::optional<std::uint64_t> resumed_updates{};  ///< The update count of that checkpoint.
 };
 BOOST_DESCRIBE_STRUCT(ReportedRun, (),
-                      (id, rows, features, labels, multilabel, train_fingerprint, test_fingerprint,
-                       row_scale, resumed_from, resumed_updates))
-
-/// Returns the id of the run `spec`, and the size and the fingerprints of its data.
-[[nodiscard]] ReportedRun to_reported_run(const sgd::RunSpec& spec);
+                      (id, rows, calibration_rows, features, labels, multilabel, train_fingerprint,
+                       test_fingerprint, row_scale, resumed_from, resumed_updates))
 
 /// The outcome of a run and the metrics of its model. This is the `result` object of report.json.
 struct ReportedResult {
@@ -96,6 +94,11 @@ struct ReportedResult {
   http::Omissible<double> micro_f1, macro_f1;  ///< Present only for multi-label data.
   std::optional<MetricsReport> measures;       ///< Detailed test metrics. Empty without test data.
   double objective = sgd::kUnknown;  ///< The mean training loss plus the regularization term.
+  double train_loss = sgd::kUnknown;
+  double train_accuracy = sgd::kUnknown;
+  double train_rmse = sgd::kUnknown;
+  std::uint64_t exact_passes = 0;  ///< The passes of the exact finish.
+  bool far_from_optimum = false;   ///< True if SGD alone has left the objective far too high.
   /// A proven bound on (objective − minimum)/objective, if exact passes finished the run.
   std::optional<double> optimality_gap;
   std::optional<std::uint64_t> nonzero_weights;  ///< Empty if no model was written.
@@ -116,6 +119,7 @@ struct ReportedResult {
 BOOST_DESCRIBE_STRUCT(ReportedResult, (),
                       (outcome, outcome_reason, digest, state_digest, updates, epochs,
                        test_accuracy, test_loss, micro_f1, macro_f1, measures, objective,
+                       train_loss, train_accuracy, train_rmse, exact_passes, far_from_optimum,
                        optimality_gap, nonzero_weights, elapsed_seconds, stop_reason, advice,
                        diverged, sampling, partial, unreached, lost, nodes, missing_rows, shards))
 
@@ -141,6 +145,8 @@ struct NodeReport {
   /// The run's settings, as an object that is keyed by flag name.
   boost::json::value settings;
   ReportedResult result;
+  /// The facts that only `hogwild train` reports. They may quote the data, so nodes leave it null.
+  boost::json::value train;
   std::vector<ReportedNode> nodes;     ///< All known members, sorted by name.
   std::vector<MemberChange> members;   ///< The membership events, oldest first.
   http::Timeline timeline;             ///< The throughput of each node, and the events of the run.
@@ -163,7 +169,12 @@ struct NodeReport {
   }
 };
 BOOST_DESCRIBE_STRUCT(NodeReport, (),
-                      (node, version, run, settings, result, nodes, members, timeline, links,
+                      (node, version, run, settings, result, train, nodes, members, timeline, links,
                        upload))
+
+/// Builds the part of a report that all commands share: the version, the run `spec`, its settings,
+/// and the metrics after `updates` updates. `evaluation` is the final evaluation, or is empty.
+[[nodiscard]] NodeReport make_job_report(const sgd::RunSpec& spec, std::uint64_t updates,
+                                         const sgd::EvaluationReport& evaluation);
 
 }  // namespace hogwild::daemon

@@ -7,38 +7,25 @@
 #include <cmath>
 
 #include "daemon/os/version.hpp"
-#include "sgd/data/features/recipe.hpp"
-#include "sgd/job/exact_finish.hpp"
+#include "sgd/job/stages/advice.hpp"
 
 namespace hogwild::daemon {
 namespace {
 
 void add_final_record(const sgd::RunSpec& run, const sgd::FinalRecord& record,
                       ReportedResult& result) {
-  const sgd::RunResult& final_result = record.result;
-  result.test_accuracy = final_result.test_accuracy;
-  result.test_loss = final_result.test_loss;
-  if (result.micro_f1) result.micro_f1 = final_result.micro_f1;
-  if (result.macro_f1) result.macro_f1 = final_result.macro_f1;
-  result.measures = make_metrics_report(final_result.metrics, run.constants.labels.labels);
-  result.objective = final_result.objective;
-  if (final_result.solution) result.optimality_gap = final_result.solution->gap;
-  result.elapsed_seconds = final_result.elapsed_s;
+  result.elapsed_seconds = record.result.elapsed_s;
   result.stop_reason = record.stop.reason;
   result.advice = diagnose_final_model(run, record);
-  result.diverged = final_result.has_diverged;
   result.missing_rows = record.missing_rows();
   result.shards = list_shards(record);
 }
 
-ReportedResult make_result(const sgd::Run& run) {
+/// Adds the facts that only a cluster has to `result`.
+void add_cluster_result(const sgd::Run& run, ReportedResult& result) {
   const sgd::RunSpec& spec = *run.spec();
   const sgd::Replica& replica = *run.replica();
-  ReportedResult result;
   result.state_digest = sgd::hex(replica.digest());
-  result.updates = replica.sums().updates();
-  result.epochs = static_cast<double>(*result.updates) / static_cast<double>(spec.trained_rows());
-  if (spec.constants.labels.is_multilabel) result.micro_f1 = result.macro_f1 = sgd::kUnknown;
   if (run.final_record()) add_final_record(spec, *run.final_record(), result);
   result.sampling = to_sampling_info(replica);
   if (const auto outcome = run.outcome()) {
@@ -49,7 +36,6 @@ ReportedResult make_result(const sgd::Run& run) {
   result.unreached = run.confirmation().unreached;
   result.lost = run.confirmation().lost;
   result.nodes = run.confirmation().confirmed;
-  return result;
 }
 
 /// Returns a warning that names the shards which missed a part of the run, if there are any.
@@ -93,20 +79,9 @@ std::vector<http::ShardInfo> list_shards(const sgd::FinalRecord& record) {
 
 std::optional<std::string> diagnose_final_model(const sgd::RunSpec& run,
                                                 const sgd::FinalRecord& record) {
-  if (record.result.has_diverged) return std::string(sgd::kDivergedWarning);
-  if (auto warning = describe_absent_shards(record)) return warning;
-  sgd::RecentLosses losses;
-  const std::string& reason = record.stop.reason;
-  if (!record.result.solution &&
-      (reason == "epochs" || reason == "updates" || reason == "max_time")) {
-    if (auto warning = sgd::describe_excess(run, record.result.excess); !warning.empty())
-      return warning;
-    // With private test rows, the last point covers other rows than the points before it.
-    for (const auto& point : record.history)
-      losses.add(point.train_loss, run.settings.has_private_test ? sgd::kUnknown : point.test_loss);
-  }
-  std::string advice = sgd::diagnose_model(losses, record.result.metrics);
-  return advice.empty() ? std::nullopt : std::optional(std::move(advice));
+  if (auto warning = describe_absent_shards(record); warning && !record.result.has_diverged)
+    return warning;
+  return sgd::advise(run, record.result, record.history, record.stop.reason);
 }
 
 std::optional<http::SamplingInfo> to_sampling_info(const sgd::Replica& replica) {
@@ -120,19 +95,13 @@ NodeReport make_node_report(const sgd::Run& run) {
   NodeReport report;
   report.version = version();
   if (run.spec() == nullptr) return report;
-  const sgd::RunSpec& spec = *run.spec();
-  report.run = to_reported_run(spec);
+  report = make_job_report(*run.spec(), run.replica()->sums().updates(),
+                           run.final_record() ? run.final_record()->result : sgd::RunResult());
   if (const auto& resumed = run.joined()->resumed()) {
     report.run->resumed_from = report.run->id;
     report.run->resumed_updates = resumed->updates;
   }
-  // Reports may be uploaded, so class names, which are user data, are replaced by class numbers.
-  sgd::RunSettings settings = spec.settings;
-  settings.class_weight =
-      settings.class_weight.with_numeric_labels(sgd::parse_class_names(spec.recipe));
-  settings.lambda = spec.final_lambda(run.solution());
-  report.settings = settings_to_json(settings);
-  report.result = make_result(run);
+  add_cluster_result(run, report.result);
   return report;
 }
 

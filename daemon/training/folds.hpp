@@ -4,14 +4,10 @@
 
 #include "daemon/load/training_data.hpp"
 #include "daemon/training/local_trainer.hpp"
+#include "sgd/job/stages/conclusion.hpp"
 
 // Models that are trained without some of the rows, so that those rows can judge them.
 namespace hogwild::daemon {
-
-/// Returns fold `index` of `folds` consecutive, nearly equal ranges of `rows` shuffled rows.
-[[nodiscard]] constexpr sgd::RowSpan fold_rows(std::uint64_t rows, unsigned folds, unsigned index) {
-  return {rows * index / folds, rows * (index + 1) / folds};
-}
 
 /// Trains the run `spec` on the training rows of `data` without those in `excluded`, including its
 /// exact finish. It uses one thread, and is reproducible. Returns nullopt if training overflowed.
@@ -21,11 +17,9 @@ namespace hogwild::daemon {
                                                         const LocalLimits& limits,
                                                         const sgd::Kernels& kernels);
 
-/// Returns the sigmoids that turn the scores of `weights`, the final model of `spec`, into
-/// probabilities, or none if the run does not calibrate. They are fitted to the reserved rows.
-/// Small data reserve none, and use the scores of five-fold cross-validation instead, as LIBSVM
-/// does. REQUIRES: `data` has all training rows.
-[[nodiscard]] sgd::Sigmoids calibrate(const TrainingData& data, const sgd::RunSpec& spec,
-                                      const sgd::Weights& weights, unsigned threads);
+/// Returns the trainer with which the run `spec` calibrates its probabilities. Its models do not
+/// depend on the CPU. `data` and `spec` must outlive it.
+[[nodiscard]] sgd::FoldTrainer make_fold_trainer(const TrainingData& data,
+                                                 const sgd::RunSpec& spec);
 
 }  // namespace hogwild::daemon

@@ -68,11 +68,13 @@ std::vector<GridSearchResult> run_grid_search(const TrainingData& data, const sg
   sgd::parallel_for(results.size() * models, plan.threads, [&](std::size_t job) {
     GridSearchResult& result = results[job / models];
     const auto index = static_cast<unsigned>(job % models);
-    const sgd::RowSpan excluded = plan.folds == 0 ? sgd::RowSpan{rows.row_count(), rows.row_count()}
-                                                  : fold_rows(rows.row_count(), plan.folds, index);
+    const sgd::RowSpan excluded = plan.folds == 0
+                                      ? sgd::RowSpan{rows.row_count(), rows.row_count()}
+                                      : sgd::fold_rows(rows.row_count(), plan.folds, index);
     sgd::RunSpec trial = spec;
     trial.settings.lambda = result.lambda;
-    const auto trained = train_without(data, trial, excluded, plan.limits, kernels);
+    const auto trained =
+        train_without(data, trial, excluded, to_local_limits(spec.settings), kernels);
     const sgd::Weights weights = trained.value_or(sgd::Weights{
         std::vector<double>(spec.layout().sum_count()), std::vector<double>(rows.output_count())});
     const auto class_weight = spec.class_weights();

@@ -16,7 +16,6 @@ struct GridSearchPlan {
   /// The number of cross-validation folds. If it is 0, each model is trained on all training rows
   /// and scored on the test rows.
   unsigned folds = 0;
-  LocalLimits limits;    ///< When to stop training each model.
   unsigned threads = 1;  ///< The number of models to train in parallel.
 };
 

@@ -132,7 +132,7 @@ bool LocalTrainer::is_done() const {
 
 std::uint64_t LocalTrainer::next_evaluation_epoch() const {
   const std::uint64_t done = sums_.updates() / row_count_;
-  if (!is_small_ || done == 0) return done + 1;
+  if (!is_small_ || limits_.evaluates_each_epoch || done == 0) return done + 1;
   return static_cast<std::uint64_t>(sgd::next_milestone_epoch(static_cast<double>(done)));
 }
 

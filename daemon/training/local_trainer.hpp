@@ -5,9 +5,7 @@
 //   WorkerPool        one thread per sgd::Worker; used both by nodes and by LocalTrainer
 //   TrainingSession   a node's pool for one run, with the state it shares with the network thread
 //   LocalTrainer      the training loop of `hogwild train`
-//   train_without     trains one fold, for run_grid_search() over lambda and for calibrate()
-//   evaluate_state    computes the metrics of a state for a node, off the network thread
-//   has_diverged      the final check that keeps a diverged model from being reported as a success
+//   train_without     trains one fold, for run_grid_search() over lambda and for the calibration
 //
 // The rows come from daemon/load/. The owner of a pool pushes row ranges into a queue. Each worker
 // pops ranges, trains its local copy of the model, and adds its gradients to a pending delta. A
@@ -34,7 +32,16 @@ struct LocalLimits {
   double max_time_s = 0;      ///< Training time, excluding evaluations.
   /// If not null, training ends soon after this flag becomes true.
   const std::atomic<bool>* is_interrupted = nullptr;
+  bool evaluates_each_epoch = false;  ///< True if even small data are evaluated after each epoch.
 };
+
+/// Returns the limits of a job with `settings`.
+[[nodiscard]] inline LocalLimits to_local_limits(const sgd::RunSettings& settings) {
+  return {.epochs = settings.epochs,
+          .updates = settings.updates,
+          .max_time_s = settings.max_time_s,
+          .evaluates_each_epoch = settings.stops_on_test_loss()};
+}
 
 /// The progress of a LocalTrainer after a call of train_to_next_evaluation().
 struct LocalProgress {

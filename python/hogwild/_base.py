@@ -37,8 +37,8 @@ _Estimator = TypeVar("_Estimator", bound="SingleAlphaModel")
 
 
 def warn_if_unconverged(result: TrainingResult) -> None:
-    """Issue a ConvergenceWarning if the report of `hogwild train` says that training ended far from the optimum."""
-    if result.report.get("warning"):
+    """Issue a ConvergenceWarning if the report says that training ended far from the optimum."""
+    if result.report["result"]["far_from_optimum"]:
         message = f"training ended far from the optimum after {result.epochs:.0f} epochs; increase max_iter or alpha"
         warn(message, ConvergenceWarning)
 

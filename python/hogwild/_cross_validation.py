@@ -143,12 +143,12 @@ class HogwildClassifierCV(LinearClassifier):
         if isinstance(self.cv, Integral):
             options = [*make_learning_options(self, self.alphas, epochs), f"--cv={min(int(self.cv), len(targets))}"]
             result = self._train_classes(rows, targets, options, keeps_rows=True)
-            self.scores_ = np.array([setting["accuracies"] for setting in result.report["search"]["settings"]])
+            self.scores_ = np.array([setting["accuracies"] for setting in result.report["train"]["search"]["settings"]])
         else:  # the program cannot use a splitter's folds
             self.scores_ = self._search_with_splitter(X, y, sample_weight, epochs)
         alpha = self.alphas[self.scores_.mean(axis=1).argmax()]
         # The program's final model has the alpha with the lowest loss. Train again if another alpha is more accurate.
-        if result is None or alpha != result.report["search"]["best_lambda"]:
+        if result is None or alpha != result.report["train"]["search"]["best_lambda"]:
             result = self._train_classes(rows, targets, make_learning_options(self, [alpha], epochs))
         warn_if_unconverged(result)
         return self

@@ -21,7 +21,7 @@ class TrainingResult(NamedTuple):
     """The output of a run. It can be pickled."""
 
     model: Model
-    report: dict[str, Any]  # report.json; a node has its results under the key "result"
+    report: dict[str, Any]  # report.json
     feature_names: dict[int, str]  # by zero-based feature; empty for a matrix
 
     @classmethod
@@ -35,7 +35,7 @@ class TrainingResult(NamedTuple):
     @property
     def epochs(self) -> float:
         """The number of epochs that the run took."""
-        return self.report.get("result", self.report)["epochs"]
+        return self.report["result"]["epochs"]
 
 
 def read_feature_names(path: str | os.PathLike) -> dict[int, str]:
@@ -93,8 +93,9 @@ def train(
             raise_if_diverged(directory)
             raise
         result = TrainingResult.read(directory)
-    for message in result.report.get("data_warnings", []):
-        warn(reword(message))
+    if join is None:  # a node logs these warnings instead
+        for message in result.report["train"]["data_warnings"]:
+            warn(reword(message))
     return result
 
 
@@ -166,7 +167,7 @@ def raise_if_diverged(directory: str | os.PathLike) -> None:
     """Raise RuntimeError if `directory` has a report.json that marks the model as diverged."""
     path = Path(directory, "report.json")
     report = json.loads(path.read_bytes()) if path.exists() and path.stat().st_size else {}
-    if report.get("result", report).get("diverged", False):
+    if report and report["result"]["diverged"]:
         raise RuntimeError(
             "training diverged: the model fits X and y far worse than no model; "
             "try a larger max_iter, or clip extreme values in X"

@@ -284,7 +284,7 @@ class _ModelReader(MLReader):
         row = self.sparkSession.read.parquet(os.path.join(path, "data")).first()
         state = json.loads(row.state)
         result = TrainingResult(
-            parse_model(bytes(row.model)), {"epochs": state["epochs"]}, dict(state["feature_names"])
+            parse_model(bytes(row.model)), {"result": {"epochs": state["epochs"]}}, dict(state["feature_names"])
         )
         encoding = None
         if classes := state["classes"]:

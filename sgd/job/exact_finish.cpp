@@ -145,6 +145,7 @@ Solution finish_exactly(const RunSpec& spec, const TrainingRows& rows, RowSpan e
   rule.lambda *= factor;
   Solution solution = solve(rows, selected, rule, start, options);
   solution.lambda_ratio *= factor;
+  solution.is_cancelled = resources.is_cancelled && resources.is_cancelled();
   return solution;
 }
 
@@ -195,18 +196,6 @@ double estimate_excess(const RunSpec& spec, const TrainingRows& rows, const Weig
   constexpr double kNegligibleObjective = 1e-3;
   const double before = measure(weights);
   return (before - measure(better)) / (before + kNegligibleObjective * rule.loss_scale);
-}
-
-std::string describe_excess(const RunSpec& spec, double excess) {
-  constexpr double kMinReportedExcess = 0.1;
-  if (!(excess > kMinReportedExcess)) return {};
-  return fmt::format(
-      "training ended far from the optimum: the objective can still fall by {:.0f}%; {}",
-      100 * excess,
-      spec.settings.is_split ? "try more --epochs, or train without --split"
-      : spec.settings.loss == Loss::kHinge
-          ? "--loss logistic without a stopping limit ends with exact passes"
-          : "a run without a stopping limit ends with exact passes");
 }
 
 }  // namespace hogwild::sgd

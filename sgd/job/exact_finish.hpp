@@ -44,7 +44,4 @@ struct FinishOptions {
 [[nodiscard]] double estimate_excess(const RunSpec& spec, const TrainingRows& rows,
                                      const Weights& weights);
 
-/// Returns a warning if `excess`, the result of estimate_excess(), is large; otherwise "".
-[[nodiscard]] std::string describe_excess(const RunSpec& spec, double excess);
-
 }  // namespace hogwild::sgd

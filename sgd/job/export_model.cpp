@@ -135,10 +135,10 @@ LinearModel to_linear_model(const Weights& weights, const RunSpec& spec, const S
 }
 
 LinearModel to_linear_model(ModelState state, const RunSpec& spec, const UpdateRule& rule,
-                            const FeatureIndex* order) {
+                            const FeatureIndex* order, unsigned threads) {
   const Weights weights = state.weights(rule);
   state.sums.reset();
-  LinearModel model = to_linear_model(weights, spec, state.sigmoids, order);
+  LinearModel model = to_linear_model(weights, spec, state.sigmoids, order, threads);
   model.settings->lambda = spec.final_lambda(state.solution.get());
   return model;
 }

@@ -25,7 +25,7 @@ namespace hogwild::sgd {
 /// A copy of a node's model, which is cheap to take on the network thread and can be exported on
 /// another one.
 struct ModelState {
-  std::shared_ptr<const SumsSnapshot> sums{};  ///< Null if there is a solution.
+  std::shared_ptr<const SumsSnapshot> sums{};  ///< Unused if there is a solution.
   std::shared_ptr<const Solution> solution{};  ///< The result of the exact finish, or null.
   Sigmoids sigmoids{};
 
@@ -38,7 +38,8 @@ struct ModelState {
 /// Converts the model `state` of the run `spec`, whose update rule is `rule`, like the above.
 [[nodiscard]] LinearModel to_linear_model(ModelState state, const RunSpec& spec,
                                           const UpdateRule& rule,
-                                          const FeatureIndex* order = nullptr);
+                                          const FeatureIndex* order = nullptr,
+                                          unsigned threads = 1);
 
 /// Returns what is needed to explain the weights of `model` to a user. `model` supplies the
 /// features to describe, and the class and column names. `spec`, the run that trained it, supplies

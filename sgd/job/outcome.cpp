@@ -6,7 +6,8 @@ namespace hogwild::sgd {
 namespace {
 
 bool has_all_steps(const RunSpec& spec, const EvaluationReport& result) {
-  return (spec.settings.finish == Finish::kNone || result.solution != nullptr) &&
+  const bool is_finished = result.solution && !result.solution->is_cancelled;
+  return result.is_checked && (spec.settings.finish == Finish::kNone || is_finished) &&
          (!spec.is_calibrated() || !result.sigmoids.empty());
 }
 
@@ -14,6 +15,7 @@ std::optional<Shortfall> find_shortfall(const RunSpec& spec, const EvaluationRep
                                         const RunEnd& end) {
   if (end.is_interrupted) return Shortfall::kInterrupted;
   if (result.has_diverged) return Shortfall::kDiverged;
+  if (end.has_overflowed) return Shortfall::kOverflowed;
   if (end.missing_rows > 0) return Shortfall::kRowsMissing;
   if (!has_all_steps(spec, result)) return Shortfall::kStepSkipped;
   return std::nullopt;
@@ -34,6 +36,8 @@ std::optional<std::string_view> Outcome::reason() const {
       return "interrupted";
     case Shortfall::kDiverged:
       return "diverged";
+    case Shortfall::kOverflowed:
+      return "overflowed";
     case Shortfall::kRowsMissing:
       return "rows_missing";
     case Shortfall::kStepSkipped:

@@ -16,6 +16,7 @@ namespace hogwild::sgd {
 enum class Shortfall : std::uint8_t {
   kInterrupted,  ///< A signal or a failure ended the run before its limit.
   kDiverged,     ///< The model fits the training rows far worse than no model.
+  kOverflowed,   ///< A gradient sum grew too large, so the run stopped before its limit.
   kRowsMissing,  ///< The model lacks some of the job's training rows.
   kStepSkipped,  ///< A planned step after SGD, such as the exact finish, was not done.
 };
@@ -37,6 +38,7 @@ struct Outcome {
 /// The facts about the end of a run that its final evaluation does not show.
 struct RunEnd {
   bool is_interrupted = false;
+  bool has_overflowed = false;
   std::uint64_t missing_rows = 0;
   bool has_majority = true;  ///< True if a majority of the run's members hold this result.
 };

@@ -65,6 +65,31 @@ std::uint64_t count_segment_rows(const std::vector<SegmentSummary>& segments) {
   return rows;
 }
 
+std::string_view diagnose_split(const std::vector<SegmentSummary>& segments, std::size_t members) {
+  if (members < 2) return {};
+  const auto rows = static_cast<double>(count_segment_rows(segments));
+  double mean = 0;
+  double mean_square = 0;
+  for (const SegmentSummary& segment : segments) {
+    mean += segment.label_sum / rows;
+    mean_square += segment.label_squares / rows;
+  }
+  // The variance of a member's mean label if segments are assigned at random.
+  double variance_of_shares = 0;
+  // The size of the largest segment, relative to one member's fair share of the rows.
+  double largest = 0;
+  for (const SegmentSummary& segment : segments) {
+    const auto size = static_cast<double>(segment.rows);
+    variance_of_shares +=
+        static_cast<double>(members) * std::pow((segment.label_sum - mean * size) / rows, 2);
+    largest = std::max(largest, static_cast<double>(members) * size / rows);
+  }
+  if (variance_of_shares > (mean_square - mean * mean) / 16) {
+    return "the files are sorted by label, so the model may be much worse than it could be";
+  }
+  return largest > 1.5 ? "there are too few files to give all nodes equal shares" : "";
+}
+
 namespace {
 
 /// Returns true if `labels` is empty (regression), or has two or more finite labels in strictly

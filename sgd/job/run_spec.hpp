@@ -10,10 +10,11 @@
 //   DataSummary   the statistics of one member's shard or segments, if no member reads all data
 //
 // The creator of a run computes the constants from its rows, or with merge_summaries() from the
-// summaries of all members. It then calls apply_defaults(), and sends the RunSpec to every
-// member that joins. Each member derives the same hyperparameters from it with RunSpec::rule(), so
-// equal gradient sums give equal weights everywhere. At the end, to_linear_model()
-// (export_model.hpp) converts the weights back to the feature ids and units of the input data.
+// summaries of all members. It then calls plan_job() (stages/plan.hpp), and sends the RunSpec to
+// every member that joins. Each member derives the same hyperparameters from it with
+// RunSpec::rule(), so equal gradient sums give equal weights everywhere. At the end,
+// to_linear_model() (export_model.hpp) converts the weights back to the feature ids and units of
+// the input data.
 //
 // A feature id is a feature's 0-based number in the input data. A feature index is its position in
 // the run's own order, in which frequent features come first.
@@ -130,6 +131,10 @@ struct RunSpec {
   [[nodiscard]] std::uint64_t trained_rows() const {
     return constants.rows - (is_calibrated() ? calibration_row_count(constants.rows) : 0);
   }
+  /// Returns true if the job was stated with test rows.
+  [[nodiscard]] bool has_test_rows() const {
+    return constants.test_fingerprint != 0 || settings.has_private_test;
+  }
   /// Returns true if the final model gets sigmoids that turn its scores into probabilities.
   [[nodiscard]] bool is_calibrated() const {
     return settings.probabilities && settings.loss != Loss::kLogistic && !is_built_from_summaries();
@@ -209,6 +214,12 @@ struct RunSpec {
 
 /// Returns the total number of rows in `segments`.
 [[nodiscard]] std::uint64_t count_segment_rows(const std::vector<SegmentSummary>& segments);
+
+/// Returns a warning if dividing `segments` (byte ranges of the training files) among `members`
+/// nodes would train badly, because the text is sorted by label or the segments are too few.
+/// Otherwise returns an empty string.
+[[nodiscard]] std::string_view diagnose_split(const std::vector<SegmentSummary>& segments,
+                                              std::size_t members);
 
 /// Encodes or decodes `stats`, depending on the direction of `codec`. Decoding validates it.
 void code(Codec& codec, TargetStats& stats);

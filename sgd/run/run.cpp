@@ -48,6 +48,7 @@ std::optional<Outcome> Run::outcome() const {
   if (phase() != Phase::kDone) return std::nullopt;
   return derive_outcome(run_->spec(), final_record()->result,
                         {.is_interrupted = lifecycle().is_interrupted(),
+                         .has_overflowed = final_record()->stop.reason == stop_reason::kOverflow,
                          .missing_rows = final_record()->missing_rows(),
                          .has_majority = !confirmation().is_partial()});
 }

@@ -80,6 +80,6 @@ for estimator in HogwildClassifier, HogwildClassifierCV, HogwildRegressor:
     example = example.replace("docs/examples/penguins.csv", str(table))
     accuracy = check_output(scripts / "python", "-I", "-W", "error", "-c", example, PATH="")
     report = json.loads(check_output(scripts / "hogwild", "train", table, "--label=species", "--report=-"))
-    assert float(accuracy) == pytest.approx(report["train_accuracy"], abs=0.003)
+    assert float(accuracy) == pytest.approx(report["result"]["train_accuracy"], abs=0.003)
     code = "import hogwild, importlib.resources as r; assert (r.files(hogwild) / 'py.typed').is_file()"
     check_output(scripts / "python", "-I", "-c", code)

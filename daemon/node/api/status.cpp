@@ -147,12 +147,10 @@ http::TrainingInfo NodeBackend::training() const {
   }
   if (run.phase() >= sgd::Phase::kConfirmed) {  // Report the metrics of the exported model.
     const sgd::RunResult& result = run.final_record()->result;
-    if (if_finite(result.test_loss)) training.test_loss = result.test_loss;
-    if (if_finite(result.test_accuracy)) training.test_accuracy = result.test_accuracy;
-    if (result.metrics.is_regression()) {
-      training.test_rmse = if_finite(result.metrics.regression.rmse);
-      training.test_r2 = if_finite(result.metrics.regression.r2);
-    }
+    training.test_loss = if_finite(result.test_loss);
+    training.test_accuracy = if_finite(result.test_accuracy);
+    training.test_rmse = if_finite(result.test_rmse);
+    training.test_r2 = if_finite(result.test_r2);
   }
   training.sampling = to_sampling_info(*run.replica());
   if (run.stop_order()) training.stop_reason = run.stop_order()->reason;

@@ -96,7 +96,7 @@ sgd::LocalData describe_data(const TrainingData& loaded, sgd::RunId indexed_for_
     if (loaded.standardized)
       data.standardized =
           std::make_shared<const sgd::RunConstants>(compute_run_constants(*loaded.standardized));
-    data.nonzeros = trained.train->rows.nonzero_count();
+    data.nonzeros = std::max<std::uint64_t>(1, trained.train->rows.nonzero_count());
     data.train_source = loaded.train->shared_source;
     if (!is_shard) data.names = loaded.train->names;
     data.initial_model = trained.initial;
@@ -282,7 +282,8 @@ void DataLoader::index_rows() {
   if (data_ && !data_->segments.empty()) {
     const auto members =
         std::max<std::size_t>(context_.run().peers().size() + 1, spec.settings.expect);
-    if (const auto reason = diagnose_split(spec.constants.segments, members); !reason.empty()) {
+    if (const auto reason = sgd::diagnose_split(spec.constants.segments, members);
+        !reason.empty()) {
       context_.log.warning(
           "split_unbalanced",
           {{"reason", reason}, {"hint", "train on a cache, see hogwild data convert"}});

@@ -19,6 +19,7 @@
 #include "daemon/report/metrics_report.hpp"
 #include "http/api/text_views.hpp"
 #include "sgd/job/export_model.hpp"
+#include "sgd/job/stages/advice.hpp"
 #include "sgd/model/binary_model.hpp"
 
 namespace hogwild::daemon {
@@ -440,7 +441,7 @@ void RunResults::print_result() {
     context_.log.event(LogLevel::kEvaluations, "nodes_lost",
                        {{"names", fmt::to_string(fmt::join(lost, ", "))}});
   }
-  if (!std::isfinite(record.result.test_loss)) {
+  if (!run.spec()->has_test_rows()) {
     context_.log.event(LogLevel::kEvaluations, "advice",
                        {{"hint", fmt::format("{} is {}", metric_name, http::kNoTestData)}});
   }

@@ -10,8 +10,7 @@
 //                     predictor builds the same Metrics with a MetricsAccumulator.
 //   calibration.hpp   Sigmoid maps scores to probabilities, and fit_sigmoid() fits it to held-out
 //                     rows.
-//   history.hpp       HistoryPoint records one evaluation of a run. Early stopping and
-//                     diagnose_model() work on a sequence of these points.
+//   history.hpp       HistoryPoint records one evaluation of a run.
 //   evaluation_report.hpp
 //                     EvaluationRequest and EvaluationReport, by which a Run (sgd/run/) asks its
 //                     caller to evaluate a model, and receives the result.

@@ -39,12 +39,17 @@ struct EvaluationReport {
   double elapsed_s = 0.0;  ///< The duration of the run until it stopped. Only in a final record.
   /// True if a final evaluation found that training diverged. The run then fails.
   bool has_diverged = false;
+  bool is_checked = false;  ///< True if `has_diverged` was determined on training rows.
   /// The result of the exact finish, or null. If it is set, it is the model that was evaluated, in
   /// place of the state in the request. Only in a final evaluation.
   std::shared_ptr<const Solution> solution{};
   /// How far SGD alone has stayed from the optimum; see estimate_excess(). Only in a final one.
   double excess = kUnknown;
   double test_weight = 0.0;  ///< The total sample weight of the test rows.
+  // The metrics on all training rows. Only in a final evaluation without --shard and --split.
+  double train_loss = kUnknown;
+  double train_accuracy = kUnknown;
+  double train_rmse = kUnknown;
 };
 
 /// Stores `evaluation`, the result of evaluate() on the test rows, in `report`. For regression,

@@ -18,6 +18,7 @@ struct Solution {
   /// that is not smooth, or without regularization.
   std::optional<double> gap{};
   bool has_converged = false;  ///< False if the solver ran out of passes or was cancelled.
+  bool is_cancelled = false;   ///< True if a cancellation may have cut the exact finish short.
 };
 
 }  // namespace hogwild::sgd

@@ -27,6 +27,7 @@
 #include "sgd/base/ids.hpp"
 #include "sgd/job/data_summary.hpp"
 #include "sgd/job/run_spec.hpp"
+#include "sgd/job/stages/stop_rule.hpp"
 #include "sgd/learn/metrics/history.hpp"
 #include "sgd/replica/replica.hpp"
 
@@ -58,7 +59,7 @@ struct StopOrder {
 
   static constexpr std::size_t kMaxReasonBytes = 40;
   /// The reason if a run ends because its last member leaves.
-  static constexpr const char* kInterrupted = "interrupted";
+  static constexpr const char* kInterrupted = stop_reason::kInterrupted.data();
   /// Returns true if this order takes precedence over `other`.
   [[nodiscard]] bool is_before(const StopOrder& other) const {
     return std::pair(updates, peer) < std::pair(other.updates, other.peer);

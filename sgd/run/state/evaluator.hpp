@@ -33,8 +33,9 @@ class Evaluator {
   Evaluator(const RunSpec& spec, Instant now);
 
   /// Returns true if a state with `updates` updates should be evaluated now. Evaluations are due
-  /// after each --loss-interval and at fixed epochs (0.1, 0.2, 0.5, 1, 2, …). Returns false while
-  /// an evaluation is in progress, or if the history has no capacity for the row.
+  /// after each --loss-interval and at fixed epochs (0.1, 0.2, 0.5, 1, 2, …), or after every epoch
+  /// if the test loss can stop the run. Returns false while an evaluation is in progress, or if the
+  /// history has no capacity for the row.
   [[nodiscard]] bool is_due(std::uint64_t updates, Instant now) const;
   /// Schedules the next evaluation relative to an evaluation at `updates` and `now`. Any
   /// evaluations that were due earlier are skipped.

@@ -118,9 +118,10 @@ void RunContext::check_overflow(Instant now, RunOutbox& out) {
   if (const std::int64_t index = sums.overflowed_index(); index >= 0 && !stop_order()) {
     const std::size_t rank = static_cast<std::size_t>(index) / sums.layout().outputs();
     out.events.push_back(notice::SumOverflowed{spec_->constants.feature_ids[rank]});
-    request_stop("overflow", now, out);
+    request_stop(std::string(stop_reason::kOverflow), now, out);
   }
-  if (sums.updates() > ByteReader::kMaxCounter / 2) request_stop("overflow", now, out);
+  if (sums.updates() > ByteReader::kMaxCounter / 2)
+    request_stop(std::string(stop_reason::kOverflow), now, out);
 }
 
 // ── Copies and evaluations ──
@@ -226,17 +227,10 @@ double RunContext::max_updates() const {
                      : std::numeric_limits<double>::infinity();
 }
 
-std::string_view RunContext::find_met_stop_rule(Instant now) const {
-  const RunSettings& settings = spec_->settings;
-  const auto rows = static_cast<double>(spec_->trained_rows());
-  const std::uint64_t progress = updates() - repeated_updates();
-  if (settings.epochs > 0 && static_cast<double>(progress) >= settings.epochs * rows &&
-      !must_finish_epoch()) {
-    return "epochs";
-  }
-  if (settings.updates > 0 && progress >= settings.updates) return "updates";
-  const bool is_late = settings.max_time_s > 0 && elapsed_s(now) >= settings.max_time_s;
-  return is_late && updates() > 0 ? "max_time" : "";  // a slow start must not leave an empty model
+JobProgress RunContext::progress(Instant now) const {
+  return {.updates = updates() - repeated_updates(),
+          .elapsed_s = updates() > 0 ? elapsed_s(now) : 0,  // A slow start must not end the run.
+          .must_finish_epoch = must_finish_epoch()};
 }
 
 bool RunContext::is_acknowledged_by_all() const {

@@ -22,6 +22,7 @@
 #include <string>
 #include <string_view>
 
+#include "sgd/job/stages/stop_rule.hpp"
 #include "sgd/replica/replica.hpp"
 #include "sgd/run/state/evaluator.hpp"
 #include "sgd/run/state/local_member.hpp"
@@ -179,9 +180,8 @@ class RunContext {
   /// Returns the cluster-wide number of updates at which the run stops, or infinity without a
   /// limit. It grows with repeated_updates().
   [[nodiscard]] double max_updates() const;
-  /// Returns the name of the limit that the run has reached ("epochs", "updates" or "max_time"), or
-  /// an empty string if it has reached none.
-  [[nodiscard]] std::string_view find_met_stop_rule(Instant now) const;
+  /// Returns the progress of the whole cluster towards the limits of the job.
+  [[nodiscard]] JobProgress progress(Instant now) const;
 
   /// Returns true if every member of the run is known to have all of this member's deltas.
   [[nodiscard]] bool is_acknowledged_by_all() const;

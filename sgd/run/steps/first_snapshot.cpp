@@ -3,55 +3,46 @@
 #include <numeric>
 #include <utility>
 
-#include "sgd/data/features/recipe.hpp"
-#include "sgd/job/defaults.hpp"
+#include "sgd/job/stages/plan.hpp"
 
 namespace hogwild::sgd {
 namespace {
 
-std::expected<RunSpec, std::string> build_spec(const RunPlan& plan) {
+std::expected<JobStatistics, std::string> gather_statistics(const RunPlan& plan) {
   const LocalData& data = *plan.data;
-  RunSpec spec{.id = plan.id,
-               .settings = plan.settings,
-               .constants = {},
-               .initial_members = plan.initial_members,
-               .recipe = data.recipe,
-               .feature_names = data.names};
-  std::uint64_t nonzeros = data.nonzeros;
-  if (data.summary) {
-    std::vector<DataSummary> summaries;
-    nonzeros = 0;
-    for (const auto& summary : plan.summaries) {
-      summaries.push_back(*summary);
-      nonzeros = std::accumulate(summary->frequency.begin(), summary->frequency.end(), nonzeros);
-    }
-    auto constants = merge_summaries(summaries, spec.settings, spec.recipe);
-    if (!constants) return std::unexpected(constants.error());
-    spec.constants = std::move(*constants);
-    spec.constants.text_id = data.text_id;
-  } else {
-    spec.constants = data.standardized ? *data.standardized : *data.constants;
+  if (!data.summary)
+    return JobStatistics{data.standardized ? *data.standardized : *data.constants, data.nonzeros};
+  std::vector<DataSummary> summaries;
+  std::uint64_t nonzeros = 0;
+  for (const auto& summary : plan.summaries) {
+    summaries.push_back(*summary);
+    nonzeros = std::accumulate(summary->frequency.begin(), summary->frequency.end(), nonzeros);
   }
-  apply_defaults(plan.explicit_settings, nonzeros, spec, data.initial_model.get());
-  if (auto valid = validate_run_spec(spec); !valid) {
-    return std::unexpected(std::move(valid.error()));
-  }
-  if (data.initial_model) spec.prior_preconditioner = data.initial_model->preconditioner;
-  return spec;
+  auto constants = merge_summaries(summaries, plan.settings, data.recipe);
+  if (!constants) return std::unexpected(constants.error());
+  constants->text_id = data.text_id;
+  return JobStatistics{std::move(*constants), nonzeros};
 }
 
 }  // namespace
 
 std::expected<Snapshot, std::string> build_first_snapshot(const RunPlan& plan) {
-  auto spec = build_spec(plan);
-  if (!spec) return std::unexpected(std::move(spec.error()));
-  Snapshot snapshot{.spec = std::move(*spec), .state = {}};
-  snapshot.spec.creator_start_time = plan.creator_start_time;
+  auto statistics = gather_statistics(plan);
+  if (!statistics) return std::unexpected(statistics.error());
+  RunSpec spec{.id = plan.id,
+               .settings = plan.settings,
+               .constants = {},
+               .initial_members = plan.initial_members,
+               .recipe = plan.data->recipe,
+               .feature_names = plan.data->names,
+               .creator_start_time = plan.creator_start_time};
+  auto planned = plan_job(std::move(spec), plan.explicit_settings, std::move(*statistics),
+                          plan.data->initial_model.get());
+  if (!planned) return std::unexpected(planned.error());
+  Snapshot snapshot{.spec = std::move(planned->spec), .state = {}};
   ReplicaSnapshot& replica = snapshot.state.replica;
-  if (const auto& initial = plan.data->initial_model) {
-    auto sums = make_initial_sums(*initial, snapshot.spec.rule());
-    if (!sums) return std::unexpected("the weights of --init are too large to continue training");
-    replica.sums = std::move(*sums);
+  if (planned->initial_sums) {
+    replica.sums = std::move(*planned->initial_sums);
     replica.digest = compute_digest(replica.sums);
   } else {
     replica.sums.scalars.resize(snapshot.spec.layout().scalar_count());

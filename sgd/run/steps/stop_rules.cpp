@@ -9,9 +9,9 @@ namespace hogwild::sgd {
 void StopRules::on_tick(Instant now, RunOutbox& out) {
   if (run_.phase() != Phase::kTraining || !run_.lifecycle().is_staying() || run_.stop_order())
     return;
-  if (const std::string_view rule = run_.find_met_stop_rule(now); !rule.empty()) {
-    return run_.request_stop(std::string(rule), now, out);
-  }
+  // The history is too long to read on every tick, so on_evaluated() checks it.
+  if (const auto reason = find_stop_reason(run_.spec(), run_.progress(now), /*history=*/{}))
+    return run_.request_stop(std::string(*reason), now, out);
   Evaluator& evaluator = run_.evaluator();
   const std::uint64_t updates = run_.updates();
   if (updates == 0) evaluator.schedule_after(0, now);  // intervals count from the first update
@@ -24,20 +24,11 @@ void StopRules::on_tick(Instant now, RunOutbox& out) {
 void StopRules::on_evaluated(Evaluator::Outcome outcome, Instant now, RunOutbox& out) {
   // After a stop, the final evaluation follows.
   if (run_.stop_order() || outcome.is_superseded) return;
-  const RunSettings& settings = run_.spec().settings;
   const std::vector<HistoryPoint>& history = run_.evaluator().history();
   run_.evaluator().append(outcome.point, outcome.sums->scalars, out);
   run_.local().ticks().note_change();
-  const EarlyStoppingState improvement =
-      compute_early_stopping_state(history, run_.spec().trained_rows());
-  const double loss =
-      is_regression(settings.loss) ? outcome.point.test_rmse : outcome.point.test_loss;
-  if (settings.min_loss > 0 && loss <= settings.min_loss) {
-    run_.request_stop("min_loss", now, out);
-  } else if (settings.early_stopping > 0 &&
-             improvement.epochs_since_best >= settings.early_stopping) {
-    run_.request_stop("early_stopping", now, out);
-  }
+  if (const auto reason = find_stop_reason(run_.spec(), run_.progress(now), history))
+    run_.request_stop(std::string(*reason), now, out);
 }
 
 bool StopRules::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out) {

@@ -13,7 +13,11 @@ $ node -t
 $ local --mode idle
 --mode idle: no node would train
 $ node --train a.svm --min-loss 0.5
---min-loss: it needs a validation loss
+--min-loss: it needs a test loss
+$ node --train a.svm --min-loss 0.5 --epochs 3 --expect 2 --join a
+--min-loss: it needs a test loss
+$ train a.svm --early-stopping 3
+--early-stopping: it needs a test loss
 $ local async --mode sync
 'async' and --mode differ
 $ node --quux

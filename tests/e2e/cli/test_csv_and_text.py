@@ -53,7 +53,7 @@ def test_a_model_trained_on_converted_text_predicts_plain_text(swarm):
             "--model",
             model,
             "--probabilities",
-        )
+        )["result"]
         hogwild("predict", "--model", model, "--from", "text", "--data", test, "--report", report)
         assert json.loads(report.read_text())["measures"] == result["measures"]
         assert result["test_accuracy"] > 0.97
@@ -86,7 +86,9 @@ def test_words_that_occur_in_every_text_do_not_reduce_the_accuracy(swarm):
         for label, text in generate_mails(600, 3)
     )
     mails = swarm.write("mails.csv", "kind,text\n" + rows)
-    assert trained(mails, "--label", "kind", "--columns", "text=text", "--test", "20%")["test_accuracy"] > 0.98
+    assert (
+        trained(mails, "--label", "kind", "--columns", "text=text", "--test", "20%")["result"]["test_accuracy"] > 0.98
+    )
 
 
 def write_reviews(swarm, rows):
@@ -136,7 +138,7 @@ def test_nodes_train_on_a_table_and_respond_with_class_names(swarm):
     }
     files_with_words = {file.name for file in nodes[0].out.iterdir() if b"slow" in file.read_bytes()}
     assert files_with_words == {"weights.csv", "report.html"}
-    assert trained(*data)["rows"] == statuses[0]["run"]["rows"], "`train` holds out different rows"
+    assert trained(*data)["run"]["rows"] == statuses[0]["run"]["rows"], "`train` holds out different rows"
 
 
 def test_local_nodes_read_a_table_once(swarm):

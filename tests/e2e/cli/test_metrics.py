@@ -65,8 +65,8 @@ def test_a_logistic_model_has_probabilities_and_its_metrics_match_scikit_learn(s
     report = fit(swarm, data, "--loss", "logistic")
     _, scores, _ = predict(swarm, held_out, "--scores")
     predictions, probabilities, reported = predict(swarm, held_out, "--probabilities")
-    assert [report["measures"], report["calibration_rows"]] == [reported, 0]
-    assert reported["log_loss"] == pytest.approx(report["test_loss"], abs=5e-7)
+    assert [report["result"]["measures"], report["run"]["calibration_rows"]] == [reported, 0]
+    assert reported["log_loss"] == pytest.approx(report["result"]["test_loss"], abs=5e-7)
     for probability, score in zip(probabilities, scores):
         assert probability == pytest.approx(1 / (1 + math.exp(-score)), abs=5e-8)
     metrics = pytest.importorskip("sklearn.metrics")
@@ -87,12 +87,16 @@ def test_a_logistic_model_has_probabilities_and_its_metrics_match_scikit_learn(s
 
 @pytest.mark.slow
 def test_a_hinge_model_is_calibrated_by_cross_validation(swarm, data, held_out, labels):
-    assert fit(swarm, data, "--epochs", 1)["measures"]["log_loss"] is None
+    assert fit(swarm, data, "--epochs", 1)["result"]["measures"]["log_loss"] is None
     for model in ["m", "m.bin"]:
         report = fit(swarm, data, "--probabilities", model=model)
-    assert (report["rows"], report["calibration_rows"], report["updates"]) == (8000, 0, round(report["epochs"]) * 8000)
+    assert (report["run"]["rows"], report["run"]["calibration_rows"], report["result"]["updates"]) == (
+        8000,
+        0,
+        round(report["result"]["epochs"]) * 8000,
+    )
     _, probabilities, reported = predict(swarm, held_out, "--probabilities")
-    assert predict(swarm, held_out, "--probabilities", "m.bin")[1:] == (probabilities, report["measures"])
+    assert predict(swarm, held_out, "--probabilities", "m.bin")[1:] == (probabilities, report["result"]["measures"])
     assert reported["log_loss"] == pytest.approx(log_loss(labels, probabilities), abs=5e-7)
     positive_rate = labels.count(1) / 2000
     # The uncalibrated probability 1 / (1 + e^-score) would exceed this bound.
@@ -103,7 +107,11 @@ def test_a_hinge_model_is_calibrated_by_cross_validation(swarm, data, held_out, 
 def test_a_hinge_model_of_many_rows_is_calibrated_on_held_out_rows(swarm, data, held_out, labels):
     data[1] = swarm.write("many.svm", generate_rows(30000, 1, 0.05))
     report = fit(swarm, data, "--probabilities", "--epochs", 5)
-    assert (report["rows"], report["calibration_rows"], report["updates"]) == (30000, 3000, 5 * 27000)
+    assert (report["run"]["rows"], report["run"]["calibration_rows"], report["result"]["updates"]) == (
+        30000,
+        3000,
+        5 * 27000,
+    )
     _, probabilities, reported = predict(swarm, held_out, "--probabilities")
     positive_rate = labels.count(1) / 2000
     assert reported["log_loss"] < 0.8 * log_loss(labels, [positive_rate] * 2000)

@@ -73,7 +73,7 @@ def test_stray_quotes_in_a_tsv_file_lose_no_rows(tables, texts):
     rows = [f"{label}\t{texts.get(row, text)}" for row, (label, text) in enumerate(tables.reviews(300))]
     table = tables.write_lines("t.tsv", "label\ttext", *rows)
     output, report = tables.train(table)
-    assert report["rows"] == 300
+    assert report["run"]["rows"] == 300
     assert "quotes are read as text" in output
     assert len(tables.predict(table).stdout.splitlines()) == 300
 
@@ -99,7 +99,7 @@ def test_a_table_without_a_header_is_predicted_with_or_without_its_label_column(
         (last, 3, ["2,-1,1", "-1,2,0"]),
         (first, 1, ["1,2,-1", "0,-1,2"]),
     ]:
-        assert tables.train(table, "--header=false", "--label", label)[1]["rows"] == 200
+        assert tables.train(table, "--header=false", "--label", label)[1]["run"]["rows"] == 200
         for lines in [labeled, ["2,-1", "-1,2"]]:
             new = tables.write_lines("new.csv", *lines)
             completed = tables.predict(new)
@@ -115,7 +115,7 @@ def test_a_table_without_a_header_is_predicted_with_or_without_its_label_column(
 def assert_is_learned_as_text(tables, rows):
     output, report = tables.train(tables.write_lines("t.csv", "title,label", *rows), "--test", "20%")
     assert "text columns: title\n" in output
-    assert report["test_accuracy"] > 0.95
+    assert report["result"]["test_accuracy"] > 0.95
 
 
 def test_short_titles_are_text(tables):
@@ -150,7 +150,7 @@ def test_two_numeric_columns_have_their_own_features_and_a_small_model(tables):
     rows = [f"{a},{b},{'up' if a > b else 'down'}" for a, b in tables.gaussians(500)]
     output, report = tables.train(tables.write_lines("t.csv", "feature_139,feature_266,label", *rows), "--test", "20%")
     assert " 2 features," in output
-    assert report["test_accuracy"] > 0.97
+    assert report["result"]["test_accuracy"] > 0.97
     assert tables.model.stat().st_size < 1000
 
 
@@ -160,7 +160,7 @@ def test_one_invalid_value_leaves_a_column_numeric(tables):
     output, report = tables.train(tables.write_lines("t.csv", "level,age,label", *rows), "--test", "20%")
     assert "numeric columns: level, age\n" in output
     assert re.search('column "level": 1 of 500 values .* "<0.01" in line 79', output)
-    assert report["test_accuracy"] > 0.97
+    assert report["result"]["test_accuracy"] > 0.97
 
 
 def test_the_model_learns_from_the_absence_of_a_number(tables):
@@ -170,7 +170,7 @@ def test_the_model_learns_from_the_absence_of_a_number(tables):
         label = is_missing != (tables.rng.random() < 0.05)
         rows.append(f"{round(40 + 9 * age)},{'' if is_missing else round(60 + 15 * income)},{int(label)}")
     _, report = tables.train(tables.write_lines("t.csv", "age,income,label", *rows), "--test", "20%")
-    assert report["test_accuracy"] > 0.88
+    assert report["result"]["test_accuracy"] > 0.88
 
 
 # ---- Dates ----------------------------------------------------------------------------------------------------------
@@ -184,7 +184,7 @@ def test_the_hour_and_the_weekday_are_features(tables):
         rows.append(f"{time},{load:.0f}")
     table = tables.write_lines("t.csv", "time,load", *rows)
     _, report = tables.train(table, "--label", "load", "--loss", "squared", "--test", "20%")
-    assert report["measures"]["r2"] > 0.9
+    assert report["result"]["measures"]["r2"] > 0.9
 
 
 def test_dates_after_the_training_range_do_not_reduce_the_accuracy(swarm, tables):
@@ -219,7 +219,7 @@ def write_pets(tables, name, classes):
 
 def test_large_regression_targets_keep_their_precision(tables):
     _, report = tables.train(write_arrivals(tables), "--loss", "squared", "--test", "20%")
-    assert report["measures"]["r2"] > 0.99
+    assert report["result"]["measures"]["r2"] > 0.99
     (arrival,) = tables.predict_numbers(tables.write_lines("new.csv", "km", 77))
     assert arrival == pytest.approx(1_760_000_077, abs=0.5)
 
@@ -298,8 +298,8 @@ def test_a_cross_of_a_number_and_a_category_learns_one_slope_per_category(tables
     rows = [(x, tables.rng.choice(list(slopes))) for (x,) in tables.gaussians(600, 1)]
     table = tables.write_lines("t.csv", "x,grade,label", *(f"{x},{g},{slopes[g] * x:.3f}" for x, g in rows))
     arguments = [table, "--loss", "squared", "--test", "20%"]
-    assert tables.train(*arguments)[1]["measures"]["r2"] < 0.3
-    assert tables.train(*arguments, "--cross", "x:grade")[1]["measures"]["r2"] > 0.99
+    assert tables.train(*arguments)[1]["result"]["measures"]["r2"] < 0.3
+    assert tables.train(*arguments, "--cross", "x:grade")[1]["result"]["measures"]["r2"] > 0.99
     new = tables.write_lines("new.csv", "grade,x", "low,1", "high,2")
     assert [round(y) for y in tables.predict_numbers(new)] == [-20, 60]
 
@@ -370,7 +370,7 @@ def test_the_first_quote_may_come_after_a_mebibyte(tables):
         _, report = tables.train(
             tables.write_lines("t.tsv", "label\ttext", *rows, last), "--from", "csv", "--epochs", 1
         )
-        assert report["rows"] == count
+        assert report["run"]["rows"] == count
 
 
 def test_a_later_file_with_renamed_columns_is_not_read_as_rows(swarm, tables):

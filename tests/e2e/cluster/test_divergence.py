@@ -1,6 +1,6 @@
 """A diverged model is written and reported, and the exit code is 1.
 
-tests/daemon/training/divergence_test.cpp tests the thresholds.
+tests/sgd/job/divergence_test.cpp tests the thresholds.
 """
 
 import json
@@ -45,7 +45,7 @@ def test_train_writes_its_files_and_exits_with_1(swarm, outliers):
     model, report = swarm.directory / "model", swarm.directory / "report.json"
     completed = hogwild("train", outliers, *DIVERGING, "--model", model, "--report", report, code=1)
     assert (completed.stdout + completed.stderr).count(MESSAGE) == 1
-    assert json.loads(report.read_text())["diverged"]
+    assert json.loads(report.read_text())["result"]["diverged"]
     hogwild("predict", "--model", model, "--data", outliers)
     assert MESSAGE in hogwild("train", outliers, *DIVERGING, "--log-level", 0, code=1).stderr
 
@@ -54,7 +54,7 @@ def test_a_run_that_starts_from_a_bad_model_is_compared_with_that_model(swarm, o
     model = swarm.directory / "model"
     hogwild("train", outliers, *DIVERGING, "--model", model, code=1)
     report = trained(outliers, "--init", model, "--loss", "huber", "--epochs", 1)
-    assert not report["diverged"]
+    assert not report["result"]["diverged"]
 
 
 def test_training_stops_if_the_sums_overflow(swarm):
@@ -106,9 +106,9 @@ def test_shard_and_split_runs_also_report_divergence(swarm, outliers):
 def test_short_runs_exit_with_0_however_bad_their_model_is(swarm):
     rows = swarm.write("rows.svm", random_rows(3000, random_target, outlier_scale))
     for limit in [("--updates", 1), ("--updates", 100), ("--epochs", 0.01), ("--max-time", "1ms")]:
-        assert not trained(rows, "--loss", "squared", *limit)["diverged"]
+        assert not trained(rows, "--loss", "squared", *limit)["result"]["diverged"]
     short = ("--loss", "squared", "--epochs", 0.9, "--seed", 1)
-    assert trained(rows, *short)["objective"] > 2 * 0.5
+    assert trained(rows, *short)["result"]["objective"] > 2 * 0.5
     hogwild("node", "--train", rows, *short, *ANY_PORTS, "--out", swarm.directory / "out")
 
 

@@ -39,7 +39,7 @@ def assert_matches_one_node(swarm, nodes, whole, *arguments):
     """Checks that the cluster has the loss on the file `whole` that one node reaches on it. Returns the result."""
     alone = trained(whole, "--test", whole, *arguments)
     result = swarm.assert_same_result(nodes, accuracy=None)["result"]
-    assert result["test_loss"] == pytest.approx(alone["test_loss"], rel=0.02)
+    assert result["test_loss"] == pytest.approx(alone["result"]["test_loss"], rel=0.02)
     return result
 
 
@@ -115,6 +115,6 @@ def test_each_shard_holds_out_its_own_test_rows(swarm):
     alone = trained(swarm.write("whole.svm", rows), "--test", "10%")
     nodes = start_shards(swarm, [[], rows[:1000], rows[1000:]], "--test", "10%", "--epochs", 10)
     report = swarm.assert_same_result(nodes, accuracy=0.75)
-    assert report["run"]["rows"] == alone["rows"]
+    assert report["run"]["rows"] == alone["run"]["rows"]
     assert report["run"]["test_fingerprint"] is None
     assert "fetching_data" not in "".join(node.log for node in nodes)

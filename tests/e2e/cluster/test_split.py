@@ -61,7 +61,7 @@ def test_each_node_reads_only_its_share_of_sorted_text_and_the_model_fits_all_ro
         assert read < 0.75 * text.stat().st_size  # two passes over a quarter, plus a sample
     assert (status["run"]["rows"], status["training"]["updates_total"]) == (20000, 200000)
     expected = trained("--threads", 1, "--train", text, "--test", TEST, "--epochs", 10)
-    assert status["training"]["test_loss"] < 1.05 * expected["test_loss"]
+    assert status["training"]["test_loss"] < 1.05 * expected["result"]["test_loss"]
 
 
 @pytest.mark.parametrize(("source", "mode"), [("text", "async"), ("cache", "sync")])
@@ -107,7 +107,7 @@ def test_features_of_different_scales_train_as_well_as_on_one_machine(swarm, los
     for train in [text, cache]:
         nodes = start_split(swarm, 2, train, "--loss", loss, "--epochs", 10, *REPEATABLE, test=test)
         assert [node.end() for node in nodes] == [0, 0], nodes[0].log
-        assert nodes[0].report()["result"]["test_loss"] < 1.05 * expected["test_loss"], train.name
+        assert nodes[0].report()["result"]["test_loss"] < 1.05 * expected["result"]["test_loss"], train.name
 
 
 @pytest.mark.parametrize(

@@ -45,7 +45,7 @@ def test_four_nodes_with_several_threads_agree_and_match_the_accuracy_of_a_singl
     accuracy = swarm.assert_same_result(nodes)["result"]["test_accuracy"]
     for node in nodes:
         assert "event=coordinator " in (node.out / "all_logs.txt").read_text()
-    assert accuracy == pytest.approx(trained(*DATA, "--epochs", 5, "--threads", 1)["test_accuracy"], abs=0.01)
+    assert accuracy == pytest.approx(trained(*DATA, "--epochs", 5, "--threads", 1)["result"]["test_accuracy"], abs=0.01)
 
 
 def test_log_level_3_shows_who_sends_what_to_whom_in_a_round(swarm):

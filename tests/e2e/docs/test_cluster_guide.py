@@ -186,7 +186,7 @@ def test_a_job_with_invalid_data_fails(swarm, lab):
 
 def count_trained_rows(lab, command):
     lab.shell(f"set -o pipefail\n{command} --report report.json")
-    return json.loads((lab.directory / "report.json").read_text())["rows"]
+    return json.loads((lab.directory / "report.json").read_text())["run"]["rows"]
 
 
 def test_parquet_files_pass_through_duckdb(lab):

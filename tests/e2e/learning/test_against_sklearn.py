@@ -89,7 +89,7 @@ def test_a_warm_start_preserves_the_loss_on_unscaled_data(swarm, name):
     first, more = (
         trained(train, "--seed", 1, *flags) for flags in [["--model", model], ["--init", model, "--updates", 1]]
     )
-    assert more["train_loss"] / first["train_loss"] == pytest.approx(1, abs=0.05), name
+    assert more["result"]["train_loss"] / first["result"]["train_loss"] == pytest.approx(1, abs=0.05), name
 
 
 @pytest.mark.parametrize(("value", "is_reported"), [(30, False), (99999, True)])

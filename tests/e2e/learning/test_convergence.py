@@ -26,22 +26,22 @@ def test_objective_and_error_are_near_the_optimum_on_the_built_in_data(bias, obj
     for epochs, objective in enumerate(objectives, start=1):
         for _ in range(tries):
             report = trained(*data, "--lambda", 1e-4, bias, "--epochs", epochs, "--threads", threads, "--seed", 1)
-            if report["objective"] <= margin * objective:
+            if report["result"]["objective"] <= margin * objective:
                 break
-        assert report["updates"] == epochs * 200_000
-        assert report["objective"] <= margin * objective
-        assert 1 - report["test_accuracy"] <= 0.0566
+        assert report["result"]["updates"] == epochs * 200_000
+        assert report["result"]["objective"] <= margin * objective
+        assert 1 - report["result"]["test_accuracy"] <= 0.0566
 
 
 def test_the_report_has_the_documented_fields_and_predict_reproduces_its_accuracy(swarm):
     model = swarm.directory / "m"
     report = trained(TRAIN, "--test", "synth:rcv1", "--epochs", 3, "--threads", 1, "--model", model)
     assert {"load_s", "train_s", "nonzeros", "test_loss", "objective", "threads", "epochs"} < set(report)
-    assert report["updates"] == 60000
-    assert report["test_accuracy"] > 0.9
+    assert report["result"]["updates"] == 60000
+    assert report["result"]["test_accuracy"] > 0.9
     predicted = hogwild("predict", "--model", model, "--data", "synth:rcv1")
     assert predicted.stdout.count("\n") == 23149
-    assert f"accuracy {100 * report['test_accuracy']:.4f}%" in predicted.stderr
+    assert f"accuracy {100 * report['result']['test_accuracy']:.4f}%" in predicted.stderr
 
 
 @needs_tool("liblinear-predict")
@@ -60,8 +60,8 @@ def test_every_instruction_set_reaches_the_same_objective():
         completed = run("train", TRAIN, "--epochs", 3, *REPEATABLE, "--instructions", path, "--report", "-")
         if completed.returncode != 2 or "this CPU does not support it" not in completed.stderr:
             report = json.loads(completed.stdout)
-            assert report["instructions"] == path
-            objectives.append(report["objective"])
+            assert report["train"]["instructions"] == path
+            objectives.append(report["result"]["objective"])
     assert max(objectives) - min(objectives) < 1e-5
 
 
@@ -71,8 +71,8 @@ def test_a_file_sorted_by_label_trains_as_well_as_a_shuffled_file(swarm):
         trained(swarm.write("rows.svm", lines), "--test", TEST, "--epochs", 1, *REPEATABLE)
         for lines in [rows, sorted(rows, key=lambda line: line[0])]
     )
-    assert by_label["objective"] < 1.01 * mixed["objective"]
-    assert by_label["test_accuracy"] > mixed["test_accuracy"] - 0.003
+    assert by_label["result"]["objective"] < 1.01 * mixed["result"]["objective"]
+    assert by_label["result"]["test_accuracy"] > mixed["result"]["test_accuracy"] - 0.003
 
 
 @pytest.mark.real_data
@@ -83,7 +83,7 @@ def test_reuters_earn_on_one_machine_and_on_four_nodes_with_faults(swarm):
         "--test",
         REAL_DATA / "reuters21578.test.svm.gz",
     ]
-    assert trained(*data, "--epochs", 10, *REPEATABLE)["test_accuracy"] >= 0.987
+    assert trained(*data, "--epochs", 10, *REPEATABLE)["result"]["test_accuracy"] >= 0.987
     swarm.assert_same_result(
         swarm.start_swarm(4, "--epochs", 40, "--fault", "drop=0.1,dup=0.05,reorder=0.1", data=data), accuracy=0.985
     )
@@ -100,23 +100,25 @@ def test_two_nodes_reach_the_same_objective_as_one(swarm, mode, flags):
     alone = trained(*DATA, "--epochs", 4, *REPEATABLE, *flags)
     nodes = swarm.start_swarm(2, "--epochs", 4, "--mode", mode, *flags)
     result = swarm.assert_same_result(nodes)["result"]
-    assert result["objective"] / alone["objective"] == pytest.approx(1, abs=0.05)
+    assert result["objective"] / alone["result"]["objective"] == pytest.approx(1, abs=0.05)
     # Subtract the header line and the intercept.
     assert result["nonzero_weights"] == len((nodes[0].out / "weights.csv").read_text().splitlines()) - 2
     if "--l1" in flags:
-        assert result["nonzero_weights"] < alone["features"] // 2
+        assert result["nonzero_weights"] < alone["run"]["features"] // 2
 
 
 def test_class_weights_move_errors_to_the_other_class():
     def positives(*weights):
-        return sum(row[1] for row in trained(*DATA, "--epochs", 2, "--seed", 1, *weights)["measures"]["confusion"])
+        return sum(
+            row[1] for row in trained(*DATA, "--epochs", 2, "--seed", 1, *weights)["result"]["measures"]["confusion"]
+        )
 
     assert positives("--class-weight", "1=5") > 1.05 * positives()
 
 
 def test_a_run_starts_from_a_text_or_binary_model_and_joiners_get_the_same_initial_weights(swarm):
     def objective(*arguments):
-        return trained(*DATA, "--seed", 1, *arguments)["objective"]
+        return trained(*DATA, "--seed", 1, *arguments)["result"]["objective"]
 
     text, binary, other = (swarm.directory / name for name in ["m", "m.bin", "other"])
     optimum = objective("--epochs", 10, "--model", text)

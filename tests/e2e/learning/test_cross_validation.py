@@ -42,13 +42,15 @@ def fit(train, *arguments):
 
 
 def test_the_lambda_with_the_best_test_loss_is_selected(train, held_out):
-    alone = [fit(train, "--test", held_out, "--threads", "1", "--lambda", value)["test_loss"] for value in LAMBDAS]
+    alone = [
+        fit(train, "--test", held_out, "--threads", "1", "--lambda", value)["result"]["test_loss"] for value in LAMBDAS
+    ]
     report = fit(train, "--test", held_out, "--threads", "1", *ALL_LAMBDAS)
-    search = report["search"]
+    search = report["train"]["search"]
     assert [setting["losses"] for setting in search["settings"]] == [[loss] for loss in alone]
     assert min(alone) == alone[1]
-    assert (report["lambda"], search["best_lambda"], search["folds"]) == (0.001, 0.001, 0)
-    assert report["test_loss"] == alone[1]
+    assert (report["settings"]["lambda"], search["best_lambda"], search["folds"]) == (0.001, 0.001, 0)
+    assert report["result"]["test_loss"] == alone[1]
     assert re.findall(
         r"(?m)^ *(\S+) .*best$", hogwild("train", train, "--test", held_out, "--epochs", 20, *ALL_LAMBDAS).stdout
     ) == ["0.001"]
@@ -56,8 +58,8 @@ def test_the_lambda_with_the_best_test_loss_is_selected(train, held_out):
 
 def test_each_fold_is_evaluated_by_a_model_trained_on_the_other_folds(train):
     report = fit(train, "--cv", "5", *ALL_LAMBDAS, "--threads", "2")
-    settings = report["search"]["settings"]
-    assert report["lambda"] == 0.001
+    settings = report["train"]["search"]["settings"]
+    assert report["settings"]["lambda"] == 0.001
     for setting in settings:
         assert len(setting["losses"]) == 5
         assert setting["loss"] == pytest.approx(statistics.mean(setting["losses"]), abs=5e-8)
@@ -65,17 +67,17 @@ def test_each_fold_is_evaluated_by_a_model_trained_on_the_other_folds(train):
         assert setting["accuracy"] == pytest.approx(statistics.mean(setting["accuracies"]), abs=5e-8)
     # The model memorizes noise, so it would score much higher if it had been trained on the validation fold.
     overfitted = fit(train, "--lambda", "1e-6", "--threads", "1")
-    assert overfitted["train_accuracy"] > settings[0]["accuracy"] + 0.05
+    assert overfitted["result"]["train_accuracy"] > settings[0]["accuracy"] + 0.05
     again = fit(train, "--cv", "5", *ALL_LAMBDAS, "--threads", "1")
-    assert again["search"] == report["search"]  # independent of the thread count
-    assert report["rows"] == 1000
-    assert report["updates"] == 20_000  # the final model is trained on all rows
+    assert again["train"]["search"] == report["train"]["search"]  # independent of the thread count
+    assert report["run"]["rows"] == 1000
+    assert report["result"]["updates"] == 20_000  # the final model is trained on all rows
 
 
 def test_one_lambda_can_be_cross_validated(train):
     report = fit(train, "--cv", "3", "--lambda", "1e-2")
-    assert len(report["search"]["settings"][0]["losses"]) == 3
-    assert math.isfinite(report["search"]["settings"][0]["accuracy_spread"])
+    assert len(report["train"]["search"]["settings"][0]["losses"]) == 3
+    assert math.isfinite(report["train"]["search"]["settings"][0]["accuracy_spread"])
 
 
 def test_cross_validated_losses_match_scikit_learn(train):
@@ -86,7 +88,7 @@ def test_cross_validated_losses_match_scikit_learn(train):
 
     report = fit(train, "--cv", "10", "--lambda", "1e-3,1e-2,1e-1", "--loss", "logistic", "--bias")
     rows, labels = load_svmlight_file(str(train))
-    for setting in report["search"]["settings"]:
+    for setting in report["train"]["search"]["settings"]:
         theirs = LogisticRegression(C=1 / (setting["lambda"] * 900), tol=1e-8, max_iter=1000)
         losses = -cross_val_score(theirs, rows, labels, cv=10, scoring="neg_log_loss")
         # scikit-learn uses different folds, so allow two standard errors of the difference.

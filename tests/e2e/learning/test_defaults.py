@@ -104,7 +104,7 @@ def test_a_nearly_constant_column_does_not_distort_predictions(swarm, model, see
     train = write_csv(swarm, "homes.csv", "area,water,price", rows)
     new = swarm.write("new.csv", "area,water\n100,mains\n100,well\n100,\n")
     report = trained(train, "--label", "price", "--seed", seed, *limit, "--model", model)
-    assert report["train_rmse"] == pytest.approx(23_000, abs=1500)
+    assert report["result"]["train_rmse"] == pytest.approx(23_000, abs=1500)
     usual, rare, missing = (float(price) for (price,) in predict(model, new))
     assert usual == pytest.approx(200_000, abs=10_000)
     assert rare == pytest.approx(200_000, abs=70_000)
@@ -124,40 +124,42 @@ def write_trades(swarm):
 def test_the_difference_of_two_similar_columns_is_learned_and_sgd_alone_warns_that_it_is_not(swarm):
     trades = write_trades(swarm)
     report = trained(trades, "--test", "10%")
-    assert report["test_accuracy"] >= 0.86  # the true model has 86.6 %
-    assert report["optimality_gap"] <= 1e-6
-    assert report["warning"] == ""
+    assert report["result"]["test_accuracy"] >= 0.86  # the true model has 86.6 %
+    assert report["result"]["optimality_gap"] <= 1e-6
+    assert not report["result"]["far_from_optimum"]
 
     report, output = train_verbosely(swarm, trades, "--epochs", 5)
-    assert not report["exact_passes"]
-    assert "far from the optimum" in report["warning"]
-    assert report["warning"] in output
+    assert not report["result"]["exact_passes"]
+    assert "far from the optimum" in report["result"]["advice"]
+    assert report["result"]["advice"] in output
 
 
 def test_sgd_alone_does_not_warn_near_the_optimum(swarm):
-    assert trained(write_csv(swarm, "a.csv", "x,label", payments(5000, 1)), "--epochs", 5)["warning"] == ""
+    assert not trained(write_csv(swarm, "a.csv", "x,label", payments(5000, 1)), "--epochs", 5)["result"][
+        "far_from_optimum"
+    ]
 
 
 def test_the_huber_loss_ignores_labels_that_are_off_by_a_billion(swarm):
     x, y = correlated_rows(1000, "number")
     test = write_xy(swarm, "test.csv", x, y)
     train = write_xy(swarm, "train.csv", x, [1e9] * 5 + y[5:])
-    assert trained(train, "--loss", "huber", "--test", test)["measures"]["rmse"] == pytest.approx(10, abs=0.5)
+    assert trained(train, "--loss", "huber", "--test", test)["result"]["measures"]["rmse"] == pytest.approx(10, abs=0.5)
 
 
 def test_the_hinge_loss_learns_ordered_classes(swarm):
     rng = random.Random(1)
     x = [[round(rng.uniform(0, 12), 3), round(rng.gauss(0, 1), 3)] for _ in range(2000)]
     rows = write_xy(swarm, "rows.svm", x, [min(11, int(first)) for first, _ in x])
-    assert trained(rows, "--test", "30%")["test_accuracy"] > 0.9
+    assert trained(rows, "--test", "30%")["result"]["test_accuracy"] > 0.9
 
 
 def test_a_table_with_more_columns_than_rows_gets_a_large_lambda(swarm):
     rng = random.Random(1)
     x = [[round(rng.gauss(0, 1), 3) for _ in range(600)] for _ in range(400)]
     report = trained(write_xy(swarm, "rows.csv", x, [rng.randrange(2) for _ in x]), "--test", "50%")
-    assert report["lambda"] > 0.1
-    assert report["test_loss"] < 1.1 * math.log(2)  # the labels are noise
+    assert report["settings"]["lambda"] > 0.1
+    assert report["result"]["test_loss"] < 1.1 * math.log(2)  # the labels are noise
 
 
 def test_repeating_integer_ids_are_categories(swarm):
@@ -166,7 +168,7 @@ def test_repeating_integer_ids_are_categories(swarm):
     rows = [(user, round(effects[user] + rng.gauss(0, 0.1), 3)) for user in rng.choices(range(50), k=2000)]
     for name, is_id in [("userId", True), ("user_id", True), ("paid", False)]:
         report = trained(write_csv(swarm, "rows.csv", f"{name},label", rows))
-        assert (report["train_rmse"] < 0.11) == is_id, name
+        assert (report["result"]["train_rmse"] < 0.11) == is_id, name
 
 
 @pytest.mark.parametrize(
@@ -204,8 +206,8 @@ def test_prices_get_the_squared_loss_in_every_format(swarm):
     hogwild("data", "convert", svmlight, cache)
     for data in [table, svmlight, cache]:
         report, output = train_verbosely(swarm, data, "--test", "10%")
-        assert report["loss"] == "squared"
-        assert report["measures"]["r2"] > 0.92  # the true model has 0.94
+        assert report["settings"]["loss"] == "squared"
+        assert report["result"]["measures"]["r2"] > 0.92  # the true model has 0.94
         assert output.count(REGRESSION_NOTICE) == 1
 
 
@@ -224,14 +226,14 @@ def test_class_ids_stay_classes(swarm, ids, name, loss):
     y = [*ids] * 10
     data = write_xy(swarm, name, [[i % len(ids)] for i in range(len(y))], y)
     report, output = train_verbosely(swarm, data)
-    assert (report["loss"], report["labels"]) == (loss, len(ids))
+    assert (report["settings"]["loss"], report["run"]["labels"]) == (loss, len(ids))
     assert REGRESSION_NOTICE not in output
 
 
 def test_a_given_loss_treats_numbers_as_classes(swarm):
     data = write_xy(swarm, "a.csv", [[i % 30] for i in range(300)], [1000 * (i % 30) for i in range(300)])
-    assert trained(data)["loss"] == "squared"
-    assert trained(data, "--loss", "logistic")["labels"] == 30
+    assert trained(data)["settings"]["loss"] == "squared"
+    assert trained(data, "--loss", "logistic")["run"]["labels"] == 30
 
 
 @pytest.mark.real_data
@@ -241,8 +243,8 @@ def test_the_26_topics_of_wordnet_are_learned_with_either_loss(swarm, flags, los
     """LinearSVC on tf-idf gets 81.4 %."""
     data = swarm.write("topics.txt", (f"{topic}\t{definition}\n" for topic, definition in read_noun_topics()))
     report = trained(data, "--from", "text", "--test", "10%", "--threads", 1, *flags)
-    assert (report["loss"], report["labels"]) == (loss, 26)
-    assert report["test_accuracy"] >= 0.805
+    assert (report["settings"]["loss"], report["run"]["labels"]) == (loss, 26)
+    assert report["result"]["test_accuracy"] >= 0.805
 
 
 # ---- Against exact solvers ------------------------------------------------------------------------------------------
@@ -297,8 +299,8 @@ def test_l1_equals_lasso(swarm, model):
 
     peer = Lasso(alpha=0.7, tol=1e-10, max_iter=100_000)
     report = compare_weights(swarm, model, "number", peer, "--l1", 0.7)
-    assert report["lambda"] == 0
-    assert (report["nonzero_weights"], sum(peer.coef_ != 0)) == (3, 3)
+    assert report["settings"]["lambda"] == 0
+    assert (report["result"]["nonzero_weights"], sum(peer.coef_ != 0)) == (3, 3)
 
 
 # ---- Weights and probabilities --------------------------------------------------------------------------------------
@@ -361,20 +363,20 @@ def test_the_settings_of_the_model_are_kept_unless_they_are_given(swarm, model, 
     before = trained(monday, "--loss", loss, *settings, "--test", test, "--model", first)
     after = trained(tuesday, "--init", first, "--test", test, "--model", model)
     for report in [before, after]:
-        kept = [report[key] for key in ["loss", "lambda", "l1", "class_weight"]]
+        kept = [report["settings"][key] for key in ["loss", "lambda", "l1", "class-weight"]]
         assert kept == [loss, 1e-3, 1e-4, "balanced"]
-        assert report["measures"]["balanced_accuracy"] == pytest.approx(0.77, abs=0.04)
+        assert report["result"]["measures"]["balanced_accuracy"] == pytest.approx(0.77, abs=0.04)
     _, *words = predict(model, test, "--probabilities")[0]
     assert sum(float(word.split(":")[1]) for word in words) == pytest.approx(1, abs=5e-8)
     changed = trained(tuesday, "--init", first, "--lambda", 0.01)
-    assert (changed["lambda"], changed["class_weight"]) == (0.01, "balanced")
+    assert (changed["settings"]["lambda"], changed["settings"]["class-weight"]) == (0.01, "balanced")
 
 
 def test_an_automatic_lambda_falls_as_the_rows_add_up(swarm, model):
     noise = write_csv(swarm, "noise.csv", "x,label", [(i // 2, ["fraud", "ok"][i % 2]) for i in range(100)])
-    assert trained(noise, "--model", model)["lambda"] > 0.01
+    assert trained(noise, "--model", model)["settings"]["lambda"] > 0.01
     more = write_csv(swarm, "more.csv", "x,label", payments(900, 1))
-    assert trained(more, "--init", model)["lambda"] == 1 / 1000
+    assert trained(more, "--init", model)["settings"]["lambda"] == 1 / 1000
 
 
 def test_a_column_that_was_constant_in_the_first_file_is_named(swarm, model):
@@ -389,7 +391,7 @@ def test_a_column_that_was_constant_in_the_first_file_is_named(swarm, model):
     for promotions, is_named in [([0], True), ([0, 1], False)]:
         hogwild("train", write_sales("first.csv", promotions), "--label", "sales", "--model", model)
         report, output = train_verbosely(swarm, later, "--init", model)
-        assert report["loss"] == "squared"
+        assert report["settings"]["loss"] == "squared"
         assert ('column "promo" is not used' in output) == is_named, output
 
 
@@ -408,4 +410,4 @@ def test_four_nodes_end_with_the_model_of_train(swarm, model, kind, mode):
         assert len({(out / f"node-{i}" / name).read_bytes() for i in range(1, 5)}) == 1, name
     assert_close(predict_scores(out / "node-1/model.bin", data), predict_scores(model, data), tolerance=1e-3)
     result = json.loads((out / "node-1/report.json").read_text())["result"]
-    assert result["objective"] / alone["objective"] == pytest.approx(1, abs=1e-3)
+    assert result["objective"] / alone["result"]["objective"] == pytest.approx(1, abs=1e-3)

@@ -139,11 +139,11 @@ def test_the_default_run_is_as_accurate_as_the_best_of_several_strengths(swarm, 
     best = max(peer.score((test[0] - mean) / deviation, test[1]) for peer in peers)
     data = [save(swarm, "train", X, y), "--test", save(swarm, "test", *test), "--seed", 1, "--threads", 1]
     report = trained(*data)
-    assert (report["loss"], report["epochs"]) == ("logistic", 1)
-    assert report["exact_passes"] < 30
-    assert report["test_accuracy"] > best - 0.003
+    assert (report["settings"]["loss"], report["result"]["epochs"]) == ("logistic", 1)
+    assert report["result"]["exact_passes"] < 30
+    assert report["result"]["test_accuracy"] > best - 0.003
     for loss in "hinge", "squared-hinge":
-        assert trained(*data, "--loss", loss)["test_accuracy"] > best - 0.015
+        assert trained(*data, "--loss", loss)["result"]["test_accuracy"] > best - 0.015
 
 
 @pytest.mark.slow
@@ -151,8 +151,8 @@ def test_more_weights_than_rows_are_not_regularized_too_strongly(swarm):
     (X, y), test = make_embeddings(4000, 200, 50, 0.45), make_embeddings(30_000, 200, 50, 0.45)
     data = [save(swarm, "train", X, y), "--test", save(swarm, "test", *test), "--seed", 1, "--threads", 1]
     report = trained(*data)
-    others = [trained(*data, "--lambda", factor * report["lambda"]) for factor in (0.4, 2.5)]
-    assert report["test_accuracy"] > max(other["test_accuracy"] for other in others) - 0.004
+    others = [trained(*data, "--lambda", factor * report["settings"]["lambda"]) for factor in (0.4, 2.5)]
+    assert report["result"]["test_accuracy"] > max(other["result"]["test_accuracy"] for other in others) - 0.004
 
 
 @pytest.mark.slow
@@ -163,17 +163,15 @@ def test_a_weighted_regression_has_the_objective_of_the_normal_equations(swarm):
     data = save(swarm, "train", X, y, weights := random.uniform(0.5, 1.5, 9000))
     residuals = y - linear_model.LinearRegression().fit(X.astype(float), y, weights).predict(X)
     report = trained(data, "--lambda", 1e-9)
-    assert report["loss"] == "squared"
-    assert report["objective"] / np.average(residuals**2 / 2, weights=weights) == pytest.approx(1, abs=1e-3)
+    assert report["settings"]["loss"] == "squared"
+    assert report["result"]["objective"] / np.average(residuals**2 / 2, weights=weights) == pytest.approx(1, abs=1e-3)
 
 
 def test_the_report_can_leave_out_the_metrics_of_the_training_rows(swarm):
     data = save(swarm, "train", *make_embeddings(4000, 150, 10))
-    assert set(trained(data)) - set(trained(data, "--train-metrics=false")) == {
-        "objective",
-        "train_accuracy",
-        "train_loss",
-    }
+    full, brief = trained(data)["result"], trained(data, "--train-metrics=false")["result"]
+    omitted = {key for key in full if brief[key] is None and full[key] is not None}
+    assert omitted == {"objective", "train_accuracy", "train_loss"}
 
 
 # ---- Dense clusters -------------------------------------------------------------------------------------------------
@@ -195,8 +193,8 @@ def train(swarm, embeddings):
 
 
 def assert_matches_one_node(swarm, nodes, alone):
-    result = swarm.assert_same_result(nodes, accuracy=alone["test_accuracy"] - 0.02)["result"]
-    assert result["test_loss"] == pytest.approx(alone["test_loss"], rel=0.02)
+    result = swarm.assert_same_result(nodes, accuracy=alone["result"]["test_accuracy"] - 0.02)["result"]
+    assert result["test_loss"] == pytest.approx(alone["result"]["test_loss"], rel=0.02)
 
 
 @pytest.mark.parametrize("mode", ["async", "sync"])

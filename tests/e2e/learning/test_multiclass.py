@@ -39,7 +39,7 @@ def train_and_predict(swarm, is_multilabel, *arguments):
         completed = hogwild("predict", "--model", model, "--data", swarm.directory / "test.svm", *arguments)
         predicted.add((completed.stdout, completed.stderr))
     ((lines, stderr),) = predicted
-    assert (report["labels"], report["multilabel"]) == (5, is_multilabel)
+    assert (report["run"]["labels"], report["run"]["multilabel"]) == (5, is_multilabel)
     return report, lines.splitlines(), stderr
 
 
@@ -55,10 +55,10 @@ def train_together(swarm, count, is_multilabel, accuracy):
 
 def test_a_model_of_five_classes_is_trained_and_used(swarm):
     report, lines, stderr = train_and_predict(swarm, False, "--scores")
-    assert report["test_accuracy"] > 0.85
+    assert report["result"]["test_accuracy"] > 0.85
     assert "micro_f1" not in report
     assert float(re.search(r"accuracy ([\d.]+)%", stderr).group(1)) / 100 == pytest.approx(
-        report["test_accuracy"], abs=5e-6
+        report["result"]["test_accuracy"], abs=5e-6
     )
     for line in lines:
         label, *scores = line.split()
@@ -78,14 +78,14 @@ def test_nodes_end_with_the_same_model_of_five_classes(swarm):
 
 def test_a_multilabel_model_is_trained_and_used(swarm):
     report, lines, stderr = train_and_predict(swarm, True)
-    assert report["unknown_test_labels"] == 0
-    assert min(report["micro_f1"], report["macro_f1"]) > 0.85
+    assert report["train"]["unknown_test_labels"] == 0
+    assert min(report["result"]["micro_f1"], report["result"]["macro_f1"]) > 0.85
     exact_matches = sum(
         set(line.split(",")) == set(row.split(" ")[0].split(","))
         for line, row in zip(lines, (swarm.directory / "test.svm").read_text().splitlines(), strict=True)
     )
-    assert report["test_accuracy"] == pytest.approx(exact_matches / 1000, abs=5e-13)
-    assert f"micro-F1 {report['micro_f1']:.4f}, macro-F1 {report['macro_f1']:.4f}" in stderr
+    assert report["result"]["test_accuracy"] == pytest.approx(exact_matches / 1000, abs=5e-13)
+    assert f"micro-F1 {report['result']['micro_f1']:.4f}, macro-F1 {report['result']['macro_f1']:.4f}" in stderr
 
 
 def test_nodes_end_with_the_same_multilabel_model_and_report_f1_scores(swarm):
@@ -99,8 +99,8 @@ def test_reuters_topics():
     # LIBLINEAR with one model per topic (hinge loss, equal lambda, regularised bias) gets micro-F1 0.8518, macro-F1
     # 0.3027, subset accuracy 80.4 % and objective 0.5165.
     report = trained(REUTERS[0], "--test", REUTERS[1], "--lambda", "1e-4", "--bias", "--epochs", "20", "--seed", "1")
-    assert (report["labels"], report["unknown_test_labels"]) == (115, 3)
-    assert report["micro_f1"] > 0.845
-    assert report["macro_f1"] > 0.285
-    assert report["test_accuracy"] > 0.795
-    assert report["objective"] < 0.54
+    assert (report["run"]["labels"], report["train"]["unknown_test_labels"]) == (115, 3)
+    assert report["result"]["micro_f1"] > 0.845
+    assert report["result"]["macro_f1"] > 0.285
+    assert report["result"]["test_accuracy"] > 0.795
+    assert report["result"]["objective"] < 0.54

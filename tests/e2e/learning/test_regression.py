@@ -31,7 +31,7 @@ def test_prices_are_learned_and_predicted(swarm, data):
     report, model = swarm.directory / "report.json", swarm.directory / "model"
     for loss in ["squared", "huber"]:
         stdout = hogwild("train", *data, "--loss", loss, "--model", model, "--report", report).stdout
-        metrics = json.loads(report.read_text())["measures"]
+        metrics = json.loads(report.read_text())["result"]["measures"]
         assert_near_noise_level(metrics["rmse"])
         assert metrics["r2"] > 0.99
         assert re.search("what predicts a higher value.*\n.* area\n", stdout)
@@ -41,7 +41,9 @@ def test_prices_are_learned_and_predicted(swarm, data):
     assert abs(prices[0] - 350_000) < 5_000
     assert abs(prices[1] - 368_000) < 5_000
     # One more update leaves the RMSE unchanged only if the model was loaded correctly.
-    assert_near_noise_level(trained(*data, "--loss", "squared", "--init", model, "--updates", 1)["measures"]["rmse"])
+    assert_near_noise_level(
+        trained(*data, "--loss", "squared", "--init", model, "--updates", 1)["result"]["measures"]["rmse"]
+    )
 
 
 def test_json_log_lines_include_the_rmse(data):
@@ -53,11 +55,13 @@ def test_the_lambda_search_selects_by_regression_error(swarm, data):
     report = swarm.directory / "report.json"
     stdout = hogwild("train", *data, "--loss", "squared", "--lambda", "1e-6,10", "--cv", "3", "--report", report).stdout
     assert "RMSE" in stdout
-    result = json.loads(report.read_text())
-    assert result["lambda"] == 1e-6
-    assert_near_noise_level(result["search"]["settings"][0]["mae"] / 0.8)  # for Gaussian noise, MAE = 0.8 RMSE
+    written = json.loads(report.read_text())
+    assert written["settings"]["lambda"] == 1e-6
+    assert_near_noise_level(
+        written["train"]["search"]["settings"][0]["mae"] / 0.8
+    )  # for Gaussian noise, MAE = 0.8 RMSE
     assert re.search(r"MAE +R2\n.* 0\.99\d\d  best", stdout)
-    assert_near_noise_level(result["measures"]["rmse"])
+    assert_near_noise_level(written["result"]["measures"]["rmse"])
 
 
 @pytest.mark.parametrize("mode", ["async", "sync"])
@@ -94,7 +98,7 @@ def test_six_nodes_do_not_overshoot_on_text(swarm):
     # Sync mode makes the run deterministic.
     nodes = swarm.start_swarm(6, "--mode", "sync", "--broadcast-interval", "1000i", data=options)
     result = swarm.assert_same_result(nodes, accuracy=None)["result"]
-    assert result["objective"] < 1.01 * trained(*options, "--threads", 1)["objective"]
+    assert result["objective"] < 1.01 * trained(*options, "--threads", 1)["result"]["objective"]
 
 
 def test_shards_train_one_regression_model(swarm):

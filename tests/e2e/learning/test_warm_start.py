@@ -74,8 +74,10 @@ def test_integer_weights_are_equivalent_to_repeated_rows(swarm, trainer):
         swarm.write("weighted.svm.weight", [f"{weight}\n" for weight in weights])
         for loss in ["hinge", "logistic", "squared-hinge"]:
             options = ["--loss", loss, "--lambda", 1e-3, "--epochs", 60]
-            expected = trainer.train(repeated, *options)["objective"]
-            assert trainer.train(weighted, *options)["objective"] == pytest.approx(expected, abs=0.001 * expected)
+            expected = trainer.train(repeated, *options)["result"]["objective"]
+            assert trainer.train(weighted, *options)["result"]["objective"] == pytest.approx(
+                expected, abs=0.001 * expected
+            )
             assert trainer.model_row_count() == sum(weights)
 
 

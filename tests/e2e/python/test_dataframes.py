@@ -37,9 +37,9 @@ def test_a_mixed_table_is_learned_as_well_as_by_the_command_line(model, tmp_path
     X.join(Y).to_csv(tmp_path / "train.csv", index=False)
     NEW_X.join(NEW_Y).to_csv(tmp_path / "test.csv", index=False)
     report = trained(tmp_path / "train.csv", "--label", "status", "--test", tmp_path / "test.csv")
-    assert report["test_accuracy"] > 0.85
-    assert model.score(NEW_X, NEW_Y) == pytest.approx(report["test_accuracy"], abs=0.005)
-    assert log_loss(NEW_Y, model.predict_proba(NEW_X)) == pytest.approx(report["test_loss"], rel=0.005)
+    assert report["result"]["test_accuracy"] > 0.85
+    assert model.score(NEW_X, NEW_Y) == pytest.approx(report["result"]["test_accuracy"], abs=0.005)
+    assert log_loss(NEW_Y, model.predict_proba(NEW_X)) == pytest.approx(report["result"]["test_loss"], rel=0.005)
     assert model.feature_names_in_.tolist() == list(X)
     assert model.classes_.tolist() == ["leaves", "stays"]
 

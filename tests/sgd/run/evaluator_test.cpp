@@ -25,14 +25,6 @@ RunSpec make_spec(std::uint64_t rows, Interval interval) {
   return spec;
 }
 
-std::vector<HistoryPoint> make_history(std::vector<std::pair<std::uint64_t, double>> rows) {
-  std::vector<HistoryPoint> points;
-  for (const auto& [updates, loss] : rows) {
-    points.push_back({.updates = updates, .test_loss = loss});
-  }
-  return points;
-}
-
 std::shared_ptr<const SumsSnapshot> share(SumsSnapshot sums) {
   return std::make_shared<const SumsSnapshot>(std::move(sums));
 }
@@ -45,38 +37,6 @@ bool poll_due(Evaluator& evaluator, std::uint64_t updates, Instant now) {
 }
 
 }  // namespace
-
-BOOST_AUTO_TEST_CASE(more_epochs_are_advised_unless_the_test_loss_has_settled) {
-  const auto advice = [](std::vector<std::pair<double, double>> rows) {
-    RecentLosses losses;
-    for (const auto& [train, test] : rows) losses.add(train, test);
-    return std::string(diagnose_model(losses, {})).substr(0, 8);
-  };
-  BOOST_TEST(advice({}).empty());
-  BOOST_TEST(advice({{0.5, 0.5}}).empty());
-  BOOST_TEST(advice({{0.5, 0.5}, {0.4, 0.48}}) == "the trai");
-  BOOST_TEST(advice({{0.5, 0.5}, {0.4, 0.495}}).empty());
-  BOOST_TEST(advice({{0.5, kUnknown}, {0.4, kUnknown}}) == "the trai");
-  BOOST_TEST(advice({{0.5, 0.4}, {0.4, 0.5}}) == "the test");
-  BOOST_TEST(advice({{0.5, 0.4}, {0.499, 0.4}}).empty());
-  BOOST_TEST(advice({{0.5, 0.4}, {0.4, 0.401}}).empty());  // the test loss no longer improves
-  BOOST_TEST(diagnose_model({.min_test = 0.4, .test = 0.5}, {}, "").empty());
-}
-
-BOOST_AUTO_TEST_CASE(advice_reports_a_model_that_is_no_better_than_a_constant) {
-  const auto advise = [](LabelCounts first, LabelCounts second) {
-    return diagnose_model({}, {.rows = 100, .labels = {first, second}});
-  };
-  const std::string guesses = "the model is no better than always predicting the ";
-  BOOST_TEST(advise({60, 60, 50}, {40, 40, 30}).empty());
-  BOOST_TEST(advise({60, 60, 36}, {40, 40, 16}) == guesses + "largest class");
-  BOOST_TEST(advise({95, 100, 95}, {5, 0, 0}) ==
-             guesses + "largest class; --class-weight balanced may find the rare classes");
-  BOOST_TEST(advise({95, 81, 80}, {5, 19, 4}).empty());  // less accurate, but useful
-  BOOST_TEST(diagnose_model({}, {.rows = 9, .regression = {.rmse = 2, .r2 = -0.1}}) ==
-             guesses + "mean");
-  BOOST_TEST(diagnose_model({}, {.rows = 9, .regression = {.rmse = 2, .r2 = 0.1}}).empty());
-}
 
 BOOST_AUTO_TEST_CASE(each_epoch_milestone_is_evaluated_once_whatever_the_interval) {
   const Instant start{};
@@ -167,30 +127,13 @@ BOOST_AUTO_TEST_CASE(history_timestamps_never_decrease) {
   BOOST_TEST(evaluator.history().at(1).t_seconds == 5.0);
 }
 
-BOOST_AUTO_TEST_CASE(an_improvement_is_more_than_a_ten_thousandth) {
-  BOOST_TEST(is_improvement(0.9998, 1.0));
-  BOOST_TEST(!is_improvement(0.99991, 1.0));
-  BOOST_TEST(!is_improvement(1.0, 1.0));
-  BOOST_TEST(!is_improvement(kUnknown, 1.0));
-  BOOST_TEST(!is_improvement(0.5, kUnknown));
-}
-
-BOOST_AUTO_TEST_CASE(epochs_since_the_best_row_ignore_rows_before_the_first_epoch) {
-  const auto none = compute_early_stopping_state(make_history({{10, 0.1}, {99, 0.01}}), 100);
-  BOOST_TEST(!none.best_row.has_value());
-  BOOST_TEST(none.epochs_since_best == 0U);
-  const auto some = compute_early_stopping_state(
-      make_history({{10, 0.1}, {100, 0.5}, {150, 0.4}, {200, 0.39999}, {250, 0.41}, {370, 0.4}}),
-      100);
-  BOOST_TEST(some.best_row.value() == 2U);
-  BOOST_TEST(some.epochs_since_best == 2U);
-  // Early stopping counts epochs, not evaluations.
-  const auto often = compute_early_stopping_state(
-      make_history({{100, 0.5}, {110, 0.6}, {120, 0.6}, {130, 0.6}, {190, 0.6}, {199, 0.6}}), 100);
-  BOOST_TEST(often.epochs_since_best == 0U);
-  const auto unknown =
-      compute_early_stopping_state(make_history({{100, kUnknown}, {200, kUnknown}}), 100);
-  BOOST_TEST(!unknown.best_row.has_value());
+BOOST_AUTO_TEST_CASE(every_epoch_is_evaluated_if_the_test_loss_can_stop_the_run) {
+  RunSpec spec = make_spec(100, {true, 1'000'000});
+  spec.settings.early_stopping = 2;
+  Evaluator evaluator(spec, Instant{});
+  BOOST_TEST(poll_due(evaluator, 2'050, {}));
+  BOOST_TEST(!poll_due(evaluator, 2'099, {}));
+  BOOST_TEST(poll_due(evaluator, 2'100, {}));
 }
 
 // A forged state may claim any number of epochs.

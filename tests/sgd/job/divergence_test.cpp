@@ -1,13 +1,13 @@
-#include "daemon/training/divergence.hpp"
+#include "sgd/job/stages/divergence.hpp"
 
 #include <limits>
-#include <memory>
+#include <optional>
 #include <vector>
 
 #include "tests/sgd/learn/toy_rows.hpp"
 #include "tests/support/unit_test.hpp"
 
-namespace hogwild::daemon {
+namespace hogwild::sgd {
 namespace {
 
 /// A run with the hinge loss on 2,000 rows that all have the value 1 and the label +1. The weight w
@@ -15,21 +15,20 @@ namespace {
 struct HingeRun {
   static constexpr std::uint64_t kRows = 2'000;
 
-  HingeRun() {
-    data.train = sgd::make_training_set(std::vector<sgd::Entries>(kRows, {{0, 1.0F}}),
-                                        std::vector<float>(kRows, 1.0F), 1);
-    spec.constants.rows = kRows;
-  }
+  HingeRun() { spec.constants.rows = kRows; }
 
   [[nodiscard]] bool diverges_at(double weight, std::uint64_t updates = 1'000'000) const {
-    const sgd::Weights weights{.w = {weight}};
-    const TrainingLoss loss = measure_training_loss(weights, spec, rule, data.train->rows, 1);
-    return has_diverged({weights, updates, loss}, spec, rule, &data, 1);
+    const Weights weights{.w = {weight}};
+    const TrainingLoss loss = measure_training_loss(weights, spec, rule, train.rows, 1);
+    return has_diverged({weights, updates, loss}, spec, rule,
+                        {.train = &train.rows, .initial = initial ? &*initial : nullptr}, 1);
   }
 
-  TrainingData data;
-  sgd::RunSpec spec;
-  sgd::UpdateRule rule{.lambda = 0.0, .preconditioner = {1.0F}};
+  TrainingSet train = make_training_set(std::vector<Entries>(kRows, {{0, 1.0F}}),
+                                        std::vector<float>(kRows, 1.0F), 1);
+  std::optional<InitialWeights> initial;
+  RunSpec spec;
+  UpdateRule rule{.lambda = 0.0, .preconditioner = {1.0F}};
 };
 
 constexpr double kNotANumber = std::numeric_limits<double>::quiet_NaN();
@@ -54,10 +53,10 @@ BOOST_AUTO_TEST_CASE(the_objective_includes_both_penalties) {
 }
 
 BOOST_AUTO_TEST_CASE(a_bad_starting_model_raises_the_limit_and_a_good_one_does_not_lower_it) {
-  data.initial = std::make_shared<sgd::InitialWeights>(sgd::InitialWeights{{.w = {-4.0}}, {}});
+  initial = InitialWeights{{.w = {-4.0}}, {}};
   BOOST_TEST(!diverges_at(-8.9));
   BOOST_TEST(diverges_at(-9.1));
-  data.initial = std::make_shared<sgd::InitialWeights>(sgd::InitialWeights{{.w = {1.0}}, {}});
+  initial = InitialWeights{{.w = {1.0}}, {}};
   BOOST_TEST(!diverges_at(-0.99));
 }
 
@@ -74,8 +73,8 @@ BOOST_AUTO_TEST_CASE(a_run_with_a_time_limit_counts_as_short_until_100000_update
 }
 
 BOOST_AUTO_TEST_CASE(without_rows_only_weights_that_are_not_finite_have_diverged) {
-  const auto diverges = [&](const sgd::Weights& weights) {
-    return has_diverged({weights, kRows}, spec, rule, nullptr, 1);
+  const auto diverges = [&](const Weights& weights) {
+    return has_diverged({weights, kRows}, spec, rule, {}, 1);
   };
   BOOST_TEST(!diverges({.w = {-100.0}}));
   BOOST_TEST(diverges({.w = {kNotANumber}}));
@@ -93,7 +92,7 @@ BOOST_AUTO_TEST_CASE(the_loss_on_a_shard_is_weighted_by_its_fraction_of_the_rows
 }
 
 BOOST_AUTO_TEST_CASE(rounding_errors_on_equal_labels_are_not_divergence) {
-  rule.loss = sgd::Loss::kSquared;
+  rule.loss = Loss::kSquared;
   rule.target.centre = 1.0;  // the zero model is exact
   BOOST_TEST(!diverges_at(1.0001));
   BOOST_TEST(diverges_at(2.0));
@@ -101,4 +100,4 @@ BOOST_AUTO_TEST_CASE(rounding_errors_on_equal_labels_are_not_divergence) {
 
 BOOST_AUTO_TEST_SUITE_END()
 
-}  // namespace hogwild::daemon
+}  // namespace hogwild::sgd

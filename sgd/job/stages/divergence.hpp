@@ -2,33 +2,32 @@
 
 #include <cstdint>
 
-#include "daemon/load/training_data.hpp"
 #include "sgd/job/run_spec.hpp"
+#include "sgd/job/stages/job_rows.hpp"
 #include "sgd/learn/metrics/history.hpp"
 #include "sgd/learn/rule/weights.hpp"
 
 // The check that keeps `train` and nodes from reporting a diverged model as a success.
 // See docs/results.md, "A diverged model".
-namespace hogwild::daemon {
+namespace hogwild::sgd {
 
 /// The mean loss of a model on the training rows that this process holds.
 struct TrainingLoss {
-  double mean = sgd::kUnknown;
-  std::uint64_t rows = 0;  ///< The rows measured; with --shard or --split only a subset, maybe 0.
+  double mean = kUnknown;
+  std::uint64_t rows = 0;  ///< The rows measured; with --shard or --split only a subset.
 };
 
 /// Returns the mean loss of `weights` on the training rows, in one pass over them. `spec` and
 /// `rule` are the description and the update rule of the run that produced the weights. Skips rows
 /// that are reserved for calibrating probabilities, and parts of the files that this node has not
-/// read under --split.
-[[nodiscard]] TrainingLoss measure_training_loss(const sgd::Weights& weights,
-                                                 const sgd::RunSpec& spec,
-                                                 const sgd::UpdateRule& rule,
-                                                 const sgd::TrainingRows& rows, unsigned threads);
+/// read under --split. If it has read none, the first part is read now.
+[[nodiscard]] TrainingLoss measure_training_loss(const Weights& weights, const RunSpec& spec,
+                                                 const UpdateRule& rule, const TrainingRows& rows,
+                                                 unsigned threads);
 
 /// The model at the end of a run, with the facts that has_diverged() needs about it.
 struct FinalModel {
-  const sgd::Weights& weights;
+  const Weights& weights;
   /// The number of rows that it was trained on, on all nodes together, counting repeats.
   std::uint64_t updates = 0;
   TrainingLoss loss{};
@@ -42,8 +41,7 @@ struct FinalModel {
 /// Takes one pass over the labels. The --init model is evaluated only if the comparison with the
 /// zero model fails.
 /// REQUIRES: if model.loss.rows > 0, `data` has the training rows that the loss was measured on.
-[[nodiscard]] bool has_diverged(const FinalModel& model, const sgd::RunSpec& spec,
-                                const sgd::UpdateRule& rule, const TrainingData* data,
-                                unsigned threads);
+[[nodiscard]] bool has_diverged(const FinalModel& model, const RunSpec& spec,
+                                const UpdateRule& rule, const JobRows& data, unsigned threads);
 
-}  // namespace hogwild::daemon
+}  // namespace hogwild::sgd

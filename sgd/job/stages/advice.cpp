@@ -1,0 +1,91 @@
+#include "sgd/job/stages/advice.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "sgd/job/stages/stop_rule.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// A loss that changes by less than this fraction counts as constant.
+constexpr double kLossTolerance = 0.02;
+
+std::string describe_excess(const RunSpec& spec, double excess) {
+  return fmt::format(
+      "training ended far from the optimum: the objective can still fall by {:.0f}%; {}",
+      100 * excess,
+      spec.settings.is_split ? "try more --epochs, or train without --split"
+      : spec.settings.loss == Loss::kHinge
+          ? "--loss logistic without a stopping limit ends with exact passes"
+          : "a run without a stopping limit ends with exact passes");
+}
+
+/// Returns a warning if SGD ran for too long, or if it `has_reached_limit` too soon; otherwise "".
+std::string diagnose_length(const RunSpec& spec, const EvaluationReport& result,
+                            std::span<const HistoryPoint> history, bool has_reached_limit) {
+  constexpr double kMinTrainingLossFall = 5e-3;
+  if (result.solution) return {};  // The history describes SGD, whose model is gone.
+  if (has_reached_limit && is_far_from_optimum(result)) return describe_excess(spec, result.excess);
+  if (history.size() < 2) return {};
+  const HistoryPoint& last = history.back();
+  const HistoryPoint& previous = history[history.size() - 2];
+  // With private test rows, the last point covers other rows than the points before it.
+  if (!spec.settings.has_private_test) {
+    const HistoryPoint* best = &last;
+    for (const HistoryPoint& point : history) {
+      if (point.test_loss < best->test_loss) best = &point;
+    }
+    if (last.test_loss > (1 + kLossTolerance) * best->test_loss) {
+      return fmt::format(
+          "the test loss was lowest after epoch {:.4g} and rose again: fewer --epochs or a larger "
+          "--lambda may give a better model",
+          spec.to_epochs(best->updates));
+    }
+    if (best != &last || last.test_loss > (1 - kLossTolerance) * previous.test_loss) return {};
+  }
+  const double min_fall = std::max(kLossTolerance * previous.train_loss, kMinTrainingLossFall);
+  if (has_reached_limit && previous.train_loss - last.train_loss > min_fall)
+    return "the training loss still falls: more --epochs may give a better model";
+  return {};
+}
+
+}  // namespace
+
+bool is_far_from_optimum(const EvaluationReport& result) {
+  constexpr double kMinReportedExcess = 0.1;
+  return result.excess > kMinReportedExcess;
+}
+
+std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& result,
+                                  std::span<const HistoryPoint> history, std::string_view reason) {
+  constexpr double kMinDominantClassShare = 0.8;
+  if (result.has_diverged) return std::string(kDivergedWarning);
+  std::optional<std::string> advice;
+  const auto add = [&](const std::string& text) { advice = advice ? *advice + "; " + text : text; };
+  const Metrics& metrics = result.metrics;
+  const bool has_reached_limit = reason == stop_reason::kEpochs ||
+                                 reason == stop_reason::kUpdates || reason == stop_reason::kMaxTime;
+  if (spec.has_test_rows() && metrics.rows == 0) {
+    add("the test metrics are missing, because the test rows were not available at the end of the "
+        "run: hogwild predict can measure the model");
+  } else if (spec.settings.min_loss > 0 && has_reached_limit && !history.empty() &&
+             !meets_min_loss(spec.settings, history.back())) {
+    add(fmt::format("--min-loss {} was not reached within the limit of {:.4g} epochs",
+                    spec.settings.min_loss, spec.to_epochs(history.back().updates)));
+  }
+  std::string remedy = diagnose_length(spec, result, history, has_reached_limit);
+  if (metrics.is_no_better_than_guessing()) {
+    add(fmt::format("the model is no better than always predicting the {}",
+                    metrics.is_regression() ? "mean" : "largest class"));
+    if (remedy.empty() && !metrics.is_regression() &&
+        metrics.majority_accuracy() > kMinDominantClassShare) {
+      remedy = "--class-weight balanced may find the rare classes";
+    }
+  }
+  if (!remedy.empty()) add(remedy);
+  return advice;
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,28 @@
+#pragma once
+
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "sgd/job/run_spec.hpp"
+#include "sgd/learn/metrics/evaluation_report.hpp"
+
+namespace hogwild::sgd {
+
+/// The advice for a model that diverged.
+inline constexpr std::string_view kDivergedWarning =
+    "training diverged: the model fits the training rows far worse than no model, so do not use "
+    "it; try more --epochs, fewer nodes, or clipping extreme values in the data";
+
+/// Returns true if the final evaluation `result` shows that the objective can still fall by much.
+[[nodiscard]] bool is_far_from_optimum(const EvaluationReport& result);
+
+/// Returns one line of warnings and remedies for the final model of the job `spec`, or nullopt if
+/// nothing is wrong. `result` is its final evaluation, and `reason` says why it stopped. The line
+/// quotes nothing from the data.
+[[nodiscard]] std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& result,
+                                                std::span<const HistoryPoint> history,
+                                                std::string_view reason);
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,28 @@
+#pragma once
+
+#include "sgd/data/training/training_rows.hpp"
+#include "sgd/job/run_spec.hpp"
+#include "sgd/learn/metrics/evaluate.hpp"
+#include "sgd/learn/rule/weights.hpp"
+
+namespace hogwild::sgd {
+
+/// A view of the inputs of a job that one process holds. Any of them may be null.
+struct JobRows {
+  const TrainingRows* train = nullptr;  ///< With --shard, only the shard of this process.
+  const TrainingRows* test = nullptr;
+  const InitialWeights* initial = nullptr;  ///< The --init model.
+};
+
+/// Returns the rows at the end of the training set that are reserved for calibrating probabilities,
+/// and so are not trained on. The range may be empty.
+[[nodiscard]] inline RowSpan calibration_rows(const RunSpec& spec) {
+  return {spec.trained_rows(), spec.constants.rows};
+}
+
+/// Returns fold `index` of `folds` consecutive, nearly equal ranges of `rows` shuffled rows.
+[[nodiscard]] constexpr RowSpan fold_rows(std::uint64_t rows, unsigned folds, unsigned index) {
+  return {rows * index / folds, rows * (index + 1) / folds};
+}
+
+}  // namespace hogwild::sgd

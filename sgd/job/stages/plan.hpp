@@ -1,0 +1,50 @@
+#pragma once
+
+// sgd/job/stages/ has the decisions that a job makes before, during and after its epochs. `train`,
+// `local`, `node` and the simulator all call them, and differ only in who runs the epochs.
+//
+//   plan_job()          options and statistics to a RunSpec and the initial sums (this file)
+//   find_stop_reason()  progress and history to a reason to stop (stop_rule.hpp)
+//   evaluate_state()    sums and rows to metrics; at the end also the exact finish, the check for
+//                       divergence and the calibration (conclusion.hpp, divergence.hpp)
+//   advise()            the result to a warning for the user (advice.hpp)
+//
+// derive_outcome() (sgd/job/outcome.hpp) then checks that no planned step is missing.
+
+#include <cstdint>
+#include <expected>
+#include <optional>
+#include <string>
+
+#include "sgd/data/training/training_rows.hpp"
+#include "sgd/job/run_spec.hpp"
+#include "sgd/learn/rule/weights.hpp"
+
+namespace hogwild::sgd {
+
+/// Returns the constants of a run on all rows of `train`, to which `standardization` has been
+/// applied. `test_fingerprint` is 0 without test rows.
+[[nodiscard]] RunConstants compute_run_constants(const TrainingSet& train,
+                                                 const Standardization& standardization = {},
+                                                 std::uint64_t test_fingerprint = 0);
+
+/// The facts about all training rows of a job from which it is planned.
+struct JobStatistics {
+  RunConstants constants;
+  std::uint64_t nonzeros = 0;
+};
+
+/// A job with all of its choices made.
+struct PlannedJob {
+  RunSpec spec;
+  std::optional<SumsSnapshot> initial_sums{};  ///< Empty if training starts from zero.
+};
+
+/// Completes `spec`, which has the user's settings and the recipe, with the constants and the
+/// defaults. `explicit_settings` has the options that the user set, and `initial` is the --init
+/// model or null. Returns a message for the user if the data or the settings make a run impossible.
+[[nodiscard]] std::expected<PlannedJob, std::string> plan_job(
+    RunSpec spec, const SettingValues& explicit_settings, JobStatistics statistics,
+    const InitialWeights* initial);
+
+}  // namespace hogwild::sgd

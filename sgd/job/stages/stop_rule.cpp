@@ -1,0 +1,52 @@
+#include "sgd/job/stages/stop_rule.hpp"
+
+#include <algorithm>
+#include <cmath>
+
+namespace hogwild::sgd {
+namespace {
+
+/// Returns the whole epochs since the test loss last improved. Ignores the noisy points before the
+/// end of the first epoch.
+std::uint64_t count_epochs_without_improvement(std::span<const HistoryPoint> history,
+                                               std::uint64_t rows) {
+  constexpr double kMinRelativeImprovement = 1e-4;
+  const HistoryPoint* best = nullptr;
+  std::uint64_t epochs = 0;
+  for (const HistoryPoint& point : history) {
+    if (point.updates < rows || !std::isfinite(point.test_loss)) continue;
+    if (best == nullptr || point.test_loss < (1 - kMinRelativeImprovement) * best->test_loss)
+      best = &point;
+    // After a snapshot was installed, a point may have fewer updates than an earlier point.
+    epochs = (std::max(point.updates, best->updates) - best->updates) / rows;
+  }
+  return epochs;
+}
+
+}  // namespace
+
+bool meets_min_loss(const RunSettings& settings, const HistoryPoint& point) {
+  const double loss = is_regression(settings.loss) ? point.test_rmse : point.test_loss;
+  return settings.min_loss > 0 && loss <= settings.min_loss;
+}
+
+std::optional<std::string_view> find_stop_reason(const RunSpec& spec, const JobProgress& progress,
+                                                 std::span<const HistoryPoint> history) {
+  const RunSettings& settings = spec.settings;
+  const std::uint64_t rows = spec.trained_rows();
+  if (settings.epochs > 0 && !progress.must_finish_epoch &&
+      static_cast<double>(progress.updates) >= settings.epochs * static_cast<double>(rows)) {
+    return stop_reason::kEpochs;
+  }
+  if (settings.updates > 0 && progress.updates >= settings.updates) return stop_reason::kUpdates;
+  if (settings.max_time_s > 0 && progress.elapsed_s >= settings.max_time_s)
+    return stop_reason::kMaxTime;
+  if (!history.empty() && meets_min_loss(settings, history.back())) return stop_reason::kMinLoss;
+  if (settings.early_stopping > 0 &&
+      count_epochs_without_improvement(history, rows) >= settings.early_stopping) {
+    return stop_reason::kEarlyStopping;
+  }
+  return std::nullopt;
+}
+
+}  // namespace hogwild::sgd

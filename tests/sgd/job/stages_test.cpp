@@ -1,0 +1,162 @@
+#include <cmath>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "sgd/job/outcome.hpp"
+#include "sgd/job/stages/advice.hpp"
+#include "sgd/job/stages/conclusion.hpp"
+#include "sgd/job/stages/plan.hpp"
+#include "sgd/job/stages/stop_rule.hpp"
+#include "tests/sgd/learn/toy_rows.hpp"
+#include "tests/support/unit_test.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// A job on 100 rows, whose one feature equals the label. Its plan has an exact finish.
+struct SmallJob {
+  static TrainingSet make_set() {
+    std::vector<Entries> rows;
+    std::vector<float> labels;
+    for (int i = 0; i < 100; ++i) {
+      labels.push_back(i % 2 == 0 ? 1.0F : -1.0F);
+      rows.push_back({{0, labels.back()}});
+    }
+    return make_training_set(rows, labels, 1);
+  }
+
+  [[nodiscard]] EvaluationReport conclude(const JobRows& rows,
+                                          const EvaluationOptions& options = {}) const {
+    const auto zeros = std::make_shared<const SumsSnapshot>(SharedSums(spec.layout()).snapshot());
+    return evaluate_state({.is_final = true, .sums = zeros}, spec, spec.rule(), rows, options);
+  }
+  [[nodiscard]] bool skips_a_step(const EvaluationReport& result) const {
+    return derive_outcome(spec, result, {}).shortfall == Shortfall::kStepSkipped;
+  }
+  /// Returns the stop reason after evaluations with these updates and test losses.
+  [[nodiscard]] std::string_view find_reason(
+      const std::vector<std::pair<unsigned, double>>& losses) const {
+    std::vector<HistoryPoint> history;
+    for (const auto& [updates, loss] : losses)
+      history.push_back({.updates = updates, .test_loss = loss});
+    return find_stop_reason(spec, {history.back().updates}, history).value_or("");
+  }
+  /// Returns the advice after epochs with these training and test losses.
+  [[nodiscard]] std::string find_advice(const std::vector<std::pair<double, double>>& losses,
+                                        const Metrics& metrics = {}) const {
+    std::vector<HistoryPoint> history;
+    for (const auto& [train, test] : losses)
+      history.push_back(
+          {.updates = 100 * (history.size() + 1), .train_loss = train, .test_loss = test});
+    return advise(spec, {.metrics = metrics}, history, stop_reason::kEpochs).value_or("");
+  }
+
+  TrainingSet set = make_set();
+  RunSpec spec = plan_job({}, {}, {compute_run_constants(set), 100}, nullptr).value().spec;
+};
+
+}  // namespace
+
+BOOST_FIXTURE_TEST_SUITE(job_stages, SmallJob)
+
+BOOST_AUTO_TEST_CASE(each_limit_stops_the_job) {
+  spec.settings = {.epochs = 2, .max_time_s = 9, .updates = 300};
+  BOOST_TEST(!find_stop_reason(spec, {199, 8.9}, {}));
+  BOOST_TEST(find_stop_reason(spec, {200}, {}).value() == "epochs");
+  BOOST_TEST(find_stop_reason(spec, {199, 9}, {}).value() == "max_time");
+  BOOST_TEST(find_stop_reason(spec, {.updates = 300, .must_finish_epoch = true}, {}).value() ==
+             "updates");
+}
+
+BOOST_AUTO_TEST_CASE(the_test_loss_stops_a_job_only_on_request) {
+  BOOST_TEST(find_reason({{100, 0.0}, {499, 9}}) == "");
+  spec.settings.min_loss = 0.3;
+  BOOST_TEST(find_reason({{100, 0.31}}) == "");
+  BOOST_TEST(find_reason({{100, 0.3}}) == "min_loss");
+}
+
+BOOST_AUTO_TEST_CASE(early_stopping_counts_the_whole_epochs_since_a_clear_improvement) {
+  spec.settings.early_stopping = 2;
+  BOOST_TEST(find_reason({{100, 1}, {200, 0.99991}, {300, 1}}) == "early_stopping");
+  BOOST_TEST(find_reason({{100, 1}, {200, 0.9998}, {300, 1}}) == "");
+  BOOST_TEST(find_reason({{10, 0.1}, {100, 1}, {110, 2}, {120, 2}, {299, 2}}) == "");
+  BOOST_TEST(find_reason({{100, kUnknown}, {400, kUnknown}}) == "");
+}
+
+BOOST_AUTO_TEST_CASE(the_conclusion_needs_the_training_rows_even_without_a_finish) {
+  for (const Finish finish : {Finish::kExact, Finish::kNone}) {
+    spec.settings.finish = finish;
+    BOOST_TEST(!skips_a_step(conclude({.train = &set.rows})));
+    BOOST_TEST(skips_a_step(conclude({.test = &set.rows})));
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_cancelled_finish_is_not_done) {
+  BOOST_TEST(
+      skips_a_step(conclude({&set.rows}, {.resources = {.is_cancelled = [] { return true; }}})));
+}
+
+BOOST_AUTO_TEST_CASE(a_calibration_whose_folds_fail_is_not_done) {
+  spec.settings.probabilities = true;
+  const auto with_folds = [&](const FoldTrainer& train_fold) {
+    return conclude({&set.rows, &set.rows}, {.train_fold = train_fold});
+  };
+  BOOST_TEST(!skips_a_step(with_folds([](RowSpan, double) { return Weights{.w = {1.0}}; })));
+  BOOST_TEST(skips_a_step(with_folds([](RowSpan, double) { return std::nullopt; })));
+  const EvaluationReport unreadable =
+      with_folds([](RowSpan, double) -> Weights { throw UnreadableRows(); });
+  BOOST_TEST(skips_a_step(unreadable));
+  BOOST_TEST(unreadable.test_accuracy == 1.0);  // The finished model is kept.
+}
+
+BOOST_AUTO_TEST_CASE(a_converged_finish_needs_no_pass_for_unreported_metrics) {
+  spec.settings.loss = Loss::kLogistic;
+  const EvaluationReport result = conclude({&set.rows}, {.needs_train_metrics = false});
+  BOOST_TEST(!skips_a_step(result));
+  BOOST_TEST(std::isnan(result.objective));
+}
+
+BOOST_AUTO_TEST_CASE(a_job_that_an_overflow_has_stopped_is_incomplete) {
+  BOOST_TEST(derive_outcome(spec, conclude({&set.rows}), {.has_overflowed = true}).is_incomplete());
+}
+
+BOOST_AUTO_TEST_CASE(lost_test_rows_change_only_the_advice) {
+  spec.constants.test_fingerprint = 7;
+  const EvaluationReport result = conclude({.train = &set.rows});
+  BOOST_TEST(derive_outcome(spec, result, {}).name() == "complete");
+  BOOST_TEST(advise(spec, result, {}, stop_reason::kEpochs).value().contains("were not available"));
+}
+
+BOOST_AUTO_TEST_CASE(more_epochs_are_advised_unless_the_test_loss_has_settled) {
+  BOOST_TEST(find_advice({{0.5, 0.5}}) == "");
+  BOOST_TEST(find_advice({{0.5, 0.5}, {0.4, 0.48}}).contains("more --epochs"));
+  BOOST_TEST(find_advice({{0.5, kUnknown}, {0.4, kUnknown}}).contains("more --epochs"));
+  BOOST_TEST(find_advice({{0.5, 0.5}, {0.4, 0.495}}) == "");
+  BOOST_TEST(find_advice({{0.5, 0.5}, {0.499, 0.4}}) == "");
+  BOOST_TEST(find_advice({{0.5, 0.4}, {0.4, 0.401}}) == "");
+}
+
+BOOST_AUTO_TEST_CASE(the_advice_on_overfitting_names_the_best_epoch) {
+  BOOST_TEST(find_advice({{0.6, 0.5}, {0.5, 0.4}, {0.4, 0.5}}).contains("lowest after epoch 2 "));
+}
+
+BOOST_AUTO_TEST_CASE(advice_reports_a_model_that_is_no_better_than_a_constant) {
+  const auto judge = [&](LabelCounts first, LabelCounts second) {
+    return find_advice({}, {.rows = 100, .labels = {first, second}});
+  };
+  const std::string guesses = "the model is no better than always predicting the ";
+  BOOST_TEST(judge({60, 60, 50}, {40, 40, 30}).empty());
+  BOOST_TEST(judge({60, 60, 36}, {40, 40, 16}) == guesses + "largest class");
+  BOOST_TEST(judge({95, 100, 95}, {5, 0, 0}) ==
+             guesses + "largest class; --class-weight balanced may find the rare classes");
+  BOOST_TEST(judge({95, 81, 80}, {5, 19, 4}).empty());  // less accurate, but useful
+  BOOST_TEST(find_advice({}, {.rows = 9, .regression = {.rmse = 2, .r2 = -0.1}}) ==
+             guesses + "mean");
+  BOOST_TEST(find_advice({}, {.rows = 9, .regression = {.rmse = 2, .r2 = 0.1}}).empty());
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace hogwild::sgd
