@@ -222,6 +222,7 @@ class LocalCluster {
                                                             : sgd::hash_text(first.string()));
     }
     if (!is_explicit("expect")) options_.expect = static_cast<unsigned>(nodes_.size());
+    options_.explicit_options.try_emplace("expect", "hogwild local");  // Each node states the job.
     cpus_ = is_explicit("threads") ? 0 : options_.learn.threads;
     if (is_demo_) {
       if (!is_explicit("rate")) options_.rate = 20'000.0 / static_cast<double>(nodes_.size());

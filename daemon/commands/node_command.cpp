@@ -34,7 +34,7 @@ namespace {
 /// it is unreadable or belongs to another cluster. A node that would adopt the cluster name of a
 /// seed takes that of the checkpoint instead, so that its run cannot reach another cluster.
 std::expected<std::optional<sgd::Snapshot>, DataFailure> load_checkpoint(NodeOptions& options) {
-  if (options.state.empty()) return std::nullopt;
+  if (options.state.empty() || options.replaced_run != 0) return std::nullopt;
   const auto path = checkpoint_path(options.state);
   auto file = read_checkpoint(path);
   if (!file) return std::unexpected(DataFailure{kBadData, file.error()});
@@ -149,6 +149,35 @@ class TerminalView {
   std::filesystem::path directory_;
 };
 
+/// Runs a node for one job. Returns the exit code, or nothing if the next job follows with the
+/// changed `options`. REQUIRES: SIGHUP is blocked.
+std::optional<int> run_job(NodeOptions& options, Logging& log,
+                           std::shared_ptr<const WarmStartModel> initial_model) {
+  KeyRing keys;
+  if (!options.key_file.empty()) {
+    auto read = read_key_file(options.key_file);
+    if (!read) return report_error("node", read.error(), kUsage);
+    keys = std::move(*read);
+  }
+  auto checkpoint = load_checkpoint(options);
+  if (!checkpoint) {
+    return report_error("node", "--state " + checkpoint.error().message.text,
+                        checkpoint.error().exit_code);
+  }
+  std::unique_ptr<Node> node;
+  try {
+    node = std::make_unique<Node>(options, std::move(keys), std::move(*checkpoint), log,
+                                  std::move(initial_model));
+  } catch (const std::exception& error) {
+    log.drain();
+    return report_error("node", error.what(), kFailed);
+  }
+  set_sighup_blocked(false);
+  const int exit_code = node->run();
+  set_sighup_blocked(true);
+  return node->prepare_next_job(options) ? std::nullopt : std::optional(exit_code);
+}
+
 }  // namespace
 
 int run_node(Options options) {
@@ -159,12 +188,6 @@ int run_node(Options options) {
   TerminalView view(options);
   auto log = Logging::open(options.log);
   if (!log) return report_error("node", log.error(), kUsage);
-  KeyRing keys;
-  if (!options.key_file.empty()) {
-    auto read = read_key_file(options.key_file);
-    if (!read) return report_error("node", read.error(), kUsage);
-    keys = std::move(*read);
-  }
   for (const auto& path : {options.model, options.weights}) {  // Fail now, not after the run.
     if (const auto file = OutputFile::open_optional(path); !file) {
       return report_error("node", file.error(), kFailed);
@@ -177,23 +200,10 @@ int run_node(Options options) {
   }
   auto initial = load_warm_start_model(options.learn, options.explicit_options);
   if (!initial) return report_error("node", initial.error().message, initial.error().exit_code);
-  auto checkpoint = load_checkpoint(options);
-  if (!checkpoint) {
-    return report_error("node", "--state " + checkpoint.error().message.text,
-                        checkpoint.error().exit_code);
-  }
-  std::unique_ptr<Node> node;
-  try {
-    node = std::make_unique<Node>(options, std::move(keys), std::move(*checkpoint), **log,
-                                  std::move(*initial));
-  } catch (const std::exception& error) {
-    (*log)->drain();
-    return report_error("node", error.what(), kFailed);
-  }
-  set_sighup_blocked(false);
-  const int exit_code = node->run();
-  view.finish(exit_code);
-  return exit_code;
+  std::optional<int> exit_code;
+  while (!exit_code) exit_code = run_job(options, **log, *initial);
+  view.finish(*exit_code);
+  return *exit_code;
 }
 
 }  // namespace hogwild::daemon

@@ -11,6 +11,10 @@
 namespace hogwild::daemon {
 namespace {
 
+/// The first byte of a leave reason; see sgd::Quorum. A removal by an operator has no reason.
+constexpr std::byte kResigned{0};
+constexpr std::byte kEndedRun{1};
+
 using membership::Swim;
 
 /// Returns a nonzero hash of a member's name that is the same on all nodes and in all runs.
@@ -239,6 +243,9 @@ void NodeCore::on_tick(Instant now, NodeOutbox& out) {
   }
   // Leave the run first, so that peers have all deltas of this node before it leaves the cluster.
   if (is_leaving_ && run_.has_left()) {
+    Bytes reason{run_.has_resigned() ? kResigned : kEndedRun};
+    std::ranges::copy(leave_reason_, std::back_inserter(reason));
+    swim_.set_leave_reason(std::move(reason));
     call_swim(now, out, &Swim::leave);
   }
 }
@@ -315,11 +322,12 @@ void NodeCore::route(membership::Outbox& actions, Instant now, NodeOutbox& out) 
   std::vector<sgd::MemberView> members;
   for (const membership::Member& member : swim_.members().all()) {
     const sgd::PeerId id(member.short_id());
-    const bool is_removed =
-        member.state == membership::MemberState::kLeft && run_.peers().lost().contains(id);
-    if (member.is_self || !(member.is_live() || member.is_lost || is_removed)) continue;
+    const bool has_resigned =
+        member.state == membership::MemberState::kLeft &&
+        (member.leave_reason.empty() || member.leave_reason.front() == kResigned);
+    if (member.is_self || !(member.is_live() || member.is_lost || has_resigned)) continue;
     members.push_back({id, member.profile.start_time_unix_ms, hash_member_name(member.profile.name),
-                       member.is_lost, is_removed, member.profile.name});
+                       member.is_lost, has_resigned, member.profile.name});
   }
   call_run(now, out, &sgd::Run::set_members, members);
 }

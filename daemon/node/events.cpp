@@ -143,6 +143,16 @@ void Node::handle(const sgd::command::LeaveOverflowed&) {
   context_.fail("numeric overflow in training: the feature values are too large; scale them down");
 }
 
+void Node::handle(const sgd::command::LeaveTimedOut& command) {
+  context_.log.warning("nodes_missing", {{"reason", command.reason}});
+  context_.leave(context_.run().joined() != nullptr ? kIncomplete : kRefused, command.reason);
+}
+
+void Node::handle(const sgd::command::BeginNextJob& command) {
+  context_.log.event(LogLevel::kMinimal, "next_job", {{"stated_by", name_of(command.peer)}});
+  context_.leave_for_next_job();
+}
+
 // ── Notices ──
 
 void Node::handle(const sgd::notice::RunEntered& notice) {
@@ -191,7 +201,6 @@ void Node::handle(const sgd::notice::RunIgnored& notice) {
 }
 
 void Node::handle(const sgd::notice::DataMissing& notice) {
-  if (notice.run == 0 && wait_monitor_.is_joining()) return;  // join_fails logs the cause.
   context_.log.warning(
       "data_missing",
       {{"reason", notice.run == 0 ? "no member has training data"

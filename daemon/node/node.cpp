@@ -34,14 +34,9 @@ std::uint64_t random_uint64() {
 /// Returns how long the host has been suspended since it booted. CLOCK_BOOTTIME includes that time
 /// and CLOCK_MONOTONIC does not.
 std::chrono::nanoseconds total_suspended_time() {
-  const auto read = [](clockid_t clock) {
-    timespec time{};
-    ::clock_gettime(clock, &time);
-    return seconds(time.tv_sec) + std::chrono::nanoseconds(time.tv_nsec);
-  };
   // Read the boot clock first, so that a delay between the two reads is not taken for a suspend.
-  const auto boot = read(CLOCK_BOOTTIME);
-  return boot - read(CLOCK_MONOTONIC);
+  const auto boot = read_clock(CLOCK_BOOTTIME);
+  return boot - read_clock(CLOCK_MONOTONIC);
 }
 
 }  // namespace
@@ -155,12 +150,21 @@ int Node::run() {
     run_turn();
   } while (context_.io.run_one() > 0);
   // Threads that read data cannot be cancelled, so do not wait for them.
-  if (loader_.is_loading() || fault_checker_.is_checking()) {
+  if ((loader_.is_loading() || fault_checker_.is_checking()) && !context_.has_next_job) {
     context_.log.drain();
     std::fflush(nullptr);
     ::_exit(context_.exit_code);
   }
   return context_.exit_code;
+}
+
+bool Node::prepare_next_job(NodeOptions& options) const {
+  if (!context_.has_next_job) return false;
+  options.replaced_run = context_.run().spec()->id;
+  options.gossip = context_.options.gossip;
+  options.http = context_.options.http;
+  options.on_start = nullptr;
+  return true;
 }
 
 void Node::log_start() {
@@ -213,7 +217,7 @@ void Node::run_turn() {
   context_.core->on_tick(now, context_.outbox);
   trainer_.step(now);
   drain_outbox();
-  checkpointer_.save_if_no_longer_alone();
+  checkpointer_.save_if_run_changed();
   check_shutdown(now);
   if (is_tick_due) backend_->publish_leaders();  // This scans all members, so it is rate-limited.
   transport_.log_traffic(now);

@@ -198,8 +198,8 @@ constexpr OptionSpec kOptions[] = {
      "http:// address. Retries indefinitely, and resolves the name on each attempt.",
      parsed_target<parse_peer_address, &Options::join>()},
     {"join-timeout", kTimeValue, kNodeCommand, {}, "no limit",
-     "Exit with code 4 if the node has not joined after this time, or has waited this long for the "
-     "members of --expect.",
+     "Give up any wait for other nodes that has shown no progress for this long. The exit code is "
+     "4 before the node is in a run, and 5 afterwards.",
      member_target<&Options::join_timeout>(), ValueRange{0.1, kSecondsPerYear}},
     {"cluster", "NAME", kNodes, "hogwild", {},
      "Cluster name. A node only joins nodes with the same name. Without this option, a node with "
@@ -232,7 +232,8 @@ constexpr OptionSpec kOptions[] = {
      member_target<&Options::split>()},
     {"expect", "N", kNodes, "1", {},
      "Wait for N members before training starts. With --shard or --split, only members with "
-     "--train count. The oldest node with data decides this and the other settings of the run.",
+     "--train count. A node with --train states the job if it has this option or no --join; "
+     "all such nodes need the same settings.",
      member_target<&Options::expect>(), ValueRange{1, 1000}},
     {"loss-interval", kIntervalValue, kNodes, "1s", {},
      "Evaluate the model at this interval: a time (1s), or a number of updates over all nodes "
@@ -263,7 +264,7 @@ constexpr OptionSpec kOptions[] = {
      member_target<&Options::out>()},
     {"state", "DIR", kNodes, {}, "none",
      "Directory for checkpoints and the member list. It lets a node rejoin after a restart, and a "
-     "run resume after all nodes have stopped.",
+     "run resume after all nodes have stopped. A job that is done returns its result again.",
      member_target<&Options::state>()},
     {"checkpoint-interval", kTimeValue, kNodes, "10s", {},
      "Save a checkpoint to --state at this interval, and on leaving. Shorter intervals lose less "

@@ -32,6 +32,7 @@
 #include "daemon/os/cpu_limits.hpp"
 #include "http/url.hpp"
 #include "http/util/format.hpp"
+#include "sgd/base/ids.hpp"
 #include "sgd/data/dataset/labels.hpp"
 #include "sgd/data/dataset/spill.hpp"
 #include "sgd/data/features/recipe.hpp"
@@ -243,6 +244,8 @@ struct NodeOptions {
   std::vector<std::string> notices;
   /// Called once the node is listening, with its actual name, ports and `advertise` filled in.
   std::function<void(const NodeOptions&)> on_start{};
+  /// The finished run that this process has left for the next job, or 0.
+  sgd::RunId replaced_run = 0;
 };
 
 /// The output format of the client commands (--format) and of `data info` (--json).

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <chrono>
+#include <ctime>
 
 #include "http/util/format.hpp"
 
@@ -20,5 +21,12 @@ namespace hogwild::daemon {
 
 /// The real steady and wall clocks, for the parts of http/ that take their clocks as a parameter.
 inline constexpr http::Clocks kClocks{[] { return std::chrono::steady_clock::now(); }, wall_now};
+
+/// Returns the value of the POSIX `clock`.
+[[nodiscard]] inline std::chrono::nanoseconds read_clock(clockid_t clock) {
+  timespec time{};
+  ::clock_gettime(clock, &time);
+  return std::chrono::seconds(time.tv_sec) + std::chrono::nanoseconds(time.tv_nsec);
+}
 
 }  // namespace hogwild::daemon

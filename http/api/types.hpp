@@ -40,9 +40,10 @@ enum class MemberState { kAlive, kSuspect, kDead, kLeft };
 enum class WaitReason {
   kLoading,       ///< The node is loading its own data.
   kJoin,          ///< No address in --join has let the node into a cluster yet.
+  kJob,           ///< No member states a job, or several state different jobs.
   kMoreNodes,     ///< The cluster has fewer members than --expect.
   kPeers,         ///< Other members are not ready yet.
-  kRunState,      ///< A run exists, and its state has not arrived yet.
+  kRunState,      ///< The state or the rows of a run have not arrived yet.
   kTrainingData,  ///< No member has training data.
   kFile           ///< A training file cannot be read at the moment.
 };
@@ -54,7 +55,7 @@ inline constexpr std::string_view kNodeStates[] = {"starting",  "loading",   "wa
 inline constexpr std::string_view kMemberStates[] = {"alive", "suspect", "dead", "left"};
 /// The JSON names of the WaitReason values, in the order of the enum.
 inline constexpr std::string_view kWaitReasons[] = {
-    "loading", "join", "more_nodes", "peers", "run_state", "training_data", "file"};
+    "loading", "join", "job", "more_nodes", "peers", "run_state", "training_data", "file"};
 /// Returns the JSON names of all values of the argument's enum type, indexed by value.
 constexpr std::span<const std::string_view> enum_names(NodeState) { return kNodeStates; }
 /// Returns the JSON names of all WaitReason values, indexed by value.

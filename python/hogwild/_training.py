@@ -122,7 +122,7 @@ def _train_alone(options: list[str], data: ProgramInput, directory: str, files: 
 def _train_in_cluster(
     options: list[str], data: ProgramInput, directory: str, join: str, key_file: Any, verbose: bool
 ) -> None:
-    command = ["node", f"--join={join}", f"--join-timeout={JOIN_TIMEOUT_S}s", f"--out={directory}"]
+    command = ["node", f"--join={join}", "--expect=1", f"--join-timeout={JOIN_TIMEOUT_S}s", f"--out={directory}"]
     command += ["--http=127.0.0.1:0", "--log-format=json", "--log-level=2"]
     command += [f"--key-file={key_file}", "--gossip=0.0.0.0:0"] if key_file else ["--gossip=127.0.0.1:0"]
     run_program([*command, *options], data.fds, _NodeLog(join, verbose).handle_line)

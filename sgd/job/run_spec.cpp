@@ -203,6 +203,7 @@ void code(Codec& codec, RunSpec& spec) {
   codec.fixed(spec.id);
   codec.fixed(spec.creator_start_time);
   code(codec, spec.settings);
+  code_job(codec, spec.job);
   code(codec, spec.constants);
   codec.array(spec.initial_members, kMaxInitialMembers);
   codec.array(spec.recipe, kMaxRecipeBytes);

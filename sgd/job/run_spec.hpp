@@ -31,6 +31,7 @@
 #include "sgd/data/dataset/labels.hpp"
 #include "sgd/data/training/standardization.hpp"
 #include "sgd/job/settings.hpp"
+#include "sgd/job/statement.hpp"
 #include "sgd/learn/metrics/calibration.hpp"
 #include "sgd/learn/rule/solution.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
@@ -125,6 +126,7 @@ struct RunSpec {
   /// When the node that created the run started, as Unix time in milliseconds. No older file can
   /// hold a result of this run.
   std::uint64_t creator_start_time = 0;
+  JobStatement job{};  ///< The job as it was stated, against which later members are checked.
 
   /// Returns the number of rows in one epoch: the training rows minus those reserved for
   /// calibrating probabilities.

@@ -18,7 +18,7 @@ Bytes SharedSnapshot::encode() const { return encode_snapshot(*spec, state, *sum
 Run::Run(RunOptions options, PeerId self, std::uint64_t start_time, std::uint64_t seed, Instant now)
     : local_(std::move(options), self, start_time, seed, now),
       bootstrap_(local_),
-      pause_{.checked_at = now},
+      last_tick_at_(now),
       next_cleanup_at_(now),
       fetcher_(local_.peers(), local_.random()),
       donor_(seed, local_.options().donor_bytes_per_second, local_.options().chunk_bytes) {}
@@ -86,6 +86,8 @@ std::optional<SharedSnapshot> Run::try_copy_run(Instant now) {
   copy.state.replica = run_->replica().snapshot_without_sums();
   copy.state.history = history();
   copy.state.stop = stop_order();
+  copy.state.members = run_->quorum().others();
+  copy.state.has_majority = run_->termination.has_majority();
   run_->mode().save(copy.state);
   return copy;
 }
@@ -93,7 +95,9 @@ std::optional<SharedSnapshot> Run::try_copy_run(Instant now) {
 std::optional<SharedSnapshot> Run::try_copy_checkpoint(Instant now) {
   auto copy = try_copy_run(now);
   if (!copy) return std::nullopt;
-  copy->state.lost = peers().list_lost(/*is_for_checkpoint=*/true);
+  copy->state.has_vote = run_->quorum().has_vote();
+  if (const auto end = outcome(); end && !end->is_incomplete())
+    copy->state.final_record = final_record();
   if (stop_order() && stop_order()->reason == StopOrder::kInterrupted)
     copy->state.stop.reset();  // A restart continues the run.
   return copy;
@@ -112,8 +116,11 @@ void Run::set_members(const std::vector<MemberView>& members, Instant now, RunOu
     }
   }
   fetcher_.on_members_changed(now);
-  if (!peers().empty()) bootstrap_.allow_solo_start();
-  if (run_) run_->mode().on_members_changed(now);
+  if (!peers().empty()) bootstrap_.allow_solo_start(now);
+  if (run_) {
+    drop_resigned_members();
+    run_->mode().on_members_changed(now);
+  }
   if (!change.joined.empty()) {
     send_heartbeat_to(change.joined, now, out);
     heartbeats_.last_change = now;  // that heartbeat may be lost, so keep the period short
@@ -121,29 +128,10 @@ void Run::set_members(const std::vector<MemberView>& members, Instant now, RunOu
   local_.ticks().wake_at(now);
 }
 
-// If the last member with training rows dies, the run waits for another, and its clock is paused.
-void Run::pause_if_data_missing(Instant now, RunOutbox& out) {
-  using enum Lifecycle::State;
-  const auto since_tick = now - std::exchange(pause_.checked_at, now);
-  const auto& data = local_.data();
-  const bool is_waiting = lifecycle().state() == kWaiting && data && options().is_trainer;
-  const auto can_provide_data = [&](const auto& entry) {
-    const Heartbeat& heartbeat = entry.second.heartbeat;
-    if (heartbeat.run != 0 && !peers().is_in_run(entry.second)) return !run_;
-    return heartbeat.has_train || !heartbeat.is_loaded;
-  };
-  const bool has_data = run_ ? run_->will_train() : data && data->has_train;
-  if ((!is_waiting && lifecycle().state() != kFollowing) || has_data ||
-      std::ranges::any_of(peers(), can_provide_data)) {
-    pause_.since.reset();
-    return;
+void Run::drop_resigned_members() {
+  for (const MemberView& member : peers().gone()) {
+    if (member.has_resigned) run_->quorum().remove(member.id);
   }
-  if (run_) run_->discount_pause(since_tick, now);
-  const bool was_reported =
-      pause_.since && now - *pause_.since - since_tick >= kMissingDataWarningDelay;
-  if (!pause_.since) pause_.since = now;
-  if (was_reported || now - *pause_.since < kMissingDataWarningDelay) return;
-  out.events.push_back(notice::DataMissing{run_ ? run_->spec().id : 0});
 }
 
 // ── Workers and evaluations ──
@@ -218,7 +206,12 @@ void Run::on_delta(PeerId from, std::span<const std::byte> payload, Instant now,
   if (*origin != 0) run_->mode().on_delta(*origin, now, out);
 }
 
-// ── Leaving ──
+// ── Stopping and leaving ──
+
+void Run::request_stop(std::string reason, Instant now, RunOutbox& out) {
+  if (run_->find_wait_for_rows()) run_->termination.give_up_on_rows();
+  run_->request_stop(std::move(reason), now, out);
+}
 
 void Run::leave(Instant now, RunOutbox& out) {
   if (!lifecycle().is_staying()) return;
@@ -238,28 +231,33 @@ void Run::complete_leave_if_due(Instant now, RunOutbox& out) {
   if (outcome == DepartureOutcome::kLastOut && has_model) {
     run_->termination.end_alone(now, out);
   } else {
+    run_->quorum().give_up_vote();
     local_.lifecycle().complete_leave();
   }
 }
 
 // ── Timers ──
 
+std::optional<Wait> Run::tick_run(Instant now, RunOutbox& out) {
+  if (run_->quorum().try_gain_vote(peers())) local_.ticks().note_change();
+  run_->continue_evaluation(now, out);
+  run_->stop_rules.on_tick(now, out);
+  run_->mode().on_tick(now, out);
+  const bool is_fetching = input_jobs_ > 0 || fetcher_.is_fetching(TransferKind::kSnapshot);
+  auto wait = phase() == Phase::kTraining ? find_training_wait(now)
+                                          : run_->termination.on_tick(is_fetching, now, out);
+  run_->anti_entropy.send_nacks(now, out);
+  return wait;
+}
+
 void Run::on_tick(Instant now, RunOutbox& out) {
   TickSchedule& ticks = local_.ticks();
   ticks.clear_deadline();
-  check_agreement(now, out);
-  start_run_if_due(now, out);
+  auto wait = run_ ? std::nullopt : start_run_if_due(now, out);
   complete_leave_if_due(now, out);
   if (lifecycle().presence() == Lifecycle::Presence::kGone) return;
-  pause_if_data_missing(now, out);
-  if (run_) {
-    run_->continue_evaluation(now, out);
-    run_->stop_rules.on_tick(now, out);
-    run_->mode().on_tick(now, out);
-    const bool is_fetching = input_jobs_ > 0 || fetcher_.is_fetching(TransferKind::kSnapshot);
-    run_->termination.on_tick(is_fetching, now, out);
-    run_->anti_entropy.send_nacks(now, out);
-  }
+  if (run_) wait = tick_run(now, out);
+  set_wait(std::move(wait), now, out);
   request_missing_state(now, out);
   continue_encodings(now, out);
   if (now >= next_cleanup_at_) {
@@ -273,8 +271,8 @@ void Run::on_tick(Instant now, RunOutbox& out) {
   }
   ticks.wake_at(send_heartbeats_if_due(now, out));
   ticks.wake_at(fetcher_.next_deadline(now));
-  // Without a run, only a message can cause progress, and a message schedules its own tick.
-  if (!run_ && !ticks.has_change() && bootstrap_.is_idle()) return;
+  // Without a run, each message and each timer of Bootstrap schedules its own tick.
+  if (phase() == Phase::kNoRun && !ticks.has_change()) return;
   const bool is_busy = is_training() || (phase() != Phase::kDone &&
                                          (phase() >= Phase::kStopped || !lifecycle().is_staying()));
   const auto tick = timeouts().tick_interval();

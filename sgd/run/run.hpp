@@ -141,17 +141,18 @@ class Run {
   /// Handles the result of an Evaluate command. Reports for outdated requests are ignored.
   void on_evaluated(const EvaluationReport& report, Instant now, RunOutbox& out);
   /// Orders all members to stop training and finish the run. `reason` is a short name for the
-  /// cause. REQUIRES: joined().
-  void request_stop(std::string reason, Instant now, RunOutbox& out) {
-    run_->request_stop(std::move(reason), now, out);
-  }
+  /// cause. If no member has training rows, the run then ends as incomplete. REQUIRES: joined().
+  void request_stop(std::string reason, Instant now, RunOutbox& out);
+  /// Reports that this node is getting on with a long task, such as loading or finishing. Call it
+  /// about once per second then, so that the members that wait for it do not give up.
+  void note_progress(Instant now);
   /// Starts a graceful departure. This member stops training, and the run continues without it.
   /// Keep driving this object until has_left() is true and is_ending_alone() is false.
   void leave(Instant now, RunOutbox& out);
   /// Allows this member to create a run without having met a peer. Call it if the addresses of
   /// --join resolve only to this member.
   void allow_solo_start(Instant now) {
-    bootstrap_.allow_solo_start();
+    bootstrap_.allow_solo_start(now);
     local_.ticks().wake_at(now);
   }
 
@@ -168,8 +169,17 @@ class Run {
   [[nodiscard]] Phase phase() const { return lifecycle().phase(); }
   /// Returns true from the StartWorkers command until on_workers_stopped().
   [[nodiscard]] bool is_training() const { return lifecycle().has_workers(); }
+  /// Returns true while other threads train, evaluate or prepare a state for this member.
+  [[nodiscard]] bool has_background_work() const {
+    return is_training() || input_jobs_ > 0 || (run_ && run_->is_evaluating());
+  }
   /// Returns true if the other members no longer need this member, after leave().
   [[nodiscard]] bool has_left() const { return lifecycle().has_left(); }
+  /// Returns true if this member has left without a result, so that it no longer counts in the
+  /// Quorum of any run.
+  [[nodiscard]] bool has_resigned() const {
+    return lifecycle().presence() == Lifecycle::Presence::kGone && phase() < Phase::kConfirmed;
+  }
   /// Returns true if this member was the last to leave, and has not reached ExportModel yet.
   [[nodiscard]] bool is_ending_alone() const {
     return lifecycle().presence() == Lifecycle::Presence::kLastOut && phase() != Phase::kDone;
@@ -180,11 +190,10 @@ class Run {
   [[nodiscard]] const Peers& peers() const { return local_.peers(); }
   /// Returns the protocol's intervals and timeouts, adapted to the cluster's size and delays.
   [[nodiscard]] const Timeouts& timeouts() const { return local_.timeouts(); }
-  /// Returns how many members count for --expect, and how many are needed. Both are 0 if this
-  /// member does not wait for that.
-  [[nodiscard]] Attendance attendance(Instant now) const {
-    return bootstrap_.count_attendance(now);
-  }
+  /// Returns what this member waited for at its last tick, if anything.
+  [[nodiscard]] const std::optional<Wait>& wait() const { return local_.waits().current(); }
+  /// Returns the time since which this member has waited for the reason of wait().
+  [[nodiscard]] Instant waiting_since() const { return local_.waits().since(); }
   /// Returns the counters of the snapshots that this member has sent and received.
   [[nodiscard]] const SnapshotCounters& snapshots() const { return snapshots_; }
 
@@ -253,12 +262,6 @@ class Run {
     TokenBucket extra{/*per_second=*/100, /*burst=*/1000};
   };
 
-  /// Tracks the time during which no member has training rows.
-  struct Pause {
-    std::optional<Instant> since{};
-    Instant checked_at;
-  };
-
   /// A large object that another member has requested, and that a RunJob encodes.
   struct Encoding {
     bool has_started = false;
@@ -274,7 +277,8 @@ class Run {
 
   // run.cpp: members, workers, datagrams and timers.
   void on_delta(PeerId from, std::span<const std::byte> payload, Instant now, RunOutbox& out);
-  void pause_if_data_missing(Instant now, RunOutbox& out);
+  void drop_resigned_members();
+  [[nodiscard]] std::optional<Wait> tick_run(Instant now, RunOutbox& out);
   void check_workers(const WorkerChannel& workers, Instant now, RunOutbox& out);
   void complete_leave_if_due(Instant now, RunOutbox& out);
   [[nodiscard]] std::optional<SharedSnapshot> try_copy_run(Instant now);
@@ -289,10 +293,13 @@ class Run {
 
   // run_join.cpp: entering a run.
   void refuse(std::string reason, Instant now, RunOutbox& out);
-  void check_agreement(Instant now, RunOutbox& out);
+  [[nodiscard]] bool replaces_run_of(const Peer& peer) const;
+  void consider_next_job(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out);
   void check_shard(PeerId from, const Peer& peer, Instant now, RunOutbox& out);
   void consider_run(PeerId from, const Peer& peer, Instant now, RunOutbox& out);
-  void start_run_if_due(Instant now, RunOutbox& out);
+  [[nodiscard]] std::optional<Wait> start_run_if_due(Instant now, RunOutbox& out);
+  void resume_checkpoint(Instant now, RunOutbox& out);
+  void create_run(const RunPlan& plan, Instant now, RunOutbox& out);
   /// Returns a function that prepares a snapshot for on_run_prepared(). Any thread may call it.
   [[nodiscard]] std::function<JobCompletion(Snapshot)> make_preparer(SnapshotSource source);
   void on_run_prepared(PreparedRun run, SnapshotSource source, Instant now, RunOutbox& out);
@@ -301,6 +308,12 @@ class Run {
   void share_constants();
   void request_rows(RunOutbox& out);
   void start_workers_if_ready(Instant now, RunOutbox& out);
+
+  // run_wait.cpp: waits.
+  void note_progress_of(const Peer& peer, const Heartbeat& heartbeat, Instant now);
+  [[nodiscard]] std::optional<Wait> find_training_wait(Instant now);
+  /// Stores the `wait` of this tick, and leaves if it has shown no progress for --join-timeout.
+  void set_wait(std::optional<Wait> wait, Instant now, RunOutbox& out);
 
   // run_transfer.cpp: TCP transfers.
   [[nodiscard]] std::optional<FetchTarget> find_fetch_target() const;
@@ -326,8 +339,11 @@ class Run {
   std::optional<PreparedRun> next_run_;
   std::size_t input_jobs_ = 0;  ///< The number of running jobs; see start_input_job().
   bool awaits_rows_ = false;  ///< True from ComputeStatistics or IndexRows until on_data_loaded().
-  bool has_overflowed_ = false;  ///< True if the workers have failed, so the model is worthless.
-  Pause pause_;
+  bool has_overflowed_ = false;     ///< True if the workers have failed, so the model is worthless.
+  std::uint64_t progress_ = 0;      ///< See Heartbeat::progress.
+  std::uint64_t last_updates_ = 0;  ///< The run's updates, which changed at `last_update_at_`.
+  Instant last_update_at_{};
+  Instant last_tick_at_;
   Instant next_cleanup_at_;
   HeartbeatSchedule heartbeats_;
   Fetcher fetcher_;

@@ -3,7 +3,6 @@
 #include <array>
 
 #include "sgd/run/run.hpp"
-#include "sgd/run/steps/compatibility.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -27,6 +26,16 @@ void append_slice(const std::vector<VersionVectorEntry>& entries, std::size_t co
   }
 }
 
+/// Returns `heartbeat` for a member whose finished run `job` replaces. The job takes the room of
+/// the parts that concern only the sender's own run.
+Heartbeat to_job_offer(Heartbeat heartbeat, const JobStatement& job) {
+  heartbeat.replaces_receivers_run = true;
+  heartbeat.job = job;
+  heartbeat.recent_rows.clear();
+  heartbeat.version_vector.clear();
+  return heartbeat;
+}
+
 }  // namespace
 
 std::chrono::nanoseconds Run::heartbeat_period(Instant now) const {
@@ -37,10 +46,10 @@ std::chrono::nanoseconds Run::heartbeat_period(Instant now) const {
   if (!run_) {
     if (bootstrap_.has_leader_task()) return leader_period;
     // After five unchanged heartbeats, nearly all members have received one, so slow down.
+    const auto unchanged_for = now - heartbeats_.last_change;
+    if (unchanged_for < 5 * period) return period;
     period = std::max<std::chrono::nanoseconds>(period, kIdleHeartbeatInterval);
-    const bool has_recent_change =
-        phase() == Phase::kJoining || now - heartbeats_.last_change < 5 * period;
-    return has_recent_change ? period : 15 * period;
+    return phase() == Phase::kJoining || unchanged_for < 5 * period ? period : 15 * period;
   }
   if (phase() == Phase::kStopped || phase() == Phase::kConfirmed || !lifecycle().is_staying()) {
     period = timeouts().fast_heartbeat_interval(kEndingHeartbeatInterval);
@@ -67,8 +76,7 @@ Instant Run::send_heartbeats_if_due(Instant now, RunOutbox& out) {
   return now + heartbeat_period(now);
 }
 
-// Leaves out the fields that depend on the receiver, which are `echo_us`, `knows_receiver_leaves`
-// and `version_vector`.
+// Leaves out the fields that depend on the receiver; see send_heartbeat_to().
 Heartbeat Run::build_heartbeat(Instant now) const {
   const auto& data = local_.data();
   Heartbeat heartbeat;
@@ -76,8 +84,10 @@ Heartbeat Run::build_heartbeat(Instant now) const {
   heartbeat.sent_us = to_timestamp(now);
   heartbeat.phase = phase();
   heartbeat.is_leaving = !lifecycle().is_staying();
-  heartbeat.has_checkpoint = bootstrap_.had_checkpoint();
-  heartbeat.names_training_data = options().is_trainer && options().names_training_data;
+  heartbeat.has_checkpoint = bootstrap_.will_resume();
+  heartbeat.has_seeds = options().must_meet_peer;
+  heartbeat.names_training_data = options().brings_rows();
+  heartbeat.progress = progress_;
   if (data) {
     heartbeat.is_loaded = true;
     heartbeat.has_train = options().is_trainer && data->has_train;
@@ -90,9 +100,8 @@ Heartbeat Run::build_heartbeat(Instant now) const {
     // This is sent before the snapshot request, so that the other members keep all later deltas.
     heartbeat.run = lifecycle().target_run();
     heartbeat.has_leader_task = bootstrap_.has_leader_task();
-    heartbeat.decider = bootstrap_.agreed_decider();
-    if (heartbeat.decider == local_.id())
-      heartbeat.settings = to_heartbeat_settings(bootstrap_.settings());
+    heartbeat.job_key = bootstrap_.accepted_job();
+    if (options().states_job()) heartbeat.job = local_.job();
     return heartbeat;
   }
   const Replica& replica = run_->replica();
@@ -105,7 +114,8 @@ Heartbeat Run::build_heartbeat(Instant now) const {
   heartbeat.has_workers = is_training();
   heartbeat.has_leader_task = run_->is_evaluating() || (stop_order() && phase() != Phase::kDone);
   heartbeat.is_barrier_complete = run_->termination.is_barrier_complete();
-  heartbeat.may_have_ended = peers().may_have_ended();
+  heartbeat.has_vote = run_->quorum().has_vote();
+  heartbeat.has_majority = run_->termination.has_majority();
   heartbeat.stop = stop_order();
   heartbeat.updates = replica.sums().updates();
   heartbeat.last_seq = replica.last_seq();
@@ -158,6 +168,11 @@ void Run::send_heartbeat_to(std::span<const PeerId> to, Instant now, RunOutbox& 
             ? (peer.heartbeat.sent_us + static_cast<std::uint64_t>(held)) % ByteReader::kMaxCounter
             : 0;
     heartbeat.knows_receiver_leaves = peer.heartbeat.is_leaving;
+    heartbeat.counts_receiver = run_ && run_->quorum().contains(id, peer.name);
+    if (replaces_run_of(peer)) {
+      out.datagrams.push_back({id, encode(to_job_offer(heartbeat, local_.job()))});
+      continue;
+    }
     if (!peer.has_heartbeat ||
         (peer.heartbeat.has_checkpoint && peer.heartbeat.phase < Phase::kTraining)) {
       heartbeat.version_vector = all;  // see Bootstrap::is_checkpoint_ahead_of()
@@ -183,19 +198,21 @@ void Run::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, Run
   const bool is_first = !peer->has_heartbeat;
   const bool begins_leave = heartbeat.is_leaving && !peer->heartbeat.is_leaving;
   const bool is_another_origin = peer->heartbeat.origin != heartbeat.origin;
-  const bool has_news = is_first || heartbeat.decider != peer->heartbeat.decider;
+  const bool has_news = is_first || heartbeat.job_key != peer->heartbeat.job_key;
+  note_progress_of(*peer, heartbeat, now);
   if (!local_.peers().record_heartbeat(from, heartbeat, now)) return;
   if (is_another_origin && run_) run_->mode().on_members_changed(now);
   check_shard(from, *peer, now, out);
-  if (!run_) {  // the creation of a run may be waiting for this heartbeat
-    if (has_news && heartbeat.decider == from) check_agreement(now, out);
-    const bool agrees = has_news && heartbeat.decider == local_.id();
-    local_.ticks().wake_at(now + (agrees ? kMinSweepInterval : kIdleTickInterval));
-  }
+  consider_next_job(from, heartbeat, now, out);
+  // The creation of a run may be waiting for this heartbeat.
+  if (!run_)
+    local_.ticks().wake_at(now + (has_news ? timeouts().tick_interval() : kIdleTickInterval));
   if (is_first || begins_leave) send_heartbeat_to(std::array{from}, now, out);
   if (heartbeat.run == 0) return;
   if (!run_ || run_->spec().id != heartbeat.run) return consider_run(from, *peer, now, out);
 
+  run_->quorum().note_member(from, *peer);
+  run_->termination.on_heartbeat(heartbeat);
   run_->anti_entropy.on_heartbeat(from, heartbeat, now, out);
   if (!run_->stop_rules.on_heartbeat(from, heartbeat, now, out)) run_->needs_report = true;
   if (heartbeat.stop) local_.lifecycle().adopt_stop(*heartbeat.stop, now, out);

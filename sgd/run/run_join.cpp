@@ -43,14 +43,11 @@ Run::ActiveRun::ActiveRun(LocalMember& local, PreparedRun& run, SnapshotSource s
 void Run::on_data_loaded(LocalData data, Instant now, RunOutbox& out) {
   local_.set_data(std::move(data));
   awaits_rows_ = false;
-  bootstrap_.on_data_loaded(now);
   local_.ticks().announce_change(now);
-  if (const auto& checkpoint = bootstrap_.checkpoint()) {
-    if (const auto valid = validate_compatibility(local_, checkpoint->spec); !valid) {
-      return refuse("cannot resume the checkpoint in --state: " + valid.error() +
-                        "; repeat the options of that run, or choose another --state for a new run",
-                    now, out);
-    }
+  if (const auto valid = bootstrap_.validate_checkpoint(); !valid) {
+    return refuse("cannot resume the checkpoint in --state: " + valid.error() +
+                      "; repeat the options of that run, or choose another --state for a new run",
+                  now, out);
   }
   share_constants();
   request_rows(out);
@@ -97,21 +94,11 @@ void Run::refuse(std::string reason, Instant now, RunOutbox& out) {
   leave(now, out);
 }
 
-void Run::check_agreement(Instant now, RunOutbox& out) {
-  if (lifecycle().state() != Lifecycle::State::kWaiting || !lifecycle().is_staying()) return;
-  const PeerId before = bootstrap_.agreed_decider();
-  if (auto agreed = bootstrap_.check_agreement(now); !agreed)
-    return refuse(std::move(agreed.error()), now, out);
-  const PeerId decider = bootstrap_.agreed_decider();
-  if (decider == before) return;
-  if (decider == local_.id()) local_.ticks().announce_change(now);
-  if (peers().contains(decider)) send_heartbeat_to(std::array{decider}, now, out);
-}
-
 // A dead process sends no heartbeats, so a restarted node is never refused for its predecessor.
 void Run::check_shard(PeerId from, const Peer& peer, Instant now, RunOutbox& out) {
   const Heartbeat& heartbeat = peer.heartbeat;
-  const bool is_in_other_run = run_ && heartbeat.run != 0 && !peers().is_in_run(peer);
+  const bool is_in_other_run = heartbeat.phase >= Phase::kConfirmed ||
+                               (run_ && heartbeat.run != 0 && !peers().is_in_run(peer));
   if (!heartbeat.shard || !local_.data() || heartbeat.shard != local_.data()->shard() ||
       heartbeat.is_leaving || is_in_other_run || stop_order()) {
     return;
@@ -147,33 +134,59 @@ void Run::consider_run(PeerId from, const Peer& peer, Instant now, RunOutbox& ou
   local_.ticks().wake_at(now);
 }
 
-void Run::start_run_if_due(Instant now, RunOutbox& out) {
-  if (input_jobs_ > 0 || !bootstrap_.can_start()) return;
-  if (bootstrap_.checkpoint()) {
-    if (!bootstrap_.can_resume(now)) return;
-    Snapshot checkpoint = bootstrap_.take_checkpoint();
-    local_.lifecycle().aim_at(checkpoint.spec.id, now);
-    const std::size_t bytes = std::span(checkpoint.state.replica.sums.sums).size_bytes();
-    auto job = [prepare = make_preparer(SnapshotSource::kCheckpoint),
-                snapshot = std::move(checkpoint)]() mutable {
-      return prepare(std::move(snapshot));
-    };
-    return start_input_job(bytes, std::move(job), now, out);
+bool Run::replaces_run_of(const Peer& peer) const {
+  const Heartbeat& heartbeat = peer.heartbeat;
+  if (heartbeat.phase != Phase::kDone || phase() >= Phase::kConfirmed || !options().states_job())
+    return false;
+  return bootstrap_.has_rejected(heartbeat.run) || (run_ && heartbeat.job_key != run_->job_key());
+}
+
+void Run::consider_next_job(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out) {
+  if (!heartbeat.replaces_receivers_run || heartbeat.is_leaving || phase() != Phase::kDone ||
+      !options().keeps_serving || !lifecycle().is_staying() ||
+      find_conflict(local_.job(), heartbeat.job)) {
+    return;
   }
-  auto plan = bootstrap_.plan_run(now);
+  out.events.push_back(command::BeginNextJob{from});
+  leave(now, out);
+}
+
+std::optional<Wait> Run::start_run_if_due(Instant now, RunOutbox& out) {
+  if (input_jobs_ > 0 || !lifecycle().is_staying()) return std::nullopt;
+  if (phase() == Phase::kJoining)
+    return peers().wait_for_transfer("the state of the run", find_fetch_target()->donors);
+  Bootstrap::Step step = bootstrap_.step(now);
   request_rows(out);
-  if (!plan) return;
-  plan->creator_start_time = local_.start_time();
-  local_.lifecycle().aim_at(plan->id, now);
-  auto job = [this, prepare = make_preparer(SnapshotSource::kNewRun),
-              plan = *plan]() -> JobCompletion {
+  if (auto* wait = std::get_if<Wait>(&step)) return std::move(*wait);
+  if (auto* refusal = std::get_if<Refusal>(&step)) {
+    refuse(std::move(refusal->reason), now, out);
+  } else if (const auto* plan = std::get_if<RunPlan>(&step)) {
+    create_run(*plan, now, out);
+  } else {
+    resume_checkpoint(now, out);
+  }
+  return std::nullopt;
+}
+
+void Run::resume_checkpoint(Instant now, RunOutbox& out) {
+  Snapshot checkpoint = bootstrap_.take_checkpoint();
+  local_.lifecycle().aim_at(checkpoint.spec.id, now);
+  const std::size_t bytes = std::span(checkpoint.state.replica.sums.sums).size_bytes();
+  auto job = [prepare = make_preparer(SnapshotSource::kCheckpoint),
+              snapshot = std::move(checkpoint)]() mutable { return prepare(std::move(snapshot)); };
+  start_input_job(bytes, std::move(job), now, out);
+}
+
+void Run::create_run(const RunPlan& plan, Instant now, RunOutbox& out) {
+  local_.lifecycle().aim_at(plan.id, now);
+  auto job = [this, prepare = make_preparer(SnapshotSource::kNewRun), plan]() -> JobCompletion {
     auto snapshot = build_first_snapshot(plan);
     if (snapshot) return prepare(std::move(*snapshot));
     return [this, reason = snapshot.error()](Instant failed_at, RunOutbox& outbox) {
       refuse(reason, failed_at, outbox);
     };
   };
-  start_input_job(estimate_snapshot_bytes(*plan), std::move(job), now, out);
+  start_input_job(estimate_snapshot_bytes(plan), std::move(job), now, out);
 }
 
 // ── Entering ──
@@ -192,15 +205,16 @@ void Run::on_run_prepared(PreparedRun run, SnapshotSource source, Instant now, R
   const RunId id = run.spec->id;
   if (id != lifecycle().target_run()) return;  // This member has left, or its own run has ended.
   if (source == SnapshotSource::kDonor) {
-    auto valid = validate_compatibility(local_, *run.spec);
-    if (const auto& saved = bootstrap_.checkpoint(); valid && saved && saved->spec.id != id) {
+    auto valid = validate_compatibility(local_, *run.spec, run.state);
+    const auto& saved = bootstrap_.checkpoint();
+    run.state.has_vote = saved && saved->spec.id == id && saved->state.has_vote;
+    if (valid && saved && saved->spec.id != id && !saved->state.final_record) {
       valid = std::unexpected("the checkpoint in --state belongs to run " + hex(saved->spec.id) +
                               ", but the cluster trains run " + hex(id));
     }
     if (!valid) {  // A member without a run is refused once it has tried all runs.
       bootstrap_.reject_run(id, std::move(valid.error()));
-      local_.lifecycle().drop_target(now);
-      return check_agreement(now, out);
+      return local_.lifecycle().drop_target(now);
     }
   }
   if (!is_training()) return enter_run(std::move(run), source, now, out);
@@ -210,20 +224,20 @@ void Run::on_run_prepared(PreparedRun run, SnapshotSource source, Instant now, R
 
 void Run::enter_run(PreparedRun run, SnapshotSource source, Instant now, RunOutbox& out) {
   StateSnapshot& state = run.state;
-  std::erase_if(state.lost, [this](const LostMember& member) {
-    return member.is_succeeded_by(options().name, bootstrap_.had_checkpoint());
-  });
-  local_.peers().enter_run(run.spec->id, run.spec->initial_members, std::move(state.lost));
+  local_.peers().enter_run(run.spec->id, run.spec->initial_members);
   bootstrap_.on_run_entered();
   fetcher_.clear();
   encodings_.clear();
   local_.lifecycle().enter_run(source, now, out);
   run_ = std::make_unique<ActiveRun>(local_, run, source, now);
+  for (const auto& [id, peer] : peers().in_run()) run_->quorum().note_member(id, peer);
+  drop_resigned_members();
   share_constants();
   run_->mode().start(state, source, now, out);
   adopt_termination(state, now, out);
   const bool lacks_rows = !local_.data()->has_train && !options().names_training_data;
-  if (lacks_rows && options().is_trainer && !run_->spec().is_built_from_summaries())
+  if (lacks_rows && options().is_trainer && !final_record() &&
+      !run_->spec().is_built_from_summaries())
     out.events.push_back(command::ObtainRows{});
   request_rows(out);
   start_workers_if_ready(now, out);
@@ -231,7 +245,9 @@ void Run::enter_run(PreparedRun run, SnapshotSource source, Instant now, RunOutb
 
 void Run::adopt_termination(const StateSnapshot& state, Instant now, RunOutbox& out) {
   if (state.stop) local_.lifecycle().adopt_stop(*state.stop, now, out);
-  if (state.final_record) run_->termination.adopt(*state.final_record, now, out);
+  if (!state.final_record) return;
+  if (state.has_majority) run_->termination.note_majority(state.final_record->id());
+  run_->termination.adopt(*state.final_record, now, out);
 }
 
 }  // namespace hogwild::sgd

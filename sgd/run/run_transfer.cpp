@@ -66,6 +66,9 @@ void Run::on_response(std::uint64_t token, std::optional<std::span<const std::by
   if (has_left()) return;
   auto result = fetcher_.on_response(token, response, now);
   local_.ticks().wake_at(now);
+  // A whole object is progress only if it can be used, which ends the wait anyway.
+  const bool is_served = response && !std::ranges::equal(*response, Donor::absent_response());
+  if (is_served && (!result || is_dataset(result->kind))) local_.waits().note_progress(now);
   if (!result) return;
   const std::size_t bytes = result->size();
   switch (result->kind) {
@@ -117,7 +120,7 @@ RunJob Run::make_snapshot_decoder(FetchResult fetched) {
 
 RunJob Run::make_summary_decoder(FetchResult fetched) {
   return [this, fetched = std::move(fetched), data = local_.data(),
-          settings = bootstrap_.settings()]() mutable -> JobCompletion {
+          settings = local_.settings()]() mutable -> JobCompletion {
     const PeerId from = fetched.from;
     auto summary = decode<DataSummary>(concatenate(std::move(fetched.parts)));
     if (!summary || !data->summary) {
@@ -125,16 +128,14 @@ RunJob Run::make_summary_decoder(FetchResult fetched) {
         local_.peers().record_response(from, false, now);
       };
     }
-    // With text, Bootstrap validates the share, and other test data are detected when the member
-    // joins.
-    const bool is_text = data->text_id != 0;
-    if (is_text && data->has_test) summary->test_fingerprint = 0;
+    const bool is_text = data->text_id != 0;  // Bootstrap validates its share.
     const bool is_usable =
         is_text || (summary->assignment.count == 0 &&
                     merge_summaries(std::array{*data->summary, *summary}, settings, data->recipe));
     return [this, from,
             usable = is_usable ? std::make_shared<const DataSummary>(std::move(*summary))
-                               : nullptr](Instant, RunOutbox&) {
+                               : nullptr](Instant now, RunOutbox&) {
+      note_progress(now);
       if (!usable) local_.peers().record_rejection(from, Rejection::kBadSnapshot);
       if (!run_) bootstrap_.store_summary(from, usable);
       fetcher_.skip_wait();
@@ -186,6 +187,12 @@ void Run::offer_data(DataSplit split, OfferedData data) {
 Bytes Run::on_request(PeerId from, std::span<const std::byte> request, Instant now) {
   const auto chunk_request = decode<ChunkRequest>(request);
   if (!chunk_request || has_left()) return Donor::absent_response();
+  if (const Peer* peer = peers().find(from);
+      peer && run_ && chunk_request->run == run_->spec().id) {
+    // The heartbeats of a joiner may be lost, but no member may enter the run unnoticed.
+    if (peer->heartbeat.run == 0) run_->quorum().note_member(from, *peer);
+    if (phase() == Phase::kDone) local_.waits().note_progress(now);
+  }
   Donor::Serializer serializer;
   if (!is_dataset(chunk_request->kind)) serializer = [&] { return serialize(*chunk_request, now); };
   return donor_.on_request(from, *chunk_request, serializer, now);
@@ -225,7 +232,7 @@ Run::Encoder Run::try_make_encoder(TransferKind kind, Instant now) {
   auto copy = try_copy_run(now);
   if (!copy) return nullptr;
   copy->state.final_record = final_record();
-  copy->state.lost = peers().list_lost(/*is_for_checkpoint=*/false);
+  copy->state.members.push_back({local_.id(), options().name, run_->quorum().has_vote()});
   return [snapshot = std::move(*copy)] { return snapshot.encode(); };
 }
 

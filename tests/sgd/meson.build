@@ -18,7 +18,8 @@ sgd_learning_tests += files('learn/tsan_timed_lock.cpp')
 # Jobs, and the protocol of a run.
 sgd_run_tests = files(
   'sampling/block_counts_test.cpp', 'sampling/block_sampler_test.cpp', 'sampling/sampling_test.cpp',
-  'job/data_summary_test.cpp', 'job/defaults_test.cpp', 'job/repeated_work_test.cpp', 'job/summary_constants_test.cpp',
+  'job/data_summary_test.cpp', 'job/defaults_test.cpp', 'job/repeated_work_test.cpp', 'job/statement_test.cpp',
+  'job/summary_constants_test.cpp',
   'replica/delta_log_test.cpp', 'replica/delta_test.cpp', 'replica/replica_test.cpp', 'replica/seq_window_test.cpp',
   'run/bootstrap_test.cpp', 'run/evaluator_test.cpp', 'run/heartbeat_test.cpp', 'run/leader_test.cpp',
   'run/lifecycle_test.cpp', 'run/rounds_test.cpp', 'run/run_test.cpp', 'run/send_window_test.cpp', 'run/snapshot_test.cpp',

@@ -79,15 +79,6 @@ BOOST_AUTO_TEST_CASE(the_options_of_a_refused_node_do_not_apply) {
   }
 }
 
-BOOST_AUTO_TEST_CASE(an_older_node_without_data_does_not_decide) {
-  SimCluster cluster({.allows_refusals = true});
-  start_with_epochs(cluster, 5, {}, /*has_data=*/false);
-  start_with_epochs(cluster, 4, {0});
-  require_within(cluster, 10s, [&] { return !cluster.is_up(0); });
-  require_consistent_result(cluster, 60s);
-  BOOST_TEST(cluster.run(1).spec()->settings.epochs == 4.0);
-}
-
 BOOST_AUTO_TEST_CASE(a_node_that_forgets_the_shard_option_is_refused) {
   SimCluster cluster({.expect = 2, .is_sharded = true, .allows_refusals = true});
   cluster.start({});

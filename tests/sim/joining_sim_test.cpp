@@ -65,19 +65,6 @@ BOOST_AUTO_TEST_CASE(the_settings_of_a_run_outlive_the_node_that_decided_them) {
   BOOST_TEST(cluster.run(1).spec()->settings.epochs == 40.0);
 }
 
-BOOST_AUTO_TEST_CASE(the_next_node_decides_if_the_first_node_dies_before_the_run) {
-  for (const auto lifetime : {0ms, 5ms, 100ms, 1000ms}) {
-    StartedCluster cluster(
-        {.seed = 8, .epochs = 40, .explicit_settings = {{"epochs", "40"}}, .load_time = 3s});
-    start_with_defaults(cluster);
-    require_within(cluster, 5s, [&] { return cluster.live_members(1) == 2; });
-    cluster.run_for(lifetime);
-    cluster.crash(0);
-    require_consistent_result(cluster, 90s);
-    BOOST_TEST(cluster.run(1).spec()->settings.epochs == 5.0);
-  }
-}
-
 BOOST_AUTO_TEST_CASE(an_initial_member_requests_its_snapshot_immediately) {
   StartedCluster cluster({.expect = 2, .is_sharded = true});
   require_within(cluster, 2s, [&] { return cluster.run(0).spec() || cluster.run(1).spec(); });

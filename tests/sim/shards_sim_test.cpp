@@ -111,7 +111,7 @@ BOOST_AUTO_TEST_CASE(expect_counts_empty_shards_but_not_nodes_without_training_d
   cluster.start({0});
   cluster.run_for(20s);
   BOOST_TEST(cluster.count_entries(SnapshotSource::kNewRun) == 0U);
-  BOOST_TEST(cluster.run(0).attendance(cluster.now()).present == 2U);
+  BOOST_TEST(cluster.run(0).wait().value().text.contains("(2 of "));
   cluster.start({0});  // Two empty shards are not the same shard.
   require_consistent_result(cluster, 60s);
   BOOST_TEST(cluster.up_nodes().size() == 5U);

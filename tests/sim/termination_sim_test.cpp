@@ -182,7 +182,7 @@ BOOST_AUTO_TEST_CASE(a_final_record_is_recreated_if_its_state_is_lost_with_the_l
 }
 
 // Large packets to one member are lost, so it stays alive but never learns that the run has ended.
-BOOST_AUTO_TEST_CASE(all_reports_list_an_unreached_member) {
+BOOST_AUTO_TEST_CASE(a_majority_completes_the_run_without_a_member_that_cannot_confirm) {
   // At this speed and width, every delta is large. With all deltas, the member could finish alone.
   StartedCluster cluster(
       {.seed = 5, .features = 20'000, .epochs = 80, .updates_per_second = 160'000, .expect = 4});
@@ -198,8 +198,9 @@ BOOST_AUTO_TEST_CASE(all_reports_list_an_unreached_member) {
   };
   require_within(cluster, 60s, are_done);
   for (const std::size_t i : cluster.up_nodes()) {
-    if (i != unreachable)
-      BOOST_TEST((cluster.run(i).confirmation().unreached == std::vector{node_name(unreachable)}));
+    if (i == unreachable) continue;
+    BOOST_TEST(cluster.run(i).confirmation().confirmed == 3U);
+    BOOST_TEST(!cluster.run(i).confirmation().is_partial());
   }
 }
 
@@ -207,7 +208,7 @@ BOOST_AUTO_TEST_CASE(a_joiner_lists_a_member_that_was_lost_before_it_joined) {
   in_both_modes({.seed = 4, .epochs = 100, .expect = 2}, [](SimCluster& cluster) {
     cluster.run_for(1s);
     cluster.partition(0b10);
-    require_within(cluster, 20s, [&] { return !cluster.run(0).peers().lost().empty(); });
+    require_within(cluster, 20s, [&] { return !cluster.run(0).peers().gone().empty(); });
     cluster.crash(1);
     const std::size_t joiner = cluster.start({0});
     require_consistent_result(cluster, 60s);
@@ -237,7 +238,7 @@ BOOST_AUTO_TEST_CASE(a_silent_member_that_was_removed_or_came_back_is_not_report
     in_both_modes({.seed = 4, .epochs = 300, .expect = 3}, [&](SimCluster& cluster) {
       cluster.run_for(1s);
       cluster.partition(0b100);
-      require_within(cluster, 20s, [&] { return !cluster.run(0).peers().lost().empty(); });
+      require_within(cluster, 20s, [&] { return !cluster.run(0).peers().gone().empty(); });
       if (is_removed) {
         cluster.crash(2);
         cluster.remove(0, 2);

@@ -262,7 +262,8 @@ http::ApiResult<void> NodeBackend::request_stop(std::string_view reason) {
   if (run.spec() == nullptr) {
     return api_error(ApiError::kConflict, "no run is under way");
   }
-  if (run.phase() > sgd::Phase::kTraining || run.stop_order()) {
+  const bool awaits_rows = !run.final_record() && run.joined()->find_wait_for_rows();
+  if (run.stop_order() && !awaits_rows) {
     return api_error(ApiError::kConflict,
                      "the run is over; hogwild leave HOST:PORT ends a node that serves its result");
   }

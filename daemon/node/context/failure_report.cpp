@@ -44,7 +44,9 @@ std::vector<std::byte> encode_failure_report(FailureReport failure) {
 }
 
 std::optional<FailureReport> find_failure_report(const membership::Member& member) {
-  auto failure = sgd::decode<FailureReport>(member.leave_reason);
+  if (member.leave_reason.empty()) return std::nullopt;
+  // NodeCore uses the first byte.
+  auto failure = sgd::decode<FailureReport>(std::span(member.leave_reason).subspan(1));
   if (failure) failure->reason = http::to_printable(failure->reason);
   return failure;
 }

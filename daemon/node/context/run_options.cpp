@@ -13,6 +13,9 @@ sgd::RunOptions make_run_options(const NodeOptions& options, const std::string& 
   run.is_trainer = options.mode != NodeMode::kIdle;
   run.names_training_data = !options.learn.train.empty();
   run.rate_limit = options.rate.value_or(0);
+  run.join_timeout = options.join_timeout;
+  run.keeps_serving = options.on_finish == OnFinish::kServe;
+  run.replaced_run = options.replaced_run;
   return run;
 }
 

@@ -24,19 +24,22 @@ void Checkpointer::start() {
                     [this] { start(); });
 }
 
-void Checkpointer::save_if_no_longer_alone() {
-  if (!was_saved_alone_ || is_saving_ || context_.run().peers().in_run().empty()) return;
-  was_saved_alone_ = false;
-  last_saved_ = {};
-  save();
+Checkpointer::Milestone Checkpointer::milestone() const {
+  const sgd::RunContext* run = context_.run().joined();
+  if (run == nullptr) return {};
+  return {run->spec().id, run->quorum().version(), run->phase() == sgd::Phase::kDone};
+}
+
+void Checkpointer::save_if_run_changed() {
+  if (milestone() != attempted_) save();
 }
 
 bool Checkpointer::save() {
   const sgd::Run& run = context_.run();
-  const bool is_enabled = !context_.options.state.empty() && run.replica() != nullptr &&
-                          !is_discarded_ && !context_.has_failed;
+  const bool is_enabled =
+      !context_.options.state.empty() && run.replica() != nullptr && !context_.has_failed;
   if (!is_enabled || is_saving_) return false;
-  if (std::pair(run.spec()->id, run.replica()->digest()) == last_saved_) return false;
+  if (milestone() == saved_ && run.replica()->digest() == saved_digest_) return false;
   is_saving_ = true;
   context_.repeat_until_done(
       [this] { return context_.run().try_copy_checkpoint(NodeContext::Clock::now()); },
@@ -45,13 +48,9 @@ bool Checkpointer::save() {
 }
 
 void Checkpointer::write(sgd::SharedSnapshot snapshot) {
-  if (is_discarded_) {
-    is_saving_ = false;
-    return;
-  }
-  was_saved_alone_ = snapshot.state.lost.empty();
+  attempted_ = milestone();
   const std::uint64_t updates = snapshot.sums->updates();
-  const std::pair saved(snapshot.spec->id, snapshot.state.replica.digest);
+  const std::uint64_t digest = snapshot.state.replica.digest;
   context_.run_on(
       context_.disk_thread,
       [snapshot = std::move(snapshot), path = checkpoint_path(context_.options.state),
@@ -61,12 +60,13 @@ void Checkpointer::write(sgd::SharedSnapshot snapshot) {
         return std::pair(std::move(bytes),
                          sgd::seconds_between(started_at, NodeContext::Clock::now()));
       },
-      [this, saved, updates](const auto& result) {
+      [this, digest, updates](const auto& result) {
         const auto& [bytes, seconds] = result;
         is_saving_ = false;
         counters_.write_seconds = seconds;
         if (!bytes) return on_write_failed(bytes.error());
-        last_saved_ = saved;
+        saved_ = attempted_;
+        saved_digest_ = digest;
         ++counters_.written_total;
         counters_.updates = updates;
         counters_.bytes = *bytes;
@@ -96,27 +96,8 @@ std::optional<http::CheckpointInfo> Checkpointer::info() const {
 }
 
 bool Checkpointer::flush_before_exit() {
-  if (is_saving_ || is_removing_) return true;
+  if (is_saving_) return true;
   return !std::exchange(has_started_final_save_, true) && save();
-}
-
-void Checkpointer::discard() {
-  if (context_.options.state.empty()) return;
-  is_discarded_ = is_removing_ = true;
-  context_.run_on(
-      context_.disk_thread,
-      [path = checkpoint_path(context_.options.state)] {
-        std::error_code error;
-        std::filesystem::remove(path, error);
-        return error;
-      },
-      [this](std::error_code error) {
-        is_removing_ = false;
-        if (!error) return;
-        context_.log.warning("checkpoint_stays",
-                             {{"file", checkpoint_path(context_.options.state).string()},
-                              {"reason", error.message()}});
-      });
 }
 
 }  // namespace hogwild::daemon

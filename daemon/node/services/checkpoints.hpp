@@ -12,7 +12,7 @@
 namespace hogwild::daemon {
 
 /// Periodically saves a snapshot of the run in the --state directory, so that a restarted node can
-/// resume. Does nothing without --state.
+/// resume it, or return its result. Does nothing without --state.
 ///
 /// Thread safety: network thread only. Files are written on the disk thread.
 class Checkpointer {
@@ -21,20 +21,28 @@ class Checkpointer {
 
   /// Saves a checkpoint now and then every --checkpoint-interval, or less often if writes are slow.
   void start();
-  /// Saves a checkpoint if the run has other members, but the last checkpoint names none. Whoever
-  /// resumes it must know that others may have finished the run. Call it in every turn.
-  void save_if_no_longer_alone();
-  /// Starts the final checkpoint, once. Returns true while a write or a deletion is in progress;
-  /// poll it until it returns false before the process exits.
+  /// Saves a checkpoint at once if the run has a result or other members than in the last one.
+  /// Whoever resumes it must know whether the run is over, and who may have finished it. Call it in
+  /// every turn.
+  void save_if_run_changed();
+  /// Saves the latest state. Returns true while a write is in progress; poll it until it returns
+  /// false before the process exits.
   [[nodiscard]] bool flush_before_exit();
-  /// Deletes the checkpoint and stops saving. Call it once the result is written, so that the next
-  /// start begins a new run.
-  void discard();
 
   /// Returns the checkpoint statistics for the HTTP status, or std::nullopt without --state.
   [[nodiscard]] std::optional<http::CheckpointInfo> info() const;
 
  private:
+  /// The facts about a run that must not wait for the next interval.
+  struct Milestone {
+    sgd::RunId run = 0;
+    std::uint64_t quorum_version = 0;
+    bool is_done = false;
+
+    friend bool operator==(const Milestone&, const Milestone&) = default;
+  };
+
+  [[nodiscard]] Milestone milestone() const;
   /// Starts to write a checkpoint. Returns false if it is disabled, busy, or the state is
   /// unchanged.
   bool save();
@@ -44,11 +52,10 @@ class Checkpointer {
   NodeContext& context_;
   http::CheckpointInfo counters_;
   Instant written_at_{};
-  std::pair<sgd::RunId, std::uint64_t> last_saved_{};  ///< The run id and the state digest.
-  bool was_saved_alone_ = false;
+  Milestone attempted_;  ///< The milestone of the last write, even if that has failed.
+  Milestone saved_;
+  std::uint64_t saved_digest_ = 0;
   bool is_saving_ = false;
-  bool is_removing_ = false;
-  bool is_discarded_ = false;
   bool has_started_final_save_ = false;
   std::string logged_reason_;
   Instant logged_at_{};

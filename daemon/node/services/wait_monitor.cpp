@@ -5,8 +5,7 @@
 #include <algorithm>
 
 #include "daemon/log/load_display.hpp"
-#include "daemon/os/exit_code.hpp"
-#include "daemon/os/messages.hpp"
+#include "daemon/os/clocks.hpp"
 #include "daemon/os/version.hpp"
 
 namespace hogwild::daemon {
@@ -17,7 +16,34 @@ using std::chrono::seconds;
 /// Waits that are shorter than this interval are not logged.
 constexpr seconds kPollInterval{1};
 constexpr seconds kWaitLogInterval{30};
-constexpr std::string_view kNodeWithData = "a node with training data, see --train";
+/// Threads that use less CPU time between two polls are idle or blocked.
+constexpr std::chrono::milliseconds kMinBusyTime{10};
+
+http::WaitReason to_http(sgd::Wait::Reason reason) {
+  using enum sgd::Wait::Reason;
+  switch (reason) {
+    case kOwnData:
+      return http::WaitReason::kLoading;
+    case kCluster:
+      return http::WaitReason::kJoin;
+    case kJob:
+      return http::WaitReason::kJob;
+    case kMoreNodes:
+      return http::WaitReason::kMoreNodes;
+    case kPeers:
+      return http::WaitReason::kPeers;
+    case kTransfer:
+      return http::WaitReason::kRunState;
+    case kTrainingRows:
+      return http::WaitReason::kTrainingData;
+  }
+  std::unreachable();
+}
+
+/// Returns the CPU time that all threads except the calling thread have used.
+std::chrono::nanoseconds cpu_time_of_other_threads() {
+  return read_clock(CLOCK_PROCESS_CPUTIME_ID) - read_clock(CLOCK_THREAD_CPUTIME_ID);
+}
 
 }  // namespace
 
@@ -41,7 +67,7 @@ std::string describe_refusal(RefusalReason reason, std::uint8_t version) {
 }
 
 void WaitMonitor::start() {
-  started_at_ = last_poll_at_ = NodeContext::Clock::now();
+  started_at_ = NodeContext::Clock::now();
   context_.schedule(kPollInterval, [this] { poll(); });
 }
 
@@ -57,50 +83,42 @@ std::string WaitMonitor::describe_join_failure() const {
          "has no --key-file";
 }
 
+// The run knows whom it waits for. Only the details of this node's files and sockets are added.
 std::optional<WaitStatus> WaitMonitor::status() const {
   using Reason = http::WaitReason;
   const sgd::Run& run = context_.run();
-  const NodeOptions& options = context_.options;
-  if (context_.lacks_coordinator()) return WaitStatus{Reason::kPeers, "the members of the run"};
-  if (const auto& file = loader_.read_monitor().unreadable_file()) {
+  if (const auto& file = loader_.read_monitor().unreadable_file())
     return WaitStatus{Reason::kFile, "a training file; " + *file};
-  }
-  const auto has_train = [](const auto& peer) { return peer.second.heartbeat.has_train; };
-  const bool others_have_data = std::ranges::any_of(run.peers(), has_train);
-  if (loader_.is_fetching() && !others_have_data) {
-    return WaitStatus{Reason::kTrainingData, std::string(kNodeWithData)};
-  }
-  if (run.spec() != nullptr) return std::nullopt;
-  if (loader_.is_loading()) {
+  if (run.joined() == nullptr && loader_.is_loading()) {
     const std::string percent = format_percent_loaded(loader_.progress());
     return WaitStatus{Reason::kLoading,
                       percent.empty() ? "its data" : "its data (" + percent + " % read)"};
   }
+  if (!run.wait()) return std::nullopt;
   if (is_joining()) {
-    const std::string error = options.join.front().text() + ": " + describe_join_failure();
-    return WaitStatus{
-        .reason = Reason::kJoin, .text = "a cluster to join; " + error, .join_error = error};
+    const std::string error = context_.options.join.front().text() + ": " + describe_join_failure();
+    return WaitStatus{Reason::kJoin, run.wait()->text + "; " + error, error};
   }
-  if (const auto [present, expected] = run.attendance(NodeContext::Clock::now());
-      present < expected) {
-    return WaitStatus{Reason::kMoreNodes, fmt::format("{} ({} of {}, see --expect)",
-                                                      format_count(expected - present, "more node"),
-                                                      present, expected)};
-  }
-  std::string loading_peer;
-  bool has_run = false;
-  for (const auto& [id, peer] : run.peers()) {
-    const bool is_computing_statistics =
-        peer.heartbeat.text_id != 0 && peer.heartbeat.summarized_share.count == 0;
-    if (!peer.heartbeat.is_loaded || is_computing_statistics)
-      loading_peer = context_.core->member_name(id);
-    has_run = has_run || peer.heartbeat.run != 0;
-  }
-  if (has_run) return WaitStatus{Reason::kRunState, "the state of the run"};
-  if (!loading_peer.empty()) return WaitStatus{Reason::kPeers, loading_peer + " to load its data"};
-  if (others_have_data || (loader_.loaded() && !options.learn.train.empty()))
-    return WaitStatus{Reason::kPeers, "the other nodes to start"};
-  return WaitStatus{Reason::kTrainingData, std::string(kNodeWithData)};
+  // The members of a healthy run often wait for each other for a moment.
+  const bool is_brief = NodeContext::Clock::now() - run.waiting_since() < kPollInterval;
+  if (run.joined() != nullptr && is_brief && !context_.lacks_coordinator()) return std::nullopt;
+  return WaitStatus{to_http(run.wait()->reason), run.wait()->text};
+}
+
+bool WaitMonitor::is_joining() const {
+  const auto& wait = context_.run().wait();
+  return wait && wait->reason == sgd::Wait::Reason::kCluster;
+}
+
+// A thread that hangs on a dead mount or an empty pipe neither reads nor computes.
+void WaitMonitor::report_progress(Instant now) {
+  const auto cpu_time = cpu_time_of_other_threads();
+  const std::uint64_t bytes = loader_.progress().bytes.load();
+  const bool has_computed = cpu_time - std::exchange(cpu_time_, cpu_time) >= kMinBusyTime;
+  const bool has_read = bytes != std::exchange(bytes_read_, bytes);
+  sgd::Run& run = context_.run();
+  if (has_read || (has_computed && (loader_.is_loading() || run.has_background_work())))
+    run.note_progress(now);
 }
 
 void WaitMonitor::warn_of_other_version() const {
@@ -117,11 +135,10 @@ void WaitMonitor::warn_of_other_version() const {
 
 void WaitMonitor::poll() {
   const Instant now = NodeContext::Clock::now();
-  if (is_joining() && seeds_.is_first_node()) {
-    is_first_node_ = true;
-    context_.run().allow_solo_start(now);
-    return context_.schedule(kPollInterval, [this] { poll(); });
-  }
+  if (context_.is_leaving) return;
+  context_.schedule(kPollInterval, [this] { poll(); });
+  report_progress(now);
+  if (is_joining() && seeds_.is_first_node()) return context_.run().allow_solo_start(now);
   const auto wait = status();
   const std::string waiting_for = wait ? wait->text : "";
   // The loading percentage changes constantly, and DataLoader logs it separately.
@@ -143,25 +160,6 @@ void WaitMonitor::poll() {
       context_.log.event(LogLevel::kEvaluations, "waiting", {{"for", waiting_for}});
     }
   }
-  const auto& timeout = context_.options.join_timeout;
-  if (context_.is_leaving) return;
-  has_joined_ = has_joined_ || !is_alone() || context_.run().spec() != nullptr;
-  if (!has_joined_ && timeout && now - started_at_ >= *timeout)
-    return context_.leave(kRefused, "--join-timeout has passed");
-  const auto [present, expected] = context_.run().attendance(now);
-  if (present >= expected) short_since_.reset();
-  if (present < expected && !short_since_) short_since_ = last_poll_at_;
-  last_poll_at_ = now;
-  if (short_since_ && timeout && now - *short_since_ >= *timeout) {
-    const auto reason =
-        fmt::format("only {} of {} expected nodes came within --join-timeout", present, expected);
-    context_.log.warning("nodes_missing", {{"reason", reason}});
-    return context_.leave(kRefused, reason);
-  }
-  const std::optional<Instant> since = has_joined_ ? short_since_ : started_at_;
-  const Duration remaining = timeout && since ? *timeout - (now - *since) : Duration(kPollInterval);
-  context_.schedule(std::clamp<Duration>(remaining, std::chrono::milliseconds(1), kPollInterval),
-                    [this] { poll(); });
 }
 
 }  // namespace hogwild::daemon

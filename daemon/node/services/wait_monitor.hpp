@@ -20,7 +20,7 @@ struct WaitStatus {
   std::optional<std::string> join_error{};
 };
 
-/// Determines why a node is not training yet, logs the reason, and enforces --join-timeout.
+/// Shows and logs what the node waits for, and tells the run when the node's own work progresses.
 ///
 /// Thread safety: network thread only.
 class WaitMonitor {
@@ -30,33 +30,27 @@ class WaitMonitor {
   WaitMonitor(NodeContext& context, const SeedJoiner& seeds, const DataLoader& loader)
       : context_(context), seeds_(seeds), loader_(loader) {}
 
-  /// Starts to poll once per second. Logs the wait when it changes and every 30 s, and makes the
-  /// node leave if it has waited for --join-timeout, for a cluster or for the members of --expect.
+  /// Starts to poll once per second. Logs the wait when it changes and every 30 s.
   void start();
   /// Returns the condition that the node is waiting for, or std::nullopt if it is not waiting.
   [[nodiscard]] std::optional<WaitStatus> status() const;
   /// Returns true if the node is still trying to reach a peer through --join.
-  [[nodiscard]] bool is_joining() const { return is_alone() && !is_first_node_; }
+  [[nodiscard]] bool is_joining() const;
   /// Logs a warning if this node has met members with another protocol version, because a new run
   /// does not continue their work. Call it when this node creates a run.
   void warn_of_other_version() const;
 
  private:
   void poll();
-  /// Returns true if the node has --join but knows no other live member.
-  [[nodiscard]] bool is_alone() const {
-    return !context_.options.join.empty() && context_.is_alone();
-  }
+  void report_progress(Instant now);
   [[nodiscard]] std::string describe_join_failure() const;
 
   NodeContext& context_;
   const SeedJoiner& seeds_;
   const DataLoader& loader_;
   Instant started_at_{};
-  Instant last_poll_at_{};
-  std::optional<Instant> short_since_;  ///< Set while fewer than --expect members are there.
-  bool is_first_node_ = false;          ///< True if the seeds lead only to this node.
-  bool has_joined_ = false;  ///< True once this node has had a peer or a run, or if it needs none.
+  std::chrono::nanoseconds cpu_time_{};  ///< The CPU time of the other threads at the last poll.
+  std::uint64_t bytes_read_ = 0;         ///< The progress of the loader at the last poll.
   std::string logged_text_;
   Instant logged_at_{};
 };

@@ -54,6 +54,15 @@ struct LeaveRefused {
 };
 /// Leave the cluster, because the workers computed a value that is too large.
 struct LeaveOverflowed {};
+/// Leave the cluster, because a wait has shown no progress for RunOptions::join_timeout.
+struct LeaveTimedOut {
+  std::string reason;
+};
+/// Leave the cluster and start afresh, because `peer` states a job that replaces this member's
+/// finished run. Pass the id of that run as RunOptions::replaced_run, and no checkpoint.
+struct BeginNextJob {
+  PeerId peer;
+};
 
 }  // namespace command
 
@@ -131,14 +140,13 @@ struct CoordinatorLost {
 }  // namespace notice
 
 /// A command or a notice from Run to its caller.
-using RunEvent =
-    std::variant<command::ComputeStatistics, command::IndexRows, command::ObtainRows,
-                 command::StartWorkers, command::StopWorkers, command::Evaluate,
-                 command::ExportModel, command::LeaveRefused, command::LeaveOverflowed,
-                 notice::RunEntered, notice::RunAbandoned, notice::RunIgnored, notice::DataMissing,
-                 notice::ShardLost, notice::HistoryChanged, notice::StopOrdered,
-                 notice::StateConfirmed, notice::FellBehind, notice::LeaderBypassed,
-                 notice::WorkLost, notice::DigestMismatch, notice::SumOverflowed,
-                 notice::RoundCommitted, notice::CoordinatorChanged, notice::CoordinatorLost>;
+using RunEvent = std::variant<
+    command::ComputeStatistics, command::IndexRows, command::ObtainRows, command::StartWorkers,
+    command::StopWorkers, command::Evaluate, command::ExportModel, command::LeaveRefused,
+    command::LeaveOverflowed, command::LeaveTimedOut, command::BeginNextJob, notice::RunEntered,
+    notice::RunAbandoned, notice::RunIgnored, notice::DataMissing, notice::ShardLost,
+    notice::HistoryChanged, notice::StopOrdered, notice::StateConfirmed, notice::FellBehind,
+    notice::LeaderBypassed, notice::WorkLost, notice::DigestMismatch, notice::SumOverflowed,
+    notice::RoundCommitted, notice::CoordinatorChanged, notice::CoordinatorLost>;
 
 }  // namespace hogwild::sgd

@@ -9,7 +9,6 @@ namespace {
 
 constexpr std::size_t kMaxRangesPerOrigin = 64;
 constexpr std::size_t kMaxRecentRows = 16;
-constexpr std::size_t kMaxHeartbeatSettings = 40;
 
 }  // namespace
 
@@ -63,22 +62,20 @@ void code(Codec& codec, Heartbeat& heartbeat) {
               heartbeat.names_training_data, heartbeat.is_barrier_complete,
               heartbeat.has_checkpoint);
   codec.flags(heartbeat.has_leader_task, heartbeat.has_workers, heartbeat.is_leaving,
-              heartbeat.knows_receiver_leaves, heartbeat.may_have_ended, heartbeat.shard,
+              heartbeat.knows_receiver_leaves, heartbeat.has_seeds, heartbeat.shard,
               heartbeat.holdout_hash, heartbeat.rate_limit);
+  codec.flags(heartbeat.has_vote, heartbeat.counts_receiver, heartbeat.has_majority,
+              heartbeat.replaces_receivers_run);
   if (heartbeat.shard) code(codec, *heartbeat.shard);
   if (heartbeat.holdout_hash) codec.fixed(*heartbeat.holdout_hash);
   if (heartbeat.rate_limit) codec.fixed(*heartbeat.rate_limit);
   codec.check([&] { return !heartbeat.rate_limit || *heartbeat.rate_limit > 0; });
   codec.counter(heartbeat.updates, heartbeat.last_seq, heartbeat.rate, heartbeat.first_epoch,
-                heartbeat.text_id);
+                heartbeat.text_id, heartbeat.progress);
   codec.bounded(heartbeat.summarized_share.index, kMaxTextSegments);
   codec.bounded(heartbeat.summarized_share.count, kMaxTextSegments);
-  if (heartbeat.run == 0) {
-    codec.fixed(heartbeat.decider);
-    codec.string_pairs(heartbeat.settings, kMaxHeartbeatSettings, kMaxHeartbeatSettingBytes);
-  } else {
-    codec.fixed(heartbeat.job_key);
-  }
+  codec.fixed(heartbeat.job_key);
+  code_job(codec, heartbeat.job);
   codec.fixed(heartbeat.applied_hash, heartbeat.digest, heartbeat.final_record_id);
   if (heartbeat.stop) code(codec, *heartbeat.stop);
   codec.counter(heartbeat.history_size, heartbeat.first_recent_row);

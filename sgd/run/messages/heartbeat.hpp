@@ -67,9 +67,6 @@ struct StopOrder {
   friend bool operator==(const StopOrder&, const StopOrder&) = default;
 };
 
-/// The maximum length of a value in Heartbeat::settings.
-inline constexpr std::size_t kMaxHeartbeatSettingBytes = 100;
-
 /// The UDP message in which a member periodically sends its protocol state to every other member.
 /// It carries state and no events, so the next heartbeat makes up for a lost heartbeat.
 /// Timeouts::heartbeat_interval() gives the period.
@@ -88,12 +85,12 @@ struct Heartbeat {
   bool has_test = false;   ///< True if the sender has test rows to evaluate the model on.
   /// True if the sender's user named training data, which may be empty or still loading.
   bool names_training_data = false;
-  bool is_loaded = false;  ///< True if the sender has loaded its data, or has no data to load.
-  /// True if the sender's process started with a checkpoint, so its predecessor had not finished.
-  bool has_checkpoint = false;
+  bool is_loaded = false;       ///< True if the sender has loaded its data, or has no data to load.
+  bool has_checkpoint = false;  ///< True if the sender is about to resume a checkpoint.
+  bool has_seeds = false;       ///< True if the sender has --join.
   /// In kStopped, true if the sender knows that all live members have stopped with the same deltas.
-  /// In kDone, true if all members have confirmed the final state. Receivers trust this flag, so a
-  /// broken link between two members does not delay the end of the run.
+  /// In kDone, true if all live members have confirmed the final state. Receivers trust this flag,
+  /// so a broken link between two members does not delay the end of the run.
   bool is_barrier_complete = false;
   /// True if the sender is creating, evaluating or finishing the run, or is waiting to take over
   /// the finishing. Members behind it in the ranking then do not take over
@@ -102,8 +99,12 @@ struct Heartbeat {
   bool has_workers = false;  ///< True if the sender's workers run, so that more deltas may follow.
   bool is_leaving = false;   ///< True if the sender is about to leave the cluster.
   bool knows_receiver_leaves = false;  ///< True if the sender has seen the receiver's `is_leaving`.
-  /// True if the run was resumed from a checkpoint, and a member from before has not returned.
-  bool may_have_ended = false;
+  bool has_vote = false;               ///< See Quorum.
+  bool counts_receiver = false;        ///< True if the sender's Quorum has the receiver.
+  bool has_majority = false;  ///< True if a majority has confirmed the sender's final record.
+  /// True if the sender has an unfinished `job` that differs from the receiver's finished run.
+  bool replaces_receivers_run = false;
+  std::uint64_t progress = 0;     ///< The number of the sender's calls to Run::note_progress().
   std::optional<StopOrder> stop;  ///< The earliest stop order that the sender knows.
   std::uint64_t updates = 0;      ///< The updates of all members in the sender's replica.
   /// The sequence number of the last delta that the sender published.
@@ -114,18 +115,16 @@ struct Heartbeat {
   /// The first epoch in which the sender owns a partition of the rows.
   std::uint64_t first_epoch = 0;
   std::optional<ShardKey> shard;  ///< The sender's private shard (--shard), if it has rows.
-  std::uint64_t job_key = 0;      ///< See RunContext::job_key(); 0 before kTraining.
+  /// RunContext::job_key(), or before kTraining the hash of the job that the sender accepts, or 0.
+  std::uint64_t job_key = 0;
   /// The `applied_hash` of the state that the sender has evaluated on its private test rows.
   std::optional<std::uint64_t> holdout_hash;
   /// Identifies the sender's text files with --split, by a hash of their segment sizes; else 0.
   std::uint64_t text_id = 0;
   /// Before a run, the share of the text that the sender has computed statistics for.
   StatsAssignment summarized_share;
-  /// Before a run, the member whose settings the sender agrees with, which may be the sender; else
-  /// 0.
-  PeerId decider = 0;
-  /// If the sender is the `decider`, all of its settings, with long values abbreviated.
-  SettingValues settings;
+  /// The job that the sender states, if any. In a run, only with `replaces_receivers_run`.
+  JobStatement job;
   /// A hash of the set of applied deltas; see Replica::applied_hash().
   std::uint64_t applied_hash = 0;
   std::uint64_t digest = 0;  ///< A checksum of the sender's sums; see Replica::digest().

@@ -39,6 +39,10 @@ std::uint64_t FinalRecord::missing_rows() const {
   return rows;
 }
 
+bool FinalRecord::has_shard(const ShardKey& shard) const {
+  return std::ranges::find(shards, shard, &ShardResult::shard) != shards.end();
+}
+
 // These functions are static, because Codec would not find them in an unnamed namespace.
 
 static void code(Codec& codec, LabelCounts& counts) {
@@ -116,10 +120,10 @@ static void code(Codec& codec, ShardResult& result) {
   codec.check([&] { return std::isfinite(result.presence); });
 }
 
-static void code(Codec& codec, LostMember& member) {
-  codec.fixed(member.id);
+static void code(Codec& codec, RunMember& member) {
+  codec.fixed(member.id, member.confirmed_record);
   codec.array(member.name, kMaxMemberNameBytes);
-  codec.flags(member.is_from_checkpoint);
+  codec.flags(member.has_vote);
 }
 
 static void code(Codec& codec, FinalRecord& record, const RunSpec& spec) {
@@ -157,8 +161,8 @@ static void code(Codec& codec, StateSnapshot& state, const RunSpec& spec) {
   codec.fixed(state.elapsed_s);
   code(codec, state.replica, spec);
   codec.list(state.history, kMaxHistoryPoints);
-  codec.flags(state.stop, state.final_record, state.commit);
-  codec.list(state.lost, kMaxLostMembers);
+  codec.flags(state.stop, state.final_record, state.commit, state.has_vote, state.has_majority);
+  codec.list(state.members, kMaxRunMembers);
   if (state.stop) code(codec, *state.stop);
   if (state.final_record) code(codec, *state.final_record, spec);
   if (state.commit) code(codec, *state.commit);

@@ -62,6 +62,8 @@ struct FinalRecord {
 
   /// Returns the number of training rows that are missing from the model; see ShardResult.
   [[nodiscard]] std::uint64_t missing_rows() const;
+  /// Returns true if `shard` took part in the run.
+  [[nodiscard]] bool has_shard(const ShardKey& shard) const;
   /// Returns a nonzero hash that identifies this record in heartbeats.
   [[nodiscard]] std::uint64_t id() const;
   /// Returns true if another final record of the same run wins over this record. The record with
@@ -77,22 +79,15 @@ struct HoldoutResult {
   EvaluationReport report;
 };
 
-/// A member of the run that has fallen silent, and may go on with the run elsewhere.
-struct LostMember {
+/// A name that has entered a run, and the last known state of its process; see Quorum.
+struct RunMember {
   PeerId id = 0;
   std::string name{};
-  /// True if the member was alive when the checkpoint was written from which the run was resumed.
-  /// It may then have finished the run in the meantime.
-  bool is_from_checkpoint = false;
-
-  /// Returns true if a process called `successor` accounts for this member. A member that finishes
-  /// a run deletes its checkpoint, so only a successor that `has_checkpoint` shows that it did not.
-  [[nodiscard]] bool is_succeeded_by(std::string_view successor, bool has_checkpoint) const {
-    return name == successor && (has_checkpoint || !is_from_checkpoint);
-  }
+  bool has_vote = false;
+  std::uint64_t confirmed_record = 0;  ///< The FinalRecord::id() that it has confirmed, or 0.
 };
-/// The maximum number of lost members that a member remembers.
-inline constexpr std::size_t kMaxLostMembers = 4096;
+/// The maximum number of names that a run remembers.
+inline constexpr std::size_t kMaxRunMembers = 4096;
 
 /// A copy of everything that changes during a run. It is sent to members that join or have fallen
 /// behind, and is stored in checkpoints.
@@ -101,12 +96,14 @@ struct StateSnapshot {
   ReplicaSnapshot replica;  ///< The sums, and the version vector of the deltas that they contain.
   std::vector<HistoryPoint> history;
   std::optional<StopOrder> stop;
-  /// Absent in checkpoints, because a finished run is not resumed.
+  /// In a checkpoint, present only if the job is done, so that it is not trained again.
   std::optional<FinalRecord> final_record;
   /// In a synchronous run, the commit that produced this state.
   std::optional<RoundCommit> commit;
-  /// The members that have fallen silent. A checkpoint also lists those that were alive.
-  std::vector<LostMember> lost;
+  /// The members of the run. A checkpoint leaves out its author, who may return under a new name.
+  std::vector<RunMember> members;
+  bool has_vote = false;      ///< In a checkpoint, true if its author had a vote.
+  bool has_majority = false;  ///< True if a majority has confirmed `final_record`.
 };
 
 /// A complete copy of a run, which is all that a member needs to join or resume the run.

@@ -22,9 +22,12 @@
 namespace hogwild::sgd {
 
 /// The sort key that selects the leader. Fields are compared in order, and the member with the
-/// smallest key leads. Before there is a run, all flags are false.
+/// smallest key leads.
 struct LeaderRank {
   bool is_not_record_author = false;  ///< True if another member created the final record.
+  /// True if the member cannot do the next task: a joiner cannot create a run, and a member without
+  /// training rows cannot conclude one.
+  bool is_unable = false;
   /// True if the run has stopped and another member has clearly more updates.
   bool is_behind = false;
   bool is_missing_test = false;   ///< True if the member has no test rows.

@@ -41,6 +41,18 @@ struct RunOptions {
   /// The most bytes that one call copies, encodes or decodes on the network thread, which takes a
   /// few milliseconds. Larger states are copied in slices, and coded in a RunJob.
   std::size_t max_inline_bytes = std::size_t{1} << 20U;
+  /// The time without progress after which this member gives up a wait (--join-timeout).
+  std::optional<std::chrono::nanoseconds> join_timeout{};
+  bool keeps_serving = false;  ///< True if this member stays after the run (--on-finish serve).
+  RunId replaced_run = 0;      ///< The finished run that this node has left for the next job, or 0.
+
+  /// Returns true if this member is meant to train on rows of its own.
+  [[nodiscard]] bool brings_rows() const { return is_trainer && names_training_data; }
+  /// Returns true if this member's options define a job, so that it may create a run. Any other
+  /// member is a *joiner*, whose options are only checked against the job.
+  [[nodiscard]] bool states_job() const {
+    return brings_rows() && (!must_meet_peer || explicit_settings.contains("expect"));
+  }
 };
 
 /// A description of the data sets that this node has loaded. The rows themselves stay with the
@@ -97,7 +109,9 @@ class LocalMember {
         options_(std::move(options)),
         random_(seed),
         ticks_(now),
-        lifecycle_(ticks_, now) {}
+        lifecycle_(ticks_, now) {
+    set_job(std::nullopt);
+  }
   LocalMember(const LocalMember&) = delete;
   LocalMember& operator=(const LocalMember&) = delete;
 
@@ -110,7 +124,12 @@ class LocalMember {
   [[nodiscard]] const RunOptions& options() const { return options_; }
   /// Returns the description of the loaded data, or null until loading has finished.
   [[nodiscard]] const std::shared_ptr<const LocalData>& data() const { return data_; }
-  void set_data(LocalData data) { data_ = std::make_shared<const LocalData>(std::move(data)); }
+  /// Replaces that description. The first one completes settings() and job().
+  void set_data(LocalData data);
+  /// Returns the settings of a run that this member creates, before apply_defaults().
+  [[nodiscard]] const RunSettings& settings() const { return settings_; }
+  /// Returns the job that this member states. For a joiner, returns what it requires of a job.
+  [[nodiscard]] const JobStatement& job() const { return job_; }
 
   [[nodiscard]] Lifecycle& lifecycle() { return lifecycle_; }
   [[nodiscard]] const Lifecycle& lifecycle() const { return lifecycle_; }
@@ -118,6 +137,8 @@ class LocalMember {
   [[nodiscard]] const Peers& peers() const { return peers_; }
   [[nodiscard]] TickSchedule& ticks() { return ticks_; }
   [[nodiscard]] const TickSchedule& ticks() const { return ticks_; }
+  [[nodiscard]] WaitTimer& waits() { return waits_; }
+  [[nodiscard]] const WaitTimer& waits() const { return waits_; }
   /// Returns the protocol's intervals and timeouts, adapted to the cluster's size and delays.
   [[nodiscard]] const Timeouts& timeouts() const { return peers_.timeouts(); }
   [[nodiscard]] std::mt19937_64& random() { return random_; }
@@ -125,13 +146,18 @@ class LocalMember {
   [[nodiscard]] std::uint64_t generate_id() { return std::max<std::uint64_t>(random_(), 1); }
 
  private:
+  void set_job(const std::optional<JobData>& data);
+
   PeerId id_;
   std::uint64_t start_time_;
   RunOptions options_;
+  RunSettings settings_ = options_.settings;
+  JobStatement job_;
   std::shared_ptr<const LocalData> data_;
   Peers peers_;
   std::mt19937_64 random_;
   TickSchedule ticks_;
+  WaitTimer waits_{options_.join_timeout};
   Lifecycle lifecycle_;
 };
 

@@ -28,23 +28,11 @@ bool Peers::is_fresh(const Peer& peer, Instant now) const {
 
 Peers::Changes Peers::set_members(const std::vector<MemberView>& members, Instant now) {
   Changes change{.joined = {}, .departed = std::exchange(live_, {})};
-  is_lost_member_expected_ = false;
-  silent_.clear();
+  gone_.clear();
   for (const MemberView& member : members) {
-    if (member.has_left) {
-      lost_.erase(member.id);
-      continue;
-    }
-    auto known = change.departed.extract(member.id);
-    if (member.is_lost) {
-      silent_.push_back({member.id, member.name});
-      if (!known.empty()) on_fallen_silent(member, known.mapped());
-      is_lost_member_expected_ = is_lost_member_expected_ || lost_.contains(member.id);
-      if (!known.empty()) change.departed.insert(std::move(known));
-      continue;
-    }
-    lost_.erase(member.id);
-    if (known.empty()) {
+    if (member.is_lost || member.has_resigned) {
+      gone_.push_back(member);
+    } else if (auto known = change.departed.extract(member.id); known.empty()) {
       Peer& peer = live_[member.id];
       peer.start_time = member.start_time;
       peer.name_key = member.name_key;
@@ -55,90 +43,45 @@ Peers::Changes Peers::set_members(const std::vector<MemberView>& members, Instan
       live_.insert(std::move(known));
     }
   }
-  std::erase_if(silent_without_run_, [this](PeerId id) {
-    return std::ranges::count(silent_, id, &LostMember::id) == 0;
-  });
-  // A successor under the same name may have appeared before its predecessor was declared dead.
-  for (const auto& [id, peer] : live_) forget_returned(peer);
   std::erase_if(owners_, [this](const auto& entry) { return !contains(entry.second); });
   timeouts_.set_member_count(live_.size() + 1);
   return change;
 }
 
-void Peers::enter_run(RunId run, std::vector<PeerId> initial_members,
-                      std::vector<LostMember> lost) {
+void Peers::enter_run(RunId run, std::vector<PeerId> initial_members) {
   run_ = run;
   initial_members_ = std::move(initial_members);
-  lost_.clear();
-  for (LostMember& member : lost) {
-    if (!contains(member.id)) add_lost(std::move(member));
-  }
-  // The donor may still reach a member that this member has lost before it entered.
-  for (const LostMember& member : silent_) {
-    if (std::ranges::binary_search(initial_members_, member.id)) add_lost(member);
-  }
-  for (const auto& [id, peer] : live_) forget_returned(peer);
 }
 
 void Peers::drop_all() {
-  for (const auto& [id, peer] : in_run()) {
-    dropped_.push_back({id, peer.name, true});
-    if (!peer.heartbeat.is_leaving) add_lost({id, peer.name});
-  }
   live_.clear();
   owners_.clear();
   timeouts_.set_member_count(1);
 }
 
-// ── Lost members ──
+// ── Names ──
 
-void Peers::on_fallen_silent(const MemberView& member, const Peer& peer) {
-  // An initial member may have entered the run before any of its heartbeats said so.
-  if (is_in_run(peer) || is_missing_initial_member(member.id, peer)) {
-    add_lost({member.id, member.name});
-  } else if (peer.heartbeat.run == 0) {
-    silent_without_run_.insert(member.id);
+std::string Peers::format_names(const std::vector<PeerId>& ids) const {
+  constexpr std::size_t kMaxNames = 3;
+  std::vector<std::string> names;
+  for (const PeerId id : ids) names.push_back(live_.at(id).name);
+  std::ranges::sort(names);
+  if (names.size() > kMaxNames + 1) {
+    names.resize(kMaxNames);
+    names.push_back(std::to_string(ids.size() - kMaxNames) + " others");
   }
+  std::string phrase = names.empty() ? "another node" : names.front();
+  for (std::size_t i = 1; i < names.size(); ++i)
+    phrase += (i + 1 < names.size() ? ", " : " and ") + names[i];
+  return phrase;
 }
 
-std::size_t Peers::count_possible_members() const {
-  const auto is_uncounted = [this](PeerId id) { return !lost_.contains(id); };
-  const auto is_about_to_join = [](const Peer& peer) {
-    return peer.heartbeat.run == 0 && peer.heartbeat.is_loaded;
-  };
-  return static_cast<std::size_t>(std::ranges::count_if(silent_without_run_, is_uncounted)) +
-         filter(is_about_to_join).size();
-}
-
-void Peers::add_lost(LostMember member) {
-  if (lost_.size() < kMaxLostMembers) lost_.emplace(member.id, std::move(member));
-}
-
-// A member with the state that suspects no earlier end proves that there was none: it has been in
-// the run all along, or it has met all members of its checkpoint.
-void Peers::forget_returned(const Peer& peer) {
-  if (lost_.empty() || !is_in_run(peer)) return;
-  const bool rules_out_end =
-      peer.heartbeat.phase >= Phase::kTraining && !peer.heartbeat.may_have_ended;
-  std::erase_if(lost_, [&](const auto& entry) {
-    return entry.second.is_succeeded_by(peer.name, peer.heartbeat.has_checkpoint) ||
-           (rules_out_end && entry.second.is_from_checkpoint);
-  });
-}
-
-bool Peers::may_have_ended() const {
-  return std::ranges::any_of(lost_ | std::views::values, &LostMember::is_from_checkpoint);
-}
-
-std::vector<LostMember> Peers::list_lost(bool is_for_checkpoint) const {
-  std::vector<LostMember> lost;
-  if (is_for_checkpoint) {
-    lost = dropped_;
-    for (const auto& [id, peer] : in_run()) lost.push_back({id, peer.name, true});
-  }
-  for (const auto& [id, member] : lost_) lost.push_back(member);
-  lost.resize(std::min(lost.size(), kMaxLostMembers));
-  return lost;
+Wait Peers::wait_for_transfer(const std::string& object, const std::vector<PeerId>& donors) const {
+  std::vector<PeerId> failing = donors;
+  std::erase_if(failing, [this](PeerId id) { return !live_.at(id).failing_since; });
+  if (failing.empty()) return {Wait::Reason::kTransfer, object + " from " + format_names(donors)};
+  return {Wait::Reason::kTransfer,
+          object + " from " + format_names(failing) + "; TCP requests to the gossip port fail"};
 }
 
 std::string Peers::find_shard_holder(const ShardKey& shard) const {
@@ -177,7 +120,6 @@ bool Peers::record_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant no
   peer.heartbeat.recent_rows.clear();
   if (heartbeat.shard && shard_holders_.size() < Replica::kMaxShards)
     shard_holders_[*heartbeat.shard] = peer.name;
-  forget_returned(peer);
   return true;
 }
 

@@ -7,7 +7,6 @@
 #include <optional>
 #include <random>
 #include <ranges>
-#include <set>
 #include <vector>
 
 #include "sgd/base/ids.hpp"
@@ -17,6 +16,7 @@
 #include "sgd/run/messages/snapshot.hpp"
 #include "sgd/run/state/leader.hpp"
 #include "sgd/run/state/timeouts.hpp"
+#include "sgd/run/state/wait.hpp"
 
 namespace hogwild::sgd {
 
@@ -30,7 +30,8 @@ struct MemberView {
   std::uint64_t name_key = 0;
   /// True if the member was declared dead only for its silence, so it may just be partitioned.
   bool is_lost = false;
-  bool has_left = false;  ///< True if the member has left for good, or an operator has removed it.
+  /// True if the member has left before the end of its run, or has been removed; see Quorum.
+  bool has_resigned = false;
   std::string name{};
 };
 
@@ -88,15 +89,13 @@ class Peers {
     std::vector<PeerId> joined;
     std::map<PeerId, Peer> departed;
   };
-  /// Replaces the set of other members by `members`, which lists live and lost members, and lost
-  /// members that have been removed.
+  /// Replaces the set of other members by `members`, which lists live, lost and resigned members.
   /// Returns the members that joined and departed.
   Changes set_members(const std::vector<MemberView>& members, Instant now);
-  /// Records that this member has entered `run`, whose snapshot lists the `lost` members.
+  /// Records that this member has entered `run`.
   /// REQUIRES: `initial_members` is sorted.
-  void enter_run(RunId run, std::vector<PeerId> initial_members, std::vector<LostMember> lost);
-  /// Forgets all live members, because this member has left the cluster. Those of the run that
-  /// were not leaving, too, have failed to respond, and count as lost.
+  void enter_run(RunId run, std::vector<PeerId> initial_members);
+  /// Forgets all live members, because this member has left the cluster.
   void drop_all();
   /// Stores a heartbeat from `from` and measures the round-trip time from it. Returns false, and
   /// stores nothing, if a newer heartbeat arrived recently.
@@ -163,22 +162,15 @@ class Peers {
   [[nodiscard]] bool any_in_run(auto&& predicate) const {
     return std::ranges::any_of(in_run() | std::views::values, predicate);
   }
-  /// Returns the members of the run that have fallen silent, and have neither been removed nor
-  /// returned under their name. They may be training on the other side of a partition.
-  [[nodiscard]] const std::map<PeerId, LostMember>& lost() const { return lost_; }
-  /// Returns the number of members that were last seen in no run, but may have entered this one
-  /// behind a partition: the silent ones, and the live ones that were ready to enter.
-  [[nodiscard]] std::size_t count_possible_members() const;
-  /// Returns true if the run was resumed without a member that may have finished it meanwhile.
-  [[nodiscard]] bool may_have_ended() const;
-  /// Returns the list of lost members for a snapshot. A checkpoint also lists the live members of
-  /// the run, because they are lost to a process that resumes it.
-  [[nodiscard]] std::vector<LostMember> list_lost(bool is_for_checkpoint) const;
+  /// Returns the lost and the resigned members of the last call to set_members().
+  [[nodiscard]] const std::vector<MemberView>& gone() const { return gone_; }
   /// Returns the name of the last member that announced `shard`, or "" if none did.
   [[nodiscard]] std::string find_shard_holder(const ShardKey& shard) const;
-  /// Returns true if a silent member of the run may still return, so that deltas must be kept for
-  /// retransmission to it.
-  [[nodiscard]] bool is_lost_member_expected() const { return is_lost_member_expected_; }
+  /// Returns the names of the live members `ids` as a phrase, such as "a, b, c and 4 others".
+  [[nodiscard]] std::string format_names(const std::vector<PeerId>& ids) const;
+  /// Returns the wait for `object` from one of the live members `donors`.
+  [[nodiscard]] Wait wait_for_transfer(const std::string& object,
+                                       const std::vector<PeerId>& donors) const;
 
   /// Chooses a random member of `candidates` to send a request to, or returns 0 if the list is
   /// empty. It prefers peers whose last request did not fail, and among them peers with a recent
@@ -198,21 +190,14 @@ class Peers {
   [[nodiscard]] RejectionCounts rejections_from(PeerId id) const;
 
  private:
-  void on_fallen_silent(const MemberView& member, const Peer& peer);
-  void add_lost(LostMember member);
-  void forget_returned(const Peer& peer);
   void measure_round_trip(Peer& peer, const Heartbeat& heartbeat, Instant now);
 
   std::map<PeerId, Peer> live_;
   /// The live member that announces each origin in its heartbeats.
   std::map<OriginId, PeerId> owners_;
   Timeouts timeouts_;
-  std::map<PeerId, LostMember> lost_;
-  std::vector<LostMember> silent_;  ///< All members that have fallen silent, in the run or not.
-  std::set<PeerId> silent_without_run_;  ///< The part of silent_ that was last seen in no run.
-  std::vector<LostMember> dropped_;      ///< The members of the run at the time of drop_all().
+  std::vector<MemberView> gone_;
   std::map<ShardKey, std::string> shard_holders_;
-  bool is_lost_member_expected_ = false;
   RunId run_ = 0;
   std::vector<PeerId> initial_members_;  ///< Sorted.
   RejectionCounts rejections_{};

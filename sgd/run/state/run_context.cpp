@@ -5,21 +5,21 @@
 #include <limits>
 #include <utility>
 
-#include "sgd/base/block_hash.hpp"
-#include "sgd/base/mix64.hpp"
 #include "sgd/job/repeated_work.hpp"
 
 namespace hogwild::sgd {
 namespace {
 
-// The seed and --expect do not change what a run computes, and sources are covered by the
-// fingerprints.
+// --expect only says when a run starts. The fingerprint adds the rows of all shards.
 std::uint64_t compute_job_key(const RunSpec& spec) {
-  RunSettings settings = spec.settings;
-  settings.seed = settings.expect = 0;
-  settings.train_source = settings.test_source = "";
-  return mix64(hash_bytes(encode(settings), 1) ^ spec.constants.test_fingerprint) ^
-         spec.constants.train_fingerprint;
+  JobStatement job = spec.job;
+  job.erase("expect");
+  return hash_job(job) ^ spec.constants.train_fingerprint;
+}
+
+bool enters_with_vote(PeerId id, const StateSnapshot& state) {
+  const auto member = std::ranges::find(state.members, id, &RunMember::id);
+  return state.has_vote || (member != state.members.end() && member->has_vote);
 }
 
 }  // namespace
@@ -44,6 +44,7 @@ RunContext::RunContext(LocalMember& local, PreparedRun& run, SnapshotSource sour
       job_key_(compute_job_key(*spec_)),
       replica_(std::move(run.replica)),
       evaluator_(*spec_, now),
+      quorum_(local.options().name, enters_with_vote(local.id(), run.state), run.state.members),
       entered_at_(now),
       start_(now - std::chrono::duration_cast<std::chrono::nanoseconds>(
                        std::chrono::duration<double>(run.state.elapsed_s))) {
@@ -69,6 +70,7 @@ LeaderRanking RunContext::ranking(Instant seen_since) const {
   const auto compute_rank = [&](PeerId id, std::uint64_t start_time, std::uint64_t updates,
                                 bool has_test, bool has_train) {
     return LeaderRank{.is_not_record_author = record && record->leader != id,
+                      .is_unable = has_stopped && !has_train,
                       .is_behind = has_stopped && is_clearly_ahead(max_seen, updates),
                       .is_missing_test = !has_test,
                       .is_missing_train = !has_train,
@@ -177,6 +179,25 @@ bool RunContext::will_train() const {
   if (spec_->is_built_from_summaries()) return data->text_id != 0;
   return !data->summary && data->constants &&
          data->constants->train_fingerprint == spec_->constants.train_fingerprint;
+}
+
+std::optional<Wait> RunContext::find_wait_for_rows() const {
+  const auto has_train = [](const Peer& peer) { return peer.heartbeat.has_train; };
+  if (will_train() || peers().any_in_run(has_train)) return std::nullopt;
+  const auto loading = peers().filter([this](const Peer& peer) {
+    const Heartbeat& heartbeat = peer.heartbeat;
+    const bool is_indexing = peers().is_in_run(peer) && (heartbeat.shard || heartbeat.text_id != 0);
+    return is_indexing || (heartbeat.names_training_data && !heartbeat.is_loaded);
+  });
+  if (loading.empty())
+    return Wait{Wait::Reason::kTrainingRows, "a node with training data, see --train"};
+  return Wait{Wait::Reason::kPeers, peers().format_names(loading) + " to load its data"};
+}
+
+bool RunContext::is_lost_member_expected() const {
+  return std::ranges::any_of(peers().gone(), [this](const MemberView& member) {
+    return member.is_lost && quorum_.contains(member.id, member.name);
+  });
 }
 
 bool RunContext::can_evaluate() const {

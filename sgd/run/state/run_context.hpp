@@ -10,6 +10,8 @@
 // * RunContext (this file) lives as long as this member is in one run. It owns the RunSpec, the
 //   Replica and the Evaluator.
 // * Peers has the other members and their newest heartbeats. It feeds round-trip times to Timeouts.
+// * Quorum has the names that have entered the run, and decides whether a result has a majority.
+// * WaitTimer (wait.hpp) has the reason why this member waits, and limits that wait.
 // * timeouts.hpp has every time constant of the protocol.
 // * LeaderRanking and TakeoverTimer (leader.hpp) choose the member that does a task for all.
 // * Evaluator has the evaluation history.
@@ -26,6 +28,7 @@
 #include "sgd/replica/replica.hpp"
 #include "sgd/run/state/evaluator.hpp"
 #include "sgd/run/state/local_member.hpp"
+#include "sgd/run/state/quorum.hpp"
 #include "sgd/run/state/training_mode.hpp"
 
 namespace hogwild::sgd {
@@ -82,6 +85,8 @@ class RunContext {
   [[nodiscard]] const Replica& replica() const { return *replica_; }
   [[nodiscard]] Evaluator& evaluator() { return evaluator_; }
   [[nodiscard]] const Evaluator& evaluator() const { return evaluator_; }
+  [[nodiscard]] Quorum& quorum() { return quorum_; }
+  [[nodiscard]] const Quorum& quorum() const { return quorum_; }
 
   // ── The leader's tasks ──
   /// Returns this member's position in the order of succession for the leader. It considers the
@@ -162,6 +167,11 @@ class RunContext {
   [[nodiscard]] bool can_evaluate() const;
   /// Returns true if this member can train now, or will once its rows use the run's feature order.
   [[nodiscard]] bool will_train() const;
+  /// Returns the wait for training rows, if no live member of the run has any.
+  [[nodiscard]] std::optional<Wait> find_wait_for_rows() const;
+  /// Returns true if a silent member of the run may still return, so that deltas must be kept for
+  /// retransmission to it.
+  [[nodiscard]] bool is_lost_member_expected() const;
   /// Returns true if a live member of the run can train on `shard`.
   [[nodiscard]] bool is_shard_present(const ShardKey& shard) const;
   /// Returns the number of rows in the run's shards that no live member can train on. Returns
@@ -199,6 +209,7 @@ class RunContext {
   std::uint64_t job_key_;
   std::unique_ptr<Replica> replica_;
   Evaluator evaluator_;
+  Quorum quorum_;
   TrainingMode* mode_ = nullptr;
 
   Instant entered_at_;

@@ -41,8 +41,8 @@ inline constexpr std::chrono::seconds kMaxRoundTrip{10};
 
 /// The wait for an inactive leader before a takeover. It outlasts a busy host's scheduling pauses.
 inline constexpr std::chrono::milliseconds kMinLeaderTimeout{1500};
-/// The longest wait for one task, such as an evaluation, a transfer or the loading of data. It
-/// keeps a faulty member from blocking the run forever.
+/// The longest wait for another member's task that this member can do without, or do itself, such
+/// as an evaluation. It keeps a faulty member from blocking the run forever.
 inline constexpr std::chrono::minutes kTaskTimeout{10};
 
 // ── Entering a run ──
@@ -51,8 +51,6 @@ inline constexpr std::chrono::minutes kTaskTimeout{10};
 inline constexpr std::chrono::seconds kMaxSilenceWait{10};
 /// The time within which all fragments of a member's first heartbeat are expected to arrive.
 inline constexpr std::chrono::milliseconds kHeartbeatFragmentWait{200};
-/// How long requests for a member's data summary may fail before the run starts without its shard.
-inline constexpr std::chrono::seconds kSummaryFetchTimeout{60};
 /// A joiner waits this long before it requests a snapshot, so that its kJoining heartbeat arrives
 /// first and the other members keep the later deltas.
 inline constexpr std::chrono::milliseconds kSnapshotRequestDelay{10};
@@ -69,6 +67,9 @@ inline constexpr std::chrono::seconds kMissingDataWarningDelay{5};
 /// The broadcast interval grows by this much per member, so that a member sends at most 4,000
 /// timer-driven batches of deltas per second.
 inline constexpr std::chrono::microseconds kBroadcastIntervalPerMember{250};
+/// A run without any update for this time counts as waiting. A dead member is noticed sooner.
+/// Extended.
+inline constexpr std::chrono::seconds kStallDelay{30};
 /// The time between refills of the workers' queue under --rate, which is too short to notice.
 inline constexpr std::chrono::milliseconds kRateLimitedFeedInterval{20};
 /// The training time that the workers' queue holds. It bridges a delay of the network thread.
@@ -130,6 +131,8 @@ inline constexpr std::chrono::seconds kMaxConfirmationWait{15};
 /// A confirmed member's wait for a member without a run to join. A short run may end before that
 /// member has learned of it. Extended.
 inline constexpr std::chrono::seconds kMaxJoinWait{2};
+/// A finished member's wait for members that still need the result, but show no progress. Extended.
+inline constexpr std::chrono::seconds kMaxExitWait{5};
 /// A resumed run does not end before this time, because other members may have newer checkpoints.
 inline constexpr std::chrono::seconds kMinTimeAfterResume{10};
 /// A leaving member's wait for the others to take its deltas. It covers a change of coordinator,

@@ -161,7 +161,7 @@ void AntiEntropy::retire_origins() {
 // them.
 void AntiEntropy::trim_delta_log(Instant now) {
   const bool is_recently_resumed = run_.resumed() && now < run_.resumed()->at + kRestartRetention;
-  if (run_.peers().is_lost_member_expected() || is_recently_resumed) return;
+  if (run_.is_lost_member_expected() || is_recently_resumed) return;
   const bool all_known = std::ranges::all_of(run_.peers(), [&](const auto& entry) {
     const auto& [id, peer] = entry;
     return peer.has_heartbeat && !(run_.is_waiting_for_initial_members(now) &&

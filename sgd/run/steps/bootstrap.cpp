@@ -1,9 +1,10 @@
 #include "sgd/run/steps/bootstrap.hpp"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <utility>
 
-#include "sgd/data/features/recipe.hpp"
 #include "sgd/run/steps/compatibility.hpp"
 
 namespace hogwild::sgd {
@@ -24,250 +25,202 @@ struct RunPriority {
   }
 };
 
-/// Returns true if the sender of `heartbeat` has training rows, or may have some once it has
-/// loaded.
-bool may_have_rows(const Heartbeat& heartbeat) {
-  return heartbeat.is_loaded ? heartbeat.has_train : heartbeat.names_training_data;
+/// Returns `settings` with the seed of `job`, and with its values that decide which members count.
+RunSettings adopt_settings(const RunSettings& settings, const JobStatement& job) {
+  SettingValues adopted;  // Other values may be abbreviated.
+  for (const char* name : {"expect", "shard", "split", "seed"}) {
+    if (job.contains(name) && !job.at(name).empty()) adopted[name] = job.at(name);
+  }
+  return settings.with_overrides(adopted).value_or(settings);
 }
 
-/// Returns true if two members would create the same run, apart from a random seed.
-bool are_equivalent(SettingValues settings, SettingValues other, bool has_explicit_seed) {
-  if (!has_explicit_seed) settings["seed"] = other["seed"];
-  return settings == other;
+Wait wait_for_own_data() { return {Wait::Reason::kOwnData, "its data", /*ends_by_itself=*/true}; }
+
+Wait wait_for_cluster() { return {Wait::Reason::kCluster, "a cluster to join"}; }
+
+/// Returns the wait for the live members that have sent no heartbeat, if there are any.
+std::optional<Wait> find_wait_for_heartbeats(const Peers& peers) {
+  const auto silent = peers.filter([](const Peer& peer) { return !peer.has_heartbeat; });
+  if (silent.empty()) return std::nullopt;
+  return Wait{Wait::Reason::kPeers, "a heartbeat from " + peers.format_names(silent) +
+                                        ", which needs UDP on the gossip ports"};
 }
 
 }  // namespace
 
-void Bootstrap::on_data_loaded(Instant now) {
-  loaded_at_ = now;
-  const LocalData& data = *local_.data();
-  if (data.loss) settings_.loss = *data.loss;
-  settings_.recipe = hash_text(strip_observations(data.recipe));
-  settings_.train_source = data.summary ? "" : data.train_source;
-  settings_.test_source = data.test_source;
-  heartbeat_settings_ = to_heartbeat_settings(settings_);
+Bootstrap::Bootstrap(LocalMember& local) : local_(local) {
+  if (const RunId run = local.options().replaced_run; run != 0)
+    reject_run(run, "another job has replaced the run");
 }
 
-bool Bootstrap::can_start() const {
-  const Lifecycle& lifecycle = local_.lifecycle();
-  return local_.data() && !needs_peer_ && lifecycle.is_staying() &&
-         lifecycle.state() == Lifecycle::State::kWaiting;
+void Bootstrap::allow_solo_start(Instant now) {
+  if (std::exchange(needs_peer_, false)) local_.waits().note_progress(now);
 }
 
 void Bootstrap::on_run_entered() {
   summaries_.clear();
-  summary_source_ = 0;
+  is_collecting_ = false;
   assigned_share_ = {};
   checkpoint_.reset();
 }
 
-// ── Agreeing on the settings ──
+Bootstrap::Step Bootstrap::step(Instant now) {
+  is_collecting_ = false;
+  drop_checkpoint_of_other_shards();
+  if (auto refusal = find_refusal()) return std::move(*refusal);
+  if (will_resume()) {
+    if (auto wait = find_wait_to_resume(now)) return std::move(*wait);
+    return Resume{};
+  }
+  if (needs_peer_) return wait_for_cluster();
+  // An existing run has a job of its own, which is checked when its snapshot arrives.
+  if (auto wait = find_wait_for_run()) return local_.data() ? *wait : wait_for_own_data();
 
-LeaderRank Bootstrap::compute_rank(PeerId id) const {
-  return {
-      .start_time = id == local_.id() ? local_.start_time() : local_.peers().find(id)->start_time,
-      .id = id};
+  JobChoice choice = choose_job(local_);
+  const auto* job = std::get_if<JobStatement>(&choice);
+  const std::uint64_t key = job != nullptr && local_.data() ? hash_job(*job) : 0;
+  if (std::exchange(accepted_job_, key) != key) local_.ticks().note_change();
+  if (auto* refusal = std::get_if<Refusal>(&choice)) {
+    if (auto wait = find_wait_for_newcomers(now)) return std::move(*wait);
+    return std::move(*refusal);
+  }
+  if (!local_.data()) return wait_for_own_data();
+  if (job != nullptr) return plan_run(*job, now);
+  return find_wait_for_heartbeats(local_.peers()).value_or(std::get<Wait>(choice));
 }
 
-// A member that is silent or still loading may turn out to have data, so it counts for some time.
-PeerId Bootstrap::find_decider(Instant now) const {
-  const auto& data = local_.data();
-  const RunOptions& options = local_.options();
-  std::vector<PeerId> candidates = local_.peers().filter([&](const Peer& peer) {
-    if (!peer.has_heartbeat) return is_awaited(peer, now);
+// A finished run refuses nobody, because its members may stay for months to serve their model.
+std::optional<Refusal> Bootstrap::find_refusal() const {
+  std::map<RunId, Phase> phases;
+  for (const auto& [id, peer] : local_.peers()) {
     const Heartbeat& heartbeat = peer.heartbeat;
-    const bool is_overdue = !heartbeat.is_loaded && data && now - loaded_at_ >= kTaskTimeout;
-    return heartbeat.run == 0 && may_have_rows(heartbeat) && !heartbeat.is_leaving && !is_overdue;
-  });
-  if (options.is_trainer && (data ? data->has_train : options.names_training_data))
-    candidates.push_back(local_.id());
-  if (candidates.empty()) return 0;
-  return std::ranges::min(candidates, {}, [this](PeerId id) { return compute_rank(id); });
+    if (heartbeat.phase < Phase::kTraining) continue;
+    if (!has_rejected(heartbeat.run)) return std::nullopt;
+    phases[heartbeat.run] = std::max(phases[heartbeat.run], heartbeat.phase);
+  }
+  for (const auto& [run, phase] : phases) {
+    if (phase < Phase::kConfirmed) return Refusal{rejected_runs_.at(run)};
+  }
+  return std::nullopt;
 }
 
-const SettingValues* Bootstrap::find_settings(PeerId decider) const {
-  if (decider == local_.id()) return local_.data() ? &heartbeat_settings_ : nullptr;
-  const Peer* peer = local_.peers().find(decider);
-  return peer != nullptr && peer->heartbeat.decider == decider ? &peer->heartbeat.settings
-                                                               : nullptr;
-}
-
-bool Bootstrap::is_run_expected() const {
-  return checkpoint_ || std::ranges::any_of(local_.peers(), [](const auto& entry) {
-           return entry.second.heartbeat.run != 0 || entry.second.heartbeat.has_checkpoint;
-         });
-}
-
-bool Bootstrap::has_different_text(const Peer& peer) const {
-  const auto& data = local_.data();
-  return data && data->has_train && peer.heartbeat.run == 0 && peer.heartbeat.has_train &&
-         peer.heartbeat.text_id != data->text_id;
-}
-
-std::expected<void, std::string> Bootstrap::check_agreement(Instant now) {
-  const auto has_open_run = [this](const auto& entry) {
-    const RunId run = entry.second.heartbeat.run;
-    return run != 0 && !rejected_runs_.contains(run);
+std::optional<Wait> Bootstrap::find_wait_for_run() const {
+  const Peers& peers = local_.peers();
+  const auto has_open_run = [this](const Peer& peer) {
+    return peer.heartbeat.run != 0 && !has_rejected(peer.heartbeat.run);
   };
-  if (!rejected_runs_.empty() && std::ranges::none_of(local_.peers(), has_open_run))
-    return std::unexpected(rejected_runs_.begin()->second);
-
-  const PeerId decider = find_decider(now);
-  const SettingValues* decided = find_settings(decider);
-  agreed_decider_ = decided != nullptr ? decider : 0;
-  // An existing run has settings of its own, which are checked when its snapshot arrives.
-  if (decided == nullptr || decider == local_.id() || is_run_expected()) return {};
-  const Peer& peer = *local_.peers().find(decider);
-  const std::string name = peer.name + ", the oldest node with data";
-  SettingValues required = local_.options().explicit_settings;
-  // Leaving out --shard is a statement about this member's rows, and not a request for a default.
-  if (local_.data() && local_.data()->has_train)
-    required["shard"] = heartbeat_settings_.at("shard");
-  auto agreed = validate_settings(required, *decided, "on " + name);
-  if (agreed && has_different_text(peer)) {
-    agreed =
-        std::unexpected(format_text_mismatch(local_.data()->text_id, peer.heartbeat.text_id, name));
-  }
-  if (!agreed) agreed_decider_ = 0;
-  return agreed;
-}
-
-// ── Counting the members ──
-
-std::pair<std::uint32_t, bool> Bootstrap::find_expectation(PeerId decider) const {
-  RunSettings settings = checkpoint_ ? checkpoint_->spec.settings : settings_;
-  if (const SettingValues* decided = find_settings(decider); decided != nullptr && !checkpoint_) {
-    SettingValues relevant;  // Other values may be abbreviated.
-    for (const char* name : {"expect", "shard", "split"}) {
-      if (decided->contains(name)) relevant[name] = decided->at(name);
-    }
-    settings = settings.with_overrides(relevant).value_or(settings);
-  }
-  return {settings.expect, settings.is_sharded || settings.is_split};
-}
-
-// Of two members with the same shard, the younger counts. If the older is alive, it refuses the
-// younger; otherwise the younger is its successor.
-std::vector<PeerId> Bootstrap::list_attending(bool counts_parts, auto&& is_ready) const {
-  const auto& data = local_.data();
-  std::vector<PeerId> members = local_.peers().filter([&](const Peer& peer) {
-    const Heartbeat& heartbeat = peer.heartbeat;
-    return peer.has_heartbeat && !heartbeat.is_leaving && !has_different_text(peer) &&
-           (!counts_parts || heartbeat.names_training_data) && is_ready(peer);
+  const auto donors = peers.filter([&](const Peer& peer) {
+    return has_open_run(peer) && peer.heartbeat.phase >= Phase::kTraining;
   });
-  const RunOptions& options = local_.options();
-  if (!counts_parts || (options.is_trainer && options.names_training_data))
-    members.push_back(local_.id());
-  std::ranges::sort(members, {}, [this](PeerId id) { return compute_rank(id); });
-  std::set<ShardKey> shards;
-  if (data && data->shard()) shards.insert(*data->shard());
-  std::vector<PeerId> distinct;
-  for (const PeerId id : members | std::views::reverse) {
-    const Peer* peer = local_.peers().find(id);
-    const bool is_repeated =
-        peer != nullptr && peer->heartbeat.shard && !shards.insert(*peer->heartbeat.shard).second;
-    if (!is_repeated) distinct.push_back(id);
-  }
-  std::ranges::reverse(distinct);
-  return distinct;
+  if (!donors.empty()) return peers.wait_for_transfer("the state of the run", donors);
+  const auto starting = peers.filter(
+      [&](const Peer& peer) { return has_open_run(peer) || peer.heartbeat.has_checkpoint; });
+  if (starting.empty()) return std::nullopt;
+  return Wait{Wait::Reason::kPeers, peers.format_names(starting) + " to start or resume the run"};
 }
 
-Attendance Bootstrap::count_attendance(Instant now) const {
-  // Only a resumed --shard run waits, because its first member would train on its shard alone.
-  const bool is_free_to_resume =
-      checkpoint_ && (!checkpoint_->spec.settings.is_sharded || checkpoint_->state.stop);
-  const bool has_run = std::ranges::any_of(local_.peers(), [](const auto& entry) {
-    return entry.second.heartbeat.phase >= Phase::kTraining;
-  });
-  if (is_free_to_resume || has_run || local_.lifecycle().state() != Lifecycle::State::kWaiting)
-    return {};
-  const auto [expected, counts_parts] = find_expectation(find_decider(now));
-  const auto members = list_attending(counts_parts, [](const Peer&) { return true; });
-  return {static_cast<std::uint32_t>(members.size()), expected};
+std::optional<Wait> Bootstrap::find_wait_for_newcomers(Instant now) const {
+  const auto is_new = [&](const Peer& peer) {
+    return !peer.has_heartbeat &&
+           now - peer.joined_at < local_.timeouts().extended(kMaxSilenceWait);
+  };
+  if (local_.peers().filter(is_new).empty() || now >= local_.waits().deadline())
+    return std::nullopt;
+  local_.ticks().wake_at(now + kIdleTickInterval);
+  return find_wait_for_heartbeats(local_.peers());
 }
 
 // ── Creating a run ──
 
-bool Bootstrap::is_awaited(const Peer& peer, Instant now) const {
-  if (!peer.has_heartbeat) {
-    return now - peer.joined_at < local_.timeouts().extended(kMaxSilenceWait) &&
-           (!local_.data() || now - loaded_at_ < kTaskTimeout);
-  }
-  if (peer.heartbeat.phase >= Phase::kTraining) {
-    return now - peer.failing_since.value_or(now) < kTaskTimeout;
-  }
-  // A resumed --shard run waits for its members without a time limit.
-  if (settings_.is_sharded && peer.heartbeat.has_checkpoint) return true;
-  return (peer.heartbeat.run != 0 || peer.heartbeat.has_checkpoint) &&
-         now - std::max(peer.first_seen_in_run_at.value_or(peer.joined_at), loaded_at_) <
-             kTaskTimeout;
+// Start times only decide who does the work, because all members that state the job plan one run.
+LeaderRank Bootstrap::compute_rank(PeerId id) const {
+  const Peer* peer = local_.peers().find(id);
+  return {
+      .is_unable = peer != nullptr ? peer->heartbeat.job.empty() : !local_.options().states_job(),
+      .start_time = peer != nullptr ? peer->start_time : local_.start_time(),
+      .id = id};
 }
 
-bool Bootstrap::can_be_initial_member(PeerId id, Instant now) const {
-  if (id == local_.id()) return true;
-  const Peer& peer = *local_.peers().find(id);
-  if (!peer.heartbeat.has_train || peer.heartbeat.shard.has_value() != settings_.is_sharded)
-    return false;
-  const bool is_responsive =
-      !peer.failing_since || now - *peer.failing_since < kSummaryFetchTimeout;
-  const bool is_excluded = summaries_.contains(id) && summaries_.at(id) == nullptr;
-  return !peer.heartbeat.shard || (is_responsive && !is_excluded);
-}
+std::expected<std::vector<PeerId>, Wait> Bootstrap::count_members(
+    const RunSettings& settings, std::optional<std::uint64_t> job_key) const {
+  const Peers& peers = local_.peers();
+  const bool counts_parts = settings.is_sharded || settings.is_split;
+  std::vector<PeerId> candidates = peers.filter([&](const Peer& peer) {
+    const Heartbeat& heartbeat = peer.heartbeat;
+    return peer.has_heartbeat && !heartbeat.is_leaving && !has_rejected(heartbeat.run) &&
+           (!counts_parts || heartbeat.names_training_data);
+  });
+  // Of two members with the same shard, the younger counts. If the older is alive, it refuses the
+  // younger; otherwise the younger is its successor.
+  std::ranges::sort(candidates, std::greater{},
+                    [&](PeerId id) { return std::pair(peers.find(id)->start_time, id); });
+  std::set<ShardKey> shards;
+  if (const auto shard = local_.data()->shard()) shards.insert(*shard);
 
-// A member with the decider's settings soon takes over from an inactive decider, which may be
-// unable to reach a member that it waits for. With other settings, it waits as long as it can.
-bool Bootstrap::should_create(PeerId decider, const std::vector<PeerId>& initial_members,
-                              Instant now) {
-  LeaderRanking ranking(compute_rank(local_.id()));
-  for (const PeerId id : initial_members) {
-    if (id != local_.id()) ranking.add(compute_rank(id), local_.peers().find(id)->last_active_at);
+  std::vector<PeerId> ready;
+  std::map<std::string, std::vector<PeerId>> unready;  // by what they have yet to do
+  std::size_t unready_count = 0;
+  if (!counts_parts || local_.options().brings_rows()) ready.push_back(local_.id());
+  for (const PeerId id : candidates) {
+    const Heartbeat& heartbeat = peers.find(id)->heartbeat;
+    const char* task = nullptr;
+    if (!heartbeat.is_loaded) {
+      task = " to load its data";
+    } else if (job_key && heartbeat.job_key != *job_key) {
+      task = " to accept the job";
+    } else if (summaries_.contains(id) && summaries_.at(id) == nullptr) {
+      task = " to bring a shard whose labels and features fit the others";
+    } else if (!heartbeat.shard || shards.insert(*heartbeat.shard).second) {
+      ready.push_back(id);
+    }
+    if (task == nullptr) continue;
+    unready[task].push_back(id);
+    ++unready_count;
   }
-  const bool has_explicit_seed = local_.options().explicit_settings.contains("seed");
-  const bool is_capable =
-      are_equivalent(heartbeat_settings_, *find_settings(decider), has_explicit_seed);
-  return takeover_timer_.try_take_task(ranking, is_capable, local_.timeouts().leader_timeout(),
-                                       now);
+  if (ready.size() >= settings.expect) return ready;
+
+  const std::size_t present = ready.size() + unready_count;
+  if (present >= settings.expect) {
+    const auto& [task, ids] = *unready.rbegin();
+    return std::unexpected(Wait{Wait::Reason::kPeers, peers.format_names(ids) + task});
+  }
+  const std::size_t missing = settings.expect - present;
+  return std::unexpected(find_wait_for_heartbeats(peers).value_or(Wait{
+      Wait::Reason::kMoreNodes, fmt::format("{} more node{} ({} of {}, see --expect)", missing,
+                                            missing == 1 ? "" : "s", present, settings.expect)}));
 }
 
-std::optional<RunPlan> Bootstrap::plan_run(Instant now) {
-  is_due_ = false;
+Bootstrap::Step Bootstrap::plan_run(const JobStatement& job, Instant now) {
   const LocalData& data = *local_.data();
-  const PeerId decider = find_decider(now);
-  const auto blocks_creation = [&](const auto& entry) { return is_awaited(entry.second, now); };
-  if (!data.has_train || !local_.options().is_trainer || find_settings(decider) == nullptr ||
-      std::ranges::any_of(local_.peers(), blocks_creation)) {
-    return std::nullopt;
+  const RunSettings settings = adopt_settings(local_.settings(), job);
+  const auto members = count_members(settings, accepted_job_);
+  if (!members) return members.error();
+  if (auto wait = find_wait_for_newcomers(now)) return std::move(*wait);
+
+  RunPlan plan{.settings = settings,
+               .explicit_settings = local_.options().explicit_settings,
+               .initial_members = {},
+               .data = local_.data(),
+               .creator_start_time = local_.start_time(),
+               .job = job};
+  for (const PeerId id : *members) {
+    const Peer* peer = local_.peers().find(id);
+    plan.members.push_back(
+        {id, peer != nullptr ? peer->name : local_.options().name, /*has_vote=*/true});
+    if (peer != nullptr ? peer->heartbeat.has_train : data.has_train)
+      plan.initial_members.push_back(id);
   }
-  const auto [expected, counts_parts] = find_expectation(decider);
-  const auto is_loaded = [](const Peer& peer) {
-    return peer.heartbeat.run == 0 && peer.heartbeat.is_loaded;
-  };
-  std::vector<PeerId> members = list_attending(counts_parts, is_loaded);
-  if (members.size() < expected) return std::nullopt;
-  // A member that may still refuse the settings must neither count nor bring its rows.
-  const bool is_agreed =
-      decider != local_.id() || std::ranges::all_of(members, [&](PeerId id) {
-        const Peer* peer = local_.peers().find(id);
-        return peer == nullptr || peer->heartbeat.decider == decider ||
-               now - std::max(peer->joined_at, loaded_at_) > local_.timeouts().leader_timeout();
-      });
-  std::erase_if(members, [&](PeerId id) { return !can_be_initial_member(id, now); });
-  std::vector<PeerId> summarizers = members;
-  is_due_ = !is_agreed;
-  if (!is_agreed) return std::nullopt;
+  std::ranges::sort(plan.initial_members);
+  std::vector<PeerId> readers = plan.initial_members;
+  std::ranges::sort(readers, {}, [this](PeerId id) { return compute_rank(id); });
   if (data.text_id != 0) {  // members beyond --expect must not change the shares
-    summarizers.resize(std::clamp<std::size_t>(expected, 1, members.size()));
-    if (!assign_shares(summarizers)) return std::nullopt;
+    readers.resize(std::min<std::size_t>(settings.expect, readers.size()));
+    if (auto wait = assign_shares(readers)) return std::move(*wait);
   }
-  is_due_ = true;
-  if (!should_create(decider, members, now)) {
-    summary_source_ = 0;
-    return std::nullopt;
-  }
-  if (!collect_summaries(summarizers)) return std::nullopt;
-  std::ranges::sort(members);
-  RunPlan plan{RunId(local_.generate_id()), settings_, local_.options().explicit_settings,
-               std::move(members), local_.data()};
+  if (auto wait = await_creator(readers, now)) return std::move(*wait);
+  if (auto wait = collect_summaries(readers)) return std::move(*wait);
+
+  plan.id = RunId(local_.generate_id());
   if (data.summary) plan.summaries.push_back(data.summary);
   for (const auto& [id, summary] : summaries_) {
     if (summary) plan.summaries.push_back(summary);
@@ -275,30 +228,55 @@ std::optional<RunPlan> Bootstrap::plan_run(Instant now) {
   return plan;
 }
 
-// Assigns one share of the text to each of `readers` for the statistics pass. Returns true if all
-// readers have finished, and this member is one of them.
-bool Bootstrap::assign_shares(const std::vector<PeerId>& readers) {
+// A member that states the job soon takes over from an inactive one, which may be unable to reach a
+// member that it waits for. REQUIRES: `trainers` is sorted by rank.
+std::optional<Wait> Bootstrap::await_creator(const std::vector<PeerId>& trainers, Instant now) {
+  const Peers& peers = local_.peers();
+  const bool may_create =
+      local_.options().states_job() && std::ranges::count(trainers, local_.id()) > 0;
+  LeaderRanking ranking(compute_rank(local_.id()));
+  std::vector<PeerId> creator;
+  for (const PeerId id : trainers) {
+    if (id == local_.id()) continue;
+    ranking.add(compute_rank(id), peers.find(id)->last_active_at);
+    if (creator.empty()) creator.push_back(id);
+  }
+  if (may_create) {
+    local_.ticks().wake_at(now + kIdleTickInterval);
+    if (takeover_timer_.try_take_task(ranking, /*is_capable=*/true,
+                                      local_.timeouts().leader_timeout(), now)) {
+      return std::nullopt;
+    }
+  }
+  return Wait{Wait::Reason::kPeers, peers.format_names(creator) + " to create the run"};
+}
+
+// Assigns one share of the text to each of `readers` for the statistics pass, and waits for them.
+std::optional<Wait> Bootstrap::assign_shares(const std::vector<PeerId>& readers) {
   const auto count = static_cast<std::uint32_t>(readers.size());
   assigned_share_ = {};
-  bool is_complete = true;
+  std::vector<PeerId> reading;
   for (std::uint32_t index = 0; index < count; ++index) {
     const PeerId id = readers[index];
     const StatsAssignment share{index, count};
-    if (id == local_.id()) assigned_share_ = share;
     if (const auto stored = summaries_.find(id); stored != summaries_.end()) {
       if (!stored->second || stored->second->assignment != share) summaries_.erase(stored);
     }
-    is_complete &=
-        share == (id == local_.id() ? local_.data()->summarized_share()
-                                    : local_.peers().find(id)->heartbeat.summarized_share);
+    if (id == local_.id()) {
+      assigned_share_ = share;
+    } else if (local_.peers().find(id)->heartbeat.summarized_share != share) {
+      reading.push_back(id);
+    }
   }
-  if (!is_complete) summary_source_ = 0;
-  return is_complete && assigned_share_.count > 0;
+  if (assigned_share_.count > 0 && assigned_share_ != local_.data()->summarized_share())
+    return wait_for_own_data();
+  if (reading.empty()) return std::nullopt;
+  return Wait{Wait::Reason::kPeers, local_.peers().format_names(reading) + " to load its data"};
 }
 
-// Chooses the next member whose summary must be fetched. Returns true if no summary is missing.
-bool Bootstrap::collect_summaries(const std::vector<PeerId>& members) {
-  if (!local_.data()->summary) return true;
+// Chooses the next member whose summary must be fetched, and waits while any summary is missing.
+std::optional<Wait> Bootstrap::collect_summaries(const std::vector<PeerId>& members) {
+  if (!local_.data()->summary) return std::nullopt;
   std::erase_if(summaries_, [&](const auto& entry) {
     return entry.second && std::ranges::find(members, entry.first) == members.end();
   });
@@ -306,11 +284,13 @@ bool Bootstrap::collect_summaries(const std::vector<PeerId>& members) {
   for (const PeerId member : members) {
     if (member != local_.id() && !summaries_.contains(member)) missing.push_back(member);
   }
+  if (missing.empty()) return std::nullopt;
+  is_collecting_ = true;
   if (!has_leader_task() || std::ranges::find(missing, summary_source_) == missing.end()) {
     summary_source_ = local_.peers().choose_source(missing, local_.random());
     if (has_leader_task()) local_.ticks().note_change();
   }
-  return missing.empty();
+  return local_.peers().wait_for_transfer("the statistics of the rows", missing);
 }
 
 void Bootstrap::store_summary(PeerId member, std::shared_ptr<const DataSummary> summary) {
@@ -324,7 +304,7 @@ bool Bootstrap::should_join(const Peer& peer, const RunContext* current, Instant
   const Lifecycle& lifecycle = local_.lifecycle();
   if (heartbeat.phase < Phase::kTraining || heartbeat.run == lifecycle.target_run()) return false;
   if (!local_.data() || lifecycle.phase() >= Phase::kConfirmed || now < peer.retry_at ||
-      rejected_runs_.contains(heartbeat.run) || is_checkpoint_ahead_of(peer)) {
+      has_rejected(heartbeat.run) || is_checkpoint_ahead_of(peer)) {
     return false;
   }
   if (current != nullptr &&
@@ -347,17 +327,52 @@ bool Bootstrap::should_join(const Peer& peer, const RunContext* current, Instant
 // --expect is the only setting of a resumed run that may change, because a host may be gone for
 // good. The user then also vouches that the absent members have not finished the run.
 void Bootstrap::set_checkpoint(Snapshot checkpoint) {
-  std::uint32_t& expect = checkpoint.spec.settings.expect;
-  if (local_.options().explicit_settings.contains("expect") && expect != settings_.expect) {
-    expect = settings_.expect;
-    checkpoint.state.lost.clear();
+  const RunOptions& options = local_.options();
+  RunSpec& spec = checkpoint.spec;
+  if (options.explicit_settings.contains("expect") &&
+      spec.settings.expect != options.settings.expect && !checkpoint.state.final_record) {
+    spec.settings.expect = options.settings.expect;
+    spec.job["expect"] = local_.job().at("expect");
+    checkpoint.state.members.clear();
   }
   checkpoint_ = std::move(checkpoint);
-  had_checkpoint_ = true;
+}
+
+std::expected<void, std::string> Bootstrap::validate_checkpoint() {
+  if (!checkpoint_) return {};
+  auto valid = validate_compatibility(local_, checkpoint_->spec, checkpoint_->state);
+  if (valid || !checkpoint_->state.final_record) return valid;
+  reject_run(take_checkpoint().spec.id, std::move(valid.error()));
+  return {};
+}
+
+void Bootstrap::drop_checkpoint_of_other_shards() {
+  if (!checkpoint_ || !checkpoint_->state.final_record) return;
+  const auto has_new_shard = [this](const Peer& peer) {
+    const Heartbeat& heartbeat = peer.heartbeat;
+    return heartbeat.shard && !checkpoint_->state.final_record->has_shard(*heartbeat.shard);
+  };
+  if (!checkpoint_->spec.settings.is_sharded || local_.peers().filter(has_new_shard).empty())
+    return;
+  reject_run(take_checkpoint().spec.id, "the run has finished without a shard of the cluster");
+  local_.ticks().note_change();
+}
+
+// A joiner's command line does not say which job it is started for, so it must not exit with the
+// result of an earlier job. It may serve that result until the next job comes.
+bool Bootstrap::will_resume() const {
+  if (!checkpoint_) return false;
+  const auto is_in_saved_run = [this](const Peer& peer) {
+    return peer.heartbeat.run == checkpoint_->spec.id;
+  };
+  const RunOptions& options = local_.options();
+  return !checkpoint_->state.final_record || options.states_job() || options.keeps_serving ||
+         !local_.peers().filter(is_in_saved_run).empty();
 }
 
 bool Bootstrap::is_checkpoint_ahead_of(const Peer& peer) const {
   if (!checkpoint_ || peer.heartbeat.run != checkpoint_->spec.id) return false;
+  if (checkpoint_->state.final_record) return true;
   const ReplicaSnapshot& saved = checkpoint_->state.replica;
   // A peer that has trained further may omit an origin because it has retired that origin.
   const bool may_have_retired = peer.version_vector.size() >= local_.options().max_ended_origins &&
@@ -368,18 +383,32 @@ bool Bootstrap::is_checkpoint_ahead_of(const Peer& peer) const {
   });
 }
 
-bool Bootstrap::can_resume(Instant now) const {
-  const auto is_loaded = [](const Peer& peer) { return peer.heartbeat.is_loaded; };
-  if (list_attending(/*counts_parts=*/true, is_loaded).size() < count_attendance(now).expected)
-    return false;
-  return std::ranges::all_of(local_.peers(), [&](const auto& entry) {
-    const Peer& peer = entry.second;
-    if (!peer.has_heartbeat) return !is_awaited(peer, now);
-    if (peer.heartbeat.phase < Phase::kTraining || rejected_runs_.contains(peer.heartbeat.run))
-      return true;
-    return is_checkpoint_ahead_of(peer) &&
-           now - *peer.first_seen_in_run_at >= kHeartbeatFragmentWait;
+std::optional<Wait> Bootstrap::find_wait_to_resume(Instant now) const {
+  if (!local_.data()) return wait_for_own_data();
+  const Peers& peers = local_.peers();
+  const auto& [spec, state] = *checkpoint_;
+  if (state.final_record && (local_.options().keeps_serving || !spec.settings.is_sharded))
+    return std::nullopt;
+  if (needs_peer_) return wait_for_cluster();
+
+  const auto has_run = [this](const Peer& peer) {
+    return peer.heartbeat.phase >= Phase::kTraining && !has_rejected(peer.heartbeat.run);
+  };
+  // The first shard must neither train alone, nor return a result if another shard has changed.
+  if (spec.settings.is_sharded && (!state.stop || state.final_record) &&
+      peers.filter(has_run).empty()) {
+    if (auto members = count_members(spec.settings, std::nullopt); !members)
+      return std::move(members.error());
+  }
+  if (state.final_record) return std::nullopt;
+  // A member that has all deltas of the checkpoint provides the state instead.
+  const auto donors = peers.filter([&](const Peer& peer) {
+    return has_run(peer) && (!is_checkpoint_ahead_of(peer) ||
+                             now - *peer.first_seen_in_run_at < kHeartbeatFragmentWait);
   });
+  if (donors.empty()) return find_wait_for_newcomers(now);
+  local_.ticks().wake_at(now + kIdleTickInterval);
+  return peers.wait_for_transfer("the state of the run", donors);
 }
 
 Snapshot Bootstrap::take_checkpoint() { return *std::exchange(checkpoint_, std::nullopt); }

@@ -6,43 +6,16 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Returns `text`, or a prefix and a hash if it is too long for a heartbeat.
-std::string abbreviate_setting(const std::string& text) {
-  if (text.size() <= kMaxHeartbeatSettingBytes) return text;
-  return text.substr(0, kMaxHeartbeatSettingBytes - 20) + "... " + hash_text(text);
-}
-
-/// Formats the `value` of the setting `name` as on the command line.
-std::string display_setting(const std::string& name, const std::string& value) {
-  // For these options, 0 means "not set" and is not a valid value on the command line.
-  constexpr std::array kLimits{"epochs", "updates", "max-time", "min-loss", "features"};
-  const bool is_limit = std::ranges::find(kLimits, name) != kLimits.end();
-  const bool is_automatic = name == "lambda" && value.starts_with('-');
-  if (value.empty() || (is_limit && value == "0") || is_automatic) return "not set";
-  return name == "max-time" ? value + "s" : value;
-}
-
+/// Checks that the local rows, which are those of the job, were prepared as the run needs them.
 std::expected<void, std::string> validate_training_data(const LocalMember& local,
                                                         const RunSpec& spec) {
   const LocalData& data = *local.data();
   const RunConstants& constants = spec.constants;
-  if (data.has_train && spec.settings.is_sharded) {
-    return std::unexpected("the run trains on private shards; expected --shard here, too");
-  }
-  if (data.has_train && data.text_id != constants.text_id) {
-    return std::unexpected(format_text_mismatch(data.text_id, constants.text_id, "the run"));
-  }
+  const std::unexpected<std::string> other_rows(
+      "the training data here has other rows or features than the run; expected the same --train "
+      "here");
+  if (data.has_train && data.text_id != constants.text_id) return other_rows;
   if (!data.constants) return {};
-  if (data.constants->labels.is_regression() != constants.labels.is_regression()) {
-    return std::unexpected("the run has --loss " + std::string(to_string(spec.settings.loss)) +
-                           "; expected the same --loss here");
-  }
-  if (data.constants->train_fingerprint != constants.train_fingerprint) {
-    return std::unexpected(
-        "the training data has fingerprint " + hex(data.constants->train_fingerprint) +
-        " here and " + hex(constants.train_fingerprint) +
-        " in the run; expected the same rows, and the same share of them in --test N%");
-  }
   if (spec.settings.init != local.options().settings.init &&
       data.constants->preconditioner.size() != constants.preconditioner.size()) {
     return std::unexpected("the run starts from a model; expected --init with the same model here");
@@ -56,11 +29,10 @@ std::expected<void, std::string> validate_training_data(const LocalMember& local
         " and " + (schema.labels.empty() ? "no --labels" : "--labels " + schema.format_labels()) +
         "; expected the same here");
   }
-  if (data.constants->rows != constants.rows ||
+  if (data.constants->train_fingerprint != constants.train_fingerprint ||
+      data.constants->rows != constants.rows ||
       data.constants->feature_ids != constants.feature_ids) {
-    return std::unexpected(
-        "the training data here has other rows or features than the run; expected the same --train "
-        "here");
+    return other_rows;
   }
   const bool has_columns = data.standardized &&
                            data.standardized->feature_scale == constants.feature_scale &&
@@ -73,38 +45,24 @@ std::expected<void, std::string> validate_training_data(const LocalMember& local
 
 }  // namespace
 
-SettingValues to_heartbeat_settings(const RunSettings& settings) {
-  SettingValues result;
-  for (const auto& [name, value] : settings.items()) {
-    // Data sets are compared by fingerprint, not by name.
-    if (name != "train" && name != "test") result.emplace(name, abbreviate_setting(value));
-  }
-  return result;
-}
-
-std::expected<void, std::string> validate_settings(const SettingValues& explicit_settings,
-                                                   const SettingValues& decided,
-                                                   std::string_view source) {
-  for (const auto& [name, value] : explicit_settings) {
-    const auto other = decided.find(name);
-    if (other == decided.end() || other->second == abbreviate_setting(value)) continue;
-    const std::string option = name == "private-test" ? "test N% with --shard" : name;
-    return std::unexpected("--" + option + " is " + display_setting(name, value) + " here and " +
-                           display_setting(name, other->second) + " " + std::string(source));
-  }
-  return {};
-}
-
 std::expected<void, std::string> validate_compatibility(const LocalMember& local,
-                                                        const RunSpec& spec) {
-  const auto agreed = validate_settings(local.options().explicit_settings,
-                                        to_heartbeat_settings(spec.settings), "in the run");
-  const auto& data = local.data();
-  if (!agreed || !data) return agreed;
-  if (!data->summary || data->text_id != 0) {
-    if (auto valid = validate_training_data(local, spec); !valid) return valid;
-  }
-  return validate_test_data(data->has_test ? data->test_fingerprint : 0, spec);
+                                                        const RunSpec& spec,
+                                                        const StateSnapshot& state) {
+  // Every member is a joiner to a run in progress. A finished run must be the very job that it
+  // states.
+  JobStatement job = state.final_record
+                         ? local.job()
+                         : to_requirements(local.job(), local.options().explicit_settings);
+  // --expect only says when a run starts, but the shards of a finished run are part of its job.
+  const bool has_final_shards = state.final_record && spec.settings.is_sharded;
+  if (!has_final_shards) job.erase("expect");
+  if (const auto conflict = find_conflict(job, spec.job))
+    return std::unexpected(conflict->describe("in the run"));
+  const auto shard = local.data()->shard();
+  if (!shard) return validate_training_data(local, spec);
+  if (has_final_shards && !state.final_record->has_shard(*shard))
+    return std::unexpected("the run has finished without this shard");
+  return {};
 }
 
 std::expected<void, std::string> validate_test_data(std::uint64_t fingerprint,
@@ -114,19 +72,10 @@ std::expected<void, std::string> validate_test_data(std::uint64_t fingerprint,
         "each shard of the run holds out its own test rows; expected --test N% here, or no --test");
   }
   const std::uint64_t run_fingerprint = spec.constants.test_fingerprint;
-  if (fingerprint == 0 || run_fingerprint == 0 || fingerprint == run_fingerprint) return {};
-  return std::unexpected("the test data has fingerprint " + hex(fingerprint) + " here and " +
-                         hex(run_fingerprint) + " in the run");
-}
-
-std::string format_text_mismatch(std::uint64_t local, std::uint64_t other,
-                                 const std::string& other_name) {
-  if (local != 0 && other != 0)
-    return "the number or sizes of the --train files differ between this node and " + other_name;
-  return (local == 0 ? other_name + " reads text with --split, and this node"
-                     : "this node reads text with --split, and " + other_name) +
-         " does not; expected the same --split, --train, --test, --init, --class-weight and "
-         "--probabilities on all nodes";
+  if (fingerprint == 0 || fingerprint == run_fingerprint) return {};
+  const JobConflict conflict{"test", hex(fingerprint),
+                             run_fingerprint == 0 ? "" : hex(run_fingerprint)};
+  return std::unexpected(conflict.describe("in the run"));
 }
 
 }  // namespace hogwild::sgd

@@ -11,28 +11,15 @@
 
 namespace hogwild::sgd {
 
-/// Returns all `settings` in the form that heartbeats carry, with long values abbreviated.
-[[nodiscard]] SettingValues to_heartbeat_settings(const RunSettings& settings);
-
-/// Checks that each setting that the user gave, in `explicit_settings`, has its value in `decided`,
-/// the result of to_heartbeat_settings(). `source` says where that comes from, such as "in the
-/// run".
-[[nodiscard]] std::expected<void, std::string> validate_settings(
-    const SettingValues& explicit_settings, const SettingValues& decided, std::string_view source);
-
-/// Checks that this member may enter the run `spec`. `local` supplies the settings that its user
-/// gave and the description of its loaded data.
+/// Checks that this member may enter the run `spec`, which has the `state`. `local` supplies its
+/// job and the description of its data. REQUIRES: these data are loaded.
 [[nodiscard]] std::expected<void, std::string> validate_compatibility(const LocalMember& local,
-                                                                      const RunSpec& spec);
+                                                                      const RunSpec& spec,
+                                                                      const StateSnapshot& state);
 
 /// Checks that the local test data with `fingerprint` are the test data of the run `spec`. Succeeds
-/// if either side has no test data (fingerprint 0).
+/// if this member has no test data (fingerprint 0).
 [[nodiscard]] std::expected<void, std::string> validate_test_data(std::uint64_t fingerprint,
                                                                   const RunSpec& spec);
-
-/// Returns a message on how the local text input differs from that of `other_name`.
-/// REQUIRES: the text ids `local` and `other` differ.
-[[nodiscard]] std::string format_text_mismatch(std::uint64_t local, std::uint64_t other,
-                                               const std::string& other_name);
 
 }  // namespace hogwild::sgd

@@ -35,11 +35,13 @@ std::expected<Snapshot, std::string> build_first_snapshot(const RunPlan& plan) {
                .initial_members = plan.initial_members,
                .recipe = plan.data->recipe,
                .feature_names = plan.data->names,
-               .creator_start_time = plan.creator_start_time};
+               .creator_start_time = plan.creator_start_time,
+               .job = plan.job};
   auto planned = plan_job(std::move(spec), plan.explicit_settings, std::move(*statistics),
                           plan.data->initial_model.get());
   if (!planned) return std::unexpected(planned.error());
   Snapshot snapshot{.spec = std::move(planned->spec), .state = {}};
+  snapshot.state.members = plan.members;
   ReplicaSnapshot& replica = snapshot.state.replica;
   if (planned->initial_sums) {
     replica.sums = std::move(*planned->initial_sums);

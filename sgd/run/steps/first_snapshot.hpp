@@ -19,6 +19,8 @@ struct RunPlan {
   /// With --shard, and with --split on text, the statistics of all parts of the data.
   std::vector<std::shared_ptr<const DataSummary>> summaries{};
   std::uint64_t creator_start_time = 0;  ///< See RunSpec::creator_start_time.
+  JobStatement job{};
+  std::vector<RunMember> members{};  ///< All members that have accepted the job.
 };
 
 /// Builds the snapshot with which a new run begins. It merges the summaries, applies the defaults,

@@ -7,6 +7,14 @@
 #include "sgd/learn/metrics/evaluation_report.hpp"
 
 namespace hogwild::sgd {
+namespace {
+
+/// Returns true if requests to `peer` have failed for so long that it is left out, like a dead one.
+bool is_unreachable(const Peer& peer) {
+  return peer.failing_since && peer.retry_at - *peer.failing_since > kMaxBarrierWait;
+}
+
+}  // namespace
 
 void Holdouts::evaluate_if_due(Instant now, RunOutbox& out) {
   const std::uint64_t hash = run_.replica().applied_hash();
@@ -23,26 +31,34 @@ void Holdouts::on_evaluated(const EvaluationReport& report, Instant now) {
   run_.local().ticks().announce_change(now);
 }
 
-// A member whose requests have failed for a long time is left out, like a dead one.
-bool Holdouts::is_missing(PeerId id, const Peer& peer) const {
-  const std::uint64_t hash = run_.replica().applied_hash();
-  const Heartbeat& heartbeat = peer.heartbeat;
-  const bool is_unreachable =
-      peer.failing_since && peer.retry_at - *peer.failing_since > kMaxBarrierWait;
-  return run_.spec().settings.has_private_test && heartbeat.has_test && !is_unreachable &&
-         heartbeat.phase == Phase::kStopped && heartbeat.applied_hash == hash &&
-         !(results_.contains(id) && results_.at(id).applied_hash == hash);
+bool Holdouts::has_result_of(PeerId id) const {
+  return results_.contains(id) && results_.at(id).applied_hash == run_.replica().applied_hash();
 }
 
-bool Holdouts::is_missing_results() const {
-  return std::ranges::any_of(run_.peers().in_run(), [this](const auto& entry) {
-    return is_missing(entry.first, entry.second);
-  });
+bool Holdouts::is_missing(PeerId id, const Peer& peer, Instant now) const {
+  const std::uint64_t hash = run_.replica().applied_hash();
+  const Heartbeat& heartbeat = peer.heartbeat;
+  // The barrier may have passed on another member's word, before this peer's heartbeats show that.
+  const bool may_lag =
+      now - run_.lifecycle().state_since() <= run_.timeouts().extended(kMaxBarrierWait);
+  const bool has_final_state =
+      may_lag || (heartbeat.phase == Phase::kStopped && heartbeat.applied_hash == hash);
+  return run_.spec().settings.has_private_test && heartbeat.has_test && !is_unreachable(peer) &&
+         has_final_state && !has_result_of(id);
+}
+
+std::vector<PeerId> Holdouts::list_missing(Instant now) const {
+  std::vector<PeerId> missing;
+  for (const auto& [id, peer] : run_.peers().in_run()) {
+    if (is_missing(id, peer, now)) missing.push_back(id);
+  }
+  return missing;
 }
 
 PeerId Holdouts::next_source() const {
   for (const auto& [id, peer] : run_.peers().in_run()) {
-    if (is_missing(id, peer) && peer.heartbeat.holdout_hash == peer.heartbeat.applied_hash)
+    if (!has_result_of(id) && peer.heartbeat.holdout_hash == run_.replica().applied_hash() &&
+        !is_unreachable(peer))
       return id;
   }
   return 0;

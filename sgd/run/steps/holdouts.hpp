@@ -28,8 +28,8 @@ class Holdouts {
   /// Returns this member's result, if it has one.
   [[nodiscard]] const std::optional<HoldoutResult>& local_result() const { return local_result_; }
 
-  /// Returns true if the result of a member that has stopped with the same deltas is still missing.
-  [[nodiscard]] bool is_missing_results() const;
+  /// Returns the members that have stopped with the same deltas, and whose results are missing.
+  [[nodiscard]] std::vector<PeerId> list_missing(Instant now) const;
   /// Returns a member whose result for the current state is ready to be fetched, or 0.
   [[nodiscard]] PeerId next_source() const;
   /// Stores the `result` of the member `from`.
@@ -40,7 +40,8 @@ class Holdouts {
   [[nodiscard]] EvaluationReport merge_into(EvaluationReport report) const;
 
  private:
-  [[nodiscard]] bool is_missing(PeerId id, const Peer& peer) const;
+  [[nodiscard]] bool is_missing(PeerId id, const Peer& peer, Instant now) const;
+  [[nodiscard]] bool has_result_of(PeerId id) const;
 
   RunContext& run_;
   std::uint64_t evaluated_hash_ = 0;  ///< The applied hash when the local evaluation began.

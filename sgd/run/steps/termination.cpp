@@ -5,18 +5,27 @@
 
 namespace hogwild::sgd {
 
-void Termination::on_tick(bool is_fetching, Instant now, RunOutbox& out) {
-  if (run_.phase() == Phase::kStopped) {
-    run_.note_stopped(run_.lifecycle().state_since());
-    confirm_if_equal(now, out);
-    run_.final_record() ? abandon_orphaned_record(is_fetching, now) : evaluate_if_due(now, out);
+std::optional<Wait> Termination::on_tick(bool is_fetching, Instant now, RunOutbox& out) {
+  if (run_.phase() < Phase::kStopped) return std::nullopt;
+  run_.note_stopped(run_.lifecycle().state_since());
+  confirm_if_equal(now, out);
+  if (!run_.final_record()) return evaluate_if_due(now, out);
+  if (run_.phase() == Phase::kStopped) return await_final_state(is_fetching, now);
+  if (run_.phase() == Phase::kConfirmed) return finish_if_confirmed(now, out);
+  return run_.local().options().keeps_serving ? std::nullopt : find_wait_to_exit(now);
+}
+
+void Termination::on_heartbeat(const Heartbeat& heartbeat) {
+  if (heartbeat.has_majority) note_majority(heartbeat.final_record_id);
+  if (heartbeat.stop && heartbeat.has_train && heartbeat.shard &&
+      run_.replica().shard_work().contains(*heartbeat.shard)) {
+    shards_at_end_.insert(*heartbeat.shard);
   }
-  if (run_.phase() == Phase::kConfirmed) finish_if_confirmed(now, out);
 }
 
 void Termination::on_leave_begun() {
   for (const auto& [shard, work] : run_.replica().shard_work()) {
-    if (run_.is_shard_present(shard)) shards_at_leave_.insert(shard);
+    if (run_.is_shard_present(shard)) shards_at_end_.insert(shard);
   }
 }
 
@@ -30,8 +39,17 @@ void Termination::end_alone(Instant now, RunOutbox& out) {
 // ── The final record ──
 
 bool Termination::is_barrier_complete() const {
-  return run_.phase() == Phase::kDone ? !confirmation_.is_partial()
+  return run_.phase() == Phase::kDone ? has_reached_all_
                                       : run_.phase() == Phase::kStopped && have_all_stopped();
+}
+
+bool Termination::has_stopped(const Peer& peer) const {
+  const Heartbeat& heartbeat = peer.heartbeat;
+  if (!peer.has_heartbeat) return false;  // the member may be in the run
+  if (!run_.peers().is_in_run(peer) || heartbeat.phase < Phase::kTraining) return true;
+  return heartbeat.phase >= Phase::kStopped && !needs_report_from(heartbeat) &&
+         run_.mode().has_applied(heartbeat.origin, heartbeat.last_seq) &&
+         heartbeat.applied_hash == run_.replica().applied_hash();
 }
 
 // Returns true if all members have stopped and have applied the same set of deltas. Equal sets
@@ -39,17 +57,8 @@ bool Termination::is_barrier_complete() const {
 bool Termination::have_all_stopped() const {
   const Replica& replica = run_.replica();
   if (!run_.mode().has_applied(replica.self(), replica.last_seq())) return false;
-  return std::ranges::all_of(run_.peers(), [&](const auto& entry) {
-    const Peer& peer = entry.second;
-    const Heartbeat& heartbeat = peer.heartbeat;
-    if (!peer.has_heartbeat) return false;  // the member may be in the run
-    if (!run_.peers().is_in_run(peer) || heartbeat.phase < Phase::kTraining) return true;
-    const bool has_record =
-        heartbeat.final_record_id != 0 && heartbeat.final_record_id != abandoned_record_id_;
-    return heartbeat.phase >= Phase::kStopped && !has_record &&
-           run_.mode().has_applied(heartbeat.origin, heartbeat.last_seq) &&
-           heartbeat.applied_hash == replica.applied_hash();
-  });
+  return std::ranges::all_of(run_.peers(),
+                             [this](const auto& entry) { return has_stopped(entry.second); });
 }
 
 // Another member's word is enough, so that a broken link between two members causes no delay.
@@ -62,26 +71,69 @@ bool Termination::is_barrier_passed() const {
 }
 
 // The final state is evaluated when all members have stopped, or when that wait times out.
-bool Termination::is_ready_to_evaluate(Instant now) const {
-  if (run_.is_evaluating()) return false;
-  if (run_.lifecycle().has_left()) return true;
+std::optional<Wait> Termination::find_wait_for_barrier(Instant now) const {
+  const auto wait_for = [](std::string text) {
+    return Wait{Wait::Reason::kPeers, std::move(text), /*ends_by_itself=*/true};
+  };
   if (run_.resumed() && run_.resumed()->has_other_origins &&
       now < run_.resumed()->at + kMinTimeAfterResume) {
-    return false;
+    return wait_for("members that may return with newer checkpoints");
   }
-  if (now - run_.lifecycle().state_since() > run_.timeouts().extended(kMaxBarrierWait)) return true;
+  if (now - run_.lifecycle().state_since() > run_.timeouts().extended(kMaxBarrierWait))
+    return std::nullopt;
+  if (!is_barrier_passed()) {
+    const auto late = run_.peers().filter([this](const Peer& peer) { return !has_stopped(peer); });
+    return wait_for(run_.peers().format_names(late) + " to stop with the same updates");
+  }
   // A resumed run may reach its end before the test rows are loaded.
-  if (run_.spec().constants.test_fingerprint != 0 && !run_.can_evaluate()) return false;
-  return is_barrier_passed();
+  if (run_.spec().constants.test_fingerprint != 0 && run_.can_train() && !run_.can_evaluate())
+    return wait_for("a node with the test rows");
+  return std::nullopt;
 }
 
-void Termination::evaluate_if_due(Instant now, RunOutbox& out) {
-  if (!is_ready_to_evaluate(now)) return;
-  is_leading_ = run_.try_take_task(now, out);
-  if (!is_leading_) return holdouts_.evaluate_if_due(now, out);
-  if (holdouts_.is_missing_results() && now - run_.lifecycle().state_since() < kTaskTimeout) return;
+// Returns nothing if this member must create the final record. That takes training rows, for the
+// exact finish, the calibration and the check for divergence.
+std::optional<Wait> Termination::await_leader(Instant now, RunOutbox& out) {
+  if (auto wait = run_.find_wait_for_rows()) return needs_rows_ ? wait : std::nullopt;
+  const Peers& peers = run_.peers();
+  if (run_.can_train()) {
+    const auto& waits = run_.local().waits();
+    const bool is_overdue = now >= waits.deadline() && waits.current()->ends_by_itself;
+    if (run_.try_take_task(now, out) || is_overdue) return std::nullopt;
+  }
+  const PeerId leader = run_.ranking().leader();
+  if (run_.will_train() && !run_.can_train())
+    return Wait{Wait::Reason::kOwnData, "its data", /*ends_by_itself=*/true};
+  const auto authors =
+      peers.filter_in_run([this](const Peer& peer) { return needs_report_from(peer.heartbeat); });
+  Wait wait =
+      authors.empty() && peers.contains(leader)
+          ? Wait{Wait::Reason::kPeers, peers.format_names({leader}) + " to finish the model"}
+          : peers.wait_for_transfer("the result", authors);
+  wait.ends_by_itself = run_.can_train();
+  return wait;
+}
+
+std::optional<Wait> Termination::evaluate_if_due(Instant now, RunOutbox& out) {
+  if (run_.is_evaluating()) return std::nullopt;
+  if (!run_.lifecycle().has_left()) {
+    if (auto wait = find_wait_for_barrier(now)) return wait;
+    auto wait = await_leader(now, out);
+    is_leading_ = !wait;
+    if (wait) {
+      holdouts_.evaluate_if_due(now, out);
+      return wait;
+    }
+  }
+  const auto testers = holdouts_.list_missing(now);
+  if (!testers.empty() && now < run_.local().waits().deadline() &&
+      now - run_.lifecycle().state_since() < kTaskTimeout) {
+    return Wait{Wait::Reason::kPeers, "the test results of " + run_.peers().format_names(testers),
+                /*ends_by_itself=*/true};
+  }
   run_.replica().freeze();
   run_.begin_evaluation(EvaluationKind::kFinal, now, out);
+  return std::nullopt;
 }
 
 // While a shard is present, its weighted updates keep up with its share of all updates.
@@ -97,8 +149,11 @@ std::vector<ShardResult> Termination::summarize_shards() const {
         .holder = is_local ? run_.local().options().name : run_.peers().find_shard_holder(shard),
         .updates = work.updates,
         .presence = share > 0 ? static_cast<double>(work.weighted_updates) / share : 0};
-    const bool is_present = run_.is_shard_present(shard) || shards_at_leave_.contains(shard);
-    if (!is_present && !(resumed && resumed->was_stopped)) {
+    // After the stop, neither the return nor the loss of a shard changes what it has contributed.
+    const bool is_present = resumed && resumed->was_stopped
+                                ? !result.was_absent()
+                                : run_.is_shard_present(shard) || shards_at_end_.contains(shard);
+    if (!is_present) {
       result.missing_rows = shard.rows;
     } else if (result.was_absent() && epochs >= 1) {
       result.missing_rows = shard.rows - std::min(shard.rows, work.updates);
@@ -149,6 +204,7 @@ void Termination::adopt(const FinalRecord& record, Instant now, RunOutbox& out) 
     abandoned_record_id_ = record.id();
     return;
   }
+  if (run_.phase() == Phase::kConfirmed) run_.quorum().give_up_vote();  // It has been counted.
   run_.lifecycle().adopt_stop(record.stop, now, out);
   run_.lifecycle().adopt_record(record, now);
   run_.evaluator().set_history(record.history, run_.replica().sums().copy_scalars(), now);
@@ -181,74 +237,95 @@ bool Termination::needs_report_from(const Heartbeat& heartbeat) const {
 // Drops the final record if no live member has held its state for some time. That happens if the
 // leader dies before any other member has the state. The remaining members then create a new
 // record.
-void Termination::abandon_orphaned_record(bool is_fetching, Instant now) {
+Wait Termination::await_final_state(bool is_fetching, Instant now) {
   const std::uint64_t id = run_.final_record()->id();
-  const auto has_state = [id](const Peer& peer) { return peer.heartbeat.has_confirmed(id); };
-  if (run_.phase() != Phase::kStopped || is_fetching || run_.peers().any_in_run(has_state)) {
-    return orphaned_since_.reset();
+  const auto donors = run_.peers().filter_in_run(
+      [id](const Peer& peer) { return peer.heartbeat.has_confirmed(id); });
+  if (is_fetching || !donors.empty()) {
+    orphaned_since_.reset();
+  } else if (!orphaned_since_) {
+    orphaned_since_ = now;
+  } else if (now - *orphaned_since_ >= run_.timeouts().extended(kMaxConfirmationWait)) {
+    orphaned_since_.reset();
+    abandoned_record_id_ = id;
+    run_.lifecycle().abandon_record(now);
   }
-  if (!orphaned_since_) orphaned_since_ = now;
-  if (now - *orphaned_since_ < run_.timeouts().extended(kMaxConfirmationWait)) return;
-  orphaned_since_.reset();
-  abandoned_record_id_ = id;
-  run_.lifecycle().abandon_record(now);
+  Wait wait = run_.peers().wait_for_transfer("the final state", donors);
+  wait.ends_by_itself = donors.empty();
+  return wait;
 }
 
 // ── Confirmation ──
 
+bool Termination::has_majority() const {
+  if (run_.phase() != Phase::kConfirmed)
+    return run_.phase() == Phase::kDone && !confirmation_.is_partial();
+  const std::uint64_t record = run_.final_record()->id();
+  return record == majority_record_ || run_.quorum().has_majority(record);
+}
+
 // Enters kDone when all live members have confirmed the final state, or when that wait times out.
-void Termination::finish_if_confirmed(Instant now, RunOutbox& out) {
+std::optional<Wait> Termination::finish_if_confirmed(Instant now, RunOutbox& out) {
   const Peers& peers = run_.peers();
-  const std::uint64_t final_record_id = run_.final_record()->id();
-  std::size_t in_run = 1;
-  bool others_are_done = false;
-  bool others_reached_all = true;
-  std::vector<std::string> late;
-  for (const auto& [id, peer] : peers) {
-    if (peer.has_heartbeat && !peers.is_in_run(peer)) {
-      const bool is_about_to_join = peer.heartbeat.run == 0 && peer.heartbeat.is_loaded;
-      if (is_about_to_join &&
-          now - run_.lifecycle().state_since() < run_.timeouts().extended(kMaxJoinWait))
-        return;
+  const std::uint64_t record = run_.final_record()->id();
+  const auto waited = now - run_.lifecycle().state_since();
+  const auto late = peers.filter([&](const Peer& peer) {
+    const Heartbeat& heartbeat = peer.heartbeat;
+    if (!peer.has_heartbeat || peers.is_in_run(peer)) return !heartbeat.has_confirmed(record);
+    return heartbeat.run == 0 && heartbeat.is_loaded &&
+           waited < run_.timeouts().extended(kMaxJoinWait);
+  });
+  // Another member's word is enough, so that a broken link between two members causes no delay.
+  const auto is_done = [record](const Peer& peer) {
+    return peer.heartbeat.phase == Phase::kDone && peer.heartbeat.has_confirmed(record);
+  };
+  const bool is_complete = has_majority();
+  has_reached_all_ = late.empty() || peers.any_in_run([&](const Peer& peer) {
+    return is_done(peer) && peer.heartbeat.is_barrier_complete;
+  });
+  if (!late.empty() && !(is_complete && peers.any_in_run(is_done)) &&
+      waited <= run_.timeouts().extended(kMaxConfirmationWait)) {
+    return Wait{Wait::Reason::kPeers, peers.format_names(late) + " to confirm the result",
+                /*ends_by_itself=*/true};
+  }
+
+  confirmation_.confirmed = 1;
+  for (const RunMember& member : run_.quorum().others()) {
+    const bool is_live = peers.contains(member.id);
+    if (member.confirmed_record == record || (is_live && is_complete && has_reached_all_)) {
+      ++confirmation_.confirmed;
       continue;
     }
-    ++in_run;
-    if (!peer.heartbeat.has_confirmed(final_record_id)) {
-      late.push_back(peer.name);
-    } else if (peer.heartbeat.phase == Phase::kDone) {
-      others_are_done = true;
-      others_reached_all = others_reached_all && peer.heartbeat.is_barrier_complete;
-    }
-  }
-  const bool has_timed_out =
-      now - run_.lifecycle().state_since() > run_.timeouts().extended(kMaxConfirmationWait);
-  if (!late.empty() && !others_are_done && !has_timed_out) return;
-  if (others_are_done && others_reached_all) late.clear();
-  confirmation_ = {.confirmed = in_run - late.size(), .lost = {}, .unreached = std::move(late)};
-  // At most one side of a partition has a majority. A member from before a restart may have had
-  // one.
-  const bool has_majority =
-      2 * confirmation_.confirmed > in_run + peers.lost().size() + peers.count_possible_members();
-  for (const auto& [id, member] : peers.lost()) {
-    confirmation_.lost.push_back(member.name);
-    if (!has_majority || member.is_from_checkpoint) confirmation_.unreached.push_back(member.name);
+    if (!is_live) confirmation_.lost.push_back(member.name);
+    if (!is_complete) confirmation_.unreached.push_back(member.name);
   }
   run_.lifecycle().finish(now, out);
+  return std::nullopt;
+}
+
+// A member that is still loading would otherwise find no run, and never get the model.
+std::optional<Wait> Termination::find_wait_to_exit(Instant now) const {
+  const Peers& peers = run_.peers();
+  const WaitTimer& waits = run_.local().waits();
+  const auto late = peers.filter([&](const Peer& peer) {
+    const Heartbeat& heartbeat = peer.heartbeat;
+    if (!peer.has_heartbeat || heartbeat.is_leaving || heartbeat.replaces_receivers_run)
+      return false;
+    return peers.is_in_run(peer) ? heartbeat.phase != Phase::kDone : heartbeat.run == 0;
+  });
+  const Instant done_at = run_.lifecycle().state_since();
+  const auto patience = std::min(run_.timeouts().extended(kMaxExitWait),
+                                 run_.local().options().join_timeout.value_or(kTaskTimeout));
+  if (late.empty() || now - std::max(done_at, waits.progress_at()) >= patience ||
+      now - done_at >= kTaskTimeout) {
+    return std::nullopt;
+  }
+  return Wait{Wait::Reason::kPeers, peers.format_names(late) + " to take the result",
+              /*ends_by_itself=*/true};
 }
 
 bool Termination::can_exit(Instant now) const {
-  if (run_.phase() != Phase::kDone) return false;
-  const auto since = now - run_.lifecycle().state_since();
-  // Stay until the other members have finished. Also stay while a member is still loading, because
-  // it would otherwise find no run and train a model of its own.
-  return std::ranges::none_of(run_.peers(), [&](const auto& entry) {
-    const Peer& peer = entry.second;
-    if (!run_.peers().is_in_run(peer)) {
-      return peer.has_heartbeat && !peer.heartbeat.is_loaded && since < kTaskTimeout;
-    }
-    return peer.heartbeat.phase != Phase::kDone &&
-           since <= run_.timeouts().extended(kMaxConfirmationWait);
-  });
+  return run_.phase() == Phase::kDone && !find_wait_to_exit(now);
 }
 
 }  // namespace hogwild::sgd

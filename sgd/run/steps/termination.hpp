@@ -13,10 +13,10 @@ namespace hogwild::sgd {
 /// Says which members hold the result of a run, as far as this member knows.
 struct Confirmation {
   std::size_t confirmed = 0;  ///< The members that hold the final state, including this member.
-  /// The names of the members that fell silent, and have neither been removed nor returned.
+  /// The names of the members that died or fell silent, and have neither been removed nor returned.
   std::vector<std::string> lost;
-  /// The names of the members that may have ended with another model: live members that did not
-  /// confirm in time, and lost members unless a majority has confirmed.
+  /// The names of the members that may have ended with another model: all that have not confirmed
+  /// this one, unless a majority has.
   std::vector<std::string> unreached;
 
   /// Returns true if the run may have another result besides this one.
@@ -38,7 +38,14 @@ class Termination {
   /// Advances a stopped member through the final evaluation and the confirmation.
   /// `is_fetching` is true while a snapshot is being downloaded. Adds the events of these stages
   /// (such as Evaluate and ExportModel) to `out`.
-  void on_tick(bool is_fetching, Instant now, RunOutbox& out);
+  /// Returns what this member waits for, if anything.
+  std::optional<Wait> on_tick(bool is_fetching, Instant now, RunOutbox& out);
+  /// Notes the end of a shard's work and the majority that `heartbeat`, from this run, reports.
+  void on_heartbeat(const Heartbeat& heartbeat);
+  /// Notes that a majority has confirmed the final record with the id `record`.
+  void note_majority(std::uint64_t record) { majority_record_ = record; }
+  /// Lets this member create the final record even if no member has training rows.
+  void give_up_on_rows() { needs_rows_ = false; }
   /// Handles the result of the final evaluation. `local_report` has the metrics that the caller
   /// computed, and `outcome` has the evaluated state and its history row. Creates the final
   /// record, adopts it, and adds the resulting events to `out`.
@@ -59,6 +66,8 @@ class Termination {
   /// Returns true if all live members have stopped with the same deltas (in kStopped), or all
   /// members have confirmed the final state (in kDone).
   [[nodiscard]] bool is_barrier_complete() const;
+  /// Returns true if this member and a majority of the run have confirmed the final record.
+  [[nodiscard]] bool has_majority() const;
   /// Returns true if the sender of `heartbeat` has a final record that this member should adopt.
   [[nodiscard]] bool needs_report_from(const Heartbeat& heartbeat) const;
   /// Returns which members hold the result. It is empty before kDone.
@@ -75,20 +84,28 @@ class Termination {
   [[nodiscard]] bool can_exit(Instant now) const;
 
  private:
+  [[nodiscard]] bool has_stopped(const Peer& peer) const;
   [[nodiscard]] bool have_all_stopped() const;
   [[nodiscard]] bool is_barrier_passed() const;
-  [[nodiscard]] bool is_ready_to_evaluate(Instant now) const;
-  void evaluate_if_due(Instant now, RunOutbox& out);
+  [[nodiscard]] std::optional<Wait> find_wait_for_barrier(Instant now) const;
+  [[nodiscard]] std::optional<Wait> await_leader(Instant now, RunOutbox& out);
+  [[nodiscard]] std::optional<Wait> evaluate_if_due(Instant now, RunOutbox& out);
   [[nodiscard]] std::vector<ShardResult> summarize_shards() const;
-  void abandon_orphaned_record(bool is_fetching, Instant now);
-  void finish_if_confirmed(Instant now, RunOutbox& out);
+  [[nodiscard]] Wait await_final_state(bool is_fetching, Instant now);
+  [[nodiscard]] std::optional<Wait> finish_if_confirmed(Instant now, RunOutbox& out);
+  [[nodiscard]] std::optional<Wait> find_wait_to_exit(Instant now) const;
 
   RunContext& run_;
   RowFeeder& feeder_;
   Holdouts holdouts_{run_};
   Confirmation confirmation_;
   bool is_leading_ = false;  ///< True once this member has taken the task of the final record.
-  std::set<ShardKey> shards_at_leave_;  ///< The shards that were present when the leave began.
+  bool needs_rows_ = true;
+  bool has_reached_all_ =
+      false;  ///< True if all live members had confirmed when this one finished.
+  std::uint64_t majority_record_ = 0;  ///< The id of a record that is known to have a majority.
+  /// The shards that trained until the stop, or until this member began to leave.
+  std::set<ShardKey> shards_at_end_;
   /// The id of a final record that was rejected or whose state no member has.
   std::uint64_t abandoned_record_id_ = 0;
   /// The time since which no live member has held the final state.

@@ -55,7 +55,6 @@ def test_a_run_resumes_from_its_checkpoint_after_a_crash(swarm, mode):
     assert len(table) > rows - 2
     assert int(table[0][1]) < int(updates)
     assert table == sorted(table, key=lambda row: float(row[0]))
-    assert list(swarm.directory.glob("state-*/checkpoint")) == [], "a finished run left a checkpoint"
 
 
 def test_a_node_that_resumes_without_data_reports_that_it_waits_for_data(swarm):

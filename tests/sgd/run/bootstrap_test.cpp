@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "tests/sgd/run/toy_member.hpp"
-#include "tests/support/function_ref.hpp"
 #include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
@@ -23,14 +22,6 @@ constexpr PeerId kEarlier = 3;
 constexpr PeerId kSelf = 10;
 constexpr PeerId kLater = 12;
 
-/// Returns the heartbeat of a member that has data and agrees with the settings of kSelf.
-Heartbeat loaded() {
-  Heartbeat heartbeat = make_heartbeat(0);
-  heartbeat.names_training_data = true;
-  heartbeat.decider = kSelf;
-  return heartbeat;
-}
-
 Heartbeat in_run(RunId run, std::uint64_t updates, Phase phase = Phase::kTraining) {
   Heartbeat heartbeat = make_heartbeat(run);
   heartbeat.updates = updates;
@@ -45,15 +36,24 @@ struct NewMember {
     LocalData data = toy_data();
     data.test_fingerprint = 5;
     local.set_data(std::move(data));
-    bootstrap.on_data_loaded(now);
+  }
+  /// Returns the heartbeat of a joiner with data that accepts this member's job.
+  [[nodiscard]] Heartbeat accepting() const {
+    Heartbeat heartbeat = make_stating_heartbeat(local);
+    heartbeat.job.clear();
+    return heartbeat;
+  }
+  [[nodiscard]] std::string awaited() {
+    receive_heartbeats();
+    return std::get<Wait>(bootstrap.step(now)).text;
   }
   /// Advances time until this member creates a run, for at most an hour. Returns the elapsed time.
-  std::chrono::nanoseconds create(FunctionRef<void()> on_tick = [] {}) {
+  std::chrono::nanoseconds create() {
     const Instant begin = now;
     for (; now - begin < 1h; now += 250ms) {
-      on_tick();
       receive_heartbeats();
-      if (const auto plan = bootstrap.plan_run(now)) {
+      const Bootstrap::Step step = bootstrap.step(now);
+      if (const auto* plan = std::get_if<RunPlan>(&step)) {
         created = build_first_snapshot(*plan).value().spec;
         break;
       }
@@ -85,95 +85,51 @@ std::chrono::nanoseconds time_to_create_with(PeerId other, std::optional<Heartbe
 
 }  // namespace
 
-BOOST_AUTO_TEST_CASE(the_oldest_member_with_data_creates_the_run) {
-  BOOST_CHECK(time_to_create_with(kLater, loaded()) == 0s);
-  BOOST_CHECK(time_to_create_with(kEarlier, make_decider_heartbeat(kEarlier)) == kMinLeaderTimeout);
-  Heartbeat without_data = loaded();
-  without_data.has_train = false;
-  BOOST_CHECK(time_to_create_with(kEarlier, without_data) == 0s);
-  NewMember idle({.settings = {}, .explicit_settings = {}, .is_trainer = false});
-  BOOST_CHECK(idle.create() == 1h);
+// tests/sim/traces/stating.txt shows which job the members choose.
+
+BOOST_AUTO_TEST_CASE(the_oldest_member_that_states_the_job_creates_the_run_first) {
+  const NewMember twin;
+  BOOST_CHECK(time_to_create_with(kLater, make_stating_heartbeat(twin.local)) == 0s);
+  BOOST_CHECK(time_to_create_with(kEarlier, make_stating_heartbeat(twin.local)) ==
+              kMinLeaderTimeout);
+  BOOST_CHECK(time_to_create_with(kEarlier, twin.accepting()) == 0s);
 }
 
-BOOST_AUTO_TEST_CASE(a_run_waits_for_the_expected_members_and_lists_only_compatible_members) {
-  NewMember member({.settings = {.expect = 5}, .explicit_settings = {}});
-  member.heartbeats = {
-      {1, loaded()}, {kLater, loaded()}, {13, Heartbeat{}}, {14, loaded()}, {15, loaded()}};
-  member.heartbeats[14]->shard = ShardKey{4, 10};
-  member.heartbeats[15]->text_id = 7;  // a younger member with different text exits
+BOOST_AUTO_TEST_CASE(a_joiner_never_creates_a_run) {
+  NewMember joiner({.settings = {}, .explicit_settings = {}, .must_meet_peer = true});
+  joiner.bootstrap.allow_solo_start(joiner.now);
+  joiner.heartbeats[kLater] = make_stating_heartbeat(NewMember().local);
+  BOOST_CHECK(joiner.create() == 1h);
+  BOOST_TEST(joiner.awaited() == "peer to create the run");
+}
+
+BOOST_AUTO_TEST_CASE(only_members_that_have_accepted_the_job_count_for_expect) {
+  NewMember member({.settings = {.expect = 3}, .explicit_settings = {}});
+  member.heartbeats = {{1, member.accepting()}};
+  BOOST_TEST(member.awaited() == "1 more node (2 of 3, see --expect)");
+  member.heartbeats[kLater] = std::nullopt;
+  BOOST_TEST(member.awaited().starts_with("a heartbeat from peer"));
+  member.heartbeats[kLater] = Heartbeat();
+  BOOST_TEST(member.awaited() == "peer to load its data");
+  member.heartbeats[kLater] = make_heartbeat(0);
   BOOST_CHECK(member.create() == 1h);
-  member.heartbeats[13]->is_loaded = true;
+  BOOST_TEST(member.awaited() == "peer to accept the job");
+  member.heartbeats[13] = member.accepting();
   BOOST_CHECK(member.create() == 0s);
-  BOOST_CHECK((member.created.value().initial_members == std::vector<PeerId>{1, kSelf, kLater}));
-}
-
-// The member may still refuse the settings, and must not count towards --expect then.
-BOOST_AUTO_TEST_CASE(the_decider_waits_one_timeout_for_a_member_that_has_not_agreed) {
-  Heartbeat undecided = loaded();
-  undecided.decider = 0;
-  BOOST_CHECK(time_to_create_with(kLater, undecided) == kMinLeaderTimeout + 250ms);
-}
-
-BOOST_AUTO_TEST_CASE(a_member_agrees_with_the_decider_unless_its_user_gave_another_value) {
-  for (const double epochs : {3, 9}) {
-    NewMember member({.settings = {.epochs = 3}, .explicit_settings = {{"epochs", "3"}}});
-    member.heartbeats[kEarlier] = make_decider_heartbeat(kEarlier, {.epochs = epochs, .expect = 4});
-    member.receive_heartbeats();
-    const auto agreed = member.bootstrap.check_agreement(member.now);
-    if (epochs == 3) {
-      BOOST_TEST(agreed.has_value());
-      BOOST_TEST(member.bootstrap.agreed_decider() == kEarlier);
-      BOOST_TEST(member.bootstrap.count_attendance(member.now).expected == 4U);
-    } else {
-      BOOST_TEST_REQUIRE(!agreed);
-      BOOST_TEST(agreed.error() == "--epochs is 3 here and 9 on peer, the oldest node with data");
-      BOOST_TEST(member.bootstrap.agreed_decider() == 0);
-    }
-  }
-}
-
-BOOST_AUTO_TEST_CASE(the_settings_of_a_younger_member_or_a_member_without_data_have_no_effect) {
-  NewMember member({.settings = {.epochs = 3}, .explicit_settings = {{"epochs", "3"}}});
-  for (const PeerId id : {kEarlier, kLater})
-    member.heartbeats[id] = make_decider_heartbeat(id, {.epochs = 9, .expect = 7});
-  member.heartbeats[kEarlier]->has_train = false;
-  member.create();
-  BOOST_TEST(member.bootstrap.check_agreement(member.now).has_value());
-  BOOST_TEST(member.bootstrap.agreed_decider() == kSelf);
-  BOOST_TEST(member.created.value().settings.epochs == 3.0);
-  BOOST_TEST(member.created.value().settings.expect == RunSettings().expect);
-}
-
-BOOST_AUTO_TEST_CASE(a_member_with_other_settings_takes_over_from_the_decider_as_late_as_possible) {
-  BOOST_CHECK(time_to_create_with(kEarlier, make_decider_heartbeat(kEarlier, {.epochs = 9})) ==
-              kTaskTimeout + kMinLeaderTimeout);
+  BOOST_CHECK((member.created.value().initial_members == std::vector<PeerId>{1, kSelf, 13}));
 }
 
 BOOST_AUTO_TEST_CASE(with_shards_only_members_that_name_distinct_training_data_are_counted) {
   for (const bool is_sharded : {false, true}) {
     NewMember member(
         {.settings = {.expect = 9, .is_sharded = is_sharded}, .explicit_settings = {}});
-    member.heartbeats = {{12, loaded()}, {13, loaded()}, {14, loaded()}, {15, loaded()}};
+    for (const std::uint64_t id : {12U, 13U, 14U, 15U})
+      member.heartbeats[PeerId(id)] = member.accepting();
     member.heartbeats[12]->has_train = false;  // its files are empty
     member.heartbeats[13]->has_train = member.heartbeats[13]->names_training_data = false;
     if (is_sharded) member.heartbeats[14]->shard = member.heartbeats[15]->shard = ShardKey{4, 10};
-    member.receive_heartbeats();
-    BOOST_TEST(member.bootstrap.count_attendance(member.now).present == (is_sharded ? 3U : 5U));
+    BOOST_TEST(member.awaited().contains(is_sharded ? "3 of 9" : "5 of 9"));
   }
-}
-
-BOOST_AUTO_TEST_CASE(data_sets_are_compared_by_content_and_not_by_file_name) {
-  const NewMember member({.settings = {}, .explicit_settings = {{"train", "here.svm"}}});
-  RunSpec spec{.id = 7, .settings = {}, .constants = toy_constants(), .initial_members = {}};
-  BOOST_TEST(validate_compatibility(member.local, spec).has_value());
-  spec.constants.test_fingerprint = 6;
-  BOOST_TEST(validate_compatibility(member.local, spec)
-                 .error()
-                 .starts_with("the test data has fingerprint"));
-  spec.constants.train_fingerprint += 1;
-  BOOST_TEST(validate_compatibility(member.local, spec)
-                 .error()
-                 .starts_with("the training data has fingerprint"));
 }
 
 BOOST_AUTO_TEST_CASE(a_run_without_a_limit_gets_the_default_epochs_and_finish) {
@@ -187,29 +143,13 @@ BOOST_AUTO_TEST_CASE(a_run_without_a_limit_gets_the_default_epochs_and_finish) {
   }
 }
 
-BOOST_AUTO_TEST_CASE(the_wait_for_a_member_that_may_have_a_run_times_out) {
-  BOOST_CHECK(time_to_create_with(kLater, std::nullopt) == 10s);
-  BOOST_CHECK(time_to_create_with(kLater, in_run(99, 0, Phase::kJoining)) == kTaskTimeout);
+BOOST_AUTO_TEST_CASE(no_run_is_created_beside_a_member_that_has_one_or_is_about_to) {
+  BOOST_CHECK(time_to_create_with(kLater, std::nullopt) == kMaxSilenceWait);
+  BOOST_CHECK(time_to_create_with(kLater, in_run(99, 5)) == 1h);
+  BOOST_CHECK(time_to_create_with(kLater, in_run(99, 0, Phase::kJoining)) == 1h);
   Heartbeat with_checkpoint;
   with_checkpoint.has_checkpoint = true;
-  BOOST_CHECK(time_to_create_with(kLater, with_checkpoint) == kTaskTimeout);
-}
-
-BOOST_AUTO_TEST_CASE(the_wait_for_an_existing_run_ends_when_its_snapshot_requests_keep_failing) {
-  BOOST_CHECK(time_to_create_with(kLater, in_run(99, 5)) == 1h);
-  NewMember member;
-  member.heartbeats[kLater] = in_run(99, 5);
-  member.receive_heartbeats();
-  const auto fail = [&] { member.local.peers().record_response(kLater, false, member.now); };
-  BOOST_CHECK(member.create(fail) == kTaskTimeout);
-}
-
-BOOST_AUTO_TEST_CASE(a_succession_of_silent_members_cannot_block_creation_forever) {
-  NewMember member;
-  std::uint64_t id = 100;
-  BOOST_CHECK(member.create([&] {
-    member.heartbeats = {{PeerId(++id), std::nullopt}};
-  }) == kTaskTimeout);
+  BOOST_CHECK(time_to_create_with(kLater, with_checkpoint) == 1h);
 }
 
 BOOST_AUTO_TEST_CASE(a_run_that_is_clearly_ahead_wins_then_a_finished_run_then_the_lower_id) {

@@ -84,12 +84,21 @@ BOOST_AUTO_TEST_CASE(the_job_the_shard_and_the_holdout_of_a_member_round_trip) {
 }
 
 BOOST_AUTO_TEST_CASE(each_flag_round_trips_on_its_own) {
-  constexpr std::array kFlags{&Heartbeat::has_train,           &Heartbeat::has_test,
-                              &Heartbeat::names_training_data, &Heartbeat::is_loaded,
-                              &Heartbeat::has_checkpoint,      &Heartbeat::is_barrier_complete,
-                              &Heartbeat::has_leader_task,     &Heartbeat::has_workers,
-                              &Heartbeat::is_leaving,          &Heartbeat::knows_receiver_leaves,
-                              &Heartbeat::may_have_ended};
+  constexpr std::array kFlags{&Heartbeat::has_train,
+                              &Heartbeat::has_test,
+                              &Heartbeat::names_training_data,
+                              &Heartbeat::is_loaded,
+                              &Heartbeat::has_checkpoint,
+                              &Heartbeat::is_barrier_complete,
+                              &Heartbeat::has_leader_task,
+                              &Heartbeat::has_workers,
+                              &Heartbeat::is_leaving,
+                              &Heartbeat::knows_receiver_leaves,
+                              &Heartbeat::has_seeds,
+                              &Heartbeat::has_vote,
+                              &Heartbeat::counts_receiver,
+                              &Heartbeat::has_majority,
+                              &Heartbeat::replaces_receivers_run};
   for (const auto set : kFlags) {
     Heartbeat sent;
     sent.*set = true;
@@ -98,7 +107,7 @@ BOOST_AUTO_TEST_CASE(each_flag_round_trips_on_its_own) {
   }
 }
 
-BOOST_AUTO_TEST_CASE(the_settings_of_a_decider_round_trip_in_one_datagram_even_with_long_values) {
+BOOST_AUTO_TEST_CASE(a_stated_job_round_trips_in_one_datagram_even_with_long_values) {
   RunSettings settings;
   settings.lambda = settings.l1 = 1e-5 / 3;
   settings.epochs = settings.max_time_s = settings.min_loss = 1.0 / 3;
@@ -111,14 +120,13 @@ BOOST_AUTO_TEST_CASE(the_settings_of_a_decider_round_trip_in_one_datagram_even_w
   }
   Heartbeat sent;
   sent.shard = ShardKey{1, 1'000'000'000};
-  sent.decider = 77;
-  sent.settings = to_heartbeat_settings(settings);
+  sent.job =
+      state_job(settings, {{"seed", ""}}, JobData{Loss::kSquaredHinge, settings.recipe, 1, 2, 3});
   const auto fragments = encode_heartbeat(sent);
   BOOST_TEST_REQUIRE(fragments.size() == 1U);
   BOOST_TEST(fragments[0].size() <= kMaxPayloadBytes);
   const auto got = checked_decode<Heartbeat>(fragments[0]);
-  BOOST_TEST(got.decider == 77);
-  BOOST_CHECK(got.settings == sent.settings);
+  BOOST_CHECK(got.job == sent.job);
 }
 
 BOOST_AUTO_TEST_CASE(a_long_version_vector_is_split_into_self_contained_fragments) {

@@ -239,9 +239,11 @@ BOOST_FIXTURE_TEST_CASE(malformed_messages_change_nothing_and_count_against_thei
   BOOST_TEST(run.history().empty());
 }
 
-BOOST_AUTO_TEST_CASE(a_shard_whose_summary_is_unavailable_or_invalid_is_left_out) {
+BOOST_AUTO_TEST_CASE(no_run_starts_without_a_shard_whose_summary_is_unavailable_or_invalid) {
   for (const bool is_served : {false, true}) {
-    SingleNode node({.settings = {.is_sharded = true}, .explicit_settings = {}});
+    SingleNode node({.settings = {.expect = 2, .is_sharded = true},
+                     .explicit_settings = {},
+                     .join_timeout = 30s});
     DataSummary local{.rows = 10,
                       .fingerprint = 3,
                       .labels = {-1, 1},
@@ -254,17 +256,19 @@ BOOST_AUTO_TEST_CASE(a_shard_whose_summary_is_unavailable_or_invalid_is_left_out
     forged.rows = (std::uint64_t{1} << 40U) - 1;
     node.object = encode(forged);
     node.response = is_served ? SingleNode::Response::kObject : SingleNode::Response::kTimeout;
-    node.repeated_heartbeat = make_decider_heartbeat(kFaulty, {.is_sharded = true});
-    node.repeated_heartbeat->shard = ShardKey{forged.fingerprint, forged.rows};
     LocalData data = local_data();
     data.constants.reset();
     data.summary = std::make_shared<const DataSummary>(local);
+    LocalMember twin(node.run.options(), kFaulty, 5, 1, node.now);
+    twin.set_data(data);
+    node.repeated_heartbeat = make_stating_heartbeat(twin);
+    node.repeated_heartbeat->shard = ShardKey{forged.fingerprint, forged.rows};
     node.run.on_data_loaded(std::move(data), node.now, node.out);
-    const auto took = node.until([&] { return node.run.spec() != nullptr; });
-    BOOST_TEST((took < 100s));
-    BOOST_TEST_REQUIRE(node.run.spec() != nullptr);
-    BOOST_TEST(node.run.spec()->constants.rows == 10U);
-    BOOST_TEST((node.run.spec()->initial_members == std::vector<PeerId>{kSelf}));
+    BOOST_TEST((node.until([&] { return node.run.has_left(); }) < 40s));
+    BOOST_TEST(node.run.spec() == nullptr);
+    BOOST_TEST(
+        last_event<command::LeaveTimedOut>(node.events)
+            .reason.contains(is_served ? "faulty to bring a shard" : "from faulty; TCP requests"));
   }
 }
 
@@ -299,14 +303,30 @@ BOOST_FIXTURE_TEST_CASE(a_member_with_a_checkpoint_does_not_join_an_unrelated_ru
   BOOST_TEST(run.has_left());
 }
 
-BOOST_AUTO_TEST_CASE(a_member_whose_options_conflict_with_the_decider_leaves_without_a_run) {
-  SingleNode node({.settings = {.epochs = 3}, .explicit_settings = {{"epochs", "3"}}});
-  node.repeated_heartbeat = make_decider_heartbeat(kFaulty, {.epochs = 9});
+BOOST_AUTO_TEST_CASE(the_join_timeout_counts_from_the_last_progress_of_a_loading_member) {
+  SingleNode node({.settings = {.expect = 2}, .explicit_settings = {}, .join_timeout = 5s});
+  node.repeated_heartbeat = Heartbeat();
   node.load();
-  node.step(1s);
-  BOOST_TEST(count_events<command::LeaveRefused>(node.events) == 1U);
-  BOOST_TEST(node.run.spec() == nullptr);
-  BOOST_TEST(node.run.has_left());
+  for (int second = 0; second < 60; ++second) {
+    ++node.repeated_heartbeat->progress;
+    node.step(1s);
+  }
+  BOOST_TEST(node.run.wait().value().text == "faulty to load its data");
+  BOOST_TEST((node.until([&] { return node.run.has_left(); }) <= 5s));
+  BOOST_TEST(count_events<command::LeaveTimedOut>(node.events) == 1U);
+}
+
+BOOST_AUTO_TEST_CASE(the_join_timeout_limits_a_run_in_which_nobody_trains) {
+  SingleNode node({.settings = {}, .explicit_settings = {}, .join_timeout = 20s});
+  node.begin();
+  node.repeated_heartbeat = node.in_run();
+  node.step(kStallDelay + 1s);
+  BOOST_TEST(node.run.wait().value().text == "updates from faulty");
+  node.publish(1, 10);
+  node.step(kStallDelay - 1s);
+  BOOST_TEST(!node.run.wait());
+  node.step(22s);
+  BOOST_TEST(count_events<command::LeaveTimedOut>(node.events) == 1U);
 }
 
 BOOST_FIXTURE_TEST_CASE(a_run_of_another_job_is_reported_once_and_has_no_effect, Creator) {

@@ -65,7 +65,7 @@ Snapshot full_snapshot() {
   record.history = snapshot.state.history;
   record.shards = {{{31, 60}, "a", 120, 1.0, 0}, {{32, 40}, "", 10, 0.25, 30}};
   snapshot.state.final_record = record;
-  snapshot.state.lost = {{13, "c"}, {14, "d", /*is_from_checkpoint=*/true}};
+  snapshot.state.members = {{13, "c"}, {14, "d", /*has_vote=*/true, /*confirmed_record=*/9}};
   return snapshot;
 }
 
@@ -107,13 +107,12 @@ BOOST_AUTO_TEST_CASE(a_synchronous_snapshot_carries_its_commit) {
   BOOST_CHECK(checked_decode<Snapshot>(encoded(sent)).state.commit == sent.state.commit);
 }
 
-BOOST_AUTO_TEST_CASE(lost_members_round_trip) {
-  const std::vector<LostMember> lost =
-      decode<Snapshot>(encoded(full_snapshot())).value().state.lost;
-  BOOST_TEST_REQUIRE(lost.size() == 2U);
-  BOOST_TEST((lost[0].id == 13 && lost[0].name == "c" && !lost[0].is_from_checkpoint));
-  BOOST_TEST((lost[1].id == 14 && lost[1].name == "d" && lost[1].is_from_checkpoint));
-  BOOST_TEST(is_refused([](Snapshot& s) { s.state.lost[0].name.resize(64, 'c'); }));
+BOOST_AUTO_TEST_CASE(the_members_of_the_run_round_trip) {
+  const auto members = decode<Snapshot>(encoded(full_snapshot())).value().state.members;
+  BOOST_TEST_REQUIRE(members.size() == 2U);
+  BOOST_TEST((members[0].id == 13 && members[0].name == "c" && !members[0].has_vote));
+  BOOST_TEST((members[1].name == "d" && members[1].has_vote && members[1].confirmed_record == 9));
+  BOOST_TEST(is_refused([](Snapshot& s) { s.state.members[0].name.resize(64, 'c'); }));
 }
 
 BOOST_AUTO_TEST_CASE(the_work_and_the_results_of_shards_round_trip) {

@@ -40,6 +40,7 @@ struct Cluster : ToyMember {
     heartbeat.number = ++heartbeat_number;
     change(heartbeat);
     local.peers().record_heartbeat(from, heartbeat, now);
+    run.quorum().note_member(from, *local.peers().find(from));
   }
   /// Applies a delta that contains `updates` updates.
   void train(OriginId origin, std::uint64_t seq, std::int64_t updates) {

@@ -55,12 +55,12 @@ inline Snapshot make_toy_snapshot(RunId id, const RunSettings& settings = {},
   return snapshot;
 }
 
-/// Returns the heartbeat of the member `id`, which has no run yet and proposes `settings`.
-inline Heartbeat make_decider_heartbeat(PeerId id, const RunSettings& settings = {}) {
+/// Returns the heartbeat of a member without a run that states and accepts the job of `local`.
+inline Heartbeat make_stating_heartbeat(const LocalMember& local) {
   Heartbeat heartbeat = make_heartbeat(0);
   heartbeat.names_training_data = true;
-  heartbeat.decider = id;
-  heartbeat.settings = to_heartbeat_settings(settings);
+  heartbeat.job = local.job();
+  heartbeat.job_key = hash_job(local.job());
   return heartbeat;
 }
 
@@ -75,7 +75,7 @@ struct ToyMember {
         prepared(prepare_run(make_toy_snapshot(kRun, settings, {id}), kOrigin,
                              local.options().delta_log_bytes)) {
     local.set_data(toy_data());
-    local.peers().enter_run(kRun, {id}, {});
+    local.peers().enter_run(kRun, {id});
     local.lifecycle().aim_at(kRun, now);
     local.lifecycle().enter_run(SnapshotSource::kNewRun, now, out);
     if (settings.is_sync()) {

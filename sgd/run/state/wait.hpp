@@ -1,0 +1,70 @@
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "sgd/base/ids.hpp"
+#include "sgd/base/rates.hpp"
+
+// A step of the protocol that cannot go on returns a Wait. Run keeps the Wait of each tick in a
+// WaitTimer, so the explanation and the limit of every wait come from the code that waits.
+
+namespace hogwild::sgd {
+
+/// Says what a member waits for, and from whom.
+struct Wait {
+  enum class Reason : std::uint8_t {
+    kOwnData,       ///< This member is loading its data.
+    kCluster,       ///< It has --join, and has met no other member.
+    kJob,           ///< No member states a job, or several state different jobs.
+    kMoreNodes,     ///< Fewer members than --expect are there.
+    kPeers,         ///< Other members have not done their part yet.
+    kTransfer,      ///< The state or the rows of the run have not arrived yet.
+    kTrainingRows,  ///< No member has the training rows.
+  };
+
+  Reason reason;
+  /// A phrase that completes "waits for", such as "node-2 to load its data". It quotes no data.
+  std::string text;
+  /// True if the member goes on by itself in the end, so that it need not give up.
+  bool ends_by_itself = false;
+};
+
+/// Holds a member's current Wait, and measures for how long there has been no progress.
+class WaitTimer {
+ public:
+  /// `timeout` is the value of --join-timeout, if there is one.
+  explicit WaitTimer(std::optional<std::chrono::nanoseconds> timeout) : timeout_(timeout) {}
+
+  /// Replaces the current wait. Pass nothing if the member does not wait.
+  void set(std::optional<Wait> wait, Instant now) {
+    if (!wait_ || !wait || wait->reason != wait_->reason) since_ = now;
+    if (wait && (!wait_ || wait->ends_by_itself != wait_->ends_by_itself)) note_progress(now);
+    wait_ = std::move(wait);
+  }
+  /// Restarts the timeout, because the end of the wait has come closer.
+  void note_progress(Instant now) { progress_at_ = now; }
+
+  [[nodiscard]] const std::optional<Wait>& current() const { return wait_; }
+  [[nodiscard]] bool is_waiting_for(Wait::Reason reason) const {
+    return wait_ && wait_->reason == reason;
+  }
+  /// Returns the time since which the member has waited for the current reason.
+  [[nodiscard]] Instant since() const { return since_; }
+  [[nodiscard]] Instant progress_at() const { return progress_at_; }
+  /// Returns the time at which --join-timeout ends the current wait, unless there is progress.
+  [[nodiscard]] Instant deadline() const {
+    return wait_ && timeout_ ? progress_at_ + *timeout_ : Instant::max();
+  }
+
+ private:
+  std::optional<std::chrono::nanoseconds> timeout_;
+  std::optional<Wait> wait_;
+  Instant since_{};
+  Instant progress_at_{};
+};
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,127 @@
+"""The command lines alone determine the job, every wait is explained and limited, and a finished job stays finished.
+
+tests/sim/traces/ repeats these stories in every start order, and with the fault at every transition.
+"""
+
+import os
+import signal
+
+import pytest
+
+from support import ENDLESS, IDLE, SIGTERM, TEST, TRAIN
+
+
+def write_rows(swarm, name, count=600):
+    return swarm.write(name, (f"{1 if i % 2 else -1} {i % 10 + 1}:1\n" for i in range(count)))
+
+
+def await_wait(node, reason, text=""):
+    def is_waiting(status):
+        return status["node"]["wait_reason"] == reason and text in status["node"]["waiting_for"]
+
+    node.await_status(is_waiting, f"it waits for {reason} {text}")
+
+
+def test_a_shard_that_starts_first_waits_for_the_node_with_the_settings(swarm):
+    seed = swarm.start("seed", *IDLE)
+    early = swarm.start("early", "--shard", "--train", write_rows(swarm, "b.svm", 400), "--join", seed.gossip)
+    await_wait(early, "job", "--expect")
+    settings = ["--expect", 2, "--lambda", 0.002, "--epochs", 20, "--rate", 20000]
+    late = swarm.start("late", "--shard", "--train", write_rows(swarm, "a.svm"), *settings, "--join", seed.gossip)
+    report = swarm.assert_same_result([early, late], accuracy=None)
+    assert [report["settings"]["lambda"], report["run"]["rows"]] == [0.002, 1000]
+
+
+def test_a_joiner_does_not_train_when_the_node_with_the_settings_has_gone(swarm):
+    first = swarm.start("first", "--train", TRAIN, "--expect", 3, "--l1", 0.001)
+    joiner = swarm.start("joiner", "--train", TRAIN, "--join", first.gossip)
+    await_wait(joiner, "more_nodes", "2 of 3")
+    first.signal(SIGTERM)
+    await_wait(joiner, "job")
+
+
+def test_a_refused_shard_does_not_count_for_expect(swarm):
+    def start(name, rows, *join):
+        data = ["--train", write_rows(swarm, f"{name}.svm", rows), "--test", write_rows(swarm, f"{name}.t.svm", rows)]
+        return swarm.start(name, "--shard", *data, "--expect", 2, *join)
+
+    first = start("first", 600)
+    start("second", 400, "--join", first.gossip).assert_ends(4, "the test data has fingerprint")
+    first.await_members(left=1)
+    await_wait(first, "more_nodes", "1 of 2")
+
+
+@pytest.mark.parametrize("rows", [[], ["--train", TRAIN]], ids=["downloaded", "own"])
+def test_a_joiner_cannot_add_test_rows(swarm, rows):
+    first = swarm.start("first", "--train", TRAIN, *ENDLESS)
+    swarm.launch("joiner", *rows, "--test", TEST, "--join", first.gossip).assert_ends(4, "--test rows here, but not")
+    first.await_training()
+    first.stop_run()
+    result = swarm.assert_same_result([first], accuracy=None)["result"]
+    assert [result["outcome"], result["test_loss"]] == ["complete", None]
+
+
+def test_the_join_timeout_names_a_node_whose_file_hangs(swarm):
+    pipe = swarm.directory / "stuck.svm"
+    os.mkfifo(pipe)
+    swarm.defer(os.close, os.open(pipe, os.O_RDWR))
+    first = swarm.start("stuck", "--train", pipe)
+    joiner = swarm.launch("joiner", "--join", first.gossip, "--join-timeout", "3s")
+    joiner.assert_ends(4, "nodes_missing .*stuck to load its data")
+
+
+@pytest.mark.parametrize("timeout", [[], ["--join-timeout", "5s"]], ids=["stop", "timeout"])
+def test_a_run_whose_rows_are_gone_ends_as_incomplete(swarm, timeout):
+    first = swarm.start("first", "--train", TRAIN, *ENDLESS)
+    idle = swarm.start("idle", *IDLE, "--join", first.gossip, "--on-finish", "exit", *timeout)
+    idle.await_training()
+    first.signal(SIGTERM)
+    if not timeout:
+        await_wait(idle, "training_data")
+        idle.stop_run()
+    idle.assert_ends(5)
+    assert idle.report()["result"]["outcome"] == "incomplete"
+    assert (idle.out / "model.bin").exists()
+
+
+@pytest.mark.slow  # the others must first declare the frozen node dead
+def test_a_node_that_wakes_after_the_end_has_no_second_complete_model(swarm):
+    *others, frozen = swarm.start_swarm(3, "--epochs", 3, "--rate", 5000)
+    frozen.await_own_updates()
+    frozen.signal(signal.SIGSTOP)
+    assert swarm.assert_same_result(others)["result"]["outcome"] == "complete"
+    frozen.signal(signal.SIGCONT)
+    frozen.assert_ends(0)
+    assert frozen.report()["result"]["outcome"] == "partial"
+
+
+def test_a_service_serves_its_model_again_after_a_reboot_and_takes_the_next_job(swarm):
+    def start(name, *arguments):
+        return swarm.start(name, "--state", swarm.directory / f"state-{name}", "--on-finish", "serve", *arguments)
+
+    def shut_down(*nodes):
+        for node in nodes:
+            node.signal(SIGTERM)
+            node.assert_ends(0)
+
+    job = ["--train", write_rows(swarm, "a.svm"), "--expect", 2, "--epochs", 4]
+    first = start("first", *job)
+    joiner = start("joiner", "--join", first.gossip)
+    digest = first.await_finished()["result"]["digest"]
+    joiner.await_finished()
+    shut_down(first, joiner)
+
+    joiner = start("joiner", "--join", first.gossip)  # It needs no other node to serve.
+    assert joiner.await_finished()["result"]["digest"] == digest
+    first = start("first", *job, "--join", joiner.gossip)
+    status = first.await_finished()
+    assert [status["result"]["digest"], status["result"]["outcome"]] == [digest, "complete"]
+    assert not status["training"]["node_updates_total"]
+    shut_down(first)
+
+    write_rows(swarm, "a.svm", 400)
+    first = start("first", *job, "--join", joiner.gossip)
+    next_digest = first.await_finished()["result"]["digest"]
+    assert next_digest != digest
+    assert joiner.await_finished()["result"]["digest"] == next_digest
+    shut_down(first, joiner)
