@@ -5,7 +5,6 @@ sgd_learning_tests = files(
   'data/dense_layout_test.cpp', 'data/labels_test.cpp', 'data/line_reader_test.cpp', 'data/load_test.cpp',
   'data/parse_values_test.cpp', 'data/recipe_test.cpp', 'data/standardization_test.cpp', 'data/table_loader_test.cpp',
   'data/table_stream_test.cpp', 'data/tokenizer_test.cpp', 'data/train_test_split_test.cpp', 'data/training_rows_test.cpp',
-  'job/divergence_test.cpp', 'job/stages_test.cpp',
   'learn/calibration_test.cpp', 'learn/class_weight_test.cpp', 'learn/convergence_test.cpp', 'learn/dense_rows_test.cpp',
   'learn/evaluation_report_test.cpp', 'learn/kernels_test.cpp', 'learn/local_model_test.cpp', 'learn/mean_loss_test.cpp',
   'learn/metrics_test.cpp', 'learn/pending_delta_test.cpp', 'learn/round_barrier_test.cpp', 'learn/row_queue_test.cpp',
@@ -18,7 +17,8 @@ sgd_learning_tests += files('learn/tsan_timed_lock.cpp')
 # Jobs, and the protocol of a run.
 sgd_run_tests = files(
   'sampling/block_counts_test.cpp', 'sampling/block_sampler_test.cpp', 'sampling/sampling_test.cpp',
-  'job/data_summary_test.cpp', 'job/defaults_test.cpp', 'job/repeated_work_test.cpp', 'job/statement_test.cpp',
+  'job/data_summary_test.cpp', 'job/defaults_test.cpp', 'job/divergence_test.cpp', 'job/repeated_work_test.cpp',
+  'job/stages_test.cpp', 'job/statement_test.cpp',
   'job/summary_constants_test.cpp',
   'replica/delta_log_test.cpp', 'replica/delta_test.cpp', 'replica/replica_test.cpp', 'replica/seq_window_test.cpp',
   'run/bootstrap_test.cpp', 'run/evaluator_test.cpp', 'run/heartbeat_test.cpp', 'run/leader_test.cpp',
