@@ -7,10 +7,10 @@
 #include <chrono>
 #include <csignal>
 #include <expected>
+#include <functional>
 #include <limits>
 #include <random>
 #include <string_view>
-#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -24,10 +24,12 @@
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
 #include "daemon/os/process.hpp"
+#include "daemon/report/model_writer.hpp"
 #include "daemon/report/run_files.hpp"
 #include "daemon/training/folds.hpp"
 #include "daemon/training/grid_search.hpp"
 #include "daemon/training/worker_pool.hpp"
+#include "http/api/text_views.hpp"
 #include "http/util/json.hpp"
 #include "sgd/base/strings.hpp"
 #include "sgd/job/export_model.hpp"
@@ -43,28 +45,60 @@ namespace {
 
 using StageResult = DataResult<void>;
 
-/// Handles Ctrl-C. During training, the first one stops training and saves the current model. A
-/// second one, or one before training, exits immediately.
+/// How long `train` waits for room on a full disk. Unlike a node, it cannot serve its model
+/// meanwhile.
+constexpr std::chrono::seconds kMaxFullDiskWait{10};
+
+/// Ends training early, with the model so far, after a signal or a failure. Before training there
+/// is nothing to save, so the process exits at once, as it does after a second Ctrl-C.
+/// Thread safety: any thread may call any function.
 class Interruption {
  public:
-  static void install_handler() {
-    const auto previous = std::signal(SIGINT, [](int) {
-      if (is_training_ && !is_requested_.exchange(true)) {
-        return write_notice("\nFinishing with the model so far; press Ctrl-C again to abort\n");
-      }
-      write_notice("\nInterrupted: nothing was saved\n");
-      ::_exit(kInterrupted);
-    });
-    if (previous == SIG_IGN) static_cast<void>(std::signal(SIGINT, SIG_IGN));
+  static void install_handlers() {
+    for (const int signal : {SIGINT, SIGTERM, SIGHUP}) {
+      if (std::signal(signal, on_signal) == SIG_IGN)
+        static_cast<void>(std::signal(signal, SIG_IGN));
+    }
   }
-  /// Marks the start of training. Returns the flag that the first Ctrl-C will set.
+  /// Reports `error`, and abandons the computation that needed the rows.
+  static void on_unreadable_rows(const sgd::DataError& error) {
+    if (!is_training_) exit_on_read_error(error);
+    if (request(kBadData)) report_error("train", error.message(), kBadData);
+    throw sgd::UnreadableRows();
+  }
+  /// Calls `step`, and turns its exception into an interruption.
+  static void catch_failure(const std::function<void()>& step) {
+    try {
+      step();
+    } catch (const std::exception& error) {
+      request(report_error("train", describe_exception(error), kFailed));
+    }
+  }
+  /// Marks the start of training. Returns the flag that an interruption will set.
   static const std::atomic<bool>* begin_training() {
     is_training_ = true;
     return &is_requested_;
   }
   [[nodiscard]] static bool is_requested() { return is_requested_; }
+  /// Returns the exit code of the first interruption, or kDone if there was none.
+  [[nodiscard]] static int cause() { return cause_; }
 
  private:
+  /// Returns true if this is the first interruption.
+  static bool request(int exit_code) {
+    int none = kDone;
+    cause_.compare_exchange_strong(none, exit_code);
+    return !is_requested_.exchange(true);
+  }
+  static void on_signal(int signal) {
+    if (!is_training_ || (signal == SIGINT && is_requested_)) {
+      write_notice("\nInterrupted: nothing was saved\n");
+      ::_exit(128 + signal);
+    }
+    request(128 + signal);
+    if (signal == SIGINT)
+      write_notice("\nFinishing with the model so far; press Ctrl-C again to abort\n");
+  }
   static void write_notice(std::string_view text) {
     if (use_json_errors) return;
     static_cast<void>(!::write(STDERR_FILENO, text.data(), text.size()));
@@ -72,6 +106,7 @@ class Interruption {
 
   static inline std::atomic<bool> is_training_ = false;
   static inline std::atomic<bool> is_requested_ = false;
+  static inline std::atomic<int> cause_ = kDone;
 };
 
 // ── Before training ──
@@ -98,6 +133,7 @@ StageResult load_data(TrainJob& job) {
       make_run_settings(completed, job.initial ? job.initial->id : "", std::random_device{}());
   job.explicit_settings = find_explicit_settings(completed, settings);
   learn.needs_fingerprint = false;
+  learn.read_handlers.on_failure = Interruption::on_unreadable_rows;
   LoadDisplay display;
   auto data = load_full_training_data(learn, display.progress());
   if (!data) return std::unexpected(data.error());
@@ -204,7 +240,7 @@ void record_evaluation(TrainingOutcome& trained, double train_loss) {
 DataResult<TrainingOutcome> run_epochs(const TrainJob& job, LocalTrainer& trainer) {
   TrainingOutcome trained;
   LocalProgress& progress = trained.progress;
-  while (!progress.is_done && trained.stop_reason.empty()) {
+  const auto train_and_evaluate = [&] {
     const LocalProgress before = std::exchange(progress, trainer.train_to_next_evaluation());
     trained.sums = std::make_shared<const sgd::SumsSnapshot>(trainer.snapshot());
     trained.evaluation =
@@ -215,15 +251,17 @@ DataResult<TrainingOutcome> run_epochs(const TrainJob& job, LocalTrainer& traine
     trained.stop_reason =
         sgd::find_stop_reason(job.spec, {progress.updates, progress.train_s}, trained.history)
             .value_or("");
-  }
+  };
+  while (!progress.is_done && trained.stop_reason.empty() && !Interruption::is_requested())
+    Interruption::catch_failure(train_and_evaluate);
   if (progress.has_overflowed) {
     return data_failure(
         kFailed, fmt::format("{}: values are too large (rows have norms up to {:.3g}, "
                              "after {} updates); scale the columns to a similar size",
                              job.learn.train, job.data.train->scale.max_norm, progress.updates));
   }
-  if (progress.updates == 0 && Interruption::is_requested()) {
-    return data_failure(kInterrupted, "interrupted: nothing was saved");
+  if ((!trained.sums || progress.updates == 0) && Interruption::is_requested()) {
+    return data_failure(Interruption::cause(), "interrupted: nothing was saved");
   }
   return trained;
 }
@@ -240,7 +278,11 @@ void conclude(const TrainJob& job, const sgd::UpdateRule& rule, TrainingOutcome&
       .needs_train_metrics = is_printed || (job.report && job.options.has_train_metrics),
       .recent_train_loss = trained.progress.train_loss};
   const auto start = std::chrono::steady_clock::now();
-  trained.evaluation = sgd::evaluate_state(request, job.spec, rule, to_job_rows(job.data), options);
+  sgd::JobRows rows = to_job_rows(job.data);
+  // After SIGTERM there may be no time for another pass, and after a failure it may fail again.
+  if (Interruption::is_requested() && Interruption::cause() != kInterrupted) rows.train = nullptr;
+  Interruption::catch_failure(
+      [&] { trained.evaluation = sgd::evaluate_state(request, job.spec, rule, rows, options); });
   if (trained.evaluation.solution) {
     trained.progress.train_s +=
         std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
@@ -274,6 +316,9 @@ TrainResult make_result(const TrainJob& job, const TrainingOutcome& trained) {
   if (job.initial && result.model.recipe.empty())
     result.model.class_names = job.initial->model.class_names;
   result.feature_info = sgd::make_feature_info(result.model, job.spec);
+  result.outcome = sgd::derive_outcome(
+      job.spec, trained.evaluation,
+      {.is_interrupted = trained.stop_reason == sgd::stop_reason::kInterrupted});
   return result;
 }
 
@@ -282,35 +327,70 @@ bool is_html_path(const std::filesystem::path& path) {
   return extension == ".html" || extension == ".htm";
 }
 
-/// Writes the output files and returns the exit code. One failure does not stop the others.
-int save(TrainJob& job, const TrainingOutcome& trained, const TrainResult& result) {
-  const auto& [model, weights, report] = std::tie(job.model, job.weights, job.report);
-  int code = kDone;
-  const auto check = [&](const std::expected<void, std::string>& written) {
-    if (!written) code = report_error("train", written.error(), kFailed);
+/// Returns the path that gets a result with `outcome` in place of the open `file`. An incomplete
+/// result goes beside an existing file, which is then closed unchanged.
+std::filesystem::path choose_path(std::unique_ptr<OutputFile>& file, const sgd::Outcome& outcome) {
+  std::filesystem::path path = file->path();
+  std::error_code error;
+  if (!outcome.is_incomplete() || !file->descriptor() || !exists(path, error)) return path;
+  file.reset();
+  return path.replace_extension(".incomplete" + path.extension().string());
+}
+
+/// Writes the files of `writer`, and prints its failures.
+ModelWriter::Failures write_outputs(ModelWriter& writer) {
+  using std::chrono::steady_clock;
+  auto deadline = steady_clock::time_point::max();
+  const auto begin_wait = [&](const std::string& reason) {
+    deadline = steady_clock::now() + kMaxFullDiskWait;
+    report_error("train", fmt::format("{}; retrying for {} s", reason, kMaxFullDiskWait.count()),
+                 kFailed);
   };
-  if (model) check(write_model(*model, result.model, job.learn.threads));
-  const bool is_continued = model && job.initial && code == kDone;
-  if (weights) check(weights->commit(sgd::to_weights_csv(result.model, result.feature_info)));
-  if (report) {
-    check(report->commit(is_html_path(job.options.report)
-                             ? make_html_report(job, trained, result)
-                             : http::format_json(make_report(job, trained, result)) + "\n"));
+  const auto failures = writer.write("train", begin_wait, [&] {
+    return !Interruption::is_requested() && steady_clock::now() < deadline;
+  });
+  for (const std::string& message : failures.messages) report_error("train", message, kFailed);
+  if (failures.rescue_copy)
+    report_error("train", failures.rescue_copy->string() + " has the model instead", kFailed);
+  return failures;
+}
+
+/// Writes the output files and returns the exit code.
+int save(TrainJob& job, const TrainingOutcome& trained, const TrainResult& result) {
+  const sgd::Outcome& outcome = result.outcome;
+  const bool has_outputs = job.model || job.weights || job.report;
+  ModelWriter writer(result.model, job.learn.threads);
+  const std::string model = job.model ? choose_path(job.model, outcome).string() : "";
+  if (!model.empty()) writer.add_model(model, std::move(job.model));
+  if (job.weights) {
+    const std::filesystem::path path = choose_path(job.weights, outcome);
+    writer.add_text(path, sgd::to_weights_csv(result.model, result.feature_info),
+                    std::move(job.weights));
   }
-  if (trained.evaluation.has_diverged) code = report_error("train", sgd::kDivergedWarning, kFailed);
-  if (code != kDone && is_continued) {  // Retrying from the new model would count rows twice.
-    return report_error("train", job.options.model.string() + " has the new model", code);
+  if (job.report) {
+    std::string text = is_html_path(job.options.report)
+                           ? make_html_report(job, trained, result)
+                           : http::format_json(make_report(job, trained, result)) + "\n";
+    writer.add_text(job.options.report, std::move(text), std::move(job.report));
   }
-  if (code != kDone) return code;
-  if (Interruption::is_requested()) {
-    const std::string saved = model ? job.options.model.string() + " has the model so far"
-                                    : "the model was not saved, see --model";
-    return report_error("train", "interrupted: " + saved, kInterrupted);
+  const ModelWriter::Failures failures = write_outputs(writer);
+  const int cause = outcome.is_incomplete() ? Interruption::cause() : kDone;
+  const int code = choose_exit_code(outcome, failures.messages.empty() ? cause : kFailed);
+  if (trained.evaluation.has_diverged) report_error("train", sgd::kDivergedWarning, code);
+  if (failures.lacks_model) return code;
+  if (outcome.is_incomplete()) {
+    const std::string saved =
+        model.empty() ? "the model was not saved, see --model" : model + " has the model so far";
+    return report_error(
+        "train", http::format_outcome(outcome.name(), outcome.reason()) + "; " + saved, code);
   }
-  if (job.progress_format == ProgressFormat::kText && !model && !weights && !report) {
+  if (code != kDone && job.initial && !model.empty()) {  // A retry would count the rows twice.
+    return report_error("train", model + " has the new model", code);
+  }
+  if (job.progress_format == ProgressFormat::kText && !has_outputs) {
     print_prose(stdout, "the model was not saved; --model FILE saves it");
   }
-  return kDone;
+  return code;
 }
 
 }  // namespace
@@ -321,7 +401,7 @@ int run_train(const Options& options) {
   constexpr int kNever = std::numeric_limits<int>::max();
   mallopt(M_MMAP_THRESHOLD, kNever);
   mallopt(M_TRIM_THRESHOLD, kNever);
-  Interruption::install_handler();
+  Interruption::install_handlers();
   if (options.learn.exits_with_parent) exit_with_parent();
   const auto fail = [](const DataFailure& failure) {
     return report_error("train", failure.message, failure.exit_code);

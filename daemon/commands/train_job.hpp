@@ -12,6 +12,7 @@
 #include "daemon/os/output_file.hpp"
 #include "daemon/report/report_types.hpp"
 #include "daemon/training/local_trainer.hpp"
+#include "sgd/job/outcome.hpp"
 #include "sgd/learn/metrics/evaluation_report.hpp"
 #include "sgd/model/feature_importance.hpp"
 
@@ -48,10 +49,11 @@ struct TrainingOutcome {
   std::string_view stop_reason{};            ///< Empty while training goes on.
 };
 
-/// The exported model of `hogwild train`, with its feature names.
+/// The exported model of `hogwild train`, with its feature names and the outcome of the job.
 struct TrainResult {
   sgd::LinearModel model;
   sgd::FeatureInfo feature_info;
+  sgd::Outcome outcome;
 };
 
 /// Prints a summary of the data and settings before training, if the progress format is text.

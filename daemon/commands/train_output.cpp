@@ -16,6 +16,7 @@
 #include "sgd/job/exact_finish.hpp"
 #include "sgd/job/stages/advice.hpp"
 #include "sgd/job/stages/stop_rule.hpp"
+#include "sgd/model/binary_model.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -151,9 +152,12 @@ void print_result(const TrainJob& job, const TrainingOutcome& trained, const Tra
          {"diverged", evaluation.has_diverged},
          {"train_accuracy", evaluation.train_accuracy},
          primary_metric_field(evaluation),
-         {"t_seconds", seconds}});
+         {"t_seconds", seconds},
+         {"digest", sgd::compute_model_digest(result.model)},
+         {"outcome", result.outcome.name()},
+         {"outcome_reason", result.outcome.reason().value_or("")}});
   }
-  if (job.progress_format != ProgressFormat::kText) return;
+  if (job.progress_format != ProgressFormat::kText || !evaluation.is_checked) return;
   if (solution) print_prose(stdout, sgd::describe_finish(job.spec, *solution));
   std::string summary;
   if (result.model.is_regression()) {
@@ -196,6 +200,9 @@ NodeReport make_report(const TrainJob& job, const TrainingOutcome& trained,
   report.node.state = trained.stop_reason == sgd::stop_reason::kInterrupted ? "left" : "finished";
   report.train = describe_command(job, trained);
   ReportedResult& reported = report.result;
+  reported.outcome = result.outcome.name();
+  reported.outcome_reason = result.outcome.reason();
+  reported.digest = sgd::compute_model_digest(result.model);
   reported.nonzero_weights = result.model.nonzero_weights();
   reported.elapsed_seconds = trained.progress.train_s;
   reported.stop_reason = trained.stop_reason;

@@ -65,20 +65,26 @@ class StateEvaluation {
 
   EvaluationReport run() && {
     if (request_.is_final && !request_.is_test_only) {
-      if (rows_.train != nullptr) run_while_readable(&StateEvaluation::conclude);
+      if (rows_.train != nullptr) run_while_readable(*rows_.train, &StateEvaluation::conclude);
       // Weights that are not finite show a divergence even without rows.
       if (!report_.is_checked) report_.has_diverged = shows_divergence({}, rule_);
     }
-    if (rows_.test != nullptr) run_while_readable(&StateEvaluation::measure_test_rows);
+    if (rows_.test != nullptr) run_while_readable(*rows_.test, &StateEvaluation::measure_test_rows);
     return std::move(report_);
   }
 
  private:
-  void run_while_readable(void (StateEvaluation::*step)()) {
+  /// Runs `step`, and undoes it if its `rows` turn out to be unreadable or to have changed.
+  void run_while_readable(const TrainingRows& rows, void (StateEvaluation::*step)()) {
+    const EvaluationReport before = report_;
     try {
+      rows.verify_unchanged();
       (this->*step)();
+      rows.verify_unchanged();
     } catch (const UnreadableRows&) {
       // The reader has reported the error, and the model is still worth having.
+      if (report_.solution != before.solution) weights_ = compute_weights(*request_.sums, rule_);
+      report_ = before;
     }
   }
 

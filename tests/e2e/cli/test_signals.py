@@ -23,7 +23,6 @@ from support import (
     SIGINT,
     SIGTERM,
     TEST,
-    TRAIN,
     clean_environment,
     hogwild,
     needs_root,
@@ -121,15 +120,6 @@ def test_exit_with_parent_exits_when_the_parent_dies(swarm, command):
         assert process.exists(), "the process exited before its parent"
         parent.kill()
     wait_until(lambda: has_exited(process), "the process has exited")
-
-
-def test_a_cache_truncated_during_training_is_reported_with_exit_code_3(swarm):
-    shrinking = shutil.copy(TRAIN, swarm.directory)
-    process = swarm.spawn("train", shrinking, "--epochs", 1000000)
-    process.stdout.readline()  # wait until training has started
-    os.truncate(shrinking, 5000)
-    assert "train.hwd: the file was truncated" in process.communicate(timeout=LIMIT_SECONDS)[1]
-    assert process.returncode == 3
 
 
 def test_the_version_includes_the_commit():

@@ -1,11 +1,24 @@
 """The outcome of a run decides the exit code and --model, and every failure writes the model so far."""
 
+import json
 import os
 import shutil
 
 import pytest
 
-from support import DATA, ENDLESS, FILES, SIGKILL, SIGTERM, TEST, TRAIN, hogwild, synthetic_rows
+from support import (
+    DATA,
+    ENDLESS,
+    FILES,
+    LIMIT_SECONDS,
+    SIGKILL,
+    SIGTERM,
+    TEST,
+    TRAIN,
+    hogwild,
+    synthetic_rows,
+    wait_until,
+)
 
 GOOD = "the last good model"
 
@@ -134,3 +147,22 @@ def test_the_output_directory_is_locked_before_the_run(swarm):
     (swarm.directory / "other").symlink_to(waiting.out)
     swarm.launch("other", *DATA, "--join", waiting.gossip).assert_ends(1, "another process uses this directory")
     assert waiting.status()["run"]["id"] is None
+
+
+@pytest.mark.parametrize("damage", [None, *DAMAGES])
+def test_an_interrupted_train_writes_beside_the_existing_model(swarm, cache, model, damage):
+    path = swarm.directory / "report.json"
+    process = swarm.spawn("train", cache, "--test", TEST, "--max-time", "10m", "--model", model, "--report", path)
+    wait_until(lambda: " 2.00 " in process.stdout.readline(), "two epochs are done")
+    if damage:
+        damage(cache)
+    else:
+        process.terminate()
+    beside = swarm.directory / "live.incomplete.bin"
+    assert f"{beside} has the model so far" in process.communicate(timeout=LIMIT_SECONDS)[1]
+    assert process.returncode == (3 if damage else 143)
+    assert model.read_text() == GOOD
+    report = json.loads(path.read_text())
+    assert get_outcome(report) == ("incomplete", "interrupted")
+    assert report["result"]["test_accuracy"] > 0.85
+    assert report["result"]["digest"] == swarm.serve(beside).json("/v1/model")["digest"]

@@ -3,7 +3,7 @@
 import re
 import subprocess
 
-from support import DATA, SIGTERM, hogwild, memory_limit, needs_root, synthetic_rows
+from support import DATA, LIMIT_SECONDS, SIGTERM, clean_environment, hogwild, memory_limit, needs_root, synthetic_rows
 
 pytestmark = needs_root
 
@@ -49,6 +49,20 @@ def test_a_node_that_must_leave_a_full_disk_saves_its_model_elsewhere(swarm):
     node.assert_ends(1, "event=model_rescued")
     (rescued,) = swarm.directory.glob("hogwild-node-*.bin")
     assert rescued.read_bytes().decode(errors="replace") == served
+
+
+def test_train_waits_a_while_for_room_and_then_saves_its_model_elsewhere(swarm):
+    filler = mount_full_disk(swarm, "disk")
+    model = filler.with_name("model.txt")
+    command = ["train", *DATA, "--epochs", 1, "--model", model]
+    environment = clean_environment(TMPDIR=str(swarm.directory))
+    assert swarm.spawn(*command, env=environment).wait(LIMIT_SECONDS) == 1
+    assert len(list(swarm.directory.glob("hogwild-train-*.bin"))) == 1
+    process = swarm.spawn(*command, env=environment)
+    assert "retrying" in process.stderr.readline()
+    filler.unlink()
+    assert process.wait(LIMIT_SECONDS) == 0
+    assert model.exists()
 
 
 def test_rows_that_fit_neither_on_disk_nor_in_memory_are_read_again(swarm):
