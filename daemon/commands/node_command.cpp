@@ -1,5 +1,6 @@
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -30,6 +31,18 @@
 namespace hogwild::daemon {
 namespace {
 
+/// Returns true if one of the files that `source` names has changed after the file `reference`.
+bool has_changed_after(const std::string& source, const std::filesystem::path& reference) {
+  const auto changed_at = [](const std::filesystem::path& file) {
+    struct stat status {};
+    static_cast<void>(::stat(file.c_str(), &status));  // The loader reports missing files.
+    return std::pair(status.st_ctim.tv_sec, status.st_ctim.tv_nsec);
+  };
+  return std::ranges::any_of(sgd::list_files(source), [&](const std::string& file) {
+    return changed_at(file) > changed_at(reference);
+  });
+}
+
 /// Loads the checkpoint from the --state directory, or returns nullopt if there is none. Fails if
 /// it is unreadable or belongs to another cluster. A node that would adopt the cluster name of a
 /// seed takes that of the checkpoint instead, so that its run cannot reach another cluster.
@@ -52,6 +65,12 @@ std::expected<std::optional<sgd::Snapshot>, DataFailure> load_checkpoint(NodeOpt
         kBadData,
         path.string() +
             ": this version of hogwild cannot read the checkpoint; remove it to start over"});
+  }
+  // With --split, a job knows only the sizes of its text, and a finished run reads no rows again.
+  if (checkpoint->state.final_record && checkpoint->spec.constants.text_id != 0 &&
+      has_changed_after(options.learn.train, path)) {
+    options.replaced_run = checkpoint->spec.id;
+    return std::nullopt;
   }
   return checkpoint;
 }

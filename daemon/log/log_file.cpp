@@ -5,7 +5,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <cassert>
 #include <cerrno>
 #include <utility>
 
@@ -40,7 +39,12 @@ LogFile::~LogFile() {
 }
 
 std::expected<void, std::string> LogFile::open(const std::filesystem::path& path) {
-  assert(!is_open());
+  if (is_open()) {
+    flush();
+    ::close(descriptor_);
+    bytes_ = 0;
+    has_failed_ = false;
+  }
   ::unlink(path.c_str());  // It may be a link to a file that must not be truncated.
   descriptor_ = open_to_append(path, O_TRUNC);
   if (!is_open()) return file_error(path, "cannot open");

@@ -28,7 +28,8 @@ class LogFile {
   LogFile(const LogFile&) = delete;
   LogFile& operator=(const LogFile&) = delete;
 
-  /// Creates or replaces `path`, and writes the buffered lines to it. REQUIRES: not already open.
+  /// Creates or replaces `path`, and writes the buffered lines to it. Closes any earlier file
+  /// first.
   [[nodiscard]] std::expected<void, std::string> open(const std::filesystem::path& path);
   /// Syncs the file, and restores it if it was moved or deleted. Later lines are still appended,
   /// and another call syncs them. Fails if a write failed, or if the file was never opened.

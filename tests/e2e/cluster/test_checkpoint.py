@@ -113,7 +113,7 @@ def test_a_result_that_could_not_be_written_is_written_after_a_restart(swarm):
     node = start_with_state(swarm, "node", *TRAINING, "--epochs", 0.5, "--checkpoint-interval", "1h")
     node.assert_ends(1, "export_failed")
     os.remove(node.await_log(r"event=model_rescued file=(\S+)")[1])
-    again = start_with_state(swarm, "node", *TRAINING)
+    again = start_with_state(swarm, "node", *TRAINING, "--epochs", 0.5)
     again.assert_ends(0, "event=run_resumed")
     assert (again.out / "model.liblinear").read_bytes() == (node.out / "model.liblinear").read_bytes()
 
@@ -130,7 +130,7 @@ def test_a_locked_mismatched_or_corrupt_checkpoint_is_refused(swarm):
     assert_refused(4, "belongs to cluster tests-", *CHECKPOINTING, "--cluster", "other")
     assert_refused(
         4,
-        "cannot resume the checkpoint in --state: --lambda is 0.001 here and 5e-05 in the run",
+        "cannot resume the checkpoint in --state: --lambda is 0.001 here and not set in the run",
         *CHECKPOINTING,
         "--lambda",
         "1e-3",

@@ -81,7 +81,8 @@ def test_an_interrupted_cluster_member_reports_that_it_left_without_a_model(swar
     swarm.write("out/model.liblinear", "of an earlier run")
     other = swarm.start("node-2", *IDLE)
     screen = interrupt(
-        start_on_terminal(swarm, *DATA, *ENDLESS, "--join", other.gossip), r"\x1b\[Ktraining  epoch.* 2 nodes"
+        start_on_terminal(swarm, *DATA, *ENDLESS, "--expect", 2, "--join", other.gossip),
+        r"\x1b\[Ktraining  epoch.* 2 nodes",
     )
     assert re.search(rf"node-1 left before the run was over.*\n.*{out}", screen)
     assert (out / "earlier" / "model.liblinear").read_text() == "of an earlier run"

@@ -18,12 +18,12 @@ def join(swarm, donor, *arguments):
     return swarm.start("joiner", "--join", donor.gossip, "--log-level", 2, "--rate", 4000, *arguments)
 
 
-def finish(swarm, *nodes):
+def finish(swarm, *nodes, dead=()):
     """Stops the run once the last node is training, and checks that all nodes have the same model."""
     nodes[-1].await_own_updates()
     nodes[0].await_updates(1500)
     nodes[0].stop_run()
-    return swarm.assert_same_result(nodes, accuracy=0.5)
+    return swarm.assert_same_result(nodes, accuracy=0.5, silent=dead)
 
 
 def test_a_joiner_becomes_ready_after_fetching_the_data_even_if_a_donor_dies(swarm):
@@ -54,7 +54,7 @@ def test_a_joiner_takes_over_evaluation_when_its_donor_dies(swarm):
     joiner.await_own_updates()
     donor.signal(SIGKILL)
     joiner.await_status(lambda s: s["cluster"]["evaluator"]["name"] == "joiner", "the joiner is the leader")
-    finish(swarm, joiner)
+    finish(swarm, joiner, dead=[donor])
 
 
 def test_a_joiner_with_only_test_data_must_match_the_test_data_of_the_run(swarm):

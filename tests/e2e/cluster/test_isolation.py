@@ -21,7 +21,7 @@ def test_an_unrelated_run_on_the_port_of_a_dead_member_does_not_end_the_run(swar
     for node in [survivor, stranger]:
         node.await_log("event=run_ignored")
     survivor.stop_run()
-    assert swarm.assert_same_result([survivor], accuracy=None)["run"]["id"] == run
+    assert swarm.assert_same_result([survivor], accuracy=None, silent=[dead])["run"]["id"] == run
     assert stranger.status()["node"]["state"] == "training"
 
 
@@ -48,4 +48,4 @@ def test_the_join_timeout_does_not_end_the_survivor_of_a_run(swarm):
 def test_the_join_timeout_limits_the_wait_for_expected_nodes(swarm):
     first = swarm.start("first", *DATA, "--expect", 3)
     second = swarm.launch("second", *DATA, "--join", first.gossip, *JOIN_TIMEOUT)
-    second.assert_ends(4, "only 2 of 3 expected nodes came")
+    second.assert_ends(4, r"nodes_missing .*1 more node \(2 of 3")

@@ -125,3 +125,17 @@ def test_a_service_serves_its_model_again_after_a_reboot_and_takes_the_next_job(
     assert next_digest != digest
     assert joiner.await_finished()["result"]["digest"] == next_digest
     shut_down(first, joiner)
+
+
+@pytest.mark.parametrize("division", [[], ["--split"], ["--shard"]], ids=["whole", "split", "shard"])
+def test_a_finished_job_is_trained_again_only_if_its_rows_or_options_change(swarm, division):
+    def run(*options):
+        node = swarm.launch("node", "--train", rows, "--state", swarm.directory / "state", *division, *options)
+        node.assert_ends(0)
+        return node.report()["run"]["id"]
+
+    rows = swarm.write("a.svm", ["+1 1:1\n-1 2:1\n"] * 100)
+    first = run("--epochs", 3)
+    assert run("--epochs", 3) == first
+    swarm.write("a.svm", ["-1 1:1\n+1 2:1\n"] * 100)  # of the same size
+    assert len({first, run("--epochs", 3), run()}) == 3

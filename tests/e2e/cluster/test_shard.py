@@ -163,7 +163,7 @@ def test_a_lost_shard_is_reported_and_a_replacement_must_be_compatible(swarm):
     incompatible.assert_ends(3, "feature 999999 did not occur in any shard when the run began")
     swarm.launch(
         "whole", "--train", swarm.write("whole.svm", synthetic_rows(9000)), "--join", first.gossip
-    ).assert_ends(4, "expected --shard here, too")
+    ).assert_ends(4, "--shard is false here and true in the run")
 
     again = swarm.start(
         "node-3", "--shard", "--train", swarm.directory / "part-2.svm", *ENDLESS, "--join", second.gossip
@@ -204,7 +204,7 @@ def test_a_resumed_run_waits_for_all_shards_unless_fewer_are_expected(swarm):
 
 
 @pytest.mark.slow
-def test_a_resumed_run_that_has_finished_does_not_wait_for_shards(swarm):
+def test_a_finished_run_returns_its_result_when_the_same_shards_are_back(swarm):
     first = start_with_state(swarm, 0, "--expect", 2)
     second = start_with_state(swarm, 1, "--join", first.gossip)
     await_all_shards(first, second)
@@ -214,6 +214,7 @@ def test_a_resumed_run_that_has_finished_does_not_wait_for_shards(swarm):
     first.assert_ends(1, "model.bin")
     shutil.rmtree(first.out)
     again = start_with_state(swarm, 0, "--expect", 2)
+    start_with_state(swarm, 1, "--join", again.gossip).assert_ends()
     again.assert_ends()
     assert again.report()["result"]["state_digest"] == second.report()["result"]["state_digest"]
     assert "missing" not in (again.report()["result"]["advice"] or "")
@@ -225,4 +226,4 @@ def test_a_classification_shard_cannot_join_a_regression_run(swarm):
     later = swarm.launch(
         "later", "--shard", "--train", swarm.write("later.svm", "1 1:7\n2 1:14\n"), "--join", first.gossip
     )
-    later.assert_ends(3, "the run predicts numbers; start this node with the run's --loss")
+    later.assert_ends(4, "classes here and numbers in the run; expected the same --loss")

@@ -154,7 +154,7 @@ def test_a_node_with_different_files_is_refused(swarm):
     (first,) = start_split(swarm, 1, write(swarm, "right.svm", synthetic_rows(2000)), *ENDLESS)
     first.await_training()
     for rows, code, reason in [
-        (synthetic_rows(2000)[:-1], 4, "files differ between this node and the run"),
+        (synthetic_rows(2000)[:-1], 4, "files here differ from those in the run"),
         (synthetic_rows(2000)[::-1], 3, "differ from the run's data"),
     ]:
         other = swarm.launch(
