@@ -65,7 +65,7 @@ sgd_control_sources = files(
   'data/io/input_file.cpp', 'data/io/line_reader.cpp',
   'data/training/declared_schema.cpp',
   'job/data_summary.cpp', 'job/defaults.cpp', 'job/exact_finish.cpp', 'job/hyperparameters.cpp',
-  'job/outcome.cpp', 'job/repeated_work.cpp', 'job/run_spec.cpp', 'job/settings.cpp', 'job/statement.cpp',
+  'job/stages/outcome.cpp', 'job/repeated_work.cpp', 'job/run_spec.cpp', 'job/settings.cpp', 'job/statement.cpp',
   'job/summary_constants.cpp',
   'job/stages/advice.cpp', 'job/stages/conclusion.cpp', 'job/stages/divergence.cpp', 'job/stages/plan.cpp',
   'job/stages/stop_rule.cpp',

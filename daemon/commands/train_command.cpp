@@ -316,9 +316,10 @@ TrainResult make_result(const TrainJob& job, const TrainingOutcome& trained) {
   if (job.initial && result.model.recipe.empty())
     result.model.class_names = job.initial->model.class_names;
   result.feature_info = sgd::make_feature_info(result.model, job.spec);
-  result.outcome = sgd::derive_outcome(
-      job.spec, trained.evaluation,
-      {.is_interrupted = trained.stop_reason == sgd::stop_reason::kInterrupted});
+  result.outcome =
+      sgd::derive_outcome(job.spec, trained.evaluation,
+                          {.is_interrupted = trained.stop_reason == sgd::stop_reason::kInterrupted,
+                           .stop_reason = trained.stop_reason});
   return result;
 }
 

@@ -12,7 +12,7 @@
 #include "daemon/os/output_file.hpp"
 #include "daemon/report/report_types.hpp"
 #include "daemon/training/local_trainer.hpp"
-#include "sgd/job/outcome.hpp"
+#include "sgd/job/stages/outcome.hpp"
 #include "sgd/learn/metrics/evaluation_report.hpp"
 #include "sgd/model/feature_importance.hpp"
 

@@ -17,8 +17,8 @@
 
 #include "daemon/report/metrics_report.hpp"
 #include "http/api/timeline.hpp"
-#include "sgd/job/outcome.hpp"
 #include "sgd/job/run_spec.hpp"
+#include "sgd/job/stages/outcome.hpp"
 #include "sgd/learn/metrics/evaluation_report.hpp"
 
 namespace hogwild::daemon {

@@ -68,10 +68,13 @@ spec:
                 name: hogwild
           env:
             # These variables override the ConfigMap.
-            - name: HOGWILD_NAME
+            - name: POD_INDEX
               valueFrom:
                 fieldRef:
-                  fieldPath: metadata.name
+                  fieldPath: metadata.annotations['batch.kubernetes.io/job-completion-index']
+            # A replacement takes the name of the lost pod, which would otherwise count against the majority.
+            - name: HOGWILD_NAME
+              value: hogwild-$(POD_INDEX)
             - name: HOGWILD_ADVERTISE
               valueFrom:
                 fieldRef:

@@ -48,7 +48,7 @@ std::optional<Outcome> Run::outcome() const {
   if (phase() != Phase::kDone) return std::nullopt;
   return derive_outcome(run_->spec(), final_record()->result,
                         {.is_interrupted = lifecycle().is_interrupted(),
-                         .has_overflowed = final_record()->stop.reason == stop_reason::kOverflow,
+                         .stop_reason = final_record()->stop.reason,
                          .missing_rows = final_record()->missing_rows(),
                          .has_majority = !confirmation().is_partial()});
 }
@@ -96,8 +96,11 @@ std::optional<SharedSnapshot> Run::try_copy_checkpoint(Instant now) {
   auto copy = try_copy_run(now);
   if (!copy) return std::nullopt;
   copy->state.has_vote = run_->quorum().has_vote();
-  if (const auto end = outcome(); end && !end->is_incomplete())
+  // A restart makes up for an interruption or a skipped step. Any other end is final.
+  if (const auto end = outcome(); end && end->shortfall != Shortfall::kInterrupted &&
+                                  end->shortfall != Shortfall::kStepSkipped) {
     copy->state.final_record = final_record();
+  }
   if (stop_order() && stop_order()->reason == StopOrder::kInterrupted)
     copy->state.stop.reset();  // A restart continues the run.
   return copy;

@@ -41,7 +41,7 @@
 #include <vector>
 
 #include "sgd/job/export_model.hpp"
-#include "sgd/job/outcome.hpp"
+#include "sgd/job/stages/outcome.hpp"
 #include "sgd/run/state/transfer.hpp"
 #include "sgd/run/steps/anti_entropy.hpp"
 #include "sgd/run/steps/bootstrap.hpp"

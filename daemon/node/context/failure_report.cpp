@@ -13,7 +13,7 @@ namespace hogwild::daemon {
 
 // The wire format: exit_code:1 reason_len:varint reason flags:1, and then for a fault:
 // stage:1 scope:8 share_index:4 share_count:4 part:8.
-static_assert(1 + 2 + FailureReport::kMaxReasonBytes + 1 + 25 <= membership::kMaxLeaveReasonBytes);
+static_assert(1 + 2 + FailureReport::kMaxReasonBytes + 1 + 25 < membership::kMaxLeaveReasonBytes);
 
 void code(sgd::Codec& codec, FailureReport& failure) {
   codec.fixed(failure.exit_code);

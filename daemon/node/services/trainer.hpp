@@ -13,7 +13,7 @@
 //
 // In a typical run, DataLoader loads the rows, and the node creates or joins a run. Trainer works
 // until the run stops, while Checkpointer saves the state periodically. Finally, RunResults writes
-// the output, and the checkpoint is deleted.
+// the output, and the last checkpoint keeps the result.
 //
 // Call the services only on the network thread. They move slow work to other threads themselves.
 

@@ -9,7 +9,7 @@
 //                       divergence and the calibration (conclusion.hpp, divergence.hpp)
 //   advise()            the result to a warning for the user (advice.hpp)
 //
-// derive_outcome() (sgd/job/outcome.hpp) then checks that no planned step is missing.
+// derive_outcome() (sgd/job/stages/outcome.hpp) then checks that no planned step is missing.
 
 #include <cstdint>
 #include <expected>

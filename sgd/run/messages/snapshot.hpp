@@ -96,7 +96,7 @@ struct StateSnapshot {
   ReplicaSnapshot replica;  ///< The sums, and the version vector of the deltas that they contain.
   std::vector<HistoryPoint> history;
   std::optional<StopOrder> stop;
-  /// In a checkpoint, present only if the job is done, so that it is not trained again.
+  /// In a checkpoint, present only if the run cannot be continued.
   std::optional<FinalRecord> final_record;
   /// In a synchronous run, the commit that produced this state.
   std::optional<RoundCommit> commit;

@@ -15,14 +15,14 @@ Quorum::Quorum(std::string name, bool has_vote, const std::vector<RunMember>& me
 void Quorum::note_member(PeerId id, const Peer& peer) {
   if (!others_.contains(peer.name)) {
     if (peer.name == name_ || others_.size() + 1 >= kMaxRunMembers) return;
+    others_[peer.name] = {.id = id, .name = peer.name};
     ++version_;
   }
-  RunMember& member = others_[peer.name];
-  if (member.id != id) member = {.id = id, .name = peer.name};
+  // A process that may yet be refused must not take, and then resign, the name of an earlier one.
   const Heartbeat& heartbeat = peer.heartbeat;
-  if (heartbeat.phase < Phase::kTraining) return;  // An initial member has its vote in advance.
-  member.has_vote = heartbeat.has_vote;
-  member.confirmed_record = heartbeat.phase >= Phase::kConfirmed ? heartbeat.final_record_id : 0;
+  if (heartbeat.phase < Phase::kTraining) return;
+  others_[peer.name] = {id, peer.name, heartbeat.has_vote,
+                        heartbeat.phase >= Phase::kConfirmed ? heartbeat.final_record_id : 0};
 }
 
 void Quorum::remove(PeerId id) {

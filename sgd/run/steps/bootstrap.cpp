@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sgd/job/stages/outcome.hpp"
 #include "sgd/run/steps/compatibility.hpp"
 
 namespace hogwild::sgd {
@@ -89,6 +90,20 @@ Bootstrap::Step Bootstrap::step(Instant now) {
   return find_wait_for_heartbeats(local_.peers()).value_or(std::get<Wait>(choice));
 }
 
+// A joiner is started for the job that is to be done, rather than for a result that is still
+// served.
+bool Bootstrap::is_open(const Heartbeat& heartbeat) const {
+  if (heartbeat.run == 0 || has_rejected(heartbeat.run)) return false;
+  if (heartbeat.phase != Phase::kDone || local_.options().states_job() ||
+      local_.lifecycle().phase() >= Phase::kTraining)
+    return true;
+  return std::ranges::none_of(local_.peers(), [&](const auto& entry) {
+    const Heartbeat& other = entry.second.heartbeat;
+    if (other.phase < Phase::kTraining) return !other.job.empty();
+    return other.phase != Phase::kDone && other.run != heartbeat.run && !has_rejected(other.run);
+  });
+}
+
 // A finished run refuses nobody, because its members may stay for months to serve their model.
 std::optional<Refusal> Bootstrap::find_refusal() const {
   std::map<RunId, Phase> phases;
@@ -106,26 +121,25 @@ std::optional<Refusal> Bootstrap::find_refusal() const {
 
 std::optional<Wait> Bootstrap::find_wait_for_run() const {
   const Peers& peers = local_.peers();
-  const auto has_open_run = [this](const Peer& peer) {
-    return peer.heartbeat.run != 0 && !has_rejected(peer.heartbeat.run);
-  };
   const auto donors = peers.filter([&](const Peer& peer) {
-    return has_open_run(peer) && peer.heartbeat.phase >= Phase::kTraining;
+    return is_open(peer.heartbeat) && peer.heartbeat.phase >= Phase::kTraining;
   });
   if (!donors.empty()) return peers.wait_for_transfer("the state of the run", donors);
   const auto starting = peers.filter(
-      [&](const Peer& peer) { return has_open_run(peer) || peer.heartbeat.has_checkpoint; });
+      [&](const Peer& peer) { return is_open(peer.heartbeat) || peer.heartbeat.has_checkpoint; });
   if (starting.empty()) return std::nullopt;
   return Wait{Wait::Reason::kPeers, peers.format_names(starting) + " to start or resume the run"};
 }
 
-std::optional<Wait> Bootstrap::find_wait_for_newcomers(Instant now) const {
-  const auto is_new = [&](const Peer& peer) {
+bool Bootstrap::has_newcomers(Instant now) const {
+  return std::ranges::any_of(local_.peers() | std::views::values, [&](const Peer& peer) {
     return !peer.has_heartbeat &&
            now - peer.joined_at < local_.timeouts().extended(kMaxSilenceWait);
-  };
-  if (local_.peers().filter(is_new).empty() || now >= local_.waits().deadline())
-    return std::nullopt;
+  });
+}
+
+std::optional<Wait> Bootstrap::find_wait_for_newcomers(Instant now) const {
+  if (!has_newcomers(now) || now >= local_.waits().deadline()) return std::nullopt;
   local_.ticks().wake_at(now + kIdleTickInterval);
   return find_wait_for_heartbeats(local_.peers());
 }
@@ -304,9 +318,10 @@ bool Bootstrap::should_join(const Peer& peer, const RunContext* current, Instant
   const Lifecycle& lifecycle = local_.lifecycle();
   if (heartbeat.phase < Phase::kTraining || heartbeat.run == lifecycle.target_run()) return false;
   if (!local_.data() || lifecycle.phase() >= Phase::kConfirmed || now < peer.retry_at ||
-      has_rejected(heartbeat.run) || is_checkpoint_ahead_of(peer)) {
+      !is_open(heartbeat) || is_checkpoint_ahead_of(peer)) {
     return false;
   }
+  if (heartbeat.phase == Phase::kDone && has_newcomers(now)) return false;  // One may state a job.
   if (current != nullptr &&
       (heartbeat.job_key != current->job_key() ||
        RunPriority{current->spec().id, current->phase(), current->updates()}.wins_over(
@@ -329,11 +344,17 @@ bool Bootstrap::should_join(const Peer& peer, const RunContext* current, Instant
 void Bootstrap::set_checkpoint(Snapshot checkpoint) {
   const RunOptions& options = local_.options();
   RunSpec& spec = checkpoint.spec;
+  if (const auto& record = checkpoint.state.final_record) {
+    // More training does not repair a state that has diverged or lacks rows. The job starts again,
+    // or from the older checkpoint of the shard that was lost.
+    const RunEnd end{.stop_reason = record->stop.reason, .missing_rows = record->missing_rows()};
+    if (derive_outcome(spec, record->result, end).is_incomplete()) return;
+  }
   if (options.explicit_settings.contains("expect") &&
       spec.settings.expect != options.settings.expect && !checkpoint.state.final_record) {
+    if (options.settings.expect < spec.settings.expect) checkpoint.state.members.clear();
     spec.settings.expect = options.settings.expect;
     spec.job["expect"] = local_.job().at("expect");
-    checkpoint.state.members.clear();
   }
   checkpoint_ = std::move(checkpoint);
 }
@@ -346,15 +367,24 @@ std::expected<void, std::string> Bootstrap::validate_checkpoint() {
   return {};
 }
 
+// A finished run is another job if a new run would start with other shards now.
 void Bootstrap::drop_checkpoint_of_other_shards() {
-  if (!checkpoint_ || !checkpoint_->state.final_record) return;
-  const auto has_new_shard = [this](const Peer& peer) {
-    const Heartbeat& heartbeat = peer.heartbeat;
-    return heartbeat.shard && !checkpoint_->state.final_record->has_shard(*heartbeat.shard);
-  };
-  if (!checkpoint_->spec.settings.is_sharded || local_.peers().filter(has_new_shard).empty())
+  if (!checkpoint_ || !local_.data() || local_.options().keeps_serving) return;
+  const auto& [spec, state] = *checkpoint_;
+  if (!state.final_record || !spec.settings.is_sharded) return;
+  std::set<ShardKey> shards;
+  if (const auto shard = local_.data()->shard()) shards.insert(*shard);
+  for (const auto& [id, peer] : local_.peers()) {
+    if (peer.heartbeat.run == spec.id) return;  // That member has made this check.
+    if (peer.heartbeat.shard) shards.insert(*peer.heartbeat.shard);
+  }
+  const FinalRecord& record = *state.final_record;
+  const bool are_known =
+      std::ranges::all_of(shards, [&](const ShardKey& shard) { return record.has_shard(shard); });
+  if (are_known &&
+      (shards.size() == record.shards.size() || !count_members(spec.settings, std::nullopt)))
     return;
-  reject_run(take_checkpoint().spec.id, "the run has finished without a shard of the cluster");
+  reject_run(take_checkpoint().spec.id, "the run has finished with other shards");
   local_.ticks().note_change();
 }
 

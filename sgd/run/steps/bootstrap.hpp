@@ -109,6 +109,9 @@ class Bootstrap {
   [[nodiscard]] Snapshot take_checkpoint();
 
  private:
+  /// Returns true if the sender of `heartbeat` has a run that this member should try to enter.
+  [[nodiscard]] bool is_open(const Heartbeat& heartbeat) const;
+  [[nodiscard]] bool has_newcomers(Instant now) const;
   /// Returns the reason why this member fits into none of the unfinished runs, if there are any.
   [[nodiscard]] std::optional<Refusal> find_refusal() const;
   /// Returns the wait for the members that have a run which this member may still enter.

@@ -16,6 +16,8 @@ std::optional<Wait> Termination::on_tick(bool is_fetching, Instant now, RunOutbo
 }
 
 void Termination::on_heartbeat(const Heartbeat& heartbeat) {
+  if (heartbeat.phase == Phase::kDone && done_origins_.size() < kMaxRunMembers)
+    done_origins_.insert(heartbeat.origin);
   if (heartbeat.has_majority) note_majority(heartbeat.final_record_id);
   if (heartbeat.stop && heartbeat.has_train && heartbeat.shard &&
       run_.replica().shard_work().contains(*heartbeat.shard)) {
@@ -117,7 +119,10 @@ std::optional<Wait> Termination::await_leader(Instant now, RunOutbox& out) {
 std::optional<Wait> Termination::evaluate_if_due(Instant now, RunOutbox& out) {
   if (run_.is_evaluating()) return std::nullopt;
   if (!run_.lifecycle().has_left()) {
-    if (auto wait = find_wait_for_barrier(now)) return wait;
+    if (auto wait = find_wait_for_barrier(now)) {
+      run_.local().waits().note_progress(now);  // The patience with the leader starts afterwards.
+      return wait;
+    }
     auto wait = await_leader(now, out);
     is_leading_ = !wait;
     if (wait) {
@@ -313,11 +318,14 @@ std::optional<Wait> Termination::find_wait_to_exit(Instant now) const {
       return false;
     return peers.is_in_run(peer) ? heartbeat.phase != Phase::kDone : heartbeat.run == 0;
   });
+  // After a restart, the joiners wait for a member with the job before they return its result.
+  const bool expects_members = run_.resumed() && run_.resumed()->was_stopped &&
+                               done_origins_.size() < run_.quorum().others().size();
   const Instant done_at = run_.lifecycle().state_since();
   const auto patience = std::min(run_.timeouts().extended(kMaxExitWait),
                                  run_.local().options().join_timeout.value_or(kTaskTimeout));
-  if (late.empty() || now - std::max(done_at, waits.progress_at()) >= patience ||
-      now - done_at >= kTaskTimeout) {
+  if ((late.empty() && !expects_members) ||
+      now - std::max(done_at, waits.progress_at()) >= patience || now - done_at >= kTaskTimeout) {
     return std::nullopt;
   }
   return Wait{Wait::Reason::kPeers, peers.format_names(late) + " to take the result",

@@ -27,7 +27,7 @@ struct Confirmation {
 ///
 /// It waits until all live members have stopped with the same deltas. The leader then evaluates
 /// that state, which includes the exact finish if the run has one, and creates the FinalRecord, and
-/// every member confirms that it holds the recorded state. Every wait has a timeout.
+/// every member confirms that it holds the recorded state.
 ///
 /// Thread safety: network thread only.
 class Termination {
@@ -100,6 +100,7 @@ class Termination {
   Holdouts holdouts_{run_};
   Confirmation confirmation_;
   bool is_leading_ = false;  ///< True once this member has taken the task of the final record.
+  std::set<OriginId> done_origins_;  ///< The processes that have been seen with a result.
   bool needs_rows_ = true;
   bool has_reached_all_ =
       false;  ///< True if all live members had confirmed when this one finished.

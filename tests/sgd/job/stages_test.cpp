@@ -4,9 +4,9 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/job/outcome.hpp"
 #include "sgd/job/stages/advice.hpp"
 #include "sgd/job/stages/conclusion.hpp"
+#include "sgd/job/stages/outcome.hpp"
 #include "sgd/job/stages/plan.hpp"
 #include "sgd/job/stages/stop_rule.hpp"
 #include "tests/sgd/learn/toy_rows.hpp"
@@ -119,7 +119,8 @@ BOOST_AUTO_TEST_CASE(a_converged_finish_needs_no_pass_for_unreported_metrics) {
 }
 
 BOOST_AUTO_TEST_CASE(a_job_that_an_overflow_has_stopped_is_incomplete) {
-  BOOST_TEST(derive_outcome(spec, conclude({&set.rows}), {.has_overflowed = true}).is_incomplete());
+  BOOST_TEST(derive_outcome(spec, conclude({&set.rows}), {.stop_reason = stop_reason::kOverflow})
+                 .is_incomplete());
 }
 
 BOOST_AUTO_TEST_CASE(lost_test_rows_change_only_the_advice) {
@@ -127,6 +128,14 @@ BOOST_AUTO_TEST_CASE(lost_test_rows_change_only_the_advice) {
   const EvaluationReport result = conclude({.train = &set.rows});
   BOOST_TEST(derive_outcome(spec, result, {}).name() == "complete");
   BOOST_TEST(advise(spec, result, {}, stop_reason::kEpochs).value().contains("were not available"));
+}
+
+BOOST_AUTO_TEST_CASE(a_stop_rule_that_has_lost_its_test_rows_is_a_skipped_step) {
+  spec.settings.early_stopping = 3;
+  const EvaluationReport result = conclude({.train = &set.rows});
+  BOOST_TEST(derive_outcome(spec, result, {.stop_reason = stop_reason::kEpochs}).is_incomplete());
+  BOOST_TEST(
+      !derive_outcome(spec, result, {.stop_reason = stop_reason::kEarlyStopping}).is_incomplete());
 }
 
 BOOST_AUTO_TEST_CASE(more_epochs_are_advised_unless_the_test_loss_has_settled) {

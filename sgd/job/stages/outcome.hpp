@@ -38,7 +38,7 @@ struct Outcome {
 /// The facts about the end of a run that its final evaluation does not show.
 struct RunEnd {
   bool is_interrupted = false;
-  bool has_overflowed = false;
+  std::string_view stop_reason{};  ///< One of stop_reason, or the words of a user.
   std::uint64_t missing_rows = 0;
   bool has_majority = true;  ///< True if a majority of the run's members hold this result.
 };

@@ -1,6 +1,9 @@
-#include "sgd/job/outcome.hpp"
+#include "sgd/job/stages/outcome.hpp"
 
+#include <cmath>
 #include <utility>
+
+#include "sgd/job/stages/stop_rule.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -11,13 +14,21 @@ bool has_all_steps(const RunSpec& spec, const EvaluationReport& result) {
          (!spec.is_calibrated() || !result.sigmoids.empty());
 }
 
+/// Returns true if the run went on without the test rows that were meant to stop it.
+bool has_lost_stop_rule(const RunSettings& settings, const EvaluationReport& result,
+                        std::string_view reason) {
+  return (settings.early_stopping > 0 || settings.min_loss > 0) && std::isnan(result.test_loss) &&
+         reason != stop_reason::kEarlyStopping && reason != stop_reason::kMinLoss;
+}
+
 std::optional<Shortfall> find_shortfall(const RunSpec& spec, const EvaluationReport& result,
                                         const RunEnd& end) {
   if (end.is_interrupted) return Shortfall::kInterrupted;
   if (result.has_diverged) return Shortfall::kDiverged;
-  if (end.has_overflowed) return Shortfall::kOverflowed;
+  if (end.stop_reason == stop_reason::kOverflow) return Shortfall::kOverflowed;
   if (end.missing_rows > 0) return Shortfall::kRowsMissing;
-  if (!has_all_steps(spec, result)) return Shortfall::kStepSkipped;
+  if (!has_all_steps(spec, result) || has_lost_stop_rule(spec.settings, result, end.stop_reason))
+    return Shortfall::kStepSkipped;
   return std::nullopt;
 }
 
