@@ -130,7 +130,7 @@ class TerminalView {
     }
     ::kill(watcher_, SIGTERM);
     ::waitpid(watcher_, nullptr, 0);
-    print_to(stdout, "\r\x1b[K");  // Erase the live line.
+    redraw_line(stdout);  // Erase the live line.
     if (exit_code != kInterrupted && exit_code != kTerminated) return;
     if (last_write_time(directory_ / "report.html", error) < started_at_) return;  // No run began.
     print_prose(stdout, fmt::format("{} left before the run was over; {}", name_,

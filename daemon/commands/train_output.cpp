@@ -178,7 +178,7 @@ void print_result(const TrainJob& job, const TrainingOutcome& trained, const Tra
     summary += fmt::format(", {} of {} weights are nonzero", result.model.nonzero_weights(),
                            job.spec.layout().sum_count());
   }
-  print_prose(stdout, fmt::format("{}; trained in {:.4f} s", summary, seconds));
+  print_highlighted(fmt::format("{}; trained in {:.4f} s", summary, seconds));
   if (!has_test && job.options.folds == 0) {
     print_prose(stdout,
                 fmt::format("{} on new rows is unknown without test data; --test 10% measures it",

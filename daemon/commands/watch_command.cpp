@@ -42,10 +42,16 @@ constexpr std::chrono::seconds kUnreachableTimeout{60};
 
 // ── Output ──
 
+constexpr std::size_t kLabelWidth = 11;
+
 /// Prints one entry of the result, in two columns.
 void print_field(std::string_view label, std::string_view text) {
-  constexpr std::size_t kLabelWidth = 11;
   print_prose(stdout, fmt::format("{:{}}{}", label, kLabelWidth, text), kLabelWidth);
+}
+
+/// Prints an entry that consists of numbers, some of them highlighted.
+void print_score(std::string_view label, std::string_view text) {
+  print_highlighted(fmt::format("{:{}}{}", label, kLabelWidth, text), kLabelWidth);
 }
 
 /// Prints the model's accuracy or RMSE, and related metrics.
@@ -56,12 +62,12 @@ void print_quality(const http::NodeStatus& status, const http::ResultInfo& resul
     print_field(http::primary_metric_name(to_display(status.run.loss)),
                 fmt::format("{}   (objective {})", http::kNoTestData, objective));
   } else if (result.rmse) {
-    print_field("RMSE",
+    print_score("RMSE",
                 fmt::format("{}   (MAE {}, R2 {}, always predicting the mean {}, objective {})",
                             highlight(to_display(result.rmse)), to_display(result.mae),
                             format_fixed(result.r2, 4), to_display(result.mean_rmse), objective));
   } else {
-    print_field("accuracy", fmt::format("{}   (test loss {}, objective {})",
+    print_score("accuracy", fmt::format("{}   (test loss {}, objective {})",
                                         highlight(format_percent(training.test_accuracy)),
                                         format_fixed(training.test_loss, 5), objective));
   }
@@ -89,7 +95,7 @@ void print_run_result(const HostPort& from, const http::FinishedEvent& end,
               fmt::format("{} = {} epochs in {} s, stop reason: {}",
                           to_display(training.updates_total), format_fixed(training.epoch, 2),
                           format_fixed(seconds, 3), to_display(training.stop_reason)));
-  if (result.finish) print_field("finish", http::to_printable(*result.finish));
+  if (result.finish) print_field("finish", *result.finish);
   // Before a run ends, the members confirm that their models are bit-identical.
   const bool has_reached_all = result.unreached.empty();
   const std::string nodes = format_count(result.nodes, "node");
@@ -131,8 +137,8 @@ void print_upload(const http::ReportStatus& report, std::string_view statistics)
   if (!report.upload || !report.upload->error) return;
   print_prose(stdout,
               fmt::format("\nThe upload to {} failed ({}); the report is in {}/report.html.\n{}",
-                          report.upload->url, http::to_printable(*report.upload->error),
-                          report.directory.value_or("."), statistics));
+                          report.upload->url, *report.upload->error, report.directory.value_or("."),
+                          statistics));
 }
 
 /// Returns the address at which this process can reach a member's HTTP server. Returns nullopt if
@@ -241,7 +247,7 @@ class RunWatcher {
       if (event.is_null() || has_ended_) return;
       // At log level 2 and above, log lines scroll through the terminal, so omit the live line.
       const auto size = options_.log.level < 2 ? terminal_size(STDOUT_FILENO) : std::nullopt;
-      if (size) print_to(stdout, "\r\x1b[K");
+      if (size) redraw_line(stdout);
       if (!std::exchange(has_responded_, true)) catch_up(node);
       if (size && type == "status" && !has_result_) {
         const auto status = from_json<http::NodeStatus>(event);
@@ -378,7 +384,7 @@ class RunWatcher {
     if (!coordinator || has_result_ || options_.log.level == 0) return;
     const std::string previous = std::exchange(coordinator_id_, coordinator->id);
     if (previous == coordinator->id) return;
-    print_to(stdout, "{} {} the coordinator\n", http::to_printable(coordinator->name),
+    print_to(stdout, "{} {} the coordinator\n", coordinator->name,
              previous.empty() ? "is" : "became");
     if (on_coordinator_) on_coordinator_(coordinator->name);
   }

@@ -94,6 +94,15 @@ void print_prose(std::FILE* stream, std::string_view text, std::size_t indent) {
   print_to(stream, "{}", wrap_text(text, size ? size->columns : SIZE_MAX, indent));
 }
 
+void print_highlighted(std::string_view text, std::size_t indent) {
+  const auto size = terminal_size(STDOUT_FILENO);
+  std::fputs(wrap_text(text, size ? size->columns : SIZE_MAX, indent).c_str(), stdout);
+}
+
+void redraw_line(std::FILE* stream, std::string_view text) {
+  std::fputs(('\r' + http::to_printable(text) + "\x1b[K").c_str(), stream);
+}
+
 Console::Console(const LogOptions& options)
     : options_(options), descriptor_(options.file.empty() ? reopen_stderr_nonblocking() : -1) {}
 

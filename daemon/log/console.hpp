@@ -32,6 +32,12 @@ struct TerminalSize {
 /// Prints `text` and ends its last line. Wraps it with wrap_text() if `stream` is a terminal, so do
 /// not use it for data, or for commands to paste.
 void print_prose(std::FILE* stream, std::string_view text, std::size_t indent = 2);
+/// Prints `text` to standard output like print_prose(), but keeps the colours of highlight().
+/// REQUIRES: `text` quotes no data.
+void print_highlighted(std::string_view text, std::size_t indent = 2);
+
+/// Replaces the current line of the terminal at `stream` by `text`, or erases it.
+void redraw_line(std::FILE* stream, std::string_view text = {});
 
 /// Writes log lines to standard error or to --log-file, in colour on a terminal.
 ///

@@ -27,7 +27,7 @@ bool redraw(std::string_view line) {
   if (!size || (foreground > 0 && foreground != ::getpgrp())) return false;
   // A line that wraps could not be erased, so drop its last items.
   while (line.size() >= size->columns && line.contains(',')) line = line.substr(0, line.rfind(','));
-  print_to(stderr, "\r{}\x1b[K", line.substr(0, size->columns - 1));
+  redraw_line(stderr, line.substr(0, size->columns - 1));
   return true;
 }
 
@@ -92,7 +92,7 @@ LoadDisplay::LoadDisplay(std::string activity) {
       const std::chrono::duration<double> time = std::chrono::steady_clock::now() - start;
       has_line = redraw(format_load_progress(activity, progress_, time.count()));
     }
-    if (has_line) print_to(stderr, "\r\x1b[K");
+    if (has_line) redraw_line(stderr);
   });
 }
 

@@ -7,22 +7,6 @@
 namespace hogwild::daemon {
 namespace {
 
-/// Appends `text` as a JSON string. Also escapes DEL and U+0080 to U+009F, which JSON allows but a
-/// terminal may interpret as commands.
-void append_quoted(std::string& line, std::string_view text) {
-  std::string quoted;
-  http::append_quoted(quoted, text);
-  for (std::size_t i = 0; i < quoted.size(); ++i) {
-    const bool is_c1 = quoted[i] == '\xc2' && static_cast<unsigned char>(quoted[i + 1]) < 0xa0;
-    if (is_c1) ++i;  // The second UTF-8 byte equals the code point.
-    if (is_c1 || quoted[i] == '\x7f') {
-      line += fmt::format("\\u{:04x}", static_cast<unsigned char>(quoted[i]));
-    } else {
-      line += quoted[i];
-    }
-  }
-}
-
 bool needs_quotes(std::string_view text) {
   return text.empty() || text.find_first_of(" \"=\\") != std::string_view::npos ||
          http::to_printable(text) != text;
@@ -33,7 +17,7 @@ void append_value(std::string& line, const LogValue& value, bool is_json) {
       [&](const auto& held) {
         using Held = std::decay_t<decltype(held)>;
         if constexpr (std::same_as<Held, std::string_view>) {
-          is_json || needs_quotes(held) ? append_quoted(line, held) : void(line += held);
+          is_json || needs_quotes(held) ? http::append_quoted(line, held) : void(line += held);
         } else if constexpr (std::same_as<Held, double>) {
           const auto six_digits = http::parse_finite_double(fmt::format("{:.6g}", held));
           line += is_json ? http::format_shortest(held) : http::format_rounded(six_digits);

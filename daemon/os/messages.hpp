@@ -13,15 +13,21 @@
 #include <string_view>
 #include <utility>
 
+#include "http/util/strings.hpp"
+
 namespace hogwild::daemon {
 
 /// Prints formatted text to `stream` and ignores write errors, where fmt::print would throw: a full
 /// disk or a closed pipe must not abort training. If a command's result goes to standard output,
 /// main() checks that stream at exit.
+///
+/// The text may quote data, so control characters other than newlines and tabs are replaced. Only
+/// daemon/log/console.hpp sends escape sequences.
 template <typename... Arguments>
 void print_to(std::FILE* stream, fmt::format_string<Arguments...> format,
               Arguments&&... arguments) {
-  const std::string text = fmt::format(format, std::forward<Arguments>(arguments)...);
+  const std::string text =
+      http::to_printable_lines(fmt::format(format, std::forward<Arguments>(arguments)...));
   static_cast<void>(std::fwrite(text.data(), 1, text.size(), stream));
 }
 

@@ -155,6 +155,11 @@ OutputFile::~OutputFile() {
 
 std::expected<void, std::string> OutputFile::write(std::string_view content) {
   constexpr std::size_t kMinWritebackBytes = std::size_t{1} << 16U;
+  std::string printable;
+  if (target_.empty() && ::isatty(descriptor_) != 0) {
+    printable = http::to_printable_lines(content);
+    content = printable;
+  }
   const bool is_large = content.size() >= kMinWritebackBytes;
   while (!content.empty()) {
     const std::string_view chunk = content.substr(0, kMaxWriteBytes);

@@ -51,6 +51,7 @@ class OutputFile {
   /// Returns the path as given to open(), or `-` for standard output.
   [[nodiscard]] const std::filesystem::path& path() const { return path_; }
   /// Appends `content`. If standard output is a closed pipe, terminates the process with SIGPIPE.
+  /// A terminal gets no control characters other than newlines and tabs.
   [[nodiscard]] std::expected<void, std::string> write(std::string_view content);
   /// Returns the file descriptor, for random access or mmap. Returns nullopt if the output is
   /// sequential: standard output, a pipe, a device or a compressed file.

@@ -1,5 +1,7 @@
 #include "http/util/json.hpp"
 
+#include <fmt/format.h>
+
 namespace hogwild::http {
 
 namespace json = boost::json;
@@ -9,8 +11,18 @@ void append_quoted(std::string& out, std::string_view text) {
       text, [](char c) { return c >= 0x20 && c < 0x7f && c != '"' && c != '\\'; });
   if (needs_no_escaping) {  // The common case, which needs no temporary string.
     out.append(1, '"').append(text).append(1, '"');
-  } else {
-    out += json::serialize(json::string_view{sanitize_utf8(text)});
+    return;
+  }
+  // JSON allows DEL and U+0080 to U+009F, but a terminal may interpret them as commands.
+  const std::string quoted = json::serialize(json::string_view{sanitize_utf8(text)});
+  for (std::size_t i = 0; i < quoted.size(); ++i) {
+    const bool is_c1 = quoted[i] == '\xc2' && static_cast<unsigned char>(quoted[i + 1]) < 0xa0;
+    if (is_c1) ++i;  // The second UTF-8 byte equals the code point.
+    if (is_c1 || quoted[i] == '\x7f') {
+      out += fmt::format("\\u{:04x}", static_cast<unsigned char>(quoted[i]));
+    } else {
+      out += quoted[i];
+    }
   }
 }
 

@@ -6,7 +6,7 @@
 namespace hogwild::http {
 namespace {
 
-std::string sanitize(std::string_view text, bool replace_controls) {
+std::string sanitize(std::string_view text, bool replace_controls, std::string_view kept = {}) {
   namespace utf = boost::locale::utf;
   std::string out;
   out.reserve(text.size());
@@ -16,7 +16,7 @@ std::string sanitize(std::string_view text, bool replace_controls) {
     if (code_point == utf::illegal || code_point == utf::incomplete) {
       out += "\xef\xbf\xbd";
       next = first + 1;
-    } else if (replace_controls &&
+    } else if (replace_controls && !kept.contains(*first) &&
                (code_point < 0x20 || (code_point >= 0x7f && code_point < 0xa0))) {
       out += '?';
     } else {
@@ -49,6 +49,10 @@ std::string sanitize_utf8(std::string_view text) {
 
 std::string to_printable(std::string_view text) {
   return sanitize(text, /*replace_controls=*/true);
+}
+
+std::string to_printable_lines(std::string_view text) {
+  return sanitize(text, /*replace_controls=*/true, /*kept=*/"\n\t");
 }
 
 std::string clip_to_screen(std::string_view text, std::size_t width, std::size_t height) {

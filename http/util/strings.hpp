@@ -69,6 +69,8 @@ namespace hogwild::http {
 /// Returns `text` in a form that is safe to print on a terminal. Invalid UTF-8 becomes U+FFFD, and
 /// control characters (including newlines and U+0080 to U+009F) become "?".
 [[nodiscard]] std::string to_printable(std::string_view text);
+/// Returns `text` as to_printable() does, but keeps its newlines and tabs.
+[[nodiscard]] std::string to_printable_lines(std::string_view text);
 /// Returns the first `height` lines of `text`, each cut to `width` UTF-8 characters and ending with
 /// a newline.
 [[nodiscard]] std::string clip_to_screen(std::string_view text, std::size_t width,

@@ -3,6 +3,7 @@
 import csv
 import json
 import os
+import re
 import tempfile
 from collections.abc import Sequence
 from contextlib import ExitStack
@@ -40,11 +41,12 @@ class TrainingResult(NamedTuple):
 
 def read_feature_names(path: str | os.PathLike) -> dict[int, str]:
     """Return the names in a weight table (docs/formats.md), by zero-based feature."""
+    escape = re.compile(r"^'(?=[' \t\r\n]*[=+\-@])")  # keeps a spreadsheet from taking a name for a formula
     with open(path, newline="", encoding="utf-8", errors="replace") as file:
         lines = csv.reader(file)
         if next(lines, [])[:3] != ["id", "weight", "name"]:
             return {}
-        return {int(line[0]) - 1: line[2] for line in lines if line[2] and line[0] != "0"}
+        return {int(line[0]) - 1: escape.sub("", line[2]) for line in lines if line[2] and line[0] != "0"}
 
 
 def train(

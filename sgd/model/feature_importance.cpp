@@ -160,8 +160,9 @@ std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info) {
       if (weight[c] == 0.0) continue;
       append_number(id, out);
       append_number(weight[c], out += ',');
-      if (is_named) append_field(name, out += ',');
-      if (is_named || outputs > 1) append_field(output_name(model, c, info), out += ',');
+      if (is_named) append_field(escape_formula(name), out += ',');
+      if (is_named || outputs > 1)
+        append_field(escape_formula(output_name(model, c, info)), out += ',');
       if (is_named) out += ',';
       if (effect != nullptr) append_number(effect[c], out);
       if (number != nullptr) {

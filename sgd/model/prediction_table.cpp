@@ -60,7 +60,8 @@ class TableJoiner {
       for (const std::size_t field : fields)
         append(field == kNoField ? "" : records.fields()[field], out);
       std::string_view line = take_until(lines, '\n');
-      if (!predictor_.model().is_regression()) append(take_until(line, kUnitSeparator), out);
+      if (!predictor_.model().is_regression())
+        append(escape_formula(take_until(line, kUnitSeparator)), out);
       while (!line.empty()) append(format_score(take_until(line, kUnitSeparator)), out);
     }
     return out;

@@ -202,7 +202,7 @@ void DataLoader::on_loaded(std::expected<TrainingData, DataFailure> loaded,
       context_.log.log_sensitive(LogLevel::kEvaluations, "raw_data", "note", note);
     } else if (context_.options.log.prints_notes) {
       // On a terminal, the note overwrites the live status line.
-      if (::isatty(STDOUT_FILENO) != 0) print_to(stdout, "\r\x1b[K");  // Erase the live line.
+      if (terminal_size(STDOUT_FILENO)) redraw_line(stdout);  // Erase the live line.
       print_prose(stdout, note.text);
     }
   }

@@ -4,6 +4,7 @@
 #include <bit>
 #include <tuple>
 
+#include "sgd/base/decimal.hpp"
 #include "sgd/base/strings.hpp"
 #include "sgd/base/text_buffer.hpp"
 
@@ -287,6 +288,15 @@ CsvDialect detect_quoting(std::string_view head, char delimiter, bool is_whole) 
   }
   if (trial(Quoting::kNone).has_equal_widths) return {delimiter, Quoting::kNone};
   return {delimiter, Quoting::kStandard, true};  // Reading the records reports what is wrong.
+}
+
+std::string escape_formula(std::string_view name) {
+  // Skipping apostrophes tells an escaped name from one that already looked like it.
+  const std::size_t first = name.find_first_not_of("' \t\r\n");
+  const bool is_formula = first != kNotFound && std::string_view("=+-@").contains(name[first]) &&
+                          name.find_first_not_of("+-") != kNotFound &&
+                          !parse_number<double>(name.substr(name.starts_with('+') ? 1 : 0));
+  return std::string(is_formula ? "'" : "").append(name);
 }
 
 void append_field(std::string_view field, std::string& out, char delimiter) {

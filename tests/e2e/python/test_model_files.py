@@ -98,6 +98,12 @@ def test_python_reads_a_model_of_a_spreadsheet():
     assert_predicts_as_the_program(loaded, "m.bin", X, sep=";", decimal=",")
 
 
+def test_names_that_look_like_formulas_come_back_unchanged():
+    table = X[["review"]].assign(**{"=a": X.review, "'=a": X.review, "'a": X.review})
+    names = HogwildClassifier().fit(table, TARGETS["two classes"]).coef_names_
+    assert {"=a:great", "'=a:great", "'a:great"} <= set(names)
+
+
 def test_a_model_of_a_table_of_numbers_reads_files_of_that_table():
     table = pd.DataFrame(MATRIX + 50, columns=list("abcd")).assign(e=MATRIX[:, 0] > 1)
     for fit_intercept in True, False:
