@@ -15,7 +15,7 @@ namespace hogwild::daemon {
 /// The metadata that a node gossips in its membership profile. The membership protocol treats the
 /// encoded form as opaque bytes.
 struct MemberMeta {
-  /// The maximum length of `http`. encode_meta() truncates a longer string.
+  /// The maximum length of `http`.
   static constexpr std::size_t kMaxHttpBytes = 72;
   /// The maximum length of `version`. encode_meta() truncates a longer string.
   static constexpr std::size_t kMaxVersionBytes = 32;
@@ -34,10 +34,9 @@ struct MemberMeta {
   }
 };
 
-/// Encodes a node's metadata for its membership profile. Truncates strings that are too long.
-/// REQUIRES: meta.keys.size() <= kMaxKeys.
+/// Encodes a node's metadata for its membership profile. Truncates a long version.
+/// REQUIRES: meta.keys.size() <= kMaxKeys, and meta.http.size() <= kMaxHttpBytes.
 [[nodiscard]] inline std::vector<std::byte> encode_meta(MemberMeta meta) {
-  meta.http = meta.http.substr(0, MemberMeta::kMaxHttpBytes);
   meta.version = meta.version.substr(0, MemberMeta::kMaxVersionBytes);
   return sgd::encode(meta);
 }

@@ -355,6 +355,10 @@ void NodeCore::route(sgd::RunOutbox& actions, Instant now, NodeOutbox& out) {
   // Use only half of the budget, because another peer may also request retransmissions.
   std::size_t repair_budget = congestion_.repair_budget(now) / 2;
   for (sgd::PeerDatagram& datagram : actions.datagrams) {
+    if (datagram.bytes.empty()) {
+      out.run_events.push_back(sgd::notice::InvalidObject{sgd::PeerId(self_), "datagram"});
+      continue;
+    }
     if (is_repair(datagram)) {
       if (datagram.bytes.size() > repair_budget) continue;  // The nack will be repeated.
       repair_budget -= datagram.bytes.size();

@@ -254,6 +254,15 @@ void Node::handle(const sgd::notice::DigestMismatch& notice) {
        {"hint", "the same deltas gave different sums; this is a bug or a hardware fault"}});
 }
 
+void Node::handle(const sgd::notice::InvalidObject& notice) {
+  if (Clock::now() < next_invalid_object_warning_at_) return;
+  next_invalid_object_warning_at_ = Clock::now() + std::chrono::minutes(1);
+  context_.log.warning("invalid_object",
+                       {{"kind", notice.kind},
+                        {"from", name_of(notice.source)},
+                        {"reason", "it is damaged, or exceeds a limit of the protocol"}});
+}
+
 void Node::handle(const sgd::notice::SumOverflowed& notice) {
   context_.log.warning(
       "overflow",

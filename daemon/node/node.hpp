@@ -121,6 +121,7 @@ class Node {
   void handle(const sgd::notice::LeaderBypassed& notice);
   void handle(const sgd::notice::WorkLost& notice);
   void handle(const sgd::notice::DigestMismatch& notice);
+  void handle(const sgd::notice::InvalidObject& notice);
   void handle(const sgd::notice::SumOverflowed& notice);
   void handle(const sgd::notice::RoundCommitted& notice);
   void handle(const sgd::notice::CoordinatorChanged& notice);
@@ -154,6 +155,7 @@ class Node {
   std::chrono::nanoseconds suspended_time_;  ///< The host's total suspend time, as last noticed.
   NodeOutbox spare_outbox_;  ///< Swapped with the outbox while draining, to reuse its memory.
   std::uint64_t logged_updates_ = 0;  ///< The update count of the last logged evaluation.
+  Instant next_invalid_object_warning_at_{};
 };
 
 }  // namespace hogwild::daemon

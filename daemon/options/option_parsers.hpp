@@ -298,6 +298,8 @@ inline ParseResult<void> add_class_weight(const OptionSpec&, std::string_view te
 inline ParseResult<void> set_labels(const OptionSpec&, std::string_view text, Options& values) {
   std::vector<float>& labels = values.learn.schema.labels;
   if (auto numbers = sgd::DeclaredSchema::parse_labels(text); numbers && !numbers->empty()) {
+    if (std::max(-numbers->front(), numbers->back()) > sgd::kMaxClassLabel)
+      return std::unexpected("expected classes from -16777215 to 16777215");
     labels = std::move(*numbers);
     return {};
   }

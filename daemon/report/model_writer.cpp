@@ -29,6 +29,7 @@ constexpr std::chrono::milliseconds kStopPollInterval{50};
 std::expected<std::filesystem::path, std::string> write_rescue_copy(const sgd::LinearModel& model,
                                                                     const std::string& name) {
   const std::string bytes = sgd::to_binary(model);
+  if (bytes.empty()) return std::unexpected(sgd::kUnwritableModel);
   std::string first_error;
   // TMPDIR is often on the disk that is full.
   const std::filesystem::path directories[] = {temporary_directory(), "/tmp", "/dev/shm"};

@@ -160,7 +160,11 @@ std::expected<void, std::string> validate_model_path(const std::filesystem::path
 }
 
 sgd::WriteResult write_model(OutputFile& file, const sgd::LinearModel& model, unsigned threads) {
-  if (file.path().extension() == ".bin") return file.commit(sgd::to_binary(model));
+  if (file.path().extension() == ".bin") {
+    const std::string bytes = sgd::to_binary(model);
+    if (bytes.empty()) return std::unexpected(file.path().string() + ": " + sgd::kUnwritableModel);
+    return file.commit(bytes);
+  }
   const auto valid = validate_model_path(file.path(), model.feature_count, model.output_count());
   if (!valid) return std::unexpected(valid.error());
   int cause = 0;  // Each thread has its own errno.

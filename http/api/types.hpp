@@ -161,11 +161,12 @@ struct SamplingInfo {
 };
 BOOST_DESCRIBE_STRUCT(SamplingInfo, (), (epochs, blocks, missed_blocks, repeated_blocks))
 
+inline constexpr std::size_t kMaxStopReasonBytes = 200;
 /// Returns true if `text` is acceptable as a user's reason for stopping a run: 1 to 200 bytes of
 /// valid UTF-8 without control characters.
 [[nodiscard]] inline bool is_valid_stop_reason(std::string_view text) {
-  return !text.empty() && text.size() <= 200 && std::ranges::none_of(text, is_control) &&
-         sanitize_utf8(text) == text;
+  return !text.empty() && text.size() <= kMaxStopReasonBytes &&
+         std::ranges::none_of(text, is_control) && sanitize_utf8(text) == text;
 }
 
 /// The progress and the latest metrics of the run: the `training` field of `GET /v1/status`. One

@@ -15,10 +15,14 @@ namespace hogwild::sgd {
 ///
 /// A record type provides `code(Codec&, Record&, context...)`, which lists its fields in order with
 /// their limits and checks. encode() runs that function to write, and decode() runs it to read.
-/// Limits and checks apply only when reading. After the first failure, all fields read as zero and
-/// no further check runs.
+/// Both directions apply the same limits and checks, so whatever encodes also decodes. After the
+/// first failure, all fields read as zero and no further check runs.
 class Codec {
  public:
+  /// The limit of a field whose size the user or the data determine. Reading is safe without a
+  /// tighter one, because it allocates only for elements that the input contains.
+  static constexpr std::uint64_t kAnySize = ByteReader::kMaxCounter;
+
   /// Creates a Codec that writes records without modifying them. `writer` must outlive it.
   explicit Codec(ByteWriter& writer) : writer_(&writer) {}
   /// Creates a Codec that reads records. `reader` must outlive it.
@@ -26,12 +30,12 @@ class Codec {
 
   /// Returns true if this Codec deserializes, and false if it serializes.
   [[nodiscard]] bool is_reading() const { return reader_ != nullptr; }
-  /// Returns false once reading has failed. Writing never fails.
-  [[nodiscard]] bool ok() const { return !is_reading() || reader_->ok(); }
-  /// Rejects the input if `predicate()` is false. The predicate runs only when reading, and only if
-  /// all earlier limits and checks passed, so it may rely on them.
+  /// Returns false once a limit or a check has failed.
+  [[nodiscard]] bool ok() const { return is_reading() ? reader_->ok() : is_writable_; }
+  /// Rejects the record if `predicate()` is false. The predicate runs only if all earlier limits
+  /// and checks passed, so it may rely on them. It must not modify a record that is being written.
   void check(const auto& predicate) {
-    if (is_reading() && ok() && !predicate()) reader_->fail();
+    if (ok()) require(predicate());
   }
 
   /// Writes the constant `type` (a one-byte message tag), or reads it and rejects any other value.
@@ -49,24 +53,25 @@ class Codec {
       (writer_->raw(std::span<const T>(&values, 1)), ...);
     }
   }
-  /// Writes or reads `value` as a varint. Reading rejects values above `max`.
+  /// Writes or reads `value` as a varint. Rejects values above `max`.
   template <typename T>
   void bounded(T& value, auto max) {
-    if (!is_reading()) return writer_->varint(static_cast<std::uint64_t>(value));
-    const std::uint64_t read = reader_->varint();
-    check([&] { return read <= static_cast<std::uint64_t>(max); });
-    value = static_cast<T>(ok() ? read : 0);
+    const std::uint64_t number =
+        is_reading() ? reader_->varint() : static_cast<std::uint64_t>(value);
+    require(number <= static_cast<std::uint64_t>(max));
+    if (!is_reading()) return writer_->varint(number);
+    value = static_cast<T>(ok() ? number : 0);
   }
-  /// Writes or reads each value as a varint. Reading rejects values above ByteReader::kMaxCounter.
+  /// Writes or reads each value as a varint. Rejects values above ByteReader::kMaxCounter.
   void counter(std::same_as<std::uint64_t> auto&... values) {
     (bounded(values, ByteReader::kMaxCounter), ...);
   }
-  /// Writes or reads `value` as a zigzag varint. Reading rejects values outside [-max, max].
+  /// Writes or reads `value` as a zigzag varint. Rejects values outside [-max, max].
   void zigzag(std::int32_t& value, std::int32_t max) {
-    if (!is_reading()) return writer_->zigzag(value);
-    const std::int64_t read = reader_->zigzag();
-    check([&] { return -max <= read && read <= max; });
-    value = static_cast<std::int32_t>(ok() ? read : 0);
+    const std::int64_t number = is_reading() ? reader_->zigzag() : value;
+    require(-max <= number && number <= max);
+    if (!is_reading()) return writer_->zigzag(number);
+    value = static_cast<std::int32_t>(ok() ? number : 0);
   }
   /// Writes or reads up to 8 bools or optionals as one byte, lowest bit first. An optional's bit
   /// records whether it has a value; the caller codes that value separately.
@@ -82,10 +87,10 @@ class Codec {
     ((set(bits, (byte & 1U) != 0), byte >>= 1U), ...);
     check([&] { return byte == 0; });
   }
-  /// Writes or reads the bytes of a vector or string without a length prefix. When reading, `count`
-  /// gives the number of elements.
+  /// Writes or reads a vector or string of exactly `count` elements, without a length prefix.
   template <typename Values>
   void raw(Values& values, std::uint64_t count) {
+    require(is_reading() || values.size() == count);
     if (!is_reading()) return writer_->raw(std::span(std::as_const(values)));
     values = reader_->raw<Values>(count);
   }
@@ -115,6 +120,11 @@ class Codec {
   }
   friend void code(Codec& codec, std::uint64_t& count) { codec.counter(count); }
 
+  void require(bool is_valid) {
+    if (is_valid) return;
+    is_writable_ = false;
+    if (is_reading()) reader_->fail();
+  }
   static void set(bool& flag, bool is_set) { flag = is_set; }
   static void set(auto& optional, bool is_set) {
     if (is_set) optional.emplace();
@@ -127,23 +137,26 @@ class Codec {
 
   ByteWriter* writer_ = nullptr;
   ByteReader* reader_ = nullptr;
+  bool is_writable_ = true;
 };
 
 /// Serializes `record` with its `code()` function and appends the bytes to `out`. `context` is
-/// passed on to that function.
+/// passed on to that function. Returns false if decode() would reject the record.
 template <typename Record>
-void encode_into(Bytes& out, const Record& record, const auto&... context) {
+bool encode_into(Bytes& out, const Record& record, const auto&... context) {
   ByteWriter writer(out);
   Codec codec(writer);
   code(codec, const_cast<Record&>(record), context...);  // a writing Codec only reads it
+  return codec.ok();
 }
 
 /// Serializes `record` with its `code()` function and returns the bytes. `context` is passed on to
-/// that function.
+/// that function. Returns no bytes if decode() would reject the record. That is no assertion,
+/// because records also hold values from other nodes.
 template <typename Record>
 [[nodiscard]] Bytes encode(const Record& record, const auto&... context) {
   Bytes bytes;
-  encode_into(bytes, record, context...);
+  if (!encode_into(bytes, record, context...)) return {};
   return bytes;
 }
 

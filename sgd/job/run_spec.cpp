@@ -16,9 +16,7 @@
 namespace hogwild::sgd {
 namespace {
 
-constexpr std::size_t kMaxFeatureNamesBytes = std::size_t{1} << 28U;  // enough for 2²⁰ names
-constexpr std::size_t kMaxRecipeBytes = std::size_t{1} << 29U;        // enough for 2²⁴ features
-constexpr double kMaxRunSeconds = 1e9;                                // about 30 years
+constexpr double kMaxRunSeconds = 1e9;  // about 30 years
 /// The largest 0-based feature id.
 constexpr std::uint32_t kMaxZeroBasedFeatureId = DeclaredSchema::kMaxFeatures - 1;
 
@@ -54,9 +52,19 @@ std::size_t RunSpec::max_trainers() const {
 }
 
 bool are_valid_feature_ids(std::vector<std::uint32_t> features) {
-  std::ranges::sort(features);
-  return std::ranges::adjacent_find(features) == features.end() &&
-         (features.empty() || features.back() <= kMaxZeroBasedFeatureId);
+  const std::uint32_t last = features.empty() ? 0 : std::ranges::max(features);
+  if (last > kMaxZeroBasedFeatureId) return false;
+  // Every checkpoint runs this check, so sort only if a bitmap would be much larger than the ids.
+  if (last / 64 > features.size()) {
+    std::ranges::sort(features);
+    return std::ranges::adjacent_find(features) == features.end();
+  }
+  std::vector<bool> is_seen(last + 1);
+  for (const std::uint32_t feature : features) {
+    if (is_seen[feature]) return false;
+    is_seen[feature] = true;
+  }
+  return true;
 }
 
 std::uint64_t count_segment_rows(const std::vector<SegmentSummary>& segments) {
@@ -206,8 +214,8 @@ void code(Codec& codec, RunSpec& spec) {
   code_job(codec, spec.job);
   code(codec, spec.constants);
   codec.array(spec.initial_members, kMaxInitialMembers);
-  codec.array(spec.recipe, kMaxRecipeBytes);
-  codec.array(spec.feature_names, kMaxFeatureNamesBytes);
+  codec.array(spec.recipe, Codec::kAnySize);
+  codec.array(spec.feature_names, Codec::kAnySize);
   codec.array(spec.prior_preconditioner, DeclaredSchema::kMaxFeatures);
   codec.check([&] {
     const auto is_valid_entry = [](float preconditioner) {

@@ -13,7 +13,6 @@ namespace {
 
 using Items = std::vector<std::pair<std::string, std::string>>;
 
-constexpr std::size_t kMaxSettingBytes = 4096;
 constexpr std::size_t kMaxSettingCount = 64;
 constexpr double kMaxPenalty = 1e6;  // the command line's limit for --lambda and --l1
 
@@ -50,7 +49,8 @@ bool assign_if_parsed(auto parsed, auto& value) {
 }
 
 bool parse_setting(std::string_view text, std::string& value) {
-  return (value = text).size() <= kMaxSettingBytes;
+  value = text;
+  return true;
 }
 bool parse_setting(std::string_view text, bool& flag) {
   return (flag = text == "true") || text == "false";
@@ -179,10 +179,10 @@ std::optional<std::uint64_t> RunSettings::init_rows() const {
 
 void code(Codec& codec, RunSettings& settings) {
   Items items = codec.is_reading() ? Items() : settings.items();
-  codec.string_pairs(items, kMaxSettingCount, kMaxSettingBytes);
+  codec.string_pairs(items, kMaxSettingCount, Codec::kAnySize);
   codec.check([&] {
     const auto read = RunSettings::from_items(items);
-    if (read) settings = *read;
+    if (read && codec.is_reading()) settings = *read;
     return read && std::max(read->lambda, read->l1) <= kMaxPenalty;
   });
 }

@@ -84,7 +84,9 @@ bool is_finite(double value) { return std::isfinite(value); }
 
 bool has_valid_labels(const LinearModel& model) {
   if (model.loss && is_regression(*model.loss)) return model.labels.empty() && !model.is_multilabel;
-  const auto is_exact = [](float label) { return std::abs(label) < 0x1p24F; };  // false for NaN
+  const auto is_exact = [](float label) {
+    return std::abs(label) <= kMaxClassLabel;
+  };  // false for NaN
   std::vector<float> labels = model.labels;
   if (labels.size() < 2 || !std::ranges::all_of(labels, is_exact)) return false;
   std::ranges::sort(labels);
@@ -128,16 +130,17 @@ void code_weights(Codec& codec, const BinaryHeader& header, std::vector<double>&
   for (const std::uint64_t word : present) count += static_cast<std::uint64_t>(std::popcount(word));
   codec.raw(values, count);
   codec.check([&] { return std::ranges::all_of(values, is_finite); });
-  if (!codec.is_reading() || !codec.ok()) return;
-
-  weights.resize(header.cells());
-  auto value = values.begin();
-  for (std::size_t i = 0; i < present.size(); ++i) {
-    for (std::uint64_t word = present[i]; word != 0; word &= word - 1) {
-      weights[i * 64 + static_cast<std::size_t>(std::countr_zero(word))] = *value++;
+  if (codec.is_reading() && codec.ok()) {
+    weights.resize(header.cells());
+    auto value = values.begin();
+    for (std::size_t i = 0; i < present.size(); ++i) {
+      for (std::uint64_t word = present[i]; word != 0; word &= word - 1) {
+        weights[i * 64 + static_cast<std::size_t>(std::countr_zero(word))] = *value++;
+      }
     }
   }
-  for (std::size_t i = 0; i < weights.size(); i += header.outputs) {
+  codec.check([&] { return weights.size() == header.cells(); });
+  for (std::size_t i = 0; i < weights.size() && codec.ok(); i += header.outputs) {
     const auto feature_weights = std::span(weights).subspan(i, header.outputs);
     codec.check([&] { return std::ranges::count(feature_weights, 0.0) < header.outputs; });
   }
@@ -206,6 +209,7 @@ std::string compute_model_digest(const LinearModel& model) {
 
 std::string to_binary(const LinearModel& model) {
   const Bytes content = encode(model);
+  if (content.empty()) return {};
   std::string file;
   file.reserve(content.size() + sizeof(std::uint64_t));
   file.append(reinterpret_cast<const char*>(content.data()), content.size());

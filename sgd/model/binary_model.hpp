@@ -36,7 +36,10 @@ namespace hogwild::sgd {
 // nonzero weight. A forged header cannot make the reader allocate more than 64 times the file size.
 
 /// Serializes `model` in hogwild's binary model format. Equal models give equal bytes.
+/// The result is empty if parse_binary() would reject the model; see kUnwritableModel.
 [[nodiscard]] std::string to_binary(const LinearModel& model);
+/// The error message for a model that to_binary() refuses.
+inline constexpr char kUnwritableModel[] = "the model has values that a model file cannot hold";
 /// Returns the digest that identifies `model`: a checksum of to_binary(), as 16 hexadecimal digits.
 [[nodiscard]] std::string compute_model_digest(const LinearModel& model);
 

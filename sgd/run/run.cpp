@@ -200,6 +200,7 @@ void Run::on_datagram(PeerId from, std::span<const std::byte> payload, Instant n
       return;
   }
   local_.peers().record_rejection(from, Rejection::kBadMessage);
+  out.events.push_back(notice::InvalidObject{from, "datagram"});
 }
 
 void Run::on_delta(PeerId from, std::span<const std::byte> payload, Instant now, RunOutbox& out) {

@@ -31,6 +31,7 @@ void append_slice(const std::vector<VersionVectorEntry>& entries, std::size_t co
 Heartbeat to_job_offer(Heartbeat heartbeat, const JobStatement& job) {
   heartbeat.replaces_receivers_run = true;
   heartbeat.job = job;
+  heartbeat.stop.reset();
   heartbeat.recent_rows.clear();
   heartbeat.version_vector.clear();
   return heartbeat;

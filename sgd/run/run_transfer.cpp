@@ -94,7 +94,8 @@ RunJob Run::make_snapshot_decoder(FetchResult fetched) {
     const std::size_t size = std::exchange(bytes, Bytes()).size();
     const PeerId from = fetched.from;
     if (!snapshot) {
-      return [this, from](Instant now, RunOutbox&) {
+      return [this, from, size](Instant now, RunOutbox& out) {
+        if (size > 0) out.events.push_back(notice::InvalidObject{from, "snapshot"});
         ++snapshots_.failed_total;
         local_.peers().record_response(from, false, now);
         // Two members that each aim at the other's run refuse each other's requests. Both decide
@@ -122,9 +123,11 @@ RunJob Run::make_summary_decoder(FetchResult fetched) {
   return [this, fetched = std::move(fetched), data = local_.data(),
           settings = local_.settings()]() mutable -> JobCompletion {
     const PeerId from = fetched.from;
+    const bool has_arrived = fetched.size() > 0;
     auto summary = decode<DataSummary>(concatenate(std::move(fetched.parts)));
     if (!summary || !data->summary) {
-      return [this, from](Instant now, RunOutbox&) {
+      return [this, from, is_invalid = has_arrived && !summary](Instant now, RunOutbox& out) {
+        if (is_invalid) out.events.push_back(notice::InvalidObject{from, "data summary"});
         local_.peers().record_response(from, false, now);
       };
     }
@@ -147,10 +150,12 @@ template <typename Object>
 RunJob Run::make_decoder(FetchResult fetched) {
   return
       [this, fetched = std::move(fetched), spec = run_->shared_spec()]() mutable -> JobCompletion {
-        return [this, from = fetched.from, run = spec->id,
+        const bool has_arrived = fetched.size() > 0;
+        return [this, has_arrived, from = fetched.from, run = spec->id,
                 object = decode<Object>(concatenate(std::move(fetched.parts)), *spec)](
                    Instant now, RunOutbox& out) mutable {
           if (run != run_->spec().id) return;
+          if (!object && has_arrived) out.events.push_back(notice::InvalidObject{from, "result"});
           if (!object) return local_.peers().record_response(from, false, now);
           on_fetched(std::move(*object), from, now, out);
         };
@@ -241,13 +246,14 @@ std::expected<Bytes, Unavailable> Run::serialize(const ChunkRequest& request, In
   if (!can_serve(kind) || (kind != TransferKind::kDataSummary && request.run != run_->spec().id))
     return std::unexpected(Unavailable::kAbsent);
   Bytes bytes;
-  if (estimate_bytes(kind) <= options().max_inline_bytes) {
-    bytes = try_make_encoder(kind, now)();
-  } else if (Encoding& encoding = encodings_[kind]; encoding.bytes) {
+  if (estimate_bytes(kind) <= options().max_inline_bytes) bytes = try_make_encoder(kind, now)();
+  if (bytes.empty()) {  // A job encodes a large object, and reports an invalid one.
+    if (!encodings_[kind].bytes) {
+      local_.ticks().wake_at(now);
+      return std::unexpected(Unavailable::kBusy);
+    }
     bytes = std::move(*encodings_.extract(kind).mapped().bytes);
-  } else {
-    local_.ticks().wake_at(now);
-    return std::unexpected(Unavailable::kBusy);
+    if (bytes.empty()) return std::unexpected(Unavailable::kAbsent);
   }
   if (kind == TransferKind::kSnapshot) {
     ++snapshots_.sent_total;
@@ -272,9 +278,13 @@ void Run::continue_encodings(Instant now, RunOutbox& out) {
     encoding.has_started = true;
     const RunId run = run_ ? run_->spec().id : 0;
     out.jobs.emplace_back([this, kind = kind, run, encoder = std::move(encoder)]() mutable {
-      return JobCompletion([this, kind, run, bytes = encoder()](Instant at, RunOutbox&) mutable {
-        if (run == (run_ ? run_->spec().id : 0)) encodings_[kind] = {true, std::move(bytes), at};
-      });
+      return JobCompletion(
+          [this, kind, run, bytes = encoder()](Instant at, RunOutbox& later) mutable {
+            if (bytes.empty())
+              later.events.push_back(notice::InvalidObject{local_.id(), "transfer"});
+            if (run == (run_ ? run_->spec().id : 0))
+              encodings_[kind] = {true, std::move(bytes), at};
+          });
     });
   }
 }

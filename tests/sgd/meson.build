@@ -16,6 +16,7 @@ sgd_learning_tests += files('learn/tsan_timed_lock.cpp')
 
 # Jobs, and the protocol of a run.
 sgd_run_tests = files(
+  'base/codec_test.cpp',
   'sampling/block_counts_test.cpp', 'sampling/block_sampler_test.cpp', 'sampling/sampling_test.cpp',
   'job/data_summary_test.cpp', 'job/defaults_test.cpp', 'job/divergence_test.cpp', 'job/repeated_work_test.cpp',
   'job/stages_test.cpp', 'job/statement_test.cpp',

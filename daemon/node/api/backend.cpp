@@ -14,6 +14,7 @@
 #include "daemon/report/run_report.hpp"
 #include "http/util/json.hpp"
 #include "sgd/job/export_model.hpp"
+#include "sgd/job/stages/stop_rule.hpp"
 #include "sgd/model/binary_model.hpp"
 
 namespace hogwild::daemon {
@@ -197,7 +198,11 @@ void NodeBackend::start_next_export() {
 http::ApiResult<std::string> NodeBackend::format_model(const ModelSource& source,
                                                        http::ModelFormat format) {
   const sgd::LinearModel model = source.build();
-  if (format == http::ModelFormat::kBinary) return sgd::to_binary(model);
+  if (format == http::ModelFormat::kBinary) {
+    std::string bytes = sgd::to_binary(model);
+    if (bytes.empty()) return api_error(ApiError::kConflict, sgd::kUnwritableModel);
+    return bytes;
+  }
   if (format != http::ModelFormat::kLiblinear)
     return sgd::to_weights_csv(model, sgd::make_feature_info(model, *source.spec));
   const auto valid = sgd::validate_liblinear_size(model.feature_count, model.output_count());
@@ -269,7 +274,12 @@ http::ApiResult<void> NodeBackend::request_stop(std::string_view reason) {
   }
   if (context_.is_leaving)
     return api_error(ApiError::kConflict, "this node is leaving; ask another node");
-  context_.call_run(&sgd::Run::request_stop, std::string(reason));
+  static_assert(http::kMaxStopReasonBytes <= sgd::StopOrder::kMaxReasonBytes);
+  // These two reasons decide the outcome, which a user's words must not do.
+  const bool is_reserved =
+      reason == sgd::stop_reason::kOverflow || reason == sgd::stop_reason::kInterrupted;
+  context_.call_run(&sgd::Run::request_stop,
+                    std::string(is_reserved ? "requested: " : "").append(reason));
   return {};
 }
 

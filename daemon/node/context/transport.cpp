@@ -71,6 +71,9 @@ void Transport::find_advertised_address() {
 
 Bytes Transport::member_meta(const KeyRing& keys) const {
   MemberMeta meta{context_.options.http.text(), std::string(version())};
+  // Clients replace the wildcard by the gossip address.
+  if (meta.http.size() > MemberMeta::kMaxHttpBytes)
+    meta.http = HostPort{"0.0.0.0", context_.options.http.port}.text();
   for (const ClusterKey& key : keys) meta.keys.push_back(key.id);
   meta.has_upload_url =
       !context_.options.upload.empty() && context_.options.mode != NodeMode::kIdle;

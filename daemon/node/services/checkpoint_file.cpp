@@ -38,6 +38,7 @@ std::filesystem::path checkpoint_path(const std::filesystem::path& state_directo
 std::expected<std::size_t, std::string> write_checkpoint(const std::filesystem::path& path,
                                                          std::string_view cluster,
                                                          std::span<const std::byte> content) {
+  if (content.empty()) return std::unexpected("the state of the run cannot be encoded");
   std::string text(kMagic);
   text.resize(kHeaderBytes);
   text.append(cluster).append(reinterpret_cast<const char*>(content.data()), content.size());

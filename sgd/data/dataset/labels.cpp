@@ -66,7 +66,6 @@ Result<void> validate_single_labels(const Dataset& dataset, const std::string& e
 }
 
 Result<LabelEncoding> find_classes(const Dataset& dataset) {
-  constexpr float kFirstInexact = 0x1p24F;  // from here on, distinct integers may be equal floats
   const bool is_multilabel = !dataset.extra_labels.empty();
   const Result<void> checked =
       is_multilabel ? Result<void>() : validate_single_labels(dataset, "a class");
@@ -78,12 +77,12 @@ Result<LabelEncoding> find_classes(const Dataset& dataset) {
     if (std::exchange(known, label) == label) return false;
     const auto at = std::ranges::lower_bound(classes, label);
     if (at != classes.end() && *at == label) return false;
-    if (classes.size() == kMaxOutputs || std::abs(label) >= kFirstInexact) return true;
+    if (classes.size() == kMaxOutputs || std::abs(label) > kMaxClassLabel) return true;
     classes.insert(at, label + 0.0F);  // −0 becomes 0
     return false;
   };
   if (const auto bad = find_label(dataset, cannot_add)) {
-    if (std::abs(bad->label) < kFirstInexact) return too_many_labels_error(dataset, *bad);
+    if (std::abs(bad->label) <= kMaxClassLabel) return too_many_labels_error(dataset, *bad);
     return row_error(dataset, bad->row,
                      fmt::format("label {}; expected classes from -16777215 to 16777215{}",
                                  format_label(bad->label), kRegressionHint));

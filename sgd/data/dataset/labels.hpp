@@ -17,6 +17,8 @@ namespace hogwild::sgd {
 
 /// The maximum number of outputs of a model, and thus of distinct classes or labels.
 inline constexpr std::uint32_t kMaxOutputs = 65'536;
+/// The largest magnitude of a class label. Beyond it, distinct integers may be equal floats.
+inline constexpr float kMaxClassLabel = 16'777'215;
 /// The maximum number of weights (features × outputs) in a model.
 inline constexpr std::uint64_t kMaxCells = std::uint64_t{1} << 31U;
 

@@ -37,7 +37,7 @@ std::string ClassWeightSetting::to_string() const {
 }
 
 std::expected<void, std::string> ClassWeightSetting::add(std::string_view text) {
-  ClassWeightSetting updated = *this;
+  decltype(by_label) added;
   if (text == kBalanced) {
     if (!by_label.empty())
       return std::unexpected("balanced cannot be combined with LABEL=WEIGHT; use only one of them");
@@ -63,14 +63,11 @@ std::expected<void, std::string> ClassWeightSetting::add(std::string_view text) 
       return std::unexpected("balanced cannot be combined with LABEL=WEIGHT; use only one of them");
     std::string label(item.substr(0, equals));
     if (parse_finite_float(label, number)) label = format_label(number);
-    if (!updated.by_label.emplace(label, weight).second) {
+    if (by_label.contains(label) || !added.emplace(label, weight).second) {
       return std::unexpected("label " + label + " has more than one weight; list each label once");
     }
   }
-  if (updated.to_string().size() > kMaxTextBytes) {
-    return std::unexpected("the list of weights is longer than 4096 bytes; list fewer labels");
-  }
-  *this = std::move(updated);
+  by_label.merge(added);
   return {};
 }
 

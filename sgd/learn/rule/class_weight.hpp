@@ -26,8 +26,6 @@ struct ClassWeight {
 struct ClassWeightSetting {
   /// The largest weight that a label may have.
   static constexpr float kMaxWeight = 1e6F;
-  /// The maximum length of to_string(), which is sent to other nodes in the run's settings.
-  static constexpr std::size_t kMaxTextBytes = 4096;
 
   bool is_balanced = false;  ///< True if weights are inversely proportional to class sizes.
   /// The weights by label name or formatted number. Labels that are not listed have the weight 1.

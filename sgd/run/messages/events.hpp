@@ -117,6 +117,11 @@ struct WorkLost {
 struct DigestMismatch {
   PeerId peer;
 };
+/// An object from `source` does not decode. If `source` is this member, it does not encode.
+struct InvalidObject {
+  PeerId source;
+  const char* kind;  ///< For example "snapshot".
+};
 /// The gradient sum of the feature with the 0-based id `feature` overflowed.
 struct SumOverflowed {
   std::uint32_t feature;
@@ -140,13 +145,15 @@ struct CoordinatorLost {
 }  // namespace notice
 
 /// A command or a notice from Run to its caller.
-using RunEvent = std::variant<
-    command::ComputeStatistics, command::IndexRows, command::ObtainRows, command::StartWorkers,
-    command::StopWorkers, command::Evaluate, command::ExportModel, command::LeaveRefused,
-    command::LeaveOverflowed, command::LeaveTimedOut, command::BeginNextJob, notice::RunEntered,
-    notice::RunAbandoned, notice::RunIgnored, notice::DataMissing, notice::ShardLost,
-    notice::HistoryChanged, notice::StopOrdered, notice::StateConfirmed, notice::FellBehind,
-    notice::LeaderBypassed, notice::WorkLost, notice::DigestMismatch, notice::SumOverflowed,
-    notice::RoundCommitted, notice::CoordinatorChanged, notice::CoordinatorLost>;
+using RunEvent =
+    std::variant<command::ComputeStatistics, command::IndexRows, command::ObtainRows,
+                 command::StartWorkers, command::StopWorkers, command::Evaluate,
+                 command::ExportModel, command::LeaveRefused, command::LeaveOverflowed,
+                 command::LeaveTimedOut, command::BeginNextJob, notice::RunEntered,
+                 notice::RunAbandoned, notice::RunIgnored, notice::DataMissing, notice::ShardLost,
+                 notice::HistoryChanged, notice::StopOrdered, notice::StateConfirmed,
+                 notice::FellBehind, notice::LeaderBypassed, notice::WorkLost,
+                 notice::DigestMismatch, notice::InvalidObject, notice::SumOverflowed,
+                 notice::RoundCommitted, notice::CoordinatorChanged, notice::CoordinatorLost>;
 
 }  // namespace hogwild::sgd

@@ -57,7 +57,7 @@ struct StopOrder {
   PeerId peer = 0;            ///< The member that issued the order.
   std::string reason;         ///< For example "epochs" or "max_time"; at most kMaxReasonBytes.
 
-  static constexpr std::size_t kMaxReasonBytes = 40;
+  static constexpr std::size_t kMaxReasonBytes = 200;
   /// The reason if a run ends because its last member leaves.
   static constexpr const char* kInterrupted = stop_reason::kInterrupted.data();
   /// Returns true if this order takes precedence over `other`.

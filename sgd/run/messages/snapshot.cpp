@@ -58,8 +58,8 @@ static void code(Codec& codec, Metrics& metrics, const RunSpec& spec) {
   codec.counter(metrics.rows);
   if (metrics.rows == 0) return;
   codec.flags(metrics.is_multilabel);
-  codec.list(metrics.labels, kMaxOutputs);
-  codec.array(metrics.unseen, kMaxOutputs);
+  codec.list(metrics.labels, Codec::kAnySize);
+  codec.array(metrics.unseen, Codec::kAnySize);
   codec.list(metrics.confusion, kMaxConfusionClasses * kMaxConfusionClasses);
   codec.fixed(metrics.roc_auc, metrics.log_loss, metrics.regression.rmse, metrics.regression.mae,
               metrics.regression.r2, metrics.regression.mean_rmse, metrics.regression.mean_target);
@@ -137,12 +137,14 @@ static void code(Codec& codec, FinalRecord& record, const RunSpec& spec) {
   codec.check([&] { return record.run == spec.id && !record.history.empty(); });
 }
 
-static void code(Codec& codec, SumsSnapshot& sums, const RunSpec& spec) {
+static void code(Codec& codec, SumsSnapshot& sums, const RunSpec& spec, std::uint64_t digest) {
   codec.raw(sums.scalars, spec.layout().scalar_count());
   codec.raw(sums.sums, spec.layout().sum_count());
+  codec.check(
+      [&] { return compute_digest(sums) == digest && sums.updates() <= ByteReader::kMaxCounter; });
 }
 
-// Leaves out the sums, which precede it.
+// Leaves out the sums, which end the snapshot.
 static void code(Codec& codec, ReplicaSnapshot& replica, const RunSpec& spec) {
   codec.fixed(replica.digest, replica.applied_hash);
   codec.list(replica.version_vector, ByteReader::kMaxCounter, SeqWindow::kSize);
@@ -151,9 +153,7 @@ static void code(Codec& codec, ReplicaSnapshot& replica, const RunSpec& spec) {
   codec.list(replica.shard_work, Replica::kMaxShards);
   codec.check([&] {
     const std::uint64_t blocks = replica.block_counts.blocks_per_epoch();
-    return compute_digest(replica.sums) == replica.digest &&
-           replica.sums.updates() <= ByteReader::kMaxCounter &&
-           (blocks == 0 || blocks == spec.block_count());
+    return blocks == 0 || blocks == spec.block_count();
   });
 }
 
@@ -184,16 +184,18 @@ void code(Codec& codec, HoldoutResult& result, const RunSpec& spec) {
 
 void code(Codec& codec, Snapshot& snapshot) {
   code(codec, snapshot.spec);
-  if (codec.ok()) code(codec, snapshot.state.replica.sums, snapshot.spec);
   if (codec.ok()) code(codec, snapshot.state, snapshot.spec);
+  ReplicaSnapshot& replica = snapshot.state.replica;
+  if (codec.ok()) code(codec, replica.sums, snapshot.spec, replica.digest);
 }
 
 Bytes encode_snapshot(const RunSpec& spec, const StateSnapshot& state, const SumsSnapshot& sums) {
   Bytes bytes;
   bytes.reserve(16 * spec.constants.preconditioner.size() + 4 * sums.sums.size());
-  encode_into(bytes, spec);
-  encode_into(bytes, sums, spec);
-  encode_into(bytes, state, spec);
+  if (!encode_into(bytes, spec) || !encode_into(bytes, state, spec) ||
+      !encode_into(bytes, sums, spec, state.replica.digest)) {
+    return {};
+  }
   return bytes;
 }
 

@@ -108,10 +108,6 @@ bool RunContext::try_take_task(Instant now, RunOutbox& out) {
 
 void RunContext::request_stop(std::string reason, Instant now, RunOutbox& out) {
   if (stop_order()) return;
-  // Truncate at a character boundary. UTF-8 continuation bytes have the form 10xxxxxx.
-  std::size_t length = std::min(reason.size(), StopOrder::kMaxReasonBytes);
-  while (length < reason.size() && length > 0 && (reason[length] & 0xC0) == 0x80) --length;
-  reason.resize(length);
   lifecycle().adopt_stop({updates(), local_.id(), std::move(reason)}, now, out);
 }
 

@@ -103,8 +103,8 @@ class RunContext {
   void note_task_done(Instant now) { takeover_timer_.restart(now); }
 
   // ── Stopping ──
-  /// Orders all members to stop training, unless a stop order is already known. `reason` is
-  /// truncated to StopOrder::kMaxReasonBytes.
+  /// Orders all members to stop training, unless a stop order is already known.
+  /// REQUIRES: `reason` has at most StopOrder::kMaxReasonBytes.
   void request_stop(std::string reason, Instant now, RunOutbox& out);
   /// Stops the run if a gradient sum or the update counter is about to overflow.
   void check_overflow(Instant now, RunOutbox& out);

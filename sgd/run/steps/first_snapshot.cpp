@@ -42,6 +42,11 @@ std::expected<Snapshot, std::string> build_first_snapshot(const RunPlan& plan) {
   if (!planned) return std::unexpected(planned.error());
   Snapshot snapshot{.spec = std::move(planned->spec), .state = {}};
   snapshot.state.members = plan.members;
+  if (encode(snapshot.spec).empty()) {
+    return std::unexpected(
+        "the settings or the statistics of the data are too extreme to send to other nodes; "
+        "rescale the data, or use hogwild train");
+  }
   ReplicaSnapshot& replica = snapshot.state.replica;
   if (planned->initial_sums) {
     replica.sums = std::move(*planned->initial_sums);

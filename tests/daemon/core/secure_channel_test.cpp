@@ -5,6 +5,7 @@
 #include <string>
 
 #include "daemon/core/member_meta.hpp"
+#include "membership/types/member.hpp"
 #include "tests/support/fuzz.hpp"
 #include "tests/support/unit_test.hpp"
 
@@ -256,6 +257,14 @@ BOOST_AUTO_TEST_CASE(no_hint_is_sent_for_forged_or_replayed_requests_or_for_hint
     BOOST_TEST(!make_hint(request(a, "x"), silent));
   }
   BOOST_TEST(!make_hint(encode(RefusalHint{.requester = kA}), kOtherVersion));
+}
+
+BOOST_AUTO_TEST_CASE(the_longest_meta_fits_into_a_profile) {
+  const Bytes meta =
+      encode_meta({std::string(MemberMeta::kMaxHttpBytes, 'h'), std::string(1000, 'v'),
+                   std::vector<std::uint16_t>(kMaxKeys), true});
+  BOOST_TEST(decode_meta(meta).has_value());
+  BOOST_TEST(meta.size() <= membership::kMaxMetaBytes);
 }
 
 // Without a key, the decoders receive arbitrary bytes.

@@ -64,15 +64,22 @@ def test_the_first_prediction_after_the_run_uses_the_final_model(swarm):
     assert "UTF-16" in node.text("/v1/predict", "POST", "1:1\n".encode("utf-16"), status=400)
 
 
-def test_a_stop_reason_must_be_utf_8_and_is_truncated_at_a_character_boundary(swarm):
+def test_a_stop_reason_must_be_utf_8_and_is_kept_whole(swarm):
     node = swarm.start("node", *DATA, *ENDLESS)
     node.await_training()
     node.text("/v1/stop?reason=f%FCr", "POST", status=400)
-    # A reason is limited to 40 bytes, and the 40th byte here is the first half of a character.
-    node.text("/v1/stop?reason=" + "a" * 39 + "%C3%BCr%20heute", "POST", status=202)
+    node.text("/v1/stop?reason=a" + "%C3%BC" * 100, "POST", status=400)
+    node.text("/v1/stop?reason=" + "%C3%BC" * 100, "POST", status=202)
     node.assert_ends()
-    assert node.report()["result"]["stop_reason"] == "a" * 39
+    assert node.report()["result"]["stop_reason"] == "ü" * 100
     assert (node.out / "report.html").exists()
+
+
+def test_a_stop_reason_does_not_change_the_outcome(swarm):
+    node = swarm.start("node", *DATA, *ENDLESS)
+    node.await_training()
+    node.text("/v1/stop?reason=overflow", "POST", status=202)
+    node.assert_ends(0, 'stop_reason="requested: overflow"')
 
 
 # ---- Tokens ---------------------------------------------------------------------------------------------------------

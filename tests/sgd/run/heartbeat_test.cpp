@@ -110,8 +110,10 @@ BOOST_AUTO_TEST_CASE(each_flag_round_trips_on_its_own) {
 BOOST_AUTO_TEST_CASE(a_stated_job_round_trips_in_one_datagram_even_with_long_values) {
   RunSettings settings;
   settings.lambda = settings.l1 = 1e-5 / 3;
-  settings.epochs = settings.max_time_s = settings.min_loss = 1.0 / 3;
-  settings.init = "0123456789abcdef:1000000000";
+  settings.epochs = settings.max_time_s = settings.min_loss = 1e-300 / 3;
+  settings.seed = settings.updates = UINT64_MAX;
+  settings.loss_interval = settings.broadcast_interval = {true, UINT64_MAX};
+  settings.init = "0123456789abcdef:18446744073709551615";
   settings.recipe = "0123456789abcdef";
   for (int label = 0; label < 100; ++label) {
     settings.schema.labels.push_back(static_cast<float>(label));
@@ -120,6 +122,7 @@ BOOST_AUTO_TEST_CASE(a_stated_job_round_trips_in_one_datagram_even_with_long_val
   }
   Heartbeat sent;
   sent.shard = ShardKey{1, 1'000'000'000};
+  sent.number = sent.sent_us = sent.echo_us = sent.updates = sent.text_id = ByteReader::kMaxCounter;
   sent.job =
       state_job(settings, {{"seed", ""}}, JobData{Loss::kSquaredHinge, settings.recipe, 1, 2, 3});
   const auto fragments = encode_heartbeat(sent);
@@ -147,6 +150,22 @@ BOOST_AUTO_TEST_CASE(a_long_version_vector_is_split_into_self_contained_fragment
     got.insert(got.end(), heartbeat->version_vector.begin(), heartbeat->version_vector.end());
   }
   BOOST_CHECK(got == sent.version_vector);
+}
+
+BOOST_AUTO_TEST_CASE(the_longest_stop_reason_leaves_room_for_the_longest_version_vector_entry) {
+  constexpr std::uint64_t kLarge = ByteReader::kMaxCounter / 2;
+  Heartbeat sent = full_heartbeat();
+  sent.number = sent.sent_us = sent.echo_us = sent.updates = sent.last_seq = sent.rate = kLarge;
+  sent.stop = StopOrder{kLarge, 1, std::string(StopOrder::kMaxReasonBytes, 'x')};
+  sent.shard = ShardKey{1, kLarge};
+  sent.recent_rows.assign(4, {.updates = kLarge});
+  sent.version_vector = {{1, kLarge, {}}};
+  for (std::uint64_t i = 1; i <= 64; ++i)
+    sent.version_vector[0].selective_acks.push_back({kLarge + 400 * i, kLarge + 400 * i + 200});
+  BOOST_TEST(encode(sent).size() <= kMaxPayloadBytes);
+  BOOST_TEST(decode<Heartbeat>(encode(sent)).value().stop->reason == sent.stop->reason);
+  sent.stop->reason += 'x';
+  BOOST_TEST(encode(sent).empty());
 }
 
 BOOST_AUTO_TEST_CASE(counts_that_could_overflow_are_rejected) {

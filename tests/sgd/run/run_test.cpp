@@ -217,12 +217,13 @@ BOOST_AUTO_TEST_CASE(history_rows_newer_than_the_checkpoint_are_dropped) {
   BOOST_TEST(after.run.history().size() == 1U);
 }
 
-BOOST_AUTO_TEST_CASE(a_long_stop_reason_is_truncated_at_a_character_boundary) {
-  for (const auto& [letter, length] : {std::pair{"\u00fc", 39U}, {"\u20ac", 39U}, {"x", 40U}}) {
-    Creator node;
-    node.run.request_stop(std::string(39, 'a') + letter + "more", node.now, node.out);
-    BOOST_TEST(node.run.stop_order()->reason.size() == length);
-  }
+BOOST_FIXTURE_TEST_CASE(a_snapshot_that_does_not_decode_is_reported, SingleNode) {
+  repeated_heartbeat = make_heartbeat(7, kFaultyOrigin);
+  response = Response::kObject;
+  object = Bytes(100, std::byte{0xff});
+  load();
+  step(1s);
+  BOOST_TEST(count_events<notice::InvalidObject>(events) > 0U);
 }
 
 BOOST_FIXTURE_TEST_CASE(malformed_messages_change_nothing_and_count_against_their_sender, Creator) {

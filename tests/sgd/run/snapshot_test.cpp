@@ -76,7 +76,9 @@ Bytes encoded(const Snapshot& snapshot) {
 bool is_refused(auto&& change) {
   Snapshot snapshot = full_snapshot();
   change(snapshot);
-  return !decode<Snapshot>(encoded(snapshot)).has_value();
+  const Bytes bytes = encoded(snapshot);
+  BOOST_TEST(decode<Snapshot>(bytes).has_value() == !bytes.empty());
+  return bytes.empty();
 }
 
 Solution make_solution() {
@@ -236,6 +238,26 @@ BOOST_AUTO_TEST_CASE(a_run_report_round_trips) {
   const auto got = checked_decode<RunReport>(encode(sent, spec), spec);
   BOOST_TEST(got.history.at(0).updates == 64U);
   BOOST_TEST(!got.final_record);
+}
+
+BOOST_AUTO_TEST_CASE(a_snapshot_holds_the_largest_values_that_options_and_data_can_give) {
+  BOOST_TEST(!is_refused([](Snapshot& s) {
+    RunSettings& settings = s.spec.settings;
+    settings.schema.labels.resize(kMaxOutputs);
+    std::iota(settings.schema.labels.begin(), settings.schema.labels.end(), -kMaxClassLabel);
+    settings.seed = settings.updates = UINT64_MAX;
+    settings.loss_interval = settings.broadcast_interval = {true, UINT64_MAX};
+    settings.lambda = settings.l1 = 1e6;
+    settings.epochs = std::numeric_limits<double>::denorm_min();
+    s.spec.constants.feature_ids[0] = DeclaredSchema::kMaxFeatures - 1;
+    s.state.history.resize(kMaxHistoryPoints);
+    s.state.stop->reason.resize(StopOrder::kMaxReasonBytes);
+    Metrics& metrics = s.state.final_record->result.metrics;  // Test rows may have any labels.
+    metrics.unseen.resize(kMaxOutputs + 1);
+    metrics.labels.resize(3 + metrics.unseen.size());
+    metrics.confusion.clear();
+  }));
+  BOOST_TEST(is_refused([](Snapshot& s) { s.state.history.resize(kMaxHistoryPoints + 1); }));
 }
 
 BOOST_AUTO_TEST_CASE(an_inconsistent_snapshot_is_rejected) {
