@@ -209,3 +209,10 @@ def test_a_node_that_enters_a_finished_run_does_not_upload(swarm):
     late = swarm.start("node-2", "--join", swarm.start_finished().gossip, *DATA, "--upload", target.url)
     late.assert_ends(0, "event=result ")
     assert target.requests == []
+
+
+def test_a_node_that_restarts_with_a_finished_run_does_not_upload_it_again(swarm):
+    target = swarm.enter(Target())
+    for _ in range(2):
+        train(swarm, "--upload", target.url, "--state", swarm.directory / "state")
+        assert len(target.requests) == len(SENT_FILES)
