@@ -293,7 +293,7 @@ warning   wait
 stopped   epochs, without d,e
 
 === odd: /v1/status?format=json
-{"node":{"id":"\u001b[2J\"\\\n\t�é","name":"\u001b[2J\"\\\n\t�é","version":"\u001b[2J\"\\\n\t�é","state":"failed","waiting_for":"\u001b[2J\"\\\n\t�é","wait_reason":null,"join_error":null,"uptime_seconds":1e+300,"gossip":"\u001b[2J\"\\\n\t�é","http":"\u001b[2J\"\\\n\t�é","loaded_ratio":null},"cluster":{"name":"\u001b[2J\"\\\n\t�é","mode":"","members":{"alive":0,"suspect":0,"dead":0,"left":0},"coordinator":null,"evaluator":null},"run":{"id":"\u001b[2J\"\\\n\t�é","loss":null,"lambda":1e-09,"features":null,"rows":18446744073709551615,"seed":null,"rows_missing":null,"resumed_from":null,"resumed_updates":null,"started_at":null},"training":{"epoch":1e+15,"updates_total":null,"node_updates_total":null,"updates_per_second":123456.789,"nonzeros_per_second":null,"train_loss":null,"test_loss":null,"test_accuracy":null,"majority_accuracy":null,"test_rmse":null,"test_r2":null,"best_test_loss":null,"round":null,"eta_seconds":1000000,"stop_reason":null,"sampling":null,"waiting_ratio":null},"replica":{"state_digest":null,"pending_updates":null,"divergence":null,"published_seq":null},"network":{"sent_bytes_total":0,"received_bytes_total":0,"datagrams_lost_total":0,"datagrams_repaired_total":0,"datagrams_rejected_total":0},"rounds":null,"checkpoint":null,"result":null}
+{"node":{"id":"\u001b[2J\"\\\n\t�\u009bé","name":"\u001b[2J\"\\\n\t�\u009bé","version":"\u001b[2J\"\\\n\t�\u009bé","state":"failed","waiting_for":"\u001b[2J\"\\\n\t�\u009bé","wait_reason":null,"join_error":null,"uptime_seconds":1e+300,"gossip":"\u001b[2J\"\\\n\t�\u009bé","http":"\u001b[2J\"\\\n\t�\u009bé","loaded_ratio":null},"cluster":{"name":"\u001b[2J\"\\\n\t�\u009bé","mode":"","members":{"alive":0,"suspect":0,"dead":0,"left":0},"coordinator":null,"evaluator":null},"run":{"id":"\u001b[2J\"\\\n\t�\u009bé","loss":null,"lambda":1e-09,"features":null,"rows":18446744073709551615,"seed":null,"rows_missing":null,"resumed_from":null,"resumed_updates":null,"started_at":null},"training":{"epoch":1e+15,"updates_total":null,"node_updates_total":null,"updates_per_second":123456.789,"nonzeros_per_second":null,"train_loss":null,"test_loss":null,"test_accuracy":null,"majority_accuracy":null,"test_rmse":null,"test_r2":null,"best_test_loss":null,"round":null,"eta_seconds":1000000,"stop_reason":null,"sampling":null,"waiting_ratio":null},"replica":{"state_digest":null,"pending_updates":null,"divergence":null,"published_seq":null},"network":{"sent_bytes_total":0,"received_bytes_total":0,"datagrams_lost_total":0,"datagrams_repaired_total":0,"datagrams_rejected_total":0},"rounds":null,"checkpoint":null,"result":null}
 
 === odd: /v1/status?format=text
 node.id                           ?[2J"\??�?é
@@ -356,7 +356,7 @@ checkpoint                        -
 result                            -
 
 === odd: /v1/members?format=json
-{"members":[{"id":"\u001b[2J\"\\\n\t�é","name":"\u001b[2J\"\\\n\t�é","state":"dead","gossip":"\u001b[2J\"\\\n\t�é","http":"\u001b[2J\"\\\n\t�é","incarnation":18446744073709551615,"rtt_seconds":1e-07,"since":"1969-12-31T23:59:59.999Z","self":false,"version":null,"keys":[],"suspected_by":[],"evidence":null,"roles":[],"change":null,"updates_per_second":null,"exit_code":null,"failure":null}],"digest":"\u001b[2J\"\\\n\t�é","refused_by":[]}
+{"members":[{"id":"\u001b[2J\"\\\n\t�\u009bé","name":"\u001b[2J\"\\\n\t�\u009bé","state":"dead","gossip":"\u001b[2J\"\\\n\t�\u009bé","http":"\u001b[2J\"\\\n\t�\u009bé","incarnation":18446744073709551615,"rtt_seconds":1e-07,"since":"1969-12-31T23:59:59.999Z","self":false,"version":null,"keys":[],"suspected_by":[],"evidence":null,"roles":[],"change":null,"updates_per_second":null,"exit_code":null,"failure":null}],"digest":"\u001b[2J\"\\\n\t�\u009bé","refused_by":[]}
 
 === odd: /v1/members?format=text
 name         state  for  note  rtt_ms  gossip       http         id
@@ -372,7 +372,7 @@ t_seconds               updates  train_loss  test_loss  test_accuracy  epoch  te
   1234568  18446744073709551615      1e-300          -              0      1          -        -                    -
 
 === odd: /v1/deltas?format=json
-{"peers":[{"id":"\u001b[2J\"\\\n\t�é","name":"\u001b[2J\"\\\n\t�é","datagrams_sent_total":1,"datagrams_received_total":2,"bytes_sent_total":3,"bytes_received_total":4,"lost_total":5,"repaired_total":6,"duplicate_total":7,"rejected_total":{"\u001b[2J\"\\\n\t�é":8},"staleness_seconds":0.00001}]}
+{"peers":[{"id":"\u001b[2J\"\\\n\t�\u009bé","name":"\u001b[2J\"\\\n\t�\u009bé","datagrams_sent_total":1,"datagrams_received_total":2,"bytes_sent_total":3,"bytes_received_total":4,"lost_total":5,"repaired_total":6,"duplicate_total":7,"rejected_total":{"\u001b[2J\"\\\n\t�\u009bé":8},"staleness_seconds":0.00001}]}
 
 === odd: /v1/deltas?format=text
 name         datagrams_sent_total  datagrams_received_total  bytes_sent_total  bytes_received_total  lost_total  repaired_total  duplicate_total  rejected_total  staleness_seconds  id
@@ -402,20 +402,20 @@ label_column       -
 columns            -
 
 === odd: /v1/logs?format=json
-{"lines":[{"sequence":18446744073709551615,"time":"1970-01-01T00:00:00.000Z","level":3,"text":"\u001b[2J\"\\\n\t�é"}]}
+{"lines":[{"sequence":18446744073709551615,"time":"1970-01-01T00:00:00.000Z","level":3,"text":"\u001b[2J\"\\\n\t�\u009bé"}]}
 
 === odd: /v1/logs?format=text
 ?[2J"\??�?é
 
 === odd: /v1/report?format=json
-{"complete":false,"directory":"\u001b[2J\"\\\n\t�é","files":[{"name":"\u001b[2J\"\\\n\t�é","bytes":18446744073709551615,"link":"\u001b[2J\"\\\n\t�é","error":"\u001b[2J\"\\\n\t�é"}],"effects":[],"upload":null,"uploader":null}
+{"complete":false,"directory":"\u001b[2J\"\\\n\t�\u009bé","files":[{"name":"\u001b[2J\"\\\n\t�\u009bé","bytes":18446744073709551615,"link":"\u001b[2J\"\\\n\t�\u009bé","error":"\u001b[2J\"\\\n\t�\u009bé"}],"effects":[],"upload":null,"uploader":null}
 
 === odd: /v1/report?format=text
 name                        bytes  link         error
 ?[2J"\??�?é  18446744073709551615  ?[2J"\??�?é  ?[2J"\??�?é
 
 === odd: /v1/config?format=json
-{"settings":{"reason":"\u001b[2J\"\\\n\t�é","rate":2},"sources":{"reason":"\u001b[2J\"\\\n\t�é","rate":"file"}}
+{"settings":{"reason":"\u001b[2J\"\\\n\t�\u009bé","rate":2},"sources":{"reason":"\u001b[2J\"\\\n\t�\u009bé","rate":"file"}}
 
 === odd: /v1/config?format=text
 name    value        source
