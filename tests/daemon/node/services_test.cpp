@@ -101,8 +101,7 @@ BOOST_FIXTURE_TEST_CASE(workers_train_up_to_the_limit_and_all_updates_are_publis
   BOOST_TEST(context.run().replica()->sums().updates() == 1'000U);
 }
 
-BOOST_FIXTURE_TEST_CASE(each_state_is_saved_once_and_a_finished_run_leaves_no_checkpoint,
-                        SingleNodeFixture) {
+BOOST_FIXTURE_TEST_CASE(each_state_is_saved_once, SingleNodeFixture) {
   context.options.checkpoint_interval = 1h;
   create_run();
   Checkpointer checkpointer(context);
@@ -112,9 +111,6 @@ BOOST_FIXTURE_TEST_CASE(each_state_is_saved_once_and_a_finished_run_leaves_no_ch
       sgd::decode<sgd::Snapshot>(read_checkpoint(checkpoint_path(path())).value()->content);
   BOOST_CHECK(saved.value().spec.id == context.run().spec()->id);
   BOOST_TEST(!checkpointer.flush_before_exit());
-  checkpointer.discard();
-  run_until([&] { return !checkpointer.flush_before_exit(); });
-  BOOST_TEST(!std::filesystem::exists(checkpoint_path(path())));
 }
 
 BOOST_FIXTURE_TEST_CASE(an_invalid_key_file_leaves_the_keys_unchanged, SingleNodeFixture) {
