@@ -94,15 +94,20 @@ class ChildProcesses {
   }
 
   /// Sends SIGTERM to all children, so that nodes leave cleanly. Kills those that take too long.
-  void stop() {
+  /// Returns the exit codes of the others.
+  std::vector<int> stop() {
+    std::vector<int> exit_codes;
     for (const pid_t pid : running_) ::kill(pid, SIGTERM);
     signal_ = 0;
     const auto deadline = std::chrono::steady_clock::now() + kShutdownTimeout;
     while (!running_.empty() && std::chrono::steady_clock::now() < deadline) {
-      if (!wait(seconds(1)) && signal_ != 0) break;  // A second Ctrl-C.
+      const auto exited = wait(seconds(1));
+      if (exited) exit_codes.push_back(exited->exit_code);
+      if (!exited && signal_ != 0) break;  // A second Ctrl-C.
     }
     for (const pid_t pid : running_) ::kill(pid, SIGKILL);
     while (!running_.empty() && ::waitpid(running_.back(), nullptr, 0) > 0) running_.pop_back();
+    return exit_codes;
   }
 
   /// Returns true if a termination signal has arrived. Does not block.
@@ -517,7 +522,12 @@ class LocalCluster {
                                   : "Terminated");
       std::fflush(stdout);
     }
-    children_.stop();
+    // Nodes that could not write their files keep serving the model, and fail only now.
+    const std::vector<int> exit_codes = children_.stop();
+    if (code == kDone && std::ranges::count(exit_codes, kFailed) > 0 &&
+        std::ranges::count(exit_codes, kDone) == 0 && signal != 0) {
+      code = kFailed;
+    }
     if (!has_printed_result_) print_written_result(/*is_interrupted=*/signal != 0);
     return signal == 0 || (signal == SIGTERM && has_printed_result_) ? code : 128 + signal;
   }

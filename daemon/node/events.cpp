@@ -205,7 +205,9 @@ void Node::handle(const sgd::notice::DataMissing& notice) {
       "data_missing",
       {{"reason", notice.run == 0 ? "no member has training data"
                                   : "no member has the data of run " + sgd::hex(notice.run)},
-       {"hint", "start a member that has the data, with --train and --join"}});
+       {"hint", notice.run == 0
+                    ? "start a member that has the data, with --train, --join and --expect"
+                    : "start a member that has the data, with --train and --join"}});
 }
 
 void Node::handle(const sgd::notice::ShardLost& notice) {

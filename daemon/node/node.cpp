@@ -293,7 +293,8 @@ void Node::check_shutdown(Instant now) {
   if (run.phase() == sgd::Phase::kDone && (!context_.is_leaving || results_.is_uploading())) {
     results_.step(now);
     const bool keeps_serving = context_.options.on_finish == OnFinish::kServe;
-    if (results_.is_reported() && run.can_exit(now) && !keeps_serving)
+    if (results_.is_reported() && run.can_exit(now) && !keeps_serving &&
+        !results_.must_outlast_uploader(now))
       context_.leave(kDone, "finished");
   }
   if (run.has_left() || run.phase() == sgd::Phase::kDone)
@@ -311,7 +312,7 @@ void Node::shut_down() {
   trainer_.abort();
   results_.close();
   context_.log.event(LogLevel::kMinimal, "left", {{"exit_code", context_.exit_code}});
-  if (results_.directory()) {
+  if (results_.writes_records()) {
     if (const auto finished = context_.log.finish_files(); !finished) {
       context_.log.warning("log_files_unfinished", {{"reason", finished.error()}});
     }

@@ -36,6 +36,11 @@ constexpr std::string_view kRunFiles[] = {"model.liblinear", "model.bin",       
                                           "val_stats.csv",   "train_stats.csv", "filtered_logs.txt",
                                           "all_logs.txt",    "report.html",     "report.json"};
 
+NodeReport read_earlier_report(const std::filesystem::path& directory) {
+  return http::from_json<NodeReport>(
+      http::parse_json(read_file(directory / "report.json").value_or("")));
+}
+
 /// Renames the logs of a process that was killed. Any other process has written a report.
 void keep_crash_logs(const std::filesystem::path& directory) {
   std::error_code ignored;
@@ -56,15 +61,18 @@ std::vector<http::ReportFile> list_run_files(const std::filesystem::path& direct
   return files;
 }
 
-std::expected<void, std::string> archive_earlier_files(const std::filesystem::path& directory,
-                                                       std::string_view run_id) {
+bool has_report_of(const std::filesystem::path& directory, std::string_view state_digest,
+                   std::string_view run_id) {
+  const NodeReport report = read_earlier_report(directory);
+  return report.run && report.run->id == run_id && report.result.state_digest == state_digest &&
+         report.result.outcome.value_or("incomplete") != "incomplete";
+}
+
+std::expected<void, std::string> archive_earlier_files(const std::filesystem::path& directory) {
   keep_crash_logs(directory);
   const auto files = list_run_files(directory);
   const bool has_model = !files.empty() && files.front().name.starts_with("model.");
-  const auto report = http::from_json<NodeReport>(
-      http::parse_json(read_file(directory / "report.json").value_or("")));
-  const bool is_incomplete = report.result.outcome == "incomplete";
-  if (has_model && !is_incomplete && report.run && report.run->id == run_id) return {};
+  const bool is_incomplete = read_earlier_report(directory).result.outcome == "incomplete";
   const std::filesystem::path earlier =
       directory / (is_incomplete ? "earlier/incomplete" : "earlier");
   std::error_code error;

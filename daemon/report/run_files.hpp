@@ -22,11 +22,15 @@ namespace hogwild::daemon {
 [[nodiscard]] std::vector<http::ReportFile> list_run_files(const std::filesystem::path& directory);
 /// Moves the output files of an earlier run to `directory`/earlier, replacing the files there.
 /// Only another good result displaces an archived one: an incomplete result goes to
-/// earlier/incomplete, the files of a run without a model are deleted, and the result of the
-/// run `run_id` itself stays in place.
+/// earlier/incomplete, and the files of a run without a model are deleted.
 /// The logs of a killed process stay, with ".crashed" appended to their names.
 [[nodiscard]] std::expected<void, std::string> archive_earlier_files(
-    const std::filesystem::path& directory, std::string_view run_id);
+    const std::filesystem::path& directory);
+
+/// Returns true if `directory` has the report of a done job that ended the run `run_id` with the
+/// state `state_digest`.
+[[nodiscard]] bool has_report_of(const std::filesystem::path& directory,
+                                 std::string_view state_digest, std::string_view run_id);
 
 /// Lists the output files of a run that are to be uploaded, in order.
 struct UploadPlan {

@@ -178,7 +178,13 @@ void NodeBackend::start_next_export() {
       (request.format == format ? served : waiting_exports_).push_back(std::move(request));
     context_.run_on(
         context_.serving_thread,
-        [source = std::move(source), format] { return format_model(source, format); },
+        [source = std::move(source), format]() -> http::ApiResult<std::string> {
+          try {
+            return format_model(source, format);
+          } catch (const std::exception& error) {  // A request must not end the run.
+            return api_error(ApiError::kUnavailable, describe_exception(error));
+          }
+        },
         [this, served = std::move(served)](http::ApiResult<std::string> bytes) mutable {
           const auto body = std::make_shared<std::string>(bytes ? std::move(*bytes) : "");
           for (ExportRequest& request : served) {

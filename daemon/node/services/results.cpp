@@ -18,6 +18,7 @@
 #include "daemon/os/output_file.hpp"
 #include "daemon/report/metrics_report.hpp"
 #include "http/api/text_views.hpp"
+#include "http/util/strings.hpp"
 #include "sgd/job/export_model.hpp"
 #include "sgd/job/stages/advice.hpp"
 #include "sgd/model/binary_model.hpp"
@@ -30,6 +31,8 @@ constexpr std::size_t kMaxMemberChanges = 10'000;
 /// The time that `hogwild watch` has to move from another node to the uploader, however fast the
 /// upload is.
 constexpr std::chrono::seconds kWatcherHandoverTime{2};
+/// The time in which Kubernetes notices that the uploader's pod has ended.
+constexpr std::chrono::seconds kPodExitTime{6};
 
 /// Returns the command with which the user can upload this node's files later.
 std::string format_upload_command(const NodeOptions& options) {
@@ -160,8 +163,12 @@ std::expected<void, std::string> RunResults::lock_directory() {
 void RunResults::open() {
   if (out_) return;
   out_ = context_.options.out;
-  if (const auto moved = archive_earlier_files(*out_, sgd::hex(context_.run().spec()->id));
-      !moved) {
+  // The logs and reports of the process that trained say more than those of a restart.
+  const sgd::Run& run = context_.run();
+  keeps_records_ = is_result_old_ && has_report_of(*out_, sgd::hex(run.replica()->digest()),
+                                                   sgd::hex(run.spec()->id));
+  if (keeps_records_) return;
+  if (const auto moved = archive_earlier_files(*out_); !moved) {
     context_.log.warning("earlier_files_stay", {{"reason", moved.error()}});
   }
   if (const auto opened = context_.log.open_files(*out_); !opened) {
@@ -267,7 +274,7 @@ void RunResults::finish_logs() {
     has_all_files_ = true;
     on_result_();
   };
-  if (!out_ || context_.options.on_finish != OnFinish::kServe) return finished({});
+  if (!writes_records() || context_.options.on_finish != OnFinish::kServe) return finished({});
   context_.run_in_background([&log = context_.log] { return log.finish_files(); }, finished);
 }
 
@@ -291,11 +298,11 @@ void RunResults::on_logs_closed() {
 // Of the members with --upload, the author of the final record uploads, or else the oldest.
 void RunResults::choose_uploader() {
   const sgd::Run& run = context_.run();
-  if (run.lifecycle().is_interrupted()) return;
+  if (run.lifecycle().is_interrupted() || is_result_old_) return;
   const auto is_candidate = [&](const membership::Member& member) {
     const auto meta = decode_meta(member.profile.meta);
     if (!meta || !meta->has_upload_url) return false;
-    if (member.is_self) return !is_result_old_;
+    if (member.is_self) return true;
     const sgd::Peer* peer = run.peers().find(sgd::PeerId(member.short_id()));
     return peer != nullptr && run.peers().is_in_run(*peer);
   };
@@ -318,6 +325,13 @@ bool RunResults::is_uploading() const {
 bool RunResults::is_upload_delaying_exit(Instant now) const {
   return is_uploading() || (upload_started_at_ && context_.members().all().size() > 1 &&
                             now - *upload_started_at_ < kWatcherHandoverTime);
+}
+
+bool RunResults::must_outlast_uploader(Instant now) const {
+  if (!uploader_id_ || uploader_id_ == context_.id || http::get_env("JOB_COMPLETION_INDEX").empty())
+    return false;
+  const membership::Member* uploader = context_.members().find(uploader_id_->short_id());
+  return uploader != nullptr && (uploader->is_live() || now - uploader->since < kPodExitTime);
 }
 
 std::optional<http::UploadStatus> RunResults::upload_status() const {
@@ -387,7 +401,7 @@ void RunResults::on_upload_finished(http::UploadOutcome outcome) {
 // ── Reports ──
 
 void RunResults::write_report(std::string_view state) {
-  if (!out_) return;
+  if (!writes_records()) return;
   const auto write = [&](const char* name, std::string_view content) {
     if (const auto written = write_file(*out_ / name, content); !written) {
       context_.log.warning("report_failed", {{"reason", written.error()}});

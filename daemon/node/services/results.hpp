@@ -74,6 +74,11 @@ class RunResults {
   [[nodiscard]] bool is_uploading() const;
   /// Returns true while this node uploads, or watchers of other nodes may still ask for the links.
   [[nodiscard]] bool is_upload_delaying_exit(Instant now) const;
+  /// Returns true while this pod of a Kubernetes Job must not succeed. The Job would then delete
+  /// the uploader's pod, and with it the only log that has the links.
+  [[nodiscard]] bool must_outlast_uploader(Instant now) const;
+  /// Returns true if this process writes its logs and reports to directory().
+  [[nodiscard]] bool writes_records() const { return out_ && !keeps_records_; }
   /// Returns the state of this node's upload, or std::nullopt if none has started.
   [[nodiscard]] std::optional<http::UploadStatus> upload_status() const;
   /// Returns the links and the errors of this node's upload.
@@ -112,6 +117,7 @@ class RunResults {
   bool is_exporting_ = false;
   bool is_exported_ = false;
   bool is_result_old_ = false;
+  bool keeps_records_ = false;
   bool is_printed_ = false;
   bool is_reported_ = false;
   bool has_all_files_ = false;

@@ -151,27 +151,25 @@ BOOST_AUTO_TEST_CASE(settings_have_their_types_and_seeds_and_digests_are_text) {
 
 BOOST_FIXTURE_TEST_CASE(only_logs_without_a_report_are_kept_as_crash_logs, TemporaryDirectory) {
   write("all_logs.txt", "last words");
-  BOOST_TEST(archive_earlier_files(path(), "run").has_value());
+  BOOST_TEST(archive_earlier_files(path()).has_value());
   write("all_logs.txt", "left in good order");
   write("report.json", "{}");
-  BOOST_TEST(archive_earlier_files(path(), "run").has_value());
+  BOOST_TEST(archive_earlier_files(path()).has_value());
   BOOST_TEST(read_file_to_string(path() / "all_logs.txt.crashed") == "last words");
   BOOST_TEST(count_directory_entries(path()) == 1U);
 }
 
-BOOST_FIXTURE_TEST_CASE(only_a_good_result_of_another_run_displaces_the_archive,
-                        TemporaryDirectory) {
+BOOST_FIXTURE_TEST_CASE(only_a_good_result_displaces_the_archive, TemporaryDirectory) {
   const auto archive = [&](const std::string& run, const std::string& outcome) {
     write("model.bin", run);
     write("report.json",
           R"({"run":{"id":")" + run + R"("},"result":{"outcome":")" + outcome + R"("}})");
-    BOOST_TEST(archive_earlier_files(path(), "current").has_value());
+    BOOST_TEST(archive_earlier_files(path()).has_value());
     return read_file_to_string(path() / "earlier/model.bin");
   };
   BOOST_TEST(archive("first", "complete") == "first");
   BOOST_TEST(archive("second", "incomplete") == "first");
   BOOST_TEST(read_file_to_string(path() / "earlier/incomplete/model.bin") == "second");
-  BOOST_TEST(archive("current", "complete") == "first");
   BOOST_TEST(archive("third", "partial") == "third");
 }
 

@@ -168,7 +168,7 @@ def test_ctrl_c_cancels_the_upload_and_does_not_hide_the_result(swarm):
         assert (node.report()["node"]["state"], target.stored) == ("finished", {})
 
 
-def test_nobody_waits_for_the_uploader_and_it_completes_after_sigterm_as_in_a_kubernetes_job(swarm):
+def test_nobody_waits_for_the_uploader_and_it_completes_after_sigterm(swarm):
     target = swarm.enter(Target(["stall"]))
     nodes = swarm.start_swarm(3, "--epochs", "1", "--upload", target.url)
     uploader = await_uploader(target, nodes)
@@ -216,3 +216,20 @@ def test_a_node_that_restarts_with_a_finished_run_does_not_upload_it_again(swarm
     for _ in range(2):
         train(swarm, "--upload", target.url, "--state", swarm.directory / "state")
         assert len(target.requests) == len(SENT_FILES)
+
+
+def test_a_restart_keeps_the_links_and_the_logs_of_the_finished_run(swarm):
+    target, out = swarm.enter(Target()), swarm.directory / "out"
+    command = ["node", *DATA, "--epochs", 1, "--upload", target.url, "--state", swarm.directory / "state", "--out", out]
+    for _ in range(2):
+        assert swarm.spawn(*command, "--gossip", "127.0.0.1:0", "--http", "127.0.0.1:0").wait(LIMIT_SECONDS) == 0
+        assert f"{target.url}/link/" in (out / "report.json").read_text()
+        assert "event=training_started" in (out / "all_logs.txt").read_text()
+
+
+@pytest.mark.slow
+def test_in_a_kubernetes_job_the_uploader_ends_first(swarm):
+    target = swarm.enter(Target())
+    uploader = swarm.start("pod-0", *DATA, "--epochs", 1, "--expect", 2, "--upload", target.url)
+    swarm.start("pod-1", "--join", uploader.gossip, env={"JOB_COMPLETION_INDEX": "1"}).assert_ends(0)
+    assert uploader.process.poll() == 0
