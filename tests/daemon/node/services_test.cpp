@@ -73,6 +73,7 @@ BOOST_FIXTURE_TEST_CASE(a_node_waits_for_its_data_and_then_for_members, SingleNo
   loader.load({});
   BOOST_CHECK(wait_monitor.status().value().reason == http::WaitReason::kLoading);
   run_until([&] { return !loader.is_loading(); });
+  context.core->on_tick(now(), context.outbox);
   BOOST_CHECK(wait_monitor.status().value().reason == http::WaitReason::kMoreNodes);
   BOOST_TEST(wait_monitor.status().value().text == "2 more nodes (1 of 3, see --expect)");
 }
@@ -81,6 +82,7 @@ BOOST_FIXTURE_TEST_CASE(a_node_that_cannot_join_reports_the_address_and_the_caus
                         SingleNodeFixture) {
   context.options.join = {{"127.0.0.1", 1}};
   start();
+  context.core->on_tick(now(), context.outbox);
   const WaitStatus wait = WaitMonitor(context, seeds, loader).status().value();
   BOOST_CHECK(wait.reason == http::WaitReason::kJoin);
   BOOST_TEST(wait.join_error.value().starts_with("127.0.0.1:1: "));

@@ -116,4 +116,4 @@ def test_a_classification_node_cannot_join_a_regression_run_and_logs_why(swarm):
     numbers = swarm.write("numbers.svm", [f"{i % 50} 1:{i % 50}\n" for i in range(500)])
     first = swarm.start("first", "--train", numbers, "--loss", "squared", *ENDLESS)
     other = swarm.launch("other", "--join", first.gossip, "--train", numbers)
-    other.assert_ends(4, "the run has --loss squared; expected the same --loss here")
+    other.assert_ends(4, "read as classes here and numbers .*; expected the same --loss")

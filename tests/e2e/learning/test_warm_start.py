@@ -89,7 +89,7 @@ def test_row_weights_are_transferred_to_joiners(swarm):
     nodes = [
         first,
         swarm.start("node-2", "--join", first.gossip, "--expect", 3),
-        swarm.start("node-3", "--join", first.gossip, "--expect", 3, "--train", rows, "--test", "10%"),
+        swarm.start("node-3", "--join", first.gossip, "--train", rows, "--test", "10%"),
     ]
     swarm.assert_same_result(nodes, accuracy=0.7)
 
@@ -283,8 +283,8 @@ def test_old_rows_can_be_forgotten(swarm, trainer):
 def test_a_cluster_continues_training_from_a_model(swarm, trainer):
     lines = synthetic_rows(6000)
     trainer.train(swarm.write("old.svm", lines[:4000]), "--epochs", 5, "--keep-state")
-    common = ["--train", swarm.write("new.svm", lines[4000:]), "--test", TEST, "--epochs", 5, "--expect", 3]
-    first = swarm.start("node-1", *common, "--init", trainer.model, "--keep-state")
+    common = ["--train", swarm.write("new.svm", lines[4000:]), "--test", TEST, "--epochs", 5]
+    first = swarm.start("node-1", *common, "--expect", 3, "--init", trainer.model, "--keep-state")
     nodes = [
         first,
         swarm.start("node-2", *common, "--init", trainer.model, "--join", first.gossip),

@@ -293,7 +293,9 @@ class Swarm:
         nodes = []
         for number, arguments in enumerate(arguments_per_node, 1):
             join = ["--join", nodes[0].gossip] if nodes else []
-            nodes.append(self.start(f"node-{number}", *arguments, "--expect", len(arguments_per_node), *join))
+            # A node with --expect states the job, so it needs all the settings.
+            expect = ["--expect", len(arguments_per_node)] if arguments == arguments_per_node[0] else []
+            nodes.append(self.start(f"node-{number}", *arguments, *expect, *join))
         return nodes
 
     def start_swarm(self, count, *arguments, data=DATA):

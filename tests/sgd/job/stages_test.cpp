@@ -108,7 +108,9 @@ BOOST_AUTO_TEST_CASE(a_calibration_whose_folds_fail_is_not_done) {
   const EvaluationReport unreadable =
       with_folds([](RowSpan, double) -> Weights { throw UnreadableRows(); });
   BOOST_TEST(skips_a_step(unreadable));
-  BOOST_TEST(unreadable.test_accuracy == 1.0);  // The finished model is kept.
+  // The finish may have seen damaged rows, so the model of SGD is kept and measured.
+  BOOST_TEST(!unreadable.solution);
+  BOOST_TEST(unreadable.test_accuracy == 0.5);
 }
 
 BOOST_AUTO_TEST_CASE(a_converged_finish_needs_no_pass_for_unreported_metrics) {
