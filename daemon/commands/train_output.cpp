@@ -123,15 +123,11 @@ void print_evaluation(const TrainJob& job, const TrainingOutcome& trained,
                       primary_metric_field(evaluation)});
   }
   if (job.progress_format != ProgressFormat::kText) return;
-  http::HistoryRow row{progress.train_s,         progress.updates,
-                       progress.train_loss,      evaluation.test_loss,
-                       evaluation.test_accuracy, job.spec.to_epochs(progress.updates)};
+  const auto row = make_history_row(trained.history.back(), job.spec.to_epochs(progress.updates));
   http::HistoryRow previous;
   previous.t_seconds = before.train_s;
   previous.updates = before.updates;
-  row.test_rmse = evaluation.test_rmse;
-  const auto f1 =
-      std::isnan(evaluation.micro_f1) ? std::nullopt : std::optional(evaluation.micro_f1);
+  const auto f1 = if_finite(evaluation.micro_f1);
   print_to(stdout, "{}",
            format_evaluation_row(row, previous, sgd::is_regression(job.spec.settings.loss), f1));
   std::fflush(stdout);

@@ -300,7 +300,6 @@ void Node::log_evaluation() {
   if (history.empty() || history.back().updates == logged_updates_) return;
   const sgd::HistoryPoint& point = history.back();
   logged_updates_ = point.updates;
-  const auto rows = static_cast<double>(context_.run().spec()->trained_rows());
   const auto& resumed = context_.run().joined()->resumed();
   const sgd::HistoryPoint first{.updates = resumed ? resumed->updates : 0};
   const sgd::HistoryPoint& previous = history.size() > 1 ? history.end()[-2] : first;
@@ -309,7 +308,7 @@ void Node::log_evaluation() {
   const bool is_regression = sgd::is_regression(context_.run().spec()->settings.loss);
   context_.log.event(LogLevel::kEvaluations, "evaluation",
                      {{"t_seconds", point.t_seconds},
-                      {"epoch", static_cast<double>(point.updates) / rows},
+                      {"epoch", context_.run().spec()->to_epochs(point.updates)},
                       {"updates", point.updates},
                       {"train_loss", point.train_loss},
                       {"test_loss", point.test_loss},

@@ -27,14 +27,7 @@ ReportContent make_content(const NodeReport& report, std::span<const sgd::Histor
   const double epochs_per_update =
       report.result.epochs / std::max(1.0, static_cast<double>(report.result.updates.value_or(0)));
   const auto to_row = [&](const sgd::HistoryPoint& point) {
-    return http::HistoryRow{.t_seconds = point.t_seconds,
-                            .updates = point.updates,
-                            .train_loss = point.train_loss,
-                            .test_loss = point.test_loss,
-                            .test_accuracy = point.test_accuracy,
-                            .epoch = static_cast<double>(point.updates) * epochs_per_update,
-                            .test_rmse = point.test_rmse,
-                            .test_r2 = point.test_r2};
+    return make_history_row(point, static_cast<double>(point.updates) * epochs_per_update);
   };
   ReportContent content{report, {}, {}};
   const std::size_t stride = history.size() / kMaxChartRows + 1;

@@ -144,6 +144,17 @@ std::string format_metrics(const sgd::Metrics& metrics, std::span<const float> m
   return text + "\n";
 }
 
+http::HistoryRow make_history_row(const sgd::HistoryPoint& point, double epoch) {
+  return {.t_seconds = point.t_seconds,
+          .updates = point.updates,
+          .train_loss = if_finite(point.train_loss),
+          .test_loss = if_finite(point.test_loss),
+          .test_accuracy = if_finite(point.test_accuracy),
+          .epoch = if_finite(epoch),
+          .test_rmse = if_finite(point.test_rmse),
+          .test_r2 = if_finite(point.test_r2)};
+}
+
 std::string format_evaluation_row(const http::HistoryRow& row, const http::HistoryRow& previous,
                                   bool is_regression, std::optional<double> micro_f1) {
   using http::format_fixed;

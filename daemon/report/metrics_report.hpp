@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cmath>
 #include <optional>
 #include <span>
 #include <string>
@@ -7,9 +8,18 @@
 
 #include "http/api/types.hpp"
 #include "http/util/json.hpp"
+#include "sgd/learn/metrics/history.hpp"
 #include "sgd/learn/metrics/metrics.hpp"
 
 namespace hogwild::daemon {
+
+/// Returns `value`, or std::nullopt if it is NaN or infinite.
+[[nodiscard]] inline std::optional<double> if_finite(double value) {
+  return std::isfinite(value) ? std::optional(value) : std::nullopt;
+}
+
+/// Converts an evaluation after `epoch` epochs to a row for the API, reports and terminals.
+[[nodiscard]] http::HistoryRow make_history_row(const sgd::HistoryPoint& point, double epoch);
 
 /// Formats one line of the progress table that `train`, `node` and `watch` print. The rate is that
 /// since the line `previous`. If that has no updates, the header line comes first. The last column

@@ -24,11 +24,6 @@ using std::chrono::duration;
 /// thread.
 constexpr std::size_t kMaxSummaryWeights = 1U << 20U;
 
-/// Returns `value`, or std::nullopt if it is NaN or infinite.
-std::optional<double> if_finite(double value) {
-  return std::isfinite(value) ? std::optional(value) : std::nullopt;
-}
-
 /// Returns the nonzeros in `rows` average training rows, or std::nullopt without training data.
 std::optional<double> estimate_nonzeros(double rows, const DataLoader& loader) {
   const auto data = loader.run_data();
@@ -80,17 +75,10 @@ double estimate_remaining_s(const sgd::Run& run, Instant now) {
 }  // namespace
 
 http::HistoryRow NodeBackend::to_history_row(const sgd::HistoryPoint& point) const {
-  const auto rows = static_cast<double>(context_.run().spec()->trained_rows());
-  const double epoch = static_cast<double>(point.updates) / rows;
-  return {point.t_seconds,
-          point.updates,
-          if_finite(point.train_loss),
-          if_finite(point.test_loss),
-          if_finite(point.test_accuracy),
-          if_finite(epoch),
-          if_finite(point.test_rmse),
-          if_finite(point.test_r2),
-          estimate_nonzeros(static_cast<double>(point.updates) / point.t_seconds, loader_)};
+  http::HistoryRow row = make_history_row(point, context_.run().spec()->to_epochs(point.updates));
+  row.nonzeros_per_second =
+      estimate_nonzeros(static_cast<double>(point.updates) / point.t_seconds, loader_);
+  return row;
 }
 
 http::NodeState NodeBackend::state() const {
@@ -124,11 +112,10 @@ http::TrainingInfo NodeBackend::training() const {
   training.node_updates_total = trainer_.updates();
   if (run.spec() == nullptr) return training;
   if (run.rounds() != nullptr) training.round = run.rounds()->last_commit().round;
-  const auto rows = static_cast<double>(run.spec()->trained_rows());
   const std::uint64_t updates = run.replica()->sums().updates();
   const bool is_progressing = run.phase() == sgd::Phase::kTraining && !context_.lacks_coordinator();
   training.updates_total = updates;
-  training.epoch = static_cast<double>(updates) / rows;
+  training.epoch = run.spec()->to_epochs(updates);
   training.updates_per_second = is_progressing ? run.cluster_rate() : 0.0;
   training.nonzeros_per_second = estimate_nonzeros(*training.updates_per_second, loader_);
   training.majority_accuracy = majority_accuracy();

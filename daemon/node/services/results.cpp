@@ -43,19 +43,12 @@ std::string format_upload_command(const NodeOptions& options) {
 
 /// Formats the evaluations of a run as the table that `hogwild watch` prints.
 std::string format_evaluation_table(const sgd::Run& run) {
-  const auto rows = static_cast<double>(run.spec()->trained_rows());
   const bool is_regression = sgd::is_regression(run.spec()->settings.loss);
   std::string table;
   http::HistoryRow previous;
   for (const sgd::HistoryPoint& point : run.history()) {
     if (point.updates <= previous.updates) continue;
-    const http::HistoryRow row{.t_seconds = point.t_seconds,
-                               .updates = point.updates,
-                               .train_loss = point.train_loss,
-                               .test_loss = point.test_loss,
-                               .test_accuracy = point.test_accuracy,
-                               .epoch = static_cast<double>(point.updates) / rows,
-                               .test_rmse = point.test_rmse};
+    const http::HistoryRow row = make_history_row(point, run.spec()->to_epochs(point.updates));
     table += format_evaluation_row(row, previous, is_regression);
     previous = row;
   }
@@ -423,7 +416,6 @@ void RunResults::print_result() {
   const sgd::Run& run = context_.run();
   const sgd::FinalRecord& record = *run.final_record();
   const sgd::Outcome outcome = *run.outcome();
-  const auto rows = static_cast<double>(run.spec()->trained_rows());
   const sgd::Metrics& metrics = record.result.metrics;
   const bool is_regression = sgd::is_regression(run.spec()->settings.loss);
   const double rmse = metrics.rows > 0 ? metrics.regression.rmse : sgd::kUnknown;
@@ -441,7 +433,7 @@ void RunResults::print_result() {
                       {"objective", record.result.objective},
                       {"diverged", record.result.has_diverged},
                       {"updates", record.updates},
-                      {"epochs", static_cast<double>(record.updates) / rows},
+                      {"epochs", run.spec()->to_epochs(record.updates)},
                       {"seconds", record.result.elapsed_s},
                       {"stop_reason", record.stop.reason},
                       {"digest", digest_.value_or("")},
