@@ -82,10 +82,7 @@ BOOST_DESCRIBE_STRUCT(ReportedRun, (),
                        test_fingerprint, row_scale, resumed_from, resumed_updates))
 
 /// The outcome of a run and the metrics of its model. This is the `result` object of report.json.
-struct ReportedResult {
-  std::optional<std::string> outcome;         ///< "complete", "partial" or "incomplete".
-  std::optional<std::string> outcome_reason;  ///< Why the outcome is not complete.
-  std::optional<std::string> digest;          ///< A checksum of the model, once it is exported.
+struct ReportedResult : http::ResultSummary {
   std::optional<std::string> state_digest;  ///< A checksum of the state, equal on nodes that agree.
   std::optional<std::uint64_t> updates;  ///< The number of rows that the whole cluster trained on.
   double epochs = sgd::kUnknown;
@@ -93,28 +90,16 @@ struct ReportedResult {
   double test_loss = sgd::kUnknown;
   http::Omissible<double> micro_f1, macro_f1;  ///< Present only for multi-label data.
   std::optional<MetricsReport> measures;       ///< Detailed test metrics. Empty without test data.
-  double objective = sgd::kUnknown;  ///< The mean training loss plus the regularization term.
   double train_loss = sgd::kUnknown;
   double train_accuracy = sgd::kUnknown;
   double train_rmse = sgd::kUnknown;
   std::uint64_t exact_passes = 0;  ///< The passes of the exact finish.
   bool far_from_optimum = false;   ///< True if SGD alone has left the objective far too high.
-  /// A proven bound on (objective − minimum)/objective, if exact passes finished the run.
-  std::optional<double> optimality_gap;
   std::optional<std::uint64_t> nonzero_weights;  ///< Empty if no model was written.
   std::optional<double> elapsed_seconds;         ///< Empty if the node left before the end.
   std::optional<std::string> stop_reason;
-  /// A warning about the model, such as divergence or a poor fit, with a suggested remedy.
-  std::optional<std::string> advice;
-  bool diverged = false;
   /// How many blocks of rows the finished epochs missed or repeated. Empty with --shard.
   std::optional<http::SamplingInfo> sampling;
-  bool partial = false;                 ///< True if some members may have ended with another model.
-  std::vector<std::string> unreached;   ///< The names of those members.
-  std::vector<std::string> lost;        ///< The members that fell silent and did not return.
-  std::uint64_t nodes = 0;              ///< The number of nodes that confirmed the final model.
-  std::uint64_t missing_rows = 0;       ///< The training rows that absent shards took with them.
-  std::vector<http::ShardInfo> shards;  ///< Empty without --shard.
 };
 BOOST_DESCRIBE_STRUCT(ReportedResult, (),
                       (outcome, outcome_reason, digest, state_digest, updates, epochs,

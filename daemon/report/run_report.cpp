@@ -4,39 +4,12 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
-#include <cmath>
 
 #include "daemon/os/version.hpp"
 #include "sgd/job/stages/advice.hpp"
 
 namespace hogwild::daemon {
 namespace {
-
-void add_final_record(const sgd::RunSpec& run, const sgd::FinalRecord& record,
-                      ReportedResult& result) {
-  result.elapsed_seconds = record.result.elapsed_s;
-  result.stop_reason = record.stop.reason;
-  result.advice = diagnose_final_model(run, record);
-  result.missing_rows = record.missing_rows();
-  result.shards = list_shards(record);
-}
-
-/// Adds the facts that only a cluster has to `result`.
-void add_cluster_result(const sgd::Run& run, ReportedResult& result) {
-  const sgd::RunSpec& spec = *run.spec();
-  const sgd::Replica& replica = *run.replica();
-  result.state_digest = sgd::hex(replica.digest());
-  if (run.final_record()) add_final_record(spec, *run.final_record(), result);
-  result.sampling = to_sampling_info(replica);
-  if (const auto outcome = run.outcome()) {
-    result.outcome = outcome->name();
-    result.outcome_reason = outcome->reason();
-    result.partial = !outcome->has_majority;
-  }
-  result.unreached = run.confirmation().unreached;
-  result.lost = run.confirmation().lost;
-  result.nodes = run.confirmation().confirmed;
-}
 
 /// Returns a warning that names the shards which missed a part of the run, if there are any.
 std::optional<std::string> describe_absent_shards(const sgd::FinalRecord& record) {
@@ -63,8 +36,7 @@ std::optional<std::string> describe_absent_shards(const sgd::FinalRecord& record
       names.size() == 1 ? "was" : "were");
 }
 
-}  // namespace
-
+/// Returns the contribution of each private shard (--shard) to the run that `record` ends.
 std::vector<http::ShardInfo> list_shards(const sgd::FinalRecord& record) {
   std::vector<http::ShardInfo> shards;
   for (const sgd::ShardResult& result : record.shards) {
@@ -77,12 +49,32 @@ std::vector<http::ShardInfo> list_shards(const sgd::FinalRecord& record) {
   return shards;
 }
 
-std::optional<std::string> diagnose_final_model(const sgd::RunSpec& run,
-                                                const sgd::FinalRecord& record) {
-  if (auto warning = describe_absent_shards(record); warning && !record.result.has_diverged)
-    return warning;
-  return sgd::advise(run, record.result, record.history, record.stop.reason);
+/// Adds the facts that only a cluster has to `result`.
+void add_cluster_result(const sgd::Run& run, ReportedResult& result) {
+  const sgd::Replica& replica = *run.replica();
+  result.state_digest = sgd::hex(replica.digest());
+  if (const auto& record = run.final_record()) {
+    result.elapsed_seconds = record->result.elapsed_s;
+    result.stop_reason = record->stop.reason;
+    result.advice = describe_absent_shards(*record);
+    if (!result.advice || result.diverged)
+      result.advice =
+          sgd::advise(*run.spec(), record->result, record->history, record->stop.reason);
+    result.missing_rows = record->missing_rows();
+    result.shards = list_shards(*record);
+  }
+  result.sampling = to_sampling_info(replica);
+  if (const auto outcome = run.outcome()) {
+    result.outcome = outcome->name();
+    result.outcome_reason = outcome->reason();
+    result.partial = !outcome->has_majority;
+  }
+  result.unreached = run.confirmation().unreached;
+  result.lost = run.confirmation().lost;
+  result.nodes = run.confirmation().confirmed;
 }
+
+}  // namespace
 
 std::optional<http::SamplingInfo> to_sampling_info(const sgd::Replica& replica) {
   const sgd::BlockCounts& counts = replica.block_counts();

@@ -17,23 +17,11 @@
 // DataNames. So `hogwild report` can render it again from a directory.
 
 #include <optional>
-#include <string>
-#include <vector>
 
 #include "daemon/report/report_types.hpp"
-#include "sgd/run/messages/snapshot.hpp"
 #include "sgd/run/run.hpp"
 
 namespace hogwild::daemon {
-
-/// Returns a warning about the final model of a run, such as divergence, missing rows or a poor
-/// fit, with a suggested remedy. `run` supplies the settings and the size of the data, and `record`
-/// the final metrics. Returns std::nullopt if there is no problem.
-[[nodiscard]] std::optional<std::string> diagnose_final_model(const sgd::RunSpec& run,
-                                                              const sgd::FinalRecord& record);
-
-/// Returns the contribution of each private shard (--shard) to the run that `record` ends.
-[[nodiscard]] std::vector<http::ShardInfo> list_shards(const sgd::FinalRecord& record);
 
 /// Returns how many blocks of rows the finished epochs missed or repeated, as counted in `replica`,
 /// this node's copy of the run's state. Returns std::nullopt if the run does not count blocks, as

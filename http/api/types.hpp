@@ -272,8 +272,8 @@ struct ShardInfo {
 };
 BOOST_DESCRIBE_STRUCT(ShardInfo, (), (fingerprint, node, rows, epochs, absent))
 
-/// The outcome of a finished run and the metrics of its model: the `result` field of the status.
-struct ResultInfo {
+/// The fields that the status and report.json share in their `result` objects.
+struct ResultSummary {
   std::optional<std::string> outcome;         ///< "complete", "partial" or "incomplete".
   std::optional<std::string> outcome_reason;  ///< Why the outcome is not complete.
   std::optional<std::string> digest;          ///< A checksum of the model, once it is exported.
@@ -284,7 +284,15 @@ struct ResultInfo {
   std::optional<double> objective;  ///< The regularized loss of the model on all training rows.
   /// A proven bound on (objective − minimum)/objective, if exact passes finished the run.
   std::optional<double> optimality_gap;
-  std::optional<std::string> finish;  ///< A sentence on how those passes ended, if there were any.
+  std::optional<std::string> advice;  ///< A warning about the model, with a suggested fix.
+  bool diverged = false;              ///< True if training diverged, so that the model is unusable.
+  std::uint64_t missing_rows = 0;     ///< The training rows that absent shards took with them.
+  std::vector<ShardInfo> shards;      ///< Empty without `--shard`.
+};
+
+/// The outcome of a finished run and the metrics of its model: the `result` field of the status.
+struct ResultInfo : ResultSummary {
+  std::optional<std::string> finish;  ///< A sentence on how exact passes ended, if there were any.
   // The following metrics are those of the exported model on the test data.
   /// The accuracy of a baseline that always predicts the most frequent class.
   std::optional<double> majority_accuracy;
@@ -296,11 +304,7 @@ struct ResultInfo {
   std::optional<double> rmse;  ///< Set only for regression, like `mae`, `r2` and `mean_rmse`.
   std::optional<double> mae;
   std::optional<double> r2;
-  std::optional<double> mean_rmse;    ///< The RMSE of a baseline that always predicts the mean.
-  std::optional<std::string> advice;  ///< A warning about the model, with a suggested fix.
-  bool diverged = false;              ///< True if training diverged, so that the model is unusable.
-  std::uint64_t missing_rows = 0;     ///< The training rows that absent shards took with them.
-  std::vector<ShardInfo> shards;      ///< Empty without `--shard`.
+  std::optional<double> mean_rmse;  ///< The RMSE of a baseline that always predicts the mean.
 };
 BOOST_DESCRIBE_STRUCT(ResultInfo, (),
                       (outcome, outcome_reason, digest, partial, unreached, lost, nodes, objective,

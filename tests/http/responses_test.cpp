@@ -39,30 +39,11 @@ void fill(FakeBackend& node) {
   node.status_value.network = {1, 2, 3, 4, 5};
   node.status_value.rounds = RoundsInfo{4, true, 3, 0.02, 5, 6, "coordinator"};
   node.status_value.checkpoint = CheckpointInfo{300000, 1.5, 446136, 0.002, 3, 1};
-  node.status_value.result = ResultInfo{"incomplete",
-                                        "rows_missing",
-                                        "d1",
-                                        true,
-                                        {"d", "e"},
-                                        {"e", "f"},
-                                        2,
-                                        0.25,
-                                        1e-7,
-                                        "4 exact passes",
-                                        0.9,
-                                        0.8,
-                                        0.7,
-                                        "yes",
-                                        0.6,
-                                        0.5,
-                                        12.5,
-                                        9,
-                                        0.75,
-                                        25,
-                                        "wait",
-                                        false,
-                                        400,
-                                        {}};
+  const ResultSummary summary{
+      "incomplete", "rows_missing", "d1",   true,  {"d", "e"}, {"e", "f"}, 2,
+      0.25,         1e-7,           "wait", false, 400,        {}};
+  node.status_value.result =
+      ResultInfo{summary, "4 exact passes", 0.9, 0.8, 0.7, "yes", 0.6, 0.5, 12.5, 9, 0.75, 25};
   node.status_value.result->shards = {{"00000000000000a1", "a", 600, 5, false},
                                       {"00000000000000b2", {}, 400, 0.5, true}};
   MemberStatus member{"0123456789abcdef",

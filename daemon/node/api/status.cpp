@@ -258,29 +258,13 @@ http::NodeStatus NodeBackend::status() const {
                     .published_seq = run.replica()->last_seq()};
   status.network.datagrams_lost_total = run.replica()->counters().lost_total;
   status.network.datagrams_repaired_total = run.replica()->counters().repaired_total;
-  if (const auto outcome = run.outcome()) {
-    status.result.emplace();
-    status.result->outcome = outcome->name();
-    status.result->outcome_reason = outcome->reason();
-    status.result->digest = results_.digest();
-    const sgd::Confirmation& confirmation = run.confirmation();
-    status.result->partial = !outcome->has_majority;
-    status.result->unreached = confirmation.unreached;
-    status.result->lost = confirmation.lost;
-    status.result->nodes = confirmation.confirmed;
-    if (run.final_record()) {
-      status.result->objective = if_finite(run.final_record()->result.objective);
-      if (const auto& solution = run.final_record()->result.solution) {
-        status.result->optimality_gap = solution->gap;
-        status.result->finish = sgd::describe_finish(*run.spec(), *solution);
-      }
-      fill_result_metrics(run.final_record()->result.metrics, *run.spec(), *status.result);
-      status.result->advice = diagnose_final_model(*run.spec(), *run.final_record());
-      status.result->missing_rows = run.final_record()->missing_rows();
-      status.result->shards = list_shards(*run.final_record());
-      status.result->diverged = run.final_record()->result.has_diverged;
-    }
-  }
+  if (!run.outcome()) return status;
+
+  http::ResultInfo& result = status.result.emplace();
+  static_cast<http::ResultSummary&>(result) = make_node_report(run).result;
+  result.digest = results_.digest();
+  if (run.solution()) result.finish = sgd::describe_finish(*run.spec(), *run.solution());
+  fill_result_metrics(run.final_record()->result.metrics, *run.spec(), result);
   return status;
 }
 

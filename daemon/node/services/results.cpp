@@ -7,7 +7,6 @@
 
 #include <algorithm>
 #include <cmath>
-#include <cstdio>
 #include <ranges>
 #include <tuple>
 
@@ -418,7 +417,6 @@ void RunResults::print_result() {
   const sgd::Outcome outcome = *run.outcome();
   const sgd::Metrics& metrics = record.result.metrics;
   const bool is_regression = sgd::is_regression(run.spec()->settings.loss);
-  const double rmse = metrics.rows > 0 ? metrics.regression.rmse : sgd::kUnknown;
   const std::string_view metric_name = is_regression ? "test_rmse" : "test_accuracy";
   if (const sgd::Solution* solution = run.solution()) {
     context_.log.event(LogLevel::kEvaluations, "exact_finish",
@@ -427,21 +425,22 @@ void RunResults::print_result() {
                         {"converged", solution->has_converged},
                         {"lambda", run.spec()->final_lambda(solution)}});
   }
-  context_.log.event(LogLevel::kMinimal, "result",
-                     {{metric_name, is_regression ? rmse : record.result.test_accuracy},
-                      {"test_loss", record.result.test_loss},
-                      {"objective", record.result.objective},
-                      {"diverged", record.result.has_diverged},
-                      {"updates", record.updates},
-                      {"epochs", run.spec()->to_epochs(record.updates)},
-                      {"seconds", record.result.elapsed_s},
-                      {"stop_reason", record.stop.reason},
-                      {"digest", digest_.value_or("")},
-                      {"partial", !outcome.has_majority},
-                      {"missing_rows", record.missing_rows()},
-                      {"outcome", outcome.name()},
-                      {"outcome_reason", outcome.reason().value_or("")},
-                      {"files", out_ ? out_->string() : std::string()}});
+  context_.log.event(
+      LogLevel::kMinimal, "result",
+      {{metric_name, is_regression ? record.result.test_rmse : record.result.test_accuracy},
+       {"test_loss", record.result.test_loss},
+       {"objective", record.result.objective},
+       {"diverged", record.result.has_diverged},
+       {"updates", record.updates},
+       {"epochs", run.spec()->to_epochs(record.updates)},
+       {"seconds", record.result.elapsed_s},
+       {"stop_reason", record.stop.reason},
+       {"digest", digest_.value_or("")},
+       {"partial", !outcome.has_majority},
+       {"missing_rows", record.missing_rows()},
+       {"outcome", outcome.name()},
+       {"outcome_reason", outcome.reason().value_or("")},
+       {"files", out_ ? out_->string() : std::string()}});
   if (!context_.options.log.has_viewer) warn_of_outcome(outcome, context_.log);
   if (const auto& lost = run.confirmation().lost; !lost.empty()) {
     context_.log.event(LogLevel::kEvaluations, "nodes_lost",
@@ -454,7 +453,7 @@ void RunResults::print_result() {
   if (record.result.has_diverged &&
       !context_.options.log.has_viewer) {  // A viewer prints it with the result.
     context_.log.warning("diverged", {{"reason", sgd::kDivergedWarning}});
-  } else if (const auto advice = diagnose_final_model(*run.spec(), record)) {
+  } else if (const auto advice = make_node_report(run).result.advice) {
     context_.log.event(LogLevel::kMinimal, "advice", {{"hint", *advice}});
   }
   if (metrics.is_regression()) {
