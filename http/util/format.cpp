@@ -107,14 +107,6 @@ std::string format_si(double number, std::string_view unit) {
   return fmt::format("{:.3g}{}{}", number, unit.empty() ? "" : " ", unit);
 }
 
-std::string format_axis_tick(double number) {
-  const double size = std::abs(number);
-  if (size >= 1e9) return fmt::format("{:.4g}G", number / 1e9);
-  if (size >= 1e6) return fmt::format("{:.4g}M", number / 1e6);
-  if (size >= 1e4) return fmt::format("{:.4g}k", number / 1e3);
-  return fmt::format("{:.4g}", size < 1e-12 ? 0.0 : number);
-}
-
 std::optional<Duration> parse_duration(std::string_view text) {
   return std::optional<Duration>(parse_amount(text, kTimeUnits));
 }

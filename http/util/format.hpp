@@ -46,8 +46,6 @@ template <std::integral Number>
                                          std::string_view suffix = " %");
 /// Formats `number` with three digits and an SI prefix: "950", "12.3 k", or "1.20 MB" for unit "B".
 [[nodiscard]] std::string format_si(double number, std::string_view unit = "");
-/// Formats `number` compactly for the axis of a chart: "0.25", "2500", "12.5k", "3M".
-[[nodiscard]] std::string format_axis_tick(double number);
 
 // Durations and bandwidths in the syntax of command-line options
 

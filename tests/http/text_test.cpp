@@ -32,7 +32,6 @@ BOOST_AUTO_TEST_CASE(numbers_and_durations_are_formatted_compactly) {
              "0,950,1.00 k,12.3 k,10.0 M,450 G,-,");
   BOOST_TEST(format_si(950, "B") + ',' + format_si(1.2e6, "B") == "950 B,1.20 MB");
   BOOST_TEST(format_percent(0.94416) + ',' + format_percent(NAN) == "94.42 %,-");
-  BOOST_TEST(format_all(format_axis_tick, {1e-17, 2500, 12500, -3e6}) == "0,2500,12.5k,-3M,");
   BOOST_TEST(format_all(format_elapsed, {0.26, 59.4, 59.6, 192.4, 11100, 187200, INFINITY}) ==
              "0.3 s,59 s,1 min 00 s,3 min 12 s,3 h 05 min,2 d 04 h,-,");
   BOOST_TEST(format_all([](double x) { return format_age(seconds(std::lround(x))); },
