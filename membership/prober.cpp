@@ -51,7 +51,7 @@ std::optional<Prober::ProbeAck> Prober::on_ack(std::uint32_t sequence, std::uint
   Probe* probe = find_by_sequence(sequence);
   if (probe == nullptr || probe->target != sender) return std::nullopt;
   const Probe acked = remove(*probe);
-  ProbeAck result{.target = sender, .rtt = std::nullopt, .direct = true};
+  ProbeAck result{.target = sender, .rtt = std::nullopt};
   if (acked.stage == Probe::Stage::kDirect) result.rtt = now - acked.started;
   return result;
 }
@@ -60,7 +60,7 @@ std::optional<Prober::ProbeAck> Prober::on_relayed_ack(std::uint32_t sequence,
                                                        std::uint64_t helper) {
   Probe* probe = find_by_sequence(sequence);
   if (probe == nullptr || std::ranges::count(probe->helpers, helper) == 0) return std::nullopt;
-  return ProbeAck{.target = remove(*probe).target, .rtt = std::nullopt, .direct = false};
+  return ProbeAck{.target = remove(*probe).target, .rtt = std::nullopt};
 }
 
 bool Prober::on_nack(std::uint32_t sequence, std::uint64_t helper, Instant now) {

@@ -85,7 +85,6 @@ class Prober {
   struct ProbeAck {
     std::uint64_t target = 0;     ///< Short id of the probed member.
     std::optional<Duration> rtt;  ///< Set only if a single ping was sent and acked directly.
-    bool direct = false;          ///< False if the ack came through a helper.
   };
 
   /// Creates a prober. `indirect_timeout` is the time to wait for pings through other members and

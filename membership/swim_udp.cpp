@@ -29,7 +29,6 @@ bool contains_accusation(const std::vector<MemberUpdate>& updates, std::uint64_t
 
 void Swim::on_packet(Endpoint from, std::uint64_t sender, std::span<const std::byte> payload,
                      Instant now, Outbox& out) {
-  ++view_.counters().packets_received_total;
   view_.counters().bytes_received_total += payload.size();
   const auto packet = decode_packet(payload);
   if (!packet) {

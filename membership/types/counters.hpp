@@ -61,7 +61,6 @@ struct SwimCounters {
   std::uint64_t left_total = 0;
 
   std::uint64_t packets_sent_total = 0;
-  std::uint64_t packets_received_total = 0;
   std::uint64_t bytes_sent_total = 0;  ///< UDP and TCP payloads, without envelopes.
   std::uint64_t bytes_received_total = 0;
   /// Member updates that were gossiped, counting each transmission.
