@@ -48,10 +48,6 @@ class LocalModel {
   /// Allocates the model, which the first exchange() fills. `rule` and `kernels` must outlive it.
   LocalModel(const UpdateRule& rule, SumsLayout layout, const Kernels& kernels);
 
-  /// Returns true if the model has more than 2¹⁷ weights, and therefore tracks which groups of
-  /// weights have changed, so that it can merge only those.
-  [[nodiscard]] bool is_wide() const { return is_wide_; }
-
   /// Returns the arrays that Kernels::train_window updates. REQUIRES: exchange() has been called.
   [[nodiscard]] LocalModelView view() {
     return {u_.data(), inverse_scale_.data(), is_wide_ ? is_dirty_.data() : nullptr};
@@ -109,7 +105,7 @@ class LocalModel {
   const UpdateRule& rule_;
   SumsLayout layout_;
   const Kernels& kernels_;
-  bool is_wide_;
+  bool is_wide_;  ///< True above 2¹⁷ weights. Changed tiles are then tracked, to merge only those.
   // One entry per position.
   Array<float> u_;
   Array<float> u_start_;        ///< u without the worker's unmerged gradients.
