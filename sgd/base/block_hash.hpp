@@ -1,16 +1,30 @@
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
 #include <span>
+#include <string_view>
 
 #include "sgd/base/mix64.hpp"
 #include "sgd/base/parallel.hpp"
 
 namespace hogwild::sgd {
+
+/// Returns a checksum that detects any change to a single word, because each step is a bijection.
+/// Changing it changes the model file format.
+[[nodiscard]] inline std::uint64_t hash_words(std::string_view bytes) {
+  std::uint64_t sum = mix64(bytes.size());
+  for (std::size_t at = 0; at < bytes.size(); at += sizeof(std::uint64_t)) {
+    std::uint64_t word = 0;
+    std::memcpy(&word, bytes.data() + at, std::min(sizeof word, bytes.size() - at));
+    sum = mix64(sum + word);
+  }
+  return sum;
+}
 
 /// The size of the chunks that hash_bytes() hashes independently, and thus in parallel.
 inline constexpr std::size_t kHashChunkBytes = std::size_t{1} << 20U;

@@ -1,12 +1,13 @@
 #include "sgd/job/settings.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <charconv>
 #include <cmath>
-#include <cstring>
 #include <ranges>
 
-#include "sgd/base/mix64.hpp"
+#include "sgd/base/block_hash.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -157,16 +158,7 @@ std::string_view RunSettings::option_requiring_all_rows() const {
 }
 
 std::string hash_text(std::string_view text) {
-  if (text.empty()) return {};
-  std::uint64_t hash = mix64(text.size());
-  for (std::size_t at = 0; at < text.size(); at += sizeof hash) {
-    std::uint64_t word = 0;
-    std::memcpy(&word, text.data() + at, std::min(sizeof word, text.size() - at));
-    hash = mix64(hash + word);
-  }
-  char digits[17] = {};
-  char* const end = std::to_chars(digits, digits + sizeof digits, hash, 16).ptr;
-  return {digits, end};
+  return text.empty() ? "" : fmt::format("{:x}", hash_words(text));
 }
 
 std::optional<std::uint64_t> RunSettings::init_rows() const {

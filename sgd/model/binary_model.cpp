@@ -13,7 +13,6 @@
 
 #include "sgd/base/block_hash.hpp"
 #include "sgd/base/codec.hpp"
-#include "sgd/base/mix64.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -51,17 +50,6 @@ struct BinaryHeader {
   [[nodiscard]] bool has(std::uint32_t flag) const { return (flags & flag) != 0; }
   [[nodiscard]] std::uint64_t cells() const { return std::uint64_t{features} * outputs; }
 };
-
-/// Returns a checksum that detects any change to a single word, because each step is a bijection.
-std::uint64_t checksum(std::string_view bytes) {
-  std::uint64_t sum = mix64(bytes.size());
-  for (std::size_t at = 0; at < bytes.size(); at += sizeof(std::uint64_t)) {
-    std::uint64_t word = 0;
-    std::memcpy(&word, bytes.data() + at, std::min(sizeof word, bytes.size() - at));
-    sum = mix64(sum + word);
-  }
-  return sum;
-}
 
 BinaryHeader make_binary_header(const LinearModel& model) {
   return {
@@ -213,7 +201,7 @@ std::string to_binary(const LinearModel& model) {
   std::string file;
   file.reserve(content.size() + sizeof(std::uint64_t));
   file.append(reinterpret_cast<const char*>(content.data()), content.size());
-  const std::uint64_t sum = checksum(file);
+  const std::uint64_t sum = hash_words(file);
   file.append(reinterpret_cast<const char*>(&sum), sizeof sum);
   return file;
 }
@@ -239,7 +227,7 @@ Result<LinearModel> parse_binary(std::string_view bytes, const std::string& name
   }
   const std::string_view content = bytes.substr(0, bytes.size() - sizeof sum);
   std::memcpy(&sum, bytes.data() + content.size(), sizeof sum);
-  if (sum != checksum(content)) {
+  if (sum != hash_words(content)) {
     return reject("the checksum does not match, so the file was truncated or modified");
   }
   auto model = decode<LinearModel>(std::as_bytes(std::span(content)));
