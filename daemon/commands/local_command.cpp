@@ -296,14 +296,15 @@ class LocalCluster {
     }
     const std::uint64_t outputs = data->train.labels.output_count();
     const std::uint64_t features = data->train.rows.feature_count();
-    auto written = write_all(recipe_file, data->recipe);
+    auto written = make_sink(recipe_file)(data->recipe);
     if (written && (learn.holdout_fraction() || !sgd::is_cache_file(learn.train))) {
-      written = write_cache(data->train, train_file);
+      written = sgd::write_cache(data->train, learn.threads, make_sink(train_file));
     }
     if (written && data->test && !sgd::is_cache_file(learn.test)) {
       // Some valid test sets, such as ones with unlabelled rows, are not valid training sets.
       const auto set = sgd::prepare_training(*data->test, learn.threads);
-      written = set ? write_cache(*set, test_file) : write_svmlight(*data->test, test_file);
+      written = set ? sgd::write_cache(*set, learn.threads, make_sink(test_file))
+                    : sgd::write_svmlight(*data->test, learn.threads, make_sink(test_file));
     }
     if (!written) return report_error("local", written.error(), kFailed);
     // Each node needs a fixed base, its own renumbered copy of the test rows, and the learner.
@@ -317,25 +318,16 @@ class LocalCluster {
     return valid ? kDone : report_error("local", valid.error(), kFailed);
   }
 
-  using IoResult = std::expected<void, std::string>;
-
-  static IoResult write_all(int file, std::string_view bytes) {
-    while (!bytes.empty()) {
-      const auto count = ::write(file, bytes.data(), bytes.size());
-      if (count < 0) return std::unexpected("cannot write the rows to TMPDIR");
-      bytes.remove_prefix(static_cast<std::size_t>(count));
-    }
-    return {};
-  }
-
-  [[nodiscard]] IoResult write_cache(const sgd::TrainingSet& set, int file) const {
-    return sgd::write_cache(set, options_.learn.threads,
-                            [file](std::string_view bytes) { return write_all(file, bytes); });
-  }
-
-  [[nodiscard]] IoResult write_svmlight(const sgd::Dataset& dataset, int file) const {
-    return sgd::write_svmlight(dataset, options_.learn.threads,
-                               [file](std::string_view text) { return write_all(file, text); });
+  /// Returns a sink that appends to the temporary `file`.
+  static sgd::ByteSink make_sink(int file) {
+    return [file](std::string_view bytes) -> sgd::WriteResult {
+      while (!bytes.empty()) {
+        const auto count = ::write(file, bytes.data(), bytes.size());
+        if (count < 0) return std::unexpected("cannot write the rows to TMPDIR");
+        bytes.remove_prefix(static_cast<std::size_t>(count));
+      }
+      return {};
+    };
   }
 
   // ── Nodes ──
