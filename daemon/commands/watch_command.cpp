@@ -60,7 +60,9 @@ void print_quality(const http::NodeStatus& status, const http::ResultInfo& resul
   const std::string objective = format_fixed(result.objective, 5);
   if (!training.test_loss) {
     print_field(http::primary_metric_name(to_display(status.run.loss)),
-                fmt::format("{}   (objective {})", http::kNoTestData, objective));
+                fmt::format("{}   (objective {})",
+                            status.run.has_test_data == false ? http::kNoTestData : "not measured",
+                            objective));
   } else if (result.rmse) {
     print_score("RMSE",
                 fmt::format("{}   (MAE {}, R2 {}, always predicting the mean {}, objective {})",

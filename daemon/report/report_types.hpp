@@ -146,7 +146,8 @@ struct NodeReport {
   }
   /// Returns true if the run had test data.
   [[nodiscard]] bool has_test_data() const {
-    return (run && run->test_fingerprint) || result.measures;
+    return (run && run->test_fingerprint) || result.measures ||
+           http::get_member(settings, "private-test") == true;
   }
   /// Returns the test RMSE, or std::nullopt unless the run is a regression with test data.
   [[nodiscard]] std::optional<double> rmse() const {

@@ -124,6 +124,7 @@ constexpr std::pair<std::string_view, std::string_view> kFieldDescriptions[] = {
     {"exit_code", "The member's exit code if it has left because of a failure; otherwise null."},
     {"failure", "The reason that the member gave for its failure. It has no values from rows."},
     {"f1", "The F1 score of the positive class; null unless there are two classes."},
+    {"has_test_data", "Whether the job has --test, even if no node has those rows any more."},
     {"upload", "The state of the upload; null except on the uploader, once it has the model."},
     {"uploader", "The id of the member that uploads its files and knows the links, or null."},
     {"waiting_for", "What the node waits for, as a sentence; null if it does not wait."},

@@ -164,11 +164,12 @@ void add_training(SummaryBuilder& summary, const RunOverview& run, const Trainin
        format_display("{} updates ({} here)", training.updates_total, training.node_updates_total),
        training.updates_per_second ? format_si(*training.updates_per_second) + " rows/s" : "",
        training.eta_seconds ? format_elapsed(*training.eta_seconds) + " left" : ""});
+  const std::string metric_name(primary_metric_name(to_display(run.loss)));
   const std::string primary_metric =
       training.test_rmse ? format_display("RMSE {}", training.test_rmse)
-      : training.train_loss && !training.test_loss
-          ? format_display("{} {}", primary_metric_name(to_display(run.loss)), kNoTestData)
-          : "accuracy " + format_percent(training.test_accuracy);
+      : training.train_loss && run.has_test_data == false
+          ? format_display("{} {}", metric_name, kNoTestData)
+          : metric_name + ' ' + format_percent(training.test_accuracy);
   summary.add_row("loss", {"train " + format_fixed(training.train_loss, 5),
                            "test " + format_fixed(training.test_loss, 5),
                            "best " + format_fixed(training.best_test_loss, 5), primary_metric});

@@ -146,10 +146,12 @@ struct RunOverview {
   std::optional<std::uint64_t> resumed_updates;
   /// The start of the run, from which `t_seconds` in the history is measured.
   std::optional<WallTime> started_at;
+  /// True if the job was stated with test rows, even if no member has them any more.
+  std::optional<bool> has_test_data;
 };
 BOOST_DESCRIBE_STRUCT(RunOverview, (),
                       (id, loss, lambda, features, rows, seed, rows_missing, resumed_from,
-                       resumed_updates, started_at))
+                       resumed_updates, started_at, has_test_data))
 
 /// Statistics on how evenly the cluster covered the training data in its finished epochs. Ideally,
 /// each block of rows is trained on once per epoch.

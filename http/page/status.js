@@ -64,7 +64,7 @@ function toRun({cluster, run, training, result}, history, timeline, nowMs) {
   return {
     isFinished: Boolean(result),
     lossName: run.loss,
-    hasTestData: evaluated.length > 0 || history.length === 0,
+    hasTestData: run.has_test_data !== false,
     test: {accuracy: training.test_accuracy, loss: training.test_loss, rmse: training.test_rmse, r2: training.test_r2, mae: result?.mae},
     baseline: {accuracy: result?.majority_accuracy ?? training.majority_accuracy, rmse: result?.mean_rmse},
     history,

@@ -4,7 +4,7 @@
 //
 //   isFinished   true if the figures are those of the saved model
 //   lossName     the name of the loss function, such as "hinge"
-//   hasTestData  false if the run evaluates nothing
+//   hasTestData  false if the job was stated without test rows
 //   test         the latest test metrics: {accuracy, loss, rmse, r2, mae}
 //   baseline     the metrics of the best constant prediction: {accuracy, rmse}
 //   history      the evaluations, as in GET /v1/training/history

@@ -29,8 +29,8 @@ void fill(FakeBackend& node) {
                                {4, 1, 2, 3},
                                CoordinatorInfo{"2f", "b", 7, WallTime{}, "won term 7"},
                                EvaluatorInfo{"3f", "c"}};
-  node.status_value.run = {"r1", "hinge", 1e-4, 47236,     200000, "18446744073709551615",
-                           3000, "r0",    7,    WallTime{}};
+  node.status_value.run = {"r1", "hinge", 1e-4, 47236,      200000, "18446744073709551615",
+                           3000, "r0",    7,    WallTime{}, true};
   node.status_value.training = {
       1.5,  300000, 75000, 1e6,  7.5e7, 0.31, 0.22,     0.94,
       0.52, 12.5,   0.75,  0.21, 3,     8.5,  "epochs", SamplingInfo{2, 782, 3, 4},
@@ -201,8 +201,16 @@ BOOST_AUTO_TEST_CASE(missing_json_fields_are_read_as_unknown) {
     BOOST_TEST(from_json<MemberList>(parse_json(text)).members.empty());
   }
   BOOST_TEST(!from_json<std::optional<std::uint64_t>>(parse_json("-1")));
-  const auto untested = parse_json(R"({"run":{"id":"1"},"training":{"train_loss":0.5}})");
-  BOOST_TEST(format_status_summary(from_json<NodeStatus>(untested)).contains("see --test"));
+}
+
+BOOST_AUTO_TEST_CASE(the_summary_suggests_test_data_only_if_the_job_has_none) {
+  NodeStatus status;
+  status.run.id = "1";
+  status.training.train_loss = 0.5;
+  for (const bool has_test_data : {false, true}) {
+    status.run.has_test_data = has_test_data;
+    BOOST_TEST(format_status_summary(status).contains("see --test") == !has_test_data);
+  }
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -209,6 +209,7 @@ http::RunOverview NodeBackend::run_overview() const {
   overview.lambda = spec.final_lambda(run.solution());
   overview.features = spec.constants.preconditioner.size();
   overview.rows = spec.constants.rows;
+  overview.has_test_data = spec.has_test_rows();
   overview.seed = std::to_string(spec.settings.seed);
   overview.rows_missing = run.joined()->rows_missing();
   if (const auto& resumed = run.joined()->resumed()) {

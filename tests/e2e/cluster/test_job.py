@@ -8,7 +8,7 @@ import signal
 
 import pytest
 
-from support import ENDLESS, IDLE, SIGTERM, TEST, TRAIN
+from support import ENDLESS, IDLE, SIGTERM, TEST, TRAIN, run
 
 
 def write_rows(swarm, name, count=600):
@@ -59,6 +59,19 @@ def test_a_joiner_cannot_add_test_rows(swarm, rows):
     first.stop_run()
     result = swarm.assert_same_result([first], accuracy=None)["result"]
     assert [result["outcome"], result["test_loss"]] == ["complete", None]
+
+
+def test_lost_test_rows_are_not_taken_for_a_job_without_any(swarm):
+    train = ["--train", write_rows(swarm, "train.svm")]
+    first = swarm.start("first", *train, "--test", write_rows(swarm, "test.svm", 100), *ENDLESS)
+    joiner = swarm.start("joiner", *train, "--on-finish", "serve", "--join", first.gossip)
+    joiner.await_training()
+    first.signal(SIGTERM)
+    joiner.await_members(left=1)
+    joiner.stop_run()
+    result = run("watch", joiner.http).stdout
+    assert "not measured" in result
+    assert "without test data" not in result
 
 
 def test_the_join_timeout_names_a_node_whose_file_hangs(swarm):
