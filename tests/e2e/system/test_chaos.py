@@ -48,7 +48,7 @@ def run_chaos(swarm, mode, seconds, size, seed):
         members.append(swarm.start(name or f"node-{len(swarm.nodes)}", *join_options, *data, *options))
 
     paused = {}  # maps each paused node to the time at which it resumes
-    ever_paused = set()
+    killed = set()
     while len(members) < size:
         join()
     members[0].await_training()
@@ -66,13 +66,14 @@ def run_chaos(swarm, mode, seconds, size, seed):
             join()
         elif action == "stop" and len(running) > 2:
             victim.signal(signal.SIGSTOP)
-            ever_paused.add(victim)
             paused[victim] = time.monotonic() + rng.uniform(0.2, 6)
         elif action in ["kill", "restart", "leave"] and len(running) > 3:
             members.remove(victim)
             victim.signal(SIGTERM if action == "leave" else SIGKILL)
             if action == "leave":
                 assert victim.end() == 143, victim.log[-3000:]
+            else:
+                killed.add(victim)
             if action == "restart":
                 join(victim.name)
     for node in paused:
@@ -80,6 +81,6 @@ def run_chaos(swarm, mode, seconds, size, seed):
     for node in members:
         node.await_status(lambda status: status["run"]["id"] is not None, "the node has joined the run")
     assert members[0].request("/v1/stop?reason=calm", method="POST")[0] == 202
-    # A paused node that is killed before it responds again is indistinguishable from a partitioned node.
-    report = swarm.assert_same_result(members, accuracy=0.8, silent=ever_paused - set(members))
+    # A killed node is indistinguishable from a partitioned node.
+    report = swarm.assert_same_result(members, accuracy=0.8, silent=killed)
     assert report["result"]["stop_reason"] == "calm"
