@@ -190,7 +190,9 @@ class Reader:
         for command, terminal in self.running:
             if terminal.process.poll() is None:
                 terminal.process.terminate()
-            assert terminal.end() in [0, 130, 143, -SIGTERM], f"{command}\n{terminal.read()}"
+            # A watcher may see the incomplete result of a run that this loop has just interrupted.
+            codes = [0, 130, 143, -SIGTERM, *([5] if command.startswith("hogwild watch") else [])]
+            assert terminal.end() in codes, f"{command}\n{terminal.read()}"
         self.running = []
 
     def run_guide(self, document, before=None, after=None, skip=()):
@@ -298,7 +300,7 @@ def test_data(reader):
     np.save(reader.directory / "y.npy", X[:, 0] > 0)
     others = [
         "hogwild node --name a --shard --train monday.svm --expect 3",
-        "hogwild node --name b --shard --train tuesday.svm --expect 3 --join alpha",
+        "hogwild node --name b --shard --train tuesday.svm --join alpha",
     ]
     reader.run_guide("docs/data.md", {"Private parts": others}, {"Private parts": lambda: reader.await_same_models(3)})
 

@@ -137,7 +137,16 @@ def test_a_single_pod_trains_without_a_failed_join(swarm):
     CachingDnsServer(swarm, "127.0.0.2", {})
     seeds = POD_SEEDS.replace("hogwild-0", socket.gethostname())
     pod = swarm.start(
-        "hogwild-0", "--gossip", "127.0.0.1:7420", "--join", seeds, "--train", TRAIN, "--on-finish", "serve"
+        "hogwild-0",
+        "--gossip",
+        "127.0.0.1:7420",
+        "--join",
+        seeds,
+        "--expect=1",
+        "--train",
+        TRAIN,
+        "--on-finish",
+        "serve",
     )
     pod.await_finished()
     assert "join_fails" not in pod.log
@@ -216,7 +225,15 @@ def test_without_a_default_route_nodes_advertise_a_non_loopback_address(swarm):
 def test_a_node_whose_seed_is_itself_starts_training(swarm):
     """This happens to the only pod of a StatefulSet, whose first --join name resolves to the pod itself."""
     node = swarm.start(
-        "node", "--gossip", "127.0.0.1:7420", "--join", "127.0.0.1:7420,127.0.0.1:9", *DATA, "--on-finish", "serve"
+        "node",
+        "--gossip",
+        "127.0.0.1:7420",
+        "--join",
+        "127.0.0.1:7420,127.0.0.1:9",
+        "--expect=1",
+        *DATA,
+        "--on-finish",
+        "serve",
     )
     node.text("/readyz", status=503)
     node.await_finished()
