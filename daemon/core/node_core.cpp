@@ -316,6 +316,12 @@ void NodeCore::route(membership::Outbox& actions, Instant now, NodeOutbox& out) 
     if (event.member.state == membership::MemberState::kAlive) {
       forget_refusal(event.member.profile.gossip);
     }
+    // The datagrams that a member missed while it was gone were not lost to congestion.
+    if (const auto peer = peers_.find(event.member.short_id());
+        peer != peers_.end() && !event.member.is_live()) {
+      peer->second.delivery.restart_after(
+          static_cast<std::uint32_t>(peer->second.datagrams_sent_total));
+    }
     out.member_events.push_back(std::move(event));
   }
 

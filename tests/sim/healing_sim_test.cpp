@@ -7,6 +7,7 @@
 
 #include "tests/sim/sim_checks.hpp"
 #include "tests/support/labels.hpp"
+#include "tests/support/seeds.hpp"
 #include "tests/support/unit_test.hpp"
 
 namespace hogwild::sim {
@@ -139,6 +140,27 @@ BOOST_AUTO_TEST_CASE(the_work_of_a_side_that_is_many_epochs_behind_does_not_shor
         const auto updates = static_cast<double>(cluster.applied_updates(0));
         BOOST_TEST(updates - repeated == 1.2 * kLimit, boost::test_tools::tolerance(0.05));
       });
+}
+
+// The link is slow, so the retransmissions take seconds.
+BOOST_AUTO_TEST_CASE(a_node_that_wakes_from_a_freeze_repeats_no_work) {
+  for (const std::uint64_t seed : seeds_to_run(10)) {
+    in_both_modes({.seed = seed,
+                   .rows = 3'000,
+                   .features = 2'400,
+                   .epochs = 40,
+                   .updates_per_second = 1'500,
+                   .expect = 3,
+                   .is_split = seed % 4 == 0,
+                   .is_learning = true,
+                   .limits = {.link_bytes_per_second = 150e3}},
+                  [&](SimCluster& cluster) {
+                    cluster.run_for(2s);
+                    cluster.stall(seed % 3, 16s);
+                    require_consistent_result(cluster, 120s);
+                    BOOST_TEST(cluster.applied_updates(0) < 42 * 3'000U);
+                  });
+  }
 }
 
 BOOST_AUTO_TEST_CASE(blocks_that_healthy_nodes_steal_from_each_other_do_not_prolong_the_run) {
