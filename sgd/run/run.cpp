@@ -244,6 +244,7 @@ void Run::complete_leave_if_due(Instant now, RunOutbox& out) {
 
 std::optional<Wait> Run::tick_run(Instant now, RunOutbox& out) {
   if (run_->quorum().try_gain_vote(peers())) local_.ticks().note_change();
+  if (run_->updates() == 0) run_->restart_clock(now);
   run_->continue_evaluation(now, out);
   run_->stop_rules.on_tick(now, out);
   run_->mode().on_tick(now, out);

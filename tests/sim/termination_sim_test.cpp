@@ -22,6 +22,23 @@ BOOST_AUTO_TEST_CASE(a_run_ends_close_to_its_update_limit) {
   }
 }
 
+// The run exists for 5 s before its second shard is ready.
+BOOST_AUTO_TEST_CASE(the_time_limit_counts_from_the_first_update) {
+  in_both_modes({.rows = 2'000,
+                 .epochs = 0,
+                 .updates_per_second = 5'000,
+                 .expect = 2,
+                 .is_sharded = true,
+                 .layout_time = 5s,
+                 .configure = [](sgd::RunSettings& settings) { settings.max_time_s = 2; }},
+                [](SimCluster& cluster) {
+                  require_within(cluster, 10s, [&] { return cluster.applied_updates(0) > 0; });
+                  cluster.run_for(1900ms);
+                  BOOST_TEST(cluster.all_training());
+                  require_consistent_result(cluster, 500ms);
+                });
+}
+
 // Simulates a machine with too few cores: one node runs at a time, and the others receive nothing.
 BOOST_AUTO_TEST_CASE(time_sliced_nodes_end_close_to_the_update_limit) {
   StartedCluster cluster({.seed = 13, .epochs = 4, .updates_per_second = 400'000, .expect = 8});

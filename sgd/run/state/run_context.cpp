@@ -46,8 +46,9 @@ RunContext::RunContext(LocalMember& local, PreparedRun& run, SnapshotSource sour
       evaluator_(*spec_, now),
       quorum_(local.options().name, enters_with_vote(local.id(), run.state), run.state.members),
       entered_at_(now),
-      start_(now - std::chrono::duration_cast<std::chrono::nanoseconds>(
-                       std::chrono::duration<double>(run.state.elapsed_s))) {
+      created_at_(now - std::chrono::duration_cast<std::chrono::nanoseconds>(
+                            std::chrono::duration<double>(run.state.elapsed_s))),
+      start_(created_at_) {
   StateSnapshot& state = run.state;
   if (source == SnapshotSource::kCheckpoint) {
     resumed_ = {updates(), state.replica.version_vector.size() > 1, state.stop.has_value(), now};
@@ -155,7 +156,9 @@ void RunContext::continue_evaluation(Instant now, RunOutbox& out) {
 
 // ── Time ──
 
-double RunContext::elapsed_s(Instant now) const { return seconds_between(start_, now); }
+double RunContext::elapsed_s(Instant now) const {
+  return updates() == 0 ? 0 : seconds_between(start_, now);
+}
 
 void RunContext::note_stopped(Instant time) {
   if (!stopped_at_s_) stopped_at_s_ = elapsed_s(time);
@@ -218,7 +221,8 @@ std::optional<std::uint64_t> RunContext::rows_missing() const {
 }
 
 bool RunContext::is_waiting_for_initial_members(Instant now) const {
-  return phase() == Phase::kTraining && now - start_ < timeouts().extended(kInitialMemberTimeout);
+  return phase() == Phase::kTraining &&
+         now - created_at_ < timeouts().extended(kInitialMemberTimeout);
 }
 
 bool RunContext::is_trainer(PeerId id, const Peer& peer, Instant now) const {

@@ -122,8 +122,10 @@ class RunContext {
   [[nodiscard]] bool is_evaluating() const { return wanted_evaluation_ || evaluator_.is_busy(); }
 
   // ── Time ──
-  /// Returns the seconds since the start of the run, without pauses for missing data.
+  /// Returns the seconds since the run's first update, without pauses for missing data.
   [[nodiscard]] double elapsed_s(Instant now) const;
+  /// Makes elapsed_s() count from `now`. Call it on each tick until the run has an update.
+  void restart_clock(Instant now) { start_ = now; }
   /// Returns elapsed_s() at the time when this member stopped training.
   /// REQUIRES: phase() >= Phase::kStopped.
   [[nodiscard]] double stopped_at_s() const { return stopped_at_s_.value(); }
@@ -213,7 +215,8 @@ class RunContext {
   TrainingMode* mode_ = nullptr;
 
   Instant entered_at_;
-  Instant start_;  ///< The start of the run, moved forward by pauses.
+  Instant created_at_;  ///< The creation of the run. A joiner's estimate is somewhat later.
+  Instant start_;       ///< The run's first update, moved forward by pauses.
   std::optional<double> stopped_at_s_;
   std::optional<ResumeInfo> resumed_;
 
