@@ -99,20 +99,6 @@ BOOST_AUTO_TEST_CASE(a_checkpoint_is_resumed_with_fewer_members_than_before) {
   BOOST_TEST(cluster.run(empty).spec()->id == saved.spec.id);
 }
 
-BOOST_AUTO_TEST_CASE(a_node_that_returns_after_the_end_of_the_run_reports_a_partial_result) {
-  in_both_modes({.seed = 27, .epochs = 20, .expect = 3}, [](SimCluster& cluster) {
-    cluster.run_for(800ms);
-    const sgd::Snapshot saved = cluster.checkpoint(2);
-    cluster.crash(2);
-    require_consistent_result(cluster, 60s);
-    BOOST_TEST(!cluster.run(0).confirmation().is_partial());
-    for (const std::size_t node : {0U, 1U}) cluster.crash(node);
-    const std::size_t late = cluster.start({}, true, saved);
-    require_consistent_result(cluster, 90s);
-    BOOST_TEST(cluster.run(late).confirmation().is_partial());
-  });
-}
-
 // A full history stops growing, which must not be mistaken for an unresponsive leader.
 BOOST_AUTO_TEST_CASE(a_full_history_causes_no_leader_takeover) {
   StartedCluster cluster({.seed = 8, .epochs = 4, .updates_per_second = 2000, .expect = 3});

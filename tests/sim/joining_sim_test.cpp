@@ -9,62 +9,6 @@ namespace hogwild::sim {
 
 BOOST_AUTO_TEST_SUITE(joining)
 
-namespace {
-
-/// Starts a node that has no explicit flags, and whose data load instantly.
-void start_with_defaults(SimCluster& cluster) {
-  SimOptions& options = cluster.options();
-  options.expect = 1;
-  options.epochs = 5;
-  options.explicit_settings.clear();
-  options.load_time = 0s;
-  cluster.run_for(1ms);  // Start times have this resolution.
-  cluster.start({0});
-}
-
-}  // namespace
-
-BOOST_AUTO_TEST_CASE(expect_on_the_first_node_makes_the_others_wait) {
-  SimCluster cluster({.seed = 5,
-                      .epochs = 4,
-                      .expect = 3,
-                      .explicit_settings = {{"expect", "3"}, {"epochs", "4"}}});
-  cluster.start({});
-  start_with_defaults(cluster);
-  cluster.run_for(20s);
-  BOOST_TEST(cluster.count_entries(SnapshotSource::kNewRun) == 0U);
-  cluster.start({0});
-  require_consistent_result(cluster, 60s);
-  BOOST_TEST(cluster.count_entries(SnapshotSource::kNewRun) == 1U);
-  BOOST_TEST(cluster.run(1).spec()->settings.epochs == 4.0);
-}
-
-// The first node has the user's settings and loads slowly. The second node loads instantly, and
-// could finish the run before the first node is ready.
-BOOST_AUTO_TEST_CASE(the_first_nodes_settings_apply_even_if_another_node_loads_sooner) {
-  for (const double speed : {5'000.0, 400'000.0}) {
-    StartedCluster cluster({.seed = 6,
-                            .epochs = 4,
-                            .updates_per_second = speed,
-                            .explicit_settings = {{"epochs", "4"}},
-                            .load_time = 3s});
-    start_with_defaults(cluster);
-    require_consistent_result(cluster, 60s);
-    BOOST_TEST(cluster.count_entries(SnapshotSource::kNewRun) == 1U);
-    BOOST_TEST(cluster.run(0).spec()->settings.epochs == 4.0);
-  }
-}
-
-BOOST_AUTO_TEST_CASE(the_settings_of_a_run_outlive_the_node_that_decided_them) {
-  StartedCluster cluster(
-      {.seed = 8, .epochs = 40, .explicit_settings = {{"epochs", "40"}}, .load_time = 3s});
-  start_with_defaults(cluster);
-  require_within(cluster, 5s, [&] { return cluster.run(1).spec() != nullptr; });
-  cluster.crash(0);
-  require_consistent_result(cluster, 90s);
-  BOOST_TEST(cluster.run(1).spec()->settings.epochs == 40.0);
-}
-
 BOOST_AUTO_TEST_CASE(an_initial_member_requests_its_snapshot_immediately) {
   StartedCluster cluster({.expect = 2, .is_sharded = true});
   require_within(cluster, 2s, [&] { return cluster.run(0).spec() || cluster.run(1).spec(); });

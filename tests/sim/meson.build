@@ -2,11 +2,12 @@ sim_tests = files(
   'checkpoint_sim_test.cpp', 'faults_sim_test.cpp', 'healing_sim_test.cpp', 'isolation_sim_test.cpp', 'joining_sim_test.cpp',
   'leaving_sim_test.cpp', 'overload_sim_test.cpp', 'replication_sim_test.cpp', 'resources_sim_test.cpp',
   'restarts_sim_test.cpp', 'rounds_sim_test.cpp', 'shards_sim_test.cpp', 'split_sim_test.cpp', 'termination_sim_test.cpp',
-  'traces_sim_test.cpp', 'transfer_sim_test.cpp')
+  'transfer_sim_test.cpp')
+script_tests = files('script/guarantees.cpp', 'script/script.cpp', 'script/script_runner.cpp', 'script/traces_test.cpp')
 
 # Unlike their scenarios, the simulators are optimized, because every simulated event passes through them.
 simulator_lib = static_library('simulator',
-  'sim_cluster.cpp', 'sim_network.cpp', 'sim_node.cpp', membership_simulator,
+  'sim_cluster.cpp', 'sim_data.cpp', 'sim_network.cpp', 'sim_node.cpp', membership_simulator,
   dependencies: node_core_dep, cpp_args: unhardened, override_options: ['optimization=1'])
 simulator_dep = declare_dependency(link_with: simulator_lib, sources: files('message_log.cpp'), dependencies: node_core_dep,
   compile_args: '-DHOGWILD_TRACE_DIRECTORY="@0@"'.format(meson.current_source_dir() / 'traces'))

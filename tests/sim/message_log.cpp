@@ -80,8 +80,6 @@ void MessageLog::restart(sgd::Instant now) {
   text_.clear();
 }
 
-void MessageLog::add_note(sgd::Instant now, std::string_view note) { add_line(now, "***", note); }
-
 void MessageLog::add_datagram(sgd::Instant now, std::size_t from, std::size_t to,
                               std::span<const std::byte> datagram) {
   const auto payload = find_run_payload(datagram, /*is_datagram=*/true);
@@ -116,17 +114,17 @@ void MessageLog::add_request(sgd::Instant now, std::size_t from, std::size_t to,
   const auto payload = find_run_payload(request, /*is_datagram=*/false);
   if (payload.empty()) return;
   const sgd::TransferKind kind = sgd::decode<sgd::ChunkRequest>(payload).value().kind;
-  add_line(now, std::to_string(from) + " => " + std::to_string(to),
+  add_line(now, names_[from] + " => " + names_[to],
            std::string("TCP request for ") + kObjects.at(static_cast<std::size_t>(kind)));
 }
 
 void MessageLog::add_event(sgd::Instant now, std::size_t node, const sgd::RunEvent& event) {
-  add_line(now, std::to_string(node), describe_event(event));
+  add_line(now, names_[node], describe_event(event));
 }
 
 void MessageLog::add_event(sgd::Instant now, std::size_t node,
                            const membership::MemberEvent& event) {
-  add_line(now, std::to_string(node),
+  add_line(now, names_[node],
            "SWIM: " + event.member.profile.name + " " + std::string(to_string(event.type)));
 }
 
@@ -141,8 +139,7 @@ void MessageLog::add_message(sgd::Instant now, std::size_t from, std::size_t to,
                              const std::string& kind, const std::string& content) {
   const auto [last, is_first] = last_content_.try_emplace({from, to, kind}, content);
   if (!is_first && std::exchange(last->second, content) == content) return;
-  add_line(now, std::to_string(from) + " -> " + std::to_string(to),
-           content.empty() ? kind : kind + ": " + content);
+  add_line(now, names_[from] + " -> " + names_[to], content.empty() ? kind : kind + ": " + content);
 }
 
 }  // namespace hogwild::sim

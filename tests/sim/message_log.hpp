@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 #include <tuple>
+#include <vector>
 
 #include "membership/swim.hpp"
 #include "sgd/run/messages/events.hpp"
@@ -22,8 +23,8 @@ class MessageLog {
  public:
   /// Starts an empty text whose times count from `now`. Earlier messages still count as known.
   void restart(sgd::Instant now);
-  /// Adds a line that describes an action of the test, such as a crash.
-  void add_note(sgd::Instant now, std::string_view note);
+  /// Names the node with the next index.
+  void add_node(std::string name) { names_.push_back(std::move(name)); }
   /// Adds the unencrypted `datagram` that node `to` has received from node `from`.
   void add_datagram(sgd::Instant now, std::size_t from, std::size_t to,
                     std::span<const std::byte> datagram);
@@ -40,6 +41,7 @@ class MessageLog {
   void add_message(sgd::Instant now, std::size_t from, std::size_t to, const std::string& kind,
                    const std::string& content);
 
+  std::vector<std::string> names_;
   sgd::Instant start_{};
   std::string text_;
   /// The content of the last message, by sender, receiver and kind.

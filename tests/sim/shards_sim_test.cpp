@@ -118,14 +118,16 @@ BOOST_AUTO_TEST_CASE(expect_counts_empty_shards_but_not_nodes_without_training_d
   BOOST_TEST(cluster.run(0).spec()->constants.rows == kShardRows);
 }
 
-// The test loss of node i is i.
 BOOST_AUTO_TEST_CASE(the_result_covers_the_private_test_rows_of_all_shards) {
   SimOptions options = three_shards(2);
   options.has_private_test = true;
   options.drop = 0.1;
   in_both_modes(options, [](SimCluster& cluster) {
     require_consistent_result(cluster, 30s);
-    BOOST_TEST(cluster.run(2).final_record()->result.test_loss == 1.0,
+    double mean_loss = 0;
+    for (const std::size_t node : cluster.up_nodes())
+      mean_loss += cluster.evaluate(node).test_loss / 3;
+    BOOST_TEST(cluster.run(2).final_record()->result.test_loss == mean_loss,
                boost::test_tools::tolerance(1e-9));
   });
 }

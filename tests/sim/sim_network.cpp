@@ -40,10 +40,11 @@ bool SimCluster::draw_bernoulli(double probability) {
 }
 
 std::optional<std::size_t> SimCluster::node_at(Endpoint endpoint) const {
-  const std::size_t index = std::size_t{endpoint.address[14]} << 8U | endpoint.address[15];
-  if (index >= nodes_.size() || node_endpoint(index, endpoint.port) != endpoint)
+  const auto found =
+      node_by_address_.find(std::size_t{endpoint.address[14]} << 8U | endpoint.address[15]);
+  if (found == node_by_address_.end() || node_endpoint(found->first, endpoint.port) != endpoint)
     return std::nullopt;
-  return index;
+  return found->second;
 }
 
 void SimCluster::send_datagram(std::size_t from, const daemon::OutgoingDatagrams& datagrams,
@@ -61,7 +62,7 @@ void SimCluster::send_datagram(std::size_t from, const daemon::OutgoingDatagrams
   }
   const auto to = node_at(datagrams.to);
   if (!to || is_cut(from, *to)) return;
-  const Endpoint source = node_endpoint(from, kGossipPort);
+  const Endpoint source = node_endpoint(address(from), kGossipPort);
   const int copies = draw_bernoulli(options_.duplicate) ? 2 : 1;
   for (int copy = 0; copy < copies; ++copy) {
     if (draw_bernoulli(options_.drop)) continue;
@@ -108,7 +109,8 @@ void SimCluster::send_tcp_request(std::size_t from, const daemon::OutgoingReques
   const auto rpc = std::make_shared<TcpRequest>(TcpRequest{from, request.token});
   fail_tcp_request_after(request.timeout, rpc, TcpFailure::kTimeout);
   const auto to = node_at(request.to);
-  if (!to || is_cut(from, *to) || is_cut(*to, from)) {
+  if (!to) return fail_tcp_request_after(draw_latency(), rpc, TcpFailure::kRefused);
+  if (is_cut(from, *to) || is_cut(*to, from) || tcp_blocked_.contains(address(*to))) {
     return fail_tcp_request_after(seconds(2), rpc, TcpFailure::kTimeout);
   }
   const Duration with_handshake = draw_latency() * 3;
@@ -129,7 +131,8 @@ Duration SimCluster::serve_tcp_request(const std::shared_ptr<TcpRequest>& rpc, s
   const std::size_t client = rpc->client;
   if (intercept) intercept(server, request);
   if (log != nullptr) log->add_request(now(), client, server, request);
-  Bytes response = core(server).on_tcp_request(node_endpoint(client, 50000), request, now(), out);
+  Bytes response =
+      core(server).on_tcp_request(node_endpoint(address(client), 50000), request, now(), out);
   const std::size_t size = response.size();
   const CpuCosts& cpu = options_.limits.cpu;
   const Duration cost = 2 * cpu.tcp_message + time_for_bytes(request.size(), cpu.receive_byte) +

@@ -1,7 +1,6 @@
 #include "tests/sim/sim_node.hpp"
 
 #include <algorithm>
-#include <memory>
 #include <utility>
 
 namespace hogwild::sim {
@@ -12,56 +11,47 @@ std::byte data_byte(std::uint64_t offset) {
   return static_cast<std::byte>(offset * 0x9e3779b97f4a7c15U >> 56U);
 }
 
-/// Returns the summary of a shard. Even nodes have the even features, and odd nodes the odd ones.
-std::shared_ptr<const sgd::DataSummary> make_shard_summary(const SimOptions& options,
-                                                           std::size_t index) {
-  sgd::DataSummary summary{.rows = options.rows,
-                           .fingerprint = 100 + index,
-                           .test_fingerprint = options.has_private_test ? 0U : 78U,
-                           .labels = {-1, 1}};
-  for (std::uint32_t j = index % 2; j < options.features; j += 2) summary.features.push_back(j);
-  summary.frequency.assign(summary.features.size(), 5);
-  summary.entries.assign(summary.features.size(), {.mean = 0.5F, .extreme = 0.5F});
-  summary.label_weights.assign(summary.labels.size(), summary.total_weight() / 2);
-  return std::make_shared<const sgd::DataSummary>(std::move(summary));
-}
-
-/// Returns the summary of a share of split text. Segments grow in size; the first may be empty.
-std::shared_ptr<const sgd::DataSummary> make_split_summary(const SimOptions& options,
-                                                           sgd::StatsAssignment share) {
-  sgd::DataSummary summary{.fingerprint = share.index, .test_fingerprint = 78, .assignment = share};
-  const std::uint64_t count = options.text_segments;
-  const auto first_row = [&](std::uint64_t i) { return options.rows * i * i / count / count; };
-  for (std::uint64_t i = share.index; i < count; i += share.count) {
-    summary.segments.push_back({first_row(i + 1) - first_row(i), 0, i});
-  }
-  summary.rows = sgd::count_segment_rows(summary.segments);
-  if (summary.rows > 0) summary.labels = {-1, 1};
-  for (std::uint32_t j = 0; summary.rows > 0 && j < options.features; ++j)
-    summary.features.push_back(j);
-  summary.frequency.assign(summary.features.size(), 1);
-  summary.entries.assign(summary.features.size(), {.mean = 0.5F, .extreme = 0.5F});
-  summary.label_weights.assign(summary.labels.size(), summary.total_weight() / 2);
-  return std::make_shared<const sgd::DataSummary>(std::move(summary));
-}
-
-daemon::NodeCoreOptions make_core_options(const SimOptions& options, std::size_t index,
-                                          bool must_meet_peer, bool names_training_data,
+daemon::NodeCoreOptions make_core_options(const SimOptions& options, const SimProcess& process,
                                           std::mt19937_64& random, Instant now) {
   daemon::NodeCoreOptions core;
   // Draw in separate statements, because the evaluation order of arguments is unspecified.
   const std::uint64_t low = random();
   core.self.id = membership::NodeId::from_words(random(), low);
   core.random_seed = random();
-  core.self.name = node_name(index);
-  core.self.gossip = node_endpoint(index);
+  core.self.name = process.name;
+  core.self.gossip = node_endpoint(process.address);
+  const Duration wall_time = now.time_since_epoch() + process.clock_offset;
   core.self.start_time_unix_ms =
-      1 + static_cast<std::uint64_t>(now.time_since_epoch() / std::chrono::milliseconds(1));
-  core.run.must_meet_peer = must_meet_peer;
-  core.run.names_training_data = names_training_data;
+      1 + static_cast<std::uint64_t>(wall_time / std::chrono::milliseconds(1));
   core.self.meta = daemon::encode_meta({"127.0.0.1:7421", "sim"});
   if (options.is_encrypted) core.keys.emplace_back().id = 1;
-  sgd::RunSettings& settings = core.run.settings;
+  core.run = process.run;
+  return core;
+}
+
+SimFiles choose_files(const SimOptions& options, std::size_t index) {
+  if (options.is_shard_empty) return {};
+  const std::uint64_t shard = options.is_sharded ? options.shard.value_or(index) : 0;
+  const SimTask task = options.is_regression ? SimTask::kNoisyRegression : options.task;
+  // Training files have even seeds, and test files odd seeds.
+  SimFiles files{
+      .train = SimFile{task, options.rows, options.features, 2 * (options.data_variant + shard)},
+      .text_segments = options.text_segments};
+  if (index < options.nodes_with_test_data) {
+    files.test = {task, options.is_learning ? 2'000U : 100U, options.features,
+                  options.has_private_test ? 2 * shard + 1 : 1};
+  }
+  return files;
+}
+
+}  // namespace
+
+SimProcess make_process(const SimOptions& options, std::size_t index,
+                        std::vector<std::size_t> seeds, bool has_data) {
+  sgd::RunOptions run;
+  run.must_meet_peer = !seeds.empty();
+  run.names_training_data = has_data;
+  sgd::RunSettings& settings = run.settings;
   settings.epochs = options.epochs;
   settings.expect = options.expect;
   settings.loss_interval = {false, static_cast<std::uint64_t>(options.loss_interval.count())};
@@ -70,72 +60,37 @@ daemon::NodeCoreOptions make_core_options(const SimOptions& options, std::size_t
   settings.has_private_test = options.has_private_test;
   settings.is_split = options.is_split;
   if (options.is_regression) settings.loss = sgd::Loss::kSquared;
-  core.run.explicit_settings = options.explicit_settings;
-  if (options.has_exact_finish) {
-    settings.epochs = 0;
-  } else {
-    core.run.explicit_settings.emplace("early-stopping", std::to_string(options.early_stopping));
-  }
+  run.explicit_settings = options.explicit_settings;
+  run.explicit_settings.emplace("early-stopping", std::to_string(options.early_stopping));
   if (options.is_sync) {
     settings.mode = "sync";
     settings.broadcast_interval = options.round_updates > 0
                                       ? sgd::Interval{true, options.round_updates}
                                       : sgd::Interval{false, 20};
     settings.seed = options.run_seed;
-    core.run.explicit_settings["broadcast-interval"] = settings.broadcast_interval.text();
+    run.explicit_settings["broadcast-interval"] = settings.broadcast_interval.text();
   }
   if (options.configure) options.configure(settings);
-  core.run.delta_log_bytes = options.delta_log_bytes;
-  core.run.donor_bytes_per_second = options.donor_bytes_per_second;
-  core.run.chunk_bytes = options.chunk_bytes;
-  core.run.max_ended_origins = options.max_ended_origins;
-  core.run.max_inline_bytes = options.max_inline_bytes;
-  return core;
+  run.delta_log_bytes = options.delta_log_bytes;
+  run.donor_bytes_per_second = options.donor_bytes_per_second;
+  run.chunk_bytes = options.chunk_bytes;
+  run.max_ended_origins = options.max_ended_origins;
+  run.max_inline_bytes = options.max_inline_bytes;
+  return {.name = node_name(index),
+          .address = index,
+          .seeds = std::move(seeds),
+          .run = std::move(run),
+          .files = has_data ? choose_files(options, index) : SimFiles()};
 }
 
-}  // namespace
-
-SimNode::SimNode(const SimOptions& options, const SimData* dataset, std::size_t index,
-                 bool must_meet_peer, bool names_training_data, std::mt19937_64& random,
+SimNode::SimNode(const SimOptions& options, SimProcess started, std::mt19937_64& random,
                  Instant now)
-    : core(make_core_options(options, index, must_meet_peer, names_training_data, random, now),
-           now),
-      has_data(names_training_data),
-      speed(index < options.slow_nodes ? 0.25 : 1),
-      row_counts(options.rows),
+    : process(std::move(started)),
+      started_at(now),
+      core(make_core_options(options, process, random, now), now),
+      speed(process.address < options.slow_nodes ? 0.25 : 1),
       options_(options),
-      dataset_(dataset),
-      index_(index),
-      data_variant_(options.data_variant),
-      shard_(options.shard.value_or(index)),
-      is_shard_empty_(options.is_shard_empty),
       random_(random) {}
-
-sgd::LocalData SimNode::data(sgd::StatsAssignment share) const {
-  if (!has_data || is_shard_empty_) return {};
-  sgd::LocalData data{.has_train = true,
-                      .has_test = index_ < options_.nodes_with_test_data,
-                      .test_fingerprint = options_.has_private_test ? 0U : 78U};
-  if (options_.has_exact_finish) data.nonzeros = 10 * options_.rows;
-  if (options_.is_sharded) data.summary = make_shard_summary(options_, shard_);
-  if (share.count > 0) data.summary = make_split_summary(options_, share);
-  if (options_.text_segments > 0) {
-    data.text_id = 79 + data_variant_;
-    return data;
-  }
-  sgd::RunConstants constants;
-  constants.rows = options_.rows;
-  constants.positive_shares = {0.5};
-  if (options_.is_regression) constants.labels = sgd::LabelEncoding::regression();
-  constants.train_fingerprint = 77 + data_variant_;
-  constants.test_fingerprint = 78;
-  constants.preconditioner.assign(options_.features, 1.0F);
-  for (std::uint32_t j = 0; j < options_.features; ++j) constants.feature_ids.push_back(j);
-  if (dataset_ != nullptr) dataset_->describe(constants);
-  if (options_.nodes_with_test_data == 0) data.test_fingerprint = constants.test_fingerprint = 0;
-  data.constants = std::make_shared<const sgd::RunConstants>(std::move(constants));
-  return data;
-}
 
 void SimNode::leave(LeaveCause cause, Instant now, NodeOutbox& out) {
   if (leave_cause == LeaveCause::kNone) leave_cause = cause;
@@ -149,40 +104,44 @@ void SimNode::fetch_data(Instant now) {
 }
 
 void SimNode::offer_data() {
-  if (options_.data_bytes == 0 || !has_data) return;
-  const bool is_bad = index_ < options_.bad_donors;
+  if (options_.data_bytes == 0 || data.rows().train == nullptr) return;
+  const bool is_bad = process.address < options_.bad_donors;
   const auto read = [is_bad](std::uint64_t offset, std::span<std::byte> bytes) {
     for (std::byte& byte : bytes) byte = data_byte(is_bad ? ~offset++ : offset++);
   };
   core.run().offer_data(sgd::DataSplit::kTrain, {1, options_.data_bytes, read});
 }
 
-void SimNode::store_chunk(const sgd::FetchResult& chunk, Instant now, NodeOutbox& out) {
-  if (is_disk_full) return leave(LeaveCause::kDiskFull, now, out);
+bool SimNode::store_chunk(const sgd::FetchResult& chunk, Instant now, NodeOutbox& out) {
+  if (is_disk_full) {
+    leave(LeaveCause::kDiskFull, now, out);
+    return false;
+  }
   if (chunk.is_restart) downloaded.clear();
   require(chunk.offset == downloaded.size(), "a piece out of order");
   for (const Bytes& part : chunk.parts)
     downloaded.insert(downloaded.end(), part.begin(), part.end());
   core.run().on_chunk_stored(sgd::DataSplit::kTrain, chunk.size(), now);
-  if (!chunk.is_last) return;
+  if (!chunk.is_last) return false;
   for (std::uint64_t i = 0; i < downloaded.size(); ++i) {
     if (downloaded[i] == data_byte(i)) continue;
     require(options_.bad_donors > 0, "data fetched wrongly");
     ++corrupt_downloads;
     core.run().report_corrupt_data(sgd::DataSplit::kTrain, now);
-    return fetch_data(now);
+    fetch_data(now);
+    return false;
   }
   require(downloaded.size() == options_.data_bytes, "data cut short");
-  has_data = true;
-  core.call_run(now, out, &sgd::Run::on_data_loaded, data());
+  return true;
 }
 
 // ── Training ──
 
 void SimNode::start_training(const std::function<void()>& wake) {
   require(!session_, "training started twice");
-  session_.emplace(*core.run().joined(), dataset_ == nullptr ? nullptr : &dataset_->train(),
-                   random_, wake);
+  const sgd::TrainingRows* rows = data.rows().train;
+  row_counts.resize(rows->row_count());
+  session_.emplace(*core.run().joined(), options_.is_learning ? rows : nullptr, random_, wake);
   wake();
 }
 

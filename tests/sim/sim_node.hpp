@@ -36,7 +36,6 @@ struct SimOptions {
   std::size_t slow_nodes = 0;  ///< This many of the first nodes run at a quarter of the speed.
   std::uint32_t expect = 1;    ///< `--expect`
   std::size_t delta_log_bytes = std::size_t{64} << 20U;
-  double best_epoch = 0;  ///< The epoch with the lowest test loss, or 0 for a constant loss.
   std::uint64_t early_stopping = 0;
   /// The size of the training data that nodes without data download. 0 disables downloads.
   std::uint64_t data_bytes = 0;
@@ -51,14 +50,10 @@ struct SimOptions {
   bool is_sharded = false;          ///< `--shard`; `rows` is then the size of each shard.
   bool is_split = false;            ///< `--split`
   bool is_regression = false;       ///< `--loss squared`
-  /// True to leave the length of the run to apply_defaults(), which chooses an exact finish.
-  /// Overrides `epochs` and `early_stopping`. Each node computes a different, made-up solution.
-  bool has_exact_finish = false;
   /// The segments of text under `--split`, or 0 for a cache file.
   std::uint32_t text_segments = 0;
   /// The flags that the user set, by name.
   std::map<std::string, std::string> explicit_settings{};
-  std::chrono::milliseconds load_time{0};    ///< The time that a node takes to load its data.
   std::chrono::milliseconds layout_time{0};  ///< Node n takes n times this to lay out its shard.
   std::chrono::milliseconds loss_interval{200};
   std::chrono::milliseconds evaluation_time{3};
@@ -66,7 +61,7 @@ struct SimOptions {
   /// The extra delay of TCP responses of 1 kB or more.
   std::chrono::milliseconds transfer_time{0};
   std::size_t nodes_with_test_data = 1000;  ///< Nodes from this index on have no test data.
-  /// True to train and evaluate a real model on SimData. Excludes shards and split text.
+  /// True to learn from the rows. Otherwise workers add random gradients, which is cheaper.
   bool is_learning = false;
   SimTask task = SimTask::kText;  ///< The data to learn from.
   /// If set, is called last to change the settings of each node, such as the loss.
@@ -96,28 +91,49 @@ inline Endpoint node_endpoint(std::size_t node, std::uint16_t port = kGossipPort
       port);
 }
 
+/// The command line and the circumstances of one process.
+struct SimProcess {
+  std::string name;
+  std::size_t address = 0;           ///< See node_endpoint(). A restart may reuse an address.
+  std::vector<std::size_t> seeds{};  ///< The addresses to join through.
+  sgd::RunOptions run{};
+  SimFiles files{};
+  Duration load_time{0};
+  Duration clock_offset{0};  ///< The error of the wall clock.
+};
+
+/// Returns the process that `options` describe, for the node with this `index`.
+[[nodiscard]] SimProcess make_process(const SimOptions& options, std::size_t index,
+                                      std::vector<std::size_t> seeds, bool has_data);
+
 /// The reason why a simulated process has begun to leave.
-enum class LeaveCause : std::uint8_t { kNone, kSignal, kRefused, kOverflow, kDiskFull };
+enum class LeaveCause : std::uint8_t {
+  kNone,
+  kFinished,
+  kSignal,
+  kRefused,
+  kTimedOut,
+  kNextJob,
+  kOverflow,
+  kDiskFull
+};
 
 /// One simulated process: a production NodeCore, which also feeds the worker and decides what to
 /// load, with stand-ins for its files and its worker thread. SimCluster decides when its two
 /// threads run.
 class SimNode {
  public:
-  /// `dataset` is null without real learning. All references must outlive the node.
-  SimNode(const SimOptions& options, const SimData* dataset, std::size_t index, bool must_meet_peer,
-          bool names_training_data, std::mt19937_64& random, Instant now);
+  /// `options` and `random` must outlive the node.
+  SimNode(const SimOptions& options, SimProcess started, std::mt19937_64& random, Instant now);
 
-  /// Describes the node's data. With `share`, includes the statistics of that share of split text.
-  [[nodiscard]] sgd::LocalData data(sgd::StatsAssignment share = {}) const;
   /// Offers the node's data, if it has any, to the run that it has entered.
   void offer_data();
   /// Starts to download the run's data, if SimOptions::data_bytes allows that.
   void fetch_data(Instant now);
   /// Starts to leave the cluster, unless the node is already leaving.
   void leave(LeaveCause cause, Instant now, NodeOutbox& out);
-  /// Stores a downloaded chunk. After the last chunk, verifies the data and passes them to the run.
-  void store_chunk(const sgd::FetchResult& chunk, Instant now, NodeOutbox& out);
+  /// Stores a downloaded chunk. Returns true if the download is now complete and correct.
+  [[nodiscard]] bool store_chunk(const sgd::FetchResult& chunk, Instant now, NodeOutbox& out);
   /// Starts the worker. It calls `wake` when it needs a turn of the network thread.
   void start_training(const std::function<void()>& wake);
   /// Makes the worker, if there is one, compute a value that is too large.
@@ -137,11 +153,13 @@ class SimNode {
   /// Returns true if the node has entered a new round.
   bool check_progress();
 
+  const SimProcess process;
+  const Instant started_at;
   NodeCore core;
+  SimData data;
 
   // Set by the cluster and by tests.
   bool is_up = true;
-  bool has_data = false;
   double speed = 1;  ///< Scales the worker's speed. At 0 the worker hangs, but the node responds.
   Instant stalled_until{};
   bool is_disk_full = false;  ///< True if downloads cannot be stored.
@@ -153,6 +171,7 @@ class SimNode {
   Bytes downloaded;                       ///< The training data received from donors so far.
   std::size_t corrupt_downloads = 0;      ///< How often the downloaded data were corrupt.
   LeaveCause leave_cause = LeaveCause::kNone;
+  std::string leave_reason;              ///< The explanation, if the run told the node to leave.
   std::optional<sgd::ModelState> model;  ///< The model that the node has exported.
   std::vector<std::string> violations;   ///< Descriptions of the invariants that were broken.
 
@@ -169,12 +188,6 @@ class SimNode {
   void require(bool condition, const char* violation);
 
   const SimOptions& options_;
-  const SimData* dataset_;
-  std::size_t index_;
-  // Copied from the options at the start, because they describe this process's files.
-  std::uint64_t data_variant_;
-  std::size_t shard_;
-  bool is_shard_empty_;
   std::mt19937_64& random_;
   std::optional<SimSession> session_;
   Instant next_drive_at_{};

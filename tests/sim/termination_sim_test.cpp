@@ -55,16 +55,18 @@ BOOST_AUTO_TEST_CASE(time_sliced_nodes_end_close_to_the_update_limit) {
   BOOST_TEST(updates <= 88'000U);
 }
 
-BOOST_AUTO_TEST_CASE(early_stopping_counts_epochs_without_improvement) {
-  StartedCluster cluster(
-      {.seed = 23, .epochs = 50, .expect = 2, .best_epoch = 1, .early_stopping = 3});
+BOOST_AUTO_TEST_CASE(early_stopping_ends_a_run_that_overfits) {
+  StartedCluster cluster({.seed = 23,
+                          .rows = 500,
+                          .epochs = 1000,
+                          .updates_per_second = 1'000,
+                          .expect = 2,
+                          .early_stopping = 3,
+                          .is_learning = true});
   require_consistent_result(cluster, 60s);
   const sgd::Run& run = cluster.run(0);
   BOOST_TEST(run.stop_order()->reason == "early_stopping");
-  const std::uint64_t rows = run.spec()->trained_rows();
-  const std::uint64_t since = run.history().back().updates - rows;
-  BOOST_TEST(since >= 3 * rows);
-  BOOST_TEST(since < 5 * rows);
+  BOOST_TEST(run.spec()->to_epochs(run.history().back().updates) >= 4.0);
 }
 
 // Only epochs trigger evaluations here, not the clock. The leader crashes during an evaluation.
@@ -92,7 +94,6 @@ BOOST_AUTO_TEST_CASE(slow_evaluations_leave_all_nodes_with_the_same_history) {
                           .epochs = 15,
                           .updates_per_second = 2'000,
                           .expect = 5,
-                          .best_epoch = 6,
                           .evaluation_time = 8s,
                           .final_evaluation_time = 16s});
   require_consistent_result(cluster, 100s);
@@ -130,38 +131,6 @@ BOOST_AUTO_TEST_CASE(a_member_that_wakes_up_during_the_final_evaluation_waits_fo
     cluster.options().final_evaluation_time = 3ms;
     cluster.stall(next, 60s);
     require_consistent_result(cluster, 300s);
-  }
-}
-
-BOOST_AUTO_TEST_CASE(survivors_share_one_solution_if_the_leader_crashes_during_the_exact_finish) {
-  for (std::uint64_t seed = 1; seed <= 3; ++seed) {
-    const SimOptions options{.seed = seed,
-                             .drop = 0.1,
-                             .expect = 4,
-                             .has_exact_finish = true,
-                             .final_evaluation_time = 5s};
-    in_both_modes(options, [](SimCluster& cluster) {
-      const auto is_evaluating = [&](std::size_t i) {
-        return cluster.run(i).spec() && cluster.run(i).replica()->is_frozen();
-      };
-      require_within(cluster, 60s, [&] { return cluster.find(is_evaluating).has_value(); });
-      const std::size_t leader = *cluster.find(is_evaluating);
-      cluster.run_for(2s);
-      BOOST_TEST_REQUIRE(cluster.run(leader).solution() == nullptr);
-      cluster.crash(leader);
-      require_consistent_result(cluster, 120s);
-      const sgd::FinalRecord& record = *cluster.run(cluster.up_nodes().front()).final_record();
-      const auto successor =
-          cluster.find([&](std::size_t i) { return cluster.peer_id(i) == record.leader; });
-      BOOST_TEST_REQUIRE((successor && *successor != leader));
-      const std::vector expected(cluster.options().features, static_cast<double>(*successor));
-      for (const std::size_t node : cluster.up_nodes()) {
-        const sgd::Solution* solution = cluster.run(node).solution();
-        BOOST_TEST_REQUIRE(solution != nullptr);
-        BOOST_TEST(solution->weights.w == expected);
-        BOOST_TEST(solution->passes == 7U);
-      }
-    });
   }
 }
 
@@ -245,27 +214,6 @@ BOOST_AUTO_TEST_CASE(silent_members_are_lost_and_make_the_result_partial_only_wi
       for (const std::size_t node : cluster.up_nodes()) {
         BOOST_TEST(cluster.run(node).confirmation().lost.size() == silent);
         BOOST_TEST(cluster.run(node).confirmation().is_partial() == (silent == 2));
-      }
-    });
-  }
-}
-
-BOOST_AUTO_TEST_CASE(a_silent_member_that_was_removed_or_came_back_is_not_reported, *expensive()) {
-  for (const bool is_removed : {false, true}) {
-    in_both_modes({.seed = 4, .epochs = 300, .expect = 3}, [&](SimCluster& cluster) {
-      cluster.run_for(1s);
-      cluster.partition(0b100);
-      require_within(cluster, 20s, [&] { return !cluster.run(0).peers().gone().empty(); });
-      if (is_removed) {
-        cluster.crash(2);
-        cluster.remove(0, 2);
-      } else {
-        cluster.heal();
-      }
-      require_consistent_result(cluster, 120s);
-      for (const std::size_t node : cluster.up_nodes()) {
-        BOOST_TEST(cluster.run(node).confirmation().lost.empty());
-        BOOST_TEST(!cluster.run(node).confirmation().is_partial());
       }
     });
   }

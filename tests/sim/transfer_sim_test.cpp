@@ -14,7 +14,7 @@ BOOST_AUTO_TEST_CASE(thirty_megabytes_take_less_than_a_second_at_a_round_trip_of
       {.delay = 10ms, .epochs = 1000, .data_bytes = 30'000'000, .donor_bytes_per_second = 62.5e6});
   const std::size_t joiner = cluster.start({0}, /*has_data=*/false);
   require_within(cluster, 5s, [&] { return cluster.run(joiner).spec() != nullptr; });
-  require_within(cluster, 1s, [&] { return cluster.node(joiner).has_data; });
+  require_within(cluster, 1s, [&] { return cluster.node(joiner).data.description().has_train; });
   check_invariants(cluster);
 }
 
@@ -27,7 +27,7 @@ BOOST_AUTO_TEST_CASE(no_chunk_is_sent_twice_over_a_slow_link) {
   std::size_t chunks = 0;
   cluster.intercept = [&](std::size_t, Bytes& bytes) { chunks += bytes.size() > 100'000 ? 1 : 0; };
   const std::size_t joiner = cluster.start({0}, /*has_data=*/false);
-  require_within(cluster, 25s, [&] { return cluster.node(joiner).has_data; });
+  require_within(cluster, 25s, [&] { return cluster.node(joiner).data.description().has_train; });
   BOOST_TEST(chunks == 6U);
   check_invariants(cluster);
 }

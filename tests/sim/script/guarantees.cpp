@@ -1,0 +1,127 @@
+#include "tests/sim/script/guarantees.hpp"
+
+#include <algorithm>
+#include <map>
+#include <stdexcept>
+
+namespace hogwild::sim {
+namespace {
+
+void guarantee(bool condition, const SimNode& node, const std::string& violation) {
+  if (!condition) throw std::runtime_error(node.process.name + ' ' + violation);
+}
+
+/// Returns true if `spec` has each setting that the user gave to `node`.
+bool has_given_settings(const sgd::RunSpec& spec, const SimNode& node) {
+  return spec.settings.with_overrides(node.process.run.explicit_settings) == spec.settings;
+}
+
+/// Returns true if `node` states a job, and `spec` is that job.
+bool is_stated_by(const sgd::RunSpec& spec, const SimNode& node) {
+  const sgd::RunSettings& stated = node.process.run.settings;
+  // The plan fills in these settings, unless the user gave them.
+  sgd::RunSettings planned = stated;
+  if (stated.lambda == sgd::kAutomaticLambda) planned.lambda = spec.settings.lambda;
+  if (!stated.has_limit()) planned.epochs = spec.settings.epochs;
+  planned.is_lambda_automatic = spec.settings.is_lambda_automatic;
+  planned.finish = spec.settings.finish;
+  planned.broadcast_interval = spec.settings.broadcast_interval;
+  planned.seed = spec.settings.seed;
+  return node.process.run.states_job() && planned == spec.settings &&
+         has_given_settings(spec, node) &&
+         node.data.description().test_fingerprint == spec.constants.test_fingerprint;
+}
+
+void check_settings(SimCluster& cluster, const SimNode& node) {
+  const sgd::RunSpec& spec = *node.core.run().spec();
+  guarantee(has_given_settings(spec, node), node,
+            "succeeds without the settings that it was given");
+  bool is_stated = false;
+  for (std::size_t i = 0; i < cluster.size(); ++i) is_stated |= is_stated_by(spec, cluster.node(i));
+  guarantee(is_stated, node, "succeeds with a job that no node has stated");
+}
+
+/// Returns how often the workers of all processes of `run` have trained on each row of each file.
+std::map<SimFile, std::vector<std::uint32_t>> count_visits(SimCluster& cluster, sgd::RunId run) {
+  std::map<SimFile, std::vector<std::uint32_t>> visits;
+  for (std::size_t i = 0; i < cluster.size(); ++i) {
+    const SimNode& member = cluster.node(i);
+    if (member.row_counts.empty() || cluster.run(i).spec()->id != run) continue;
+    std::vector<std::uint32_t>& counts = visits[*member.data.files().train];
+    counts.resize(member.row_counts.size());
+    std::ranges::transform(counts, member.row_counts, counts.begin(), std::plus{});
+  }
+  return visits;
+}
+
+void check_rows(SimCluster& cluster, const SimNode& node) {
+  const sgd::Run& run = node.core.run();
+  const sgd::RunSpec& spec = *run.spec();
+  const bool is_at_limit =
+      static_cast<double>(run.replica()->sums().updates()) >= spec.max_updates();
+  const std::string& reason = run.final_record()->stop.reason;
+  if (reason != "epochs" && reason != "updates") return;  // The user has asked for an earlier end.
+  guarantee(is_at_limit, node, "succeeds with too few updates");
+  const auto visits = count_visits(cluster, spec.id);
+  guarantee(spec.settings.is_sharded ? visits.size() >= spec.settings.expect : visits.size() == 1,
+            node, "succeeds on " + std::to_string(visits.size()) + " files");
+  if (const auto& own = node.process.files.train)
+    guarantee(visits.contains(*own), node, "succeeds without its own rows");
+  std::uint64_t trained = 0;
+  for (const auto& [file, counts] : visits)
+    trained += file.rows - static_cast<std::uint64_t>(std::ranges::count(counts, 0U));
+  const bool has_full_epoch = spec.max_updates() >= static_cast<double>(spec.trained_rows());
+  guarantee(!has_full_epoch || trained >= spec.trained_rows(), node,
+            "succeeds on only " + std::to_string(trained) + " rows");
+}
+
+void check_steps(const SimNode& node) {
+  const sgd::RunSpec& spec = *node.core.run().spec();
+  guarantee(spec.settings.finish == sgd::Finish::kNone || node.model->solution, node,
+            "succeeds without the exact finish");
+  guarantee(!spec.is_calibrated() || !node.model->sigmoids.empty(), node,
+            "succeeds without the calibration");
+}
+
+}  // namespace
+
+std::vector<double> exported_weights(const SimNode& node) {
+  return node.model->weights(*node.core.run().joined()->rule()).w;
+}
+
+void check_results(SimCluster& cluster) {
+  std::map<sgd::RunId, std::vector<double>> complete_models;
+  for (std::size_t i = 0; i < cluster.size(); ++i) {
+    const SimNode& node = cluster.node(i);
+    for (const std::string& violation : node.violations) guarantee(false, node, violation);
+    const std::optional<sgd::Outcome> outcome = cluster.run(i).outcome();
+    if (!outcome || outcome->is_incomplete()) continue;
+    check_settings(cluster, node);
+    check_rows(cluster, node);
+    check_steps(node);
+    if (outcome->is_partial()) continue;
+    const std::vector<double> weights = exported_weights(node);
+    const auto first = complete_models.try_emplace(cluster.run(i).spec()->id, weights).first;
+    guarantee(first->second == weights, node, "has a second complete model of its run");
+  }
+}
+
+void check_waits(SimCluster& cluster) {
+  constexpr std::chrono::seconds kMaxSilentWait{3};
+  for (const std::size_t i : cluster.up_nodes()) {
+    const sgd::Run& run = cluster.run(i);
+    const SimNode& node = cluster.node(i);
+    const Instant since = std::max({run.lifecycle().state_since(), node.stalled_until,
+                                    node.started_at + node.process.load_time});
+    const bool follows_trainers =
+        run.phase() == sgd::Phase::kTraining &&
+        run.peers().any_in_run([](const sgd::Peer& peer) { return peer.heartbeat.has_train; });
+    const bool is_busy =
+        run.is_training() || follows_trainers || (run.joined() && run.joined()->is_evaluating());
+    guarantee(is_busy || run.phase() == sgd::Phase::kDone ||
+                  cluster.now() - since < kMaxSilentWait || run.wait(),
+              node, "does not say what it waits for");
+  }
+}
+
+}  // namespace hogwild::sim
