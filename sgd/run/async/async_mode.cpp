@@ -197,6 +197,7 @@ AsyncMode::FeedResult AsyncMode::fill_queue(RowQueue& queue, Instant now) {
     queued_blocks_ = 0;
     return FeedResult::kBlocked;
   }
+  if (feeder_.is_waiting_to_meet_members(now)) return FeedResult::kPartial;
   const std::vector<PeerId> ids = feeder_.trainers(now);
   trainer_count_ = ids.size();
   if (std::ranges::count(ids, run_.local().id()) == 0 || feeder_.is_waiting_for_shards(now))

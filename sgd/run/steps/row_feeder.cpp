@@ -238,6 +238,17 @@ void RowFeeder::refill_tokens(std::uint64_t max_rows, Instant now) {
 
 // ── Other trainers ──
 
+// The creator of a run knows all initial members, but gossip may not have told them of each other.
+bool RowFeeder::is_waiting_to_meet_members(Instant now) {
+  const auto is_known = [this](PeerId id) {
+    return id == run_.local().id() || run_.peers().contains(id);
+  };
+  has_met_members_ = has_met_members_ || is_late_joiner_ || run_.resumed() ||
+                     now - run_.entered_at() > run_.timeouts().leader_timeout() ||
+                     std::ranges::all_of(run_.spec().initial_members, is_known);
+  return !has_met_members_;
+}
+
 // All shards start training together. Otherwise the owner of a small shard could finish the whole
 // run while the others are still converting their rows. Reproducible rounds need no such wait,
 // because they wait for every trainer anyway.

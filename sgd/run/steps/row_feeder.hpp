@@ -30,6 +30,9 @@ class RowFeeder {
   [[nodiscard]] std::vector<PeerId> trainers(Instant now) const;
   /// Returns true if this member is one of trainers().
   [[nodiscard]] bool is_trainer(Instant now) const;
+  /// Returns true while this member has not met all initial members, and would therefore divide the
+  /// rows differently than they do. It waits for Timeouts::leader_timeout() at most.
+  [[nodiscard]] bool is_waiting_to_meet_members(Instant now);
   /// Returns true while training must wait for a shard (--shard) that is not ready yet.
   [[nodiscard]] bool is_waiting_for_shards(Instant now);
   /// Divides the rows among the current trainers. Returns true if blocks that were taken but not
@@ -109,6 +112,7 @@ class RowFeeder {
   bool is_late_joiner_;
   BlockSampler block_sampler_;
   std::optional<SegmentSampler> segment_sampler_;  ///< Replaces block_sampler_ with --split.
+  bool has_met_members_ = false;                   ///< See is_waiting_to_meet_members().
   bool have_shards_started_ = false;               ///< See is_waiting_for_shards().
   RateMeter rate_;
   Instant started_at_{};

@@ -112,6 +112,7 @@ bool SyncMode::can_start() const {
 }
 
 void SyncMode::start_round(RoundBarrier& barrier, Instant now) {
+  if (feeder_.is_waiting_to_meet_members(now)) return;
   const std::uint64_t next = rounds_.last_commit().round + 1;
   BatchLimit batch = compute_batch_limit(now);
   if (batch.rows == 0) return;  // the limit is reached, and the stop order will follow
