@@ -103,10 +103,15 @@ void Run::check_shard(PeerId from, const Peer& peer, Instant now, RunOutbox& out
       heartbeat.is_leaving || is_in_other_run || stop_order()) {
     return;
   }
-  // A member that already trains on the shard keeps it, even if its process is the younger one.
-  const bool is_behind = heartbeat.phase >= Phase::kTraining && !run_;
-  const bool is_ahead = heartbeat.phase < Phase::kTraining && run_;
-  if (is_ahead || (!is_behind && !local_.is_younger_than(from, peer))) return;
+  // The shard stays with the member that trains on it, or else with the member whose command line
+  // has the most say in the job. Start times decide only between equals.
+  const auto rank_claim = [](bool has_run, bool states_job, bool has_seeds) {
+    return std::array{has_run, has_run || states_job, has_run || !has_seeds};
+  };
+  const auto own = rank_claim(run_ != nullptr, options().states_job(), options().must_meet_peer);
+  const auto other =
+      rank_claim(heartbeat.phase >= Phase::kTraining, !heartbeat.job.empty(), heartbeat.has_seeds);
+  if (own > other || (own == other && !local_.is_younger_than(from, peer))) return;
   refuse("the node " + peer.name + " has the same shard, so its rows would count twice", now, out);
 }
 
