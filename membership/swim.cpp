@@ -105,8 +105,10 @@ bool Swim::has_live_peers() const { return members().counts().live() > 1; }
 
 /// Updates the reconnect schedule and the health gauge after an input has been handled.
 void Swim::end_step(Instant now) {
-  // A dead member may be behind a partition, so each new death restarts the reconnect backoff.
-  if (std::exchange(reconnect_.failed_total, counters().failed_total) != counters().failed_total) {
+  // A dead member may be behind a partition, and a seed may start late, or leave and start again.
+  // So each death, leave and new seed restarts the reconnect backoff.
+  const std::uint64_t causes = counters().failed_total + counters().left_total + seeds_.size();
+  if (std::exchange(reconnect_.causes, causes) != causes) {
     reconnect_.interval = kMinReconnectInterval;
     reconnect_.next = std::min(reconnect_.next, now + reconnect_.interval);
   }

@@ -212,8 +212,8 @@ class Swim {
   struct ReconnectSchedule {
     Instant next = kNever;
     Duration interval{0};
-    std::size_t cursor = 0;          ///< Round-robin position in reconnect_targets().
-    std::uint64_t failed_total = 0;  ///< SwimCounters::failed_total at the last end_step().
+    std::size_t cursor = 0;    ///< Round-robin position in reconnect_targets().
+    std::uint64_t causes = 0;  ///< The deaths, leaves and seeds at the last restart.
   };
   /// The address and the short id of the member that sent a list of updates.
   struct UpdateSource {
