@@ -152,9 +152,9 @@ bool AsyncMode::is_waiting_for_initial_members(Instant now) {
   return !has_all_initial_members_;
 }
 
-// A member that was frozen or cut off does not know which rows the others have trained on since, and
-// would repeat them. It is behind if it lacks more updates than all members may have in flight. The
-// trainer with the most updates is never behind, so the run goes on.
+// A member that was frozen or cut off does not know which rows the others have trained on since,
+// and would repeat them. It is behind if it lacks more updates than all members may have in flight.
+// The trainer with the most updates is never behind, so the run goes on.
 bool AsyncMode::must_catch_up() {
   if (trainer_count_ <= 1 || run_.is_sharded()) return false;  // No other member has these rows.
   const std::uint64_t max_lag = is_catching_up_ ? 0 : trainer_count_ * max_rows_in_flight();
