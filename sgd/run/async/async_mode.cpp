@@ -152,18 +152,6 @@ bool AsyncMode::is_waiting_for_initial_members(Instant now) {
   return !has_all_initial_members_;
 }
 
-// A member that was frozen or cut off does not know which rows the others have trained on since,
-// and would repeat them. It is behind if it lacks more updates than all members may have in flight.
-// The trainer with the most updates is never behind, so the run goes on.
-bool AsyncMode::must_catch_up() {
-  if (trainer_count_ <= 1 || run_.is_sharded()) return false;  // No other member has these rows.
-  const std::uint64_t max_lag = is_catching_up_ ? 0 : trainer_count_ * max_rows_in_flight();
-  is_catching_up_ = run_.peers().any_in_run([&](const Peer& peer) {
-    return peer.heartbeat.has_workers && peer.heartbeat.updates > run_.updates() + max_lag;
-  });
-  return is_catching_up_;
-}
-
 void AsyncMode::request_acks(Instant now, RunOutbox& out) {
   window_.request_acks(max_rows_in_flight() / kRequestsPerWindow, is_blocked_, now, out);
 }
@@ -202,7 +190,7 @@ AsyncMode::FeedResult AsyncMode::fill_queue(RowQueue& queue, Instant now) {
   trainer_count_ = ids.size();
   if (std::ranges::count(ids, run_.local().id()) == 0 || feeder_.is_waiting_for_shards(now))
     return FeedResult::kPartial;
-  if (must_catch_up()) {
+  if (trainer_count_ > 1 && feeder_.must_catch_up(trainer_count_ * max_rows_in_flight())) {
     drain_queue(queue);
     queued_blocks_ = 0;
     return FeedResult::kPartial;

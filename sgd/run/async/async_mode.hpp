@@ -70,7 +70,6 @@ class AsyncMode final : public TrainingMode {
   void drain_queue(RowQueue& queue);
   void request_acks(Instant now, RunOutbox& out);
   [[nodiscard]] bool is_waiting_for_initial_members(Instant now);
-  [[nodiscard]] bool must_catch_up();
   [[nodiscard]] std::uint64_t max_rows_in_flight() const;
   [[nodiscard]] std::uint64_t count_rows_in_flight(Instant now);
   [[nodiscard]] std::uint64_t target_queued_rows(const RowQueue& queue, Instant now) const;
@@ -86,7 +85,6 @@ class AsyncMode final : public TrainingMode {
   std::size_t trainer_count_ = 1;          ///< The number of trainers at the last unblocked feed.
   bool is_blocked_ = false;                ///< True if the last feed ended with kBlocked.
   bool is_waiting_ = false;                ///< See is_waiting_for_network().
-  bool is_catching_up_ = false;            ///< See must_catch_up().
   bool has_all_initial_members_ = false;   ///< See is_waiting_for_initial_members().
 };
 

@@ -238,6 +238,17 @@ void RowFeeder::refill_tokens(std::uint64_t max_rows, Instant now) {
 
 // ── Other trainers ──
 
+// A member that was frozen or cut off does not know which rows the others have trained on since,
+// and would repeat them. The trainer with the most updates is never behind, so the run goes on.
+bool RowFeeder::must_catch_up(std::uint64_t max_in_flight) {
+  if (run_.is_sharded()) return false;  // No other member has these rows.
+  const std::uint64_t max_lag = is_catching_up_ ? 0 : max_in_flight;
+  is_catching_up_ = run_.peers().any_in_run([&](const Peer& peer) {
+    return peer.heartbeat.has_workers && peer.heartbeat.updates > run_.updates() + max_lag;
+  });
+  return is_catching_up_;
+}
+
 // The creator of a run knows all initial members, but gossip may not have told them of each other.
 bool RowFeeder::is_waiting_to_meet_members(Instant now) {
   const auto is_known = [this](PeerId id) {

@@ -33,6 +33,9 @@ class RowFeeder {
   /// Returns true while this member has not met all initial members, and would therefore divide the
   /// rows differently than they do. It waits for Timeouts::leader_timeout() at most.
   [[nodiscard]] bool is_waiting_to_meet_members(Instant now);
+  /// Returns true from the time at which this member lacks more than `max_in_flight` updates of
+  /// another trainer until it has them all. It must not take rows meanwhile.
+  [[nodiscard]] bool must_catch_up(std::uint64_t max_in_flight);
   /// Returns true while training must wait for a shard (--shard) that is not ready yet.
   [[nodiscard]] bool is_waiting_for_shards(Instant now);
   /// Divides the rows among the current trainers. Returns true if blocks that were taken but not
@@ -112,6 +115,7 @@ class RowFeeder {
   bool is_late_joiner_;
   BlockSampler block_sampler_;
   std::optional<SegmentSampler> segment_sampler_;  ///< Replaces block_sampler_ with --split.
+  bool is_catching_up_ = false;                    ///< See must_catch_up().
   bool has_met_members_ = false;                   ///< See is_waiting_to_meet_members().
   bool have_shards_started_ = false;               ///< See is_waiting_for_shards().
   RateMeter rate_;

@@ -134,6 +134,9 @@ void SyncMode::start_round(RoundBarrier& barrier, Instant now) {
 std::vector<RowRange> SyncMode::take_rows(std::uint64_t max_rows, Instant now) {
   assert(!has_uncommitted_work());
   if (!feeder_.is_trainer(now) || feeder_.is_waiting_for_shards(now)) return {};
+  // A member that has woken may coordinate rounds of its own until it has the others' deltas.
+  if (rounds_.is_coordinator() && feeder_.must_catch_up((run_.peers().size() + 1) * max_rows))
+    return {};
   feeder_.update_partition(now);
   if (const auto later_epoch = feeder_.epoch_to_skip_to()) feeder_.skip_to(*later_epoch);
   std::vector<RowRange> rows;
