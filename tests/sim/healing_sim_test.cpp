@@ -109,21 +109,33 @@ BOOST_AUTO_TEST_CASE(a_healed_run_ends_as_well_as_an_undisturbed_run, *expensive
   }
 }
 
+// Such a run ends before its steps have decayed. The objective of a single run then depends on its
+// last few rows by up to 4 %, so the claim is about the median.
 BOOST_AUTO_TEST_CASE(a_run_that_stops_right_after_the_merge_is_as_good_as_its_better_side,
                      *expensive()) {
+  const auto compare_with_better_side = [](const SimOptions& options) {
+    StartedCluster cluster(options);
+    train_apart(cluster, {{0b0011}, 0.9});
+    const double better_side =
+        std::min(cluster.evaluate(0).objective, cluster.evaluate(3).objective);
+    const std::uint64_t merged_updates = cluster.total_trained_updates();
+    reunite(cluster);
+    require_within(cluster, 10s, [&] { return cluster.applied_updates(0) >= merged_updates; });
+    cluster.request_stop(0);
+    require_consistent_result(cluster, 60s);
+    return cluster.evaluate(0).objective / better_side;
+  };
   for (const sgd::Loss loss : kLosses) {
-    in_both_modes(learning_options(loss, SimTask::kNoisyRegression), [&](SimCluster& cluster) {
-      train_apart(cluster, {{0b0011}, 0.9});
-      const double better_side =
-          std::min(cluster.evaluate(0).objective, cluster.evaluate(3).objective);
-      const std::uint64_t merged_updates = cluster.total_trained_updates();
-      reunite(cluster);
-      require_within(cluster, 10s, [&] { return cluster.applied_updates(0) >= merged_updates; });
-      cluster.request_stop(0);
-      require_consistent_result(cluster, 60s);
-      BOOST_TEST_INFO(sgd::to_string(loss));
-      BOOST_TEST(cluster.evaluate(0).objective < 1.01 * better_side);
-    });
+    for (const bool is_sync : {false, true}) {
+      SimOptions options = learning_options(loss, SimTask::kNoisyRegression);
+      options.is_sync = is_sync;
+      std::vector<double> ratios;
+      for (options.seed = 1; options.seed <= 3; ++options.seed)
+        ratios.push_back(compare_with_better_side(options));
+      std::ranges::sort(ratios);
+      BOOST_TEST_INFO(sgd::to_string(loss) << (is_sync ? ", sync" : ", async"));
+      BOOST_TEST(ratios[1] < 1.01);
+    }
   }
 }
 
