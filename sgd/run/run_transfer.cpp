@@ -237,6 +237,11 @@ Run::Encoder Run::try_make_encoder(TransferKind kind, Instant now) {
   auto copy = try_copy_run(now);
   if (!copy) return nullptr;
   copy->state.final_record = final_record();
+  // Another joiner may be refused before the receiver meets it, and would then count for ever.
+  std::erase_if(copy->state.members, [this](const RunMember& member) {
+    const Peer* peer = peers().find(member.id);
+    return !member.has_vote && peer != nullptr && peer->heartbeat.phase < Phase::kTraining;
+  });
   copy->state.members.push_back({local_.id(), options().name, run_->quorum().has_vote()});
   return [snapshot = std::move(*copy)] { return snapshot.encode(); };
 }

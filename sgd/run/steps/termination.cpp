@@ -1,6 +1,7 @@
 #include "sgd/run/steps/termination.hpp"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 namespace hogwild::sgd {
@@ -291,6 +292,13 @@ std::optional<Wait> Termination::finish_if_confirmed(Instant now, RunOutbox& out
   if (!late.empty() && !(is_complete && peers.any_in_run(is_done)) &&
       waited <= run_.timeouts().extended(kMaxConfirmationWait)) {
     return Wait{Wait::Reason::kPeers, peers.format_names(late) + " to confirm the result",
+                /*ends_by_itself=*/true};
+  }
+
+  // Another member may know of a resignation that this member has missed, and so find a majority.
+  if (const auto counting = peers.filter_in_run(std::not_fn(is_done));
+      !is_complete && !counting.empty() && waited <= run_.timeouts().leader_timeout()) {
+    return Wait{Wait::Reason::kPeers, peers.format_names(counting) + " to count the confirmations",
                 /*ends_by_itself=*/true};
   }
 
