@@ -180,7 +180,9 @@ void repair_as_operator(SimCluster& cluster) {
   if (cluster.up_nodes().empty()) cluster.start({});  // Several nodes may have left at once.
   while (cluster.up_nodes().size() < cluster.options().expect)
     cluster.start({cluster.up_nodes().front()});
-  cluster.start({cluster.up_nodes().front()});  // It is possible that no survivor has data.
+  // It is possible that no survivor has data, or states the job.
+  cluster.options().explicit_settings["expect"] = std::to_string(cluster.options().expect);
+  cluster.start({cluster.up_nodes().front()});
   // A node may have lost its only seed before it had joined.
   for (const std::size_t node : cluster.up_nodes()) {
     if (cluster.live_members(node) > 1) continue;

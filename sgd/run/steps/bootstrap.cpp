@@ -87,7 +87,14 @@ Bootstrap::Step Bootstrap::step(Instant now) {
   }
   if (!local_.data()) return wait_for_own_data();
   if (job != nullptr) return plan_run(*job, now);
-  return find_wait_for_heartbeats(local_.peers()).value_or(std::get<Wait>(choice));
+  Wait wait = find_wait_for_heartbeats(local_.peers()).value_or(std::get<Wait>(choice));
+  const auto finished =
+      local_.peers().filter([this](const Peer& peer) { return has_rejected(peer.heartbeat.run); });
+  if (!finished.empty()) {
+    wait.text += "; the finished run of " + local_.peers().format_names(finished) +
+                 " has other settings or rows";
+  }
+  return wait;
 }
 
 // A joiner is started for the job that is to be done, rather than for a result that is still

@@ -70,13 +70,13 @@ def test_a_model_trained_on_converted_text_predicts_plain_text(swarm):
     assert min(spam[0], ham[1]) >= 0.6
     assert max(ham[0], spam[1]) < 0.4
 
-    # A node that joins without a recipe receives the run's recipe. A node with a different recipe is refused.
+    # A node that joins without a recipe receives the run's recipe. A node with a different recipe stays out.
     data = ["--train", rows, "--epochs", 3, "--on-finish", "serve"]
     for node in swarm.start_together([*data, "--recipe", recipe], data):
         node.await_finished()
         assert (node.out / "model.liblinear").read_text().endswith(recipe.read_text())
     other = swarm.write("other", recipe.read_text().replace("ngrams 1", "ngrams 2"))
-    swarm.launch("wrong", "--train", rows, "--recipe", other, "--join", node.gossip).assert_ends(4, "recipe")
+    swarm.launch("wrong", "--train", rows, "--recipe", other, "--join", node.gossip).await_log("has other settings")
 
 
 def test_words_that_occur_in_every_text_do_not_reduce_the_accuracy(swarm):
