@@ -48,7 +48,7 @@ Donor::Offer Donor::make_offer(RunId run, Bytes bytes, Instant now) {
   return {.run = run,
           .data = {last_id_, snapshot->size(),
                    [snapshot](std::uint64_t offset, std::span<std::byte> out) {
-                     std::memcpy(out.data(), snapshot->data() + offset, out.size());
+                     std::copy_n(snapshot->data() + offset, out.size(), out.data());
                    }},
           .created_at = now,
           .readers = {},
