@@ -29,6 +29,17 @@ std::vector<std::uint64_t> RunSpec::segment_rows() const {
   return rows;
 }
 
+std::vector<Partition> RunSpec::partitions() const {
+  std::vector<Partition> partitions;
+  for (const ShardKey& shard : constants.shards) partitions.push_back({0, shard.rows, shard});
+  if (!partitions.empty()) return partitions;
+  for (std::uint64_t first_row = 0; const std::uint64_t rows : segment_rows()) {
+    partitions.push_back({first_row, rows});
+    first_row += rows;
+  }
+  return partitions;
+}
+
 std::uint64_t RunSpec::block_count() const {
   if (settings.is_sharded) return 0;
   return settings.is_split ? SegmentSampler(segment_rows(), true, 0, 0).block_count()
@@ -121,6 +132,19 @@ bool is_finish_possible(const RunSpec& spec) {
   return size.is_small() || settings.l1 == 0;
 }
 
+/// Returns true if the shards, if there are any, are distinct and hold all rows.
+bool are_valid_shards(const RunConstants& constants) {
+  const std::vector<ShardKey>& shards = constants.shards;
+  std::uint64_t rows = 0;
+  for (const ShardKey& shard : shards) {
+    if (shard.rows == 0 || shard.rows > kMaxRunRows) return false;
+    rows += shard.rows;
+  }
+  return shards.empty() ||
+         (rows == constants.rows &&
+          std::ranges::adjacent_find(shards, std::greater_equal{}) == shards.end());
+}
+
 bool is_valid(const RunConstants& constants) {
   const auto is_factor = [](float factor) { return std::isnormal(factor) && factor > 0; };
   const auto is_finite = [](float mean) { return std::isfinite(mean); };
@@ -138,7 +162,7 @@ bool is_valid(const RunConstants& constants) {
          std::ranges::all_of(constants.positive_shares,
                              [](double share) { return share >= 0 && share <= 1; }) &&
          std::ranges::all_of(constants.feature_scale, is_factor) &&
-         std::ranges::all_of(constants.feature_mean, is_finite) &&
+         std::ranges::all_of(constants.feature_mean, is_finite) && are_valid_shards(constants) &&
          count_segment_rows(constants.segments) == (constants.text_id == 0 ? 0 : constants.rows);
 }
 
@@ -204,6 +228,7 @@ static void code(Codec& codec, RunConstants& constants) {
   codec.array(constants.outliers, features);
   codec.counter(constants.text_id);
   codec.list(constants.segments, kMaxTextSegments);
+  codec.array(constants.shards, kMaxInitialMembers);
   codec.check([&] { return is_valid(constants); });
 }
 

@@ -36,6 +36,7 @@
 #include "sgd/learn/rule/solution.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
+#include "sgd/sampling/partition.hpp"
 
 namespace hogwild::sgd {
 
@@ -80,6 +81,7 @@ struct RunConstants {
   /// 0 for other data.
   std::uint64_t text_id = 0;
   std::vector<SegmentSummary> segments{};  ///< one per segment of the text; empty if text_id is 0
+  std::vector<ShardKey> shards{};          ///< in ascending order; empty without --shard
 
   /// Returns true if the run centres or scales individual features before training on them.
   [[nodiscard]] bool is_standardized() const { return !feature_scale.empty(); }
@@ -155,6 +157,8 @@ struct RunSpec {
   [[nodiscard]] bool is_built_from_summaries() const {
     return settings.is_sharded || constants.text_id != 0;
   }
+  /// Returns the partitions of the run, which together hold each of the trained_rows() once.
+  [[nodiscard]] std::vector<Partition> partitions() const;
   /// Returns the row count of each segment, a range of rows that --split assigns to one member.
   [[nodiscard]] std::vector<std::uint64_t> segment_rows() const;
   /// Returns the number of blocks (the runs of consecutive rows that members divide among them) per

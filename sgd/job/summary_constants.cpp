@@ -322,6 +322,10 @@ std::expected<RunConstants, std::string> merge_summaries(std::span<const DataSum
   constants.rows = all.rows;
   constants.mean_weight = all.mean_weight;
   constants.segments = merge_segments(summaries);
+  if (settings.is_sharded) {
+    for (const DataSummary* part : parts)
+      constants.shards.push_back({part->fingerprint, part->rows});
+  }
   constants.train_fingerprint = hash_training_data(parts, constants.segments);
   constants.test_fingerprint = settings.has_private_test ? 0 : *test_fingerprint;
   if (all.rows == 0 || all.rows > kMaxRunRows || all.features.empty() ||

@@ -10,16 +10,9 @@
 #include "sgd/base/ids.hpp"
 #include "sgd/learn/rule/shared_sums.hpp"
 #include "sgd/replica/wire.hpp"
+#include "sgd/sampling/partition.hpp"
 
 namespace hogwild::sgd {
-
-/// Identifies a private shard of training rows (--shard) by its content.
-struct ShardKey {
-  std::uint64_t fingerprint = 0;
-  std::uint64_t rows = 0;  ///< Never 0.
-
-  friend auto operator<=>(const ShardKey&, const ShardKey&) = default;
-};
 
 /// An amount of training on one private shard.
 struct ShardWork {

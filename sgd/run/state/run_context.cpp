@@ -59,6 +59,22 @@ RunContext::RunContext(LocalMember& local, PreparedRun& run, SnapshotSource sour
   evaluator_.set_history(std::move(state.history), state.replica.sums.scalars, now);
 }
 
+// ── Partitions ──
+
+bool RunContext::can_read(const Partition& partition) const {
+  return can_train() && local_.data()->shard() == partition.shard;
+}
+
+std::vector<PeerId> RunContext::find_readers(const Partition& partition) const {
+  std::vector<PeerId> readers = peers().filter_in_run([&](const Peer& peer) {
+    const Heartbeat& heartbeat = peer.heartbeat;
+    return heartbeat.phase >= Phase::kTraining && heartbeat.has_train &&
+           heartbeat.shard == partition.shard;
+  });
+  if (can_read(partition)) readers.push_back(local_.id());
+  return readers;
+}
+
 // ── The leader's tasks ──
 
 LeaderRanking RunContext::ranking(Instant seen_since) const {

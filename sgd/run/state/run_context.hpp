@@ -88,6 +88,15 @@ class RunContext {
   [[nodiscard]] Quorum& quorum() { return quorum_; }
   [[nodiscard]] const Quorum& quorum() const { return quorum_; }
 
+  // ── Partitions ──
+  /// Returns the fixed list of the run's partitions. Messages name a partition by its index here.
+  [[nodiscard]] const std::vector<Partition>& partitions() const { return partitions_; }
+  /// Returns true if this member can read the rows of `partition` now.
+  [[nodiscard]] bool can_read(const Partition& partition) const;
+  /// Returns the live members of the run that can read `partition` now, including this member if it
+  /// can. Partitions with the same Partition::shard have the same readers.
+  [[nodiscard]] std::vector<PeerId> find_readers(const Partition& partition) const;
+
   // ── The leader's tasks ──
   /// Returns this member's position in the order of succession for the leader. It considers the
   /// members that hold the run's state and have sent a heartbeat since `seen_since`.
@@ -209,6 +218,7 @@ class RunContext {
   std::shared_ptr<const RunSpec> spec_;
   std::shared_ptr<const UpdateRule> rule_;
   std::uint64_t job_key_;
+  std::vector<Partition> partitions_ = spec_->partitions();
   std::unique_ptr<Replica> replica_;
   Evaluator evaluator_;
   Quorum quorum_;

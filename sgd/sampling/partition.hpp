@@ -1,0 +1,26 @@
+#pragma once
+
+#include <compare>
+#include <cstdint>
+#include <optional>
+
+namespace hogwild::sgd {
+
+/// Identifies a private shard of training rows (--shard) by its content.
+struct ShardKey {
+  std::uint64_t fingerprint = 0;
+  std::uint64_t rows = 0;  ///< Never 0.
+
+  friend auto operator<=>(const ShardKey&, const ShardKey&) = default;
+};
+
+/// A fixed set of training rows that one member works on at a time: a shard, a segment of text, or
+/// a range of rows that all members have. The members that have these rows are its *readers*.
+struct Partition {
+  std::uint64_t first_row = 0;  ///< The position of the first row in each reader's TrainingRows.
+  std::uint64_t rows = 0;       ///< May be 0 for a segment of text.
+  /// The shard that a reader must hold. Without it, every member with training rows is a reader.
+  std::optional<ShardKey> shard{};
+};
+
+}  // namespace hogwild::sgd
