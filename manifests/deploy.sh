@@ -215,6 +215,9 @@ YAML
       print_setting HOGWILD_TRAIN "$train"
       test=${TEST:-${HOGWILD_TEST:-}}
       if [ -n "$test" ]; then print_setting HOGWILD_TEST "$test"; else printf '        HOGWILD_TEST: null\n'; fi
+      for key in HOGWILD_LOSS HOGWILD_SOLVER; do # their values in the manifests belong to the example
+        printenv "$key" >/dev/null || printf '        %s: null\n' "$key"
+      done
     elif [ -n "${TEST:-${HOGWILD_TEST:-}}" ]; then
       print_setting HOGWILD_TEST "${TEST:-$HOGWILD_TEST}"
     fi

@@ -18,7 +18,7 @@ import time
 
 from bench.harness import Node, RunError, Swarm, add_jobs, make_cache, make_parser, scratch_directory, wait_for_results
 
-OBJECTIVE = "--loss", "hinge", "--lambda", 1e-4
+LEARNER = "--solver", "sgd", "--loss", "hinge", "--lambda", 1e-4
 COMMON_FLAGS = "--threads", 1, "--log-level", 2  # used with --rate, so that the nodes do not compete for CPUs
 
 
@@ -182,7 +182,7 @@ def main():
         train = make_cache(options.hogwild, "synth:rcv1", directory / "train.hwd")
 
         def start_swarm(count, *flags, folder=""):
-            return Swarm(options.hogwild, directory / folder, count, "--train", train, *OBJECTIVE, *flags)
+            return Swarm(options.hogwild, directory / folder, count, "--train", train, *LEARNER, *flags)
 
         for name in options.jobs:
             for _ in range(options.runs):

@@ -212,9 +212,7 @@ def measure_idle(cluster, options):
 
 
 def measure_busy(cluster, options):
-    cluster.system.flags = (
-        f"--train synth:rcv1?n=20000 --threads 1 --max-time 10m --expect {options.nodes} --on-finish serve".split()
-    )
+    cluster.system.flags = f"--train synth:rcv1?n=20000 --threads 1 --solver sgd --max-time 10m --expect {options.nodes} --on-finish serve".split()
     cluster.boot(options.nodes)
     time.sleep(8)
     victims = range(1, 1 + min(options.runs, options.nodes - 2))

@@ -14,7 +14,7 @@ from bench.harness import REPOSITORY, Node, RunError, Swarm, make_cache, make_pa
 
 DATA = {"train": "synth:rcv1?n=300000&part=train", "test": "synth:rcv1?n=20000&part=test"}
 PACE = ["--threads", 1, "--rate", 2_500, "--cluster", "demo"]
-RUN = ["--loss", "logistic", "--max-time", "45s", "--seed", 1]
+RUN = ["--loss", "logistic", "--solver", "sgd", "--max-time", "45s", "--seed", 1]
 KILL_AT_SECONDS, JOIN_AT_SECONDS, PICTURE_AT_SECONDS = 10, 20, 30
 WIDTH_PIXELS, MARGIN_PIXELS, PIXEL_RATIO = 1160, 12, 1.5
 

@@ -39,7 +39,9 @@ def measure(options, mode, replicas, number):
     """Trains once. Returns a dict of the results, including the curve of (seconds, test loss) points."""
     flags = ["--cluster", f"sweep-{os.getpid()}", "--mode", mode, "--threads", options.threads, "--log-level", 1]
     flags += ["--train", options.train, "--test", options.test]
-    flags += ["--epochs", options.epochs, "--loss-interval", options.loss_interval]
+    flags += ["--solver", "sgd", "--epochs", options.epochs, "--loss-interval", options.loss_interval]
+    if not any(flag.partition("=")[0] == "--loss" for flag in options.extra):
+        flags += ["--loss", "hinge"]
     if options.rate != "none":
         flags += ["--rate", options.rate]
     with Swarm(options.hogwild, options.out / f"{mode}-{replicas}-{number}", replicas, *flags, *options.extra) as nodes:

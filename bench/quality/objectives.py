@@ -102,7 +102,7 @@ def train_hogwild(args, rows, loss, l2, l1, class_weight):
     model, report = Path("hogwild.model"), Path("report.json")
     command = [args.hogwild, "train", "--train", rows.path, "--model", model, "--report", report, "--log-level", 0]
     command += ["--loss", loss, "--lambda", l2, "--l1", l1, "--bias=false"]
-    command += ["--epochs", count_epochs(args, rows), "--threads", args.threads, "--seed", 1]
+    command += ["--solver", "sgd", "--epochs", count_epochs(args, rows), "--threads", args.threads, "--seed", 1]
     if class_weight:
         command += ["--class-weight", class_weight]
     w, seconds = run_trainer(command, rows, model)

@@ -39,6 +39,7 @@ from bench.peers import vowpal_wabbit
 
 ROWS_PER_GIGABYTE = 860_000
 EPOCHS = 4
+LEARNER = "--solver", "sgd", "--loss", "hinge", "--epochs", EPOCHS
 
 
 def print_result(title, seconds, epoch_ends=(), accuracy=None):
@@ -93,7 +94,7 @@ class Bench:
     def train(self, name, data):
         """Trains on `data` with one process, and then with four nodes under two memory limits."""
         seconds, stdout = self.run(
-            self.hogwild, "train", "--train", data, "--test", self.test, "--epochs", EPOCHS, "--log-format", "json"
+            self.hogwild, "train", "--train", data, "--test", self.test, *LEARNER, "--log-format", "json"
         )
         points = [line for line in map(json.loads, stdout.splitlines()) if line["event"] == "evaluation"]
         print_result(
@@ -110,7 +111,7 @@ class Bench:
         """Trains with --split on `count` nodes, each limited to `memory` megabytes."""
         self.drop_page_cache()
         threads = max(1, os.cpu_count() // count)
-        flags = ["--split", "--train", data, "--test", self.test, "--epochs", EPOCHS, "--threads", threads]
+        flags = ["--split", "--train", data, "--test", self.test, *LEARNER, "--threads", threads]
         directory, begin = self.work / "nodes", time.monotonic()
         with Swarm(self.hogwild, directory, count, *flags, make_host=lambda: self.limit_resources(memory)) as nodes:
             result = wait_for_results(nodes, 3600)[0]

@@ -1,7 +1,7 @@
 """Cross-validation in Python, beside GridSearchCV(SGDClassifier).
 
-Both searches try four alphas with the hinge loss, five folds and one thread. The table has the median CPU time, and the
-mean accuracy on a fifth of the rows, which is held out.
+Both searches try four alphas with SGD alone, the hinge loss, five folds and one thread. The table has the median CPU
+time, and the mean accuracy on a fifth of the rows, which is held out.
 
 Needs: pip install scikit-learn
 """
@@ -30,7 +30,7 @@ def compare(hogwild: Path, data: str, runs: int) -> None:
         timing, search = time_call(next(searches).fit, X, y)
         return timing.cpu_seconds, search.score(test_X, test_y)
 
-    ours = (HogwildClassifierCV("hinge", alphas=ALPHAS, random_state=seed) for seed in range(runs))
+    ours = (HogwildClassifierCV("hinge", alphas=ALPHAS, solver="sgd", random_state=seed) for seed in range(runs))
     theirs = (GridSearchCV(SGDClassifier("hinge", random_state=seed), {"alpha": ALPHAS}) for seed in range(runs))
     medians, cells = [], []
     for results in take_turns(measure_next, [ours, theirs], runs):

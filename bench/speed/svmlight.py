@@ -55,7 +55,7 @@ class Trainer(NamedTuple):
 def train_command(hogwild: Path, data: Path, threads: int = 2) -> Command:
     """Return the command that trains the file `model` for one epoch."""
     objective = ["--loss", "hinge", "--lambda", LAMBDA, "--bias"]
-    effort = ["--epochs", 1, "--threads", threads, "--seed", 1]
+    effort = ["--solver", "sgd", "--epochs", 1, "--threads", threads, "--seed", 1]
     return [hogwild, "train", "--train", data, *objective, *effort, "--log-level", 0, "--model", "model"]
 
 

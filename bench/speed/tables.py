@@ -50,7 +50,7 @@ LARGE_BYTES = 2 * 10**9
 MEMORY_LIMIT_MB = 400
 THREADS = 2
 
-PEER_SETTINGS = ["--lambda", 1e-4, "--epochs", 5]  # as in peers/clicks.py
+PEER_SETTINGS = ["--lambda", 1e-4, "--solver", "sgd", "--epochs", 5]  # as in peers/clicks.py
 PEER = [sys.executable, REPOSITORY / "bench/peers/clicks.py"]
 SCORES = "scores.txt"
 

@@ -276,7 +276,8 @@ void conclude(const TrainJob& job, const sgd::UpdateRule& rule, TrainingOutcome&
       .train_fold = make_fold_trainer(job.data, job.spec),
       .needs_excess = is_printed || job.report,
       .needs_train_metrics = is_printed || (job.report && job.options.has_train_metrics),
-      .recent_train_loss = trained.progress.train_loss};
+      .recent_train_loss = trained.progress.train_loss,
+      .is_out_of_time = make_time_check(job.spec.settings.max_time_s, trained.progress.train_s)};
   const auto start = std::chrono::steady_clock::now();
   sgd::JobRows rows = to_job_rows(job.data);
   // After SIGTERM there may be no time for another pass, and after a failure it may fail again.
@@ -288,6 +289,7 @@ void conclude(const TrainJob& job, const sgd::UpdateRule& rule, TrainingOutcome&
         std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
     record_evaluation(trained, /*train_loss=*/sgd::kUnknown);
   }
+  if (trained.evaluation.is_out_of_time) trained.stop_reason = sgd::stop_reason::kMaxTime;
   if (Interruption::is_requested()) trained.stop_reason = sgd::stop_reason::kInterrupted;
 }
 

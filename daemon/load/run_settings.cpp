@@ -9,7 +9,8 @@ sgd::RunSettings make_run_settings(const NodeOptions& options, const std::string
   const LearnOptions& learn = options.learn;
   sgd::RunSettings settings;
   if (options.mode == NodeMode::kSync) settings.mode = "sync";
-  settings.loss = learn.loss.value_or(sgd::Loss::kHinge);  // until the data are known
+  settings.solver = learn.solver;
+  settings.loss = learn.loss.value_or(sgd::Loss::kLogistic);  // until the data are known
   settings.lambda = learn.lambda.empty() ? sgd::kAutomaticLambda : learn.lambda.front();
   settings.l1 = learn.l1.value_or(0);
   settings.class_weight = learn.class_weight;

@@ -261,10 +261,8 @@ DataResult<void> check_memory(const std::string& data_name, const sgd::TrainingS
 }
 
 void choose_loss(const LearnOptions& learn, bool is_regression, TrainingData& data) {
-  const bool is_array = sgd::parse_npy_paths(learn.train).has_value();
-  data.loss =
-      learn.loss.value_or(sgd::default_loss(is_regression, is_array || !data.recipe.empty()));
-  if (learn.loss || data.loss == sgd::Loss::kHinge) return;
+  data.loss = learn.loss.value_or(sgd::default_loss(is_regression));
+  if (learn.loss) return;
   data.notes.emplace_back(
       is_regression ? "the labels are many different numbers, so this is a regression with the "
                       "squared loss; --loss logistic treats them as classes"

@@ -148,7 +148,7 @@ struct TrainingData {
 };
 
 /// Sets data.loss to the loss in `learn`, or else to the default for `data`, which is a regression
-/// problem if `is_regression`. A note explains any default but the hinge loss.
+/// problem if `is_regression`. A note explains the default.
 void choose_loss(const LearnOptions& learn, bool is_regression, TrainingData& data);
 
 /// Loads and validates the training and test data named in `learn`, and converts the test rows to

@@ -101,6 +101,8 @@ void Node::handle(const sgd::command::Evaluate& command) {
        data = run.has_indexed_rows() ? loader_.run_data() : nullptr,
        all_threads = context_.options.learn.threads,
        instructions = context_.options.learn.instructions,
+       is_out_of_time =
+           make_time_check(run.spec().settings.max_time_s, run.elapsed_s(Clock::now())),
        &cancels_finish = context_.cancels_finish] {
         // Evaluation yields to training and gossip. On Linux, this call affects only one thread.
         static_cast<void>(::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), 10));
@@ -109,7 +111,8 @@ void Node::handle(const sgd::command::Evaluate& command) {
         const auto is_cancelled = [&] { return cancels_finish.load(std::memory_order_relaxed); };
         const sgd::EvaluationOptions options{
             .resources = {threads, instructions, is_cancelled},
-            .train_fold = data ? make_fold_trainer(*data, *spec) : nullptr};
+            .train_fold = data ? make_fold_trainer(*data, *spec) : nullptr,
+            .is_out_of_time = is_out_of_time};
         auto report = sgd::evaluate_state(request, *spec, *rule,
                                           data ? to_job_rows(*data) : sgd::JobRows(), options);
         return std::pair(std::move(report), sgd::seconds_between(start, Clock::now()));

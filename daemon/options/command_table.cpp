@@ -84,7 +84,7 @@ constexpr CommandSpec kCommands[] = {
     {kLocalCommand, "local", "run a cluster on this machine and print the result", kLocalArguments,
      "hogwild local 4                                # generated data\n"
      "hogwild local sync 8 train.svm --test test.svm\n"
-     "hogwild local 4 2 --max-time 60s --rate 20000  # slow, with more logs\n",
+     "hogwild local 4 2 --epochs 20 --rate 20000  # slow, with more logs\n",
      kLocalShorthands},
     {kDemoCommand, "demo", "run a slow local cluster to watch, until Ctrl-C", kLocalArguments,
      "hogwild demo\n"

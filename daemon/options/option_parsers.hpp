@@ -41,6 +41,8 @@ inline constexpr std::array<std::string_view, 0> kEnumNames{};
 template <>
 inline constexpr std::array kEnumNames<sgd::Loss> = sgd::kLossNames;
 template <>
+inline constexpr std::array kEnumNames<sgd::SolverKind> = sgd::kSolverNames;
+template <>
 inline constexpr std::array<std::string_view, 3> kEnumNames<Pinning>{"auto", "on", "off"};
 template <>
 inline constexpr std::array<std::string_view, 3> kEnumNames<NodeMode>{"async", "sync", "idle"};

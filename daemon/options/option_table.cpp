@@ -94,11 +94,15 @@ constexpr OptionSpec kOptions[] = {
      hidden_target<parse_value<bool>, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::csv, &sgd::CsvOptions::has_header>()},
     // Learning.
     {"loss", "LOSS", kLearning, {},
-     "squared if the labels are many different numbers, else logistic for CSV, text and arrays, else hinge",
+     "squared if the labels are many different numbers, else logistic",
      "Loss function. hinge: linear SVM. squared-hinge: linear SVM, more sensitive to outliers. "
      "logistic: logistic regression; gives probabilities, but is slower. squared: least-squares "
      "regression. huber: regression that is robust to outliers.",
      member_target<&Options::learn, &LearnOptions::loss>()},
+    {"solver", "SOLVER", kLearning, {}, "auto, but sgd for demo",
+     "The learner. auto: stochastic gradient descent (SGD), then exact passes for as long as they "
+     "improve the model. sgd: SGD alone, for as long as --epochs, --updates or --max-time say.",
+     member_target<&Options::learn, &LearnOptions::solver>()},
     {"lambda", "L[,L...]", kLearning, {}, "auto: chosen from the data, or about 1/rows",
      "L2 regularization strength: the objective is L/2*|w|^2 + mean loss, where numeric columns "
      "count as standardized. Increase it if the model overfits. It "
@@ -161,22 +165,23 @@ constexpr OptionSpec kOptions[] = {
      member_target<&Options::learn, &LearnOptions::seed>()},
     // Stopping.
     {"epochs", "E", kLearning,
-     {}, "5, or up to 1,000 for small data sets; no limit with --updates or --max-time",
-     "Stop after E passes over the training data, summed over all nodes.",
+     {}, "from the size of the data; no limit with --updates, or with --solver sgd --max-time",
+     "End SGD after E passes over the training data, summed over all nodes.",
      member_target<&Options::stop, &StopOptions::epochs>(), ValueRange{0, 1e6, true}},
     {"updates", "N", kLearning, {}, "no limit",
-     "Stop after processing N rows, summed over all nodes.",
+     "End SGD after processing N rows, summed over all nodes.",
      member_target<&Options::stop, &StopOptions::updates>(), ValueRange{1, kNoUpperBound}},
     {"max-time", kTimeValue, kLearning, {}, "no limit",
-     "Stop after this much time, measured from the first update.",
+     "Stop after this much time, measured from the first update, with the model so far. With "
+     "--solver auto it is only an upper bound, which includes the exact passes.",
      member_target<&Options::stop, &StopOptions::max_time>(), ValueRange{0.001, kSecondsPerYear}},
     {"min-loss", "X", kLearning, {}, "off",
-     "Stop when the test loss falls to X. For --loss squared and huber, X is the RMSE. It needs "
-     "--test. If X is not reached, the run ends after --epochs or their default.",
+     "End SGD when the test loss falls to X. For --loss squared and huber, X is the RMSE. It needs "
+     "--test. If X is not reached, SGD ends after --epochs or their default.",
      member_target<&Options::stop, &StopOptions::min_loss>(), ValueRange{0, 1e6}},
     {"early-stopping", "K", kLearning, {}, "off",
-     "Stop after K epochs without a relative improvement of 1e-4 in the test loss. The result is "
-     "the last model. It needs --test. 0 disables early stopping.",
+     "End SGD after K epochs without a relative improvement of 1e-4 in the test loss. It keeps "
+     "its last model. It needs --test. 0 disables early stopping.",
      member_target<&Options::stop, &StopOptions::early_stopping>(), ValueRange{0, 1e9}},
     // Cluster.
     {"name", "NAME", kNodeCommand, {}, "the host name, plus -PORT unless the port is 7420",

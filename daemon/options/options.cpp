@@ -339,6 +339,11 @@ void apply_dependent_defaults(Options& options) {
     options.http = {"127.0.0.1",
                     options.command == kServeCommand ? kDefaultServePort : kDefaultHttpPort};
   }
+  if (options.command == kDemoCommand) {  // It shows the original system: SGD trains an SVM.
+    LearnOptions& learn = options.learn;
+    if (!options.explicit_options.contains("solver")) learn.solver = sgd::SolverKind::kSgd;
+    if (learn.train.empty() && learn.init.empty() && !learn.loss) learn.loss = sgd::Loss::kHinge;
+  }
   if (options.command == kLocalCommand || options.command == kDemoCommand) {
     options.gossip.host = "127.0.0.1";
     if (options.learn.train.empty() && options.learn.test.empty())

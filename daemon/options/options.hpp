@@ -126,6 +126,7 @@ struct LearnOptions {
   std::optional<sgd::InputFormat> from{};
   /// The options for turning CSV or text input into features. The fitted conversion is a recipe.
   sgd::RecipeOptions recipe_options{};
+  sgd::SolverKind solver = sgd::SolverKind::kAuto;
   std::optional<sgd::Loss> loss{};  ///< If unset, the data decide; see sgd::default_loss().
   /// The L2 regularization strength, or none to choose it automatically. `train` searches several.
   std::vector<double> lambda{};

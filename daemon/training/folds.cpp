@@ -20,7 +20,8 @@ std::optional<sgd::Weights> train_without(const TrainingData& data, const sgd::R
   sgd::Weights weights = sgd::compute_weights(trainer.snapshot(), trainer.rule());
   if (spec.settings.finish == sgd::Finish::kNone) return weights;
   return sgd::finish_exactly(spec, rows, excluded, weights,
-                             {.instruction_set = kernels.instruction_set})
+                             {.instruction_set = kernels.instruction_set,
+                              .is_cancelled = make_time_check(limits.max_time_s, progress.train_s)})
       .weights;
 }
 

@@ -41,6 +41,13 @@ std::uint64_t max_updates(const LocalLimits& limits, std::uint64_t rows) {
 
 }  // namespace
 
+sgd::CancelCheck make_time_check(double max_time_s, double elapsed_s) {
+  if (max_time_s == 0) return {};
+  const auto deadline =
+      std::chrono::steady_clock::now() + std::chrono::duration<double>(max_time_s - elapsed_s);
+  return [deadline] { return std::chrono::steady_clock::now() >= deadline; };
+}
+
 LocalTrainer::LocalTrainer(const sgd::TrainingRows& rows, sgd::RowSpan excluded,
                            sgd::UpdateRule rule, LocalLimits limits, std::uint64_t seed,
                            const sgd::Kernels& kernels, unsigned threads, Pinning pinning,

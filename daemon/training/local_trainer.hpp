@@ -43,6 +43,10 @@ struct LocalLimits {
           .evaluates_each_epoch = settings.stops_on_test_loss()};
 }
 
+/// Returns a check that holds once `max_time_s` have passed, of which `elapsed_s` have passed now.
+/// The check is empty if `max_time_s` is 0. Any thread may call it.
+[[nodiscard]] sgd::CancelCheck make_time_check(double max_time_s, double elapsed_s);
+
 /// The progress of a LocalTrainer after a call of train_to_next_evaluation().
 struct LocalProgress {
   double train_s = 0;          ///< Total training time, excluding evaluations.

@@ -10,6 +10,9 @@ data:
   HOGWILD_EXPECT: "4"
   HOGWILD_TRAIN: synth:rcv1
   HOGWILD_TEST: synth:rcv1
+  # The example is an SVM, trained by SGD alone. Remove both settings for your own data.
+  HOGWILD_LOSS: hinge
+  HOGWILD_SOLVER: sgd
   HOGWILD_UPLOAD: none
   HOGWILD_LOG_LEVEL: "1"
   HOGWILD_ON_FINISH: serve

@@ -50,6 +50,7 @@ class LinearModel(BaseEstimator):
     loss: str = "log_loss"
     _: KW_ONLY
     fit_intercept: bool = True
+    solver: str = "auto"
     max_iter: int | None = None
     tol: float | None = None
     n_jobs: int | None = None
@@ -236,7 +237,7 @@ class SingleAlphaModel(LinearModel):
     def _make_partial_fit_options(self, rows: Rows, initial_model: Model | None) -> list[str]:
         """Return the flags of `partial_fit` on `rows`, apart from those for the classes, the recipe and the threads."""
         alphas = _options.resolve_alphas(self, initial_model, rows.total_weight)
-        return [*_options.make_learning_options(self, alphas, epochs=1), "--keep-state"]
+        return [*_options.make_learning_options(self, alphas, epochs=1, solver="sgd"), "--keep-state"]
 
     @classmethod
     def load(

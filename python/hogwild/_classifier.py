@@ -228,9 +228,11 @@ class HogwildClassifier(LinearClassifier, SingleAlphaModel):
     class_weight : dict or "balanced", default=None
         Weight of each class, as ``{class: weight}``. "balanced" weights classes by their inverse frequency in y,
         where each sample counts by its weight.
+    solver : {"auto", "sgd"}, default="auto"
+        "auto" runs stochastic gradient descent (SGD), and then exact passes for as long as they improve the model.
+        "sgd" runs SGD alone, as `partial_fit` always does.
     max_iter : int, default=None
-        Number of epochs in `fit`. None lets the program choose, and lets it finish small models with an exact solver.
-        A number means stochastic gradient descent alone, with a ConvergenceWarning if it ends far from the optimum.
+        Number of epochs of SGD in `fit`. None lets the program choose.
     tol : float, default=None
         Exists for compatibility with scikit-learn, and its value is ignored. If it is not None, a `max_iter` of 1000
         or more acts like ``max_iter=None``.

@@ -47,8 +47,11 @@ class HogwildClassifierCV(LinearClassifier):
     class_weight : dict or "balanced", default=None
         Weight of each class, as ``{class: weight}``. "balanced" weights classes by their inverse frequency in y,
         where each sample counts by its weight.
+    solver : {"auto", "sgd"}, default="auto"
+        "auto" runs stochastic gradient descent (SGD), and then exact passes for as long as they improve the model.
+        "sgd" runs SGD alone, which makes the search faster and rougher.
     max_iter : int, default=None
-        Number of epochs for each model, including the final one. None uses 5 to 20, depending on the size of the data.
+        Number of epochs of SGD for each model, including the final one. None uses at most 20.
     tol : float, default=None
         Exists for compatibility with scikit-learn, and its value is ignored. If it is not None, a `max_iter` of 1000
         or more acts like ``max_iter=None``.
@@ -138,7 +141,7 @@ class HogwildClassifierCV(LinearClassifier):
         rows, targets = self._validate_rows(X, y, sample_weight, reset=True)
         self._set_classes(ClassEncoding.from_classes(find_classes(targets)))
         affordable_epochs = _SEARCH_BUDGET // (1 + _count_values(rows) * len(self.classes_))
-        epochs = resolve_epochs(self, default=min(max(affordable_epochs, 5), 20))
+        epochs = resolve_epochs(self, default=min(max(affordable_epochs, 5), 20) if self.solver == "sgd" else None)
         result = None
         if isinstance(self.cv, Integral):
             options = [*make_learning_options(self, self.alphas, epochs), f"--cv={min(int(self.cv), len(targets))}"]

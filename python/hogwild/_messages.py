@@ -39,6 +39,7 @@ _PARAMETERS = {
     "loss": "loss",
     "ngrams": "ngrams",
     "seed": "random_state",
+    "solver": "solver",
     "threads": "n_jobs",
 }
 

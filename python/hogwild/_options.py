@@ -19,6 +19,7 @@ _MIN_CLASS_WEIGHT = 1e-12
 # The value of alpha="auto" if the penalty has an L1 term, for which the program has no rule. It is SGDClassifier's default.
 _DEFAULT_L1_ALPHA = 1e-4
 _PENALTIES = ("l2", "l1", "elasticnet", None)
+_SOLVERS = ("auto", "sgd")
 _COLUMN_KINDS = ("numeric", "date", "categorical", "text", "ignored")
 
 
@@ -74,6 +75,7 @@ _CONSTRAINTS = {
     "max_iter": (lambda value: value is None or _is_number(value, 1e-6, 1e6), "None or a positive number up to 1e6"),
     "ngrams": (lambda value: _is_number(value, 1, 5, Integral), "an integer from 1 to 5"),
     "penalty": (lambda value: value in _PENALTIES, _list_choices(_PENALTIES)),
+    "solver": (lambda value: value in _SOLVERS, _list_choices(_SOLVERS)),
     "timeout": (lambda value: _is_number(value, 1, 1e7), "a number of seconds from 1 to 1e7"),
 }
 
@@ -119,15 +121,19 @@ def resolve_alphas(estimator: Any, initial_model: Model | None = None, added_wei
     return [initial_model.alpha * (n_rows / (n_rows + added_weight))]
 
 
-def make_learning_options(estimator: Any, alphas: Sequence[float] | None, epochs: int | None) -> list[str]:
-    """Return the flags for the objective, the epochs and the seed. Draws the seed from `random_state`.
+def make_learning_options(
+    estimator: Any, alphas: Sequence[float] | None, epochs: int | None, solver: str | None = None
+) -> list[str]:
+    """Return the flags for the objective, the solver, the epochs and the seed. Draws the seed from `random_state`.
 
     `alphas` has one element, except for a cross-validation. If `alphas` or `epochs` is None, the program chooses.
+    `solver` replaces the estimator's own.
     """
     l1_ratio = _resolve_l1_ratio(estimator)
     lambdas = "auto" if alphas is None else ",".join(repr(float(alpha * (1 - l1_ratio))) for alpha in alphas)
     options = [
         f"--loss={estimator._losses[estimator.loss]}",
+        f"--solver={solver or estimator.solver}",
         f"--lambda={lambdas}",
         f"--l1={0.0 if alphas is None else float(alphas[0] * l1_ratio)!r}",
         f"--bias={'true' if estimator.fit_intercept else 'false'}",

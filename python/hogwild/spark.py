@@ -89,7 +89,8 @@ class _HogwildParams(HasFeaturesCol, HasLabelCol, HasPredictionCol, HasWeightCol
     alpha = _declare("alpha", "strength of the penalty, or auto")
     l1_ratio = _declare("l1_ratio", "fraction of alpha that goes to the L1 term of the elastic net")
     fit_intercept = _declare("fit_intercept", "whether to learn an intercept")
-    max_iter = _declare("max_iter", "number of epochs")
+    solver = _declare("solver", "auto for SGD and then exact passes, or sgd for SGD alone")
+    max_iter = _declare("max_iter", "number of epochs of SGD")
     column_kinds = _declare("column_kinds", "kinds of columns that override their types")
     crosses = _declare("crosses", "pairs of columns whose products are features")
     ngrams = _declare("ngrams", "maximum number of words in a feature of a text")
@@ -355,7 +356,7 @@ class SparkHogwildClassifier(_HogwildEstimator, _ClassifierParams):
         Maximum number of training tasks, which must all run at the same time. None uses the slots that the cluster
         has, up to 16. There are never more tasks than partitions.
     **params
-        ``loss``, ``penalty``, ``alpha``, ``l1_ratio``, ``class_weight``, ``fit_intercept``, ``max_iter``,
+        ``loss``, ``penalty``, ``alpha``, ``l1_ratio``, ``class_weight``, ``fit_intercept``, ``solver``, ``max_iter``,
         ``column_kinds``, ``crosses``, ``ngrams``, ``hash_bits``, ``n_jobs``, ``random_state``, ``timeout`` and
         ``verbose``, as for :class:`hogwild.HogwildClassifier`.
 
@@ -378,8 +379,8 @@ class SparkHogwildRegressor(_HogwildEstimator, _RegressorParams):
     labelCol : str, default="label"
         Column of the numbers to predict.
     **params
-        ``loss``, ``penalty``, ``alpha``, ``l1_ratio``, ``fit_intercept``, ``max_iter``, ``column_kinds``, ``crosses``,
-        ``ngrams``, ``hash_bits``, ``n_jobs``, ``random_state``, ``timeout`` and ``verbose``, as for
+        ``loss``, ``penalty``, ``alpha``, ``l1_ratio``, ``fit_intercept``, ``solver``, ``max_iter``, ``column_kinds``,
+        ``crosses``, ``ngrams``, ``hash_bits``, ``n_jobs``, ``random_state``, ``timeout`` and ``verbose``, as for
         :class:`hogwild.HogwildRegressor`.
 
     Examples

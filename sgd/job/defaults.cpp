@@ -54,8 +54,8 @@ bool can_afford_solver(const ProblemSize& size) {
 
 Finish choose_finish(const RunSpec& spec, const ProblemSize& size) {
   const RunSettings& settings = spec.settings;
-  if (settings.has_limit() || settings.stops_on_test_loss() || size.nonzeros == 0 ||
-      !settings.init.empty() || settings.is_split || settings.is_sharded) {
+  if (settings.solver == SolverKind::kSgd || size.nonzeros == 0 || !settings.init.empty() ||
+      settings.is_split || settings.is_sharded) {
     return Finish::kNone;
   }
   const LabelEncoding& labels = spec.constants.labels;
@@ -148,7 +148,7 @@ void apply_defaults(const SettingValues& explicit_settings, std::uint64_t nonzer
   settings.finish = choose_finish(spec, size);
   settings.is_lambda_automatic = settings.lambda == kAutomaticLambda;
   if (settings.is_lambda_automatic) settings.lambda = default_lambda(spec, initial);
-  if (!settings.has_limit() && nonzeros > 0) settings.epochs = choose_epochs(spec, size);
+  if (!settings.has_length() && nonzeros > 0) settings.epochs = choose_epochs(spec, size);
 }
 
 }  // namespace hogwild::sgd

@@ -8,10 +8,9 @@
 // passes finish it. See docs/algorithm.md, "Defaults".
 namespace hogwild::sgd {
 
-/// Returns the loss for data whose labels are numbers to predict if `is_regression`, and which come
-/// from a table, a NumPy array or plain text if `is_raw`.
-[[nodiscard]] constexpr Loss default_loss(bool is_regression, bool is_raw) {
-  return is_regression ? Loss::kSquared : is_raw ? Loss::kLogistic : Loss::kHinge;
+/// Returns the loss for labels that are numbers to predict if `is_regression`, or else classes.
+[[nodiscard]] constexpr Loss default_loss(bool is_regression) {
+  return is_regression ? Loss::kSquared : Loss::kLogistic;
 }
 
 /// Returns the λ of the rule in the number of rows n: 1/n, which is C = 1 in LIBLINEAR and

@@ -37,12 +37,22 @@ bool parse_setting(std::string_view text, double& value) {
 std::string format_setting(const std::string& text) { return text; }
 std::string format_setting(bool flag) { return flag ? "true" : "false"; }
 std::string format_setting(Loss loss) { return std::string(to_string(loss)); }
+std::string format_setting(SolverKind solver) {
+  return std::string(kSolverNames[static_cast<std::size_t>(solver)]);
+}
 std::string format_setting(Finish finish) {
   return std::string(kFinishNames[static_cast<std::size_t>(finish)]);
 }
 std::string format_setting(const Interval& interval) { return interval.text(); }
 std::string format_setting(const ClassWeightSetting& weights) { return weights.to_string(); }
 std::string format_setting(const DeclaredSchema& schema) { return schema.format_labels(); }
+
+template <typename Enum>
+bool parse_enum_setting(std::string_view text, const auto& names, Enum& value) {
+  const auto found = std::ranges::find(names, text);
+  value = static_cast<Enum>(found - names.begin());
+  return found != names.end();
+}
 
 bool assign_if_parsed(auto parsed, auto& value) {
   if (parsed) value = std::move(*parsed);
@@ -59,10 +69,11 @@ bool parse_setting(std::string_view text, bool& flag) {
 bool parse_setting(std::string_view text, Loss& loss) {
   return assign_if_parsed(parse_loss(text), loss);
 }
+bool parse_setting(std::string_view text, SolverKind& solver) {
+  return parse_enum_setting(text, kSolverNames, solver);
+}
 bool parse_setting(std::string_view text, Finish& finish) {
-  const auto found = std::ranges::find(kFinishNames, text);
-  finish = static_cast<Finish>(found - kFinishNames.begin());
-  return found != kFinishNames.end();
+  return parse_enum_setting(text, kFinishNames, finish);
 }
 bool parse_setting(std::string_view text, Interval& value) {
   return assign_if_parsed(Interval::parse(text), value);
@@ -78,6 +89,7 @@ bool parse_setting(std::string_view text, DeclaredSchema& schema) {
 /// format_setting() and parse_setting().
 void for_each_setting(auto& settings, const auto& visit) {
   visit("mode", settings.mode);
+  visit("solver", settings.solver);
   visit("loss", settings.loss);
   visit("lambda", settings.lambda);
   visit("automatic-lambda", settings.is_lambda_automatic);

@@ -31,6 +31,14 @@ struct Interval {
 /// Maps the names of command-line options (without dashes) to their values as text.
 using SettingValues = std::map<std::string, std::string>;
 
+/// Selects the learner (--solver).
+enum class SolverKind : std::uint8_t {
+  kAuto,  ///< Hogwild!, and then an exact finish where one is possible.
+  kSgd,   ///< Hogwild! alone.
+};
+/// The names of the SolverKind values in options, settings and reports.
+inline constexpr std::array<std::string_view, 2> kSolverNames{"auto", "sgd"};
+
 /// Selects what follows the epochs of SGD. It is not an option: apply_defaults() chooses it.
 enum class Finish : std::uint8_t {
   kNone,
@@ -47,6 +55,7 @@ inline constexpr double kAutomaticLambda = -1.0;
 /// every member that joins. A stopping limit of 0 is disabled.
 struct RunSettings {
   std::string mode = "async";  ///< "async" or "sync"
+  SolverKind solver = SolverKind::kAuto;
   Loss loss = Loss::kHinge;
   double lambda = 1e-4;        ///< the L2 strength, for the standardized features
   double l1 = 0;               ///< the L1 strength, for the standardized features
@@ -82,9 +91,12 @@ struct RunSettings {
 
   /// Returns true if the run trains in synchronous rounds.
   [[nodiscard]] bool is_sync() const { return mode == "sync"; }
-  /// Returns true if --epochs, --updates or --max-time is set, so that the run is sure to end.
-  [[nodiscard]] bool has_limit() const { return epochs > 0 || updates > 0 || max_time_s > 0; }
-  /// Returns true if --min-loss or --early-stopping may end the run before its limit.
+  /// Returns true if a limit sets the length of SGD. With --solver auto, --max-time does not: it is
+  /// only an upper bound.
+  [[nodiscard]] bool has_length() const {
+    return epochs > 0 || updates > 0 || (solver == SolverKind::kSgd && max_time_s > 0);
+  }
+  /// Returns true if --min-loss or --early-stopping may end SGD before its limit.
   [[nodiscard]] bool stops_on_test_loss() const { return min_loss > 0 || early_stopping > 0; }
   /// Returns the name of an option in use that requires one member to read all rows before the run,
   /// such as "--init". Returns an empty string if there is none.

@@ -52,6 +52,7 @@ SimProcess make_process(const SimOptions& options, std::size_t index,
   run.must_meet_peer = !seeds.empty();
   run.names_training_data = has_data;
   sgd::RunSettings& settings = run.settings;
+  settings.solver = sgd::SolverKind::kSgd;  // A finish would hide the faults of the first stage.
   settings.epochs = options.epochs;
   settings.expect = options.expect;
   settings.loss_interval = {false, static_cast<std::uint64_t>(options.loss_interval.count())};

@@ -281,9 +281,10 @@ http::ApiResult<void> NodeBackend::request_stop(std::string_view reason) {
   if (context_.is_leaving)
     return api_error(ApiError::kConflict, "this node is leaving; ask another node");
   static_assert(http::kMaxStopReasonBytes <= sgd::StopOrder::kMaxReasonBytes);
-  // These two reasons decide the outcome, which a user's words must not do.
-  const bool is_reserved =
-      reason == sgd::stop_reason::kOverflow || reason == sgd::stop_reason::kInterrupted;
+  // These reasons decide the outcome, which a user's words must not do.
+  const bool is_reserved = reason == sgd::stop_reason::kOverflow ||
+                           reason == sgd::stop_reason::kInterrupted ||
+                           reason == sgd::stop_reason::kMaxTime;
   context_.call_run(&sgd::Run::request_stop,
                     std::string(is_reserved ? "requested: " : "").append(reason));
   return {};

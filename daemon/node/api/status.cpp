@@ -141,6 +141,7 @@ http::TrainingInfo NodeBackend::training() const {
   }
   training.sampling = to_sampling_info(*run.replica());
   if (run.stop_order()) training.stop_reason = run.stop_order()->reason;
+  if (run.final_record()) training.stop_reason = run.final_record()->stop.reason;
   if (is_progressing)
     training.eta_seconds = if_finite(estimate_remaining_s(run, NodeContext::Clock::now()));
   return training;

@@ -150,7 +150,7 @@ def _train_on_sample(estimator: Any, sample: Rows, encoding: ClassEncoding | Non
     if not estimator.fit_intercept:
         warn("the numbers of a table are centred, so fit_intercept=False gives the score 0 at their means")
     options = [f"--loss={estimator._losses[estimator.loss]}", "--lambda=1000", "--epochs=1", "--threads=1", "--seed=1"]
-    options += _options.make_recipe_options(estimator)
+    options += ["--solver=sgd", *_options.make_recipe_options(estimator)]
     if encoding:
         options.append(_options.make_labels_option(encoding))
     with open_rows([sample], column_kinds=_options.resolve_column_kinds(estimator)) as data:

@@ -16,10 +16,8 @@ std::string describe_excess(const RunSpec& spec, double excess) {
   return fmt::format(
       "training ended far from the optimum: the objective can still fall by {:.0f}%; {}",
       100 * excess,
-      spec.settings.is_split ? "try more --epochs, or train without --split"
-      : spec.settings.loss == Loss::kHinge
-          ? "--loss logistic without a stopping limit ends with exact passes"
-          : "a run without a stopping limit ends with exact passes");
+      spec.settings.solver == SolverKind::kSgd ? "try more --epochs, or --solver auto"
+                                               : "try more --epochs");
 }
 
 /// Returns a warning if SGD ran for too long, or if it `has_reached_limit` too soon; otherwise "".
@@ -75,7 +73,11 @@ std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& r
     add(fmt::format("--min-loss {} was not reached within the limit of {:.4g} epochs",
                     spec.settings.min_loss, spec.to_epochs(history.back().updates)));
   }
-  std::string remedy = diagnose_length(spec, result, history, has_reached_limit);
+  const bool is_cut_short =
+      spec.settings.solver == SolverKind::kAuto && reason == stop_reason::kMaxTime;
+  std::string remedy = is_cut_short
+                           ? "--max-time cut training short: more time may give a better model"
+                           : diagnose_length(spec, result, history, has_reached_limit);
   if (metrics.is_no_better_than_guessing()) {
     add(fmt::format("the model is no better than always predicting the {}",
                     metrics.is_regression() ? "mean" : "largest class"));

@@ -88,15 +88,26 @@ class StateEvaluation {
     }
   }
 
+  /// Runs the exact finish in the time that --max-time leaves.
+  void finish() {
+    const auto holds = [](const CancelCheck& check) { return check && check(); };
+    report_.is_out_of_time = holds(options_.is_out_of_time);
+    if (report_.is_out_of_time) return;
+    FinishOptions resources = options_.resources;
+    resources.is_cancelled = [&] {
+      return holds(options_.resources.is_cancelled) || holds(options_.is_out_of_time);
+    };
+    report_.solution = std::make_shared<const Solution>(
+        finish_exactly(spec_, *rows_.train, calibration_rows(spec_), weights_, resources));
+    report_.is_out_of_time = report_.solution->is_cancelled && holds(options_.is_out_of_time);
+    weights_ = report_.solution->weights;
+  }
+
   void conclude() {
     const TrainingRows& train = *rows_.train;
     UpdateRule final_rule = rule_;
-    if (spec_.settings.finish != Finish::kNone && !request_.skips_finish) {
-      report_.solution = std::make_shared<const Solution>(
-          finish_exactly(spec_, train, calibration_rows(spec_), weights_, options_.resources));
-      weights_ = report_.solution->weights;
-      final_rule.lambda *= report_.solution->lambda_ratio;
-    }
+    if (spec_.settings.finish != Finish::kNone && !request_.skips_finish) finish();
+    if (report_.solution) final_rule.lambda *= report_.solution->lambda_ratio;
     if (options_.needs_train_metrics || !passes_quick_check(final_rule))
       measure_training_rows(final_rule);
     report_.is_checked = true;

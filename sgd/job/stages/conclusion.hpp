@@ -13,7 +13,7 @@ namespace hogwild::sgd {
 /// Several threads may call it at once.
 using FoldTrainer = std::function<std::optional<Weights>(RowSpan excluded, double epochs)>;
 
-/// The means of evaluate_state(), and the work that it may save. None of them changes the model.
+/// The means of evaluate_state(), and the work that it may save.
 struct EvaluationOptions {
   FinishOptions resources{};
   FoldTrainer train_fold{};  ///< Required if the job is calibrated and reserves no rows for that.
@@ -22,6 +22,8 @@ struct EvaluationOptions {
   /// then reads all rows only if a sample of them or `recent_train_loss` looks suspicious.
   bool needs_train_metrics = true;
   double recent_train_loss = 0;  ///< HistoryPoint::train_loss of the last epoch.
+  /// Returns true once --max-time is reached, which ends the exact finish. May be empty.
+  CancelCheck is_out_of_time{};
 };
 
 /// Measures the state in `request` on the test rows. `rule` is the update rule of the job `spec`.

@@ -8,8 +8,10 @@
 namespace hogwild::sgd {
 namespace {
 
-bool has_all_steps(const RunSpec& spec, const EvaluationReport& result) {
-  const bool is_finished = result.solution && !result.solution->is_cancelled;
+bool has_all_steps(const RunSpec& spec, const EvaluationReport& result, std::string_view reason) {
+  // With --max-time, the user has asked for the model so far.
+  const bool is_finished =
+      reason == stop_reason::kMaxTime || (result.solution && !result.solution->is_cancelled);
   return result.is_checked && (spec.settings.finish == Finish::kNone || is_finished) &&
          (!spec.is_calibrated() || !result.sigmoids.empty());
 }
@@ -27,7 +29,8 @@ std::optional<Shortfall> find_shortfall(const RunSpec& spec, const EvaluationRep
   if (result.has_diverged) return Shortfall::kDiverged;
   if (end.stop_reason == stop_reason::kOverflow) return Shortfall::kOverflowed;
   if (end.missing_rows > 0) return Shortfall::kRowsMissing;
-  if (!has_all_steps(spec, result) || has_lost_stop_rule(spec.settings, result, end.stop_reason))
+  if (!has_all_steps(spec, result, end.stop_reason) ||
+      has_lost_stop_rule(spec.settings, result, end.stop_reason))
     return Shortfall::kStepSkipped;
   return std::nullopt;
 }

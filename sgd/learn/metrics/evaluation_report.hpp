@@ -50,6 +50,8 @@ struct EvaluationReport {
   double train_loss = kUnknown;
   double train_accuracy = kUnknown;
   double train_rmse = kUnknown;
+  /// True if --max-time cut the exact finish short. Other members see that in the stop reason.
+  bool is_out_of_time = false;
 };
 
 /// Stores `evaluation`, the result of evaluate() on the test rows, in `report`. For regression,

@@ -197,6 +197,8 @@ void Termination::on_evaluated(const EvaluationReport& local_report, Evaluator::
                      .history = evaluator.history(),
                      .closed_epochs = replica.block_counts().closed_epochs()};
   record.shards = summarize_shards();
+  if (report.is_out_of_time && record.stop.reason != stop_reason::kOverflow)
+    record.stop.reason = stop_reason::kMaxTime;
   if (run_.lifecycle().is_interrupted()) record.stop.reason = StopOrder::kInterrupted;
   record.result.elapsed_s = run_.stopped_at_s();
   adopt(record, now, out);

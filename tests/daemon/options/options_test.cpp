@@ -456,6 +456,14 @@ BOOST_AUTO_TEST_CASE(random_command_lines_are_parsed_or_rejected) {
   }
 }
 
+BOOST_AUTO_TEST_CASE(only_the_demo_defaults_to_sgd_and_only_its_own_data_to_an_svm) {
+  BOOST_CHECK(parse_or_fail("local").learn.solver == sgd::SolverKind::kAuto);
+  BOOST_CHECK(parse_or_fail("demo").learn.solver == sgd::SolverKind::kSgd);
+  BOOST_CHECK(parse_or_fail("demo --solver auto").learn.solver == sgd::SolverKind::kAuto);
+  BOOST_CHECK(parse_or_fail("demo").learn.loss == sgd::Loss::kHinge);
+  BOOST_CHECK(!parse_or_fail("demo prices.csv").learn.loss);
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace

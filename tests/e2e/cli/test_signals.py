@@ -19,6 +19,7 @@ from support import (
     HOGWILD,
     LIMIT_SECONDS,
     REPOSITORY,
+    SGD,
     SIGHUP,
     SIGINT,
     SIGTERM,
@@ -57,11 +58,11 @@ def model(swarm):
 @pytest.fixture
 def endless(data):
     """Returns the arguments of a training that lasts until the test ends it."""
-    return ["train", data, "--epochs", "1000000"]
+    return ["train", data, *SGD, "--epochs", "1000000"]
 
 
 def test_a_signal_terminates_each_command_and_leaves_no_file(swarm, data, model):
-    hogwild("train", data, "--model", model, "--epochs", 1)
+    hogwild("train", data, "--model", model, *SGD, "--epochs", 1)
     for number in [SIGINT, SIGTERM, SIGHUP]:
         for command in [
             "predict --model model --data - --output labels",
@@ -108,7 +109,7 @@ def test_pid_1_of_a_container_can_be_stopped_by_a_signal(endless, number):
 
 @pytest.mark.parametrize("command", [["train"], ["node", *ANY_PORTS]])
 def test_exit_with_parent_exits_when_the_parent_dies(swarm, command):
-    arguments = [HOGWILD, *command, "--train", TEST, "--max-time", "10m", "--exit-with-parent"]
+    arguments = [HOGWILD, *command, "--train", TEST, *SGD, "--max-time", "10m", "--exit-with-parent"]
     with subprocess.Popen(
         ["sh", "-c", '"$@" >/dev/null 2>&1 & echo $!; wait', "sh", *arguments],
         stdout=subprocess.PIPE,
@@ -198,7 +199,7 @@ def test_binary_csr_input_is_equivalent_to_text(swarm):
         [b"\x89HWR\r\n\x1a\n", struct.pack("<3Q", len(labels), len(values), 0), starts, features, values, labels]
     )
     text, binary, model = swarm.write("t.svm", lines), swarm.write("t.csr", content), swarm.directory / "m"
-    training = ["--seed", 1, "--threads", 1, "--epochs", 2, "--model"]
+    training = ["--seed", 1, "--threads", 1, *SGD, "--epochs", 2, "--model"]
     hogwild("train", text, "--test", text, *training, model)
     with open(os.memfd_create("rows"), "w+b", 0) as rows:
         rows.write(content)

@@ -8,19 +8,21 @@ import re
 
 import pytest
 
-from support import DATA, ENDLESS, FILES, IDLE, SIGINT, SIGKILL, SIGTERM, TEST, TRAIN, synthetic_rows
+from support import DATA, ENDLESS, FILES, IDLE, SGD, SIGINT, SIGKILL, SIGTERM, TEST, TRAIN, synthetic_rows
 
 EPOCH = 20000  # the number of rows in TRAIN
 
 
-@pytest.mark.parametrize("arguments", [("--epochs", 100), ("--epochs", 1, "--rate", 20000)], ids=["free", "limited"])
+@pytest.mark.parametrize(
+    "arguments", [(*SGD, "--epochs", 100), (*SGD, "--epochs", 1, "--rate", 20000)], ids=["free", "limited"]
+)
 def test_workers_get_rows_without_waiting_for_the_next_broadcast(swarm, arguments):
     # Workers finish their queued rows within a millisecond. If only a broadcast refilled the queue, this took days.
     swarm.assert_same_result([swarm.start("node", *DATA, "--broadcast-interval", "1h", *arguments)])
 
 
 def test_four_nodes_with_several_threads_end_with_the_same_model_and_each_writes_all_files(swarm):
-    nodes = swarm.start_swarm(4, "--epochs", 5, "--threads", 3)
+    nodes = swarm.start_swarm(4, *SGD, "--loss", "hinge", "--epochs", 5, "--threads", 3)
     report = swarm.assert_same_result(nodes)
     assert report["result"]["updates"] >= 5 * EPOCH
     assert report["result"]["stop_reason"] == "epochs"
@@ -48,20 +50,20 @@ def test_four_nodes_with_several_threads_end_with_the_same_model_and_each_writes
 
 
 def test_a_tiny_time_limit_still_trains_and_an_unknown_rmse_is_not_logged_as_zero(swarm):
-    node = swarm.start("node-1", "--train", TRAIN, "--loss", "squared", "--max-time", "1ms", "--rate", 1000)
+    node = swarm.start("node-1", "--train", TRAIN, "--loss", "squared", *SGD, "--max-time", "1ms", "--rate", 1000)
     node.assert_ends(0, "test_rmse=- ")
     assert node.report()["result"]["updates"] > 0
 
 
 def test_an_idle_member_trains_nothing_and_writes_nothing(swarm):
-    trainer, idle = swarm.start_together([*DATA, "--epochs", 3], IDLE)
+    trainer, idle = swarm.start_together([*DATA, *SGD, "--epochs", 3], IDLE)
     swarm.assert_same_result([trainer])
     idle.assert_ends()
     assert not idle.out.exists()
 
 
 def test_the_update_limit_stops_a_run_whose_broadcast_interval_exceeds_the_look_ahead(swarm):
-    nodes = swarm.start_swarm(2, "--updates", 60000, "--broadcast-interval", "100000i")
+    nodes = swarm.start_swarm(2, *SGD, "--updates", 60000, "--broadcast-interval", "100000i")
     result = swarm.assert_same_result(nodes)["result"]
     assert result["stop_reason"] == "updates"
     assert result["updates"] >= 60000
@@ -72,7 +74,7 @@ def test_nodes_with_text_compressed_text_and_a_cache_train_together(swarm):
     compressed = swarm.write("t.svm.gz", gzip.compress(plain.read_bytes()))
     formats = [(plain, compressed), (compressed, TEST), (TEST, plain)]
     swarm.assert_same_result(
-        swarm.start_together(*(["--train", train, "--test", test, "--epochs", 3] for train, test in formats))
+        swarm.start_together(*(["--train", train, "--test", test, *SGD, "--epochs", 3] for train, test in formats))
     )
 
 
@@ -93,7 +95,7 @@ def test_the_cluster_logs_each_join_and_death_once_at_the_default_level(swarm):
 
 
 def test_the_filtered_log_follows_the_log_level_and_the_full_log_has_everything(swarm):
-    nodes = swarm.start_swarm(2, "--epochs", 2, "--log-level", 0)
+    nodes = swarm.start_swarm(2, *SGD, "--loss", "hinge", "--epochs", 2, "--log-level", 0)
     swarm.assert_same_result(nodes)
     assert "event=evaluation" not in (nodes[0].out / "filtered_logs.txt").read_text()
     full_log = (nodes[0].out / "all_logs.txt").read_text()
@@ -113,7 +115,7 @@ def test_the_filtered_log_follows_the_log_level_and_the_full_log_has_everything(
 
 
 def test_each_json_log_line_is_an_object(swarm):
-    node = swarm.launch("node", "--train", TRAIN, "--epochs", 1, "--log-format", "json", "--log-level", 3)
+    node = swarm.launch("node", "--train", TRAIN, *SGD, "--epochs", 1, "--log-format", "json", "--log-level", 3)
     node.assert_ends()
     assert "result" in [json.loads(line)["event"] for line in node.log.splitlines()]
 

@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from support import ANY_PORTS, DATA, ENDLESS, HOGWILD, IDLE, SIGINT, TRAIN, Swarm, hogwild, run
+from support import ANY_PORTS, DATA, ENDLESS, HOGWILD, IDLE, SGD, SIGINT, TRAIN, Swarm, hogwild, run
 from support.terminal import Terminal, strip_ansi_escapes
 
 
@@ -58,7 +58,7 @@ def interrupt(terminal, pattern):
 
 def test_a_node_shows_human_readable_progress(swarm):
     terminal = start_on_terminal(
-        swarm, *DATA, "--rate", 20000, "--max-time", "10m", "--loss-interval", "300ms", columns=100
+        swarm, *DATA, "--rate", 20000, *SGD, "--max-time", "10m", "--loss-interval", "300ms", columns=100
     )
     terminal.await_text(r"\x1b\[Ktraining  epoch [1-9]\d*\.\d+ .*?left")
     address = re.search(r"node-1  http://([\d.:]+)", strip_ansi_escapes(terminal.read()))[1]

@@ -8,12 +8,12 @@ import random
 
 import pytest
 
-from support import ANY_PORTS, FILES, SIGTERM, hogwild, trained
+from support import ANY_PORTS, FILES, SGD, SIGTERM, hogwild, trained
 
 MESSAGE = "training diverged"
 # On rows with outliers, steps of the squared loss overshoot. After one epoch, the objective is about 15 times that of
 # the zero model.
-DIVERGING = ("--loss", "squared", "--epochs", 1, "--seed", 1)
+DIVERGING = ("--loss", "squared", *SGD, "--epochs", 1, "--seed", 1)
 
 
 def random_rows(count, label, scale=lambda row, column: 1):
@@ -107,7 +107,7 @@ def test_short_runs_exit_with_0_however_bad_their_model_is(swarm):
     rows = swarm.write("rows.svm", random_rows(3000, random_target, outlier_scale))
     for limit in [("--updates", 1), ("--updates", 100), ("--epochs", 0.01), ("--max-time", "1ms")]:
         assert not trained(rows, "--loss", "squared", *limit)["result"]["diverged"]
-    short = ("--loss", "squared", "--epochs", 0.9, "--seed", 1)
+    short = ("--loss", "squared", *SGD, "--epochs", 0.9, "--seed", 1)
     assert trained(rows, *short)["result"]["objective"] > 2 * 0.5
     hogwild("node", "--train", rows, *short, *ANY_PORTS, "--out", swarm.directory / "out")
 
@@ -125,4 +125,4 @@ def test_badly_scaled_data_without_signal_exit_with_0(swarm, label, losses):
     rows = swarm.write("rows.svm", random_rows(2000, label, lambda row, column: 10.0 ** (column - 6)))
     for loss in losses:
         for strength in [0, 1e-4, 1000]:
-            hogwild("train", rows, "--loss", loss, "--lambda", strength, "--epochs", 2, "--seed", 1)
+            hogwild("train", rows, "--loss", loss, "--lambda", strength, *SGD, "--epochs", 2, "--seed", 1)

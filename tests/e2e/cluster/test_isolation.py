@@ -2,7 +2,7 @@
 
 import pytest
 
-from support import DATA, ENDLESS, SIGKILL, synthetic_rows
+from support import DATA, ENDLESS, SGD, SIGKILL, synthetic_rows
 
 JOIN_TIMEOUT_SECONDS = 10  # a node must join within this time, also on a busy machine
 JOIN_TIMEOUT = ("--join-timeout", f"{JOIN_TIMEOUT_SECONDS}s")
@@ -15,7 +15,9 @@ def test_an_unrelated_run_on_the_port_of_a_dead_member_does_not_end_the_run(swar
     dead.end()
     # The stranger trains much faster, so its run would win if the two were the same job.
     rows = swarm.write("other.svm", synthetic_rows(3000))
-    stranger = swarm.start("stranger", "--train", rows, "--max-time", "10m", "--rate", 50000, "--gossip", dead.gossip)
+    stranger = swarm.start(
+        "stranger", "--train", rows, *SGD, "--max-time", "10m", "--rate", 50000, "--gossip", dead.gossip
+    )
     stranger.await_training()
     survivor.text("/v1/join", "POST", body=f'{{"address": "{stranger.gossip}"}}', status=202)
     for node in [survivor, stranger]:

@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from support import DATA, ENDLESS, IDLE, SIGTERM, hogwild
+from support import DATA, ENDLESS, IDLE, SGD, SIGTERM, hogwild
 
 UNNAMED = {"HOGWILD_CLUSTER": ""}
 
@@ -38,7 +38,7 @@ def test_the_logged_command_has_the_advertised_address_and_joins_a_named_cluster
 def test_a_plain_join_through_the_url_of_a_node_inherits_its_rate_limit(swarm):
     rate = 2000
     began = time.monotonic()
-    seed = swarm.start("seed", "--train", "synth:rcv1?n=500", "--rate", rate, "--max-time", "10m")
+    seed = swarm.start("seed", "--train", "synth:rcv1?n=500", "--rate", rate, *SGD, "--max-time", "10m")
     seed.await_training()
     joiner = swarm.start("joiner", "--join", f"http://{seed.http}/", env=UNNAMED)
     joiner.await_log(f" event=rate_inherited rate={rate} ")

@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from support import REPOSITORY, hogwild, trained
+from support import REPOSITORY, SGD, hogwild, trained
 
 # Sync runs with these options are deterministic.
 REPEATABLE = ("--mode", "sync", "--broadcast-interval", "200i", "--seed", 1)
@@ -54,7 +54,7 @@ def test_wine_in_three_shards_matches_one_node_even_with_one_class_per_shard(swa
         shards = [[row for row in rows if row.startswith(label)] for label in "012"]
     else:
         shards = [rows[i::3] for i in range(3)]
-    nodes = start_shards(swarm, shards, "--test", whole, *LOGISTIC, "--epochs", epochs)
+    nodes = start_shards(swarm, shards, "--test", whole, *LOGISTIC, *SGD, "--epochs", epochs)
     assert assert_matches_one_node(swarm, nodes, whole, *LOGISTIC)["test_accuracy"] == 1
 
 
@@ -65,7 +65,7 @@ def test_sample_weights_compare_between_shards(swarm):
     whole = swarm.write("whole.svm", first + second)
     swarm.write("whole.svm.weight", ["1\n"] * 600 + ["9\n"] * 600)
     swarm.write("part-1.svm.weight", ["9\n"] * 600)
-    nodes = start_shards(swarm, [first, second], "--test", whole, *LOGISTIC, "--epochs", 50)
+    nodes = start_shards(swarm, [first, second], "--test", whole, *LOGISTIC, *SGD, "--epochs", 50)
     assert_matches_one_node(swarm, nodes, whole, *LOGISTIC)
 
 
@@ -74,7 +74,7 @@ def test_balanced_class_weights_use_the_classes_of_all_parts(swarm, division):
     rows = generate_rows(6000, lambda score: int(score > 2.5))
     whole = swarm.write("whole.svm", rows)
     options = [*LOGISTIC, "--class-weight", "balanced"]
-    arguments = ["--test", whole, *options, "--epochs", 10]
+    arguments = ["--test", whole, *options, *SGD, "--epochs", 10]
     if division == "shard":
         by_class = sorted(rows, key=lambda row: row[0])
         nodes = start_shards(swarm, [by_class[:3000], by_class[3000:]], *arguments)
@@ -89,7 +89,7 @@ def test_regression_on_shards_that_are_sorted_by_a_column_matches_one_node(swarm
     rows.sort(key=lambda row: row.split()[1])
     whole = swarm.write("whole.svm", rows)
     options = ["--loss", "squared", "--lambda", 0.3]
-    nodes = start_shards(swarm, [rows[:300], rows[300:]], "--test", whole, *options, "--epochs", 50)
+    nodes = start_shards(swarm, [rows[:300], rows[300:]], "--test", whole, *options, *SGD, "--epochs", 50)
     assert_matches_one_node(swarm, nodes, whole, *options)
 
 
@@ -100,7 +100,7 @@ def test_tables_share_a_recipe_from_other_rows_and_may_have_only_a_header(swarm)
     hogwild("data", "convert", "--fit", recipe, "--label", "label", sample, swarm.directory / "sample.svm")
     options = ["--recipe", recipe, *LOGISTIC]
     shards = [[header, *records[0::2]], [header, *records[1::2]], [header]]
-    nodes = start_shards(swarm, shards, "--test", whole, *options, "--epochs", 300, suffix="csv")
+    nodes = start_shards(swarm, shards, "--test", whole, *options, *SGD, "--epochs", 300, suffix="csv")
     assert_matches_one_node(swarm, nodes, whole, *options)
     assert "has no rows, so this node does not train" in nodes[2].log
 
@@ -113,7 +113,7 @@ def test_an_empty_test_file_is_an_error_for_a_shard(swarm):
 def test_each_shard_holds_out_its_own_test_rows(swarm):
     rows = generate_rows(3000, lambda score: int(score > 0))
     alone = trained(swarm.write("whole.svm", rows), "--test", "10%")
-    nodes = start_shards(swarm, [[], rows[:1000], rows[1000:]], "--test", "10%", "--epochs", 10)
+    nodes = start_shards(swarm, [[], rows[:1000], rows[1000:]], "--test", "10%", *SGD, "--epochs", 10)
     report = swarm.assert_same_result(nodes, accuracy=0.75)
     assert report["run"]["rows"] == alone["run"]["rows"]
     assert report["run"]["test_fingerprint"] is None

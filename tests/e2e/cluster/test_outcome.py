@@ -11,6 +11,7 @@ from support import (
     ENDLESS,
     FILES,
     LIMIT_SECONDS,
+    SGD,
     SIGKILL,
     SIGTERM,
     TEST,
@@ -152,7 +153,7 @@ def test_the_output_directory_is_locked_before_the_run(swarm):
 @pytest.mark.parametrize("damage", [None, *DAMAGES])
 def test_an_interrupted_train_writes_beside_the_existing_model(swarm, cache, model, damage):
     path = swarm.directory / "report.json"
-    process = swarm.spawn("train", cache, "--test", TEST, "--max-time", "10m", "--model", model, "--report", path)
+    process = swarm.spawn("train", cache, "--test", TEST, *SGD, "--max-time", "10m", "--model", model, "--report", path)
     wait_until(lambda: " 2.00 " in process.stdout.readline(), "two epochs are done")
     if damage:
         damage(cache)

@@ -6,7 +6,7 @@ import statistics
 
 import pytest
 
-from support import ENDLESS, SIGKILL, SIGTERM, TEST, synthetic_rows, trained
+from support import ENDLESS, SGD, SIGKILL, SIGTERM, TEST, synthetic_rows, trained
 
 
 def shard_rows(number):
@@ -44,8 +44,8 @@ def await_all_shards(*nodes):
 
 @pytest.mark.parametrize("mode", ["async", "sync"])
 def test_three_shards_train_as_well_as_the_full_data(swarm, mode):
-    alone = trained(swarm.write("whole.svm", synthetic_rows(9000)), "--test", TEST, "--epochs", 3, "--threads", 1)
-    nodes = start_thirds(swarm, 3, "--epochs", 3, "--rate", 5000, "--mode", mode)
+    alone = trained(swarm.write("whole.svm", synthetic_rows(9000)), "--test", TEST, *SGD, "--epochs", 3, "--threads", 1)
+    nodes = start_thirds(swarm, 3, *SGD, "--epochs", 3, "--rate", 5000, "--mode", mode)
     report = swarm.assert_same_result(nodes)
     assert [report["run"]["rows"], report["run"]["features"]] == [9000, alone["run"]["features"]]
     assert report["result"]["objective"] is None
@@ -57,7 +57,7 @@ def test_three_shards_train_as_well_as_the_full_data(swarm, mode):
 def test_rows_have_equal_weight_regardless_of_shard_size_and_node_speed(swarm):
     # Each row has a unique feature, whose weight shows how much that row influenced the model.
     rows = [f"{1 if row % 2 else -1} {row + 1}:1\n" for row in range(3000)]
-    common = ["--shard", "--loss", "logistic", "--lambda", 1e-7, "--epochs", 5]
+    common = ["--shard", "--loss", "logistic", "--lambda", 1e-7, *SGD, "--epochs", 5]
     nodes = swarm.start_together(
         [*common, "--train", swarm.write("large.svm", rows[:2500]), "--rate", 3000],
         [*common, "--train", swarm.write("small.svm", rows[2500:]), "--rate", 6000],
@@ -105,7 +105,7 @@ def test_a_second_node_with_the_same_shard_is_refused(swarm):
 
 
 def test_shards_with_different_ids_may_have_the_same_rows(swarm):
-    common = ["--shard", "--train", swarm.write("part.svm", shard_rows(0)), "--epochs", 3]
+    common = ["--shard", "--train", swarm.write("part.svm", shard_rows(0)), *SGD, "--epochs", 3]
     nodes = swarm.start_together([*common, "--shard-id", 1], [*common, "--shard-id", 2])
     report = swarm.assert_same_result(nodes, accuracy=None)
     assert [shard["rows"] for shard in report["result"]["shards"]] == [3000, 3000]
@@ -144,7 +144,7 @@ def test_a_late_shard_may_use_declared_features_and_labels(swarm):
     ids=["squared-hinge", "logistic"],
 )
 def test_every_loss_works_with_shards(swarm, loss):
-    report = swarm.assert_same_result(start_thirds(swarm, 2, "--epochs", 3, "--rate", 10000, *loss), accuracy=0.9)
+    report = swarm.assert_same_result(start_thirds(swarm, 2, *SGD, "--epochs", 3, "--rate", 10000, *loss), accuracy=0.9)
     assert report["run"]["rows"] == 6000
 
 

@@ -22,6 +22,7 @@ from support import (
     IDLE,
     LIMIT_SECONDS,
     REPOSITORY,
+    SGD,
     SIGHUP,
     SIGTERM,
     TEST,
@@ -132,7 +133,7 @@ def test_a_node_leaves_gracefully_when_its_terminal_closes(swarm):
 def test_a_closed_or_stalled_log_pipe_does_not_block_the_node(swarm, reader):
     out = swarm.directory / reader
     verbose = ["--log-level", 3, "--loss-interval", "1ms"]
-    process = swarm.spawn("node", *ANY_PORTS, *DATA, *verbose, "--threads", 1, "--max-time", "1s", "--out", out)
+    process = swarm.spawn("node", *ANY_PORTS, *DATA, *verbose, "--threads", 1, *SGD, "--max-time", "1s", "--out", out)
     process.stderr.readline()
     if reader == "goes":
         process.stderr.close()

@@ -12,7 +12,7 @@ import re
 
 import pytest
 
-from support import ENDLESS, SIGKILL, TEST, TRAIN, hogwild, synthetic_rows, trained
+from support import ENDLESS, SGD, SIGKILL, TEST, TRAIN, hogwild, synthetic_rows, trained
 
 # A short async run exchanges few deltas, so thread scheduling changes its loss by several percent. Sync runs with these
 # options are deterministic.
@@ -54,13 +54,13 @@ def start_split(swarm, count, train, *arguments, test=TEST):
 
 def test_each_node_reads_only_its_share_of_sorted_text_and_the_model_fits_all_rows(swarm):
     text = write(swarm, "sorted.svm", sorted(synthetic_rows(20000), key=lambda row: row[0]))
-    nodes = start_split(swarm, 4, text, "--epochs", 10, "--on-finish", "serve")
+    nodes = start_split(swarm, 4, text, *SGD, "--epochs", 10, "--on-finish", "serve")
     for node in nodes:
         status = node.await_finished()
         read = int(re.search(r"rchar: (\d+)", pathlib.Path(f"/proc/{node.process.pid}/io").read_text())[1])
         assert read < 0.75 * text.stat().st_size  # two passes over a quarter, plus a sample
     assert (status["run"]["rows"], status["training"]["updates_total"]) == (20000, 200000)
-    expected = trained("--threads", 1, "--train", text, "--test", TEST, "--epochs", 10)
+    expected = trained("--threads", 1, "--train", text, "--test", TEST, *SGD, "--epochs", 10)
     assert status["training"]["test_loss"] < 1.05 * expected["result"]["test_loss"]
 
 
@@ -71,7 +71,7 @@ def test_no_block_is_missed_when_a_node_dies_and_another_joins(swarm, source, mo
         rows, train = synthetic_rows(9000), swarm.directory / "part-*.gz"
         for index in range(12):
             write(swarm, f"part-{index}.gz", rows[index::12])
-    options = ["--mode", mode, "--max-time", "10m", "--rate", 10000, "--threads", 3]
+    options = ["--mode", mode, *SGD, "--max-time", "10m", "--rate", 10000, "--threads", 3]
     first, *others = start_split(swarm, 3, train, *options)
     for node in others:
         node.await_training()
@@ -103,9 +103,9 @@ def test_features_of_different_scales_train_as_well_as_on_one_machine(swarm, los
     test = write(swarm, "test.svm", generate_table(2000, to_label, 2))
     cache = swarm.directory / "table.hwd"
     hogwild("data", "convert", text, cache)
-    expected = trained("--threads", 1, "--train", text, "--test", test, "--loss", loss, "--epochs", 10)
+    expected = trained("--threads", 1, "--train", text, "--test", test, "--loss", loss, *SGD, "--epochs", 10)
     for train in [text, cache]:
-        nodes = start_split(swarm, 2, train, "--loss", loss, "--epochs", 10, *REPEATABLE, test=test)
+        nodes = start_split(swarm, 2, train, "--loss", loss, *SGD, "--epochs", 10, *REPEATABLE, test=test)
         assert [node.end() for node in nodes] == [0, 0], nodes[0].log
         assert nodes[0].report()["result"]["test_loss"] < 1.05 * expected["result"]["test_loss"], train.name
 
@@ -120,7 +120,7 @@ def test_each_csv_record_is_read_once_and_the_model_predicts_the_table(swarm, tr
         write(swarm, f"plain-{index}.csv", [header, *records[index::6]])
         write(swarm, f"compressed-{index}.csv.gz", [header, *records[index::6]])
     labels = [row["label"] for row in csv.DictReader(io.StringIO(table.read_text()))]
-    nodes = start_split(swarm, 3, swarm.directory / train, "--epochs", 3, *REPEATABLE, test=test)
+    nodes = start_split(swarm, 3, swarm.directory / train, *SGD, "--epochs", 3, *REPEATABLE, test=test)
     report = swarm.assert_same_result(nodes, accuracy=0.95)
     assert (report["run"]["rows"], report["result"]["updates"]) == (30000, 90000)
     for node in nodes:
@@ -134,7 +134,7 @@ def test_a_class_that_is_not_in_the_sample_must_be_listed_in_labels(swarm):
     # The sample takes only the start of a compressed file with more than 16 MiB of text.
     lines = [f"{row % 2},{'-' * 500},{['no', 'yes'][row % 2]}\n" for row in range(40_000)]
     table = write(swarm, "table.csv.gz", ["x,padding,label\n", *lines, "2,-,maybe\n"])
-    arguments = ["--split", "--train", table, "--epochs", 1]
+    arguments = ["--split", "--train", table, *SGD, "--epochs", 1]
     swarm.launch("one", *arguments).assert_ends(3, r"table.csv.gz:40002:5: found the label \S+maybe.*--labels")
     node = swarm.launch("two", *arguments, "--labels", "no,yes,maybe")
     node.assert_ends()
@@ -166,7 +166,7 @@ def test_a_node_with_different_files_is_refused(swarm):
 def test_a_node_without_split_is_refused_before_the_statistics_pass_and_test_data_is_optional(swarm):
     text = write(swarm, "right.svm", synthetic_rows(4000))
     first = swarm.start(
-        "first", "--split", "--train", text, "--test", TEST, "--expect", 2, "--epochs", 2, "--log-level", 2
+        "first", "--split", "--train", text, "--test", TEST, "--expect", 2, *SGD, "--epochs", 2, "--log-level", 2
     )
     first.await_status(lambda s: "more node" in (s["node"]["waiting_for"] or ""), "the node has listed its files")
     other = swarm.launch("other", "--train", text, "--join", first.gossip)
@@ -180,7 +180,9 @@ def test_a_node_without_split_is_refused_before_the_statistics_pass_and_test_dat
 def test_few_files_that_are_sorted_by_label_get_a_warning(swarm):
     for is_negative in [True, False]:
         write(swarm, f"{is_negative}.gz", [row for row in synthetic_rows(1000) if row.startswith("-") == is_negative])
-    start_split(swarm, 2, swarm.directory / "*.gz", "--epochs", 1)[0].await_log("split_unbalanced.*sorted by label")
+    start_split(swarm, 2, swarm.directory / "*.gz", *SGD, "--epochs", 1)[0].await_log(
+        "split_unbalanced.*sorted by label"
+    )
 
 
 def test_equal_seeds_give_identical_states(swarm):
@@ -188,13 +190,23 @@ def test_equal_seeds_give_identical_states(swarm):
     digests = set()
     for _ in range(3):
         nodes = start_split(
-            swarm, 3, text, "--mode", "sync", "--broadcast-interval", "100i", "--seed", 1, "--epochs", 3
+            swarm, 3, text, "--mode", "sync", "--broadcast-interval", "100i", "--seed", 1, *SGD, "--epochs", 3
         )
         digests.add(swarm.assert_same_result(nodes)["result"]["state_digest"])
     assert len(digests) == 1
 
 
 def test_an_option_that_needs_all_rows_falls_back_to_reading_everything_with_a_note(swarm):
-    nodes = start_split(swarm, 2, write(swarm, "all.svm", synthetic_rows(8000)), "--epochs", 3, "--probabilities")
+    nodes = start_split(
+        swarm,
+        2,
+        write(swarm, "all.svm", synthetic_rows(8000)),
+        *SGD,
+        "--epochs",
+        3,
+        "--loss",
+        "hinge",
+        "--probabilities",
+    )
     swarm.assert_same_result(nodes)
     assert "each node reads all rows, because --probabilities needs all rows" in nodes[0].log

@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from support import DATA, ENDLESS, SIGKILL, trained, wait_until
+from support import DATA, ENDLESS, SGD, SIGKILL, trained, wait_until
 
 
 def start_sync(swarm, count, *arguments):
@@ -41,11 +41,13 @@ def test_status_members_logs_and_metrics_show_the_rounds_and_their_coordinator(s
 
 
 def test_four_nodes_with_several_threads_agree_and_match_the_accuracy_of_a_single_process(swarm):
-    nodes = start_sync(swarm, 4, "--epochs", 5, "--threads", 3)
+    nodes = start_sync(swarm, 4, *SGD, "--epochs", 5, "--threads", 3)
     accuracy = swarm.assert_same_result(nodes)["result"]["test_accuracy"]
     for node in nodes:
         assert "event=coordinator " in (node.out / "all_logs.txt").read_text()
-    assert accuracy == pytest.approx(trained(*DATA, "--epochs", 5, "--threads", 1)["result"]["test_accuracy"], abs=0.01)
+    assert accuracy == pytest.approx(
+        trained(*DATA, *SGD, "--epochs", 5, "--threads", 1)["result"]["test_accuracy"], abs=0.01
+    )
 
 
 def test_log_level_3_shows_who_sends_what_to_whom_in_a_round(swarm):
@@ -69,7 +71,7 @@ def test_log_level_3_shows_who_sends_what_to_whom_in_a_round(swarm):
 
 
 def test_equal_seeds_give_identical_models(swarm):
-    options = ["--seed", 7, "--broadcast-interval", "700i", "--epochs", 2]
+    options = ["--seed", 7, "--broadcast-interval", "700i", *SGD, "--epochs", 2]
     first, second = start_sync(swarm, 3, *options), start_sync(swarm, 3, *options)
     swarm.assert_same_result(first)
     swarm.assert_same_result(second)
@@ -101,7 +103,7 @@ def test_a_run_survives_two_coordinator_failures_and_admits_a_joiner_without_dat
 
 
 def test_a_finished_node_does_not_wait_for_nodes_that_have_exited(swarm):
-    sync = [*DATA, "--mode", "sync", "--epochs", 1]
+    sync = [*DATA, "--mode", "sync", *SGD, "--epochs", 1]
     nodes = swarm.start_together([*sync, "--on-finish", "serve"], sync, sync)
     swarm.assert_same_result(nodes[1:])
     time.sleep(2)  # longer than the round timeout

@@ -15,6 +15,7 @@ from support import (
     IDLE,
     LIMIT_SECONDS,
     REPOSITORY,
+    SGD,
     free_port,
     needs_tool,
     shell,
@@ -56,7 +57,7 @@ def expect_result(query, labels="{}"):
 
 def metrics_after_a_restart(swarm):
     """Returns the metrics of a healthy run in which a node was killed and restarted under the same name."""
-    settings = ["--mode", "sync", "--max-time", "10m", "--rate", "2000"]
+    settings = ["--mode", "sync", *SGD, "--max-time", "10m", "--rate", "2000"]
     first, second = swarm.start_swarm(2, *settings)
     second.await_training()
     second.process.kill()

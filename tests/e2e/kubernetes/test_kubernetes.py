@@ -29,6 +29,7 @@ SETTINGS = {
     "HOGWILD_TRAIN": "synth:rcv1?n=4000",
     "HOGWILD_TEST": "synth:rcv1?n=500&part=test",
     "HOGWILD_RATE": "200",
+    "HOGWILD_SOLVER": "sgd",
     "HOGWILD_MAX_TIME": "10m",
 }
 

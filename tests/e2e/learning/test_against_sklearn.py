@@ -13,7 +13,7 @@ from statistics import mean
 
 import pytest
 
-from support import REPOSITORY, hogwild, run, trained
+from support import REPOSITORY, SGD, hogwild, run, trained
 
 sys.path.insert(0, str(REPOSITORY / "tests/e2e/learning/data"))
 import sets  # noqa: E402
@@ -95,7 +95,7 @@ def test_a_warm_start_preserves_the_loss_on_unscaled_data(swarm, name):
 @pytest.mark.parametrize(("value", "is_reported"), [(30, False), (99999, True)])
 def test_a_value_that_dwarfs_its_column_is_reported(swarm, value, is_reported):
     rows = swarm.write("rows.svm", "".join(f"{i % 2} 1:{i % 7} 4:{i % 5}\n" for i in range(300)) + f"1 4:{value}\n")
-    stderr = run("train", rows, "--epochs", 1).stderr
+    stderr = run("train", rows, *SGD, "--epochs", 1).stderr
     assert ("a few values of feature 4 dwarf" in stderr) == is_reported, stderr
 
 

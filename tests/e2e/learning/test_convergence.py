@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from support import DATA, REAL_DATA, TEST, TRAIN, cache, hogwild, needs_tool, run, shell, synthetic_rows, trained
+from support import DATA, REAL_DATA, SGD, TEST, TRAIN, cache, hogwild, needs_tool, run, shell, synthetic_rows, trained
 
 REPEATABLE = ["--seed", 1, "--threads", 1]
 
@@ -25,7 +25,7 @@ def test_objective_and_error_are_near_the_optimum_on_the_built_in_data(bias, obj
     # On a busy machine, two workers see each other's updates later, so they get three attempts.
     for epochs, objective in enumerate(objectives, start=1):
         for _ in range(tries):
-            report = trained(*data, "--lambda", 1e-4, bias, "--epochs", epochs, "--threads", threads, "--seed", 1)
+            report = trained(*data, "--lambda", 1e-4, bias, *SGD, "--epochs", epochs, "--threads", threads, "--seed", 1)
             if report["result"]["objective"] <= margin * objective:
                 break
         assert report["result"]["updates"] == epochs * 200_000
@@ -35,7 +35,7 @@ def test_objective_and_error_are_near_the_optimum_on_the_built_in_data(bias, obj
 
 def test_the_report_has_the_documented_fields_and_predict_reproduces_its_accuracy(swarm):
     model = swarm.directory / "m"
-    report = trained(TRAIN, "--test", "synth:rcv1", "--epochs", 3, "--threads", 1, "--model", model)
+    report = trained(TRAIN, "--test", "synth:rcv1", *SGD, "--epochs", 3, "--threads", 1, "--model", model)
     assert {"load_seconds", "nonzeros", "threads"} < set(report["train"])
     assert {"elapsed_seconds", "test_loss", "objective", "epochs"} < set(report["result"])
     assert report["result"]["updates"] == 60000
@@ -48,7 +48,7 @@ def test_the_report_has_the_documented_fields_and_predict_reproduces_its_accurac
 @needs_tool("liblinear-predict")
 def test_liblinear_makes_the_same_predictions_with_a_trained_model(swarm):
     model, rows = swarm.directory / "m", swarm.write("rows.svm", synthetic_rows(2000, "test"))
-    hogwild("train", TRAIN, "--epochs", 2, "--probabilities", "--model", model)
+    hogwild("train", TRAIN, *SGD, "--epochs", 2, "--probabilities", "--model", model)
     assert (
         shell(f"liblinear-predict -q {rows} {model} /dev/stdout")
         == hogwild("predict", "--model", model, "--data", rows).stdout
@@ -58,7 +58,7 @@ def test_liblinear_makes_the_same_predictions_with_a_trained_model(swarm):
 def test_every_instruction_set_reaches_the_same_objective():
     objectives = []
     for path in ["portable", "avx2"]:
-        completed = run("train", TRAIN, "--epochs", 3, *REPEATABLE, "--instructions", path, "--report", "-")
+        completed = run("train", TRAIN, *SGD, "--epochs", 3, *REPEATABLE, "--instructions", path, "--report", "-")
         if completed.returncode != 2 or "this CPU does not support it" not in completed.stderr:
             report = json.loads(completed.stdout)
             assert report["train"]["instructions"] == path
@@ -69,7 +69,7 @@ def test_every_instruction_set_reaches_the_same_objective():
 def test_a_file_sorted_by_label_trains_as_well_as_a_shuffled_file(swarm):
     rows = synthetic_rows(20000)
     mixed, by_label = (
-        trained(swarm.write("rows.svm", lines), "--test", TEST, "--epochs", 1, *REPEATABLE)
+        trained(swarm.write("rows.svm", lines), "--test", TEST, *SGD, "--epochs", 1, *REPEATABLE)
         for lines in [rows, sorted(rows, key=lambda line: line[0])]
     )
     assert by_label["result"]["objective"] < 1.01 * mixed["result"]["objective"]
@@ -84,9 +84,10 @@ def test_reuters_earn_on_one_machine_and_on_four_nodes_with_faults(swarm):
         "--test",
         REAL_DATA / "reuters21578.test.svm.gz",
     ]
-    assert trained(*data, "--epochs", 10, *REPEATABLE)["result"]["test_accuracy"] >= 0.987
+    assert trained(*data, *SGD, "--epochs", 10, *REPEATABLE)["result"]["test_accuracy"] >= 0.987
     swarm.assert_same_result(
-        swarm.start_swarm(4, "--epochs", 40, "--fault", "drop=0.1,dup=0.05,reorder=0.1", data=data), accuracy=0.985
+        swarm.start_swarm(4, *SGD, "--epochs", 40, "--fault", "drop=0.1,dup=0.05,reorder=0.1", data=data),
+        accuracy=0.985,
     )
 
 
@@ -98,8 +99,8 @@ def test_reuters_earn_on_one_machine_and_on_four_nodes_with_faults(swarm):
     ],
 )
 def test_two_nodes_reach_the_same_objective_as_one(swarm, mode, flags):
-    alone = trained(*DATA, "--epochs", 4, *REPEATABLE, *flags)
-    nodes = swarm.start_swarm(2, "--epochs", 4, "--mode", mode, *flags)
+    alone = trained(*DATA, *SGD, "--epochs", 4, *REPEATABLE, *flags)
+    nodes = swarm.start_swarm(2, *SGD, "--epochs", 4, "--mode", mode, *flags)
     result = swarm.assert_same_result(nodes)["result"]
     assert result["objective"] / alone["result"]["objective"] == pytest.approx(1, abs=0.05)
     # Subtract the header line and the intercept.
@@ -111,7 +112,8 @@ def test_two_nodes_reach_the_same_objective_as_one(swarm, mode, flags):
 def test_class_weights_move_errors_to_the_other_class():
     def positives(*weights):
         return sum(
-            row[1] for row in trained(*DATA, "--epochs", 2, "--seed", 1, *weights)["result"]["measures"]["confusion"]
+            row[1]
+            for row in trained(*DATA, *SGD, "--epochs", 2, "--seed", 1, *weights)["result"]["measures"]["confusion"]
         )
 
     assert positives("--class-weight", "1=5") > 1.05 * positives()
@@ -122,14 +124,14 @@ def test_a_run_starts_from_a_text_or_binary_model_and_joiners_get_the_same_initi
         return trained(*DATA, "--seed", 1, *arguments)["result"]["objective"]
 
     text, binary, other = (swarm.directory / name for name in ["m", "m.bin", "other"])
-    optimum = objective("--epochs", 10, "--model", text)
-    objective("--epochs", 10, "--model", binary, "--threads", 1)
-    objective("--epochs", 1, "--lambda", 1e-2, "--model", other)
+    optimum = objective(*SGD, "--epochs", 10, "--model", text)
+    objective(*SGD, "--epochs", 10, "--model", binary, "--threads", 1)
+    objective(*SGD, "--epochs", 1, "--lambda", 1e-2, "--model", other)
     for model in [text, binary]:  # the initial state equals the model, up to rounding of the integer sums
         assert objective("--init", model, "--updates", 1) < 1.01 * optimum
-    assert objective("--updates", 1) > 1.5 * optimum
+    assert objective(*SGD, "--updates", 1) > 1.5 * optimum
 
-    nodes = swarm.start_swarm(2, "--init", text, "--rate", 500, "--max-time", "10m")
+    nodes = swarm.start_swarm(2, "--init", text, "--rate", 500, *SGD, "--max-time", "10m")
     nodes[0].await_training()
     nodes.append(swarm.start("late", "--join", nodes[0].gossip, "--rate", 500))
     swarm.launch("stranger", "--join", nodes[0].gossip, "--init", other).assert_ends(4, "--init is")

@@ -9,7 +9,7 @@ from statistics import mean
 
 import pytest
 
-from support import HAS_SKLEARN, REPOSITORY, hogwild, trained
+from support import HAS_SKLEARN, REPOSITORY, SGD, hogwild, trained
 from support.wordnet import needs_wordnet, read_noun_topics
 
 IRIS = REPOSITORY / "tests/e2e/learning/data/iris.csv"
@@ -98,7 +98,7 @@ def assert_close(actual, expected, tolerance):
 
 
 @pytest.mark.parametrize("seed", [1, 2, 3])
-@pytest.mark.parametrize("limit", [[], ["--epochs", 5]])
+@pytest.mark.parametrize("limit", [[], [*SGD, "--epochs", 5]])
 def test_a_nearly_constant_column_does_not_distort_predictions(swarm, model, seed, limit):
     rows = [(area, "well" if i == 500 else "mains", price) for i, (area, price) in enumerate(homes(1000))]
     train = write_csv(swarm, "homes.csv", "area,water,price", rows)
@@ -128,14 +128,14 @@ def test_the_difference_of_two_similar_columns_is_learned_and_sgd_alone_warns_th
     assert report["result"]["optimality_gap"] <= 1e-6
     assert not report["result"]["far_from_optimum"]
 
-    report, output = train_verbosely(swarm, trades, "--epochs", 5)
+    report, output = train_verbosely(swarm, trades, *SGD, "--epochs", 5)
     assert not report["result"]["exact_passes"]
     assert "far from the optimum" in report["result"]["advice"]
     assert report["result"]["advice"] in output
 
 
 def test_sgd_alone_does_not_warn_near_the_optimum(swarm):
-    assert not trained(write_csv(swarm, "a.csv", "x,label", payments(5000, 1)), "--epochs", 5)["result"][
+    assert not trained(write_csv(swarm, "a.csv", "x,label", payments(5000, 1)), *SGD, "--epochs", 5)["result"][
         "far_from_optimum"
     ]
 
@@ -214,19 +214,19 @@ def test_prices_get_the_squared_loss_in_every_format(swarm):
 @pytest.mark.parametrize("name", ["a.csv", "a.svm"])
 def test_prices_get_the_squared_loss_when_nodes_split_the_data(swarm, name):
     data = write_homes(swarm, name)
-    nodes = swarm.start_swarm(2, "--split", "--epochs", 20, data=("--train", data, "--test", data))
+    nodes = swarm.start_swarm(2, "--split", *SGD, "--epochs", 20, data=("--train", data, "--test", data))
     report = swarm.assert_same_result(nodes, accuracy=None)
     assert report["settings"]["loss"] == "squared"
     assert report["result"]["measures"]["r2"] > 0.92
 
 
 @pytest.mark.parametrize("ids", [range(40), range(1, 41), [3, 17, 100_000], [0.5, 1.5, 2.5]])
-@pytest.mark.parametrize(("name", "loss"), [("a.csv", "logistic"), ("a.svm", "hinge")])
-def test_class_ids_stay_classes(swarm, ids, name, loss):
+@pytest.mark.parametrize("name", ["a.csv", "a.svm"])
+def test_class_ids_stay_classes(swarm, ids, name):
     y = [*ids] * 10
     data = write_xy(swarm, name, [[i % len(ids)] for i in range(len(y))], y)
     report, output = train_verbosely(swarm, data)
-    assert (report["settings"]["loss"], report["run"]["labels"]) == (loss, len(ids))
+    assert (report["settings"]["loss"], report["run"]["labels"]) == ("logistic", len(ids))
     assert REGRESSION_NOTICE not in output
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from support import ENDLESS, HOGWILD, hogwild, trained
+from support import ENDLESS, HOGWILD, SGD, hogwild, trained
 
 np = pytest.importorskip("numpy")
 linear_model = pytest.importorskip("sklearn.linear_model")
@@ -208,7 +208,7 @@ def test_both_modes_end_with_the_model_of_one_node(swarm, train, mode):
 @pytest.mark.slow
 def test_shards_and_split_text_end_with_the_model_of_one_node(swarm, embeddings, train):
     X, y = embeddings
-    options = ["--test", train, *SETTINGS, "--epochs", 100]
+    options = ["--test", train, *SETTINGS, *SGD, "--epochs", 100]
     alone = trained(train, *options)
     options += ["--mode", "sync", "--broadcast-interval", "500i", "--seed", 1]
 

@@ -4,7 +4,7 @@ import csv
 
 import pytest
 
-from support import cache, hogwild
+from support import SGD, cache, hogwild
 
 TRAIN = cache("synth:rcv1?n=2000&part=train", "few.hwd")
 TEST = cache("synth:rcv1?n=1000&part=test", "few-test.hwd")
@@ -14,7 +14,7 @@ OVERFITS = ["--train", TRAIN, "--test", TEST, *WEAK_LAMBDA]
 
 
 def test_a_run_stops_when_it_no_longer_improves(swarm):
-    nodes = swarm.start_swarm(2, "--epochs", "300", "--rate", "20000", "--early-stopping", "5", data=OVERFITS)
+    nodes = swarm.start_swarm(2, *SGD, "--epochs", "300", "--rate", "20000", "--early-stopping", "5", data=OVERFITS)
     report = swarm.assert_same_result(nodes, accuracy=0.8)
     assert report["result"]["stop_reason"] == "early_stopping"
     assert report["result"]["epochs"] < 100

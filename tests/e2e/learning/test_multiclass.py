@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from support import REAL_DATA, hogwild, trained
+from support import REAL_DATA, SGD, hogwild, trained
 
 LABELS = [3, 17, 4, 100000, 9]
 REUTERS = [REAL_DATA / f"reuters21578.ml.{part}.svm.gz" for part in ["train", "test"]]
@@ -45,7 +45,7 @@ def train_and_predict(swarm, is_multilabel, *arguments):
 
 def train_together(swarm, count, is_multilabel, accuracy):
     """Trains on a cluster, and returns the result and the stderr of `predict` for its model."""
-    nodes = swarm.start_swarm(count, "--epochs", 5, data=write_data(swarm, is_multilabel))
+    nodes = swarm.start_swarm(count, *SGD, "--epochs", 5, data=write_data(swarm, is_multilabel))
     report = swarm.assert_same_result(nodes, accuracy)
     assert (report["run"]["labels"], report["run"]["multilabel"]) == (5, is_multilabel)
     return report["result"], hogwild(
@@ -98,7 +98,9 @@ def test_nodes_end_with_the_same_multilabel_model_and_report_f1_scores(swarm):
 def test_reuters_topics():
     # LIBLINEAR with one model per topic (hinge loss, equal lambda, regularised bias) gets micro-F1 0.8518, macro-F1
     # 0.3027, subset accuracy 80.4 % and objective 0.5165.
-    report = trained(REUTERS[0], "--test", REUTERS[1], "--lambda", "1e-4", "--bias", "--epochs", "20", "--seed", "1")
+    report = trained(
+        REUTERS[0], "--test", REUTERS[1], "--lambda", "1e-4", "--bias", *SGD, "--epochs", "20", "--seed", "1"
+    )
     assert (report["run"]["labels"], report["train"]["unknown_test_labels"]) == (115, 3)
     assert report["result"]["micro_f1"] > 0.845
     assert report["result"]["macro_f1"] > 0.285

@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from support import ENDLESS, hogwild, synthetic_rows, trained
+from support import ENDLESS, SGD, hogwild, synthetic_rows, trained
 
 
 def houses(rows=900):
@@ -67,7 +67,9 @@ def test_the_lambda_search_selects_by_regression_error(swarm, data):
 @pytest.mark.parametrize("mode", ["async", "sync"])
 def test_nodes_end_with_the_same_regression_model_in_both_modes(swarm, data, mode):
     serve = ["--on-finish", "serve"]
-    nodes = swarm.start_together([*data, "--loss", "squared", "--mode", mode, "--epochs", 300, *serve], serve, serve)
+    nodes = swarm.start_together(
+        [*data, "--loss", "squared", "--mode", mode, *SGD, "--epochs", 300, *serve], serve, serve
+    )
     statuses = [node.await_finished() for node in nodes]
     assert len({status["replica"]["state_digest"] for status in statuses}) == 1
     for node, status in zip(nodes, statuses):
@@ -90,6 +92,7 @@ def test_six_nodes_do_not_overshoot_on_text(swarm):
         swarm.write("text.svm", synthetic_rows(8000)),
         "--loss",
         "squared",
+        *SGD,
         "--epochs",
         2,
         "--seed",

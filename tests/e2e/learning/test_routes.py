@@ -9,7 +9,7 @@ import pytest
 from support import REPOSITORY, clean_environment, hogwild, trained
 
 PENGUINS = REPOSITORY / "docs/examples/penguins.csv"
-OVERFITS = "--loss squared-hinge --lambda 1e-6"
+OVERFITS = "--solver sgd --loss squared-hinge --lambda 1e-6"
 
 
 def make_noisy_rows(seed):
@@ -48,7 +48,7 @@ def run_by_every_route(swarm, arguments, *node_arguments):
         (table, "--label body_mass_g", 1e-3, ""),
         (sparse, "--loss logistic --l1 1e-4 --updates 100000", 0.01, ""),
         (sparse, f"{OVERFITS} --epochs 50", 0.01, "was lowest after epoch"),
-        (sparse, "--min-loss 1e-9", 0.01, "was not reached"),
+        (sparse, "--solver sgd --min-loss 1e-9", 0.01, "was not reached"),
     ],
 )
 def test_every_route_gives_the_same_settings_and_result(swarm, data, options, tolerance, advice):
@@ -70,3 +70,10 @@ def test_every_route_gives_the_same_settings_and_result(swarm, data, options, to
 def test_the_test_loss_can_stop_every_route(swarm, option, reason):
     reports = run_by_every_route(swarm, [*sparse(swarm), *OVERFITS.split(), option], "--rate", 50_000)
     assert [report["result"]["stop_reason"] for report in reports] == [reason] * 3
+
+
+def test_a_time_limit_that_is_reached_gives_the_model_so_far_and_says_so(swarm):
+    for report in run_by_every_route(swarm, [*sparse(swarm), "--epochs", 10**6, "--max-time", "20ms"]):
+        result = report["result"]
+        assert (result["outcome"], result["stop_reason"], result["exact_passes"]) == ("complete", "max_time", 0)
+        assert "--max-time cut training short" in result["advice"]

@@ -6,7 +6,7 @@ import random
 
 import pytest
 
-from support import TEST, run, synthetic_rows
+from support import SGD, TEST, run, synthetic_rows
 
 
 class Trainer:
@@ -73,7 +73,7 @@ def test_integer_weights_are_equivalent_to_repeated_rows(swarm, trainer):
         weighted = swarm.write("weighted.svm", rows)
         swarm.write("weighted.svm.weight", [f"{weight}\n" for weight in weights])
         for loss in ["hinge", "logistic", "squared-hinge"]:
-            options = ["--loss", loss, "--lambda", 1e-3, "--epochs", 60]
+            options = ["--loss", loss, "--lambda", 1e-3, *SGD, "--epochs", 60]
             expected = trainer.train(repeated, *options)["result"]["objective"]
             assert trainer.train(weighted, *options)["result"]["objective"] == pytest.approx(
                 expected, abs=0.001 * expected
@@ -85,7 +85,7 @@ def test_row_weights_are_transferred_to_joiners(swarm):
     lines = synthetic_rows(2000)
     rows = swarm.write("rows.svm", lines)
     swarm.write("rows.svm.weight", [f"{i % 3 + 0.5}\n" for i in range(len(lines))])
-    first = swarm.start("node-1", "--train", rows, "--test", "10%", "--expect", 3, "--epochs", 5)
+    first = swarm.start("node-1", "--train", rows, "--test", "10%", "--expect", 3, *SGD, "--epochs", 5)
     nodes = [
         first,
         swarm.start("node-2", "--join", first.gossip, "--expect", 3),
@@ -101,12 +101,12 @@ def test_train_suggests_using_all_files_at_once_while_there_are_few_rows(swarm, 
     rows = swarm.write("rows.svm", ["+1 1:1\n", "-1 2:1\n"] * 20000)
 
     def is_advised(*more):
-        completed = run("train", rows, "--epochs", 1, "--model", swarm.directory / "next", *more)
+        completed = run("train", rows, *SGD, "--epochs", 1, "--model", swarm.directory / "next", *more)
         assert completed.returncode == 0, completed.stderr
         return "all files at once" in completed.stdout
 
     assert not is_advised()
-    trainer.train(rows, "--epochs", 1)
+    trainer.train(rows, *SGD, "--epochs", 1)
     assert is_advised("--init", trainer.model)
     assert not is_advised("--init", trainer.model, "--forget", 100)
     trainer.train(rows, "--epochs", 1, "--init", trainer.model)
@@ -128,7 +128,7 @@ def table_lines():
 @pytest.mark.slow
 def test_a_day_with_one_class_is_weighted_by_its_row_count(swarm, trainer):
     lines = table_lines()
-    for label, more in ("1", []), ("-1", ["--epochs", 1]):
+    for label, more in ("1", []), ("-1", [*SGD, "--epochs", 1]):
         days = lines[:20000], [line for line in lines[20000:] if line.split()[0] == label][:2000]
         all_rows = swarm.write("all.svm", days[0] + days[1])
         trainer.train(all_rows, *more)
@@ -150,7 +150,7 @@ def test_a_day_of_one_of_three_classes_does_not_displace_the_others(trainer):
 
     mixed, single, new = day([1, 2, 3], 9000), day([1], 900), day([1, 2, 3], 3000)
     for loss in "hinge", "logistic":
-        trainer.train_days([mixed, single], "--loss", loss, "--epochs", 5)
+        trainer.train_days([mixed, single], "--loss", loss, *SGD, "--epochs", 5)
         assert trainer.predict(*new).count(1) < 1200, loss  # 1,000 rows are of class 1
 
 
@@ -186,7 +186,7 @@ def test_regression_weights_the_last_day_like_earlier_days(trainer):
     def day(slope, level, rows):
         return [f"{level + slope * x} 1:{x}\n" for x in (-1, 1)] * (rows // 2)
 
-    trainer.train_days([day(10, 100, 9000), day(20, 110, 1000)], "--loss", "squared", "--epochs", 300)
+    trainer.train_days([day(10, 100, 9000), day(20, 110, 1000)], "--loss", "squared", *SGD, "--epochs", 300)
     low, high = trainer.predict("0 1:-1\n", "0 1:1\n")
     assert (high - low) / 2 == pytest.approx(12, abs=1.5)  # least squares gives 11, and the last day alone 20
     assert (high + low) / 2 == pytest.approx(101.5, abs=1)
@@ -221,7 +221,7 @@ def test_a_regression_day_may_have_a_single_target_value(trainer):
 def test_fifty_increments_are_as_good_as_one_pass(swarm, trainer):
     lines = synthetic_rows(50000)
     all_rows = swarm.write("all.svm", lines)
-    options = ["--epochs", 1, "--lambda", 1e-4]
+    options = [*SGD, "--epochs", 1, "--lambda", 1e-4]
     trainer.train(all_rows, *options)
     expected = trainer.objective(all_rows)
     trainer.train_days([lines[first : first + 1000] for first in range(0, 50000, 1000)], *options)
@@ -232,7 +232,7 @@ def test_fifty_increments_are_as_good_as_one_pass(swarm, trainer):
 def test_keep_state_makes_small_increments_as_good_as_one_pass_with_weak_regularisation(swarm, trainer):
     lines = synthetic_rows(10000)
     all_rows = swarm.write("all.svm", lines)
-    options = ["--epochs", 1, "--lambda", 1e-6, "--keep-state"]
+    options = [*SGD, "--epochs", 1, "--lambda", 1e-6, "--keep-state"]
     trainer.train(all_rows, *options)
     expected = trainer.objective(all_rows, 1e-6)
     trainer.train_days([lines[first : first + 500] for first in range(0, 10000, 500)], *options)
@@ -243,7 +243,7 @@ def test_keep_state_accumulates_gradients_of_weights_that_l1_holds_at_zero(train
     usual = ["1 1:1\n", "-1 2:1\n"] * 50
     days = [usual * 10] + [usual + ["1 3:1\n"] * 10] * 6  # feature 3 exceeds 2 % of the rows only over several days
     for more, is_used in [([], False), (["--keep-state"], True)]:
-        trainer.train_days(days, "--l1", 0.02, "--bias=false", "--epochs", 1, *more)
+        trainer.train_days(days, "--loss", "hinge", "--l1", 0.02, "--bias=false", *SGD, "--epochs", 1, *more)
         assert (float(trainer.model.read_text().split("\nw\n")[1].split()[2]) > 0) == is_used
 
 
@@ -274,7 +274,7 @@ def test_old_rows_can_be_forgotten(swarm, trainer):
     before, after = (["1 1:1\n", "-1 2:1\n"] * 5000, ["-1 1:1\n", "1 2:1\n"] * 10)
     data = swarm.write("data.svm", after)
     for more, accuracy in [([], "accuracy 0.0"), (["--forget", 10], "accuracy 100.0")]:
-        trainer.train(swarm.write("before.svm", before))
+        trainer.train(swarm.write("before.svm", before), *SGD, "--loss", "hinge")
         trainer.train(data, "--init", trainer.model, "--epochs", 5, *more)
         assert accuracy in run("predict", "--model", trainer.model, "--data", data).stderr
     assert trainer.model_row_count() == 30
@@ -282,8 +282,8 @@ def test_old_rows_can_be_forgotten(swarm, trainer):
 
 def test_a_cluster_continues_training_from_a_model(swarm, trainer):
     lines = synthetic_rows(6000)
-    trainer.train(swarm.write("old.svm", lines[:4000]), "--epochs", 5, "--keep-state")
-    common = ["--train", swarm.write("new.svm", lines[4000:]), "--test", TEST, "--epochs", 5]
+    trainer.train(swarm.write("old.svm", lines[:4000]), *SGD, "--epochs", 5, "--keep-state")
+    common = ["--train", swarm.write("new.svm", lines[4000:]), "--test", TEST, *SGD, "--epochs", 5]
     first = swarm.start("node-1", *common, "--expect", 3, "--init", trainer.model, "--keep-state")
     nodes = [
         first,

@@ -105,13 +105,13 @@ def test_a_default_fit_is_the_ridge_solution_for_the_alpha_that_it_reports():
 @pytest.mark.parametrize(
     ("parameters", "expected"),
     [
-        ({"max_iter": 5}, 1 / 2000),
+        ({"solver": "sgd", "max_iter": 5}, 1 / 2000),
         ({"alpha": 0.02}, 0.02),
         ({"penalty": None}, 0),
         ({"penalty": "l1"}, 1e-4),
         ({"penalty": "elasticnet"}, 1e-4),
         ({"penalty": "elasticnet", "alpha": 0.02}, 0.02),
-        ({"penalty": "elasticnet", "l1_ratio": 0, "max_iter": 5}, 1 / 2000),
+        ({"penalty": "elasticnet", "l1_ratio": 0, "solver": "sgd", "max_iter": 5}, 1 / 2000),
     ],
 )
 def test_alpha_follows_the_documented_rules(tmp_path, parameters, expected):
@@ -169,7 +169,7 @@ def test_only_a_fit_that_ends_far_from_the_optimum_warns():
             model.partial_fit(X, target)
             assert model.fit(X, target).score(X, target) > 0.95
         with pytest.warns(ConvergenceWarning, match="after 2 epochs; increase max_iter"):
-            model.set_params(max_iter=2).fit(X, target)
+            model.set_params(solver="sgd", max_iter=2).fit(X, target)
 
 
 def test_chooses_the_alpha_with_the_best_accuracy():
@@ -185,7 +185,7 @@ def test_chooses_the_alpha_with_the_best_accuracy():
 
 
 def test_partial_fit_is_as_good_as_one_pass_over_all_rows():
-    at_once = HogwildClassifier("log_loss", max_iter=1, random_state=0).fit(ROWS, LABELS)
+    at_once = HogwildClassifier("log_loss", solver="sgd", max_iter=1, random_state=0).fit(ROWS, LABELS)
     model = HogwildClassifier("log_loss", random_state=0)
     for batch in np.array_split(np.arange(2000), 10):
         model.partial_fit(ROWS[batch], LABELS[batch], classes=["a", "b", "c"])
@@ -398,7 +398,7 @@ def test_rows_of_zeros_train_the_intercept():
 
 
 def test_a_class_of_weight_zero_is_not_predicted():
-    model = HogwildClassifier(class_weight={"a": 0}, max_iter=5, random_state=0).fit(ROWS, LABELS)
+    model = HogwildClassifier(class_weight={"a": 0}, solver="sgd", max_iter=5, random_state=0).fit(ROWS, LABELS)
     assert np.mean(model.predict(ROWS) == "a") < 0.01
     for label in "ab":  # one batch with only that class, and one without it
         model.partial_fit(ROWS[LABELS == label][:20], [label] * 20)
@@ -431,7 +431,7 @@ def test_divergence_raises_an_exception():
     rng = np.random.default_rng(0)
     X, y = rng.normal(size=(3000, 10)), rng.normal(size=3000)
     X[::100] *= 300  # steps of the squared loss overshoot on these rows
-    model = HogwildRegressor(max_iter=1, random_state=0)
+    model = HogwildRegressor(solver="sgd", max_iter=1, random_state=0)
     with pytest.raises(RuntimeError, match="^training diverged"):
         model.fit(X, y)
     assert not hasattr(model, "coef_")

@@ -17,6 +17,7 @@ from .process import (
     NOBODY,
     REAL_DATA,
     REPOSITORY,
+    SGD,
     SIGHUP,
     SIGINT,
     SIGKILL,

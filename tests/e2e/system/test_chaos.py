@@ -12,7 +12,7 @@ import time
 
 import pytest
 
-from support import SIGKILL, SIGTERM, TEST, hogwild, synthetic_rows
+from support import SGD, SIGKILL, SIGTERM, TEST, hogwild, synthetic_rows
 
 
 @pytest.mark.parametrize("mode", ["async", "sync"])
@@ -34,7 +34,7 @@ def run_chaos(swarm, mode, seconds, size, seed):
     train = swarm.directory / "train.hwd"  # converted from text, so that joiners must fetch it
     hogwild("data", "convert", swarm.write("train.svm", synthetic_rows(20000)), train)
     options = ["--rate", "5000", "--mode", mode]
-    initial_options = ["--train", train, "--test", TEST, "--expect", 2, "--max-time", "3600s"]
+    initial_options = ["--train", train, "--test", TEST, "--expect", 2, *SGD, "--max-time", "3600s"]
     members = [swarm.start("node-0", *initial_options, *options)]
 
     def join(name=None):

@@ -10,7 +10,7 @@ import tempfile
 
 import pytest
 
-from support import clean_environment, hogwild, memory_limit, run, shell, synthetic_file
+from support import SGD, clean_environment, hogwild, memory_limit, run, shell, synthetic_file
 
 MEBIBYTE = 1 << 20
 
@@ -69,7 +69,7 @@ def test_too_many_weights_are_refused_early_with_the_needed_and_available_memory
 @pytest.mark.parametrize("test", ["10%", "synth:rcv1?n=1000", "{data}/part-1.svm.gz"])
 def test_training_gives_the_same_model_as_with_enough_memory(swarm, data, test):
     arguments = ["train", "--train", data / "part-*.svm.gz", "--test", test.format(data=data)]
-    arguments += ["--threads", 1, "--seed", 1, "--epochs", 1, "--model", "-"]
+    arguments += ["--threads", 1, "--seed", 1, *SGD, "--epochs", 1, "--model", "-"]
     expected = run(*arguments)
     completed = run_with_memory_limit(swarm, *arguments)
     assert completed.stdout == expected.stdout
@@ -85,7 +85,7 @@ def test_a_csv_file_gives_the_same_model_and_predictions_as_with_enough_memory(s
         records.append(",".join(fields) + (",yes\n" if numbers[0] > numbers[1] else ",no\n"))
     header = "".join(f"c{column}," for column in range(40)) + "label\n"
     table = swarm.write("table.csv", [header, *records * 200])  # 67 MiB of text, and 63 MiB of rows
-    train = ["train", table, "--threads", 1, "--seed", 1, "--epochs", 1, "--model", "-"]
+    train = ["train", table, "--threads", 1, "--seed", 1, *SGD, "--epochs", 1, "--model", "-"]
     expected = hogwild(*train).stdout
     assert run_with_memory_limit(swarm, *train).stdout == expected
     predict = ["predict", table, "--model", swarm.write("model", expected)]
@@ -105,7 +105,7 @@ def test_info_streams_both_text_and_caches(swarm, data):
 def test_predictions_on_a_cache_keep_the_row_order_of_the_text(swarm, data):
     cache, model = swarm.directory / "t.hwd", swarm.directory / "m"
     hogwild("data", "convert", data / "all.svm", cache)
-    hogwild("train", cache, "--epochs", "1", "--model", model)
+    hogwild("train", cache, *SGD, "--epochs", "1", "--model", model)
     expected = hogwild("predict", "--model", model, "--data", data / "all.svm", "--scores")
     assert (
         run_with_memory_limit(swarm, "predict", "--model", model, "--data", cache, "--scores").stdout == expected.stdout

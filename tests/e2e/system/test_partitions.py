@@ -4,7 +4,7 @@ import time
 
 import pytest
 
-from support import TRAIN, wait_until
+from support import SGD, TRAIN, wait_until
 
 HOSTS = 5
 ALL = range(1, HOSTS + 1)
@@ -48,7 +48,9 @@ def assert_no_member_declared_dead(lab):
 @pytest.mark.timing
 def test_packet_loss_under_full_cpu_load_causes_no_false_failures(lab):
     # 20 threads compete for the machine's cores, and each host loses 25 % of its outgoing packets.
-    start_hosts(lab, "--train", TRAIN, "--threads", "4", "--max-time", "10m", "--expect", HOSTS, "--on-finish", "serve")
+    start_hosts(
+        lab, "--train", TRAIN, "--threads", "4", *SGD, "--max-time", "10m", "--expect", HOSTS, "--on-finish", "serve"
+    )
     lab.run("loss all 25%")
     time.sleep(12)
     lab.run("loss all off")
@@ -60,7 +62,7 @@ def test_packet_loss_under_full_cpu_load_causes_no_false_failures(lab):
 @pytest.mark.timing
 def test_a_broken_link_causes_no_false_failures_and_delays_neither_rounds_nor_termination(lab):
     # Host 1 is the coordinator and ends the run. Its link to host 2 is cut once the cluster has formed.
-    start_hosts(lab, "--mode", "sync", "--train", TRAIN, "--expect", HOSTS, "--rate", 2000, "--max-time", "12s")
+    start_hosts(lab, "--mode", "sync", "--train", TRAIN, "--expect", HOSTS, "--rate", 2000, *SGD, "--max-time", "12s")
     lab.run("partition 1 2")
     results = await_same_result(lab)
     assert [result["unreached"] for result in results] == [[]] * HOSTS
@@ -74,7 +76,7 @@ def test_an_mtu_black_hole_does_not_slow_training(lab):
     for host in ALL:
         lab.run(f"exec {host} iptables -A INPUT -i eth0 -m length --length 1281:65535 -j DROP")
     start_hosts(
-        lab, "--train", TRAIN, "--expect", HOSTS - 1, "--rate", 4000, "--max-time", "3s", "--on-finish", "serve"
+        lab, "--train", TRAIN, "--expect", HOSTS - 1, "--rate", 4000, *SGD, "--max-time", "3s", "--on-finish", "serve"
     )
     results = await_same_result(lab)
     assert results[0]["updates"] > 0.8 * (HOSTS - 1) * 4000 * 3
@@ -83,7 +85,9 @@ def test_an_mtu_black_hole_does_not_slow_training(lab):
 def test_slow_links_lose_no_work(lab):
     # Without congestion control, the nodes would send a hundred times the link's capacity.
     lab.run("rate all 5mbit")
-    start_hosts(lab, "--train", TRAIN, "--threads", 1, "--expect", HOSTS, "--max-time", "10m", "--on-finish", "serve")
+    start_hosts(
+        lab, "--train", TRAIN, "--threads", 1, "--expect", HOSTS, *SGD, "--max-time", "10m", "--on-finish", "serve"
+    )
     # The hosts need several seconds for their first snapshots, so the run must not end by the clock.
     for host in ALL:
         lab.nodes[host].await_log("network_is_full")

@@ -10,7 +10,7 @@ import time
 
 import pytest
 
-from support import LIMIT_SECONDS, hogwild
+from support import LIMIT_SECONDS, SGD, hogwild
 
 FEATURES = 1 << 24
 ROW_ENTRIES = 128
@@ -73,7 +73,7 @@ def write_cache(swarm):
 def test_evaluations_joins_downloads_and_predictions_do_not_stall_a_node(swarm):
     cache = write_cache(swarm)
     data = ["--train", cache, "--test", swarm.write("test.svm", "1 1:1\n0 200:1\n")]
-    common = [*data, "--rate", 2000, "--max-time", "10m", "--log-level", 2]
+    common = [*data, "--rate", 2000, *SGD, "--max-time", "10m", "--log-level", 2]
     waits = []
     first = swarm.start("first", *common)
     with probing(first, waits):

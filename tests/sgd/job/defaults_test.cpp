@@ -140,15 +140,26 @@ BOOST_AUTO_TEST_CASE(large_dense_rows_get_one_epoch_and_a_finish_or_else_more_ep
   BOOST_TEST(complete(with_rows(spec, 10'000'000), {}, 10'000'000'000).epochs == 5.0);
 }
 
-BOOST_AUTO_TEST_CASE(a_limit_a_warm_start_or_divided_data_turn_the_finish_off) {
-  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.epochs = 5; }) == "none");
-  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.updates = 5; }) == "none");
-  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.max_time_s = 5; }) == "none");
-  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.min_loss = 0.1; }) == "none");
+BOOST_AUTO_TEST_CASE(no_stopping_option_changes_the_finish) {
+  for (const char* option : {"epochs", "updates", "max-time", "min-loss", "early-stopping"}) {
+    const auto set = [&](RunSettings& s) { s = s.with_overrides({{option, "3"}}).value(); };
+    BOOST_TEST(find_finish(make_table(), set) == find_finish(make_table()), option);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_time_limit_replaces_the_default_epochs_only_for_sgd_alone) {
+  RunSpec spec = make_table();
+  spec.settings.max_time_s = 5;
+  BOOST_TEST(complete(spec).epochs == complete(make_table()).epochs);
+  spec.settings.solver = SolverKind::kSgd;
+  BOOST_TEST(complete(spec).epochs == 0.0);
+}
+
+BOOST_AUTO_TEST_CASE(solver_sgd_a_warm_start_or_divided_data_turn_the_finish_off) {
+  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.solver = SolverKind::kSgd; }) == "none");
   BOOST_TEST(find_finish(make_table(), [](auto& s) { s.init = "0123456789abcdef"; }) == "none");
   BOOST_TEST(find_finish(make_table(), [](auto& s) { s.is_split = true; }) == "none");
   BOOST_TEST(find_finish(make_table(), [](auto& s) { s.is_sharded = true; }) == "none");
-  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.early_stopping = 3; }) == "none");
 }
 
 BOOST_AUTO_TEST_CASE(without_a_finish_smaller_data_get_more_epochs) {
@@ -166,6 +177,7 @@ BOOST_AUTO_TEST_CASE(a_run_that_may_never_reach_its_min_loss_gets_the_default_ep
 
 BOOST_AUTO_TEST_CASE(the_choices_of_the_user_are_kept) {
   RunSpec spec = make_table();
+  spec.settings.solver = SolverKind::kSgd;
   spec.settings.lambda = 0.5;
   spec.settings.epochs = 2;
   BOOST_CHECK(complete(spec) == spec.settings);

@@ -98,6 +98,20 @@ BOOST_AUTO_TEST_CASE(a_cancelled_finish_is_not_done) {
       skips_a_step(conclude({&set.rows}, {.resources = {.is_cancelled = [] { return true; }}})));
 }
 
+BOOST_AUTO_TEST_CASE(the_time_limit_ends_the_finish_with_a_complete_result_and_advice) {
+  for (const int checks_in_time : {0, 1}) {
+    int checks = 0;
+    const EvaluationReport result =
+        conclude({&set.rows}, {.is_out_of_time = [&] { return ++checks > checks_in_time; }});
+    BOOST_TEST(result.is_out_of_time);
+    BOOST_TEST((result.solution != nullptr) == (checks_in_time > 0));
+    BOOST_TEST(derive_outcome(spec, result, {.stop_reason = stop_reason::kMaxTime}).name() ==
+               "complete");
+    BOOST_TEST(advise(spec, result, {}, stop_reason::kMaxTime).value().contains("--max-time cut"));
+  }
+  BOOST_TEST(!conclude({&set.rows}, {.is_out_of_time = [] { return false; }}).is_out_of_time);
+}
+
 BOOST_AUTO_TEST_CASE(a_calibration_whose_folds_fail_is_not_done) {
   spec.settings.probabilities = true;
   const auto with_folds = [&](const FoldTrainer& train_fold) {

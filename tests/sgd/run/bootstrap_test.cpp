@@ -132,13 +132,13 @@ BOOST_AUTO_TEST_CASE(with_shards_only_members_that_name_distinct_training_data_a
   }
 }
 
-BOOST_AUTO_TEST_CASE(a_run_without_a_limit_gets_the_default_epochs_and_finish) {
+BOOST_AUTO_TEST_CASE(a_run_gets_a_finish_and_without_a_limit_the_default_epochs) {
   for (const bool has_limit : {false, true}) {
     NewMember member({.settings = {.updates = has_limit ? 500U : 0U}, .explicit_settings = {}});
     member.create();
     const RunSettings& settings = member.created.value().settings;
     BOOST_TEST(settings.epochs == (has_limit ? 0.0 : 5.0));
-    BOOST_CHECK(settings.finish == (has_limit ? Finish::kNone : Finish::kExact));
+    BOOST_CHECK(settings.finish == Finish::kExact);
     BOOST_TEST(settings.early_stopping == 0U);
   }
 }

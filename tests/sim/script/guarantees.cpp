@@ -22,7 +22,7 @@ bool is_stated_by(const sgd::RunSpec& spec, const SimNode& node) {
   // The plan fills in these settings, unless the user gave them.
   sgd::RunSettings planned = stated;
   if (stated.lambda == sgd::kAutomaticLambda) planned.lambda = spec.settings.lambda;
-  if (!stated.has_limit()) planned.epochs = spec.settings.epochs;
+  if (!stated.has_length()) planned.epochs = spec.settings.epochs;
   planned.is_lambda_automatic = spec.settings.is_lambda_automatic;
   planned.finish = spec.settings.finish;
   planned.broadcast_interval = spec.settings.broadcast_interval;
