@@ -274,7 +274,6 @@ void conclude(const TrainJob& job, const sgd::UpdateRule& rule, TrainingOutcome&
   const sgd::EvaluationOptions options{
       .resources = {job.learn.threads, job.learn.instructions, Interruption::is_requested},
       .train_fold = make_fold_trainer(job.data, job.spec),
-      .needs_excess = is_printed || job.report,
       .needs_train_metrics = is_printed || (job.report && job.options.has_train_metrics),
       .recent_train_loss = trained.progress.train_loss,
       .is_out_of_time = make_time_check(job.spec.settings.max_time_s, trained.progress.train_s)};

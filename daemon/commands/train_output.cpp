@@ -13,6 +13,7 @@
 #include "daemon/report/metrics_report.hpp"
 #include "daemon/training/worker_pool.hpp"
 #include "http/util/json.hpp"
+#include "sgd/job/defaults.hpp"
 #include "sgd/job/exact_finish.hpp"
 #include "sgd/job/stages/advice.hpp"
 #include "sgd/job/stages/stop_rule.hpp"
@@ -38,6 +39,8 @@ std::string describe_objective(const TrainJob& job) {
   if (settings.l1 > 0) text += fmt::format(", l1 {}", settings.l1);
   if (!settings.class_weight.empty())
     text += ", class weights " + settings.class_weight.to_string();
+  if (const auto reason = sgd::explain_missing_finish(job.spec); !reason.empty())
+    text += fmt::format("; no exact passes, because {}", reason);
   return text;
 }
 

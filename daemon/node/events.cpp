@@ -11,6 +11,7 @@
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/training/folds.hpp"
+#include "sgd/job/defaults.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -178,6 +179,8 @@ void Node::handle(const sgd::notice::RunEntered& notice) {
                       {"features", spec.constants.preconditioner.size()},
                       {"updates", replica.sums().updates()},
                       {"seed", spec.settings.seed}});
+  if (const auto reason = sgd::explain_missing_finish(spec); !reason.empty())
+    context_.log.event(LogLevel::kEvaluations, "no_exact_passes", {{"reason", reason}});
   timeline_.start();
   results_.on_run_entered();
   if (context_.options.mode == NodeMode::kIdle) return;

@@ -93,8 +93,8 @@ struct ReportedResult : http::ResultSummary {
   double train_loss = sgd::kUnknown;
   double train_accuracy = sgd::kUnknown;
   double train_rmse = sgd::kUnknown;
-  std::uint64_t exact_passes = 0;  ///< The passes of the exact finish.
-  bool far_from_optimum = false;   ///< True if SGD alone has left the objective far too high.
+  std::uint64_t exact_passes = 0;                ///< The passes of the exact finish.
+  bool far_from_optimum = false;                 ///< True if the exact passes did not converge.
   std::optional<std::uint64_t> nonzero_weights;  ///< Empty if no model was written.
   std::optional<double> elapsed_seconds;         ///< Empty if the node left before the end.
   std::optional<std::string> stop_reason;

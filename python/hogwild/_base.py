@@ -37,10 +37,9 @@ _Estimator = TypeVar("_Estimator", bound="SingleAlphaModel")
 
 
 def warn_if_unconverged(result: TrainingResult) -> None:
-    """Issue a ConvergenceWarning if the report says that training ended far from the optimum."""
+    """Issue a ConvergenceWarning if the report says that the exact passes did not converge."""
     if result.report["result"]["far_from_optimum"]:
-        message = f"training ended far from the optimum after {result.epochs:.0f} epochs; increase max_iter or alpha"
-        warn(message, ConvergenceWarning)
+        warn("the exact passes ended before the optimum; set a larger alpha, or allow more time", ConvergenceWarning)
 
 
 @generate_init

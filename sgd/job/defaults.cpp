@@ -6,19 +6,12 @@
 #include <cmath>
 
 #include "sgd/base/decimal.hpp"
-#include "sgd/data/features/recipe.hpp"
 #include "sgd/job/exact_finish.hpp"
 
 namespace hogwild::sgd {
 namespace {
 
 constexpr Interval kDefaultRoundLength{false, 20};
-
-/// The kinds of features that a run has. A table may have both.
-struct FeatureKinds {
-  bool has_words = false;
-  bool has_columns = false;  ///< Numbers, dates or categories.
-};
 
 /// Returns the mean squared norm of the standardized rows. No feature counts as more than 1.
 double mean_squared_norm(const RunSpec& spec) {
@@ -29,58 +22,13 @@ double mean_squared_norm(const RunSpec& spec) {
   return sum;
 }
 
-FeatureKinds find_feature_kinds(const RunSpec& spec) {
-  const auto recipe = parse_recipe(spec.recipe, "recipe");
-  if (!recipe) {  // Text is usually scaled to unit norm, and is not standardized.
-    constexpr double kMaxTextSquaredNorm = 1.5;
-    const bool is_text = mean_squared_norm(spec) <= kMaxTextSquaredNorm;
-    return {.has_words = is_text, .has_columns = !is_text && spec.constants.is_standardized()};
-  }
-  FeatureKinds kinds{.has_words = recipe->format == InputFormat::kText};
-  for (const RecipeColumn& column : recipe->columns) {
-    kinds.has_words |= column.kind == ColumnKind::kText;
-    kinds.has_columns |= column.is_number() || column.kind == ColumnKind::kCategorical;
-  }
-  return kinds;
-}
-
-/// Returns true if the solver's 240 bytes per weight are few, or fewer than the dense rows take.
-bool can_afford_solver(const ProblemSize& size) {
-  constexpr std::uint64_t kFewWeights = 1U << 19U;
-  constexpr std::uint64_t kValuesPerWeight = 60;
-  return size.features * size.outputs <= kFewWeights ||
-         kValuesPerWeight * size.outputs <= size.rows;
-}
-
-Finish choose_finish(const RunSpec& spec, const ProblemSize& size) {
+Finish choose_finish(const RunSpec& spec) {
   const RunSettings& settings = spec.settings;
-  if (settings.solver == SolverKind::kSgd || size.nonzeros == 0 || !settings.init.empty() ||
-      settings.is_split || settings.is_sharded) {
+  if (settings.solver == SolverKind::kSgd || spec.nonzeros == 0 ||
+      !explain_missing_finish(spec).empty())
     return Finish::kNone;
-  }
-  const LabelEncoding& labels = spec.constants.labels;
-  const bool has_smooth_loss = is_smooth(settings.loss, size.outputs > 1 && !labels.is_multilabel);
-  // The passes that each kind of problem typically needs.
-  constexpr std::uint64_t kRoundedHingePasses = 100;
-  constexpr std::uint64_t kLbfgsPasses = 30;
-  constexpr std::uint64_t kMaxLbfgsOutputs = 128;
-  const std::uint64_t passes = max_finish_passes(size);
-  const bool may_choose_lambda = settings.lambda == kAutomaticLambda && settings.l1 == 0;
-  if (size.is_small()) {
-    if (!has_smooth_loss && passes < kRoundedHingePasses) return Finish::kNone;
-    return may_choose_lambda ? Finish::kExactWithLambda : Finish::kExact;
-  }
-  if (is_large_and_dense(size)) {
-    if (settings.l1 > 0 || !can_afford_solver(size)) return Finish::kNone;
-    return may_choose_lambda ? Finish::kExactWithLambda : Finish::kExact;
-  }
-  // On text, SGD gets as close as matters.
-  if (!has_smooth_loss || settings.l1 > 0 || passes < kLbfgsPasses ||
-      size.outputs > kMaxLbfgsOutputs ||
-      !(size.is_dense() || find_feature_kinds(spec).has_columns)) {
-    return Finish::kNone;
-  }
-  return may_choose_lambda && passes >= kPassesPerFold ? Finish::kExactWithLambda : Finish::kExact;
+  return settings.lambda == kAutomaticLambda && settings.l1 == 0 ? Finish::kExactWithLambda
+                                                                 : Finish::kExact;
 }
 
 /// Returns the epochs that SGD alone gets at least. Those over dense rows are cheap, and SGD needs
@@ -95,12 +43,14 @@ double min_epochs(const ProblemSize& size) {
 
 double choose_epochs(const RunSpec& spec, const ProblemSize& size) {
   if (spec.settings.finish != Finish::kNone) {
-    // On many dense rows, a pass of the finish costs as much as an epoch and achieves more.
-    return size.is_dense() && max_finish_passes(size) < kPassesPerFold ? 1 : kMinDefaultEpochs;
+    // On many rows, a pass of the finish costs about as much as an epoch, and achieves more.
+    constexpr double kWorkBudget = 1e7;  // nonzeros
+    return std::clamp(std::round(kWorkBudget / static_cast<double>(size.nonzeros)), 1.0,
+                      kMinDefaultEpochs);
   }
   const double epochs =
-      std::max(min_epochs(size), default_epochs(spec.extrapolate_nonzeros(size.nonzeros),
-                                                spec.constants.labels.output_count()));
+      std::max(min_epochs(size),
+               default_epochs(spec.extrapolate_nonzeros(), spec.constants.labels.output_count()));
   const auto prior_rows = static_cast<double>(spec.settings.init_rows().value_or(0));
   if (prior_rows == 0) return epochs;
   // More epochs would outweigh the rows of the --init model, whose anchoring is capped.
@@ -109,24 +59,27 @@ double choose_epochs(const RunSpec& spec, const ProblemSize& size) {
 
 }  // namespace
 
+std::string_view explain_missing_finish(const RunSpec& spec) {
+  constexpr std::uint64_t kMaxSolverBytes = std::uint64_t{4} << 30U;
+  const ProblemSize size = measure_problem(spec);
+  if (spec.settings.solver == SolverKind::kSgd) return {};
+  if (!spec.settings.init.empty()) return "they would forget the rows of the --init model";
+  if (spec.settings.is_split || spec.settings.is_sharded) return "no node has all rows";
+  if (spec.settings.l1 > 0 && !size.is_small()) return "--l1 allows them only up to 512 weights";
+  if (estimate_solver_bytes(size) > kMaxSolverBytes) return "the model is too large for them";
+  return {};
+}
+
 double default_lambda(const RunSpec& spec, const InitialWeights* initial) {
   if (spec.settings.l1 > 0) return 0.0;
-  const double rows = (static_cast<double>(spec.trained_rows()) + spec.prior_rows()) *
-                      std::max(1.0, spec.constants.mean_weight);
-  // The rule for text is stated for rows of unit norm. Longer rows reach the same scores with
-  // smaller weights, so they need a larger λ, and shorter rows a smaller one.
-  constexpr double kLogisticStrength = 0.1;
-  constexpr double kMinUsualSquaredNorm = 0.25;
-  constexpr double kMaxSparseDensity = 0.1;
+  const double rows = static_cast<double>(spec.trained_rows()) + spec.prior_rows();
+  // Longer rows reach the same scores with smaller weights, so they need a larger λ.
   const double norm = mean_squared_norm(spec);
-  double strength = 1.0;
-  if (spec.settings.loss == Loss::kLogistic) {
-    if (find_feature_kinds(spec).has_words) strength = kLogisticStrength;
-    if (norm < kMaxSparseDensity * spec.layout().features() && norm > 1.0 / kLogisticStrength) {
-      strength = kLogisticStrength * norm;
-    }
-  }
-  if (spec.recipe.empty() && norm > 0.0) strength *= std::min(1.0, norm / kMinUsualSquaredNorm);
+  const bool is_provisional = spec.settings.finish == Finish::kExactWithLambda;
+  double strength = is_provisional || spec.settings.loss == Loss::kLogistic
+                        ? norm / 10.0
+                        : std::min(1.0, 4.0 * norm);
+  if (norm == 0.0) strength = 1.0;
   const double lambda = parse_number<double>(fmt::format("{:.3g}", strength / rows)).value_or(0.0);
   return initial != nullptr ? std::min(lambda, initial->lambda.value_or(lambda)) : lambda;
 }
@@ -143,12 +96,12 @@ void apply_defaults(const SettingValues& explicit_settings, std::uint64_t nonzer
   if (settings.is_sync() && !explicit_settings.contains("broadcast-interval")) {
     settings.broadcast_interval = kDefaultRoundLength;
   }
-  const ProblemSize size{spec.trained_rows(), nonzeros, spec.layout().features(),
-                         spec.constants.labels.output_count()};
-  settings.finish = choose_finish(spec, size);
+  spec.nonzeros = nonzeros;
+  settings.finish = choose_finish(spec);
   settings.is_lambda_automatic = settings.lambda == kAutomaticLambda;
   if (settings.is_lambda_automatic) settings.lambda = default_lambda(spec, initial);
-  if (!settings.has_length() && nonzeros > 0) settings.epochs = choose_epochs(spec, size);
+  if (!settings.has_length() && nonzeros > 0)
+    settings.epochs = choose_epochs(spec, measure_problem(spec));
 }
 
 }  // namespace hogwild::sgd

@@ -13,10 +13,14 @@ namespace hogwild::sgd {
   return is_regression ? Loss::kSquared : Loss::kLogistic;
 }
 
-/// Returns the λ of the rule in the number of rows n: 1/n, which is C = 1 in LIBLINEAR and
-/// scikit-learn, or 0.1/n for the logistic loss on text. Sparse rows with k > 10 columns get
-/// 0.1·k/n with that loss. Returns 0 with L1 regularization.
-/// A warm start from `initial` keeps the λ of its model if that is smaller.
+/// Returns why the job of `spec` cannot end with exact passes, or an empty string if it can or does
+/// not ask for them.
+[[nodiscard]] std::string_view explain_missing_finish(const RunSpec& spec);
+
+/// Returns the λ of SGD, from which a finish starts its search. For n rows with the mean squared
+/// norm k, it is k/(10·n) for the logistic loss and before a search, and otherwise min(1, 4·k)/n,
+/// usually LIBLINEAR's C = 1. Returns 0 with L1 regularization. A warm start from `initial` keeps
+/// the λ of its model if that is smaller.
 [[nodiscard]] double default_lambda(const RunSpec& spec, const InitialWeights* initial = nullptr);
 
 /// The default number of epochs for large data, and before an exact finish.

@@ -43,7 +43,7 @@ double RunSpec::prior_rows() const {
   return static_cast<double>(settings.init_rows().value_or(0)) / constants.mean_weight;
 }
 
-std::uint64_t RunSpec::extrapolate_nonzeros(std::uint64_t nonzeros) const {
+std::uint64_t RunSpec::extrapolate_nonzeros() const {
   const double factor = 1 + prior_rows() / static_cast<double>(constants.rows);
   return static_cast<std::uint64_t>(std::min(static_cast<double>(nonzeros) * factor, 0x1p62));
 }
@@ -87,6 +87,14 @@ std::vector<double> RunSpec::mean_squares() const {
   return squares;
 }
 
+double RunSpec::validation_share() const {
+  constexpr double kEnoughRows = 5'000;
+  if (settings.finish != Finish::kExactWithLambda ||
+      is_small_model(layout().features(), layout().outputs()))
+    return 0.0;
+  return std::clamp(kEnoughRows / static_cast<double>(constants.rows), 0.05, 0.2);
+}
+
 UpdateRule RunSpec::rule() const {
   const double scale = loss_scale();
   const TargetScale target = this->target();
@@ -128,7 +136,8 @@ UpdateRule RunSpec::rule() const {
       .initial_updates = prior_updates,
       .initial_gradient_count = squared_gradient_sum,
       // With --init, the last updates keep their full weight, because further runs may follow.
-      .total_updates = settings.init.empty() ? max_updates() : 0.0};
+      .total_updates = settings.init.empty() ? max_updates() : 0.0,
+      .validation_share = validation_share()};
 }
 
 }  // namespace hogwild::sgd

@@ -9,7 +9,7 @@
 
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/data/training/training_rows.hpp"
-#include "sgd/learn/solver/problem_size.hpp"
+#include "sgd/learn/solver/problem.hpp"
 #include "sgd/sampling/block_sampler.hpp"
 #include "sgd/sampling/segment_sampler.hpp"
 
@@ -238,6 +238,7 @@ void code(Codec& codec, RunSpec& spec) {
   code(codec, spec.settings);
   code_job(codec, spec.job);
   code(codec, spec.constants);
+  codec.counter(spec.nonzeros);
   codec.array(spec.initial_members, kMaxInitialMembers);
   codec.array(spec.recipe, Codec::kAnySize);
   codec.array(spec.feature_names, Codec::kAnySize);

@@ -129,12 +129,15 @@ struct RunSpec {
   /// hold a result of this run.
   std::uint64_t creator_start_time = 0;
   JobStatement job{};  ///< The job as it was stated, against which later members are checked.
+  std::uint64_t nonzeros = 0;  ///< The number of values in all training rows.
 
   /// Returns the number of rows in one epoch: the training rows minus those reserved for
   /// calibrating probabilities.
   [[nodiscard]] std::uint64_t trained_rows() const {
     return constants.rows - (is_calibrated() ? calibration_row_count(constants.rows) : 0);
   }
+  /// Returns the share of the training rows on which λ is chosen, or 0 if it needs none.
+  [[nodiscard]] double validation_share() const;
   /// Returns true if the job was stated with test rows.
   [[nodiscard]] bool has_test_rows() const {
     return constants.test_fingerprint != 0 || settings.has_private_test;
@@ -192,7 +195,7 @@ struct RunSpec {
   [[nodiscard]] double prior_rows() const;
   /// Scales `nonzeros`, the count for this run's rows, up to an estimate that includes the rows of
   /// the --init model. The default number of epochs is computed from the result.
-  [[nodiscard]] std::uint64_t extrapolate_nonzeros(std::uint64_t nonzeros) const;
+  [[nodiscard]] std::uint64_t extrapolate_nonzeros() const;
   /// Returns the mean of x² for each feature index, over this run's rows and those of the --init
   /// model. It is 0 for a feature that occurs in no row.
   [[nodiscard]] std::vector<double> mean_squares() const;

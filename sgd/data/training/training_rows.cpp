@@ -111,6 +111,7 @@ TrainingRows::TrainingRows(RowMatrix rows, RowLabels labels, std::uint32_t featu
     : rows_(std::make_shared<RowMatrix>(std::move(rows))),
       labels_(std::make_shared<const RowLabels>(std::move(labels))),
       row_count_(rows_->row_count()),
+      short_hashes_(std::make_unique<std::atomic<std::uint8_t>[]>(row_count_)),
       feature_count_(feature_count),
       verifier_(std::move(verifier)) {
   assert(labels_->row_count() == row_count_);
@@ -159,6 +160,33 @@ std::optional<TrainingRows::Lease> TrainingRows::load(std::uint64_t row,
   segment.leased = rows;
   if (!rows->is_transient_) segment.keep(rows);
   return Lease{std::move(rows), offset};
+}
+
+std::uint64_t TrainingRows::hash_features(std::uint64_t row) const {
+  // The formats round differently, and should still agree on most rows.
+  constexpr unsigned kDroppedBits = 12;
+  const std::span features = rows_->features(row);
+  const std::span values = rows_->values(row);
+  std::uint32_t sum = 0;  // With 32 bits and no branch, the loop is vectorized.
+  for (std::size_t i = 0; i < values.size(); ++i) {
+    const auto bits = std::bit_cast<std::uint32_t>(values[i]) + (1U << (kDroppedBits - 1));
+    std::uint32_t hash = ((bits >> kDroppedBits) + std::rotl(features[i], 17)) * 0x9e3779b1U;
+    hash ^= hash >> 15U;
+    sum += hash & (values[i] != 0.0F ? ~0U : 0U);
+  }
+  return mix64(sum);
+}
+
+bool TrainingRows::is_validation_row(std::uint64_t row, double share) const {
+  constexpr unsigned kValues = 255;
+  // Relaxed ordering suffices, because all threads store the same value, which publishes nothing.
+  std::atomic<std::uint8_t>& cached = short_hashes_.get()[row];
+  std::uint8_t hash = cached.load(std::memory_order_relaxed);
+  if (hash == 0) {
+    hash = static_cast<std::uint8_t>(1 + hash_features(row) % kValues);
+    cached.store(hash, std::memory_order_relaxed);
+  }
+  return hash <= share * kValues;
 }
 
 TrainingRows::Location TrainingRows::find(std::uint64_t row) const {

@@ -164,6 +164,17 @@ class TrainingRows {
   }
   /// Returns the sample weight of each row, or an empty span if all rows have equal weight.
   [[nodiscard]] std::span<const float> weights() const { return labels_->weights(); }
+  /// Returns the sample weight of `row`.
+  [[nodiscard]] double weight(std::uint64_t row) const {
+    return weights().empty() ? 1.0 : double{weights()[row]};
+  }
+  /// Returns a hash of the nonzeros of `row`, which ignores their order and their last digits.
+  /// REQUIRES: the rows are not lazy, and `row` is verified.
+  [[nodiscard]] std::uint64_t hash_features(std::uint64_t row) const;
+  /// Returns true for about the fraction `share` of the rows. Rows with equal features get the same
+  /// answer, so a row is never validated on its own copy. Only the first call reads the row.
+  /// REQUIRES: as for hash_features().
+  [[nodiscard]] bool is_validation_row(std::uint64_t row, double share) const;
   /// Returns the underlying matrix. For a cache, it first verifies all rows, which reads the whole
   /// file. REQUIRES: the rows are not lazy.
   [[nodiscard]] const RowMatrix& matrix() const {
@@ -236,6 +247,8 @@ class TrainingRows {
   std::shared_ptr<Segments> lazy_;   ///< null unless the rows are lazy
   std::shared_ptr<const RowLabels> labels_;
   std::uint64_t row_count_;
+  /// For each row, a hash of its features from 1 to 255, or 0 until it is needed. Null if lazy.
+  std::shared_ptr<std::atomic<std::uint8_t>[]> short_hashes_;
   std::uint64_t lazy_nonzeros_ = 0;
   std::uint32_t feature_count_;
   std::shared_ptr<const RowVerifier> verifier_;  ///< null unless the rows come from a cache

@@ -12,20 +12,11 @@ namespace {
 /// A loss that changes by less than this fraction counts as constant.
 constexpr double kLossTolerance = 0.02;
 
-std::string describe_excess(const RunSpec& spec, double excess) {
-  return fmt::format(
-      "training ended far from the optimum: the objective can still fall by {:.0f}%; {}",
-      100 * excess,
-      spec.settings.solver == SolverKind::kSgd ? "try more --epochs, or --solver auto"
-                                               : "try more --epochs");
-}
-
 /// Returns a warning if SGD ran for too long, or if it `has_reached_limit` too soon; otherwise "".
 std::string diagnose_length(const RunSpec& spec, const EvaluationReport& result,
                             std::span<const HistoryPoint> history, bool has_reached_limit) {
   constexpr double kMinTrainingLossFall = 5e-3;
   if (result.solution) return {};  // The history describes SGD, whose model is gone.
-  if (has_reached_limit && is_far_from_optimum(result)) return describe_excess(spec, result.excess);
   if (history.size() < 2) return {};
   const HistoryPoint& last = history.back();
   const HistoryPoint& previous = history[history.size() - 2];
@@ -52,8 +43,7 @@ std::string diagnose_length(const RunSpec& spec, const EvaluationReport& result,
 }  // namespace
 
 bool is_far_from_optimum(const EvaluationReport& result) {
-  constexpr double kMinReportedExcess = 0.1;
-  return result.excess > kMinReportedExcess;
+  return result.solution && !result.solution->has_converged;
 }
 
 std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& result,
@@ -78,6 +68,12 @@ std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& r
   std::string remedy = is_cut_short
                            ? "--max-time cut training short: more time may give a better model"
                            : diagnose_length(spec, result, history, has_reached_limit);
+  if (is_far_from_optimum(result) && !result.solution->is_cancelled) {
+    add(result.solution->is_lambda_at_bound
+            ? "the search for lambda ended at the limit of its range, so a better model may exist: "
+              "set --lambda"
+            : "the exact passes ended before the optimum: a larger --lambda needs fewer of them");
+  }
   if (metrics.is_no_better_than_guessing()) {
     add(fmt::format("the model is no better than always predicting the {}",
                     metrics.is_regression() ? "mean" : "largest class"));

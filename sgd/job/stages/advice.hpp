@@ -15,7 +15,7 @@ inline constexpr std::string_view kDivergedWarning =
     "training diverged: the model fits the training rows far worse than no model, so do not use "
     "it; try more --epochs, fewer nodes, or clipping extreme values in the data";
 
-/// Returns true if the final evaluation `result` shows that the objective can still fall by much.
+/// Returns true if the exact finish ended before it had found the optimum, or the best λ.
 [[nodiscard]] bool is_far_from_optimum(const EvaluationReport& result);
 
 /// Returns one line of warnings and remedies for the final model of the job `spec`, or nullopt if

@@ -112,8 +112,6 @@ class StateEvaluation {
       measure_training_rows(final_rule);
     report_.is_checked = true;
     if (spec_.is_calibrated()) report_.sigmoids = calibrate(spec_, train, weights_, options_);
-    if (!report_.solution && options_.needs_excess)
-      report_.excess = estimate_excess(spec_, train, weights_);
   }
 
   [[nodiscard]] bool shows_divergence(TrainingLoss loss, const UpdateRule& rule) const {

@@ -17,7 +17,6 @@ using FoldTrainer = std::function<std::optional<Weights>(RowSpan excluded, doubl
 struct EvaluationOptions {
   FinishOptions resources{};
   FoldTrainer train_fold{};  ///< Required if the job is calibrated and reserves no rows for that.
-  bool needs_excess = true;  ///< False to leave EvaluationReport::excess unknown.
   /// False if the objective and the training metrics may stay unknown. The check for divergence
   /// then reads all rows only if a sample of them or `recent_train_loss` looks suspicious.
   bool needs_train_metrics = true;

@@ -87,6 +87,7 @@ struct WindowParams {
   /// For regression, training uses the target (y − centre)·inverse_unit.
   float centre = 0.0F;
   float inverse_unit = 1.0F;
+  double validation_share = 0.0;  ///< See UpdateRule::validation_share.
 
   /// Creates default parameters for a model with `outputs` scores per row.
   explicit WindowParams(std::uint32_t outputs)

@@ -30,6 +30,16 @@ DenseBlock<double> widen(const DenseKernels& kernels, DenseBlock<float> block,
   return {buffer.data(), block.rows, block.columns};
 }
 
+/// Starts to load a sparse row into the cache, if it exists.
+[[gnu::always_inline]] inline void prefetch_row(const RowMatrix& rows, std::size_t row) {
+  constexpr std::size_t kEntriesPerLine = 16;
+  if (row >= rows.row_count()) return;
+  for (std::size_t i = rows.offset(row); i < rows.offset(row + 1); i += kEntriesPerLine) {
+    __builtin_prefetch(rows.all_features().data() + i);
+    __builtin_prefetch(rows.all_values().data() + i);
+  }
+}
+
 void narrow(std::span<const double> values, std::vector<float>& buffer) {
   buffer.resize(values.size());
   for (std::size_t i = 0; i < values.size(); ++i) buffer[i] = static_cast<float>(values[i]);
@@ -70,6 +80,8 @@ void RowScorer::score(const TrainingRows& rows, std::uint64_t first, std::size_t
 void RowScorer::score(const RowMatrix& rows, std::size_t first, std::size_t count, double* scores) {
   const std::size_t outputs = bias_.size();
   if (!rows.is_dense()) {
+    if (options_.uses_floats && outputs == 1)
+      return score_sparse_floats(rows, first, count, scores);
     for (std::size_t i = 0; i < count; ++i) score_sparse(rows, first + i, scores + i * outputs);
     return;
   }
@@ -86,6 +98,24 @@ void RowScorer::score(const RowMatrix& rows, std::size_t first, std::size_t coun
   }
   for (std::size_t i = 0; i < count; ++i) {
     for (std::size_t c = 0; c < outputs; ++c) scores[i * outputs + c] += bias_[c];
+  }
+}
+
+void RowScorer::score_sparse_floats(const RowMatrix& rows, std::size_t first, std::size_t count,
+                                    double* scores) {
+  // The kernel reads beyond its row, but later blocks may not have been verified.
+  constexpr std::size_t kOverread = 8;
+  if (float_weights_.empty()) narrow(weights_, float_weights_);
+  const auto dot = get_kernels(options_.instruction_set).sparse_dot;
+  for (std::size_t i = 0; i < count; ++i) {
+    prefetch_row(rows, first + count + i);
+    if (rows.offset(first + i + 1) + kOverread > rows.offset(first + count)) {
+      score_sparse(rows, first + i, scores + i);
+      continue;
+    }
+    const auto values = rows.values(first + i);
+    scores[i] = bias_[0] + double{dot(rows.features(first + i).data(), values.data(), values.size(),
+                                      float_weights_.data())};
   }
 }
 
@@ -129,9 +159,12 @@ void ColumnAccumulator::add_sparse(const RowMatrix& rows, std::size_t row, const
     const auto value = static_cast<double>(values[i]);
     return terms_ == Terms::kSquares ? value * value : value;
   };
-  if (outputs_ == 1) {  // the factor stays in a register
+  if (outputs_ == 1 && terms_ == Terms::kValues) {  // The most frequent case has a loop of its own.
     const double factor = *factors;
-    for (std::size_t i = 0; i < features.size(); ++i) sums_[features[i]] += term(i) * factor;
+    if (factor == 0.0) return;
+#pragma GCC unroll 4
+    for (std::size_t i = 0; i < features.size(); ++i)
+      sums_[features[i]] += double{values[i]} * factor;
     return;
   }
   for (std::size_t i = 0; i < features.size(); ++i) {

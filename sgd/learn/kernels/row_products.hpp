@@ -14,10 +14,10 @@
 
 namespace hogwild::sgd {
 
-/// Says how products with dense rows are computed. Those with sparse rows always use doubles.
+/// Says how products with rows are computed.
 struct ProductOptions {
   InstructionSet instruction_set = best_instruction_set();
-  /// If true, products use floats. They are twice as fast, and have about six correct digits.
+  /// If true, products may use floats. They are twice as fast, and have about six correct digits.
   bool uses_floats = false;
 };
 
@@ -57,12 +57,14 @@ class RowScorer {
 
  private:
   void score_sparse(const RowMatrix& rows, std::size_t row, double* scores) const;
+  void score_sparse_floats(const RowMatrix& rows, std::size_t first, std::size_t count,
+                           double* scores);
 
   // Fixed after construction.
   std::span<const double> weights_;
   std::span<const double> bias_;
   ProductOptions options_;
-  // Buffers for dense rows.
+  // Buffers for the other precision.
   std::vector<float> float_weights_;
   std::vector<float> float_scores_;
   std::vector<double> double_values_;

@@ -43,8 +43,6 @@ struct EvaluationReport {
   /// The result of the exact finish, or null. If it is set, it is the model that was evaluated, in
   /// place of the state in the request. Only in a final evaluation.
   std::shared_ptr<const Solution> solution{};
-  /// How far SGD alone has stayed from the optimum; see estimate_excess(). Only in a final one.
-  double excess = kUnknown;
   double test_weight = 0.0;  ///< The total sample weight of the test rows.
   // The metrics on all training rows. Only in a final evaluation without --shard and --split.
   double train_loss = kUnknown;

@@ -13,12 +13,13 @@ struct Solution {
   /// The L2 strength that `weights` are optimal for, divided by the one that SGD used. It is 1
   /// unless the solver chose the strength.
   double lambda_ratio = 1.0;
-  std::uint64_t passes = 0;  ///< The number of passes over the rows that computed a gradient.
+  std::uint64_t passes = 0;  ///< The number of sums over the rows, of any kind.
   /// A proven upper bound on (objective − minimum)/objective, below 1. There is none for a loss
   /// that is not smooth, or without regularization.
   std::optional<double> gap{};
-  bool has_converged = false;  ///< False if the solver ran out of passes or was cancelled.
-  bool is_cancelled = false;   ///< True if a cancellation may have cut the exact finish short.
+  bool has_converged = false;  ///< False if the passes ran out, or in either of the next two cases.
+  bool is_cancelled = false;
+  bool is_lambda_at_bound = false;  ///< True if the search for λ ended at the limit of its range.
 };
 
 }  // namespace hogwild::sgd

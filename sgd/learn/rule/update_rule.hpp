@@ -85,6 +85,8 @@ struct UpdateRule {
   double initial_gradient_count = 0.0;
   /// The number of updates after which the run ends, or 0 to turn off the final decay.
   double total_updates = 0.0;
+  /// The share of the rows that get no step; see TrainingRows::is_validation_row().
+  double validation_share = 0.0;
 
   [[nodiscard]] std::uint32_t feature_count() const {
     return static_cast<std::uint32_t>(preconditioner.size());

@@ -7,11 +7,8 @@
 // eigenvectors hold the correlations that slow L-BFGS down.
 
 #include <Eigen/Core>
-#include <cstdint>
-#include <utility>
 
-#include "sgd/data/training/training_rows.hpp"
-#include "sgd/learn/kernels/row_products.hpp"
+#include "sgd/learn/solver/mean_loss.hpp"
 
 namespace hogwild::sgd {
 
@@ -20,37 +17,28 @@ struct ColumnCovariance {
   Eigen::VectorXd mean{};        ///< (features); 0 if the covariance is not centred
   Eigen::MatrixXd directions{};  ///< (rank, features): the orthonormal eigenvectors
   Eigen::VectorXd variances{};   ///< (rank): their eigenvalues
-  /// (features): the share of each column's axis that is orthogonal to all `directions`.
-  Eigen::VectorXd remaining_shares{};
-  Eigen::VectorXd remaining_variances{};  ///< (features): the variance along that part
+  /// (features): the variance along the part of each column's axis that is orthogonal to all
+  /// `directions`.
+  Eigen::VectorXd remaining_variances{};
 };
 
-/// Estimates the weighted covariance from a few thousand of the `rows`, at the cost of two passes
-/// over them with 64 outputs. The result does not depend on `threads`.
-/// REQUIRES: the rows are in random order.
+/// Estimates the weighted covariance, in two passes of `loss` over a few thousand rows each.
 /// Source: the randomized Nyström approximation (Frangella, Tropp and Udell 2023).
-[[nodiscard]] ColumnCovariance estimate_covariance(const TrainingRows& rows, bool is_centred,
-                                                   const ProductOptions& products,
-                                                   unsigned threads);
+[[nodiscard]] ColumnCovariance estimate_covariance(MeanLoss& loss, const Problem& problem);
 
 /// Approximates the Hessian of the mean loss by the ColumnCovariance times one curvature for each
 /// output. Vectors have the order of LossPoint::parameters.
 class KroneckerHessian {
  public:
-  /// `covariance` must outlive this object. `curvatures` has the mean ℓ″ of each output, and `rows`
-  /// is the number of rows in the loss.
-  KroneckerHessian(const ColumnCovariance& covariance, const Eigen::VectorXd& curvatures,
-                   double rows);
+  /// `covariance` must outlive this object. `curvatures` has the mean ℓ″ of each output.
+  KroneckerHessian(const ColumnCovariance& covariance, const Eigen::VectorXd& curvatures);
 
   /// Returns (H + l2·I)⁻¹·vector, where the intercepts are not regularized.
   [[nodiscard]] Eigen::VectorXd solve(const Eigen::VectorXd& vector, double l2) const;
-  /// Returns the number of weights that the rows, and not the regularization `l2`, determine.
-  [[nodiscard]] double count_effective_weights(double l2) const;
 
  private:
   const ColumnCovariance* covariance_;
   Eigen::VectorXd curvatures_;
-  double rows_;
 };
 
 }  // namespace hogwild::sgd

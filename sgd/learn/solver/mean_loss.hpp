@@ -1,12 +1,11 @@
 #pragma once
 
 #include <Eigen/Core>
-#include <cstdint>
+#include <optional>
+#include <vector>
 
-#include "sgd/data/training/training_rows.hpp"
-#include "sgd/learn/kernels/row_products.hpp"
-#include "sgd/learn/solver/problem_size.hpp"
-#include "sgd/learn/solver/row_loss.hpp"
+#include "sgd/learn/solver/census.hpp"
+#include "sgd/learn/solver/pass.hpp"
 
 namespace hogwild::sgd {
 
@@ -18,62 +17,59 @@ struct LossPoint {
   Eigen::VectorXd gradient{};
   double mean_squared_slope = 0.0;    ///< The mean of ℓ′² of the first output.
   Eigen::VectorXd mean_curvatures{};  ///< The mean of ℓ″ of each output.
+  double validation_loss = 0.0;
+  bool is_overconfident = false;  ///< True if smaller scores would lower the validation loss.
+  double validation_rows = 0.0;   ///< 0 unless both they and the other rows have any weight.
 };
 
 /// The Hessian of the mean loss: in full for the leading parameters, and the diagonal for all.
 struct LossHessian {
   Eigen::MatrixXd head{};
   Eigen::VectorXd diagonal{};
+  /// For each weight beyond the head, the mean of its column, with the curvatures of its output as
+  /// row weights. Its entry in `diagonal` is that of the column minus this mean.
+  Eigen::VectorXd centres{};
 };
 
-/// Computes the weighted mean loss of some rows and its derivatives, in parallel passes.
-///
-/// Each pass adds up fixed ranges of rows in a fixed order, so the results do not depend on the
-/// number of threads. Thread safety: not thread-safe.
+/// The weighted means of x, of its squares, and of directions·x·xᵀ, over a sample of the rows x.
+struct ColumnMoments {
+  Eigen::VectorXd values{};
+  Eigen::VectorXd squares{};
+  Eigen::MatrixXd products{};  ///< (directions, features)
+};
+
+/// Thrown by MeanLoss if the SumFunction cancels. It does not leave solve().
+struct PassCancelled {};
+
+/// The weighted mean loss of all rows. Each function that measures something makes one pass.
+/// Thread safety: not thread-safe.
 class MeanLoss {
  public:
-  /// Creates the loss of `rule` on the `selected` rows of `rows`, which must outlive it.
-  /// REQUIRES: the rows are in random order, so that the first ones are a sample.
-  MeanLoss(const TrainingRows& rows, RowSelection selected, const UpdateRule& rule,
-           unsigned threads, const ProductOptions& products = {});
+  /// `request` selects the loss and the validation rows of each pass, and the caller may change it
+  /// between passes. This object fills in the rest. All arguments must outlive it.
+  MeanLoss(const Problem& problem, const SumFunction& sum, PassRequest& request)
+      : size_(problem.size), sum_(sum), request_(request) {}
 
-  /// Returns the loss and its gradient at `parameters`. Makes one pass.
-  [[nodiscard]] LossPoint evaluate(Eigen::VectorXd parameters) const;
-  /// Returns the Hessian at `parameters`. Its head is estimated from size().hessian_rows() rows.
-  [[nodiscard]] LossHessian compute_hessian(const Eigen::VectorXd& parameters) const;
-  /// Returns the median absolute residual of a regression, estimated from a sample of the rows.
-  [[nodiscard]] double median_residual(const Eigen::VectorXd& parameters) const;
+  /// Returns the loss and its gradient at `parameters`.
+  [[nodiscard]] LossPoint evaluate(Eigen::VectorXd parameters);
+  /// Returns the Hessian at `parameters`. Its head comes from ProblemSize::hessian_rows() rows.
+  [[nodiscard]] LossHessian compute_hessian(const Eigen::VectorXd& parameters);
+  /// Returns the median absolute residual of a regression, or nullopt if no row was measured.
+  [[nodiscard]] std::optional<double> find_median_residual(const Eigen::VectorXd& parameters);
+  /// Returns the moments of one of two samples, for `directions` (directions, features).
+  [[nodiscard]] ColumnMoments measure_columns(const Eigen::MatrixXd& directions,
+                                              bool is_second_sample);
+  [[nodiscard]] Census take_census();
 
-  [[nodiscard]] const ProblemSize& size() const { return size_; }
-  [[nodiscard]] RowLoss& row_loss() { return row_loss_; }
-  [[nodiscard]] const RowLoss& row_loss() const { return row_loss_; }
+  [[nodiscard]] const PassRequest& request() const { return request_; }
 
  private:
-  template <class VisitRow, class EndBlock>
-  void for_each_row(const Eigen::VectorXd& parameters, RowSpan positions, const VisitRow& visit_row,
-                    const EndBlock& end_block) const;
-  template <class SetFactors>
-  void add_columns(const Eigen::VectorXd& parameters, RowSpan positions,
-                   ColumnAccumulator::Terms terms, double* sums,
-                   const SetFactors& set_factors) const;
-  template <class AddRows>
-  Eigen::VectorXd sum_over_rows(std::uint64_t rows, double cost, Eigen::Index size,
-                                const AddRows& add_rows) const;
-  void add_to_head_by_rows(const Eigen::VectorXd& parameters, RowSpan positions,
-                           double* blocks) const;
-  void add_to_head_by_products(const Eigen::VectorXd& parameters, RowSpan positions,
-                               double* blocks) const;
-  [[nodiscard]] Eigen::MatrixXd compute_head(const Eigen::VectorXd& parameters) const;
-  [[nodiscard]] double total_weight(std::uint64_t rows) const;
+  [[nodiscard]] std::vector<double> run_pass(PassKind kind);
+  [[nodiscard]] std::vector<double> run_pass(PassKind kind, const Eigen::VectorXd& parameters);
 
-  const TrainingRows& rows_;
-  RowSelection selected_;
-  unsigned threads_;
-  ProductOptions products_;
-  ProblemSize size_;
-  RowLoss row_loss_;
-  double constant_;  ///< The value of the feature whose weight is the intercept: 1, or 0 if none.
-  double total_weight_;
+  const ProblemSize& size_;
+  const SumFunction& sum_;
+  PassRequest& request_;
 };
 
 }  // namespace hogwild::sgd

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <numeric>
 #include <ranges>
 #include <utility>
 #include <vector>
@@ -9,10 +10,28 @@
 namespace hogwild::sgd {
 namespace {
 
-constexpr std::size_t kMaxRecordedSteps = 10;
 /// Added to the diagonal, both relative and absolute, because columns may be linearly dependent or
 /// have no curvature. It changes the steps, but not the minimum.
 constexpr double kDamping = 1e-11;
+
+// Eigen does not vectorize expressions that mix precisions.
+
+double dot_mixed(const Eigen::VectorXf& a, const Eigen::VectorXd& b) {
+  constexpr Eigen::Index kLanes = 8;
+  double sums[kLanes] = {};
+  Eigen::Index i = 0;
+  for (; i + kLanes <= a.size(); i += kLanes) {
+#pragma GCC unroll 8
+    for (Eigen::Index k = 0; k < kLanes; ++k) sums[k] += double{a.data()[i + k]} * b.data()[i + k];
+  }
+  for (; i < a.size(); ++i) sums[0] += double{a[i]} * b[i];
+  return std::accumulate(sums, sums + kLanes, 0.0);
+}
+
+void add_mixed(double factor, const Eigen::VectorXf& source, Eigen::VectorXd& target) {
+  for (Eigen::Index i = 0; i < source.size(); ++i)
+    target.data()[i] += factor * double{source.data()[i]};
+}
 
 /// Minimizes g·(x − x₀) + ½·(x − x₀)ᵀH(x − x₀) + Σ l1_j·|x_j|.
 ///
@@ -85,26 +104,48 @@ class LassoProblem {
 
 void QuadraticModel::set_hessian(LossHessian hessian, bool is_exact) {
   hessian_ = std::move(hessian);
-  factors_.compute(regularized_head());
+  set_l2(l2_);
   if (is_exact) steps_.clear();
 }
 
 void QuadraticModel::set_l2(double l2) {
-  for (Step& step : steps_) {
-    const Eigen::Index weights = step.parameters.size() - intercepts_;
-    step.gradient.tail(weights) += (l2 - l2_) * step.parameters.tail(weights);
-  }
   l2_ = l2;
-  if (!kronecker_) factors_.compute(regularized_head());
+  if (hessian_.head.size() > 0) factors_.compute(regularized_head());
 }
 
 void QuadraticModel::add_step(const LossPoint& before, const LossPoint& after) {
-  Step step{after.parameters - before.parameters, after.gradient - before.gradient};
-  if (!(step.parameters.dot(step.gradient) > 0.0)) return;
-  const Eigen::Index weights = step.parameters.size() - intercepts_;
-  step.gradient.tail(weights) += l2_ * step.parameters.tail(weights);
-  if (steps_.size() == kMaxRecordedSteps) steps_.pop_front();
-  steps_.push_back(std::move(step));
+  if (steps_.size() == max_steps_) steps_.pop_front();
+  const Eigen::Index size = after.parameters.size();
+  Step step{Eigen::VectorXf(size), Eigen::VectorXf(size)};
+  for (Eigen::Index i = 0; i < size; ++i) {
+    const double length = after.parameters.data()[i] - before.parameters.data()[i];
+    const double change = after.gradient.data()[i] - before.gradient.data()[i];
+    step.parameters.data()[i] = static_cast<float>(length);
+    step.gradient.data()[i] = static_cast<float>(change);
+    step.curvature += length * change;
+    if (i >= intercepts_) step.squared_length += length * length;
+  }
+  if (step.curvature > 0.0) steps_.push_back(std::move(step));
+}
+
+// Adds `factor` times the change of the regularized gradient in `step` to `vector`.
+void QuadraticModel::add_gradient_change(const Step& step, double factor,
+                                         Eigen::VectorXd& vector) const {
+  const float* const gradient = step.gradient.data();
+  const float* const parameters = step.parameters.data();
+  const double l2 = l2_;
+  for (Eigen::Index i = 0; i < intercepts_; ++i) vector[i] += factor * double{gradient[i]};
+  for (Eigen::Index i = intercepts_; i < vector.size(); ++i) {
+    vector.data()[i] += factor * (double{gradient[i]} + l2 * double{parameters[i]});
+  }
+}
+
+// Returns the dot product of `vector` with the change of the regularized gradient in `step`.
+double QuadraticModel::dot_gradient_change(const Step& step, const Eigen::VectorXd& vector) const {
+  double along_weights = dot_mixed(step.parameters, vector);
+  for (Eigen::Index i = 0; i < intercepts_; ++i)
+    along_weights -= double{step.parameters[i]} * vector[i];
+  return dot_mixed(step.gradient, vector) + l2_ * along_weights;
 }
 
 Eigen::MatrixXd QuadraticModel::regularized_head() const {
@@ -114,28 +155,43 @@ Eigen::MatrixXd QuadraticModel::regularized_head() const {
   return head;
 }
 
-Eigen::VectorXd QuadraticModel::precondition(const Eigen::VectorXd& vector) const {
+Eigen::VectorXd QuadraticModel::precondition(Eigen::VectorXd vector) const {
   if (kronecker_) return kronecker_->solve(vector, l2_);
-  Eigen::VectorXd result = vector.array() / (hessian_.diagonal.array() + l2_ + kDamping);
-  const Eigen::VectorXd head = vector.head(factors_.rows());
-  result.head(factors_.rows()) = Eigen::VectorXd(factors_.solve(head));
-  return result;
+  const Eigen::Index columns = hessian_.centres.size() / intercepts_;
+  const auto centres = Eigen::MatrixXd::Map(hessian_.centres.data(), intercepts_, columns);
+  auto tail =
+      Eigen::MatrixXd::Map(vector.data() + vector.size() - centres.size(), intercepts_, columns);
+  auto intercepts = vector.head(intercepts_);
+  tail -= intercepts.asDiagonal() * centres;
+  const Eigen::VectorXd head = vector.head(hessian_.head.rows());
+  vector.array() /= hessian_.diagonal.array() + (l2_ + kDamping);
+  if (head.size() > 0) vector.head(head.size()) = Eigen::VectorXd(factors_.solve(head));
+  for (Eigen::Index j = 0; j < columns; ++j) intercepts -= centres.col(j).cwiseProduct(tail.col(j));
+  return vector;
 }
 
-Eigen::VectorXd QuadraticModel::find_step(const Eigen::VectorXd& gradient) const {
-  Eigen::VectorXd direction = -gradient;
+Eigen::VectorXd QuadraticModel::find_step(Eigen::VectorXd gradient) const {
+  const auto curvature = [&](const Step& step) {
+    return step.curvature + l2_ * step.squared_length;
+  };
+  Eigen::VectorXd direction = std::move(gradient);
   std::vector<double> amounts;
   for (const Step& step : std::views::reverse(steps_)) {
-    amounts.push_back(step.parameters.dot(direction) / step.parameters.dot(step.gradient));
-    direction -= amounts.back() * step.gradient;
+    amounts.push_back(dot_mixed(step.parameters, direction) / curvature(step));
+    add_gradient_change(step, -amounts.back(), direction);
   }
-  direction = precondition(direction);
-  if (steps_.empty()) return direction;
-  const Step& last = steps_.back();
-  direction *= last.parameters.dot(last.gradient) / last.gradient.dot(precondition(last.gradient));
+  double scale = 1.0;
+  if (!steps_.empty()) {
+    const Step& last = steps_.back();
+    Eigen::VectorXd change = Eigen::VectorXd::Zero(direction.size());
+    add_gradient_change(last, 1.0, change);
+    scale = curvature(last) / dot_gradient_change(last, precondition(std::move(change)));
+  }
+  direction = precondition(std::move(direction));
+  direction *= -scale;
   for (const Step& step : steps_) {
-    const double amount = step.gradient.dot(direction) / step.parameters.dot(step.gradient);
-    direction += (amounts.back() - amount) * step.parameters;
+    const double amount = dot_gradient_change(step, direction) / curvature(step);
+    add_mixed(-amounts.back() - amount, step.parameters, direction);
     amounts.pop_back();
   }
   return direction;
@@ -149,13 +205,24 @@ Eigen::VectorXd QuadraticModel::find_sparse_step(const Eigen::VectorXd& paramete
 }
 
 double QuadraticModel::count_effective_weights() const {
-  if (kronecker_) return kronecker_->count_effective_weights(l2_);
   // H = L·Lᵀ, so (H⁻¹)_jj is the squared norm of column j of L⁻¹.
   Eigen::MatrixXd inverse = Eigen::MatrixXd::Identity(factors_.rows(), factors_.rows());
   factors_.matrixL().solveInPlace(inverse);
   const Eigen::Index weights = inverse.cols() - intercepts_;
   const double shrunk = l2_ * inverse.rightCols(weights).squaredNorm();
   return std::max(0.0, static_cast<double>(weights) - shrunk);
+}
+
+double QuadraticModel::measure_complexity() const {
+  double sum = 0.0;
+  for (Eigen::Index j = intercepts_; j < factors_.rows(); ++j) {
+    sum += std::log(factors_.matrixLLT()(j, j) * factors_.matrixLLT()(j, j) / l2_);
+  }
+  return sum;
+}
+
+double QuadraticModel::trace() const {
+  return hessian_.diagonal.tail(hessian_.diagonal.size() - intercepts_).sum();
 }
 
 }  // namespace hogwild::sgd

@@ -17,8 +17,11 @@ namespace hogwild::sgd {
 /// Newton's method.
 class QuadraticModel {
  public:
-  /// Creates a model without a Hessian. The first `intercepts` parameters are not regularized.
-  QuadraticModel(Eigen::Index intercepts, double l2) : intercepts_(intercepts), l2_(l2) {}
+  /// Creates a model without a Hessian. The intercepts are not regularized.
+  QuadraticModel(const ProblemSize& size, double l2)
+      : intercepts_(static_cast<Eigen::Index>(size.outputs)),
+        max_steps_(size.recorded_steps()),
+        l2_(l2) {}
 
   /// Replaces the Hessian. If `is_exact`, it supersedes all steps so far.
   void set_hessian(LossHessian hessian, bool is_exact);
@@ -32,26 +35,36 @@ class QuadraticModel {
   void clear_steps() { steps_.clear(); }
 
   /// Returns the step to the minimum of the model, for the regularized `gradient`.
-  [[nodiscard]] Eigen::VectorXd find_step(const Eigen::VectorXd& gradient) const;
+  [[nodiscard]] Eigen::VectorXd find_step(Eigen::VectorXd gradient) const;
   /// Returns the step from `parameters` to the minimum of the model plus l1·‖w‖₁. It ignores the
   /// recorded steps. REQUIRES: the head of the Hessian covers all parameters.
   [[nodiscard]] Eigen::VectorXd find_sparse_step(const Eigen::VectorXd& parameters,
                                                  const Eigen::VectorXd& gradient, double l1) const;
   /// Returns the number of weights that the rows, and not the regularization, determine: the sum of
-  /// 1 − l2·(H⁻¹)_jj (MacKay 1992). REQUIRES: the Hessian is a KroneckerHessian, or its head
-  /// covers all parameters.
+  /// 1 − l2·(H⁻¹)_jj (MacKay 1992). REQUIRES: the head of the Hessian covers all parameters.
   [[nodiscard]] double count_effective_weights() const;
+  /// Returns ln det(I + H/l2) for the weights, up to a constant. It is twice the price that the
+  /// evidence charges for their freedom. REQUIRES: the head of the Hessian covers all parameters.
+  [[nodiscard]] double measure_complexity() const;
+  /// Returns the sum of the diagonal of the LossHessian over the weights.
+  [[nodiscard]] double trace() const;
 
  private:
+  /// Steps only shape the search direction, so single precision is enough.
   struct Step {
-    Eigen::VectorXd parameters;  ///< The change of the parameters.
-    Eigen::VectorXd gradient;    ///< The change of the regularized gradient.
+    Eigen::VectorXf parameters;   ///< The change of the parameters.
+    Eigen::VectorXf gradient;     ///< The change of the gradient of the loss.
+    double curvature = 0.0;       ///< The dot product of both.
+    double squared_length = 0.0;  ///< Of the change of the weights.
   };
 
   [[nodiscard]] Eigen::MatrixXd regularized_head() const;
-  [[nodiscard]] Eigen::VectorXd precondition(const Eigen::VectorXd& vector) const;
+  [[nodiscard]] Eigen::VectorXd precondition(Eigen::VectorXd vector) const;
+  void add_gradient_change(const Step& step, double factor, Eigen::VectorXd& vector) const;
+  [[nodiscard]] double dot_gradient_change(const Step& step, const Eigen::VectorXd& vector) const;
 
   Eigen::Index intercepts_;
+  std::size_t max_steps_;
   double l2_;
   LossHessian hessian_;
   Eigen::LLT<Eigen::MatrixXd> factors_;        ///< Of regularized_head().

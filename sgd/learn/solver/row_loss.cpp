@@ -21,13 +21,13 @@ double apply_softmax(Eigen::VectorXd& values) {
 
 }  // namespace
 
-RowLoss::RowLoss(const TrainingRows& rows, const UpdateRule& rule)
-    : width(rule.loss == Loss::kHuber ? static_cast<double>(kHuberWidth) : 1.0),
-      rows_(rows),
-      loss_(rule.loss),
-      is_multiclass_(rows.output_count() > 1 && !rows.labels().is_multilabel()),
-      class_weight_(rule.class_weight),
-      target_(rule.target) {
+RowLoss::RowLoss(const TrainingRows& rows, const Problem& problem, Loss loss, double width)
+    : rows_(rows),
+      loss_(loss),
+      width_(width),
+      is_multiclass_(problem.is_multiclass),
+      class_weight_(problem.class_weight),
+      target_(problem.target) {
   class_weight_.resize(rows.output_count());
 }
 
@@ -43,16 +43,16 @@ RowLoss::Scalar RowLoss::margin_loss(double margin) const {
   const double gap = 1.0 - margin;
   if (loss_ == Loss::kSquaredHinge)
     return gap > 0.0 ? Scalar{gap * gap, -2.0 * gap, 2.0} : Scalar{};
-  const double share = std::clamp(gap / width + 0.5, 0.0, 1.0);
-  return {share * gap + width * share * (1.0 - share) / 2.0, -share,
-          std::abs(gap) < width / 2.0 ? 1.0 / width : 0.0};
+  const double share = std::clamp(gap / width_ + 0.5, 0.0, 1.0);
+  return {share * gap + width_ * share * (1.0 - share) / 2.0, -share,
+          std::abs(gap) < width_ / 2.0 ? 1.0 / width_ : 0.0};
 }
 
 RowLoss::Scalar RowLoss::regression_loss(double residual) const {
-  if (loss_ == Loss::kSquared || std::abs(residual) <= width) {
+  if (loss_ == Loss::kSquared || std::abs(residual) <= width_) {
     return {residual * residual / 2.0, residual, 1.0};
   }
-  return {width * (std::abs(residual) - width / 2.0), std::copysign(width, residual), 0.0};
+  return {width_ * (std::abs(residual) - width_ / 2.0), std::copysign(width_, residual), 0.0};
 }
 
 double RowLoss::evaluate(std::uint64_t row, const Eigen::VectorXd& scores,
@@ -126,7 +126,7 @@ double RowLoss::evaluate_softmax(std::uint32_t label, const Eigen::VectorXd& sco
 // temperature stands in for the maximum.
 double RowLoss::add_best_rival(std::uint32_t label, const Eigen::VectorXd& scores,
                                RowDerivatives& derivatives) const {
-  const double temperature = width / 4.0;
+  const double temperature = width_ / 4.0;
   Eigen::VectorXd& rivals = derivatives.subtracted = scores / temperature;
   rivals[label] = -std::numeric_limits<double>::infinity();
   const Scalar loss = margin_loss(scores[label] - temperature * apply_softmax(rivals));

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "sgd/data/training/training_rows.hpp"
-#include "sgd/learn/rule/update_rule.hpp"
+#include "sgd/learn/solver/problem.hpp"
 
 namespace hogwild::sgd {
 
@@ -30,11 +30,13 @@ struct RowDerivatives {
 };
 
 /// The loss of a single row as evaluate() defines it, with two derivatives. Regression targets are
-/// normalized by UpdateRule::target. A loss that is not smooth gets rounded corners.
+/// normalized by Problem::target. A loss that is not smooth gets rounded corners.
 class RowLoss {
  public:
-  /// Creates the loss of `rule` for `rows`, which must outlive it.
-  RowLoss(const TrainingRows& rows, const UpdateRule& rule);
+  /// Creates `loss` for `rows`, which must outlive it. For the Huber loss, `width` is the residual
+  /// at which it becomes linear. For a loss that is not smooth, it is the range of margins over
+  /// which the corners are rounded.
+  RowLoss(const TrainingRows& rows, const Problem& problem, Loss loss, double width);
 
   /// Returns the loss of `row` at `scores` without its sample weight, and sets `derivatives`, which
   /// must not have been used with another loss.
@@ -44,12 +46,6 @@ class RowLoss {
   [[nodiscard]] double target(std::uint64_t row) const {
     return (static_cast<double>(rows_.target(row)) - target_.centre) / target_.unit;
   }
-  [[nodiscard]] bool is_smooth() const { return sgd::is_smooth(loss_, is_multiclass_); }
-  [[nodiscard]] bool is_softmax() const { return loss_ == Loss::kLogistic && is_multiclass_; }
-
-  /// For the Huber loss, the residual at which it becomes linear. For a loss that is not smooth,
-  /// the range of margins over which its corners are rounded.
-  double width;
 
  private:
   /// The value and the first two derivatives of a function of one variable.
@@ -71,6 +67,7 @@ class RowLoss {
 
   const TrainingRows& rows_;
   Loss loss_;
+  double width_;
   bool is_multiclass_;
   float one_vs_rest_weight_ = one_vs_rest_weight(rows_.feature_count(), rows_.output_count());
   std::vector<ClassWeight> class_weight_;  ///< One per output.

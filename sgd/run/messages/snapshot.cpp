@@ -79,7 +79,8 @@ static void code(Codec& codec, Solution& solution, const RunSpec& spec) {
   codec.raw(weights.subgradient, spec.settings.l1 > 0 ? spec.layout().sum_count() : 0);
   codec.fixed(weights.unit, solution.lambda_ratio);
   codec.counter(solution.passes);
-  codec.flags(solution.gap, solution.has_converged, solution.is_cancelled);
+  codec.flags(solution.gap, solution.has_converged, solution.is_cancelled,
+              solution.is_lambda_at_bound);
   if (solution.gap) codec.fixed(*solution.gap);
   codec.check([&] {
     const auto is_finite = [](double value) { return std::isfinite(value); };
@@ -95,7 +96,7 @@ static void code(Codec& codec, Solution& solution, const RunSpec& spec) {
 
 void code(Codec& codec, EvaluationReport& result, const RunSpec& spec) {
   codec.fixed(result.test_loss, result.test_accuracy, result.objective, result.micro_f1,
-              result.macro_f1, result.elapsed_s, result.excess, result.test_rmse, result.test_r2,
+              result.macro_f1, result.elapsed_s, result.test_rmse, result.test_r2,
               result.test_weight, result.train_loss, result.train_accuracy, result.train_rmse);
   bool has_solution = result.solution != nullptr;
   codec.flags(result.has_diverged, result.is_checked, has_solution);

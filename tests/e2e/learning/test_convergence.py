@@ -21,6 +21,8 @@ def test_objective_and_error_are_near_the_optimum_on_the_built_in_data(bias, obj
         cache("synth:rcv1?part=train", "rcv1.hwd"),
         "--test",
         cache("synth:rcv1?part=test", "rcv1.test.hwd"),
+        "--loss",
+        "hinge",
     ]
     # On a busy machine, two workers see each other's updates later, so they get three attempts.
     for epochs, objective in enumerate(objectives, start=1):

@@ -121,23 +121,18 @@ def write_trades(swarm):
 
 
 @pytest.mark.slow
-def test_the_difference_of_two_similar_columns_is_learned_and_sgd_alone_warns_that_it_is_not(swarm):
+def test_the_difference_of_two_similar_columns_is_learned(swarm):
     trades = write_trades(swarm)
     report = trained(trades, "--test", "10%")
     assert report["result"]["test_accuracy"] >= 0.86  # the true model has 86.6 %
     assert report["result"]["optimality_gap"] <= 1e-6
     assert not report["result"]["far_from_optimum"]
 
-    report, output = train_verbosely(swarm, trades, *SGD, "--epochs", 5)
+
+def test_a_run_that_cannot_have_exact_passes_says_so(swarm):
+    report, output = train_verbosely(swarm, "synth:rcv1?n=500", "--l1", 1e-3, "--epochs", 5)
     assert not report["result"]["exact_passes"]
-    assert "far from the optimum" in report["result"]["advice"]
-    assert report["result"]["advice"] in output
-
-
-def test_sgd_alone_does_not_warn_near_the_optimum(swarm):
-    assert not trained(write_csv(swarm, "a.csv", "x,label", payments(5000, 1)), *SGD, "--epochs", 5)["result"][
-        "far_from_optimum"
-    ]
+    assert "no exact passes, because --l1" in " ".join(output.split())
 
 
 def test_the_huber_loss_ignores_labels_that_are_off_by_a_billion(swarm):
@@ -374,9 +369,9 @@ def test_the_settings_of_the_model_are_kept_unless_they_are_given(swarm, model, 
 
 def test_an_automatic_lambda_falls_as_the_rows_add_up(swarm, model):
     noise = write_csv(swarm, "noise.csv", "x,label", [(i // 2, ["fraud", "ok"][i % 2]) for i in range(100)])
-    assert trained(noise, "--model", model)["settings"]["lambda"] > 0.01
+    assert trained(noise, "--model", model)["settings"]["lambda"] >= 1 / 1000
     more = write_csv(swarm, "more.csv", "x,label", payments(900, 1))
-    assert trained(more, "--init", model)["settings"]["lambda"] == 1 / 1000
+    assert trained(more, "--init", model)["settings"]["lambda"] <= 1 / 10_000
 
 
 def test_a_column_that_was_constant_in_the_first_file_is_named(swarm, model):

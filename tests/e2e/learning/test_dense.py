@@ -139,8 +139,8 @@ def test_the_default_run_is_as_accurate_as_the_best_of_several_strengths(swarm, 
     best = max(peer.score((test[0] - mean) / deviation, test[1]) for peer in peers)
     data = [save(swarm, "train", X, y), "--test", save(swarm, "test", *test), "--seed", 1, "--threads", 1]
     report = trained(*data)
-    assert (report["settings"]["loss"], report["result"]["epochs"]) == ("logistic", 1)
-    assert report["result"]["exact_passes"] < 30
+    assert report["settings"]["loss"] == "logistic"
+    assert report["result"]["exact_passes"] < 100  # These passes are cheap, so the search looks far.
     assert report["result"]["test_accuracy"] > best - 0.003
     for loss in "hinge", "squared-hinge":
         assert trained(*data, "--loss", loss)["result"]["test_accuracy"] > best - 0.015

@@ -221,7 +221,7 @@ def test_a_regression_day_may_have_a_single_target_value(trainer):
 def test_fifty_increments_are_as_good_as_one_pass(swarm, trainer):
     lines = synthetic_rows(50000)
     all_rows = swarm.write("all.svm", lines)
-    options = [*SGD, "--epochs", 1, "--lambda", 1e-4]
+    options = [*SGD, "--loss", "hinge", "--epochs", 1, "--lambda", 1e-4]
     trainer.train(all_rows, *options)
     expected = trainer.objective(all_rows)
     trainer.train_days([lines[first : first + 1000] for first in range(0, 50000, 1000)], *options)
@@ -232,7 +232,7 @@ def test_fifty_increments_are_as_good_as_one_pass(swarm, trainer):
 def test_keep_state_makes_small_increments_as_good_as_one_pass_with_weak_regularisation(swarm, trainer):
     lines = synthetic_rows(10000)
     all_rows = swarm.write("all.svm", lines)
-    options = [*SGD, "--epochs", 1, "--lambda", 1e-6, "--keep-state"]
+    options = [*SGD, "--loss", "hinge", "--epochs", 1, "--lambda", 1e-6, "--keep-state"]
     trainer.train(all_rows, *options)
     expected = trainer.objective(all_rows, 1e-6)
     trainer.train_days([lines[first : first + 500] for first in range(0, 10000, 500)], *options)

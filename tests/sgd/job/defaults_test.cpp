@@ -5,7 +5,6 @@
 #include <functional>
 #include <vector>
 
-#include "sgd/data/features/recipe.hpp"
 #include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
@@ -49,12 +48,10 @@ std::string_view find_finish(RunSpec spec, const std::function<void(RunSettings&
 
 }  // namespace
 
-BOOST_AUTO_TEST_CASE(lambda_is_one_over_the_total_weight_of_the_rows) {
+BOOST_AUTO_TEST_CASE(lambda_is_one_over_the_number_of_rows_whatever_their_weight) {
   RunSpec spec = make_table();
   BOOST_TEST(default_lambda(spec) == 1e-3);
   spec.constants.mean_weight = 3.0;
-  BOOST_TEST(default_lambda(spec) == 3.33e-4);
-  spec.constants.mean_weight = 0.001;  // Weights that sum to 1 do not make the rows fewer.
   BOOST_TEST(default_lambda(spec) == 1e-3);
   spec = make_table();
   spec.settings.init = "0123456789abcdef:4000";
@@ -72,9 +69,9 @@ BOOST_AUTO_TEST_CASE(lambda_is_smaller_for_the_logistic_loss_on_text_and_for_sho
   BOOST_TEST(default_lambda(spec) == 6.25e-5);
 }
 
-BOOST_AUTO_TEST_CASE(lambda_grows_with_the_length_of_sparse_rows_for_the_logistic_loss) {
+BOOST_AUTO_TEST_CASE(lambda_grows_with_the_length_of_the_rows_for_the_logistic_loss) {
   BOOST_TEST(default_lambda(make_spec(5'000, 40.0)) == 4e-3);
-  BOOST_TEST(default_lambda(make_table(40)) == 1e-3);
+  BOOST_TEST(default_lambda(make_table(40)) == 4e-3);
 }
 
 BOOST_AUTO_TEST_CASE(a_warm_start_keeps_a_smaller_automatic_lambda) {
@@ -82,19 +79,6 @@ BOOST_AUTO_TEST_CASE(a_warm_start_keeps_a_smaller_automatic_lambda) {
     const InitialWeights initial{.weights = {}, .mean_squared_gradient = {}, .lambda = old_lambda};
     BOOST_TEST(default_lambda(make_table(), &initial) == expected);
   }
-}
-
-BOOST_AUTO_TEST_CASE(a_recipe_decides_whether_the_rows_are_text) {
-  RunSpec spec = make_table(1'000);
-  spec.recipe = format_recipe({.format = InputFormat::kText, .document_count = 3});
-  BOOST_TEST(default_lambda(spec) == 1e-4);
-  BOOST_TEST(find_finish(spec) == "none");
-  spec = make_text();
-  spec.recipe = format_recipe({.format = InputFormat::kCsv,
-                               .columns = {{.name = "town", .kind = ColumnKind::kCategorical}},
-                               .document_count = 3});
-  BOOST_TEST(default_lambda(spec) == 1e-3);
-  BOOST_TEST(find_finish(spec) == "exact-with-lambda");
 }
 
 BOOST_AUTO_TEST_CASE(a_small_model_gets_five_epochs_and_an_exact_finish) {
@@ -105,12 +89,11 @@ BOOST_AUTO_TEST_CASE(a_small_model_gets_five_epochs_and_an_exact_finish) {
   BOOST_TEST(settings.early_stopping == 0U);
 }
 
-BOOST_AUTO_TEST_CASE(
-    the_finish_chooses_lambda_unless_it_is_given_or_there_is_l1_or_that_is_too_costly) {
+BOOST_AUTO_TEST_CASE(the_finish_chooses_lambda_unless_it_is_given_or_there_is_l1) {
   BOOST_TEST(find_finish(make_table(511)) == "exact-with-lambda");
   BOOST_TEST(find_finish(make_table(512)) == "exact-with-lambda");
   BOOST_CHECK(complete(with_rows(make_table(512), 100'000), {}, 10'000'000).finish ==
-              Finish::kExact);
+              Finish::kExactWithLambda);
   BOOST_TEST(find_finish(make_table(), [](auto& s) { s.lambda = 0; }) == "exact");
   BOOST_TEST(find_finish(make_table(), [](auto& s) { s.l1 = 0.1; }) == "exact");
   BOOST_TEST(find_finish(make_table(), [](auto& s) { s.loss = Loss::kHinge; }) ==
@@ -119,12 +102,14 @@ BOOST_AUTO_TEST_CASE(
              "exact-with-lambda");
 }
 
-BOOST_AUTO_TEST_CASE(a_wide_model_gets_no_finish_for_text_l1_or_the_hinge_loss) {
-  BOOST_TEST(find_finish(make_text()) == "none");
-  BOOST_TEST(find_finish(make_table(512), [](auto& s) { s.l1 = 0.1; }) == "none");
-  BOOST_TEST(find_finish(make_table(512), [](auto& s) { s.loss = Loss::kHinge; }) == "none");
-  BOOST_CHECK(complete(with_rows(make_table(512), 10'000'000), {}, 1'000'000'000).finish ==
-              Finish::kNone);
+BOOST_AUTO_TEST_CASE(a_wide_model_gets_a_finish_with_any_loss_or_says_why_not) {
+  RunSpec spec = make_text();
+  BOOST_TEST(find_finish(spec) == "exact-with-lambda");
+  BOOST_TEST(find_finish(spec, [](auto& s) { s.loss = Loss::kHinge; }) == "exact-with-lambda");
+  BOOST_TEST(explain_missing_finish(spec).empty());
+  spec.settings.l1 = 0.1;
+  BOOST_TEST(find_finish(spec) == "none");
+  BOOST_TEST(explain_missing_finish(spec).contains("--l1"));
 }
 
 BOOST_AUTO_TEST_CASE(large_dense_rows_get_one_epoch_and_a_finish_or_else_more_epochs) {
@@ -163,14 +148,17 @@ BOOST_AUTO_TEST_CASE(solver_sgd_a_warm_start_or_divided_data_turn_the_finish_off
 }
 
 BOOST_AUTO_TEST_CASE(without_a_finish_smaller_data_get_more_epochs) {
-  BOOST_TEST(complete(make_text()).epochs == 500.0);
-  BOOST_TEST(complete(make_text()).early_stopping == 0U);
-  BOOST_TEST(complete(make_text(), {}, 1'000).epochs == 1'000.0);
-  BOOST_TEST(complete(with_rows(make_text(), 10'000'000), {}, 1'000'000'000).epochs == 5.0);
+  RunSpec spec = make_text();
+  spec.settings.solver = SolverKind::kSgd;
+  BOOST_TEST(complete(spec).epochs == 500.0);
+  BOOST_TEST(complete(spec).early_stopping == 0U);
+  BOOST_TEST(complete(spec, {}, 1'000).epochs == 1'000.0);
+  BOOST_TEST(complete(with_rows(spec, 10'000'000), {}, 1'000'000'000).epochs == 5.0);
 }
 
 BOOST_AUTO_TEST_CASE(a_run_that_may_never_reach_its_min_loss_gets_the_default_epochs) {
   RunSpec spec = make_text();
+  spec.settings.solver = SolverKind::kSgd;
   spec.settings.min_loss = 1e-9;
   BOOST_TEST(complete(spec).epochs == 500.0);
 }

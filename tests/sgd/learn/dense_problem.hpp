@@ -6,7 +6,10 @@
 #include <random>
 #include <vector>
 
+#include "sgd/learn/solver/mean_loss.hpp"
+#include "sgd/learn/solver/solver.hpp"
 #include "tests/sgd/learn/toy_rows.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 
@@ -67,5 +70,56 @@ inline TrainingRows make_dense_rows(const Eigen::MatrixXd& x, Task task, bool is
   labels.set_weights(weights);
   return make_rows(entries, std::move(labels), static_cast<std::uint32_t>(x.cols()));
 }
+
+/// The problem that `rule` poses on rows in this process, with everything that a test may change.
+struct LocalProblem {
+  LocalProblem(TrainingRows all_rows, const UpdateRule& rule)
+      : rows(std::move(all_rows)),
+        problem{.size = {rows.row_count(), rows.nonzero_count(), rows.feature_count(),
+                         rows.output_count()},
+                .loss = rule.loss,
+                .is_multiclass = rows.output_count() > 1 && !rows.labels().is_multilabel(),
+                .has_bias = rule.has_bias,
+                .class_weight = rule.class_weight,
+                .target = rule.target,
+                .l2 = rule.lambda,
+                .l1 = rule.l1,
+                .validation_share = 0.2} {}
+  LocalProblem(const LocalProblem&) = delete;
+
+  /// Adds up the sums of the partitions, as a cluster does.
+  std::optional<std::vector<double>> sum_partitions(const PassRequest& next) {
+    BOOST_TEST_REQUIRE(is_valid(next, problem));
+    last_request = encode(next);
+    if (next.progress.passes > max_passes) return std::nullopt;
+    std::vector<double> total(count_sums(next, problem));
+    for (const RowSpan& span : partitions) {
+      const std::vector<double> sums = sum_rows(next, problem, rows, {&span, 1}, resources);
+      BOOST_TEST_REQUIRE(sums.size() == total.size());
+      for (std::size_t i = 0; i < total.size(); ++i) total[i] += sums[i];
+    }
+    return total;
+  }
+
+  Solution solve_from_zero(const PassRequest* resume = nullptr) {
+    const Weights zero{.w = std::vector<double>(problem.size.features * problem.size.outputs),
+                       .bias = std::vector<double>(problem.size.outputs)};
+    return solve(problem, zero, sum, resume);
+  }
+
+  TrainingRows rows;
+  Problem problem;
+  std::vector<RowSpan> partitions{{0, rows.row_count()}};
+  PassResources resources{};
+  std::uint64_t max_passes = 10'000;
+  Bytes last_request{};
+  SumFunction sum = [this](const PassRequest& next) { return sum_partitions(next); };
+  /// The request of `loss`.
+  PassRequest request{.loss = problem.loss,
+                      .width = problem.loss == Loss::kHuber ? double{kHuberWidth} : 1.0,
+                      .parameters = std::vector<double>(problem.size.parameters()),
+                      .progress = {.l2 = problem.l2, .is_l2_final = true}};
+  MeanLoss loss{problem, sum, request};
+};
 
 }  // namespace hogwild::sgd

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "sgd/learn/kernels/kernels.hpp"
+#include "sgd/learn/kernels/row_products.hpp"
 #include "sgd/learn/solver/kronecker_hessian.hpp"
 #include "sgd/learn/solver/mean_loss.hpp"
 #include "sgd/learn/solver/solver.hpp"
@@ -85,11 +86,6 @@ UpdateRule make_l2_rule(Loss loss, double lambda) {
   return {.loss = loss, .has_bias = true, .lambda = lambda, .preconditioner = {}};
 }
 
-Weights make_zero_weights(const TrainingRows& rows) {
-  return {.w = std::vector<double>(std::size_t{rows.feature_count()} * rows.output_count()),
-          .bias = std::vector<double>(rows.output_count())};
-}
-
 }  // namespace
 
 BOOST_AUTO_TEST_CASE(training_takes_the_same_steps_in_both_layouts) {
@@ -142,21 +138,33 @@ BOOST_AUTO_TEST_CASE(the_loss_and_its_derivatives_are_the_same_in_both_layouts) 
     const TrainingRows dense = to_dense_layout(sparse, 2);
     sparse.reshape(dense.feature_count());
     const UpdateRule rule = make_l2_rule(loss, 0.0);
-    const RowSelection selected{700, {100, 130}};
     const Eigen::VectorXd point = random_matrix(12 * dense.output_count(), 1);
-    const MeanLoss expected(sparse, selected, rule, 1);
+    const LossPoint expected = LocalProblem(sparse, rule).loss.evaluate(point);
     for (const InstructionSet set : list_instruction_sets()) {
-      for (const auto& [uses_floats, tolerance] : {std::pair(false, 1e-12), {true, 1e-4}}) {
-        const LossPoint actual =
-            MeanLoss(dense, selected, rule, 2, {set, uses_floats}).evaluate(point);
-        BOOST_TEST(std::abs(actual.loss - expected.evaluate(point).loss) < tolerance);
-        BOOST_TEST(max_difference(actual.gradient, expected.evaluate(point).gradient) < tolerance);
-      }
+      LocalProblem local(dense, rule);
+      local.resources = {2, set};
+      const LossPoint actual = local.loss.evaluate(point);
+      BOOST_TEST(std::abs(actual.loss - expected.loss) < 1e-12);
+      BOOST_TEST(max_difference(actual.gradient, expected.gradient) < 1e-12);
     }
     const Weights weights = toy_weights(dense.feature_count(), dense.output_count());
     const Evaluation result = evaluate(weights, dense, loss, 2);
     BOOST_TEST(result.correct == evaluate(weights, sparse, loss, 1).correct);
     BOOST_TEST(std::abs(result.mean_loss - evaluate(weights, sparse, loss, 1).mean_loss) < 1e-12);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(the_single_precision_of_large_problems_gives_nearly_the_same_gradient) {
+  for (const Task task : {Task::kBinary, Task::kMulticlass}) {
+    const TrainingRows sparse = make_dense_rows(random_matrix(50, 603), task, true);
+    const Eigen::VectorXd point = random_matrix(604 * sparse.output_count(), 1) / 7;
+    for (const TrainingRows& rows : {sparse, to_dense_layout(sparse)}) {
+      LocalProblem local(rows, make_l2_rule(Loss::kLogistic, 0.0));
+      const LossPoint expected = local.loss.evaluate(point);
+      local.problem.size.nonzeros = 1'000'000'000;
+      BOOST_TEST_REQUIRE(local.problem.size.uses_floats());
+      BOOST_TEST(max_difference(local.loss.evaluate(point).gradient, expected.gradient) < 1e-5);
+    }
   }
 }
 
@@ -179,63 +187,35 @@ BOOST_AUTO_TEST_CASE(squares_are_summed_across_segments_of_different_layouts) {
 BOOST_AUTO_TEST_CASE(with_few_columns_the_kronecker_hessian_of_a_regression_is_exact) {
   const TrainingRows rows =
       to_dense_layout(make_dense_rows(make_correlated_matrix(300, 12), Task::kRegression, true));
-  const MeanLoss loss(rows, {300}, make_l2_rule(Loss::kSquared, 0.0), 1);
-  Eigen::MatrixXd hessian = loss.compute_hessian(Eigen::VectorXd::Zero(13)).head;
+  LocalProblem local(rows, make_l2_rule(Loss::kSquared, 0.0));
+  Eigen::MatrixXd hessian = local.loss.compute_hessian(Eigen::VectorXd::Zero(13)).head;
   hessian.diagonal().tail(12).array() += 0.2;
   const Eigen::VectorXd vector = random_matrix(13, 1);
-  const ColumnCovariance covariance = estimate_covariance(rows, true, {}, 2);
-  const KroneckerHessian kronecker(covariance, Eigen::VectorXd::Ones(1), 1e9);
+  const ColumnCovariance covariance = estimate_covariance(local.loss, local.problem);
+  const KroneckerHessian kronecker(covariance, Eigen::VectorXd::Ones(1));
   const Eigen::VectorXd expected = solve_linear_system(hessian, vector);
   BOOST_TEST(max_difference(kronecker.solve(vector, 0.2), expected) < 1e-6);
-  double effective = 12.0;
-  for (Eigen::Index j = 1; j <= 12; ++j) {
-    effective -= 0.2 * solve_linear_system(hessian, Eigen::VectorXd::Unit(13, j))[j];
-  }
-  BOOST_TEST(std::abs(kronecker.count_effective_weights(0.2) - effective) < 0.02);
-  BOOST_TEST(
-      KroneckerHessian(covariance, Eigen::VectorXd::Ones(1), 5).count_effective_weights(1e-6) <= 5);
 }
 
-BOOST_AUTO_TEST_CASE(an_approximate_solution_is_close_to_the_minimum_after_few_passes) {
-  for (const auto& [task, loss] : {kProblems[1], kProblems[3], kProblems[5]}) {
-    const TrainingRows rows =
-        to_dense_layout(make_dense_rows(make_correlated_matrix(1500, 100), task));
-    const UpdateRule rule = make_l2_rule(loss, 1e-3);
-    const auto solve_with = [&](const SolverOptions& options) {
-      return solve(rows, {rows.row_count()}, rule, make_zero_weights(rows), options);
-    };
-    const auto measure = [&](const Solution& solution) {
-      return objective(solution.weights, rule, evaluate(solution.weights, rows, loss, 1).mean_loss);
-    };
-    const Solution approximate = solve_with({.is_approximate = true});
-    BOOST_TEST(approximate.has_converged);
-    BOOST_TEST(approximate.passes <= 14U);
-    BOOST_TEST(measure(approximate) < 1.001 * measure(solve_with({})));
-    BOOST_TEST(solve_with({.is_approximate = true, .threads = 3}).weights.w ==
-               approximate.weights.w);
-  }
-}
-
-BOOST_AUTO_TEST_CASE(an_approximate_solution_has_about_the_lambda_of_the_exact_evidence) {
-  for (const auto& [task, loss] : {kProblems[1], kProblems[3]}) {
-    const TrainingRows rows =
-        to_dense_layout(make_dense_rows(make_correlated_matrix(1500, 100), task));
-    const auto choose = [&](bool is_approximate) {
-      return solve(rows, {rows.row_count()}, make_l2_rule(loss, 1e-5), make_zero_weights(rows),
-                   {.chooses_lambda = true, .is_approximate = is_approximate})
-          .lambda_ratio;
-    };
-    const double exact = choose(false);
-    BOOST_TEST(exact > 100.0);
-    BOOST_TEST(std::abs(std::log(choose(true) / exact)) < std::log(1.5));
-  }
-}
-
-BOOST_AUTO_TEST_CASE(constant_columns_leave_an_approximate_solution_only_the_intercept) {
+BOOST_AUTO_TEST_CASE(correlated_columns_are_close_to_the_minimum_after_few_passes) {
   const TrainingRows rows =
-      to_dense_layout(make_dense_rows(Eigen::MatrixXd::Ones(200, 5), Task::kRegression));
-  const Solution solution = solve(rows, {200}, make_l2_rule(Loss::kSquared, 1e-3),
-                                  make_zero_weights(rows), {.is_approximate = true});
+      to_dense_layout(make_dense_rows(make_correlated_matrix(1500, 200), Task::kMulticlass));
+  const UpdateRule rule = make_l2_rule(Loss::kLogistic, 1e-3);
+  LocalProblem local(rows, rule);
+  const auto minimize = [&] {
+    const Weights weights = local.solve_from_zero().weights;
+    return objective(weights, rule, evaluate(weights, rows, rule.loss, 1).mean_loss);
+  };
+  const double minimum = minimize();
+  local.max_passes = 16;
+  BOOST_TEST(minimize() < 1.001 * minimum);
+}
+
+BOOST_AUTO_TEST_CASE(constant_columns_leave_a_wide_model_only_the_intercept) {
+  const TrainingRows rows =
+      to_dense_layout(make_dense_rows(Eigen::MatrixXd::Ones(200, 600), Task::kRegression));
+  const Solution solution =
+      LocalProblem(rows, make_l2_rule(Loss::kSquared, 1e-3)).solve_from_zero();
   double mean = 0.0;
   for (const double target : rows.targets()) mean += target / 200;
   BOOST_TEST(std::abs(naive_score(solution.weights, rows, 0) - mean) < 1e-3);

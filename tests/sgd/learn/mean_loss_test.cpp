@@ -45,7 +45,9 @@ BOOST_AUTO_TEST_CASE(the_gradient_and_the_hessian_match_finite_differences) {
   for_each_objective(
       [](const TrainingRows& rows, const UpdateRule& rule, const Eigen::VectorXd& parameters) {
         constexpr double kStep = 1e-6;
-        const MeanLoss loss(rows, {rows.row_count()}, rule, 1);
+        LocalProblem local(rows, rule);
+        local.partitions = {{0, 7}, {7, 7}, {7, 40}};
+        MeanLoss& loss = local.loss;
         const LossPoint point = loss.evaluate(parameters);
         const LossHessian hessian = loss.compute_hessian(parameters);
         BOOST_TEST_REQUIRE(hessian.head.rows() == parameters.size());
@@ -64,31 +66,78 @@ BOOST_AUTO_TEST_CASE(the_gradient_and_the_hessian_match_finite_differences) {
 BOOST_AUTO_TEST_CASE(the_loss_is_that_of_evaluate_apart_from_rounded_corners) {
   for_each_objective(
       [](const TrainingRows& rows, const UpdateRule& rule, const Eigen::VectorXd& parameters) {
-        MeanLoss loss(rows, {rows.row_count()}, rule, 1);
-        if (!loss.row_loss().is_smooth()) loss.row_loss().width = 1e-9;
+        LocalProblem local(rows, rule);
+        if (rule.loss != Loss::kHuber) local.request.width = 1e-9;
         const auto first_weight = parameters.begin() + rows.output_count();
         const Weights weights{.w = {first_weight, parameters.end()},
                               .bias = {parameters.begin(), first_weight}};
         const double expected = evaluate(weights, rows, rule.loss, 1, rule.class_weight).mean_loss;
-        BOOST_TEST(loss.evaluate(parameters).loss == expected, boost::test_tools::tolerance(1e-9));
+        BOOST_TEST(local.loss.evaluate(parameters).loss == expected,
+                   boost::test_tools::tolerance(1e-9));
       });
 }
 
-BOOST_AUTO_TEST_CASE(excluded_rows_count_like_rows_of_weight_zero) {
+BOOST_AUTO_TEST_CASE(validation_rows_count_like_rows_of_weight_zero) {
   const TrainingRows rows =
       make_dense_rows(random_matrix(40, 4), Task::kBinary, /*is_weighted=*/true);
   RowLabels labels = rows.labels();
   std::vector weights(rows.weights().begin(), rows.weights().end());
-  std::fill(weights.begin() + 9, weights.begin() + 22, 0.0F);
+  for (std::size_t i = 0; i < 40; ++i) {
+    if (rows.is_validation_row(i, 0.2)) weights[i] = 0.0F;
+  }
   labels.set_weights(weights);
   TrainingRows masked = rows;
   masked.reshape(labels, 4);
   const UpdateRule rule{.loss = Loss::kLogistic, .has_bias = true, .preconditioner = {}};
   const Eigen::VectorXd parameters = random_matrix(5, 1);
-  const LossPoint got = MeanLoss(rows, {40, {9, 22}}, rule, 1).evaluate(parameters);
-  const LossPoint expected = MeanLoss(masked, {40}, rule, 1).evaluate(parameters);
+  LocalProblem local(rows, rule);
+  local.request.validation = Validation::kByContent;
+  const LossPoint got = local.loss.evaluate(parameters);
+  const LossPoint expected = LocalProblem(masked, rule).loss.evaluate(parameters);
+  BOOST_TEST(got.validation_rows > 0.0);
   BOOST_TEST(got.loss == expected.loss);
   BOOST_CHECK(got.gradient == expected.gradient);
+}
+
+BOOST_AUTO_TEST_CASE(the_census_counts_observations_and_not_copies_or_units) {
+  const auto count = [](const Eigen::MatrixXd& x, const std::function<float(std::size_t)>& label,
+                        float weight) {
+    TrainingRows rows = make_dense_rows(x, Task::kRegression);
+    std::vector<float> targets;
+    for (std::size_t i = 0; i < rows.row_count(); ++i) targets.push_back(label(i));
+    RowLabels labels(targets);
+    labels.set_weights(std::vector(targets.size(), weight));
+    rows.reshape(labels, rows.feature_count());
+    LocalProblem local(rows, {.loss = Loss::kSquared, .preconditioner = {}});
+    local.partitions = {{0, 1'000}, {1'000, rows.row_count()}};
+    return local.loss.take_census().observations;
+  };
+  const auto periodic = [](std::size_t i) { return static_cast<float>(i % 1'000); };
+  const auto distinct = [](std::size_t i) { return static_cast<float>(i); };
+  const Eigen::MatrixXd once = random_matrix(1'000, 40);
+  const Eigen::MatrixXd thrice = once.replicate(3, 1);
+  for (const float weight : {0.001F, 1.0F, 1'000.0F})
+    BOOST_TEST(count(once, periodic, weight) == 1'000);
+  BOOST_TEST(count(thrice, periodic, 1.0F) == 1'000);
+  BOOST_TEST(count(thrice, distinct, 0.5F) == 3'000);
+  BOOST_TEST(count(thrice, distinct, 5.0F) == 15'000);  // A table of frequencies.
+}
+
+BOOST_AUTO_TEST_CASE(a_request_that_does_not_fit_the_problem_is_invalid) {
+  const LocalProblem local(make_dense_rows(random_matrix(40, 4), Task::kMulticlass),
+                           {.preconditioner = {}});
+  const auto is_valid_after = [&](void (*change)(PassRequest&)) {
+    PassRequest request = local.request;
+    change(request);
+    return is_valid(request, local.problem);
+  };
+  BOOST_TEST(is_valid_after([](PassRequest&) {}));
+  BOOST_TEST(!is_valid_after([](PassRequest& r) { r.parameters.pop_back(); }));
+  BOOST_TEST(!is_valid_after([](PassRequest& r) { r.loss = Loss::kSquared; }));
+  BOOST_TEST(!is_valid_after([](PassRequest& r) { r.kind = PassKind::kResiduals; }));
+  BOOST_TEST(!is_valid_after([](PassRequest& r) { r.kind = PassKind::kCovariance; }));
+  BOOST_TEST(!is_valid_after([](PassRequest& r) { r.width = 0.0; }));
+  BOOST_TEST(!is_valid_after([](PassRequest& r) { r.progress.l2 *= 2; }));
 }
 
 BOOST_AUTO_TEST_SUITE_END()

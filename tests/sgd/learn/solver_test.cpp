@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "sgd/learn/solver/minimizer.hpp"
 #include "tests/sgd/learn/dense_problem.hpp"
 #include "tests/support/labels.hpp"
 #include "tests/support/unit_test.hpp"
@@ -19,12 +20,28 @@ UpdateRule make_rule(Loss loss, double lambda, double l1 = 0.0) {
   return {.loss = loss, .has_bias = true, .lambda = lambda, .preconditioner = {}, .l1 = l1};
 }
 
+struct TestOptions {
+  std::uint64_t max_passes = 1'000;
+  bool chooses_lambda = false;
+  unsigned threads = 1;
+};
+
 Solution solve_from_zero(const TrainingRows& rows, const UpdateRule& rule,
-                         const SolverOptions& options = {}) {
-  const Weights zero{
-      .w = std::vector<double>(std::size_t{rows.feature_count()} * rows.output_count()),
-      .bias = std::vector<double>(rows.output_count())};
-  return solve(rows, {rows.row_count()}, rule, zero, options);
+                         const TestOptions& options = {}) {
+  LocalProblem local(rows, rule);
+  local.max_passes = options.max_passes;
+  local.problem.chooses_l2 = options.chooses_lambda;
+  local.resources.threads = options.threads;
+  return local.solve_from_zero();
+}
+
+/// Returns the result of a search whose trials come from `run_trial`.
+double search_lambda(LambdaTrial (*run_trial)(std::int32_t)) {
+  std::vector trials{run_trial(LambdaSearch::kFirstStep)};
+  while (const auto step = LambdaSearch(trials, 0.0).find_next_step())
+    trials.push_back(run_trial(*step));
+  BOOST_TEST(trials.size() <= 18U);
+  return LambdaSearch(trials, 0.0).interpolate_best_step();
 }
 
 double compute_objective(const Weights& weights, const TrainingRows& rows, const UpdateRule& rule) {
@@ -82,7 +99,7 @@ BOOST_AUTO_TEST_CASE(ridge_regression_has_the_solution_of_the_normal_equations) 
       }
       BOOST_TEST(std::abs(solution.weights.bias[0] - expected[6]) < 1e-9);
       BOOST_TEST(solution.has_converged);
-      BOOST_TEST(solution.passes == 2U);  // One Newton step solves a quadratic problem.
+      BOOST_TEST(solution.passes <= 4U);  // The start, no model, the Hessian, and one step.
       BOOST_TEST(solution.lambda_ratio == 1.0);
     }
   }
@@ -125,15 +142,15 @@ BOOST_AUTO_TEST_CASE(the_gap_bounds_the_distance_to_the_minimum_after_any_number
     const Solution best = solve_from_zero(rows, rule);
     BOOST_TEST_REQUIRE(best.has_converged);
     const double minimum = compute_objective(best.weights, rows, rule);
-    int bounds = 0;
-    for (std::uint64_t passes = 1; passes < best.passes; ++passes) {
-      const Solution early = solve_from_zero(rows, rule, {.max_passes = passes});
-      BOOST_TEST((early.passes == passes && !early.has_converged));
-      if (!early.gap) continue;
-      ++bounds;
-      BOOST_TEST(1.0 - minimum / compute_objective(early.weights, rows, rule) <= *early.gap);
+    LocalProblem local(rows, rule);
+    Minimizer minimizer(local.problem, local.loss, rule.lambda);
+    minimizer.move_to(
+        local.loss.evaluate(Eigen::VectorXd::Zero(std::ssize(local.request.parameters))));
+    for (int round = 0; round < 20; ++round) {
+      BOOST_TEST(minimizer.objective(minimizer.point()) - minimum <= minimizer.gap() + 1e-15);
+      minimizer.minimize(0.0, /*max_passes=*/2);
     }
-    BOOST_TEST(bounds > 0);
+    BOOST_TEST(minimizer.gap() <= kGapTolerance * minimum);
   }
 }
 
@@ -219,23 +236,63 @@ BOOST_AUTO_TEST_CASE(the_weights_are_optimal_for_the_chosen_lambda_which_ignores
 BOOST_AUTO_TEST_CASE(a_diverged_start_is_replaced_by_the_zero_model) {
   const TrainingRows rows = make_dense_rows(random_matrix(100, 3), Task::kBinary);
   const UpdateRule rule = make_rule(Loss::kLogistic, 0.01);
-  const Solution solution = solve(rows, {100}, rule, {.w = {1.0, std::nan(""), 1.0}}, {});
-  BOOST_TEST(solution.weights.w == solve_from_zero(rows, rule).weights.w);
+  const LocalProblem local(rows, rule);
+  for (const double weight : {std::nan(""), 1e200, 50.0}) {
+    BOOST_TEST(solve(local.problem, {.w = {1.0, weight, 1.0}}, local.sum).weights.w ==
+               solve_from_zero(rows, rule).weights.w);
+  }
 }
 
 BOOST_AUTO_TEST_CASE(cancellation_returns_the_best_model_so_far_without_another_pass) {
   const TrainingRows rows = toy_rows(1'000, 800, 0.1);
   const UpdateRule rule = make_rule(Loss::kLogistic, 1e-4);
-  const Solution at_once = solve_from_zero(rows, rule, {.is_cancelled = [] { return true; }});
-  BOOST_TEST((at_once.passes == 1 && !at_once.has_converged));
+  const Solution at_once = solve_from_zero(rows, rule, {.max_passes = 0});
+  BOOST_TEST((at_once.passes == 0 && at_once.is_cancelled && !at_once.has_converged));
   BOOST_TEST(at_once.weights.w == std::vector<double>(800));
-  for (const int allowed : {3, 4}) {
-    int checks = 0;
-    const Solution later =
-        solve_from_zero(rows, rule, {.is_cancelled = [&] { return ++checks > allowed; }});
-    BOOST_TEST((std::cmp_less_equal(later.passes, allowed + 1) && !later.has_converged));
-    BOOST_TEST(compute_objective(later.weights, rows, rule) < std::log(2.0));
+  const Solution later = solve_from_zero(rows, rule, {.max_passes = 5});
+  BOOST_TEST((later.passes == 5 && later.is_cancelled && !later.has_converged));
+  BOOST_TEST(compute_objective(later.weights, rows, rule) < std::log(2.0));
+}
+
+BOOST_AUTO_TEST_CASE(a_solver_resumes_from_any_request_with_at_most_five_more_passes,
+                     *expensive()) {
+  for (const std::uint32_t features : {64U, 800U}) {
+    LocalProblem local(toy_rows(2'000, features, 0.1), make_rule(Loss::kLogistic, 1e-4));
+    local.problem.chooses_l2 = true;
+    const Solution whole = local.solve_from_zero();
+    for (std::uint64_t passes = 0; passes < whole.passes; ++passes) {
+      local.max_passes = passes;
+      local.solve_from_zero();
+      const PassRequest last = decode<PassRequest>(local.last_request).value();
+      local.max_passes = whole.passes + 5;
+      const Solution resumed = local.solve_from_zero(&last);
+      BOOST_TEST(resumed.has_converged, features << " features, after " << passes);
+      BOOST_TEST(resumed.lambda_ratio == whole.lambda_ratio, boost::test_tools::tolerance(0.15));
+    }
   }
+}
+
+BOOST_AUTO_TEST_CASE(the_search_finds_a_minimum_on_either_side_and_beyond_a_flat_stretch) {
+  using Trial = LambdaTrial;
+  const auto near = boost::test_tools::tolerance(1e-9);
+  BOOST_TEST(search_lambda([](int s) {
+               return Trial{s, 1 + std::pow(s - 4.25, 2), 0.5};
+             }) == 4.25,
+             near);
+  BOOST_TEST(search_lambda([](int s) {
+               return Trial{s, 1 + std::pow(s + 2.75, 2), 0.5};
+             }) == -2.75,
+             near);
+  // A model that interpolates, a hidden signal, no effect at all, and no minimum.
+  BOOST_TEST(search_lambda([](int s) {
+               return s < 6 ? Trial{s, 9, 0} : Trial{s, 2 + std::abs(s - 7.0), s / 8.0};
+             }) == 7);
+  BOOST_TEST(search_lambda([](int s) {
+               const double loss = std::min(s > -9 ? 4 : 3, 1 + std::abs(s + 9));
+               return Trial{s, loss, loss, false, s > -7};
+             }) == -9);
+  BOOST_TEST(search_lambda([](int s) { return Trial{s, 1, 0.5}; }) == LambdaSearch::kFirstStep);
+  BOOST_TEST(search_lambda([](int s) { return Trial{s, 20.0 + s, 0}; }) == -LambdaSearch::kMaxStep);
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -338,7 +338,8 @@ BOOST_AUTO_TEST_CASE(the_update_rule_accounts_for_row_scaling) {
   spec.settings.init = "0123456789abcdef:50000";
   BOOST_TEST(spec.rule().initial_updates == 150'000.0);  // as often as new rows are passed over
   BOOST_TEST(spec.rule().initial_gradient_count == 1500.0 * 1500.0);
-  BOOST_TEST(spec.extrapolate_nonzeros(spec.constants.rows) == 50'000 + spec.constants.rows);
+  spec.nonzeros = spec.constants.rows;
+  BOOST_TEST(spec.extrapolate_nonzeros() == 50'000 + spec.constants.rows);
   BOOST_TEST(spec.rule().total_updates == 0.0);
   BOOST_TEST(spec.rows_learned() == 50'000 + spec.trained_rows());
   spec.settings.init.clear();

@@ -1,0 +1,22 @@
+#pragma once
+
+#include "sgd/learn/solver/quadratic_model.hpp"
+
+// The λ of a small model maximizes the evidence: the probability of the labels if the weights were
+// drawn from the Gaussian prior that λ stands for (MacKay 1992). That needs no validation rows.
+namespace hogwild::sgd {
+
+/// The result of maximize_evidence().
+struct EvidenceEstimate {
+  double l2 = 0.0;
+  bool is_at_bound = false;  ///< True if the rows ask for less regularization than is possible.
+};
+
+/// Returns a better value for `l2`, whose minimum is near `point`. `model` is the quadratic model
+/// there, and `observations` is Census::observations. Repeat it until the value settles.
+/// REQUIRES: the model is small, and the loss is the logistic one or that of a regression.
+[[nodiscard]] EvidenceEstimate maximize_evidence(const Problem& problem, const LossPoint& point,
+                                                 const QuadraticModel& model, double l2,
+                                                 double observations);
+
+}  // namespace hogwild::sgd

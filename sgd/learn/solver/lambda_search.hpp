@@ -1,0 +1,57 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+namespace hogwild::sgd {
+
+/// The result of training with one λ, which is the initial one times LambdaSearch::kFactor^step.
+struct LambdaTrial {
+  std::int32_t step = 0;
+  double loss = 0.0;              ///< The mean loss of the validation rows.
+  double training_loss = 0.0;     ///< The mean loss of the other rows.
+  bool is_overconfident = false;  ///< True if smaller scores would lower `loss`.
+  /// True if a far smaller λ may reveal a signal in small differences of columns.
+  bool may_hide_signal = false;
+};
+
+/// Decides from the trials so far which λ to try next, and which to choose in the end.
+///
+/// The search walks outwards for as long as the validation loss falls. It also looks beyond a flat
+/// stretch, with longer strides: a signal in small differences of columns appears only at a far
+/// smaller λ, and a model that interpolates changes only at a far larger one.
+class LambdaSearch {
+ public:
+  static constexpr double kFactor = 4.0;
+  static constexpr std::int32_t kMaxStep = 15;
+  /// SGD's few epochs regularize too, so its model is closest to that of a larger λ.
+  static constexpr std::int32_t kFirstStep = 1;
+  static constexpr std::size_t kMaxTrials = 2 * kMaxStep + 1;
+
+  /// `noise` is the gain in validation loss that a step may show by chance.
+  /// REQUIRES: `trials` is not empty.
+  LambdaSearch(std::vector<LambdaTrial> trials, double noise);
+
+  /// Returns the step to try next, or nullopt if the search is over.
+  [[nodiscard]] std::optional<std::int32_t> find_next_step() const;
+  /// Returns the step of the best trial. Of equally good ones, it is the nearest to the start.
+  [[nodiscard]] std::int32_t best_step() const { return trials_[best_].step; }
+  /// Returns the estimated position of the minimum, within half a step of best_step().
+  [[nodiscard]] double interpolate_best_step() const;
+
+ private:
+  [[nodiscard]] std::optional<std::int32_t> extend(std::int32_t direction) const;
+  [[nodiscard]] bool surround_minimum(const LambdaTrial& a, const LambdaTrial& b) const;
+
+  std::vector<LambdaTrial> trials_;  ///< By ascending step.
+  double tolerance_;                 ///< Losses that differ by less count as equal.
+  std::size_t best_ = 0;
+};
+
+/// Returns the position of the minimum of the parabola through three values at −1, 0 and 1, limited
+/// to ±0.5. Returns 0 if it has no minimum.
+[[nodiscard]] double interpolate_minimum(double before, double middle, double after);
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,178 @@
+#include "sgd/learn/solver/minimizer.hpp"
+
+#include <algorithm>
+#include <cmath>
+#include <limits>
+#include <utility>
+
+#include "sgd/learn/metrics/history.hpp"
+#include "sgd/learn/solver/solver.hpp"
+
+namespace hogwild::sgd {
+
+Minimizer::Minimizer(const Problem& problem, MeanLoss& loss, double l2)
+    : problem_(problem),
+      loss_(loss),
+      outputs_(static_cast<Eigen::Index>(problem.size.outputs)),
+      weights_(static_cast<Eigen::Index>(problem.size.parameters()) - outputs_),
+      l2_(l2),
+      model_(problem.size, l2) {}
+
+void Minimizer::restart() {
+  model_.clear_steps();
+  hessian_age_.reset();
+  point_ = loss_.evaluate(point_.parameters);
+}
+
+bool Minimizer::minimize(double min_gain, std::uint64_t max_passes) {
+  constexpr double kMisleadingRatio = 50;
+  const std::uint64_t last_pass = passes() + max_passes;
+  const ProblemSize& size = problem_.size;
+  const double max_gap = std::max(kGapTolerance, size.is_small() ? 0.0 : min_gain);
+  for (double least_gain = std::numeric_limits<double>::infinity();;) {
+    const double unit = scale();
+    const double relative_gap = gap() / unit;
+    if (unit <= kNegligibleLoss || relative_gap <= max_gap) return true;
+    const QuadraticModel& model = update_model();
+    Eigen::VectorXd step = problem_.l1 > 0.0
+                               ? model.find_sparse_step(point_.parameters, gradient(), problem_.l1)
+                               : model.find_step(gradient());
+    const double change = linear_change(step);
+    // A step to the minimum of a quadratic function gains half of what its slope promises.
+    const double gain = -change / 2.0 / unit;
+    least_gain = std::min(least_gain, gain);
+    was_misled_ |= size.is_dense() &&
+                   gain > std::max(ProblemSize::kInvisibleGain, kMisleadingRatio * least_gain);
+    if (gain <= choose_tolerance(min_gain, relative_gap)) return true;
+    if (passes() >= last_pass) return gain <= ProblemSize::kInvisibleGain;
+    if (!search_line(std::move(step), change)) return std::isfinite(gain);
+  }
+}
+
+// A preconditioner may not know that two columns are nearly equal. It then promises almost nothing
+// along their difference, until all other errors are tiny.
+double Minimizer::choose_tolerance(double min_gain, double relative_gap) const {
+  constexpr double kMaxHiddenGain = 0.25;
+  if (problem_.size.is_small()) return min_gain;
+  if (was_misled_ && relative_gap > kMaxHiddenGain) return std::min(min_gain, kGapTolerance);
+  // Only a λ that hardly affects the objective allows the large weights that a difference needs.
+  return std::min(min_gain, std::max(kGapTolerance, penalty_share() / 4.0));
+}
+
+// ── The objective ──
+
+bool Minimizer::is_smooth() const {
+  return sgd::is_smooth(loss_.request().loss, problem_.is_multiclass);
+}
+
+double Minimizer::objective(const LossPoint& point) const {
+  const auto w = point.parameters.tail(weights_);
+  const double smooth_part = point.loss + l2_ / 2.0 * w.squaredNorm();
+  return problem_.l1 > 0.0 ? smooth_part + problem_.l1 * w.lpNorm<1>() : smooth_part;
+}
+
+double Minimizer::scale() const {
+  const double far =
+      problem_.loss == Loss::kHuber ? point_.loss - point_.mean_squared_slope / 2 : 0.0;
+  return std::max(objective(point_) - far, kNegligibleLoss);
+}
+
+// Returns the gradient of the objective without its L1 term.
+Eigen::VectorXd Minimizer::gradient() const {
+  Eigen::VectorXd result = point_.gradient + l2_ * point_.parameters;
+  result.head(outputs_) = point_.gradient.head(outputs_);
+  return result;
+}
+
+// Returns the change of the objective by `step` if its smooth part were linear.
+double Minimizer::linear_change(const Eigen::VectorXd& step) const {
+  const auto w = point_.parameters.tail(weights_);
+  const double change = point_.gradient.dot(step) + l2_ * w.dot(step.tail(weights_));
+  if (problem_.l1 == 0.0) return change;
+  return change + problem_.l1 * ((w + step.tail(weights_)).lpNorm<1>() - w.lpNorm<1>());
+}
+
+// The loss lies above its tangent plane, so the minimum of that plane plus the regularization is a
+// lower bound. It assumes that no intercept b is more than 1 + |b| from its best value.
+double Minimizer::gap() const {
+  const double l1 = problem_.l1;
+  if (!is_smooth() || (l2_ == 0.0 && l1 == 0.0)) return kUnknown;
+  const auto slopes = point_.gradient.tail(weights_);
+  const auto reach = 1.0 + point_.parameters.head(outputs_).array().abs();
+  double bound = point_.loss - slopes.dot(point_.parameters.tail(weights_)) -
+                 (point_.gradient.head(outputs_).array().abs() * reach).sum();
+  if (l2_ > 0.0) {
+    bound -= (slopes.array().abs() - l1).max(0.0).square().sum() / (2.0 * l2_);
+  } else {  // The loss is never negative, so it also lies above a fraction of the plane.
+    bound *= l1 / std::max(l1, slopes.lpNorm<Eigen::Infinity>());
+  }
+  return std::max(objective(point_) - bound, 0.0);
+}
+
+// ── Steps ──
+
+// The Hessian is measured again once the steps since the last time have cost about as much. If it
+// is cheap, that gives Newton's method.
+bool Minimizer::is_hessian_due() const {
+  constexpr double kMaxCostRatio = 4.0;
+  constexpr double kNegligibleCost = 3e6;
+  constexpr std::uint64_t kStepsPerDiagonal = 8;
+  const ProblemSize& size = problem_.size;
+  if (!hessian_age_) return true;
+  if (problem_.loss == Loss::kSquared || *hessian_age_ == 0) return false;
+  if (!size.is_small()) return *hessian_age_ >= kStepsPerDiagonal;
+  // The recorded steps are of no use with L1, or for a hinge, whose curvature jumps.
+  if (problem_.l1 > 0.0 || !is_smooth()) return true;
+  // A sampled Hessian that predicts well is as good as the next sample.
+  if (!size.has_exact_hessian() && has_predicted_well_) return false;
+  const double budget_per_step = std::max(kNegligibleCost, kMaxCostRatio * size.pass_cost());
+  return static_cast<double>(*hessian_age_) * budget_per_step >= size.hessian_cost();
+}
+
+const QuadraticModel& Minimizer::update_model() {
+  const ProblemSize& size = problem_.size;
+  if (size.is_dense() && !size.is_small()) {
+    if (!covariance_) covariance_ = estimate_covariance(loss_, problem_);
+    model_.set_hessian(KroneckerHessian(*covariance_, point_.mean_curvatures));
+  } else if (is_hessian_due()) {
+    model_.set_hessian(loss_.compute_hessian(point_.parameters), size.has_exact_hessian());
+    hessian_age_ = 0;
+  }
+  return model_;
+}
+
+// Shortens `step`, whose linear_change() is `promised`, until the objective falls enough (Armijo's
+// rule), and takes it. Returns false if no length helps, which means that the remaining decrease is
+// lost in rounding.
+bool Minimizer::search_line(Eigen::VectorXd step, double promised) {
+  constexpr int kMaxTrials = 12;
+  constexpr double kSufficientDecrease = 1e-4;
+  const auto shorten = [&](double factor) {
+    step *= factor;
+    promised = linear_change(step);
+  };
+  // Where no row has curvature, the model proposes an arbitrarily long step.
+  const double max_length = 1e3 * (1.0 + point_.parameters.lpNorm<Eigen::Infinity>());
+  if (const double length = step.lpNorm<Eigen::Infinity>(); length > max_length)
+    shorten(max_length / length);
+  const double before = objective(point_);
+  const double precision =
+      problem_.size.uses_floats() ? 1e-10 : std::numeric_limits<double>::epsilon();
+  for (int trial = 0; trial < kMaxTrials && -promised > precision * before; ++trial) {
+    LossPoint next = loss_.evaluate(point_.parameters + step);
+    const double change = objective(next) - before;
+    if (change <= kSufficientDecrease * promised) {
+      has_predicted_well_ = trial == 0 && std::abs(2.0 * change / promised - 1.0) < 0.1;
+      if (hessian_age_) ++*hessian_age_;
+      model_.add_step(point_, next);
+      point_ = std::move(next);
+      return true;
+    }
+    // The minimum of the parabola through both points. It is NaN after an overflow.
+    const double fraction = -promised / (2.0 * (change - promised));
+    shorten(fraction > 0.1 ? std::min(fraction, 0.5) : 0.1);
+  }
+  return false;
+}
+
+}  // namespace hogwild::sgd

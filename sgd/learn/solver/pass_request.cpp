@@ -1,0 +1,65 @@
+// The parts of pass.hpp that read no rows.
+#include <algorithm>
+#include <cmath>
+#include <utility>
+
+#include "sgd/learn/solver/census.hpp"
+#include "sgd/learn/solver/pass.hpp"
+#include "sgd/learn/solver/pass_layout.hpp"
+
+namespace hogwild::sgd {
+
+static void code(Codec& codec, LambdaTrial& trial) {
+  codec.zigzag(trial.step, LambdaSearch::kMaxStep);
+  codec.fixed(trial.loss, trial.training_loss);
+  codec.flags(trial.is_overconfident, trial.may_hide_signal);
+}
+
+void code(Codec& codec, PassRequest& request) {
+  SolverProgress& progress = request.progress;
+  codec.bounded(request.kind, PassKind::kCensus);
+  codec.bounded(request.validation, Validation::kByPosition);
+  codec.bounded(request.loss, kLossNames.size() - 1);
+  codec.flags(request.is_second_sample, progress.is_l2_final, progress.is_l2_at_bound);
+  codec.fixed(request.width, progress.l2);
+  codec.counter(progress.passes);
+  codec.list(progress.trials, LambdaSearch::kMaxTrials);
+  codec.array(request.parameters, Codec::kAnySize);
+  codec.array(request.directions, Codec::kAnySize);
+}
+
+bool is_valid(const PassRequest& request, const Problem& problem) {
+  const ProblemSize& size = problem.size;
+  const bool has_targets = is_regression(problem.loss);
+  if (request.loss != problem.loss && (has_targets || request.loss != Loss::kLogistic))
+    return false;
+  if (request.kind == PassKind::kResiduals && !has_targets) return false;
+  const std::size_t directions = request.directions.size() / size.features;
+  if (request.directions.size() != directions * size.features || directions > kMaxDirections ||
+      (directions > 0) != (request.kind == PassKind::kCovariance)) {
+    return false;
+  }
+  const SolverProgress& progress = request.progress;
+  const bool is_l2_valid = problem.chooses_l2 ? progress.l2 > 0.0 && std::isfinite(progress.l2)
+                                              : progress.l2 == problem.l2 && progress.is_l2_final;
+  return is_l2_valid && request.parameters.size() == size.parameters() && request.width > 0.0 &&
+         std::isfinite(request.width);
+}
+
+std::size_t count_sums(const PassRequest& request, const Problem& problem) {
+  switch (request.kind) {
+    case PassKind::kGradient:
+      return GradientLayout{problem.size}.count;
+    case PassKind::kCurvature:
+      return CurvatureLayout{problem.size}.count;
+    case PassKind::kCovariance:
+      return CovarianceLayout{problem.size, request.directions.size()}.count;
+    case PassKind::kResiduals:
+      return ResidualLayout::kCount;
+    case PassKind::kCensus:
+      return count_census_sums(problem.size);
+  }
+  std::unreachable();
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,88 @@
+"""The lambda that a run chooses must be about as good as the best one, also on data that invite a wrong choice."""
+
+import math
+import random
+
+import pytest
+
+from support import trained
+
+TEST_ROWS = 3000
+
+
+def write_rows(swarm, name, rows):
+    """Writes pairs of a label and a dictionary of features as svmlight text."""
+    lines = (f"{label:.5g} " + " ".join(f"{j + 1}:{x[j]:.6g}" for j in sorted(x)) + "\n" for label, x in rows)
+    return swarm.write(name, lines)
+
+
+def draw_class(rng, log_odds):
+    return int(rng.random() < 1 / (1 + math.exp(-log_odds)))
+
+
+def baskets(count, items, size, deviation):
+    """Returns rows with `size` of `items` indicators, whose effects on the log-odds have this deviation."""
+    rng = random.Random(1)
+    effects = [rng.gauss(0, deviation) for _ in range(items)]
+    chosen = [rng.sample(range(items), size) for _ in range(count)]
+    return [(draw_class(rng, sum(effects[j] for j in row)), dict.fromkeys(row, 1)) for row in chosen]
+
+
+def measurements(count, columns):
+    """Returns dense rows whose label is a little of the first column, plus noise with the deviation 1."""
+    rng = random.Random(columns)
+    rows = [{j: rng.random() for j in range(columns)} for _ in range(count)]
+    return [(row[0] + rng.gauss(0, 1), row) for row in rows]
+
+
+def measure_loss(train, test, *options):
+    result = trained(train, "--test", test, "--seed", 1, *options)["result"]
+    return result["test_loss"]
+
+
+@pytest.mark.parametrize(
+    ("items", "size", "deviation", "copies"),
+    [(2000, 16, 0.1, 1), (600, 16, 5, 1), (2000, 16, 0.1, 3), (400, 16, 0.1, 5), (700, 1, 0.4, 1)],
+    ids=["noisy", "clean", "copies", "copies-small-model", "one-category"],
+)
+def test_the_chosen_lambda_is_as_good_as_the_best_of_a_grid(swarm, items, size, deviation, copies):
+    rows = baskets(4000 + TEST_ROWS, items, size, deviation)
+    train = write_rows(swarm, "train.svm", rows[TEST_ROWS:] * copies)
+    test = write_rows(swarm, "test.svm", rows[:TEST_ROWS])
+    best = min(measure_loss(train, test, "--lambda", 4.0**-k) for k in range(2, 10))
+    assert measure_loss(train, test) <= best + 0.007
+
+
+@pytest.mark.parametrize("copies", [1, 2])
+@pytest.mark.parametrize(("count", "columns"), [(60, 70), (60, 150), (400, 520)])
+def test_more_columns_than_rows_do_not_make_the_model_fit_the_noise(swarm, count, columns, copies):
+    rows = measurements(count + 400, columns)
+    train, test = write_rows(swarm, "train.svm", rows[:count] * copies), write_rows(swarm, "test.svm", rows[count:])
+    assert measure_loss(train, test) <= 1.08 * measure_loss(train, test, "--lambda", 1000)
+
+
+def test_neither_the_unit_of_the_weights_nor_rows_without_weight_change_lambda(swarm):
+    rows = measurements(300, 60)
+
+    def choose(unit, count):
+        weights = [unit * (3 + i % 3) * (i < 150) for i in range(count)]
+        lines = [["label", "mass", *(f"x{j}" for j in range(60))]]
+        lines += [[label + 5 * x[1], weight, *x.values()] for (label, x), weight in zip(rows, weights)]
+        path = swarm.write("rows.csv", (",".join(map(str, line)) + "\n" for line in lines))
+        return trained(path, "--columns", "mass=weight")["settings"]["lambda"]
+
+    assert [choose(100, 150), choose(0.001, 150), choose(0.25, 300)] == pytest.approx([choose(0.25, 150)] * 3, rel=0.03)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("is_regression", "max_loss"), [(True, 0.7), (False, 0.3)])
+def test_a_signal_in_the_differences_of_many_columns_is_found(swarm, is_regression, max_loss):
+    rng = random.Random(1)
+    held, rows = [rng.gauss(0, 1) for _ in range(260)], []
+    for _ in range(6000):
+        opening, change = [rng.uniform(50, 150) for _ in held], [rng.uniform(-0.5, 0.5) for _ in held]
+        gain = sum(a * b for a, b in zip(held, change)) + rng.gauss(0, 1)
+        closing = [a + b for a, b in zip(opening, change)]
+        rows.append((gain if is_regression else int(gain > 0), dict(enumerate(opening + closing))))
+    # Without that signal, the losses are 11 and 0.69.
+    assert measure_loss(write_rows(swarm, "prices.svm", rows), "10%") <= max_loss
