@@ -223,7 +223,7 @@ Result<std::pair<TrainingSet, Dataset>> load_with_holdout(const DataSource& sour
                                           options.needs_fingerprint),
                             test.emplace(scaled_policy(test_fraction)));
   };
-  const auto fed = loader.feed(make_sink, {.finds_names = true, .hashes_records = true});
+  const auto fed = loader.feed(make_sink, {.finds_names = true});
   if (!fed) return std::unexpected(fed.error());
   if (splitter->train_rows() == 0 ||
       (splitter->test_rows() == 0 && !options.allows_empty_holdout)) {

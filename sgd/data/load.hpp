@@ -15,7 +15,7 @@
 //   dataset/    load_data() collects them into a Dataset, in source order (for test and predict)
 //   training/   load_training() shuffles, renumbers and scales them into a TrainingSet
 //
-// load_with_holdout() does both, and divides the rows between the two by their hashes. A cache file
+// load_with_holdout() does both, and divides the rows between the two by their index. A cache file
 // (`.hwd`) is a stored TrainingSet, so load_training() just maps it and skips all stages.
 //
 // Results never depend on the number of threads, so all nodes that load the same data get the same
@@ -76,7 +76,7 @@ struct LoadOptions {
 [[nodiscard]] Result<TrainingSet> load_training(const DataSource& source, unsigned threads,
                                                 const LoadOptions& options = {});
 
-/// Loads `source` and holds out about `test_fraction` of its rows (see TrainTestSplitter). Returns
+/// Loads `source` and holds out `test_fraction` of its rows (see TrainTestSplitter). Returns
 /// the training set and the held-out rows. Fails like load_training(), or if either split is empty.
 [[nodiscard]] Result<std::pair<TrainingSet, Dataset>> load_with_holdout(
     const DataSource& source, double test_fraction, unsigned threads,

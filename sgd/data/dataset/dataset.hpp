@@ -91,8 +91,6 @@ struct Dataset {
   RowMatrix rows{};                        ///< feature j is svmlight id j + 1
   std::vector<float> label{};              ///< first label of each row, or kNoLabel
   std::vector<ExtraLabel> extra_labels{};  ///< sorted by row; empty unless multilabel
-  /// The hash of each row's CSV or text record. Set only in batches, for TrainTestSplitter.
-  std::vector<std::uint64_t> record_hash{};
   std::vector<float> weight{};      ///< one per row; empty if all weights are 1
   std::uint32_t feature_count = 0;  ///< the largest 1-based feature id
   std::uint64_t fingerprint = 0;    ///< content hash; see partial_fingerprint()

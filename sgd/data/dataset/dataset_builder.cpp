@@ -1,6 +1,7 @@
 #include "sgd/data/dataset/dataset_builder.hpp"
 
 #include <algorithm>
+#include <cmath>
 #include <cstddef>
 #include <functional>
 #include <tuple>
@@ -113,9 +114,27 @@ Dataset DatasetBuilder::finish(std::string name, unsigned threads) && {
   return dataset;
 }
 
+TrainTestSplitter::TrainTestSplitter(double test_fraction, RowSink& train, RowSink& test)
+    : share_(std::llround(test_fraction * kWholeRow)), train_(train), test_(test) {}
+
+std::vector<bool> TrainTestSplitter::choose_test_rows(std::uint64_t first, std::size_t count) {
+  const std::lock_guard lock(mutex_);
+  while (is_test_row_.size() < first + count) {
+    // The chance is numerator/denominator. It reaches 1 or 0 before the deficit reaches a whole row.
+    const std::int64_t numerator = share_ + std::min<std::int64_t>(deficit_, 0);
+    const std::int64_t denominator = kWholeRow - std::abs(deficit_);
+    const auto random = static_cast<std::int64_t>(mix64(~is_test_row_.size()) % kWholeRow);
+    const bool is_chosen = random * denominator < numerator * kWholeRow;
+    is_test_row_.push_back(is_chosen);
+    deficit_ += share_ - (is_chosen ? kWholeRow : 0);
+  }
+  const auto begin = is_test_row_.begin() + static_cast<std::ptrdiff_t>(first);
+  return {begin, begin + static_cast<std::ptrdiff_t>(count)};
+}
+
 void TrainTestSplitter::take(Dataset batch, std::uint64_t first_row) {
-  const auto hashes = batch.record_hash.empty() ? hash_rows(batch) : std::move(batch.record_hash);
-  const auto is_held_out = [&](std::size_t row) { return hashes[row] < hash_threshold_; };
+  const std::vector<bool> is_test_row = choose_test_rows(first_row, batch.row_count());
+  const auto is_held_out = [&](std::size_t row) { return is_test_row[row]; };
   std::pair splits(select_rows(batch, 0, batch.row_count(), std::not_fn(is_held_out)),
                    select_rows(batch, 0, batch.row_count(), is_held_out));
   std::unique_lock lock(mutex_);

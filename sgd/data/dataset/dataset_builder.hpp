@@ -6,6 +6,7 @@
 #include <mutex>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "sgd/data/dataset/dataset.hpp"
 #include "sgd/data/dataset/spill.hpp"
@@ -64,18 +65,16 @@ class DatasetBuilder : public RowSink {
 
 /// A RowSink that routes each row to either a training sink or a test sink.
 ///
-/// The row's hash decides, so duplicates end up in the same split, and a row keeps its split when
-/// rows are added or reordered. For CSV and text input, the original record is hashed, so the split
-/// does not depend on the recipe. Rows keep their source line numbers.
+/// Only a row's index decides, so all formats and nodes split alike. Each row has the same chance to
+/// be held out, and every prefix of the rows has its share of test rows, rounded up or down. Sorted
+/// and periodic rows therefore give a fair sample too. Rows keep their source line numbers.
+/// Source: sequential sample selection (Chromy, 1979).
 /// Thread safety: take() may be called concurrently if both sinks allow it.
 class TrainTestSplitter : public RowSink {
  public:
-  /// Sends about `test_fraction` of the rows to `test`, and the rest to `train`.
+  /// Sends `test_fraction` of the rows to `test`, and the rest to `train`.
   /// REQUIRES: 0 < test_fraction < 1; both sinks outlive this object.
-  TrainTestSplitter(double test_fraction, RowSink& train, RowSink& test)
-      : hash_threshold_(static_cast<std::uint64_t>(test_fraction * 0x1p64)),
-        train_(train),
-        test_(test) {}
+  TrainTestSplitter(double test_fraction, RowSink& train, RowSink& test);
 
   /// Divides a batch that starts at source row `first_row` between the two sinks. Its rows are
   /// forwarded once all earlier batches have arrived.
@@ -86,13 +85,21 @@ class TrainTestSplitter : public RowSink {
   [[nodiscard]] std::uint64_t test_rows() const { return test_rows_; }
 
  private:
+  /// Returns, for the `count` source rows from `first` on, whether each is a test row.
+  [[nodiscard]] std::vector<bool> choose_test_rows(std::uint64_t first, std::size_t count);
+
+  /// One row in the fixed-point unit of share_ and deficit_, in which percentages are exact.
+  static constexpr std::int64_t kWholeRow = 1'000'000'000;
+
   // Fixed after construction.
-  std::uint64_t hash_threshold_;  ///< rows with a smaller hash are test rows
+  std::int64_t share_;  ///< the test fraction
   RowSink& train_;
   RowSink& test_;
 
   std::mutex mutex_;  ///< guards all members below
-  /// (train, test) batches, keyed by first source row. A batch waits for all earlier batches,
+  std::vector<bool> is_test_row_;  ///< by source row, as far as batches have asked
+  std::int64_t deficit_ = 0;  ///< the test rows that are due but not chosen; within ±1 row
+/// (train, test) batches, keyed by first source row. A batch waits for all earlier batches,
   /// because they determine the indices of its rows in each split.
   std::multimap<std::uint64_t, std::pair<Dataset, Dataset>> pending_;
   std::uint64_t train_rows_ = 0;

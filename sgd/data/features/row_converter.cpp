@@ -10,8 +10,6 @@
 #include <limits>
 #include <utility>
 
-#include "sgd/base/block_hash.hpp"
-#include "sgd/base/mix64.hpp"
 #include "sgd/data/features/tokenizer.hpp"
 
 namespace hogwild::sgd {
@@ -156,13 +154,6 @@ std::vector<float> compute_idf(const Recipe& recipe) {
   return table;
 }
 
-std::uint64_t hash_record(std::span<const std::string_view> fields) {
-  std::uint64_t hash = 0;
-  for (const std::string_view field : fields) {
-    hash = mix64(hash ^ hash_chunk(std::as_bytes(std::span(field))));
-  }
-  return hash;
-}
 
 bool is_far_outside(double value, NumberRange range) {
   const double margin = kNovelRangeWidths * (range.max - range.min);
@@ -189,7 +180,6 @@ class RowConverter::ChunkConversion {
       if (!add_label()) continue;
       rows.lines.skip(rows.label.size() - 1, records_.line() - next_line);
       next_line = records_.line() + 1;
-      if (options_.hashes_records) rows.record_hash.push_back(hash_record(records_.fields()));
       add_features();
     }
     if (status_) status_ = records_.status();

@@ -38,7 +38,6 @@ struct ConversionOptions {
   TableUse use = TableUse::kPredict;
   bool skips_unlabeled = false;  ///< If true, records without a label are counted but give no row.
   bool is_regression = false;    ///< For kFit: if true, a label that is not a number is an error.
-  bool hashes_records = false;   ///< If true, Dataset::record_hash is filled in.
   bool lists_terms = false;      ///< If true, ConvertedChunk::terms is filled in.
   /// For kPredict, the ascending features of the model. If they are given, categories that are
   /// neither among them nor in Recipe::unweighted_features are recorded as novel.

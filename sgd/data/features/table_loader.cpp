@@ -24,9 +24,8 @@ struct TablePass {
 
 /// Converts all chunks of `input` in parallel, and passes their rows to `sink`.
 Result<TablePass> convert_table(const TableInput& input, const Recipe& recipe,
-                                const CsvOptions& csv, ConversionOptions conversion,
+                                const CsvOptions& csv, const ConversionOptions& conversion,
                                 const TableFeedOptions& options, RowSink& sink) {
-  conversion.hashes_records = options.hashes_records;
   const RowConverter converter(recipe, conversion);
   TableStream stream(input, {recipe.format, csv, &recipe}, options.progress);
   TablePass pass;

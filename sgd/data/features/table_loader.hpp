@@ -39,7 +39,6 @@ struct TableFeedOptions {
   LoadProgress* progress = nullptr;
   TempFileFactory create_file{};  ///< Stores a large pipe while a recipe is fitted on it.
   bool finds_names = false;       ///< If true, FedTable::names is set.
-  bool hashes_records = false;    ///< If true, batches have Dataset::record_hash.
 };
 
 /// The result of feed_table().

@@ -285,7 +285,7 @@ def test_readme_example(swarm, reader):
 def test_readme_sections_with_fixed_ports(reader):
     def check_nodes():
         reader.await_output(reader.screens["hogwild watch"], "model identical on both nodes")
-        assert "100.00 %" in reader.screens["curl localhost:7421/"].read()
+        assert "97.10 %" in reader.screens["curl localhost:7421/"].read()
 
     reader.run_guide("README.md", after={"Clusters": check_nodes}, skip={"Python"})
 

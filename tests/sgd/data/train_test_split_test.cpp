@@ -46,7 +46,7 @@ SplitData hold_out(const Dataset& dataset, double test_fraction) {
 BOOST_AUTO_TEST_CASE(split_holds_out_the_fraction_and_preserves_order_labels_and_lines) {
   const Dataset dataset = parse_valid(rows(1, 15'000));
   const SplitData split = hold_out(dataset, 0.1);
-  BOOST_TEST((split.test.row_count() > 900 && split.test.row_count() < 1100));
+  BOOST_TEST(split.test.row_count() == 1000U);
   std::vector<float> all;
   std::ranges::merge(split.train.label, split.test.label, std::back_inserter(all));
   BOOST_TEST((all == dataset.label));
@@ -60,33 +60,42 @@ BOOST_AUTO_TEST_CASE(split_holds_out_the_fraction_and_preserves_order_labels_and
   }
 }
 
-BOOST_AUTO_TEST_CASE(split_of_a_row_does_not_depend_on_its_position) {
-  const SplitData some = hold_out(parse_valid(rows(500, 1000)), 0.2);
-  const SplitData moved = hold_out(parse_valid(rows(500, 1000) + rows(0, 500)), 0.2);
-  BOOST_TEST_REQUIRE(some.test.row_count() > 0U);
-  for (std::size_t row = 0; row < some.test.row_count(); ++row) {
-    BOOST_TEST((entries(moved.test, row) == entries(some.test, row)));
+BOOST_AUTO_TEST_CASE(any_number_of_equal_rows_is_split_exactly_up_to_rounding) {
+  std::string text;
+  for (int count = 1; count <= 100; ++count) {
+    const Dataset dataset = parse_valid(text += "1 1:1\n");
+    for (const int percent : {1, 20, 33, 50, 90}) {
+      const auto held_out = static_cast<int>(hold_out(dataset, percent / 100.0).test.row_count());
+      BOOST_TEST(std::abs(100 * held_out - percent * count) < 100);
+    }
   }
 }
 
-BOOST_FIXTURE_TEST_CASE(column_kinds_do_not_change_which_csv_rows_are_held_out, Files) {
-  std::string text = "label,a,b\n";
-  for (int i = 0; i < 500; ++i) {
-    text +=
-        std::to_string(i % 2) + "," + std::to_string(i * i) + "," + std::to_string(i % 7) + "\n";
+BOOST_AUTO_TEST_CASE(each_phase_of_periodic_rows_is_held_out_equally_often) {
+  constexpr int kPeriods = 5000;
+  std::string text;
+  for (int i = 0; i < 10 * kPeriods; ++i) text += fmt::format("{} 1:1\n", i % 10);
+  const Dataset dataset = parse_valid(text);
+  for (const double fraction : {0.1, 0.3, 0.5, 0.8}) {
+    const std::vector<float> labels = hold_out(dataset, fraction).test.label;
+    for (int phase = 0; phase < 10; ++phase) {
+      const auto count = std::ranges::count(labels, static_cast<float>(phase));
+      BOOST_TEST(std::abs(static_cast<double>(count) / kPeriods - fraction) < 0.025);
+    }
   }
-  const DataSource source = parse_data_source(write_file("f.csv", text)).value();
-  const auto test_labels = [&source](const RecipeOptions& options) {
-    RecipeContext context{.options = options};
-    return valid(load_with_holdout(source, 0.2, 2, {.recipe_context = &context})).second.label;
-  };
-  const auto usual = test_labels({.format = InputFormat::kCsv});
-  BOOST_TEST(usual.size() > 60U);
-  BOOST_TEST(usual.size() < 140U);
-  BOOST_TEST(test_labels({.format = InputFormat::kCsv, .columns = {{"a", ColumnKind::kIgnored}}}) ==
-             usual);
-  BOOST_TEST(test_labels({.format = InputFormat::kCsv,
-                          .columns = {{"b", ColumnKind::kCategorical}}}) == usual);
+}
+
+BOOST_FIXTURE_TEST_CASE(csv_and_svmlight_hold_out_the_same_rows, Files) {
+  std::string table = "label,a\n";
+  std::string svmlight;
+  for (int i = 0; i < 500; ++i) {
+    table += fmt::format("{},{}\n", i % 11, i % 7);
+    svmlight += fmt::format("{} 1:{}\n", i % 11, i % 7);
+  }
+  const DataSource source = parse_data_source(write_file("f.csv", table)).value();
+  RecipeContext context;
+  BOOST_TEST(valid(load_with_holdout(source, 0.2, 2, {.recipe_context = &context})).second.label ==
+             hold_out(parse_valid(svmlight), 0.2).test.label);
 }
 
 BOOST_AUTO_TEST_SUITE_END()
