@@ -77,7 +77,7 @@ std::size_t count_fields(std::string_view line, char delimiter) {
 
 /// The outcome of reading the start of a file with one kind of quoting.
 struct QuotingTrial {
-  bool is_valid = true;  ///< There was no syntax error, and no line was swallowed.
+  bool is_valid = true;  ///< There was no syntax error, and no stray quote has joined rows.
   bool has_equal_widths = true;
   std::size_t records = 0;
   std::size_t quoted_records = 0;
@@ -88,8 +88,11 @@ QuotingTrial try_quoting(std::string_view head, CsvDialect dialect, bool is_whol
   CsvReader reader(head.substr(0, whole), dialect);
   QuotingTrial trial;
   std::size_t width = 0;
-  const auto joins_rows = [&](std::string_view record) {
-    return find_joined_rows(record, dialect.delimiter, width) == JoinedRows::kLikely;
+  bool has_bare_quotes = false;
+  std::uint64_t joined_lines = 0;
+  const auto add_quoted = [&](std::string_view record) {
+    ++trial.quoted_records;
+    if (has_lines_like_rows(record, dialect.delimiter, width)) joined_lines += count_newlines(record);
   };
   while (reader.next()) {
     if (reader.record().empty()) continue;
@@ -97,12 +100,16 @@ QuotingTrial try_quoting(std::string_view head, CsvDialect dialect, bool is_whol
     std::vector<std::string_view>& fields = reader.fields();
     while (fields.size() > width && fields.back().empty()) fields.pop_back();
     trial.has_equal_widths &= fields.size() == width;
-    if (!reader.has_quoted_field()) continue;
-    ++trial.quoted_records;
-    trial.is_valid &= !joins_rows(reader.record());
+    has_bare_quotes = has_bare_quotes || reader.has_bare_quote();
+    if (reader.has_quoted_field()) add_quoted(reader.record());
   }
-  trial.quoted_records += whole < head.size() ? 1U : 0U;
-  trial.is_valid &= reader.status() && !joins_rows(head.substr(whole));
+  if (whole < head.size()) add_quoted(head.substr(whole));
+  // A quoted field may contain anything, so lines that look like rows prove nothing by themselves.
+  // The file must also break the rules of quoting, or its only quotes must enclose a whole table.
+  constexpr std::uint64_t kMinLinesOfTable = 100;
+  const bool is_suspect = has_bare_quotes || !trial.has_equal_widths ||
+                          (trial.quoted_records == 1 && joined_lines >= kMinLinesOfTable);
+  trial.is_valid = reader.status() && !(joined_lines > 0 && is_suspect);
   return trial;
 }
 
@@ -232,8 +239,8 @@ std::size_t find_whole_records(std::string_view text, CsvDialect dialect) {
   return text.size();
 }
 
-JoinedRows find_joined_rows(std::string_view record, char delimiter, std::size_t field_count) {
-  if (!record.contains('\n')) return JoinedRows::kNo;
+bool has_lines_like_rows(std::string_view record, char delimiter, std::size_t field_count) {
+  if (!record.contains('\n')) return false;
   std::size_t lines = 0;
   std::size_t rows = 0;
   while (!record.empty()) {
@@ -242,17 +249,13 @@ JoinedRows find_joined_rows(std::string_view record, char delimiter, std::size_t
     ++lines;
     rows += count_fields(line, delimiter) == field_count ? 1U : 0U;
   }
-  if (rows < 2 || 2 * rows <= lines) return JoinedRows::kNo;
-  // Prose has commas, so two lines can fit by chance. It has no tabs.
-  const bool is_likely =
-      field_count > 1 && 10 * rows >= 9 * lines && rows >= (delimiter == '\t' ? 2U : 3U);
-  return is_likely ? JoinedRows::kLikely : JoinedRows::kPossibly;
+  return rows >= 2 && 2 * rows > lines;
 }
 
 char detect_delimiter(std::string_view head, char preferred) {
   constexpr std::size_t kComparedRecords = 20;
   char best = preferred == '\0' ? ',' : preferred;
-  std::tuple<std::size_t, bool, bool, std::size_t> best_score{};
+  std::tuple<bool, std::size_t, bool, bool, std::size_t> best_score{};
   for (const char delimiter : {preferred, '\t', ';', '|', ','}) {
     if (delimiter == '\0') continue;
     // Either quoting may be the wrong one, and fail early.
@@ -260,11 +263,17 @@ char detect_delimiter(std::string_view head, char preferred) {
       CsvReader reader(head, {delimiter, quoting});
       std::size_t width = 0;
       std::size_t equal_records = 0;
+bool has_quotes = false;
+bool is_regular = true;
       for (std::size_t i = 0; i < kComparedRecords && reader.next(); ++i) {
         if (width == 0 && !reader.record().empty()) width = reader.fields().size();
         equal_records += reader.fields().size() == width ? 1U : 0U;
+        has_quotes |= reader.has_quoted_field();
+        is_regular &= reader.record().empty() || (reader.fields().size() == width && !reader.has_bare_quote());
       }
-      const std::tuple score(equal_records, delimiter == preferred, quoting == Quoting::kStandard,
+      // Quoted fields can contain any table, but only the true delimiter explains their quotes.
+      const bool explains_quotes = has_quotes && is_regular && reader.status();
+      const std::tuple score(explains_quotes, equal_records, delimiter == preferred, quoting == Quoting::kStandard,
                              width);
       if (width > 1 && score > best_score) std::tie(best, best_score) = std::tie(delimiter, score);
       if (reader.status()) break;

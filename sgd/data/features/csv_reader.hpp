@@ -85,16 +85,9 @@ class CsvReader {
 /// REQUIRES: `text` starts with a record, and ends at the end of a line.
 [[nodiscard]] std::size_t find_whole_records(std::string_view text, CsvDialect dialect);
 
-/// How strongly a record of several lines looks like separate rows that a stray quote has joined.
-enum class JoinedRows : std::uint8_t {
-  kNo,
-  kPossibly,  ///< Its lines look like rows, but they are too few or too narrow to rule out chance.
-  kLikely,
-};
-
-/// Compares the lines of `record` with rows of `field_count` fields.
-[[nodiscard]] JoinedRows find_joined_rows(std::string_view record, char delimiter,
-                                          std::size_t field_count);
+/// Returns true if `record` has several lines, most of which look like rows of `field_count` fields.
+/// Two stray quotes may then have joined them.
+[[nodiscard]] bool has_lines_like_rows(std::string_view record, char delimiter, std::size_t field_count);
 
 /// Guesses the delimiter from `head`, the start of a CSV file. The candidates are `preferred` (if
 /// not '\0'), tab, semicolon, bar and comma; the one that gives the first lines equal numbers of
@@ -102,7 +95,7 @@ enum class JoinedRows : std::uint8_t {
 [[nodiscard]] char detect_delimiter(std::string_view head, char preferred = '\0');
 
 /// Guesses the quoting from `head`, some records of a CSV file, which ends there if `is_whole`.
-/// Standard quoting wins unless it fails or swallows lines, and another quoting fits.
+/// Standard quoting wins unless it fails or the quotes are evidently stray, and another one fits.
 [[nodiscard]] CsvDialect detect_quoting(std::string_view head, char delimiter, bool is_whole);
 
 /// Appends `field` to `out` as CSV. It is quoted if it contains a quote, a line break, `delimiter`,

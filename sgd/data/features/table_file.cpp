@@ -310,18 +310,8 @@ bool RecordCursor::next_csv_record() {
   while (reader_.next()) {
     if ((reader_.record().empty() && file_.names.size() != 1) || is_repeated_header()) continue;
     line_ = reader_.line();
-    const JoinedRows joined =
-        file_.dialect.is_quoting_uncertain && reader_.has_quoted_field()
-            ? find_joined_rows(reader_.record(), file_.dialect.delimiter, file_.names.size())
-            : JoinedRows::kNo;
-    may_join_rows_ = joined == JoinedRows::kPossibly;
-    if (joined == JoinedRows::kLikely) {
-      status_ = error_at(file_.name, reader_.position(0),
-                         fmt::format("a quoted field joins {} lines that look like rows; use "
-                                     "--quoting none if they are rows, or else --quoting standard",
-                                     count_newlines(reader_.record()) + 1));
-      return false;
-    }
+    may_join_rows_ = file_.dialect.is_quoting_uncertain && reader_.has_quoted_field() &&
+        has_lines_like_rows(reader_.record(), file_.dialect.delimiter, file_.names.size());
     if (reader_.fields().size() != file_.names.size() && !fit_to_header()) return false;
     fields_ = reader_.fields();
     return true;

@@ -30,6 +30,7 @@ int open_memory_file() {
 /// Returns the offset of the first line at or after `offset` from which `text` reads as records.
 std::size_t find_record_start(std::string_view text, std::size_t offset, const TableFile& file) {
   constexpr std::size_t kVerifiedRecords = 16;
+  constexpr std::size_t kLookaheadBytes = kMiB / 4;
   const auto starts_records = [&file](std::string_view rest) {
     CsvReader reader(rest, file.dialect);
     for (std::size_t i = 0; i < kVerifiedRecords && reader.next(); ++i) {
@@ -44,8 +45,14 @@ std::size_t find_record_start(std::string_view text, std::size_t offset, const T
   offset = std::max(offset, file.header_bytes + kByteOrderMark.size());
   for (--offset; (offset = text.find('\n', offset)) != std::string_view::npos;) {
     ++offset;
-    if (file.dialect.quoting == Quoting::kNone || starts_records(text.substr(offset)))
-      return offset;
+    if (file.dialect.quoting == Quoting::kNone) return offset;
+    const std::string_view rest = text.substr(offset);
+    if (!starts_records(rest)) continue;
+    // A field may have many lines that look like records. Only the next quote can tell.
+    const std::size_t quote = rest.substr(0, kLookaheadBytes).find('"');
+    if (quote == std::string_view::npos) return offset;
+    if (starts_records(rest.substr(rest.rfind('\n', quote) + 1))) return offset;  // npos + 1 is 0
+    offset += quote;
   }
   return text.size();
 }

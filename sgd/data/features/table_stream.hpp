@@ -110,8 +110,8 @@ class TableStream {
 /// Moves both ends of a byte range of an uncompressed file forward to the next start of a record.
 /// Adjacent ranges stay adjacent, so each record belongs to exactly one of them.
 ///
-/// A line inside a quoted field can look like a record, so the next records must all be well
-/// formed. If that test is deceived, the range before ends inside quotes, and reading it fails.
+/// A line inside a quoted field can look like a record, so the next records, and those at the
+/// next quote, must be well formed. If that test is deceived, the range before ends inside quotes, and reading it fails.
 [[nodiscard]] Result<TextSegment> align_to_records(const TextSegment& segment,
                                                    const TableFile& file);
 

@@ -78,6 +78,18 @@ def test_stray_quotes_in_a_tsv_file_lose_no_rows(tables, texts):
     assert len(tables.predict(table).stdout.splitlines()) == 300
 
 
+@pytest.mark.parametrize("delimiter", ",\t")
+@pytest.mark.parametrize("quoted_rows", [range(300), [200]], ids=["all", "one"])
+def test_quoted_fields_may_have_lines_that_look_like_rows(tables, delimiter, quoted_rows):
+    rows = [
+        delimiter.join([str(label), f'"Hi\nTo:{delimiter}us\nRe:{delimiter}{text}"' if row in quoted_rows else text])
+        for row, (label, text) in enumerate(tables.reviews(300))
+    ]
+    table = tables.write_lines("t.csv", f"label{delimiter}text", *rows)
+    assert tables.train(table)[1]["run"]["rows"] == 300
+    assert len(tables.predict("-", input=table.read_text()).stdout.splitlines()) == 300
+
+
 def write_without_header(tables):
     """Writes 200 rows of two numbers and a label, and returns the path."""
     return tables.write_lines("t.csv", *(f"{a},{b},{int(a > b)}" for a, b in tables.gaussians(200)))

@@ -89,8 +89,8 @@ BOOST_AUTO_TEST_CASE(record_of_another_width_is_an_error) {
 }
 
 BOOST_AUTO_TEST_CASE(stray_quotes_do_not_merge_rows) {
-  const std::string path = write_file("f", "a\tb\n1\t\"so\n2\tplain\n3\tends\"\n");
-  BOOST_TEST((valid(read_records(path)) == Strings{"1|\"so", "2|plain", "3|ends\""}));
+  const std::string path = write_file("f", "a\tb\n1\t\"so\n2\tplain\n3\tends\"\n4\t5\" pipe\n");
+  BOOST_TEST((valid(read_records(path)) == Strings{"1|\"so", "2|plain", "3|ends\"", "4|5\" pipe"}));
 }
 
 BOOST_AUTO_TEST_CASE(each_file_has_its_own_syntax_and_may_lack_the_header) {
@@ -112,6 +112,19 @@ BOOST_AUTO_TEST_CASE(chunks_of_any_size_hold_whole_records) {
         found += fmt::format("{}@{} ", records.fields()[1], records.line());
     }
     BOOST_TEST(found == "1@2 2@3 3@6 4@9 5@11 ", bytes << " bytes: " << found);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(alignment_skips_a_table_inside_a_quoted_field) {
+  std::string record = "1\t\"";
+  for (int i = 0; i < 40; ++i) record += "x\n0\ty";
+  record += "\"\n";
+  const std::string header = "label\ttext\n";
+  const std::string text = header + record + record;
+  const std::string path = write_file("f", text);
+  const std::size_t second = header.size() + record.size();
+  for (std::size_t bytes = header.size() + 1; bytes <= second; ++bytes) {
+    BOOST_TEST(valid(align_to_records({path, 0, bytes}, inspect(text))).bytes == second);
   }
 }
 
