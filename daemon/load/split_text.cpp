@@ -111,8 +111,7 @@ sgd::Result<bool> has_regression_labels(const LearnOptions& learn, const Trainin
 /// Returns true if the training rows are CSV with a column of weights.
 bool has_weight_column(const LearnOptions& learn) {
   const auto recipe = sgd::parse_recipe(learn.recipe_text, {});
-  return std::ranges::count(learn.recipe_options.columns | std::views::values,
-                            sgd::ColumnKind::kWeight) > 0 ||
+  return std::ranges::count(learn.recipe_options.columns, sgd::ColumnKind::kWeight, &sgd::DeclaredColumn::kind) > 0 ||
          (recipe && std::ranges::count(recipe->columns, sgd::ColumnKind::kWeight,
                                        &sgd::RecipeColumn::kind) > 0);
 }

@@ -132,10 +132,10 @@ std::string_view find_conflicting_option(const std::string& text, const LearnOpt
     return "--ngrams";
   if (recipe_options.weight != unset.weight && recipe_options.weight != recipe->weight)
     return "--weight";
-  for (const auto& [name, kind] : recipe_options.columns) {
-    const auto column = std::ranges::find(recipe->columns, name, &sgd::RecipeColumn::name);
+  for (const sgd::DeclaredColumn& declared : recipe_options.columns) {
+    const auto column = std::ranges::find(recipe->columns, declared.name, &sgd::RecipeColumn::name);
     const bool is_known = column != recipe->columns.end();
-    if (kind != (is_known ? column->kind : sgd::ColumnKind::kIgnored)) return "--columns";
+    if (!declared.matches(is_known ? *column : sgd::RecipeColumn())) return "--columns";
   }
   return {};
 }

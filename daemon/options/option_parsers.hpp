@@ -18,6 +18,8 @@
 #include "http/api/types.hpp"
 #include "http/url.hpp"
 #include "http/util/json.hpp"
+#include "sgd/base/decimal.hpp"
+#include "sgd/base/text_buffer.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
 
 // Parsers that convert the text of an option to a value, and helpers that bind a parser to a
@@ -60,6 +62,8 @@ template <>
 inline constexpr std::array kEnumNames<sgd::Quoting> = sgd::kQuotingNames;
 template <>
 inline constexpr std::array kEnumNames<sgd::ColumnKind> = sgd::kColumnKindNames;
+template <>
+inline constexpr std::array kEnumNames<sgd::DateOrder> = sgd::kDateOrderNames;
 
 /// Converts a value to the unit of ValueRange: the number itself, or seconds for a duration.
 inline double to_range_units(auto number) { return static_cast<double>(number); }
@@ -381,16 +385,28 @@ inline ParseResult<std::string> parse_upload_url(const OptionSpec&, std::string_
   return std::string(text.substr(0, text.find_last_not_of('/') + 1));
 }
 
-/// Parses `NAME=KIND` for --columns. NAME may itself contain `=`.
-inline ParseResult<std::pair<std::string, sgd::ColumnKind>> parse_column_kind(
-    const OptionSpec& option, std::string_view text) {
+/// Parses `NAME=KIND` or `NAME=date:ORDER[:YEAR]` for --columns. NAME may itself contain `=`.
+inline ParseResult<sgd::DeclaredColumn> parse_column_kind(const OptionSpec& option,
+                                                          std::string_view text) {
   const std::size_t equals = text.rfind('=');
-  const auto kind = parse_value<sgd::ColumnKind>(option, text.substr(equals + 1));
-  if (equals != std::string_view::npos && kind) {
-    return std::pair(std::string(text.substr(0, equals)), *kind);
+  std::string_view rest = text.substr(equals + 1);
+  const auto kind = parse_value<sgd::ColumnKind>(option, sgd::take_until(rest, ':'));
+  if (equals == std::string_view::npos || !kind) {
+    return std::unexpected(
+        "expected NAME=KIND, where KIND is numeric, date, categorical, text, ignored or weight");
   }
-  return std::unexpected(
-      "expected NAME=KIND, where KIND is numeric, date, categorical, text, ignored or weight");
+  sgd::DeclaredColumn column{.name = std::string(text.substr(0, equals)), .kind = *kind};
+  if (rest.empty()) return column;
+  const auto order = parse_value<sgd::DateOrder>(option, sgd::take_until(rest, ':'));
+  column.first_year = sgd::parse_number<unsigned>(rest);
+  const bool is_year = column.first_year >= 1000U && column.first_year <= sgd::kMaxFirstYear;
+  if (*kind != sgd::ColumnKind::kDate || !order || (!rest.empty() && !is_year)) {
+    return std::unexpected(
+        "expected NAME=date:ORDER[:YEAR], where ORDER is mdy, dmy or ymd, and YEAR has four "
+        "digits");
+  }
+  column.date_order = *order;
+  return column;
 }
 
 /// Returns the target of --columns. A name may contain commas: only a comma after `=KIND` ends a
@@ -400,8 +416,9 @@ constexpr OptionTarget columns_target() {
       hidden_target<parse_column_kind, &Options::learn, &LearnOptions::recipe_options,
                     &sgd::RecipeOptions::columns>();
   target.is_whole_value = [](std::string_view text) {
+    std::string_view kind = text.substr(text.rfind('=') + 1);
     return text.contains('=') &&
-           std::ranges::count(sgd::kColumnKindNames, text.substr(text.rfind('=') + 1)) > 0;
+           std::ranges::count(sgd::kColumnKindNames, sgd::take_until(kind, ':')) > 0;
   };
   return target;
 }

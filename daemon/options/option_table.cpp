@@ -53,10 +53,11 @@ constexpr OptionSpec kOptions[] = {
      hidden_target<parse_value<std::string>, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::label_column>()},
     {"columns", "NAME=KIND,...", kRecipeFitting, {}, "inferred from the values",
      "Set the type of CSV columns: numeric, date, categorical, text, ignored, or weight (the "
-     "sample weight of each row). A name may contain commas.",
+     "sample weight of each row). date:dmy:1930 also sets the order of a date (mdy, dmy or ymd) "
+     "and, optionally, the earliest two-digit year. A name may contain commas.",
      columns_target()},
     {"cross", "A:B", kRecipeFitting, {}, "none",
-     "Add the product of two CSV columns as features. Each may hold numbers or categories.",
+     "Add the product of two CSV columns as features. Each may hold numbers, dates or categories.",
      hidden_target<parse_cross, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::crosses>()},
     {"fit", kOutputFileValue, kDataConvertCommand, {}, "not written",
      "Save the fitted recipe, which maps columns and words to features. Pass it to --recipe for "

@@ -256,7 +256,7 @@ class HogwildClassifier(LinearClassifier, SingleAlphaModel):
         Seconds for which a fit on Dask waits for the task of a lost worker, before it raises a TimeoutError.
     column_kinds : dict, default=None
         Kinds of columns of a table that override those of their types, as ``{column: kind}``. A kind is "numeric",
-        "date", "categorical", "text" or "ignored".
+        "date", "categorical", "text" or "ignored". "date:dmy:1930" also sets the order and the earliest two-digit year.
     crosses : list of pairs of columns, default=None
         Pairs of numeric, date or categorical columns of a table whose products are added as features.
     ngrams : int, default=1

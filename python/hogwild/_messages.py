@@ -16,7 +16,7 @@ _REPLACEMENTS: tuple[tuple[str, str | Callable[[re.Match], str]], ...] = (
     (r"/dev/fd/\d+(:\d+)*", "X"),
     (r" in line \d+", ""),  # lines are not rows, because a value may contain line breaks
     (r"\bof feature (\d+)", lambda match: f"of the column with index {int(match[1]) - 1}"),
-    (r"--columns '(.*?)=(\w+)'", r'column_kinds={"\1": "\2"}'),
+    (r"--columns '(.*?)=([\w:]+)'", r'column_kinds={"\1": "\2"}'),
     (r"--loss logistic\b", 'loss="log_loss"'),
     (r"--loss squared(?![\w-])", "HogwildRegressor"),
     (r"--join-timeout", "the timeout"),

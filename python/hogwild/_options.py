@@ -40,7 +40,9 @@ def _are_class_weights(value: Any) -> bool:
 
 
 def _are_column_kinds(value: Any) -> bool:
-    return isinstance(value, Mapping) and all(kind in _COLUMN_KINDS for kind in value.values())
+    return isinstance(value, Mapping) and all(
+        kind in _COLUMN_KINDS or str(kind).startswith("date:") for kind in value.values()
+    )
 
 
 def _list_choices(choices: Any) -> str:

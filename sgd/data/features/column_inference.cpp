@@ -5,7 +5,10 @@
 #include <algorithm>
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <boost/unordered/unordered_flat_set.hpp>
+#include <chrono>
 #include <cmath>
+#include <ranges>
+#include <set>
 #include <vector>
 
 #include "sgd/base/decimal.hpp"
@@ -41,7 +44,50 @@ struct Reading {
       break;
     }
   }
+
+  /// Returns the distance between the smallest and the largest parsed value.
+  [[nodiscard]] double extent() const {
+    return parsed.empty() ? 0.0 : std::ranges::max(parsed) - std::ranges::min(parsed);
+  }
 };
+
+/// Returns the calendar date of `days`, a result of parse_date().
+std::chrono::year_month_day to_calendar_date(double days) {
+  return std::chrono::sys_days(std::chrono::days(std::lround(std::floor(days))));
+}
+
+/// Returns the year of the date `text`, from 0 to 99, if it is written with two digits.
+std::optional<int> find_short_year(std::string_view text, DateOrder order) {
+  const auto days = parse_date(text, order, 2000);
+  if (!days || days == parse_date(text, order, 1900)) return std::nullopt;
+  return static_cast<int>(to_calendar_date(*days).year()) % 100;
+}
+
+/// Returns the first of the 100 years that the two-digit `years` most likely stand for. They are
+/// taken to lie as close together as possible, with equal room for earlier and later dates.
+/// REQUIRES: `years` is not empty.
+unsigned infer_first_year(const std::set<int>& years) {
+  constexpr int kEarliestMiddle = 1945;  // Tables reach further into the past than into the future.
+  constexpr int kFirstTried = 1930;      // It wins if all years occur.
+  std::ranges::minmax_result<int> best{0, 100};
+  for (int first = kFirstTried; first < kFirstTried + 100; ++first) {
+    const auto expand = [first](int year) { return first + (year + 100 - first % 100) % 100; };
+    const auto range = std::ranges::minmax(years | std::views::transform(expand));
+    if (range.max - range.min < best.max - best.min) best = range;
+  }
+  const int middle = (best.min + best.max + 1) / 2;
+  return static_cast<unsigned>(kEarliestMiddle + (middle + 100 - kEarliestMiddle) % 100 - 50);
+}
+
+/// Returns true if dates such as 24/08/21 more likely start with the year than end with it.
+bool is_year_first(const Reading& year_first, const Reading& year_last) {
+  // A few more valid dates prove nothing, since the typo 31/02/24 is a day in 2031.
+  if (9 * year_first.parsed.size() > 10 * year_last.parsed.size()) return true;
+  // The days of a month, mistaken for years, run from 2001 to 2028 or further.
+  constexpr double kSuspectExtentDays = 27 * 365.0;
+  return year_first.parsed.size() >= year_last.parsed.size() &&
+         year_last.extent() > std::max(kSuspectExtentDays, year_first.extent());
+}
 
 /// Infers the kind of one column from its sampled values that are not missing.
 class ColumnInference {
@@ -50,8 +96,9 @@ class ColumnInference {
       : values_(std::move(values)),
         column_{.name = std::move(name), .kind = ColumnKind::kNumeric, .unit = detect_unit()} {}
 
-  InferredColumn run(std::optional<ColumnKind> declared) && {
-    if (declared) return finish(*declared, {});
+  InferredColumn run(const std::optional<DeclaredColumn>& declared) && {
+    if (declared && declared->kind == ColumnKind::kDate) return finish_dates(*declared);
+    if (declared) return finish(declared->kind, {});
     if (values_.empty()) {
       column_.is_empty = true;
       return finish(ColumnKind::kIgnored, {});
@@ -62,7 +109,7 @@ class ColumnInference {
                                                   " reads them as numbers");
     }
     if (is_mostly_valid(numbers_)) return finish_numbers();
-    if (is_mostly_valid(dates())) return finish_dates();
+    if (is_mostly_valid(dates())) return finish_dates({});
     if (is_text()) return finish(ColumnKind::kText, describe_near_miss());
     if (std::string note = describe_near_miss(); !note.empty()) {
       return finish(are_all_distinct() ? ColumnKind::kIgnored : ColumnKind::kCategorical, note);
@@ -80,8 +127,9 @@ class ColumnInference {
     for (const SampledValue& value :
          std::span(values_).first(std::min(kMaxTried, values_.size()))) {
       if (parse_formatted_number(value.text, value.decimal_separator) ||
-          parse_date(value.text, DateOrder::kMonthFirst) ||
-          parse_date(value.text, DateOrder::kDayFirst)) {
+          parse_date(value.text, DateOrder::kBySeparator) ||
+          parse_date(value.text, DateOrder::kDayFirst) ||
+          parse_date(value.text, DateOrder::kYearFirst)) {
         return {};
       }
       if (const std::string_view unit = find_unit(value.text); !unit.empty())
@@ -94,14 +142,20 @@ class ColumnInference {
   /// comma selects day/month.
   const Reading& dates() {
     if (dates_) return *dates_;
-    Reading month_first(values_, {.kind = ColumnKind::kDate, .date_order = DateOrder::kMonthFirst});
+    Reading month_first(values_,
+                        {.kind = ColumnKind::kDate, .date_order = DateOrder::kBySeparator});
     Reading day_first(values_, {.kind = ColumnKind::kDate, .date_order = DateOrder::kDayFirst});
     const bool is_tie = day_first.parsed.size() == month_first.parsed.size();
     column_.is_date_order_guessed = is_tie && day_first.parsed != month_first.parsed;
     const bool is_day_first = is_tie ? !values_.empty() && values_.front().decimal_separator == ','
                                      : day_first.parsed.size() > month_first.parsed.size();
-    column_.date_order = is_day_first ? DateOrder::kDayFirst : DateOrder::kMonthFirst;
-    return dates_.emplace(std::move(is_day_first ? day_first : month_first));
+    column_.date_order = is_day_first ? DateOrder::kDayFirst : DateOrder::kBySeparator;
+    Reading& year_last = is_day_first ? day_first : month_first;
+    Reading year_first(values_, {.kind = ColumnKind::kDate, .date_order = DateOrder::kYearFirst});
+    if (!is_year_first(year_first, year_last)) return dates_.emplace(std::move(year_last));
+    column_.date_order = DateOrder::kYearFirst;
+    column_.is_date_order_guessed = false;
+    return dates_.emplace(std::move(year_first));
   }
 
   const TextSet& distinct() {
@@ -196,13 +250,29 @@ class ColumnInference {
                       option("ignored"));
   }
 
-  InferredColumn finish_dates() {
-    if (!column_.is_date_order_guessed) return finish(ColumnKind::kDate, {});
-    return finish(
-        ColumnKind::kDate,
-        fmt::format("has dates such as {}, read as {}; the format 2026-12-31 is unambiguous",
-                    quote_value(values_.front().text),
-                    column_.date_order == DateOrder::kDayFirst ? "day/month" : "month/day"));
+  InferredColumn finish_dates(const DeclaredColumn& declared) {
+    if (declared.date_order) {
+      column_.date_order = *declared.date_order;
+    } else {
+      dates();  // sets the date order
+    }
+    std::set<int> short_years;
+    std::string_view example;
+    for (const SampledValue& value : values_) {
+      const auto year = find_short_year(value.text, column_.date_order);
+      if (year) short_years.insert(*year);
+      if (example.empty() && (year || shows_guessed_order(value.text))) example = value.text;
+    }
+    column_.first_year = declared.first_year.value_or(
+        short_years.empty() ? kDefaultFirstYear : infer_first_year(short_years));
+    InferredColumn inferred = finish(ColumnKind::kDate, {});
+    if (!declared.first_year) inferred.note = describe_date_guess(column_, example);
+    return inferred;
+  }
+
+  [[nodiscard]] bool shows_guessed_order(std::string_view date) const {
+    return column_.is_date_order_guessed &&
+           parse_date(date, DateOrder::kBySeparator) != parse_date(date, DateOrder::kDayFirst);
   }
 
   InferredColumn ignore_as_ids(std::string_view kind = "categorical") {
@@ -237,10 +307,8 @@ class ColumnInference {
   }
 
   InferredColumn finish(ColumnKind kind, const std::string& note) {
-    if (kind == ColumnKind::kDate) {
-      dates();  // sets the date order
-    } else {
-      column_.date_order = DateOrder::kMonthFirst;
+    if (kind != ColumnKind::kDate) {
+      column_.date_order = DateOrder::kBySeparator;
       column_.is_date_order_guessed = false;
     }
     if (kind != ColumnKind::kNumeric) column_.unit.clear();
@@ -258,8 +326,21 @@ class ColumnInference {
 
 }  // namespace
 
+std::string describe_date_guess(const RecipeColumn& column, std::string_view example) {
+  const auto days = parse_date(example, column.date_order, column.first_year);
+  const bool has_short_year = find_short_year(example, column.date_order).has_value();
+  if (!days || (!has_short_year && !column.is_date_order_guessed)) return {};
+  const auto date = to_calendar_date(*days);
+  return fmt::format(
+      "column \"{0}\" has dates such as {1}, read as {2}-{3:02}-{4:02}; --columns "
+      "'{0}=date:ORDER{5}' sets the order (mdy, dmy or ymd){6}",
+      column.name, quote_value(example), int{date.year()}, unsigned{date.month()},
+      unsigned{date.day()}, has_short_year ? ":YEAR" : "",
+      has_short_year ? fmt::format(" and the earliest year (now {})", column.first_year) : "");
+}
+
 InferredColumn infer_column(std::string name, std::span<const SampledValue> values,
-                            std::optional<ColumnKind> declared) {
+                            const std::optional<DeclaredColumn>& declared) {
   std::vector<SampledValue> present;
   for (const SampledValue& value : values) {
     if (!is_missing(value.text)) present.push_back(value);

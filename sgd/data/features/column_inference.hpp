@@ -24,7 +24,7 @@ struct InferredColumn {
 };
 
 /// Infers how to read the column `name` from a sample of its `values`, in input order. If the user
-/// has declared its kind, only the unit and the date order are inferred. The first rule that
+/// has declared its kind, only the unit and the date format are inferred. The first rule that
 /// applies decides:
 ///
 ///   ignored      it has no values, or numbers the rows
@@ -34,7 +34,12 @@ struct InferredColumn {
 ///   text         its values are long, or their words repeat while the values do not
 ///   ignored      no value repeats
 ///   categorical  in all other cases
-[[nodiscard]] InferredColumn infer_column(std::string name, std::span<const SampledValue> values,
-                                          std::optional<ColumnKind> declared = std::nullopt);
+[[nodiscard]] InferredColumn infer_column(
+    std::string name, std::span<const SampledValue> values,
+    const std::optional<DeclaredColumn>& declared = std::nullopt);
+
+/// Returns a note that shows how the date `column` reads `example`, and how to override that. It is
+/// empty if neither the order nor the century is a guess.
+[[nodiscard]] std::string describe_date_guess(const RecipeColumn& column, std::string_view example);
 
 }  // namespace hogwild::sgd

@@ -78,18 +78,22 @@ std::optional<DateFields> to_year_month_day(const DateFields& fields, std::size_
     if (b.is_long_year() && separator != '.') return DateFields{b, a, kFirst};
     return std::nullopt;
   }
-  if (a.is_long_year()) return DateFields{a, b, c};
-  // 1.2.24 is more likely a version number than a date.
-  const bool is_short_year =
-      c.digits == 2 && (separator != '.' || (a.digits == 2 && b.digits == 2));
-  if (!c.is_long_year() && !is_short_year) return std::nullopt;
-  const bool is_month_first =
-      a.is_name() || (!b.is_name() && separator != '.' && order == DateOrder::kMonthFirst);
+  if (a.is_long_year()) return fields;
+  if (!c.is_long_year()) {
+    // 1.2.24 is more likely a version number than a date.
+    if (separator == '.' && (a.digits != 2 || b.digits != 2 || c.digits != 2)) return std::nullopt;
+    const bool is_year_first = order == DateOrder::kYearFirst && !a.is_name();
+    if ((is_year_first ? a : c).digits != 2) return std::nullopt;
+    if (is_year_first) return fields;
+  }
+  const bool prefers_month =
+      order == DateOrder::kMonthFirst || (order == DateOrder::kBySeparator && separator != '.');
+  const bool is_month_first = a.is_name() || (!b.is_name() && prefers_month);
   return is_month_first ? DateFields{c, a, b} : DateFields{c, b, a};
 }
 
 /// Consumes a date from the front of `text`, and returns the days since 1970-01-01.
-std::optional<double> take_date(std::string_view& text, DateOrder order) {
+std::optional<double> take_date(std::string_view& text, DateOrder order, int first_year) {
   DateFields fields;
   std::size_t count = 0;
   char separator = '\0';  // the first separator
@@ -112,8 +116,9 @@ std::optional<double> take_date(std::string_view& text, DateOrder order) {
   if (!found) return std::nullopt;
   const auto& [year, month, day] = *found;
   if ((names == 1 && !month.is_name()) || month.digits > 2 || day.digits > 2) return std::nullopt;
-  const int century = year.is_long_year() ? 0 : year.value < 69 ? 2000 : 1900;
-  const std::chrono::year_month_day date(std::chrono::year(century + year.value),
+  const int full_year =
+      year.is_long_year() ? year.value : first_year + (year.value + 100 - first_year % 100) % 100;
+  const std::chrono::year_month_day date(std::chrono::year{full_year},
                                          std::chrono::month(static_cast<unsigned>(month.value)),
                                          std::chrono::day(static_cast<unsigned>(day.value)));
   if (!date.ok()) return std::nullopt;
@@ -165,11 +170,11 @@ std::optional<double> parse_time_of_day(std::string_view text) {
 
 }  // namespace
 
-std::optional<double> parse_date(std::string_view text, DateOrder order) {
+std::optional<double> parse_date(std::string_view text, DateOrder order, unsigned first_year) {
   text = trim(text);
   if (text.empty()) return std::nullopt;
   if (text.find(':') <= 2) return parse_time_of_day(text);
-  const auto days = take_date(text, order);
+  const auto days = take_date(text, order, static_cast<int>(first_year));
   if (!days || text.empty()) return days;
   if (!take(text, " T")) return std::nullopt;
   const auto time = parse_time_of_day(text);
@@ -187,13 +192,19 @@ std::array<unsigned, kCalendarParts.size()> find_calendar_values(double days) {
           kCalendarParts[2].first + static_cast<unsigned>(chrono::year_month_day(day).month()) - 1};
 }
 
-std::string format_calendar_value(unsigned value) {
-  constexpr std::array kNames{"Monday",    "Tuesday", "Wednesday", "Thursday", "Friday",
-                              "Saturday",  "Sunday",  "January",   "February", "March",
-                              "April",     "May",     "June",      "July",     "August",
-                              "September", "October", "November",  "December"};
-  const unsigned hours = kCalendarParts[0].count;
-  return value < hours ? "hour " + std::to_string(value) : kNames.at(value - hours);
+const std::string& format_calendar_value(unsigned value) {
+  static const std::vector<std::string> kNames = [] {
+    std::vector<std::string> names;
+    while (names.size() < kCalendarParts[0].count)
+      names.push_back("hour " + std::to_string(names.size()));
+    for (const char* name : {"Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday",
+                             "Sunday", "January", "February", "March", "April", "May", "June",
+                             "July", "August", "September", "October", "November", "December"}) {
+      names.emplace_back(name);
+    }
+    return names;
+  }();
+  return kNames.at(value);
 }
 
 }  // namespace hogwild::sgd

@@ -33,19 +33,31 @@ namespace hogwild::sgd {
 /// Returns `text` without the trailing `unit` or its plural, or unchanged if it has neither.
 [[nodiscard]] std::string_view strip_unit(std::string_view text, std::string_view unit);
 
-/// Selects whether an ambiguous date such as 3/4/2026 is month/day/year or day/month/year.
-enum class DateOrder : std::uint8_t { kMonthFirst, kDayFirst };
+/// Selects how an ambiguous date such as 03/04/26 is read.
+enum class DateOrder : std::uint8_t {
+  kMonthFirst,
+  kDayFirst,
+  kYearFirst,
+  kBySeparator,  ///< The day comes first if dots separate the numbers, and otherwise the month.
+};
+/// The names of the DateOrder values that options and recipe files can state.
+inline constexpr std::array<std::string_view, 3> kDateOrderNames{"mdy", "dmy", "ymd"};
+/// The first of the 100 years that two digits stand for in POSIX.
+inline constexpr unsigned kDefaultFirstYear = 1969;
+/// The latest start of 100 years that all have four digits.
+inline constexpr unsigned kMaxFirstYear = 9900;
 
 /// Parses a date and returns the days since 1970-01-01, with the time of day as a fraction. Returns
 /// nullopt if `text` is not a valid date. These formats are accepted:
 ///
-///   2026-08-21   2026/8/21     2026-08       21.8.2026 (always day first)   8/21/2026   21-8-26
+///   2026-08-21   2026/8/21     2026-08       21.8.2026   8/21/2026   21-8-26
 ///   21 Aug 2026  Aug 21, 2026  August 2026   21-Aug-26
 ///
 /// A time (14:30, 2:30 PM, 14:30:15.250+02:00) may follow a space or a T, or stand alone. A missing
-/// day means the first of the month. Two-digit years are 1969 to 2068, as in POSIX. `order` applies
-/// to numeric dates with slashes or hyphens that do not start with the year.
-[[nodiscard]] std::optional<double> parse_date(std::string_view text, DateOrder order);
+/// day means the first of the month. Two digits stand for one of the 100 years from `first_year`
+/// on. `order` decides what a month's name or a year of four digits leaves open.
+[[nodiscard]] std::optional<double> parse_date(std::string_view text, DateOrder order,
+                                               unsigned first_year = kDefaultFirstYear);
 
 /// A run of calendar values, of which each date has exactly one.
 struct CalendarPart {
@@ -60,6 +72,6 @@ inline constexpr unsigned kCalendarValues = 43;
 /// Returns the calendar value of each of kCalendarParts for `days`, a result of parse_date().
 [[nodiscard]] std::array<unsigned, kCalendarParts.size()> find_calendar_values(double days);
 /// Returns the name of a calendar value, such as "hour 14", "Monday" or "March".
-[[nodiscard]] std::string format_calendar_value(unsigned value);
+[[nodiscard]] const std::string& format_calendar_value(unsigned value);
 
 }  // namespace hogwild::sgd

@@ -79,8 +79,9 @@ struct RecipeColumn {
   double deviation = 0.0;   ///< Divides each value. If it is 0, the values give no feature.
   bool is_lenient = false;  ///< If true, unparsable values count as missing instead of as errors.
   std::string unit{};       ///< A suffix that numbers may have; see find_unit().
-  DateOrder date_order = DateOrder::kMonthFirst;
-  bool is_date_order_guessed = false;  ///< True if all dates so far fit both orders.
+  DateOrder date_order = DateOrder::kBySeparator;
+  unsigned first_year = kDefaultFirstYear;  ///< The earliest year that two digits stand for.
+  bool is_date_order_guessed = false;  ///< True if all dates so far fit day/month and month/day.
   /// For each entry of kCalendarParts, true if that part of the dates varies, and gives features.
   std::array<bool, kCalendarParts.size()> calendar_parts{};
   // What training has seen. Further training widens it; see strip_observations().
@@ -95,13 +96,29 @@ struct RecipeColumn {
   /// nullopt if it is missing or invalid. `decimal_separator` is '.' or ','.
   [[nodiscard]] std::optional<double> parse_value(std::string_view value,
                                                   char decimal_separator) const {
-    if (kind == ColumnKind::kDate) return parse_date(value, date_order);
+    if (kind == ColumnKind::kDate) return parse_date(value, date_order, first_year);
     const auto number =
         parse_formatted_number(unit.empty() ? value : strip_unit(value, unit), decimal_separator);
     return number ? number : parse_boolean(value);
   }
 
   friend bool operator==(const RecipeColumn&, const RecipeColumn&) = default;
+};
+
+/// The user's statement about one CSV column. Whatever is unset is inferred.
+struct DeclaredColumn {
+  std::string name{};
+  ColumnKind kind = ColumnKind::kIgnored;
+  std::optional<DateOrder> date_order{};
+  std::optional<unsigned> first_year{};
+
+  /// Returns true if `column` is read as this statement says.
+  [[nodiscard]] bool matches(const RecipeColumn& column) const {
+    return kind == column.kind && (!date_order || date_order == column.date_order) &&
+           (!first_year || first_year == column.first_year);
+  }
+
+  friend bool operator==(const DeclaredColumn&, const DeclaredColumn&) = default;
 };
 
 /// The user's statements about the syntax of CSV files. Whatever is unset is detected per file.
@@ -124,7 +141,7 @@ struct RecipeOptions {
   LabelKind label_kind = LabelKind::kClasses;  ///< Fitting replaces kGuess by its guess.
   bool has_intercept = false;          ///< If true, targets may be shifted; see label_offset.
   std::vector<std::string> classes{};  ///< All class names, sorted; if empty, they are inferred.
-  std::vector<std::pair<std::string, ColumnKind>> columns{};  ///< Overrides inferred kinds.
+  std::vector<DeclaredColumn> columns{};  ///< Overrides inferred kinds.
   std::vector<std::string> crosses{};                         ///< Pairs of columns, as `A:B`.
 };
 
@@ -137,7 +154,7 @@ struct RecipeOptions {
 ///   date         the same in days, and indicators for the hour, the weekday and the month
 ///   categorical  an indicator for the value
 ///   text         the weights of its terms (see Tokenizer), scaled to unit norm
-///   a cross      the product of the features of two numeric, date or categorical columns
+///   a cross      the products of the features of two numeric, date or categorical columns
 ///
 /// A term's tf-idf weight is tf·(ln((1 + N)/(1 + df)) + 1), where df of the N sampled texts have
 /// the term. Lines of text get the features of scikit-learn's HashingVectorizer(alternate_sign=

@@ -136,8 +136,10 @@ class RecipeReader {
         column.calendar_parts[static_cast<std::size_t>(part - kCalendarPartNames.begin())] = true;
       } else if (note == "lenient") {
         column.is_lenient = true;
-      } else if (note == "day-first") {
-        column.date_order = DateOrder::kDayFirst;
+      } else if (note == "order") {
+        if (!choose(kDateOrderNames, column.date_order)) return false;
+      } else if (note == "first-year") {
+        if (!take_count(column.first_year, kMaxFirstYear)) return false;
       } else if (note == "order-guessed") {
         column.is_date_order_guessed = true;
       } else if (take_until(note, '=') == "unit") {
@@ -227,7 +229,8 @@ std::string format_recipe(const Recipe& recipe) {
       if (column.calendar_parts[part]) (text += ' ') += kCalendarPartNames[part];
     }
     if (column.is_lenient) text += " lenient";
-    if (column.date_order == DateOrder::kDayFirst) text += " day-first";
+    if (column.date_order != DateOrder::kBySeparator) text += " order " + enum_name(kDateOrderNames, column.date_order);
+    if (column.first_year != kDefaultFirstYear) text += fmt::format(" first-year {}", column.first_year);
     if (column.is_date_order_guessed) text += " order-guessed";
     if (!column.unit.empty()) text += " unit=" + escape_name(column.unit);
   }

@@ -59,7 +59,7 @@ bool has_extreme_target(const NumberStats& targets) {
 /// Returns true if the first invalid value of a date column is a date in the other order.
 bool has_other_date_order(const RecipeColumn& column, const UnexpectedValues& unexpected) {
   const DateOrder other =
-      column.date_order == DateOrder::kDayFirst ? DateOrder::kMonthFirst : DateOrder::kDayFirst;
+      column.date_order == DateOrder::kDayFirst ? DateOrder::kBySeparator : DateOrder::kDayFirst;
   return column.kind == ColumnKind::kDate && column.is_date_order_guessed &&
          parse_date(unexpected.invalid.value, other);
 }
@@ -238,10 +238,9 @@ Result<void> RecipeFitter::find_label(const TableFile& file) {
                                               format_column_names(file.names, given)));
 }
 
-std::optional<ColumnKind> RecipeFitter::find_declared_kind(const std::string& column) const {
-  const auto found =
-      std::ranges::find(options_.columns, column, &std::pair<std::string, ColumnKind>::first);
-  return found == options_.columns.end() ? std::nullopt : std::optional(found->second);
+std::optional<DeclaredColumn> RecipeFitter::find_declaration(const std::string& column) const {
+  const auto found = std::ranges::find(options_.columns, column, &DeclaredColumn::name);
+  return found == options_.columns.end() ? std::nullopt : std::optional(*found);
 }
 
 Result<void> RecipeFitter::infer_columns(const TableSample& sample, unsigned threads) {
@@ -253,7 +252,7 @@ Result<void> RecipeFitter::infer_columns(const TableSample& sample, unsigned thr
   const Result<void> read = sampled.read(sample);
   std::vector<InferredColumn> inferred(file.names.size());
   parallel_for(inferred.size(), threads, [&](std::size_t i) {
-    inferred[i] = infer_column(file.names[i], sampled.values(i), find_declared_kind(file.names[i]));
+    inferred[i] = infer_column(file.names[i], sampled.values(i), find_declaration(file.names[i]));
   });
   const Result<void> has_label = find_label(file);
   const bool is_label_named = !recipe_.label_column.empty() && options_.label_column != "last" &&
@@ -266,7 +265,8 @@ Result<void> RecipeFitter::infer_columns(const TableSample& sample, unsigned thr
   }
   if (!has_label) return has_label;
   if (!read) return read;
-  for (const auto& [name, kind] : options_.columns) {
+  for (const DeclaredColumn& declared : options_.columns) {
+    const std::string& name = declared.name;
     if (file.find_field(name) != kNoField) continue;
     return error_at(file.name, {},
                     fmt::format(R"(no column "{}"; the header has {})", name,
@@ -277,11 +277,13 @@ Result<void> RecipeFitter::infer_columns(const TableSample& sample, unsigned thr
       unnamed_columns_.push_back(std::to_string(i + 1));
     } else if (file.names[i] == recipe_.label_column) {
       recipe_.label_position = recipe_.columns.size();
-      label_unit_ = infer_column({}, sampled.values(i), ColumnKind::kNumeric).column.unit;
+      label_unit_ =
+          infer_column({}, sampled.values(i), DeclaredColumn{.kind = ColumnKind::kNumeric})
+              .column.unit;
       if (is_regression()) recipe_.label_unit = label_unit_;
     } else {
       RecipeColumn& column = recipe_.columns.emplace_back(std::move(inferred[i].column));
-      column.is_lenient = column.is_number() && find_declared_kind(column.name);
+      column.is_lenient = column.is_number() && find_declaration(column.name);
       column_notes_.push_back(std::move(inferred[i].note));
     }
   }
@@ -362,13 +364,13 @@ bool RecipeFitter::reinfer_columns(const TableStats& stats) {
     // Dates such as 3/4/2026 fit both orders, until one such as 13/4/2026 comes.
     if (has_other_date_order(column, unexpected)) {
       const bool was_day_first = column.date_order == DateOrder::kDayFirst;
-      column.date_order = was_day_first ? DateOrder::kMonthFirst : DateOrder::kDayFirst;
+      column.date_order = was_day_first ? DateOrder::kBySeparator : DateOrder::kDayFirst;
       column.is_date_order_guessed = false;
-      column_notes_[index].clear();
+      column_notes_[index] = describe_date_guess(column, unexpected.invalid.value);
       has_changed = true;
       continue;
     }
-    if (find_declared_kind(column.name) || !is_kind_contradicted(recipe_, stats, index)) continue;
+    if (find_declaration(column.name) || !is_kind_contradicted(recipe_, stats, index)) continue;
     std::vector<SampledValue> values;
     for (const std::string& text : unexpected.examples)
       values.push_back({text, recipe_.decimal_separator});
@@ -647,8 +649,8 @@ Result<void> validate_column_kinds(const Recipe& recipe, const TableStats& stats
                                    const RecipeOptions& options) {
   for (const auto& [index, unexpected] : stats.unexpected) {
     const RecipeColumn& column = recipe.columns[index];
-    const bool is_declared = std::ranges::count(options.columns, column.name,
-                                                &std::pair<std::string, ColumnKind>::first) > 0;
+    const bool is_declared =
+        std::ranges::count(options.columns, column.name, &DeclaredColumn::name) > 0;
     if (is_declared || !is_kind_contradicted(recipe, stats, index)) continue;
     return unexpected.invalid.error(fmt::format(
         R"(column "{0}" was {1} in a sample of the rows, but has {2} values such as {3}; set its kind with --columns '{0}=KIND')",

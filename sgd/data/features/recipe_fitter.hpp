@@ -59,7 +59,7 @@ class RecipeFitter {
   [[nodiscard]] bool reinfer_columns(const TableStats& stats);
   [[nodiscard]] Result<bool> update_scales(const TableStats& stats, bool is_first);
   [[nodiscard]] Result<bool> update_labels(const TableStats& stats, bool is_complete);
-  [[nodiscard]] std::optional<ColumnKind> find_declared_kind(const std::string& column) const;
+  [[nodiscard]] std::optional<DeclaredColumn> find_declaration(const std::string& column) const;
   [[nodiscard]] bool is_regression() const { return options_.label_kind == LabelKind::kRegression; }
   [[nodiscard]] bool has_numbers_to_predict(const TableStats& stats) const;
   void add_label_notes(std::vector<std::string>& notes) const;

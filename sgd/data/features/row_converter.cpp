@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <bit>
+#include <boost/container/static_vector.hpp>
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <cmath>
 #include <limits>
@@ -125,6 +126,9 @@ struct CrossFactor {
   std::string_view category{};
 };
 
+/// The hour, weekday and month of a date, as further factors of a cross.
+using CalendarFactors = boost::container::static_vector<CrossFactor, kCalendarParts.size()>;
+
 /// The meaning of one distinct label text, so that it is looked up or parsed only once per chunk.
 struct KnownLabel {
   float label = kNoLabel;
@@ -153,7 +157,6 @@ std::vector<float> compute_idf(const Recipe& recipe) {
   for (const auto& [bucket, frequency] : recipe.document_frequency) table[bucket] = idf(frequency);
   return table;
 }
-
 
 bool is_far_outside(double value, NumberRange range) {
   const double margin = kNovelRangeWidths * (range.max - range.min);
@@ -223,6 +226,7 @@ class RowConverter::ChunkConversion {
       cross_seeds_.push_back(murmur3(cross_names_.back()));
     }
     factors_.resize(recipe_.columns.size());
+    calendar_factors_.resize(recipe_.columns.size());
     out_.stats.numbers.resize(recipe_.columns.size());
     return {};
   }
@@ -348,8 +352,10 @@ class RowConverter::ChunkConversion {
     for (const BoundColumn& bound : columns_) {
       const std::string_view value = fields[bound.field];
       switch (bound.column->kind) {
-        case ColumnKind::kNumeric:
         case ColumnKind::kDate:
+          calendar_factors_[bound.index].clear();
+          [[fallthrough]];
+        case ColumnKind::kNumeric:
           add_number(bound, value);
           break;
         case ColumnKind::kCategorical:
@@ -448,6 +454,7 @@ class RowConverter::ChunkConversion {
         values[part] = find_calendar_values(clamped)[part];
       }
       indicators_.push_back(layout_.columns[bound.index].calendar + values[part]);
+      calendar_factors_[bound.index].push_back({1.0F, format_calendar_value(values[part])});
     }
     return clamped;
   }
@@ -503,18 +510,28 @@ class RowConverter::ChunkConversion {
     weight *= static_cast<float>(std::clamp(*number, -kMax, kMax));
   }
 
+  /// Adds the product of each factor of one column with each factor of the other.
   void add_cross(std::size_t index) {
-    const auto [first, second] = recipe_.crosses[index];
-    const CrossFactor a = factors_[first];
-    const CrossFactor b = factors_[second];
+    const auto for_each_factor = [this](std::size_t column, const auto& visit) {
+      visit(factors_[column]);
+      for (const CrossFactor& factor : calendar_factors_[column]) visit(factor);
+    };
+    const auto columns = recipe_.crosses[index];
+    for_each_factor(columns.first, [&](const CrossFactor& a) {
+      for_each_factor(columns.second, [&](const CrossFactor& b) { add_product(index, a, b); });
+    });
+  }
+
+  void add_product(std::size_t index, const CrossFactor& a, const CrossFactor& b) {
     if (a.number == 0.0F || b.number == 0.0F) return;
     const std::uint32_t bucket =
         hash_to_bucket(b.category, recipe_.hash_bits, murmur3(a.category, cross_seeds_[index]));
     hashed_.push_back({bucket, a.number * b.number});
     is_sorted_ = false;
     if (!needs_name(bucket)) return;
-    const int categories =
-        int{!recipe_.columns[first].is_number()} + int{!recipe_.columns[second].is_number()};
+    const auto [first, second] = recipe_.crosses[index];
+    const int categories = int{!recipe_.columns[first].is_number() || !a.category.empty()} +
+                           int{!recipe_.columns[second].is_number() || !b.category.empty()};
     out_.names.add(bucket, {cross_names_[index], categories > 0 ? "=" : "", a.category,
                             categories > 1 ? "*" : "", b.category});
   }
@@ -541,7 +558,8 @@ class RowConverter::ChunkConversion {
   std::vector<HashedEntry> hashed_;
   bool is_sorted_ = true;  ///< True if the buckets in hashed_ are strictly ascending.
   std::vector<HashedEntry> terms_;
-  std::vector<CrossFactor> factors_;  ///< Parallel to Recipe::columns.
+  std::vector<CrossFactor> factors_;               ///< Parallel to Recipe::columns.
+  std::vector<CalendarFactors> calendar_factors_;  ///< Parallel to Recipe::columns.
   // The chunk so far.
   boost::unordered_flat_map<std::string, KnownLabel, TextHash, std::equal_to<>> labels_;
   double largest_target_ = -1.0;

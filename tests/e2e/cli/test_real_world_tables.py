@@ -90,6 +90,16 @@ def test_quoted_fields_may_have_lines_that_look_like_rows(tables, delimiter, quo
     assert len(tables.predict("-", input=table.read_text()).stdout.splitlines()) == 300
 
 
+@pytest.mark.parametrize(("order", "form"), [("mdy", "%m.%d.%y"), ("dmy", "%d/%m/%y"), ("ymd", "%y-%m-%d")])
+def test_a_declared_date_format_is_used_and_kept_in_the_model(tables, order, form):
+    dates = [datetime.date(1901 + row % 11, 1 + row % 12, 1 + row % 7) for row in range(300)]
+    table = tables.write_lines("t.csv", "day,label", *(f"{date:{form}},{date.year}" for date in dates))
+    output, _ = tables.train(table, "--loss", "squared", "--columns", f"day=date:{order}:1900")
+    assert "has dates such as" not in output
+    new = tables.write_lines("new.csv", "day", "1903-04-05", f"{datetime.date(1903, 4, 5):{form}}")
+    assert tables.predict_numbers(new) == pytest.approx([1903, 1903], abs=0.2)
+
+
 def write_without_header(tables):
     """Writes 200 rows of two numbers and a label, and returns the path."""
     return tables.write_lines("t.csv", *(f"{a},{b},{int(a > b)}" for a, b in tables.gaussians(200)))

@@ -22,7 +22,8 @@ InferredColumn infer(const ValueMaker& make, std::optional<ColumnKind> declared 
   for (int i = 0; i < 200; ++i) texts.push_back(make(i));
   std::vector<SampledValue> values;
   for (const std::string& text : texts) values.push_back({text, '.', values.size() + 2});
-  return infer_column("c", values, declared);
+  return infer_column("c", values,
+                      declared ? std::optional(DeclaredColumn{.kind = *declared}) : std::nullopt);
 }
 
 std::string infer_kind(const ValueMaker& make) {
@@ -81,11 +82,30 @@ BOOST_AUTO_TEST_CASE(ambiguous_dates_are_month_first_with_a_note) {
   BOOST_TEST((ambiguous.column ==
               RecipeColumn{.name = "c", .kind = ColumnKind::kDate, .is_date_order_guessed = true}));
   BOOST_TEST(ambiguous.note ==
-             "column \"c\" has dates such as \"3/4/2026\", read as month/day; the format "
-             "2026-12-31 is unambiguous");
+             "column \"c\" has dates such as \"3/4/2026\", read as 2026-03-04; --columns "
+             "'c=date:ORDER' sets the order (mdy, dmy or ymd)");
   const InferredColumn clear = infer([](int i) { return i == 199 ? "13/4/2026" : "3/4/2026"; });
   BOOST_TEST((clear.column.date_order == DateOrder::kDayFirst));
   BOOST_TEST(clear.note == "");
+}
+
+BOOST_AUTO_TEST_CASE(the_position_and_the_century_of_short_years_are_inferred) {
+  for (const std::string_view format :
+       {"{0:02}/{1:02}/{2:02}", "{1}/{2}/{0:02}", "{2:02}.{1:02}.{0:02}"}) {
+    for (const auto& years : {std::pair{2020, 4}, {2005, 20}, {1950, 50}, {1925, 85}, {2025, 31}}) {
+      const auto write = [&](std::string_view form, int i, int modulus) {
+        return fmt::format(fmt::runtime(form), (years.first + i % years.second) % modulus,
+                           3 + i % 7, 1 + i % 29);
+      };
+      const InferredColumn inferred = infer([&](int i) { return write(format, i, 100); });
+      BOOST_TEST(inferred.note.contains(fmt::format("read as {}-03-01", years.first)),
+                 inferred.note);
+      for (int i = 0; i < years.second; ++i) {
+        BOOST_TEST((inferred.column.parse_value(write(format, i, 100), '.') ==
+                    parse_date(write("{}-{}-{}", i, 10'000), DateOrder::kYearFirst)));
+      }
+    }
+  }
 }
 
 BOOST_AUTO_TEST_SUITE_END()

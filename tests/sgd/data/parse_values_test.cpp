@@ -100,26 +100,26 @@ BOOST_AUTO_TEST_CASE(common_date_formats_are_parsed) {
        {"2024-08-21", "2024/8/21", "2024.08.21", "21.08.2024", "21.8.2024", " 21.08.24 ",
         "21 Aug 2024", "21 august 2024", "21. August 2024", "Aug 21, 2024", "August 21 2024",
         "21-Aug-2024", "21-AUG-24", "2024-08-21T00:00:00Z", "2024-08-21 00:00:00.000"}) {
-    for (const DateOrder order : {DateOrder::kMonthFirst, DateOrder::kDayFirst}) {
+    for (const DateOrder order : {DateOrder::kBySeparator, DateOrder::kDayFirst}) {
       BOOST_TEST_REQUIRE(parse_date(text, order).has_value(), text);
       BOOST_TEST(*parse_date(text, order) == k21August2024, text);
     }
   }
   for (const std::string_view text : {"2024-08", "August 2024", "Aug-2024", "8/2024"}) {
-    BOOST_TEST(parse_date(text, DateOrder::kMonthFirst).value() == k21August2024 - 20, text);
+    BOOST_TEST(parse_date(text, DateOrder::kBySeparator).value() == k21August2024 - 20, text);
   }
-  BOOST_TEST(parse_date("1969-12-31", DateOrder::kMonthFirst).value() == -1);
-  BOOST_TEST(parse_date("1/1/70", DateOrder::kMonthFirst).value() == 0);
-  BOOST_TEST(parse_date("1/1/68", DateOrder::kMonthFirst).value() > k21August2024);
+  BOOST_TEST(parse_date("1969-12-31", DateOrder::kBySeparator).value() == -1);
+  BOOST_TEST(parse_date("1/1/70", DateOrder::kBySeparator).value() == 0);
+  BOOST_TEST(parse_date("1/1/68", DateOrder::kBySeparator).value() > k21August2024);
 }
 
 BOOST_AUTO_TEST_CASE(date_order_applies_to_slashes_and_hyphens) {
   for (const std::string_view text : {"3/4/2026", "3-4-2026", "03/04/26"}) {
-    const double fourth_of_march = parse_date("2026-03-04", DateOrder::kMonthFirst).value();
-    BOOST_TEST(parse_date(text, DateOrder::kMonthFirst).value() == fourth_of_march, text);
+    const double fourth_of_march = parse_date("2026-03-04", DateOrder::kBySeparator).value();
+    BOOST_TEST(parse_date(text, DateOrder::kBySeparator).value() == fourth_of_march, text);
     BOOST_TEST(parse_date(text, DateOrder::kDayFirst).value() == fourth_of_march + 30, text);
   }
-  BOOST_TEST(!parse_date("21/8/2024", DateOrder::kMonthFirst).has_value());
+  BOOST_TEST(!parse_date("21/8/2024", DateOrder::kBySeparator).has_value());
   BOOST_TEST(!parse_date("8/21/2024", DateOrder::kDayFirst).has_value());
 }
 
@@ -128,10 +128,10 @@ BOOST_AUTO_TEST_CASE(times_are_fractions_of_a_day) {
       {"06:00", 6},           {"6:00 AM", 6},      {"12:30 am", 0.5},       {"12:30pm", 12.5},
       {"18:00:36.00", 18.01}, {"18:00+02:00", 16}, {"18:00:00-0130", 19.5}, {"18:00 UTC", 18}};
   for (const auto& [text, hours] : times) {
-    BOOST_TEST_REQUIRE(parse_date(text, DateOrder::kMonthFirst).has_value(), text);
-    BOOST_TEST(*parse_date(text, DateOrder::kMonthFirst) == hours / 24.0,
+    BOOST_TEST_REQUIRE(parse_date(text, DateOrder::kBySeparator).has_value(), text);
+    BOOST_TEST(*parse_date(text, DateOrder::kBySeparator) == hours / 24.0,
                boost::test_tools::tolerance(1e-12));
-    const auto with_day = parse_date("21.08.2024 " + std::string(text), DateOrder::kMonthFirst);
+    const auto with_day = parse_date("21.08.2024 " + std::string(text), DateOrder::kBySeparator);
     BOOST_TEST(with_day.value() == k21August2024 + hours / 24.0,
                boost::test_tools::tolerance(1e-12));
   }
@@ -143,7 +143,7 @@ BOOST_AUTO_TEST_CASE(ambiguous_text_is_not_a_date) {
            "21 08 2024|1,2,2024|Monday|May|Ma 2024|2024-08-21 25:00|2024-08-21x|24:00|1:5|5:60|"
            "13:00 PM|12:30 +|Aug Aug 2024|21 8 Aug|+1-2-2024",
            '|')) {
-    BOOST_TEST(!parse_date(text, DateOrder::kMonthFirst).has_value(), text);
+    BOOST_TEST(!parse_date(text, DateOrder::kBySeparator).has_value(), text);
     BOOST_TEST(!parse_date(text, DateOrder::kDayFirst).has_value(), text);
   }
 }
