@@ -62,6 +62,7 @@ sgd_control_sources = files(
   'data/data_source.cpp', 'data/load.cpp',
   'data/dataset/spill.cpp',
   'data/features/column_inference.cpp', 'data/features/recipe_file.cpp', 'data/features/recipe_fitter.cpp',
+  'data/features/input_schema.cpp',
   'data/features/table_file.cpp', 'data/features/table_loader.cpp', 'data/features/table_stream.cpp',
   'data/formats/cache_file.cpp', 'data/formats/rcv1.cpp', 'data/formats/svmlight_files.cpp',
   'data/io/input_file.cpp', 'data/io/line_reader.cpp',

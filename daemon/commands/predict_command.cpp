@@ -84,8 +84,13 @@ PredictionResult to_prediction_failure(const sgd::DataError& error) {
 
 /// Predicts the numeric rows of `source`. Streams svmlight files, and loads other sources first.
 PredictionResult predict_rows(const sgd::DataSource& source, const sgd::Predictor& predictor,
-                              unsigned threads, const sgd::ByteSink& write,
-                              sgd::LoadProgress* progress) {
+                              unsigned threads, const sgd::ByteSink& write, LoadDisplay& display) {
+  sgd::LoadProgress* const progress = display.progress();
+  const auto print_assumption = [&](const sgd::InputSchema& given) {
+    display.finish();
+    const auto note = sgd::describe_input_assumption(predictor.model().input(), given);
+    if (note) print_prose(stderr, source.name() + ": " + *note);
+  };
   if (source.kind == sgd::DataSource::Kind::kSvmlight) {
     sgd::PredictionStats sum;
     const std::vector<std::string> paths = sgd::list_files(source.path);
@@ -97,13 +102,16 @@ PredictionResult predict_rows(const sgd::DataSource& source, const sgd::Predicto
       sum += std::move(*stats);
     }
     if (sum.rows == 0) return to_prediction_failure(sgd::no_rows_error(source.path));
+    print_assumption({});
     return sum;
   }
   auto spill = make_spill_policy(source);
   if (!spill) return std::unexpected(sgd::PredictionError{.message = std::move(spill.error())});
   const auto dataset = sgd::load_data(source, threads, {.progress = progress, .spill = *spill});
   if (!dataset) return to_prediction_failure(dataset.error());
-  return predictor.predict(*dataset, threads, write);
+  auto stats = predictor.predict(*dataset, threads, write);
+  if (stats) print_assumption(sgd::InputSchema::from_rows(*dataset));
+  return stats;
 }
 
 /// Predicts the records of CSV or text input, and prints the warnings. If the input has exactly one
@@ -112,8 +120,6 @@ PredictionResult predict_records(const Options& options, const sgd::DataSource& 
                                  const sgd::LinearModel& model, const sgd::Recipe& recipe,
                                  const sgd::ByteSink& write, std::vector<std::string>& classes,
                                  LoadDisplay& display) {
-  if (const auto valid = sgd::validate_input_format(source.path, *source.format, recipe); !valid)
-    return to_prediction_failure(valid.error());
   const auto output = sgd::parse_data_source(options.output.string());
   const bool writes_table =
       recipe.format == sgd::InputFormat::kCsv && output && output->format && !model.is_multilabel;
@@ -184,29 +190,24 @@ int run_predict(const Options& options) {
   }
   const auto report = OutputFile::open_optional(options.report);
   if (!report) return report_error("predict", report.error(), kFailed);
-  std::vector<std::string> classes = model->class_names;
-  if (source->format && recipe) {
-    classes = recipe->classes;
-  } else if (source->format) {
-    return report_error("predict",
-                        options.model.string() +
-                            ": the model was not trained on CSV or text; use svmlight input, or a "
-                            "model trained on CSV, on text or with --recipe",
-                        kBadData);
+  // The predictor checks numeric rows as they are read.
+  if (const auto valid = sgd::validate_input(model->input(), {source->format}); !valid) {
+    return report_error("predict", source->path + ": " + valid.error(), kBadData);
   }
+  std::vector<std::string> classes = source->format ? recipe->classes : model->class_names;
   const sgd::Predictor predictor(*model, select_prediction_format(options), classes);
   const auto output = OutputFile::open(options.output, OutputFile::CompressionMode::kByExtension);
   if (!output) return report_error("predict", output.error(), kFailed);
   const sgd::ByteSink write = [&output](std::string_view lines) { return (*output)->write(lines); };
   LoadDisplay display("predicting");
   if (is_terminal(options.output)) display.finish();  // The predictions show the progress.
-  auto stats =
-      source->kind == sgd::DataSource::Kind::kCsvOrText
-          ? predict_records(options, *source, *model, *recipe, write, classes, display)
-          : predict_rows(*source, predictor, options.learn.threads, write, display.progress());
+  auto stats = source->kind == sgd::DataSource::Kind::kCsvOrText
+                   ? predict_records(options, *source, *model, *recipe, write, classes, display)
+                   : predict_rows(*source, predictor, options.learn.threads, write, display);
   display.finish();
   if (!stats) {
-    const bool may_be_csv_or_text = stats.error().is_data_error && !source->format && recipe;
+    const bool may_be_csv_or_text =
+        stats.error().is_data_error && source->kind == sgd::DataSource::Kind::kSvmlight && recipe;
     return report_error(
         "predict",
         stats.error().message + (may_be_csv_or_text

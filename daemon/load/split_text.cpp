@@ -77,7 +77,9 @@ sgd::Result<void> prepare_recipe(const LearnOptions& learn, TrainingData& data) 
     if (!recipe) return std::unexpected(recipe.error());
     sgd::forget_ranges(*recipe);
     data.recipe = sgd::format_recipe(*recipe);
-    return sgd::validate_input_format(learn.train, *format, *recipe);
+    const auto valid = sgd::validate_input({recipe->format}, {format});
+    if (!valid) return sgd::file_error(learn.train, valid.error());
+    return {};
   }
   sgd::RecipeOptions options = learn.fitting_options();
   options.format = *format;
@@ -111,7 +113,8 @@ sgd::Result<bool> has_regression_labels(const LearnOptions& learn, const Trainin
 /// Returns true if the training rows are CSV with a column of weights.
 bool has_weight_column(const LearnOptions& learn) {
   const auto recipe = sgd::parse_recipe(learn.recipe_text, {});
-  return std::ranges::count(learn.recipe_options.columns, sgd::ColumnKind::kWeight, &sgd::DeclaredColumn::kind) > 0 ||
+  return std::ranges::count(learn.recipe_options.columns, sgd::ColumnKind::kWeight,
+                            &sgd::DeclaredColumn::kind) > 0 ||
          (recipe && std::ranges::count(recipe->columns, sgd::ColumnKind::kWeight,
                                        &sgd::RecipeColumn::kind) > 0);
 }
@@ -344,7 +347,7 @@ DataResult<TrainingData> list_text_segments(const LearnOptions& learn,
   if (learn.test.empty()) return data;
   LearnOptions with_recipe = learn;
   with_recipe.recipe_text = data.recipe;
-  const auto test = read_test_data(with_recipe, progress);
+  const auto test = read_test_data(with_recipe, /*trained=*/{}, progress);
   if (!test) return std::unexpected(test.error());
   data.test_fingerprint = test->fingerprint;
   data.test_source = test->shared_source;

@@ -55,7 +55,27 @@ struct OpenedSource {
     }
     return std::unexpected(DataFailure{kBadData, std::move(message), error});
   }
+
+  /// Checks the loaded rows, which have the schema `given`, against the model that they are for.
+  [[nodiscard]] DataResult<void> validate(const sgd::InputSchema& given,
+                                          const LearnOptions& learn) const {
+    const auto trained = options.recipe_context->expected_input();
+    // A table has been checked before its conversion.
+    if (!trained || source.kind == sgd::DataSource::Kind::kCsvOrText) return {};
+    if (const auto valid = sgd::validate_input(*trained, given); !valid) {
+      return bad_data({.file = source.name(), .reason = valid.error()});
+    }
+    // --recipe states how the rows were made.
+    const auto note = sgd::describe_input_assumption(*trained, given);
+    if (note && learn.recipe.empty())
+      options.recipe_context->notes.push_back(source.name() + ": " + *note);
+    return {};
+  }
 };
+
+sgd::InputSchema describe_input(const sgd::TrainingSet& train) {
+  return {.array_columns = train.array_columns, .feature_count = train.feature_index.id_count()};
+}
 
 /// Parses the source of the training or test data, and prepares the options for loading it. Gives
 /// `raw` the recipe of `learn`, unless it has one. Rows without a label are useless for both
@@ -92,6 +112,8 @@ DataResult<sgd::Dataset> read_test_with_recipe(const LearnOptions& learn,
   if (!test) return std::unexpected(test.error());
   auto rows = sgd::load_data(test->source, learn.threads, test->options);
   if (!rows) return test->failure(rows.error());
+  if (auto valid = test->validate(sgd::InputSchema::from_rows(*rows), learn); !valid)
+    return std::unexpected(valid.error());
   return std::move(*rows);
 }
 
@@ -123,7 +145,8 @@ DataResult<void> add_test(DataResult<sgd::Dataset> test, const sgd::TrainingSet&
 DataResult<void> load_and_add_test(const LearnOptions& learn, sgd::LoadProgress* progress,
                                    TrainingData& data) {
   if (learn.test.empty()) return {};
-  return add_test(read_test_data(learn, progress), *data.train, learn.threads, data);
+  return add_test(read_test_data(learn, describe_input(*data.train), progress), *data.train,
+                  learn.threads, data);
 }
 
 std::unexpected<DataFailure> mismatched_data(std::string_view what) {
@@ -286,7 +309,8 @@ std::string describe_outliers(const std::vector<sgd::OutlierFeature>& outliers,
 sgd::TrainingSet make_empty_set(const sgd::RunConstants& constants) {
   return {.feature_index = sgd::FeatureIndex::from_features(constants.feature_ids),
           .labels = constants.labels,
-          .scale = {.factor = std::ldexp(1.0F, constants.scale_exponent)}};
+          .scale = {.factor = std::ldexp(1.0F, constants.scale_exponent)},
+          .array_columns = constants.array_columns};
 }
 
 sgd::Standardization make_standardization(const sgd::RunConstants& constants) {
@@ -304,13 +328,14 @@ std::unexpected<DataFailure> too_many_classes(const std::string& data, std::uint
                                          labels, rows)});
 }
 
-DataResult<sgd::Dataset> read_test_data(const LearnOptions& learn, sgd::LoadProgress* progress) {
-  sgd::RecipeContext recipe_context;
+DataResult<sgd::Dataset> read_test_data(const LearnOptions& learn, const sgd::InputSchema& trained,
+                                        sgd::LoadProgress* progress) {
+  sgd::RecipeContext recipe_context{.trained = trained};
   return read_test_with_recipe(learn, progress, recipe_context);
 }
 
 DataResult<InputData> read_input_data(const LearnOptions& learn, sgd::LoadProgress* progress) {
-  sgd::RecipeContext recipe_context;
+  sgd::RecipeContext recipe_context{.trained = learn.init_input};
   const auto train = open_data(learn, sgd::DataSplit::kTrain, progress, recipe_context);
   if (!train) return std::unexpected(train.error());
   InputData input;
@@ -323,7 +348,12 @@ DataResult<InputData> read_input_data(const LearnOptions& learn, sgd::LoadProgre
     if (!set) return train->failure(set.error());
     input.train = std::move(*set);
   }
+  if (auto valid = train->validate(describe_input(input.train), learn); !valid)
+    return std::unexpected(valid.error());
+  if (learn.init_input && input.train.array_columns == 0)
+    input.train.array_columns = learn.init_input->array_columns;
   if (!input.test && !learn.test.empty()) {
+    recipe_context.trained = describe_input(input.train);
     auto test = read_test_with_recipe(learn, progress, recipe_context);
     // The cause is dropped, so that empty test data are not taken for empty training data.
     if (!test) return data_failure(test.error().exit_code, test.error().message.text);
@@ -399,8 +429,9 @@ DataResult<TrainingData> load_test_data(const LearnOptions& learn,
                                         sgd::LoadProgress* progress) {
   const Clock::time_point start = Clock::now();
   TrainingData data;
-  const auto done =
-      add_test(read_test_data(learn, progress), make_empty_set(constants), learn.threads, data);
+  const sgd::TrainingSet reference = make_empty_set(constants);
+  const auto done = add_test(read_test_data(learn, describe_input(reference), progress), reference,
+                             learn.threads, data);
   if (done && constants.is_standardized()) {
     sgd::standardize(*data.test, make_standardization(constants), learn.threads,
                      standardization_spill_policy(learn.read_handlers));
@@ -441,6 +472,7 @@ DataResult<TrainingData> load_fetched_data(const FetchedData& fetched, const Lea
   if (done && !fetched.train_cache.empty()) {
     sgd::RunConstants local = compute_run_constants(data.standardized ? *data.standardized : data);
     local.test_fingerprint = constants.test_fingerprint;
+    local.array_columns = constants.array_columns;  // The donor may have read another format.
     if (local != constants) done = mismatched_data("training data");
   }
   return finish_load(std::move(data), done, start);

@@ -105,7 +105,9 @@ struct InputData {
 
 /// Reads only the test data named in `learn`. Fails with exit code 2 for a malformed source name,
 /// and with exit code 3 for data that cannot be read.
+/// They must fit the recipe of `learn`, or else `trained`, the schema of the training data.
 [[nodiscard]] DataResult<sgd::Dataset> read_test_data(const LearnOptions& learn,
+                                                      const sgd::InputSchema& trained,
                                                       sgd::LoadProgress* progress);
 
 /// The training and test rows of one process, in the feature order, scale and label encoding that

@@ -193,6 +193,7 @@ DataResult<std::shared_ptr<const WarmStartModel>> load_warm_start_model(
     learn.schema.labels = model->labels;
     std::ranges::sort(learn.schema.labels);
   }
+  learn.init_input = model->input();
   learn.extra_features.clear();
   std::ranges::set_union(model->feature, model->state.feature,
                          std::back_inserter(learn.extra_features));

@@ -35,6 +35,7 @@
 #include "sgd/base/ids.hpp"
 #include "sgd/data/dataset/labels.hpp"
 #include "sgd/data/dataset/spill.hpp"
+#include "sgd/data/features/input_schema.hpp"
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/data/training/declared_schema.hpp"
 #include "sgd/job/settings.hpp"
@@ -141,6 +142,8 @@ struct LearnOptions {
   bool keep_state = false;
   /// Feature ids to include even if no training row has them. Set when the `init` model is loaded.
   std::vector<std::uint32_t> extra_features{};
+  /// The input of the `init` model, which the training data must fit. Set when the model is loaded.
+  std::optional<sgd::InputSchema> init_input{};
   bool bias = true;            ///< True to learn an intercept.
   bool probabilities = false;  ///< True to calibrate or to predict probabilities.
   /// The file with the recipe (the conversion of CSV or text to features) to apply to the input, or

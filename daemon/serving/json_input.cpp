@@ -245,16 +245,23 @@ std::expected<void, std::string> append_svmlight_entry(std::string_view id, cons
   return {};
 }
 
+/// Returns the length of `row` if it is an array, and otherwise 0.
+std::uint32_t count_array_columns(const JsonRow& row) {
+  return row.shape == JsonShape::kArray ? static_cast<std::uint32_t>(row.fields.size()) : 0;
+}
+
 /// Appends `row` to `lines` as a line of svmlight text.
 std::expected<void, std::string> append_svmlight_row(const JsonRow& row,
-                                                     std::uint32_t feature_count, KeyAudit& keys,
-                                                     std::string& lines) {
+                                                     const sgd::InputSchema& trained,
+                                                     KeyAudit& keys, std::string& lines) {
   const bool is_dense = row.shape == JsonShape::kArray;
-  if (row.shape == JsonShape::kScalar || (is_dense && row.fields.size() < feature_count)) {
-    return std::unexpected(fmt::format(
-        R"(expected an array of {} numbers{}, or an object keyed by feature id such as {{"1": 0.5}})",
-        feature_count, is_dense ? fmt::format(", not {}", row.fields.size()) : ""));
+  if (row.shape == JsonShape::kScalar || (is_dense && row.fields.empty())) {
+    return std::unexpected(
+        R"(expected an array of numbers, or an object keyed by feature id such as {"1": 0.5})");
   }
+  if (auto valid = sgd::validate_input(trained, {.array_columns = count_array_columns(row)});
+      !valid)
+    return valid;
   lines += '0';  // The label keeps a row without features from being skipped as a blank line.
   for (std::size_t i = 0; i < row.fields.size(); ++i) {
     const JsonField& field = row.fields[i];
@@ -277,26 +284,25 @@ std::expected<JsonInput, std::string> convert_json_records(std::span<const JsonR
 }
 
 std::expected<JsonInput, std::string> convert_json_features(std::span<const JsonRow> rows,
-                                                            std::uint32_t feature_count) {
+                                                            const sgd::InputSchema& trained) {
   KeyAudit keys;
   std::string lines;
+  std::uint32_t widest = 0;
   for (std::size_t i = 0; i < rows.size(); ++i) {
-    const auto added = append_svmlight_row(rows[i], feature_count, keys, lines);
+    widest = std::max(widest, count_array_columns(rows[i]));
+    const auto added = append_svmlight_row(rows[i], trained, keys, lines);
     if (!added) return row_error(i, added.error());
   }
   auto warnings = keys.finish(
       R"(feature ids as keys, such as [{"1": 0.5}], because the model has no column names)");
   if (!warnings) return std::unexpected(std::move(warnings.error()));
-  // This is no error, because a model does not record trailing columns that were always 0.
-  const auto is_too_long = [feature_count](const JsonRow& row) {
-    return row.shape == JsonShape::kArray && row.fields.size() > feature_count;
-  };
-  if (std::ranges::any_of(rows, is_too_long)) {
-    warnings->push_back(fmt::format(
-        "the model has {} features, and ignores the further values of an array", feature_count));
+  if (auto note = sgd::describe_input_assumption(trained, {.array_columns = widest})) {
+    warnings->push_back(std::move(*note));
   }
   auto dataset = sgd::parse_svmlight_lines(sgd::TextBuffer::copy_of(lines), "body");
   if (!dataset) return row_error(dataset.error().line - 1, dataset.error().reason);
+  if (auto valid = sgd::validate_input(trained, sgd::InputSchema::from_rows(*dataset)); !valid)
+    return std::unexpected(valid.error());
   return JsonInput{std::move(*dataset), std::move(*warnings)};
 }
 

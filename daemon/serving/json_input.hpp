@@ -13,6 +13,7 @@
 
 #include "daemon/serving/json_rows.hpp"
 #include "sgd/data/dataset/dataset.hpp"
+#include "sgd/data/features/input_schema.hpp"
 #include "sgd/data/features/row_converter.hpp"
 
 namespace hogwild::daemon {
@@ -35,11 +36,11 @@ struct JsonInput {
 [[nodiscard]] std::expected<JsonInput, std::string> convert_json_records(
     std::span<const JsonRow> rows, const sgd::RowConverter& converter);
 
-/// Converts `rows` for a model that was trained on numeric features with ids up to `feature_count`.
+/// Converts `rows` for a model that was trained on numeric features with the schema `trained`.
 ///
 /// A row is an object keyed by one-based feature id, or an array with a value for every id. Null
 /// and an absent key are 0. Keys that are not ids are treated as in convert_json_records().
 [[nodiscard]] std::expected<JsonInput, std::string> convert_json_features(
-    std::span<const JsonRow> rows, std::uint32_t feature_count);
+    std::span<const JsonRow> rows, const sgd::InputSchema& trained);
 
 }  // namespace hogwild::daemon

@@ -139,29 +139,23 @@ ServedModel::Answer ServedModel::predict_json(const std::string& body) const {
   }
   const bool uses_recipe = recipe_.has_value();
   const auto input = uses_recipe ? convert_json_records(*rows, *converter_)
-                                 : convert_json_features(*rows, model_.feature_count);
+                                 : convert_json_features(*rows, model_.input());
   if (!input) return std::unexpected(input.error());
   return predict_as_json(*input, predictor(uses_recipe, /*with_probabilities=*/false),
                          class_names(uses_recipe));
 }
 
 ServedModel::Answer ServedModel::predict_lines(const http::PredictionQuery& query) const {
-  const RowFormat own_format = !recipe_                                    ? RowFormat::kSvmlight
-                               : recipe_->format == sgd::InputFormat::kCsv ? RowFormat::kCsv
-                                                                           : RowFormat::kText;
-  RowFormat format = query.from;
-  if (format == RowFormat::kTextOrSvmlight) {
-    format = own_format == RowFormat::kText ? RowFormat::kText : RowFormat::kSvmlight;
+  const sgd::InputSchema trained = model_.input();
+  sgd::InputSchema given;
+  if (query.from == RowFormat::kCsv) given.format = sgd::InputFormat::kCsv;
+  if (query.from == RowFormat::kText ||
+      (query.from == RowFormat::kTextOrSvmlight && trained.format == sgd::InputFormat::kText)) {
+    given.format = sgd::InputFormat::kText;
   }
-  const bool uses_recipe = format != RowFormat::kSvmlight;
-  if (uses_recipe && !recipe_) {
-    return std::unexpected(
-        "the model was not trained on CSV or text; expected svmlight lines or JSON");
-  }
-  if (uses_recipe && format != own_format) {
-    return std::unexpected("the model was trained on another input format; expected ?from=" +
-                           sgd::enum_name(sgd::kInputFormatNames, recipe_->format));
-  }
+  if (const auto valid = sgd::validate_input(trained, given); !valid)
+    return std::unexpected(valid.error());
+  const bool uses_recipe = given.format.has_value();
   const auto rows = read_lines(query.rows, uses_recipe);
   if (!rows) return std::unexpected(rows.error());
   if (const auto valid = validate_row_count(rows->row_count()); !valid) {

@@ -106,7 +106,7 @@ class LinearModel(BaseEstimator):
         with open_rows([rows], recipe, _options.resolve_column_kinds(self), threads) as data:
             result = train(data, options, initial_model, self.join, self.key_file, bool(self.verbose))
         if not rows.is_table:
-            self.n_features_in_ = rows.X.shape[1]  # a loaded model did not know it
+            self.n_features_in_ = rows.X.shape[1]  # a loaded model of sparse rows did not know it
         known_names = self._feature_names if initial_model else {}
         self._set_result(result._replace(feature_names=known_names | result.feature_names))
         return result
@@ -275,6 +275,8 @@ class SingleAlphaModel(LinearModel):
         estimator._number_columns = None
         if model.recipe and not model.recipe.is_for_text:
             _validation.record_columns(estimator, [column.name for column in model.recipe.input_columns])
+        elif model.array_columns >= max(1, model.n_features):
+            estimator.n_features_in_ = model.array_columns
         estimator._set_loaded_model(model, read_feature_names(weights_csv) if weights_csv else {})
         return estimator
 

@@ -32,6 +32,7 @@ class _Flag(enum.IntEnum):
     SETTINGS = 64
     AUTOMATIC_LAMBDA = 128
     CLASS_NAMES = 256
+    ARRAY_COLUMNS = 512
 
 
 class Settings(NamedTuple):
@@ -73,6 +74,8 @@ class Model:
         Settings of the training. None for models that LIBLINEAR wrote.
     class_names : tuple of str
         Names of the labels 1, 2, … of a model without a recipe. Empty if the labels are numbers.
+    array_columns : int
+        Width of the training data if it was a dense array, and otherwise 0.
     state : bytes
         Serialized state of the optimizer. Empty unless the model was trained with ``--keep-state``.
     """
@@ -89,6 +92,7 @@ class Model:
     n_rows: int
     settings: Settings | None
     class_names: tuple[str, ...]
+    array_columns: int
     state: bytes
 
     def __reduce__(self):
@@ -129,9 +133,9 @@ class Model:
         The model then takes a missing value for the mean of its column, or for 0 if it has no intercept.
         """
         if self.intercept is None:
-            return replace(self, recipe=Recipe.for_numbers(dict.fromkeys(means, 0.0), label))
+            return replace(self, recipe=Recipe.for_numbers(dict.fromkeys(means, 0.0), label), array_columns=0)
         shift = np.array(list(means.values()))[self.features] @ self.weights
-        return replace(self, recipe=Recipe.for_numbers(means, label), intercept=self.intercept + shift)
+        return replace(self, recipe=Recipe.for_numbers(means, label), intercept=self.intercept + shift, array_columns=0)
 
     def list_coefficient_features(self, n_columns: int) -> np.ndarray:
         """Return the feature of each coefficient, for an X with `n_columns` columns.
@@ -233,6 +237,7 @@ def parse_model(content: bytes) -> Model:
         settings = Settings(l2, l1, file.read_string().decode(errors="replace"), bool(flags & _Flag.AUTOMATIC_LAMBDA))
     n_names = n_labels if flags & _Flag.CLASS_NAMES else 0
     class_names = tuple(file.read_string().decode(errors="replace") for _ in range(n_names))
+    array_columns = int(file.read_array("<u4", 1)[0]) if flags & _Flag.ARRAY_COLUMNS else 0
     features = file.read_features(n_used)
     weights = file.read_weights(n_used * n_outputs).reshape(n_used, n_outputs)
     model = Model(
@@ -248,6 +253,7 @@ def parse_model(content: bytes) -> Model:
         n_rows=n_rows,
         settings=settings,
         class_names=class_names,
+        array_columns=array_columns,
         state=file.read()[:-8],  # the checksum follows
     )
     vars(model)["content"] = content  # fills the cache
@@ -266,6 +272,7 @@ def _serialize(model: Model) -> bytes:
         _Flag.SETTINGS: model.settings,
         _Flag.AUTOMATIC_LAMBDA: model.settings and model.settings.is_l2_automatic,
         _Flag.CLASS_NAMES: model.class_names,
+        _Flag.ARRAY_COLUMNS: model.array_columns,
     }
     flag_bits = sum(flag for flag, is_set in flags.items() if is_set)
     loss = next(code for code, name in _LOSSES.items() if name == model.loss)
@@ -280,6 +287,8 @@ def _serialize(model: Model) -> bytes:
     if settings := model.settings:
         parts += [struct.pack("<2d", settings.l2, settings.l1), _pack_string(settings.class_weights.encode())]
     parts += [_pack_string(name.encode()) for name in model.class_names]
+    if model.array_columns:
+        parts.append(struct.pack("<I", model.array_columns))
     parts += [_pack_features(model.features), _pack_weights(model.weights.ravel()), model.state]
     content = b"".join(parts)
     return content + struct.pack("<Q", _compute_checksum(content))

@@ -178,7 +178,7 @@ def validate_features(estimator: Any, X: Features) -> Any:
         matrix = _frames.to_matrix(frame)
         return _frames.to_arrow(frame) if matrix is None else matrix
     X = _validate_matrix(estimator, X, reset=False)
-    if X.shape[1] < model.n_features:  # a loaded model has no n_features_in_
+    if X.shape[1] < model.n_features:  # a loaded model of sparse rows has no n_features_in_
         raise ValueError(f"X has {X.shape[1]} features, but the model has {model.n_features}")
     return X
 

@@ -194,6 +194,7 @@ void code(Codec& codec, DataSummary& summary) {
   codec.bounded(summary.rows, kMaxRunRows - 1);
   codec.fixed(summary.fingerprint, summary.test_fingerprint, summary.mean_weight);
   codec.flags(summary.is_multilabel);
+  codec.bounded(summary.array_columns, DeclaredSchema::kMaxFeatures);
   codec.array(summary.labels, kMaxOutputs);
   codec.raw(summary.label_weights, summary.labels.size());
   codec.array(summary.targets, kMaxSketchValues);
@@ -249,7 +250,8 @@ std::expected<TrainingSet, std::string> remap_shard(const TrainingSet& shard,
                   .labels = run.labels,
                   .scale = shard.scale,
                   .mean_square = {},
-                  .fingerprint = shard.fingerprint};
+                  .fingerprint = shard.fingerprint,
+                  .array_columns = run.array_columns};
   const std::int32_t shift = run.scale_exponent - std::ilogb(shard.scale.factor);
   for (const float label : find_present_labels(shard)) {
     if (run.labels.find_output(label) == LabelEncoding::kNoOutput) {

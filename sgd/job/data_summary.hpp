@@ -84,6 +84,7 @@ struct DataSummary {
   std::vector<EntryStats> entries{};       ///< for each of `features`
   std::vector<ColumnSketch> sketches{};    ///< for the most frequent features, by ascending id
   std::vector<NormCount> norms{};          ///< by ascending exponent; zero rows are left out
+  std::uint32_t array_columns = 0;         ///< the width of the input if it is an array, or 0
   // The remaining fields are used only for text with --split.
   StatsAssignment assignment{};
   std::vector<SegmentSummary> segments{};  ///< one per assigned segment

@@ -81,6 +81,7 @@ LinearModel to_linear_model(const Weights& weights, const RunSpec& spec, const S
       order == nullptr ? FeatureIndex::from_features(constants.feature_ids) : FeatureIndex{};
   const FeatureIndex& features = order == nullptr ? computed : *order;
   model.feature_count = features.id_count();
+  model.array_columns = constants.array_columns;
   constexpr std::size_t kChunks = 256;
   // The rare features at the end all have the same scale, which saves millions of lookups.
   const auto& factors = constants.feature_scale;

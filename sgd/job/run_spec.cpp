@@ -221,6 +221,7 @@ static void code(Codec& codec, RunConstants& constants) {
   codec.array(constants.preconditioner, DeclaredSchema::kMaxFeatures);
   const std::size_t features = constants.preconditioner.size();
   codec.raw(constants.feature_ids, features);
+  codec.bounded(constants.array_columns, DeclaredSchema::kMaxFeatures);
   bool is_standardized = constants.is_standardized();
   codec.flags(is_standardized);
   codec.raw(constants.feature_scale, is_standardized ? features : 0);

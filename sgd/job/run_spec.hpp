@@ -70,6 +70,7 @@ struct RunConstants {
   std::vector<float> preconditioner;
   /// Maps each feature index (the run's order) to its 0-based feature id in the input data.
   std::vector<std::uint32_t> feature_ids;
+  std::uint32_t array_columns = 0;  ///< the width of the input if it is an array, or 0
   /// The factor by which standardization multiplies each feature, in addition to
   /// 2^scale_exponent, by feature index. Empty if the data are not standardized.
   std::vector<float> feature_scale{};

@@ -212,6 +212,7 @@ DataSummary summarize_shard(const TrainingSet& shard, std::uint64_t test_fingerp
   collector.add(shard);
   DataSummary summary = std::move(collector).finish();
   summary.fingerprint = shard.fingerprint;
+  summary.array_columns = shard.array_columns;
   summary.test_fingerprint = test_fingerprint;
   if (held_out == nullptr || shard.labels.is_regression()) return summary;
   for (const float label : distinct_labels(*held_out)) {

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "sgd/base/mix64.hpp"
+#include "sgd/data/features/input_schema.hpp"
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/data/training/column_statistics.hpp"
 #include "sgd/job/data_summary.hpp"
@@ -273,6 +274,21 @@ std::expected<std::uint64_t, std::string> find_test_fingerprint(
   return found;
 }
 
+/// Returns the width of the parts that are arrays, or 0. Fails if another part does not fit it.
+std::expected<std::uint32_t, std::string> find_array_columns(
+    std::span<const DataSummary* const> parts) {
+  std::uint32_t widest = 0;
+  for (const DataSummary* part : parts) widest = std::max(widest, part->array_columns);
+  for (const DataSummary* part : parts) {
+    const auto valid =
+        validate_input({.array_columns = widest},
+                       {.array_columns = part->array_columns,
+                        .feature_count = part->features.empty() ? 0 : part->features.back() + 1});
+    if (!valid) return std::unexpected("the shards differ: " + valid.error());
+  }
+  return widest;
+}
+
 /// Returns true if the scales in `constants` are usable. Only forged or absurd summaries fail.
 bool has_usable_scales(const RunConstants& constants) {
   const auto is_finite = [](float value) { return std::isfinite(value); };
@@ -311,6 +327,8 @@ std::expected<RunConstants, std::string> merge_summaries(std::span<const DataSum
   std::ranges::sort(parts, {}, &DataSummary::fingerprint);
   const auto test_fingerprint = find_test_fingerprint(parts);
   if (!test_fingerprint) return std::unexpected(test_fingerprint.error());
+  const auto array_columns = find_array_columns(parts);
+  if (!array_columns) return std::unexpected(array_columns.error());
   const DataSummary all = combine_summaries(parts);
   if (!all.targets.empty() && !all.labels.empty()) {
     return std::unexpected(
@@ -320,6 +338,7 @@ std::expected<RunConstants, std::string> merge_summaries(std::span<const DataSum
 
   RunConstants constants;
   constants.rows = all.rows;
+  constants.array_columns = *array_columns;
   constants.mean_weight = all.mean_weight;
   constants.segments = merge_segments(summaries);
   if (settings.is_sharded) {

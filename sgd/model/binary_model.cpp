@@ -29,7 +29,8 @@ constexpr std::uint32_t kRowsFlag = 16;
 constexpr std::uint32_t kStateFlag = 32;
 constexpr std::uint32_t kSettingsFlag = 64;
 constexpr std::uint32_t kAutomaticLambdaFlag = 128;
-constexpr std::uint32_t kClassNamesFlag = 256;  // the highest flag
+constexpr std::uint32_t kClassNamesFlag = 256;
+constexpr std::uint32_t kArrayColumnsFlag = 512;  // the highest flag
 constexpr std::uint32_t kNoLoss = 255;
 constexpr std::uint32_t kMaxFeatureId = 0x7fffffff;
 
@@ -60,6 +61,7 @@ BinaryHeader make_binary_header(const LinearModel& model) {
                (model.state.feature.empty() ? 0U : kStateFlag) |
                (model.settings ? kSettingsFlag : 0U) |
                (model.class_names.empty() ? 0U : kClassNamesFlag) |
+               (model.array_columns == 0 ? 0U : kArrayColumnsFlag) |
                (model.settings && model.settings->is_lambda_automatic ? kAutomaticLambdaFlag : 0U),
       .loss = model.loss ? static_cast<std::uint32_t>(*model.loss) : kNoLoss,
       .labels = static_cast<std::uint32_t>(model.labels.size()),
@@ -151,7 +153,7 @@ static void code(Codec& codec, LinearModel& model) {
   BinaryHeader header = make_binary_header(model);
   codec.fixed(header);
   codec.check([&] {
-    return header.flags < 2 * kClassNamesFlag &&
+    return header.flags < 2 * kArrayColumnsFlag &&
            (header.has(kSettingsFlag) || !header.has(kAutomaticLambdaFlag)) &&
            (header.loss == kNoLoss || header.loss < kLossNames.size()) &&
            header.labels <= kMaxOutputs && header.max_feature_id <= kMaxFeatureId;
@@ -185,6 +187,10 @@ static void code(Codec& codec, LinearModel& model) {
     codec.check([&] { return settings.is_valid(); });
   }
   if (header.has(kClassNamesFlag)) code_class_names(codec, model);
+  if (header.has(kArrayColumnsFlag)) {
+    codec.fixed(model.array_columns);
+    codec.check([&] { return model.array_columns > 0 && model.array_columns <= kMaxFeatureId; });
+  }
   code_features(codec, header, model.feature);
   code_weights(codec, header, model.weight);
   if (header.has(kStateFlag)) code_state(codec, header, model.state);

@@ -14,7 +14,8 @@ namespace hogwild::sgd {
 //   u32     version, 1
 //   u32     0x01020304, the byte order mark
 //   u32     flags: 1 multilabel, 2 intercepts, 4 sigmoids, 8 recipe, 16 row count,
-//           32 TrainingState, 64 ObjectiveSettings, 128 their λ is automatic, 256 class names
+//           32 TrainingState, 64 ObjectiveSettings, 128 their λ is automatic, 256 class names,
+//           512 array width
 //   u32     loss: 0 hinge, 1 logistic, 2 squared hinge, 3 squared, 4 Huber, 255 unknown
 //   u32[4]  label count L (0 for regression), output count K (1 or L), maximum feature id D, and
 //           the number F of features with weights
@@ -25,6 +26,7 @@ namespace hogwild::sgd {
 //   u64     number of rows that the model was trained on, if flagged
 //   f64, f64, u64, u8[]  λ, λ₁, and the length and text of the class weights, if flagged
 //   (u64, u8[])[L]  length and text of each class name, if flagged
+//   u32     width of the array that the model was trained on, if flagged
 //   u8[]    for each feature in ascending order, the number of skipped ids as a LEB128 varint
 //   u64[⌈F·K/64⌉]  bitmap, lowest bit first: bit i·K + c is set if feature i has a nonzero weight
 //           for output c

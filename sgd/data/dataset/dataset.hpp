@@ -91,11 +91,12 @@ struct Dataset {
   RowMatrix rows{};                        ///< feature j is svmlight id j + 1
   std::vector<float> label{};              ///< first label of each row, or kNoLabel
   std::vector<ExtraLabel> extra_labels{};  ///< sorted by row; empty unless multilabel
-  std::vector<float> weight{};      ///< one per row; empty if all weights are 1
-  std::uint32_t feature_count = 0;  ///< the largest 1-based feature id
-  std::uint64_t fingerprint = 0;    ///< content hash; see partial_fingerprint()
-  LineNumbers lines{};              ///< maps rows to lines of the source text
-  std::vector<SourceFile> files{};  ///< the text files that `lines` refers to
+  std::vector<float> weight{};             ///< one per row; empty if all weights are 1
+  std::uint32_t feature_count = 0;         ///< the largest 1-based feature id
+  std::uint32_t array_columns = 0;         ///< the width of the source if it is an array, or 0
+  std::uint64_t fingerprint = 0;           ///< content hash; see partial_fingerprint()
+  LineNumbers lines{};                     ///< maps rows to lines of the source text
+  std::vector<SourceFile> files{};         ///< the text files that `lines` refers to
   /// A `synth:…` specification from which any node can regenerate the rows, or empty.
   std::string shared_source{};
 

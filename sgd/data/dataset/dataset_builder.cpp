@@ -23,7 +23,8 @@ Dataset select_rows(const Dataset& dataset, std::size_t first, std::size_t last,
     if (is_wanted(row)) nonzeros += dataset.rows.nonzero_count(rows.emplace_back(row));
   }
   Dataset batch{.rows = allocate_rows(RowShape::like(dataset.rows, rows.size(), nonzeros), {}),
-                .feature_count = dataset.feature_count};
+                .feature_count = dataset.feature_count,
+                .array_columns = dataset.array_columns};
   // A batch extends up to the line of the next batch's first row.
   std::uint64_t line = first == 0 ? 0 : dataset.lines.line_number(first) - 1;
   const auto skip_to = [&](std::size_t row) {
@@ -61,6 +62,7 @@ void MetadataCollector::add(const Dataset& batch, std::uint64_t first_row) {
   }
   if (batch.lines.skipped() != 0) lines_.insert({{first_row, batch.row_count() != 0}, batch.lines});
   collected_.feature_count = std::max(collected_.feature_count, batch.feature_count);
+  collected_.array_columns = batch.array_columns;
   collected_.fingerprint += terms;
 }
 
@@ -120,7 +122,8 @@ TrainTestSplitter::TrainTestSplitter(double test_fraction, RowSink& train, RowSi
 std::vector<bool> TrainTestSplitter::choose_test_rows(std::uint64_t first, std::size_t count) {
   const std::lock_guard lock(mutex_);
   while (is_test_row_.size() < first + count) {
-    // The chance is numerator/denominator. It reaches 1 or 0 before the deficit reaches a whole row.
+    // The chance is numerator/denominator. It reaches 1 or 0 before the deficit reaches a whole
+    // row.
     const std::int64_t numerator = share_ + std::min<std::int64_t>(deficit_, 0);
     const std::int64_t denominator = kWholeRow - std::abs(deficit_);
     const auto random = static_cast<std::int64_t>(mix64(~is_test_row_.size()) % kWholeRow);

@@ -65,9 +65,9 @@ class DatasetBuilder : public RowSink {
 
 /// A RowSink that routes each row to either a training sink or a test sink.
 ///
-/// Only a row's index decides, so all formats and nodes split alike. Each row has the same chance to
-/// be held out, and every prefix of the rows has its share of test rows, rounded up or down. Sorted
-/// and periodic rows therefore give a fair sample too. Rows keep their source line numbers.
+/// Only a row's index decides, so all formats and nodes split alike. Each row has the same chance
+/// to be held out, and every prefix of the rows has its share of test rows, rounded up or down.
+/// Sorted and periodic rows therefore give a fair sample too. Rows keep their source line numbers.
 /// Source: sequential sample selection (Chromy, 1979).
 /// Thread safety: take() may be called concurrently if both sinks allow it.
 class TrainTestSplitter : public RowSink {
@@ -96,10 +96,10 @@ class TrainTestSplitter : public RowSink {
   RowSink& train_;
   RowSink& test_;
 
-  std::mutex mutex_;  ///< guards all members below
+  std::mutex mutex_;               ///< guards all members below
   std::vector<bool> is_test_row_;  ///< by source row, as far as batches have asked
-  std::int64_t deficit_ = 0;  ///< the test rows that are due but not chosen; within ±1 row
-/// (train, test) batches, keyed by first source row. A batch waits for all earlier batches,
+  std::int64_t deficit_ = 0;       ///< the test rows that are due but not chosen; within ±1 row
+  /// (train, test) batches, keyed by first source row. A batch waits for all earlier batches,
   /// because they determine the indices of its rows in each split.
   std::multimap<std::uint64_t, std::pair<Dataset, Dataset>> pending_;
   std::uint64_t train_rows_ = 0;

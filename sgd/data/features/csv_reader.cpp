@@ -92,7 +92,8 @@ QuotingTrial try_quoting(std::string_view head, CsvDialect dialect, bool is_whol
   std::uint64_t joined_lines = 0;
   const auto add_quoted = [&](std::string_view record) {
     ++trial.quoted_records;
-    if (has_lines_like_rows(record, dialect.delimiter, width)) joined_lines += count_newlines(record);
+    if (has_lines_like_rows(record, dialect.delimiter, width))
+      joined_lines += count_newlines(record);
   };
   while (reader.next()) {
     if (reader.record().empty()) continue;
@@ -263,18 +264,19 @@ char detect_delimiter(std::string_view head, char preferred) {
       CsvReader reader(head, {delimiter, quoting});
       std::size_t width = 0;
       std::size_t equal_records = 0;
-bool has_quotes = false;
-bool is_regular = true;
+      bool has_quotes = false;
+      bool is_regular = true;
       for (std::size_t i = 0; i < kComparedRecords && reader.next(); ++i) {
         if (width == 0 && !reader.record().empty()) width = reader.fields().size();
         equal_records += reader.fields().size() == width ? 1U : 0U;
         has_quotes |= reader.has_quoted_field();
-        is_regular &= reader.record().empty() || (reader.fields().size() == width && !reader.has_bare_quote());
+        is_regular &= reader.record().empty() ||
+                      (reader.fields().size() == width && !reader.has_bare_quote());
       }
       // Quoted fields can contain any table, but only the true delimiter explains their quotes.
       const bool explains_quotes = has_quotes && is_regular && reader.status();
-      const std::tuple score(explains_quotes, equal_records, delimiter == preferred, quoting == Quoting::kStandard,
-                             width);
+      const std::tuple score(explains_quotes, equal_records, delimiter == preferred,
+                             quoting == Quoting::kStandard, width);
       if (width > 1 && score > best_score) std::tie(best, best_score) = std::tie(delimiter, score);
       if (reader.status()) break;
     }

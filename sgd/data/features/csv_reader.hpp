@@ -85,9 +85,10 @@ class CsvReader {
 /// REQUIRES: `text` starts with a record, and ends at the end of a line.
 [[nodiscard]] std::size_t find_whole_records(std::string_view text, CsvDialect dialect);
 
-/// Returns true if `record` has several lines, most of which look like rows of `field_count` fields.
-/// Two stray quotes may then have joined them.
-[[nodiscard]] bool has_lines_like_rows(std::string_view record, char delimiter, std::size_t field_count);
+/// Returns true if `record` has several lines, most of which look like rows of `field_count`
+/// fields. Two stray quotes may then have joined them.
+[[nodiscard]] bool has_lines_like_rows(std::string_view record, char delimiter,
+                                       std::size_t field_count);
 
 /// Guesses the delimiter from `head`, the start of a CSV file. The candidates are `preferred` (if
 /// not '\0'), tab, semicolon, bar and comma; the one that gives the first lines equal numbers of

@@ -139,10 +139,10 @@ struct RecipeOptions {
   std::string label_column{};  ///< CSV only. If empty, the column "label", if it exists.
   bool needs_labels = false;   ///< If true, rows without a label are left out.
   LabelKind label_kind = LabelKind::kClasses;  ///< Fitting replaces kGuess by its guess.
-  bool has_intercept = false;          ///< If true, targets may be shifted; see label_offset.
-  std::vector<std::string> classes{};  ///< All class names, sorted; if empty, they are inferred.
+  bool has_intercept = false;             ///< If true, targets may be shifted; see label_offset.
+  std::vector<std::string> classes{};     ///< All class names, sorted; if empty, they are inferred.
   std::vector<DeclaredColumn> columns{};  ///< Overrides inferred kinds.
-  std::vector<std::string> crosses{};                         ///< Pairs of columns, as `A:B`.
+  std::vector<std::string> crosses{};     ///< Pairs of columns, as `A:B`.
 };
 
 /// A fitted description of how CSV or text input is converted into rows.
@@ -224,6 +224,8 @@ struct FeatureLayout {
 /// Returns a serialized recipe without its last lines, which record what training has seen. Two
 /// recipes define the same features if the results are equal.
 [[nodiscard]] std::string_view strip_observations(std::string_view recipe_text);
+/// Returns Recipe::format from a serialized recipe, or nullopt if `recipe_text` is empty.
+[[nodiscard]] std::optional<InputFormat> parse_input_format(std::string_view recipe_text);
 /// Returns the class names (for labels 1, 2, …) from a serialized recipe, without parsing the rest.
 /// Returns an empty list if `recipe_text` is empty or the labels are numeric.
 [[nodiscard]] std::vector<std::string> parse_class_names(std::string_view recipe_text);

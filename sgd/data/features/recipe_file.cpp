@@ -11,6 +11,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -229,8 +230,10 @@ std::string format_recipe(const Recipe& recipe) {
       if (column.calendar_parts[part]) (text += ' ') += kCalendarPartNames[part];
     }
     if (column.is_lenient) text += " lenient";
-    if (column.date_order != DateOrder::kBySeparator) text += " order " + enum_name(kDateOrderNames, column.date_order);
-    if (column.first_year != kDefaultFirstYear) text += fmt::format(" first-year {}", column.first_year);
+    if (column.date_order != DateOrder::kBySeparator)
+      text += " order " + enum_name(kDateOrderNames, column.date_order);
+    if (column.first_year != kDefaultFirstYear)
+      text += fmt::format(" first-year {}", column.first_year);
     if (column.is_date_order_guessed) text += " order-guessed";
     if (!column.unit.empty()) text += " unit=" + escape_name(column.unit);
   }
@@ -267,6 +270,13 @@ double parse_label_offset(std::string_view recipe_text) {
     if (take_until(line, ' ') == "label-offset") return parse_number<double>(line).value_or(0.0);
   }
   return 0.0;
+}
+
+std::optional<InputFormat> parse_input_format(std::string_view recipe_text) {
+  if (recipe_text.empty()) return std::nullopt;
+  while (!recipe_text.empty() && !recipe_text.starts_with("form "))
+    std::ignore = take_until(recipe_text, '\n');
+  return recipe_text.starts_with("form csv") ? InputFormat::kCsv : InputFormat::kText;
 }
 
 std::vector<std::string> parse_class_names(std::string_view recipe_text) {

@@ -310,7 +310,8 @@ bool RecordCursor::next_csv_record() {
   while (reader_.next()) {
     if ((reader_.record().empty() && file_.names.size() != 1) || is_repeated_header()) continue;
     line_ = reader_.line();
-    may_join_rows_ = file_.dialect.is_quoting_uncertain && reader_.has_quoted_field() &&
+    may_join_rows_ =
+        file_.dialect.is_quoting_uncertain && reader_.has_quoted_field() &&
         has_lines_like_rows(reader_.record(), file_.dialect.delimiter, file_.names.size());
     if (reader_.fields().size() != file_.names.size() && !fit_to_header()) return false;
     fields_ = reader_.fields();

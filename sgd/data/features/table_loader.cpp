@@ -141,24 +141,11 @@ void add_pass_notes(const TablePass& pass, const std::string& name, RecipeContex
 
 }  // namespace
 
-Result<void> validate_input_format(const std::string& path, InputFormat format,
-                                   const Recipe& recipe) {
-  if (format == recipe.format) return {};
-  return file_error(path, fmt::format("read as {0}, and the recipe is for {1}; expected --from {1}",
-                                      enum_name(kInputFormatNames, format),
-                                      enum_name(kInputFormatNames, recipe.format)));
-}
-
 Result<FedTable> feed_table(const std::string& path, InputFormat format, RecipeContext& context,
                             const TableFeedOptions& options, const SinkFactory& make_sink) {
-  if (!context.recipe && context.use == TableUse::kTest) {
-    return file_error(path, "the data is " + enum_name(kInputFormatNames, format) +
-                                ", and the training data was not; expected svmlight text, or "
-                                "--recipe with the recipe that made the training data");
-  }
-  if (context.recipe) {
-    if (auto valid = validate_input_format(path, format, *context.recipe); !valid)
-      return std::unexpected(valid.error());
+  if (const auto trained = context.expected_input()) {
+    if (auto valid = validate_input(*trained, {format}); !valid)
+      return file_error(path, valid.error());
   }
   context.options.format = format;
   TableInput input(path);

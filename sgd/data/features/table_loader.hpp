@@ -12,6 +12,7 @@
 #include "sgd/data/dataset/dataset.hpp"
 #include "sgd/data/dataset/spill.hpp"
 #include "sgd/data/features/feature_names.hpp"
+#include "sgd/data/features/input_schema.hpp"
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/data/features/row_converter.hpp"
 #include "sgd/data/features/table_stream.hpp"
@@ -28,6 +29,14 @@ struct RecipeContext {
   TableUse use = TableUse::kTrain;   ///< The purpose of the next input. Never kFit or kPredict.
   std::vector<std::string> notes{};  ///< Output: notes for the user, one line each.
   std::size_t first_warning = 0;     ///< Output: the notes before this one only list the columns.
+  /// The training data of the model that the next input is for, if any. `recipe` overrides it.
+  std::optional<InputSchema> trained{};
+
+  /// Returns what the next input must fit, or nullopt if it starts a new model.
+  [[nodiscard]] std::optional<InputSchema> expected_input() const {
+    if (recipe) return InputSchema{recipe->format};
+    return use == TableUse::kTest ? trained.value_or(InputSchema()) : trained;
+  }
 };
 
 /// Returns an empty sink for the rows of an input, and discards the sink of any earlier call.
@@ -46,10 +55,6 @@ struct FedTable {
   std::vector<SourceFile> files{};  ///< The files that the rows' line numbers refer to.
   std::optional<FeatureNames> names{};
 };
-
-/// Checks that `recipe` is for `format`, the format in which the input `path` is to be read.
-[[nodiscard]] Result<void> validate_input_format(const std::string& path, InputFormat format,
-                                                 const Recipe& recipe);
 
 /// Converts the CSV or text files that `path` expands to, and passes their rows to a sink.
 ///

@@ -111,7 +111,8 @@ class TableStream {
 /// Adjacent ranges stay adjacent, so each record belongs to exactly one of them.
 ///
 /// A line inside a quoted field can look like a record, so the next records, and those at the
-/// next quote, must be well formed. If that test is deceived, the range before ends inside quotes, and reading it fails.
+/// next quote, must be well formed. If that test is deceived, the range before ends inside quotes,
+/// and reading it fails.
 [[nodiscard]] Result<TextSegment> align_to_records(const TextSegment& segment,
                                                    const TableFile& file);
 

@@ -71,8 +71,8 @@ bool has_valid_counts(const CacheHeader& header) {
          header.labels <= kMaxOutputs && header.is_multilabel <= (header.labels > 0 ? 1 : 0) &&
          header.dense_columns <= header.index_count &&
          (header.dense_columns == 0 || header.nonzeros <= header.rows * header.dense_columns) &&
-         header.has_weights <= 1 && is_scale && std::isfinite(header.median_norm) &&
-         std::isfinite(header.max_norm);
+         header.array_columns <= 0x7fffffffU && header.has_weights <= 1 && is_scale &&
+         std::isfinite(header.median_norm) && std::isfinite(header.max_norm);
 }
 
 Result<CacheHeader> read_header(const std::string& path, std::string_view file) {
@@ -171,6 +171,7 @@ struct MappedCache {
             .mean_square = copy<double>(kMeanSquares),
             .fingerprint = header.fingerprint,
             .feature_count = header.feature_count,
+            .array_columns = static_cast<std::uint32_t>(header.array_columns),
             .shared_source = {array<char>(kSource).data(), header.source_bytes},
             .names = {array<char>(kNames).data(), header.names_bytes}};
   }
@@ -304,7 +305,8 @@ CacheHeader make_header(const TrainingSet& set, std::uint32_t feature_count,
           .feature_count = feature_count,
           .labels = static_cast<std::uint32_t>(set.labels.labels.size()),
           .is_multilabel = set.labels.is_multilabel ? 1U : 0U,
-          .has_weights = set.rows.weights().empty() ? 0U : 1U};
+          .has_weights = set.rows.weights().empty() ? 0U : 1U,
+          .array_columns = set.array_columns};
 }
 
 std::uint64_t count_checksum_blocks(std::uint64_t rows) {

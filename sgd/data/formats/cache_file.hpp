@@ -52,7 +52,7 @@ inline constexpr std::size_t kCacheSections = static_cast<std::size_t>(CacheSect
 /// A marker that reveals a cache written on a machine with a different byte order.
 inline constexpr std::uint32_t kCacheByteOrder = 0x01020304U;
 /// The version of the cache format. A file with any other version is rejected.
-inline constexpr std::uint32_t kCacheVersion = 8;
+inline constexpr std::uint32_t kCacheVersion = 9;
 /// The header at the start of a cache file. Its counts determine the CacheLayout.
 struct CacheHeader {
   std::array<char, 8> magic{'\x89', 'H', 'W', 'D', '\r', '\n', '\x1a', '\n'};
@@ -74,11 +74,12 @@ struct CacheHeader {
   std::uint32_t labels{};         ///< the number of classes; 0 for regression
   std::uint32_t is_multilabel{};
   std::uint32_t has_weights{};
+  std::uint64_t array_columns{};  ///< the width of the source if it was an array, or 0
   std::array<std::uint64_t, kCacheSections> section_hash{};
   std::uint64_t header_hash{};  ///< checksum of all preceding fields
 };
 static_assert(std::is_trivially_copyable_v<CacheHeader>);
-static_assert(sizeof(CacheHeader) == 120 + 8 * kCacheSections + 8);
+static_assert(sizeof(CacheHeader) == 128 + 8 * kCacheSections + 8);
 
 /// Returns true if the CacheSection with this number is checksummed per block of rows. Its entry in
 /// CacheHeader::section_hash is then 0.

@@ -108,6 +108,7 @@ class NpyFeeder {
       const std::size_t nonzeros = count_nonzeros(block.values->span());
       Dataset batch{.rows = RowMatrix::dense(features_.span(), std::move(*block.values), nonzeros),
                     .feature_count = static_cast<std::uint32_t>(features_.size())};
+      batch.array_columns = batch.feature_count;
       const std::size_t count = batch.row_count();
       batch.label.assign(count, kNoLabel);
       if (!labels.empty()) std::copy_n(&labels[block.first], count, batch.label.begin());

@@ -52,6 +52,7 @@ Dataset make_label_dataset(const TrainingSet& set, const RowLabels& labels) {
   Dataset dataset = decode_labels(labels, set.labels);
   dataset.shared_source = set.shared_source;
   dataset.feature_count = set.feature_count;
+  dataset.array_columns = set.array_columns;
   dataset.fingerprint = set.fingerprint;
   return dataset;
 }

@@ -296,6 +296,7 @@ struct TrainingSet {
   std::vector<double> mean_square{};  ///< per feature index: mean of the scaled x_j² over all rows
   std::uint64_t fingerprint = 0;      ///< content hash of the source; see Dataset::fingerprint
   std::uint32_t feature_count = 0;    ///< the largest 1-based feature id in the source
+  std::uint32_t array_columns = 0;    ///< the width of the source if it is an array, or 0
   std::string shared_source{};        ///< a `synth:…` spec that regenerates the rows, or empty
   std::string names{};                ///< feature names of CSV or text input; see join_names()
 

@@ -344,7 +344,8 @@ Result<TrainingSet> TrainingSetBuilder::finish(std::string name, unsigned thread
   TrainingSet set{.labels = std::move(*labels),
                   .scale = find_scale(buckets_),
                   .fingerprint = metadata.fingerprint,
-                  .feature_count = metadata.feature_count};
+                  .feature_count = metadata.feature_count,
+                  .array_columns = metadata.array_columns};
   const std::vector<std::uint32_t> dense_columns = buckets_.find_dense_columns(threads);
   if (dense_columns.empty()) buckets_.make_sparse(threads);
   RowArranger arranger(buckets_, set, spill_, file, progress);

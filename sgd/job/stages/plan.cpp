@@ -16,6 +16,7 @@ RunConstants compute_run_constants(const TrainingSet& train, const Standardizati
   constants.train_fingerprint = train.fingerprint;
   constants.test_fingerprint = test_fingerprint;
   constants.labels = train.labels;
+  constants.array_columns = train.array_columns;
   if (train.labels.is_regression()) {
     constants.positive_shares = {0};
     constants.target_stats = compute_target_stats(train.rows);

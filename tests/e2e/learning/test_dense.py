@@ -118,7 +118,7 @@ def test_arrays_give_the_model_and_the_predictions_of_the_same_rows_as_text(swar
     models = [swarm.directory / name for name in ("arrays.model", "text.model")]
     for data, model in zip((arrays, text), models):
         hogwild("train", data, "--loss", "logistic", "--seed", 1, "--threads", 1, "--model", model)
-    assert models[0].read_bytes() == models[1].read_bytes()
+    assert models[0].read_bytes() == models[1].read_bytes().replace(b"\nrows ", b"\ncolumns 40\nrows ")
     dense, sparse = (
         hogwild("predict", "--model", models[0], "--data", data, "--scores").stdout.replace(":", " ")
         for data in (arrays.split(",")[0], text)

@@ -202,5 +202,5 @@ def test_files_that_do_not_fit_are_refused():
         regressor.save("nowhere/m.bin")
     with pytest.raises(ValueError, match="cannot write this format"):
         regressor.save("m.onnx")
-    with pytest.raises(ValueError, match="X has 2 features, but the model has 4"):
+    with pytest.raises(ValueError, match="X has 2 features, but HogwildRegressor is expecting 4"):
         HogwildRegressor.load("m.bin").predict(MATRIX[:, :2])
