@@ -1,18 +1,14 @@
-"""Reads real tables from Python packages, splits them, and encodes them for scikit-learn."""
+"""Reads real tables from Python packages, and splits them."""
 
 import importlib.util
 import tarfile
+import zlib
 from dataclasses import dataclass
 from pathlib import Path
 
 import pandas as pd
-from sklearn.compose import ColumnTransformer
-from sklearn.feature_extraction.text import TfidfVectorizer
-from sklearn.impute import SimpleImputer
-from sklearn.pipeline import make_pipeline
-from sklearn.preprocessing import OneHotEncoder, StandardScaler
 
-from bench.harness import RunError
+from bench.harness import RunError, cached_file
 
 TEST_SHARE = 0.2
 
@@ -34,6 +30,8 @@ class Table:
         The columns that neither program gets.
     dates, texts, codes : tuple of str
         The columns that the pipeline reads as dates, as texts, and as categories although they hold numbers.
+    max_rows : int
+        The size of the random sample that replaces a larger table, so that tuning the peer stays cheap.
     """
 
     source: str
@@ -43,6 +41,7 @@ class Table:
     dates: tuple[str, ...] = ()
     texts: tuple[str, ...] = ()
     codes: tuple[str, ...] = ()
+    max_rows: int = 20_000
 
     @property
     def label_type(self) -> type:
@@ -67,41 +66,22 @@ def read_source(source: str) -> pd.DataFrame:
         return pd.read_csv(file, dtype=str, na_filter=False).iloc[:, 1:]  # The first column has R's row names.
 
 
-def write_split(table: Table, train: Path, test: Path, seed: int = 1) -> None:
-    """Shuffle the rows that have a label, and write them to the two files."""
-    rows = read_source(table.source).drop(columns=list(table.drop))
-    rows = rows[~rows[table.label].isin(["", "NA"])].sample(frac=1, random_state=seed)
-    test_rows = round(len(rows) * TEST_SHARE)
-    rows.iloc[test_rows:].to_csv(train, index=False)
-    rows.iloc[:test_rows].to_csv(test, index=False)
+def prepare_split(name: str, table: Table, seed: int) -> tuple[Path, Path]:
+    """Return the cached training and test files of a random split of the rows that have a label."""
+
+    def write(directory: Path) -> None:
+        rows = read_source(table.source).drop(columns=list(table.drop))
+        rows = rows[~rows[table.label].isin(["", "NA"])].sample(frac=1, random_state=seed).head(table.max_rows)
+        rows = rows.replace("\r\n?", "\n", regex=True)  # to_csv() does not quote a carriage return
+        test_rows = round(len(rows) * TEST_SHARE)
+        directory.mkdir()
+        rows.iloc[test_rows:].to_csv(directory / "train.csv", index=False)
+        rows.iloc[:test_rows].to_csv(directory / "test.csv", index=False)
+
+    directory = cached_file(f"{name}.{zlib.crc32(repr(table).encode()):08x}.{seed}", write)
+    return directory / "train.csv", directory / "test.csv"
 
 
 def read_rows(table: Table, path: Path) -> pd.DataFrame:
-    """Return the rows of a file from `write_split`. The labels are numbers or strings, as the task requires."""
-    return pd.read_csv(path, dtype={table.label: table.label_type})
-
-
-def prepare_features(table: Table, rows: pd.DataFrame) -> pd.DataFrame:
-    """Return the pipeline's input. A date becomes a number, and its hour, weekday and month become categories."""
-    features = rows.drop(columns=table.label)
-    for name in table.dates:
-        dates = pd.to_datetime(features[name], utc=True, errors="coerce")
-        features[name] = (dates - pd.Timestamp(0, tz="UTC")).dt.total_seconds()
-        for part in "hour", "day_of_week", "month":
-            features[f"{name}.{part}"] = getattr(dates.dt, part).astype("Int64").astype(str)
-    for name in table.texts:
-        features[name] = features[name].fillna("")
-    return features.astype(dict.fromkeys(table.codes, str))
-
-
-def make_encoder(table: Table, features: pd.DataFrame) -> ColumnTransformer:
-    """Return an unfitted transformer that imputes and standardizes numbers, and encodes categories and texts."""
-    numbers = list(features.select_dtypes("number"))
-    categories = [name for name in features if name not in numbers and name not in table.texts]
-    return ColumnTransformer(
-        [
-            ("numbers", make_pipeline(SimpleImputer(add_indicator=True), StandardScaler()), numbers),
-            ("categories", OneHotEncoder(handle_unknown="ignore"), categories),
-            *((f"text {name}", TfidfVectorizer(), name) for name in table.texts),
-        ]
-    )
+    """Return the rows of a file from `prepare_split`. The labels are numbers or strings, as the task requires."""
+    return pd.read_csv(path, dtype=dict.fromkeys(table.codes, str) | {table.label: table.label_type})
