@@ -172,7 +172,8 @@ std::uint64_t TrainingRows::hash_features(std::uint64_t row) const {
   for (std::size_t i = 0; i < values.size(); ++i) {
     const auto bits = std::bit_cast<std::uint32_t>(values[i]) + (1U << (kDroppedBits - 1));
     std::uint32_t hash = ((bits >> kDroppedBits) + std::rotl(features[i], 17)) * 0x9e3779b1U;
-    hash ^= hash >> 15U;
+    hash = (hash ^ (hash >> 15U)) * 0x85ebca6bU;
+    hash ^= hash >> 13U;
     sum += hash & (values[i] != 0.0F ? ~0U : 0U);
   }
   return mix64(sum);

@@ -68,6 +68,10 @@ std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& r
   std::string remedy = is_cut_short
                            ? "--max-time cut training short: more time may give a better model"
                            : diagnose_length(spec, result, history, has_reached_limit);
+  if (is_cut_short && spec.validation_share() > 0) {
+    remedy += fmt::format(", also because {:.0f}% of the rows were set aside for choosing lambda",
+                          100 * spec.validation_share());
+  }
   if (is_far_from_optimum(result) && !result.solution->is_cancelled) {
     add(result.solution->is_lambda_at_bound
             ? "the search for lambda ended at the limit of its range, so a better model may exist: "

@@ -45,6 +45,42 @@ std::uint64_t hash_label(const TrainingRows& rows, std::uint64_t row) {
   return hash;
 }
 
+/// The groups of equal rows that have a bucket to themselves.
+struct GroupSample {
+  double groups = 0.0;
+  double mixed_groups = 0.0;    ///< The groups whose labels differ.
+  bool has_equal_rows = false;  ///< True if some group repeats one label only.
+  double rows = 0.0;
+  // The sums for an analysis of the variance of the label tags.
+  double tags = 0.0;
+  double squares = 0.0;
+  double squares_within_groups = 0.0;
+
+  void add(const double* bucket) {
+    const double count = bucket[kBucketRows];
+    if (count == 0.0 || !are_tags_equal(bucket + kFeatureTags, count)) return;
+    const double* const labels = bucket + kLabelTags;
+    groups += 1.0;
+    rows += count;
+    tags += labels[0];
+    squares += labels[1];
+    if (are_tags_equal(labels, count)) {
+      has_equal_rows |= count > 1.0;
+      return;
+    }
+    mixed_groups += 1.0;
+    squares_within_groups += labels[1] - labels[0] * labels[0] / count;
+  }
+
+  /// Returns true if labels differ far less often within the groups than between any two rows.
+  [[nodiscard]] bool are_copies() const {
+    constexpr double kMaxVarianceRatio = 0.1;
+    if (mixed_groups == 0.0) return true;
+    const double variance = (squares - tags * tags / rows) / rows;
+    return squares_within_groups / (rows - groups) <= kMaxVarianceRatio * variance;
+  }
+};
+
 }  // namespace
 
 std::size_t count_census_sums(const ProblemSize& size) {
@@ -72,32 +108,27 @@ void add_to_census(const TrainingRows& rows, RowSpan span, const ProblemSize& si
 }
 
 Census read_census(std::span<const double> totals, const ProblemSize& size) {
-  constexpr double kMaxMixedShareOfCopies = 0.005;
-  bool has_counts = true;
-  double weight = 0.0;
+  constexpr double kMinMixedShare = 0.05;
   double rows = 0.0;
-  double sampled_rows = 0.0;
-  double groups = 0.0;
-  double mixed_groups = 0.0;
+  double weight = 0.0;
+  double fractions = 0.0;
+  GroupSample sample;
   for (std::size_t i = 0; i < totals.size(); i += kSumsPerBucket) {
-    const double* const bucket = &totals[i];
-    rows += bucket[kBucketRows];
-    weight += bucket[kBucketWeight];
-    if (bucket[kBucketFractions] > 0.0) has_counts = false;
-    if (bucket[kBucketRows] == 0.0 || !are_tags_equal(bucket + kFeatureTags, bucket[kBucketRows]))
-      continue;
-    sampled_rows += bucket[kBucketRows];
-    groups += 1.0;
-    if (!are_tags_equal(bucket + kLabelTags, bucket[kBucketRows])) mixed_groups += 1.0;
+    rows += totals[i + kBucketRows];
+    weight += totals[i + kBucketWeight];
+    fractions += totals[i + kBucketFractions];
+    sample.add(&totals[i]);
   }
-  const double mixed_share = mixed_groups / std::max(1.0, groups);
-  double observations = has_counts ? weight : rows;
-  if (groups > 0.0 && mixed_share <= kMaxMixedShareOfCopies) {
-    // Labels also agree if the features determine them, and short rows are often equal by chance.
-    const double max_copies = std::max(1.0, size.row_length() * size.row_length());
-    observations = std::max(rows * groups / sampled_rows, observations / max_copies);
+  if (!sample.are_copies()) {
+    if (sample.mixed_groups < kMinMixedShare * sample.groups) return {rows, false};
+    if (fractions > 0.0 || weight == rows) return {rows, true};
+    // If each row stands for all repeats with its label, setting it aside would bias the others.
+    return {weight, sample.has_equal_rows};
   }
-  return {.observations = std::max(1.0, observations), .mixed_share = mixed_share};
+  // Labels also agree if the features determine them, and short rows are often equal by chance.
+  const double max_copies = std::max(1.0, size.row_length() * size.row_length());
+  const double copies = sample.groups > 0.0 ? sample.rows / sample.groups : 1.0;
+  return {std::max(1.0, rows / std::min(copies, max_copies)), copies > max_copies};
 }
 
 }  // namespace hogwild::sgd

@@ -3,7 +3,7 @@
 // How much do the rows say? A file that holds the same export twice says no more than one export,
 // and weights in kilograms say no more than weights in tonnes. But a table of passengers by class
 // and sex also has many equal rows, and there each row is an observation of its own. The labels
-// tell these apart: copies always agree, whereas repeated observations sometimes differ.
+// tell these apart: copies agree, whereas repeated observations often differ.
 //
 // The census finds that out from sums, so it also sees copies on different nodes. Rows are hashed
 // into buckets by their features. A bucket in which all rows have the same tag, another hash of the
@@ -20,10 +20,11 @@ namespace hogwild::sgd {
 
 /// What the total of a PassKind::kCensus says about the rows.
 struct Census {
-  /// The number of independent observations, at least 1. Sample weights count rows if they are all
-  /// whole numbers, and copies of a row count once.
+  /// The number of independent observations, at least 1. Copies of a row count once. Sample weights
+  /// count only in a table of frequencies: they are whole numbers, and equal rows differ in their
+  /// labels.
   double observations = 1.0;
-  double mixed_share = 0.0;  ///< The share of the groups of equal rows whose labels differ.
+  bool has_repeats = false;  ///< True if many equal rows are independent observations.
 };
 
 /// Returns the number of sums in the census of a problem of this `size`.

@@ -9,7 +9,7 @@ namespace hogwild::sgd {
 namespace {
 
 /// Returns 1/`weight`, or 0 for rows without any weight.
-double invert_weight(double weight) { return weight > 0.0 ? 1.0 / weight : 0.0; }
+double invert_weight(double weight) { return weight == 0.0 ? 0.0 : 1.0 / weight; }
 
 /// Returns the `count` totals from `first` on, times `factor`.
 Eigen::VectorXd scale_totals(const std::vector<double>& totals, std::size_t first,

@@ -27,7 +27,7 @@ struct LossHessian {
   Eigen::MatrixXd head{};
   Eigen::VectorXd diagonal{};
   /// For each weight beyond the head, the mean of its column, with the curvatures of its output as
-  /// row weights. Its entry in `diagonal` is that of the column minus this mean.
+  /// row weights. Its entry in `diagonal` is that of the centred column.
   Eigen::VectorXd centres{};
 };
 

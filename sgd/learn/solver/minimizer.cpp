@@ -45,7 +45,7 @@ bool Minimizer::minimize(double min_gain, std::uint64_t max_passes) {
                    gain > std::max(ProblemSize::kInvisibleGain, kMisleadingRatio * least_gain);
     if (gain <= choose_tolerance(min_gain, relative_gap)) return true;
     if (passes() >= last_pass) return gain <= ProblemSize::kInvisibleGain;
-    if (!search_line(std::move(step), change)) return std::isfinite(gain);
+    if (!search_line(std::move(step), change)) return gain <= ProblemSize::kInvisibleGain;
   }
 }
 

@@ -40,6 +40,8 @@ bool is_valid(const PassRequest& request, const Problem& problem) {
     return false;
   }
   const SolverProgress& progress = request.progress;
+  if (progress.is_l2_final && request.loss != problem.loss) return false;
+  if (!has_targets && request.width > 1.0) return false;
   const bool is_l2_valid = problem.chooses_l2 ? progress.l2 > 0.0 && std::isfinite(progress.l2)
                                               : progress.l2 == problem.l2 && progress.is_l2_final;
   return is_l2_valid && request.parameters.size() == size.parameters() && request.width > 0.0 &&

@@ -27,6 +27,10 @@ bool is_softmax(const Problem& problem) {
   return problem.loss == Loss::kLogistic && problem.is_multiclass;
 }
 
+Eigen::VectorXd to_vector(const std::vector<double>& values) {
+  return Eigen::VectorXd::Map(values.data(), std::ssize(values));
+}
+
 /// Returns the normalized intercepts and weights of `model`, or zeros if any is not finite.
 std::vector<double> to_parameters(const Weights& model, const Problem& problem) {
   std::vector<double> parameters = model.bias;
@@ -66,7 +70,7 @@ double estimate_zero_loss(const Problem& problem) {
          (problem.is_multiclass ? std::log(outputs) : outputs * std::log(2.0));
 }
 
-/// One call of solve(). Every decision is kept in the request, so another call can resume from it.
+/// One call of solve(). The request holds enough of its state for another call to resume from it.
 class Solver {
  public:
   Solver(const Problem& problem, const SumFunction& sum, PassRequest request)
@@ -76,11 +80,10 @@ class Solver {
         loss_(problem, sum, request_),
         minimizer_(problem, loss_, progress_.l2) {
     request_.directions.clear();
-    minimizer_.move_to({.parameters = Eigen::VectorXd::Map(request_.parameters.data(),
-                                                           std::ssize(request_.parameters))});
   }
 
-  Solution run() && {
+  /// Returns `fallback` as the weights if the first pass is cancelled.
+  Solution run(const Weights& fallback) && {
     Solution solution;
     try {
       start();
@@ -91,6 +94,8 @@ class Solver {
     } catch (const PassCancelled&) {
       solution.is_cancelled = true;
       if (best_trial_) return_to_best_trial();
+      if (point().parameters.size() == 0)
+        minimizer_.move_to({to_vector(to_parameters(fallback, problem_))});
     }
     solution.weights = to_weights();
     solution.lambda_ratio = problem_.chooses_l2 ? progress_.l2 / problem_.l2 : 1.0;
@@ -113,7 +118,7 @@ class Solver {
   }
 
   void start() {
-    minimizer_.restart();
+    minimizer_.move_to(loss_.evaluate(to_vector(request_.parameters)));
     const double objective = minimizer_.objective(point());
     if (objective <= estimate_zero_loss(problem_)) return;
     if (LossPoint zero = evaluate_zero_model(); !(objective <= zero.loss))
@@ -158,9 +163,8 @@ class Solver {
   /// validation rows must too. SGD has then trained on them, so its model is dropped.
   void validate_repeated_rows_by_position() {
     constexpr double kMaxRowLength = 16;  // Longer rows are seldom equal, which saves a pass.
-    constexpr double kMinMixedShare = 0.05;
     if (size_.row_length() > kMaxRowLength || request_.validation == Validation::kByPosition ||
-        loss_.take_census().mixed_share < kMinMixedShare) {
+        !loss_.take_census().has_repeats) {
       return;
     }
     request_.validation = Validation::kByPosition;
@@ -324,7 +328,7 @@ Solution solve(const Problem& problem, const Weights& start, const SumFunction& 
                const PassRequest* resume) {
   assert(problem.l1 == 0.0 || (problem.size.is_small() && !problem.chooses_l2));
   return Solver(problem, sum, resume != nullptr ? *resume : make_first_request(problem, start))
-      .run();
+      .run(start);
 }
 
 }  // namespace hogwild::sgd

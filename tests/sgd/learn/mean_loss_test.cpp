@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <functional>
+#include <set>
 
 #include "tests/sgd/learn/dense_problem.hpp"
 #include "tests/support/unit_test.hpp"
@@ -116,11 +117,24 @@ BOOST_AUTO_TEST_CASE(the_census_counts_observations_and_not_copies_or_units) {
   const auto distinct = [](std::size_t i) { return static_cast<float>(i); };
   const Eigen::MatrixXd once = random_matrix(1'000, 40);
   const Eigen::MatrixXd thrice = once.replicate(3, 1);
-  for (const float weight : {0.001F, 1.0F, 1'000.0F})
+  for (const float weight : {0.001F, 1.0F, 1e6F})
     BOOST_TEST(count(once, periodic, weight) == 1'000);
   BOOST_TEST(count(thrice, periodic, 1.0F) == 1'000);
+  const auto with_typos = [&](std::size_t i) { return i < 30 ? -1.0F : periodic(i); };
+  BOOST_TEST(count(thrice, with_typos, 1.0F) == 1'000);
   BOOST_TEST(count(thrice, distinct, 0.5F) == 3'000);
   BOOST_TEST(count(thrice, distinct, 5.0F) == 15'000);  // A table of frequencies.
+}
+
+BOOST_AUTO_TEST_CASE(different_sets_of_indicators_have_different_hashes) {
+  std::vector<Entries> pairs;
+  for (std::uint32_t a = 0; a < 100; ++a) {
+    for (std::uint32_t b = 0; b < a; ++b) pairs.push_back({{b, 1.0F}, {a, 1.0F}});
+  }
+  const TrainingRows rows = make_rows(pairs, RowLabels(std::vector(pairs.size(), 1.0F)), 100);
+  std::set<std::uint64_t> hashes;
+  for (std::size_t i = 0; i < pairs.size(); ++i) hashes.insert(rows.hash_features(i));
+  BOOST_TEST(hashes.size() >= pairs.size() * 99 / 100);
 }
 
 BOOST_AUTO_TEST_CASE(a_request_that_does_not_fit_the_problem_is_invalid) {
