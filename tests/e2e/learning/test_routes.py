@@ -1,12 +1,21 @@
-"""A job means the same to `train`, to one node and to `local`."""
+"""A job means the same in every format, and to `train`, to nodes, to `local` and to Python."""
 
+import functools
 import json
 import math
 import random
+from dataclasses import dataclass
+from typing import NamedTuple
 
 import pytest
 
-from support import REPOSITORY, clean_environment, hogwild, trained
+from support import REPOSITORY, Swarm, clean_environment, hogwild, trained
+
+np = pytest.importorskip("numpy")
+pd = pytest.importorskip("pandas")
+scipy_sparse = pytest.importorskip("scipy.sparse")
+datasets = pytest.importorskip("sklearn.datasets")
+package = pytest.importorskip("hogwild")
 
 PENGUINS = REPOSITORY / "docs/examples/penguins.csv"
 OVERFITS = "--solver sgd --loss squared-hinge --lambda 1e-6"
@@ -77,3 +86,139 @@ def test_a_time_limit_that_is_reached_gives_the_model_so_far_and_says_so(swarm):
         result = report["result"]
         assert (result["outcome"], result["stop_reason"], result["exact_passes"]) == ("complete", "max_time", 0)
         assert "--max-time cut training short" in result["advice"]
+
+
+# ── The data decide the model ──
+
+TEST_ROWS = 100
+GENEROUS_LIMIT = ("--max-time", "1h")
+
+
+@dataclass(frozen=True)
+class Problem:
+    """Generated rows. `classes` is 0 for a regression, and `tolerance` is the relative error that routes may have."""
+
+    rows: int
+    columns: int
+    classes: int
+    tolerance: float
+    density: float = 1
+
+    def generate(self):
+        """Returns (X, y) for training and for testing. The columns have very different units."""
+        rng = np.random.default_rng(1)
+        shape = self.rows + TEST_ROWS, self.columns
+        factors = rng.normal(size=(shape[0], 3))
+        X = factors @ rng.normal(size=(3, self.columns)) + rng.normal(2, 1, shape)
+        X = np.round(16 * X) / 16 * 4.0 ** rng.integers(-2, 5, self.columns)  # exact in single precision
+        X[rng.random(shape) > self.density] = 0
+        scores = factors + rng.normal(0, 0.5, factors.shape)
+        y = scores[:, : self.classes].argmax(axis=1) + 1 if self.classes else np.round(50 + 10 * scores[:, 0])
+        return (X[TEST_ROWS:], y[TEST_ROWS:]), (X[:TEST_ROWS], y[:TEST_ROWS])
+
+
+class Fit(NamedTuple):
+    """The settings that a route reports, and its probabilities or numbers for the test rows."""
+
+    settings: dict
+    predictions: np.ndarray
+
+
+def write_csv(path, X, y):
+    header = ",".join([*(f"x{j}" for j in range(X.shape[1])), "label"])
+    np.savetxt(f"{path}.csv", np.column_stack([X, y]), "%.17g", ",", header=header, comments="")
+    return f"{path}.csv"
+
+
+def write_svmlight(path, X, y):
+    datasets.dump_svmlight_file(X, y, f"{path}.svm", zero_based=False)
+    return f"{path}.svm"
+
+
+def write_arrays(path, X, y):
+    np.save(f"{path}.X.npy", X)
+    np.save(f"{path}.y.npy", y)
+    return f"{path}.X.npy,{path}.y.npy"
+
+
+def write_cache(path, X, y):
+    hogwild("data", "convert", write_svmlight(path, X, y), f"{path}.hwd")
+    return f"{path}.hwd"
+
+
+def run_train(swarm, write, rows, options):
+    model = swarm.directory / "model.bin"
+    return trained(write(swarm.directory / "train", *rows), "--model", model, *options), model
+
+
+def run_local(swarm, write, rows, options):
+    out = swarm.directory / "local"
+    environment = clean_environment(TMPDIR=str(swarm.directory), HOGWILD_CLUSTER="")
+    hogwild("local", 2, "--train", write(swarm.directory / "train", *rows), "--out", out, *options, env=environment)
+    return json.loads((out / "node-1/report.json").read_text()), out / "node-1/model.bin"
+
+
+@functools.cache
+def fit_with_program(run, write, options, problem):
+    """Returns the Fit of `run`, which writes the training rows with `write`, and returns its report and model file."""
+    train, test = problem.generate()
+    with Swarm() as swarm:
+        report, model = run(swarm, write, train, options)
+        command = "predict", write(swarm.directory / "test", *test), "--model", model
+        if problem.classes:  # Each line is "LABEL LABEL:PROBABILITY ...".
+            lines = hogwild(*command, "--probabilities").stdout.splitlines()
+            predictions = [[pair.split(":")[1] for pair in sorted(line.split()[1:])] for line in lines]
+        else:
+            predictions = hogwild(*command).stdout.split()
+    assert report["result"]["outcome"] == "complete"
+    settings = {name: value for name, value in report["settings"].items() if name not in ROUTE_SETTINGS}
+    return Fit(settings, np.array(predictions, float))
+
+
+def fit_in_python(container, parameters, problem):
+    (X, y), (test_X, _) = problem.generate()
+    estimator = package.HogwildClassifier if problem.classes else package.HogwildRegressor
+    model = estimator(random_state=1, **parameters).fit(container(X), y)
+    predict = model.predict_proba if problem.classes else model.predict
+    return Fit({"lambda": model.alpha_, "epochs": model.n_iter_}, predict(container(test_X)))
+
+
+PROBLEMS = {
+    "two_classes": Problem(400, 6, classes=2, tolerance=0.01),
+    "three_classes": Problem(400, 6, classes=3, tolerance=0.01),
+    "scores": Problem(400, 6, classes=0, tolerance=0.01),
+    "more_columns_than_rows": Problem(99, 100, classes=2, tolerance=0.01),
+    "wide": Problem(200, 600, classes=2, tolerance=0.05),
+    "wide_and_sparse": Problem(600, 600, classes=0, tolerance=0.05, density=0.05),
+}
+# These settings describe the route itself. All others must be equal.
+ROUTE_SETTINGS = {"expect", "max-time", "recipe", "shard", "split"}
+FORMATS = {"csv": write_csv, "svmlight": write_svmlight, "arrays": write_arrays, "cache": write_cache}
+COMMANDS = {
+    "train": (run_train, ()),
+    "train_with_limit": (run_train, GENEROUS_LIMIT),
+    "local": (run_local, ()),
+    "local_with_limit": (run_local, GENEROUS_LIMIT),
+}
+CONTAINERS = {"array": np.asarray, "sparse": scipy_sparse.csr_array, "frame": lambda X: pd.DataFrame(X).add_prefix("x")}
+PARAMETERS = {"python": {}, "python_with_limit": {"max_iter": 1000, "tol": 1e-3}}
+ROUTES = {
+    f"{command}-{name}": functools.partial(fit_with_program, run, write, options)
+    for command, (run, options) in COMMANDS.items()
+    for name, write in FORMATS.items()
+} | {
+    f"{command}-{name}": functools.partial(fit_in_python, container, parameters)
+    for command, parameters in PARAMETERS.items()
+    for name, container in CONTAINERS.items()
+}
+
+
+@pytest.mark.parametrize("route", ROUTES)
+@pytest.mark.parametrize("problem", PROBLEMS.values(), ids=PROBLEMS)
+def test_the_same_rows_give_the_same_model_on_every_route(problem, route):
+    expected, actual = ROUTES["train-csv"](problem), ROUTES[route](problem)
+    assert expected.settings["loss"] == ("logistic" if problem.classes else "squared")
+    assert expected.settings["finish"] == "exact-with-lambda"
+    assert expected.settings | actual.settings == pytest.approx(expected.settings, rel=problem.tolerance)
+    error = np.sqrt(np.mean((actual.predictions - expected.predictions) ** 2))
+    assert error < problem.tolerance * expected.predictions.std(axis=0).mean()
