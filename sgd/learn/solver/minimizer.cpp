@@ -18,10 +18,10 @@ Minimizer::Minimizer(const Problem& problem, MeanLoss& loss, double l2)
       l2_(l2),
       model_(problem.size, l2) {}
 
-void Minimizer::restart() {
+void Minimizer::restart(Eigen::VectorXd parameters) {
   model_.clear_steps();
   hessian_age_.reset();
-  point_ = loss_.evaluate(point_.parameters);
+  point_ = loss_.evaluate(std::move(parameters));
 }
 
 bool Minimizer::minimize(double min_gain, std::uint64_t max_passes) {

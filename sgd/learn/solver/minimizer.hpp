@@ -22,8 +22,8 @@ class Minimizer {
   /// Continues from `point`, which was evaluated with the current loss.
   void move_to(LossPoint point) { point_ = std::move(point); }
   void set_l2(double l2) { model_.set_l2(l2_ = l2); }
-  /// Evaluates the point again and forgets the curvature, because the loss function has changed.
-  void restart();
+  /// Continues from `parameters` and forgets the curvature, because the loss function has changed.
+  void restart(Eigen::VectorXd parameters);
 
   /// Takes steps until the next one promises less than the fraction `min_gain` of scale(), or the
   /// optimality gap proves that none is needed. Returns false if `max_passes` run out while steps

@@ -36,15 +36,19 @@ enum class Validation : std::uint8_t {
   kByPosition,  ///< The same share of the rows, by a hash of their numbers.
 };
 
-/// What the solver has found out so far, apart from the weights. sum_rows() ignores it.
+/// What the solver has found out so far, apart from the weights.
 struct SolverProgress {
   std::uint64_t passes = 0;  ///< The passes so far, including the requested one.
   double l2 = 0.0;           ///< The current value of Problem::l2.
   bool is_l2_final = false;
   bool is_l2_at_bound = false;
-  std::vector<LambdaTrial> trials{};  ///< The results of the search on validation rows.
+  std::vector<LambdaTrial> trials{};  ///< The results of the current search on validation rows.
+  /// The results of earlier searches. Their number selects the current validation rows.
+  std::vector<double> best_steps{};
 };
 
+/// The most searches for λ, each on other validation rows.
+inline constexpr std::size_t kMaxSearches = 5;
 /// The most directions that a request may have.
 inline constexpr std::size_t kMaxDirections = 64;
 

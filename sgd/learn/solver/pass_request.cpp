@@ -24,6 +24,11 @@ void code(Codec& codec, PassRequest& request) {
   codec.fixed(request.width, progress.l2);
   codec.counter(progress.passes);
   codec.list(progress.trials, LambdaSearch::kMaxTrials);
+  codec.array(progress.best_steps, kMaxSearches);
+  codec.check([&] {
+    return std::ranges::all_of(
+        progress.best_steps, [](double step) { return std::abs(step) <= LambdaSearch::kMaxStep; });
+  });
   codec.array(request.parameters, Codec::kAnySize);
   codec.array(request.directions, Codec::kAnySize);
 }

@@ -1,15 +1,9 @@
 #include "sgd/learn/solver/problem.hpp"
 
 #include <algorithm>
+#include <cmath>
 
 namespace hogwild::sgd {
-
-namespace {
-
-/// A pass of this many multiplications takes long enough, about 10 ms, for passes to be saved.
-constexpr double kCostlyPass = 3e7;
-
-}  // namespace
 
 double ProblemSize::pass_cost() const {
   constexpr std::uint64_t kCostOfLoss = 30;        // an exponential and a logarithm
@@ -18,13 +12,15 @@ double ProblemSize::pass_cost() const {
          static_cast<double>(2 * nonzeros + kCostOfLoss * rows + kCostPerParameter * features);
 }
 
-// Cheap passes go on far beyond what predictions show.
-double ProblemSize::min_gain() const {
-  const double cost = std::clamp(pass_cost() / kCostlyPass, 0.01, 1.0);
-  return kInvisibleGain * cost * cost * cost;
+double ProblemSize::relative_cost() const {
+  constexpr double kCostlyPass = 3e7;  // multiplications, which take about 20 ms
+  return std::clamp(pass_cost() / kCostlyPass, 0.01, 1.0);
 }
 
-bool ProblemSize::uses_floats() const { return !is_small() && pass_cost() >= kCostlyPass; }
+// Cheap passes go on far beyond what predictions show.
+double ProblemSize::min_gain() const { return kInvisibleGain * std::pow(relative_cost(), 3); }
+
+bool ProblemSize::uses_floats() const { return !is_small() && is_costly(); }
 
 std::size_t ProblemSize::recorded_steps() const {
   constexpr std::size_t kManyParameters = 100'000;

@@ -34,6 +34,9 @@ struct ProblemSize {
   [[nodiscard]] bool is_dense() const { return is_dense_enough(nonzeros, rows, features); }
   /// Returns the cost of one pass over the rows, in multiplications.
   [[nodiscard]] double pass_cost() const;
+  /// Returns that cost on a scale from 0.01, which is next to nothing, to 1 for costly passes.
+  [[nodiscard]] double relative_cost() const;
+  [[nodiscard]] bool is_costly() const { return relative_cost() == 1.0; }
   /// Returns the relative decrease of the objective that is worth another pass.
   [[nodiscard]] double min_gain() const;
   /// Returns true if min_gain() is so large that products can use single precision.

@@ -222,7 +222,13 @@ double QuadraticModel::measure_complexity() const {
 }
 
 double QuadraticModel::trace() const {
-  return hessian_.diagonal.tail(hessian_.diagonal.size() - intercepts_).sum();
+  const Eigen::MatrixXd& head = hessian_.head;
+  double sum = 0.0;
+  for (Eigen::Index j = intercepts_; j < head.rows(); ++j) {
+    const Eigen::Index c = j % intercepts_;
+    sum += head(j, j) - (head(c, c) > 0.0 ? head(j, c) * head(j, c) / head(c, c) : 0.0);
+  }
+  return sum;
 }
 
 }  // namespace hogwild::sgd

@@ -46,7 +46,7 @@ class QuadraticModel {
   /// Returns ln det(I + H/l2) for the weights, up to a constant. It is twice the price that the
   /// evidence charges for their freedom. REQUIRES: the head of the Hessian covers all parameters.
   [[nodiscard]] double measure_complexity() const;
-  /// Returns the sum of the diagonal of the LossHessian over the weights.
+  /// Returns the summed curvature of the weights in the head, as if their columns were centred.
   [[nodiscard]] double trace() const;
 
  private:

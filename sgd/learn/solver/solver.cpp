@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cassert>
 #include <cmath>
+#include <numeric>
 #include <optional>
 #include <utility>
 
@@ -128,7 +129,8 @@ class Solver {
   /// Gets close enough to the minimum to judge λ and the width of the loss.
   void approach_minimum() {
     constexpr double kNewtonGain = 5e-5;
-    const double min_gain = std::max(ProblemSize::kInvisibleGain / 2.0, 4.0 * size_.min_gain());
+    const double min_gain =
+        std::max(kNewtonGain, 4.0 * ProblemSize::kInvisibleGain * size_.relative_cost());
     minimizer_.minimize(size_.is_small() ? kNewtonGain : min_gain, kMaxTrialPasses);
   }
 
@@ -137,7 +139,8 @@ class Solver {
   void choose_l2() {
     size_.is_small() ? follow_evidence() : search_on_validation_rows();
     progress_.is_l2_final = true;
-    if (std::exchange(request_.loss, problem_.loss) != problem_.loss) minimizer_.restart();
+    if (std::exchange(request_.loss, problem_.loss) != problem_.loss)
+      minimizer_.restart(point().parameters);
     if (std::exchange(request_.validation, Validation::kNone) != Validation::kNone) {
       // The prior stays the same, and more rows outweigh it more.
       set_l2(progress_.l2 * (1.0 - problem_.validation_share));
@@ -210,11 +213,31 @@ class Solver {
             .may_hide_signal = progress_.passes < last_pass && should_probe_smaller_l2()};
   }
 
+  /// Few validation rows give a noisy λ. Their passes are cheap, so the search is then repeated on
+  /// other rows, and the results are averaged.
   void search_on_validation_rows() {
+    constexpr double kEnoughRows = 800;
+    const double rows = problem_.validation_share * static_cast<double>(size_.rows);
+    std::vector<double>& steps = progress_.best_steps;
+    if (steps.empty() && progress_.trials.empty()) {
+      validate_repeated_rows_by_position();
+      settle_huber_width();  // Losses of different widths cannot be compared.
+    }
+    while (true) {
+      steps.push_back(search_once());
+      progress_.trials.clear();
+      if (steps.size() >= kMaxSearches || static_cast<double>(steps.size()) * rows >= kEnoughRows ||
+          size_.is_costly())
+        break;
+      minimizer_.restart(Eigen::VectorXd::Zero(point().parameters.size()));
+    }
+    set_l2(to_l2(std::reduce(steps.begin(), steps.end()) / static_cast<double>(steps.size())));
+  }
+
+  /// Returns the best step on the current validation rows, and ends at the nearest model.
+  double search_once() {
+    if (!(point().validation_rows > 0.0)) return LambdaSearch::kFirstStep;
     std::vector<LambdaTrial>& trials = progress_.trials;
-    if (trials.empty()) validate_repeated_rows_by_position();
-    if (!(point().validation_rows > 0.0)) return;
-    if (trials.empty()) settle_huber_width();  // Losses of different widths cannot be compared.
     const auto move_near = [&](double step) {
       if (best_trial_ && std::abs(step - best_trial_->step) < std::abs(step - trials.back().step))
         return_to_best_trial();
@@ -228,15 +251,16 @@ class Solver {
     }
     const LambdaSearch search = review_trials();
     move_near(search.interpolate_best_step());
-    progress_.is_l2_at_bound = std::abs(search.best_step()) == LambdaSearch::kMaxStep;
+    progress_.is_l2_at_bound |= std::abs(search.best_step()) == LambdaSearch::kMaxStep;
     best_trial_.reset();
+    return search.interpolate_best_step();
   }
 
   // ── The width of the loss ──
 
   void set_width(double width) {
     request_.width = width;
-    minimizer_.restart();
+    minimizer_.restart(point().parameters);
   }
 
   /// Returns true if the loss is the Huber loss, and its width has changed.
@@ -288,7 +312,7 @@ class Solver {
   [[nodiscard]] double choose_final_gain() const {
     // A λ from validation rows is too rough for its exact minimum to be of interest.
     if (problem_.chooses_l2 && !size_.is_small())
-      return std::max(ProblemSize::kInvisibleGain / 20.0, size_.min_gain());
+      return std::max(ProblemSize::kInvisibleGain * size_.relative_cost() / 4.0, size_.min_gain());
     if (!minimizer_.is_smooth()) return std::max(kGapTolerance, size_.min_gain());
     if (!size_.is_small()) return size_.min_gain();
     // Newton's method needs only a step or two more to prove that it has reached the minimum.

@@ -257,7 +257,7 @@ BOOST_AUTO_TEST_CASE(cancellation_returns_the_best_model_so_far_without_another_
 BOOST_AUTO_TEST_CASE(a_solver_resumes_from_any_request_with_at_most_five_more_passes,
                      *expensive()) {
   for (const std::uint32_t features : {64U, 800U}) {
-    LocalProblem local(toy_rows(2'000, features, 0.1), make_rule(Loss::kLogistic, 1e-4));
+    LocalProblem local(toy_rows(4'000, features, 0.1), make_rule(Loss::kLogistic, 1e-4));
     local.problem.chooses_l2 = true;
     const Solution whole = local.solve_from_zero();
     for (std::uint64_t passes = 0; passes < whole.passes; ++passes) {
