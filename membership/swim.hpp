@@ -113,6 +113,9 @@ class Swim {
   /// Returns true if a live peer has the address `seed`, or responded at that address in the last
   /// join. The second case covers a load balancer, whose address belongs to no member.
   [[nodiscard]] bool is_joined_via(Endpoint seed) const;
+  /// Returns true if this node has a live peer, and one of its seeds is such a peer
+  /// or this node itself.
+  [[nodiscard]] bool has_joined() const;
   /// Marks a suspect or dead member as left, and appends a kLeft event and gossip packets to `out`.
   /// This is final: if the process is still running, it must restart. Returns false, and changes
   /// nothing, for any other member.
@@ -294,6 +297,7 @@ class Swim {
   std::unordered_map<TcpToken, PendingTcpRequest> pending_tcp_;
   TcpToken last_token_ = 0;
   std::vector<Seed> seeds_;
+  bool is_own_seed_ = false;  ///< True if a seed has turned out to be this node.
   std::optional<NameChallenge> challenge_;
   std::optional<LeaveProgress> leave_;
   std::vector<std::byte> leave_reason_;  ///< The application data that leave() will send.

@@ -20,6 +20,7 @@ constexpr std::size_t kJoinGossipFanout = 8;
 }  // namespace
 
 void Swim::join(Endpoint seed, Instant /*now*/, Outbox& out) {
+  is_own_seed_ |= seed == members().self().profile.gossip;
   if (view_.has_left() || seed.is_unspecified() || seed == members().self().profile.gossip) return;
   const bool is_known = std::ranges::count(seeds_, seed, &Seed::endpoint) > 0;
   if (!is_known && seeds_.size() < kMaxSeeds) seeds_.push_back({.endpoint = seed});
@@ -33,6 +34,11 @@ bool Swim::is_joined_via(Endpoint seed) const {
     return member.is_live() && !member.is_self &&
            (member.short_id() == responder_id || member.profile.gossip == seed);
   });
+}
+
+bool Swim::has_joined() const {
+  const auto is_reached = [this](const Seed& seed) { return is_joined_via(seed.endpoint); };
+  return has_live_peers() && (is_own_seed_ || std::ranges::any_of(seeds_, is_reached));
 }
 
 TcpToken Swim::send_tcp_request(const PendingTcpRequest& pending, const TcpMessage& request,
@@ -89,6 +95,7 @@ void Swim::on_peer_identified(const PendingTcpRequest& pending, std::uint64_t re
   for (Seed& seed : seeds_) {
     if (seed.endpoint == pending.to) seed.responder_id = responder;
   }
+  is_own_seed_ |= responder == members().self().short_id();
   if (responder != members().self().short_id()) start_push_pull(pending.to, responder, out);
 }
 

@@ -235,6 +235,7 @@ void NodeCore::on_tick(Instant now, NodeOutbox& out) {
   if (now >= swim_.next_deadline()) {
     call_swim(now, out, &Swim::on_tick);
   }
+  if (run_.needs_seed() && swim_.has_joined()) run_.allow_start(now);
   if (now >= run_.next_deadline()) {
     call_run(now, out, &sgd::Run::on_tick);
     adapt_rate(now);

@@ -119,7 +119,9 @@ void Run::set_members(const std::vector<MemberView>& members, Instant now, RunOu
     }
   }
   fetcher_.on_members_changed(now);
-  if (!peers().empty()) bootstrap_.allow_solo_start(now);
+  // A stated job may have to yield to the job of a seed, so no other peer stands in for the seed.
+  const bool may_yield = options().states_job() && !bootstrap_.will_resume();
+  if (!peers().empty() && !may_yield) bootstrap_.allow_start(now);
   if (run_) {
     drop_resigned_members();
     run_->mode().on_members_changed(now);

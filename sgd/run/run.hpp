@@ -149,10 +149,12 @@ class Run {
   /// Starts a graceful departure. This member stops training, and the run continues without it.
   /// Keep driving this object until has_left() is true and is_ending_alone() is false.
   void leave(Instant now, RunOutbox& out);
-  /// Allows this member to create a run without having met a peer. Call it if the addresses of
-  /// --join resolve only to this member.
-  void allow_solo_start(Instant now) {
-    bootstrap_.allow_solo_start(now);
+  /// Returns true if this member waits for allow_start().
+  [[nodiscard]] bool needs_seed() const { return !run_ && bootstrap_.needs_seed(); }
+  /// Allows a member with --join to accept a job and create its run. Call it when one of those
+  /// addresses belongs to a member, or if they resolve only to this member.
+  void allow_start(Instant now) {
+    bootstrap_.allow_start(now);
     local_.ticks().wake_at(now);
   }
 

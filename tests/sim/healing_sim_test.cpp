@@ -44,7 +44,8 @@ SimOptions learning_options(sgd::Loss loss, SimTask regression_task) {
 
 /// Returns the options of a --split run of one epoch, whose sums show how often each row counted.
 SimOptions row_counting_options() {
-  return {.rows = 8'000,
+  return {.seed = 2,
+          .rows = 8'000,
           .features = 8'000,
           .epochs = 1,
           .updates_per_second = 200,

@@ -138,7 +138,7 @@ void WaitMonitor::poll() {
   if (context_.is_leaving) return;
   context_.schedule(kPollInterval, [this] { poll(); });
   report_progress(now);
-  if (is_joining() && seeds_.is_first_node()) return context_.run().allow_solo_start(now);
+  if (is_joining() && seeds_.is_first_node()) return context_.run().allow_start(now);
   const auto wait = status();
   const std::string waiting_for = wait ? wait->text : "";
   // The loading percentage changes constantly, and DataLoader logs it separately.

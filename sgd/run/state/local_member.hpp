@@ -21,7 +21,7 @@ struct RunOptions {
   RunSettings settings;  ///< The settings of the run, if this node creates it.
   /// The settings that the user gave. This node refuses to join a run with different values.
   SettingValues explicit_settings;
-  /// True if the node has seeds (--join), and so creates no run until it has met another member.
+  /// True if the node has seeds (--join), and so creates no run until it has met one of them.
   bool must_meet_peer = false;
   bool is_trainer = true;  ///< False if this member only replicates the state.
   /// True if the user named training data for this member, even if they turn out to be empty.

@@ -18,7 +18,7 @@ namespace hogwild::sgd {
 struct Wait {
   enum class Reason : std::uint8_t {
     kOwnData,       ///< This member is loading its data.
-    kCluster,       ///< It has --join, and has met no other member.
+    kCluster,       ///< It has --join, and has met none of those members.
     kJob,           ///< No member states a job, or several state different jobs.
     kMoreNodes,     ///< Fewer members than --expect are there.
     kPeers,         ///< Other members have not done their part yet.

@@ -54,8 +54,8 @@ Bootstrap::Bootstrap(LocalMember& local) : local_(local) {
     reject_run(run, "another job has replaced the run");
 }
 
-void Bootstrap::allow_solo_start(Instant now) {
-  if (std::exchange(needs_peer_, false)) local_.waits().note_progress(now);
+void Bootstrap::allow_start(Instant now) {
+  if (std::exchange(needs_seed_, false)) local_.waits().note_progress(now);
 }
 
 void Bootstrap::on_run_entered() {
@@ -73,10 +73,15 @@ Bootstrap::Step Bootstrap::step(Instant now) {
     if (auto wait = find_wait_to_resume(now)) return std::move(*wait);
     return Resume{};
   }
-  if (needs_peer_) return wait_for_cluster();
+  if (needs_seed_) return wait_for_cluster();
   // An existing run has a job of its own, which is checked when its snapshot arrives.
   if (auto wait = find_wait_for_run()) return local_.data() ? *wait : wait_for_own_data();
 
+  // The seed's first heartbeat may bring a job to which the local job yields.
+  const RunOptions& options = local_.options();
+  if (accepted_job_ == 0 && options.must_meet_peer && options.states_job() && local_.data()) {
+    if (auto wait = find_wait_for_newcomers(now)) return std::move(*wait);
+  }
   JobChoice choice = choose_job(local_);
   const auto* job = std::get_if<JobStatement>(&choice);
   const std::uint64_t key = job != nullptr && local_.data() ? hash_job(*job) : 0;
@@ -426,7 +431,7 @@ std::optional<Wait> Bootstrap::find_wait_to_resume(Instant now) const {
   const auto& [spec, state] = *checkpoint_;
   if (state.final_record && (local_.options().keeps_serving || !spec.settings.is_sharded))
     return std::nullopt;
-  if (needs_peer_) return wait_for_cluster();
+  if (needs_seed_) return wait_for_cluster();
 
   const auto has_run = [this](const Peer& peer) {
     return peer.heartbeat.phase >= Phase::kTraining && !has_rejected(peer.heartbeat.run);

@@ -57,8 +57,9 @@ class Bootstrap {
 
   /// Returns what this member must do or wait for. Call it on every tick in kWaiting.
   [[nodiscard]] Step step(Instant now);
-  /// Allows this member to start a run, because it has met a peer or there is no peer to meet.
-  void allow_solo_start(Instant now);
+  /// Allows this member to start a run, because it has met a seed or there is none to meet.
+  void allow_start(Instant now);
+  [[nodiscard]] bool needs_seed() const { return needs_seed_; }
   /// Clears the summaries and the checkpoint, because this member has entered a run.
   void on_run_entered();
 
@@ -132,7 +133,7 @@ class Bootstrap {
   [[nodiscard]] std::optional<Wait> find_wait_to_resume(Instant now) const;
 
   LocalMember& local_;
-  bool needs_peer_ = local_.options().must_meet_peer;
+  bool needs_seed_ = local_.options().must_meet_peer;
   std::uint64_t accepted_job_ = 0;
   std::map<RunId, std::string> rejected_runs_;
   TakeoverTimer takeover_timer_;

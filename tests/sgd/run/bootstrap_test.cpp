@@ -97,7 +97,7 @@ BOOST_AUTO_TEST_CASE(the_oldest_member_that_states_the_job_creates_the_run_first
 
 BOOST_AUTO_TEST_CASE(a_joiner_never_creates_a_run) {
   NewMember joiner({.settings = {}, .explicit_settings = {}, .must_meet_peer = true});
-  joiner.bootstrap.allow_solo_start(joiner.now);
+  joiner.bootstrap.allow_start(joiner.now);
   joiner.heartbeats[kLater] = make_stating_heartbeat(NewMember().local);
   BOOST_CHECK(joiner.create() == 1h);
   BOOST_TEST(joiner.awaited() == "peer to create the run");

@@ -253,7 +253,7 @@ void ScriptRunner::start(const std::string& name, sgd::RunId replaced_run) {
                      options.split && options.learn.train.ends_with(".svm") ? 8U : 0U};
   }
   for (const http::HostPort& seed : options.join) {
-    if (seed.host != name) process.seeds.push_back(find_or_add_machine(seed.host).address);
+    process.seeds.push_back(find_or_add_machine(seed.host).address);
   }
   const bool has_state = !options.state.empty();
   machine.checkpoint_interval =
