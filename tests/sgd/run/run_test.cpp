@@ -102,6 +102,7 @@ struct SingleNode {
     repeated_heartbeat = make_heartbeat(snapshot.spec.id, kFaultyOrigin);
     response = Response::kObject;
     object = encode(snapshot);
+    BOOST_REQUIRE(!object.empty());
     step(1s);
   }
   [[nodiscard]] Snapshot copy_checkpoint() {
@@ -393,10 +394,11 @@ BOOST_FIXTURE_TEST_CASE(a_run_for_regression_is_not_joined_by_a_member_with_clas
                         SingleNode) {
   Snapshot snapshot = make_first_snapshot();
   snapshot.spec.settings.loss = Loss::kSquared;
+  snapshot.spec.constants.labels = LabelEncoding::regression();
   load();
   offer(snapshot);
-  BOOST_TEST(requests > 0U);
   BOOST_TEST(run.spec() == nullptr);
+  BOOST_TEST(std::get<command::LeaveRefused>(events.at(0)).reason.contains("--labels"));
 }
 
 // Near the update limit, a node waits for the updates of other trainers, but not of a silent
