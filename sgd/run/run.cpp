@@ -96,6 +96,7 @@ std::optional<SharedSnapshot> Run::try_copy_checkpoint(Instant now) {
   auto copy = try_copy_run(now);
   if (!copy) return std::nullopt;
   copy->state.has_vote = run_->quorum().has_vote();
+  copy->state.ballot = run_->quorum().ballot();
   // A restart makes up for an interruption or a skipped step. Any other end is final.
   if (const auto end = outcome(); end && end->shortfall != Shortfall::kInterrupted &&
                                   end->shortfall != Shortfall::kStepSkipped) {
@@ -104,6 +105,12 @@ std::optional<SharedSnapshot> Run::try_copy_checkpoint(Instant now) {
   if (stop_order() && stop_order()->reason == StopOrder::kInterrupted)
     copy->state.stop.reset();  // A restart continues the run.
   return copy;
+}
+
+void Run::on_checkpoint_written(std::uint64_t ballot, bool is_saved, Instant now) {
+  if (run_->quorum().ballot() != ballot || !run_->quorum().is_ballot_pending()) return;
+  run_->quorum().settle_ballot(is_saved);
+  local_.ticks().wake_at(now);
 }
 
 // ── Members ──

@@ -164,6 +164,10 @@ class Run {
   [[nodiscard]] std::optional<ModelState> try_copy_model();
   /// Returns the run as it goes into a checkpoint. REQUIRES: joined().
   [[nodiscard]] std::optional<SharedSnapshot> try_copy_checkpoint(Instant now);
+  /// Reports that the write of a checkpoint with this StateSnapshot::ballot has ended. With
+  /// RunOptions::saves_checkpoints, write one whenever Quorum::version() changes. REQUIRES:
+  /// joined().
+  void on_checkpoint_written(std::uint64_t ballot, bool is_saved, Instant now);
 
   // ── This member ──
   [[nodiscard]] const RunOptions& options() const { return local_.options(); }
@@ -177,10 +181,11 @@ class Run {
   }
   /// Returns true if the other members no longer need this member, after leave().
   [[nodiscard]] bool has_left() const { return lifecycle().has_left(); }
-  /// Returns true if this member has left without a result, so that it no longer counts in the
-  /// Quorum of any run.
+  /// Returns true if this member has left without a result or a ballot, so that it no longer counts
+  /// in the Quorum of any run.
   [[nodiscard]] bool has_resigned() const {
-    return lifecycle().presence() == Lifecycle::Presence::kGone && phase() < Phase::kConfirmed;
+    return lifecycle().presence() == Lifecycle::Presence::kGone && phase() < Phase::kConfirmed &&
+           !(run_ && run_->quorum().ballot() != 0);
   }
   /// Returns true if this member was the last to leave, and has not reached ExportModel yet.
   [[nodiscard]] bool is_ending_alone() const {

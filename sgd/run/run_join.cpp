@@ -212,7 +212,9 @@ void Run::on_run_prepared(PreparedRun run, SnapshotSource source, Instant now, R
   if (source == SnapshotSource::kDonor) {
     auto valid = validate_compatibility(local_, *run.spec, run.state);
     const auto& saved = bootstrap_.checkpoint();
-    run.state.has_vote = saved && saved->spec.id == id && saved->state.has_vote;
+    const bool is_returning = saved && saved->spec.id == id;
+    run.state.has_vote = is_returning && saved->state.has_vote;
+    run.state.ballot = is_returning ? saved->state.ballot : 0;
     if (valid && saved && saved->spec.id != id && !saved->state.final_record) {
       valid = std::unexpected("the checkpoint in --state belongs to run " + hex(saved->spec.id) +
                               ", but the cluster trains run " + hex(id));

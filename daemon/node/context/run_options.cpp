@@ -16,6 +16,7 @@ sgd::RunOptions make_run_options(const NodeOptions& options, const std::string& 
   run.join_timeout = options.join_timeout;
   run.keeps_serving = options.on_finish == OnFinish::kServe;
   run.replaced_run = options.replaced_run;
+  run.saves_checkpoints = !options.state.empty();
   return run;
 }
 

@@ -51,6 +51,7 @@ void Checkpointer::write(sgd::SharedSnapshot snapshot) {
   attempted_ = milestone();
   const std::uint64_t updates = snapshot.sums->updates();
   const std::uint64_t digest = snapshot.state.replica.digest;
+  const std::uint64_t ballot = snapshot.state.ballot;
   context_.run_on(
       context_.disk_thread,
       [snapshot = std::move(snapshot), path = checkpoint_path(context_.options.state),
@@ -60,10 +61,11 @@ void Checkpointer::write(sgd::SharedSnapshot snapshot) {
         return std::pair(std::move(bytes),
                          sgd::seconds_between(started_at, NodeContext::Clock::now()));
       },
-      [this, digest, updates](const auto& result) {
+      [this, digest, updates, ballot](const auto& result) {
         const auto& [bytes, seconds] = result;
         is_saving_ = false;
         counters_.write_seconds = seconds;
+        context_.run().on_checkpoint_written(ballot, bytes.has_value(), NodeContext::Clock::now());
         if (!bytes) return on_write_failed(bytes.error());
         saved_ = attempted_;
         saved_digest_ = digest;

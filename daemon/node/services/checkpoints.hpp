@@ -21,9 +21,9 @@ class Checkpointer {
 
   /// Saves a checkpoint now and then every --checkpoint-interval, or less often if writes are slow.
   void start();
-  /// Saves a checkpoint at once if the run has a result or other members than in the last one.
-  /// Whoever resumes it must know whether the run is over, and who may have finished it. Call it in
-  /// every turn.
+  /// Saves a checkpoint at once if the run has a result, or its Quorum has changed since the last
+  /// one. Whoever resumes it must know whether the run is over, and who may have finished it. Call
+  /// it in every turn.
   void save_if_run_changed();
   /// Saves the latest state. Returns true while a write is in progress; poll it until it returns
   /// false before the process exits.

@@ -159,7 +159,7 @@ static void code(Codec& codec, ReplicaSnapshot& replica, const RunSpec& spec) {
 }
 
 static void code(Codec& codec, StateSnapshot& state, const RunSpec& spec) {
-  codec.fixed(state.elapsed_s);
+  codec.fixed(state.elapsed_s, state.ballot);
   code(codec, state.replica, spec);
   codec.list(state.history, kMaxHistoryPoints);
   codec.flags(state.stop, state.final_record, state.commit, state.has_vote, state.has_majority);

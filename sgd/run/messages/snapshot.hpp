@@ -103,6 +103,7 @@ struct StateSnapshot {
   /// The members of the run. A checkpoint leaves out its author, who may return under a new name.
   std::vector<RunMember> members;
   bool has_vote = false;      ///< In a checkpoint, true if its author had a vote.
+  std::uint64_t ballot = 0;   ///< In a checkpoint, its author's Quorum::ballot().
   bool has_majority = false;  ///< True if a majority has confirmed `final_record`.
 };
 

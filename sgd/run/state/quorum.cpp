@@ -4,8 +4,9 @@
 
 namespace hogwild::sgd {
 
-Quorum::Quorum(std::string name, bool has_vote, const std::vector<RunMember>& members)
-    : name_(std::move(name)), has_vote_(has_vote) {
+Quorum::Quorum(std::string name, bool has_vote, std::uint64_t ballot,
+               const std::vector<RunMember>& members)
+    : name_(std::move(name)), has_vote_(has_vote), ballot_(ballot) {
   for (const RunMember& member : members) {
     if (member.name != name_ && others_.size() + 1 < kMaxRunMembers)
       others_.emplace(member.name, member);
@@ -51,6 +52,20 @@ bool Quorum::try_gain_vote(const Peers& peers) {
 void Quorum::give_up_vote() {
   has_vote_ = may_gain_vote_ = false;
   ++version_;
+}
+
+void Quorum::vote_for(std::uint64_t record) {
+  if (ballot_ == 0) {
+    ballot_ = record;
+    is_ballot_pending_ = true;
+    ++version_;
+  } else if (ballot_ != record && may_gain_vote_) {
+    give_up_vote();
+  }
+}
+
+void Quorum::settle_ballot(bool is_saved) {
+  if (std::exchange(is_ballot_pending_, false) && !is_saved) give_up_vote();
 }
 
 std::vector<RunMember> Quorum::others() const {

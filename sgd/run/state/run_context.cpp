@@ -44,7 +44,8 @@ RunContext::RunContext(LocalMember& local, PreparedRun& run, SnapshotSource sour
       job_key_(compute_job_key(*spec_)),
       replica_(std::move(run.replica)),
       evaluator_(*spec_, now),
-      quorum_(local.options().name, enters_with_vote(local.id(), run.state), run.state.members),
+      quorum_(local.options().name, enters_with_vote(local.id(), run.state), run.state.ballot,
+              run.state.members),
       entered_at_(now),
       created_at_(now - std::chrono::duration_cast<std::chrono::nanoseconds>(
                             std::chrono::duration<double>(run.state.elapsed_s))),
@@ -181,6 +182,11 @@ void RunContext::note_stopped(Instant time) {
 }
 
 // ── Queries ──
+
+bool RunContext::has_final_state() const {
+  return final_record() && final_record()->applied_hash == replica_->applied_hash() &&
+         final_record()->digest == replica_->digest();
+}
 
 bool RunContext::has_indexed_rows() const {
   return !spec_->is_built_from_summaries() ||

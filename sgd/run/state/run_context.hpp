@@ -157,6 +157,8 @@ class RunContext {
   [[nodiscard]] const std::optional<FinalRecord>& final_record() const {
     return lifecycle().final_record();
   }
+  /// Returns true if there is a final record, and the replica has the state that it names.
+  [[nodiscard]] bool has_final_state() const;
   /// Returns a hash of the run's settings and training data. Runs with equal keys train the same
   /// job, so one of them can replace the other.
   [[nodiscard]] std::uint64_t job_key() const { return job_key_; }

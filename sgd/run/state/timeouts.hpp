@@ -126,6 +126,8 @@ inline constexpr std::chrono::seconds kSlowChunkLatency{2};
 /// The leader's wait for all members to stop with the same deltas. It outlasts the detection of a
 /// dead member. Extended.
 inline constexpr std::chrono::seconds kMaxBarrierWait{10};
+/// A member's wait for its disk before it confirms without a vote. The others wait longer for it.
+inline constexpr std::chrono::seconds kMaxBallotWait{10};
 /// The wait for the others to confirm the final state, which may take a snapshot. Extended.
 inline constexpr std::chrono::seconds kMaxConfirmationWait{15};
 /// A confirmed member's wait for a member without a run to join. A short run may end before that

@@ -190,7 +190,7 @@ void AntiEntropy::fall_back_to_snapshot(PeerId source, Instant now, RunOutbox& o
 std::vector<PeerId> AntiEntropy::donors() const {
   const Peers& peers = run_.peers();
   if (run_.final_record()) {
-    if (run_.phase() != Phase::kStopped) return {};
+    if (run_.phase() != Phase::kStopped || run_.has_final_state()) return {};
     return peers.filter_in_run(
         [&](const Peer& peer) { return peer.heartbeat.has_confirmed(run_.final_record()->id()); });
   }

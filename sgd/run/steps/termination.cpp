@@ -4,6 +4,8 @@
 #include <functional>
 #include <utility>
 
+#include "sgd/job/stages/outcome.hpp"
+
 namespace hogwild::sgd {
 
 std::optional<Wait> Termination::on_tick(bool is_fetching, Instant now, RunOutbox& out) {
@@ -212,7 +214,6 @@ void Termination::adopt(const FinalRecord& record, Instant now, RunOutbox& out) 
     abandoned_record_id_ = record.id();
     return;
   }
-  if (run_.phase() == Phase::kConfirmed) run_.quorum().give_up_vote();  // It has been counted.
   run_.lifecycle().adopt_stop(record.stop, now, out);
   run_.lifecycle().adopt_record(record, now);
   run_.evaluator().set_history(record.history, run_.replica().sums().copy_scalars(), now);
@@ -224,12 +225,24 @@ void Termination::confirm_if_equal(Instant now, RunOutbox& out) {
   if (run_.phase() != Phase::kStopped || !run_.final_record()) return;
   const FinalRecord& record = *run_.final_record();
   run_.replica().freeze();
-  if (run_.replica().applied_hash() != record.applied_hash ||
-      run_.replica().digest() != record.digest) {
-    return;  // AntiEntropy fetches the final state.
-  }
+  if (!run_.has_final_state()) return;  // AntiEntropy fetches the final state.
+  if (!try_vote(now)) return;
   run_.replica().block_counts().set_closed_epochs(record.closed_epochs);
   run_.lifecycle().confirm(now, out);
+}
+
+// Returns false while the ballot is on its way to the disk. An incomplete result takes no vote,
+// because a restart may still complete the run.
+bool Termination::try_vote(Instant now) {
+  const FinalRecord& record = *run_.final_record();
+  const RunEnd end{run_.lifecycle().is_interrupted(), record.stop.reason, record.missing_rows()};
+  if (derive_outcome(run_.spec(), record.result, end).is_incomplete()) return true;
+  Quorum& quorum = run_.quorum();
+  if (quorum.ballot() == 0) voted_at_ = now;
+  quorum.vote_for(record.id());
+  if (!run_.local().options().saves_checkpoints || quorum.others().empty()) return true;
+  if (now - voted_at_ >= kMaxBallotWait) quorum.settle_ballot(/*is_saved=*/false);
+  return !quorum.is_ballot_pending();
 }
 
 bool Termination::needs_report_from(const Heartbeat& heartbeat) const {
@@ -246,6 +259,8 @@ bool Termination::needs_report_from(const Heartbeat& heartbeat) const {
 // leader dies before any other member has the state. The remaining members then create a new
 // record.
 Wait Termination::await_final_state(bool is_fetching, Instant now) {
+  if (run_.has_final_state())
+    return {Wait::Reason::kOwnData, "its checkpoint to be written", /*ends_by_itself=*/true};
   const std::uint64_t id = run_.final_record()->id();
   const auto donors = run_.peers().filter_in_run(
       [id](const Peer& peer) { return peer.heartbeat.has_confirmed(id); });

@@ -56,7 +56,8 @@ class Termination {
   /// with more updates wins. Adds HistoryChanged to `out`, and the events of stopping and
   /// confirming if they follow.
   void adopt(const FinalRecord& record, Instant now, RunOutbox& out);
-  /// Enters kConfirmed if this member has stopped, and its state equals that of the final record.
+  /// Enters kConfirmed if this member has stopped, its state equals that of the final record, and
+  /// its vote for that record is saved.
   void confirm_if_equal(Instant now, RunOutbox& out);
   /// Notes which members and shards are present, because they may leave together with this member.
   void on_leave_begun();
@@ -91,6 +92,7 @@ class Termination {
   [[nodiscard]] std::optional<Wait> await_leader(Instant now, RunOutbox& out);
   [[nodiscard]] std::optional<Wait> evaluate_if_due(Instant now, RunOutbox& out);
   [[nodiscard]] std::vector<ShardResult> summarize_shards() const;
+  [[nodiscard]] bool try_vote(Instant now);
   [[nodiscard]] Wait await_final_state(bool is_fetching, Instant now);
   [[nodiscard]] std::optional<Wait> finish_if_confirmed(Instant now, RunOutbox& out);
   [[nodiscard]] std::optional<Wait> find_wait_to_exit(Instant now) const;
@@ -99,6 +101,7 @@ class Termination {
   RowFeeder& feeder_;
   Holdouts holdouts_{run_};
   Confirmation confirmation_;
+  Instant voted_at_{};
   bool is_leading_ = false;  ///< True once this member has taken the task of the final record.
   std::set<OriginId> done_origins_;  ///< The processes that have been seen with a result.
   bool needs_rows_ = true;

@@ -160,6 +160,8 @@ void ScriptRunner::run_node_command(const std::string& verb, const std::string& 
     cluster_.leave(process);
   } else if (verb == "freeze" || verb == "thaw") {
     cluster_.stall(process, verb == "freeze" ? kForever : 0s);
+  } else if (verb == "block-disk") {
+    machine.checkpoint_interval.reset();
   } else if (verb == "wipe") {
     machine.checkpoint.reset();
     machine.saved_peers.clear();
@@ -307,7 +309,12 @@ void ScriptRunner::save_state_if_due(Machine& machine, bool has_just_ended) {
   const bool has_other_members = std::exchange(machine.saved_quorum, quorum) != quorum;
   if (!has_just_ended && !has_other_members && cluster_.now() < machine.next_checkpoint_at) return;
   machine.next_checkpoint_at = cluster_.now() + *machine.checkpoint_interval;
-  if (run.joined()) machine.checkpoint = cluster_.checkpoint(*machine.process);
+  if (run.joined()) {
+    machine.checkpoint = cluster_.checkpoint(*machine.process);
+    cluster_.core(*machine.process)
+        .run()
+        .on_checkpoint_written(machine.checkpoint->state.ballot, /*is_saved=*/true, cluster_.now());
+  }
   if (run.peers().empty()) return;
   machine.saved_peers.clear();
   for (const auto& [id, peer] : run.peers())
