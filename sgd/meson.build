@@ -87,4 +87,4 @@ sgd_control_sources = files(
   'run/steps/first_snapshot.cpp', 'run/steps/holdouts.cpp', 'run/steps/row_feeder.cpp', 'run/steps/stop_rules.cpp',
   'run/steps/job_choice.cpp', 'run/steps/termination.cpp',
   'run/sync/rounds.cpp', 'run/sync/sync_mode.cpp',
-  'sampling/block_sampler.cpp', 'sampling/segment_sampler.cpp')
+  'sampling/block_sampler.cpp', 'sampling/partition_sampler.cpp')

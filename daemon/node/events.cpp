@@ -207,6 +207,12 @@ void Node::handle(const sgd::notice::RunIgnored& notice) {
 }
 
 void Node::handle(const sgd::notice::DataMissing& notice) {
+  const sgd::Run& run = context_.run();
+  if (run.joined() != nullptr && run.joined()->rows_missing() && run.wait()) {
+    return context_.log.warning(
+        "data_missing", {{"reason", "the run is paused, and waits for " + run.wait()->text},
+                         {"hint", "start that node again, or end the run with hogwild stop"}});
+  }
   context_.log.warning(
       "data_missing",
       {{"reason", notice.run == 0 ? "no member has training data"

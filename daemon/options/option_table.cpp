@@ -201,9 +201,9 @@ constexpr OptionSpec kOptions[] = {
      member_target<&Options::http>()},
     {"join", "HOST[:PORT]", kNodeCommand, {}, "none",
      "Join a cluster through this node; any live member works, by its gossip address or its "
-     "http:// address. Retries indefinitely, and resolves the name on each attempt.",
+     "http:// address. Retries until --join-timeout, and resolves the name on each attempt.",
      parsed_target<parse_peer_address, &Options::join>()},
-    {"join-timeout", kTimeValue, kNodeCommand, {}, "no limit",
+    {"join-timeout", kTimeValue, kNodeCommand, {}, "10m, but a spare node waits for a job for ever",
      "Give up any wait for other nodes that has shown no progress for this long. The exit code is "
      "4 before the node is in a run, and 5 afterwards.",
      member_target<&Options::join_timeout>(), ValueRange{0.1, kSecondsPerYear}},

@@ -98,7 +98,7 @@ struct ReportedResult : http::ResultSummary {
   std::optional<std::uint64_t> nonzero_weights;  ///< Empty if no model was written.
   std::optional<double> elapsed_seconds;         ///< Empty if the node left before the end.
   std::optional<std::string> stop_reason;
-  /// How many blocks of rows the finished epochs missed or repeated. Empty with --shard.
+  /// How many blocks of rows the finished epochs missed or repeated.
   std::optional<http::SamplingInfo> sampling;
 };
 BOOST_DESCRIBE_STRUCT(ReportedResult, (),

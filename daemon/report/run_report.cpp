@@ -11,29 +11,25 @@
 namespace hogwild::daemon {
 namespace {
 
-/// Returns a warning that names the shards which missed a part of the run, if there are any.
+/// Returns a warning that names the missing shards, if there are any.
 std::optional<std::string> describe_absent_shards(const sgd::FinalRecord& record) {
   constexpr std::size_t kMaxNames = 5;
   std::vector<std::string> names;
   std::uint64_t rows = 0;
   for (const sgd::ShardResult& shard : record.shards) {
     rows += shard.shard.rows;
-    if (!shard.was_absent() || names.size() > kMaxNames) continue;
+    if (!shard.is_missing || names.size() > kMaxNames) continue;
     const std::string name =
         shard.holder.empty() ? sgd::hex(shard.shard.fingerprint) : shard.holder;
     names.push_back(names.size() == kMaxNames
                         ? "others"
-                        : fmt::format("{} ({:.2f} epochs)", name, shard.epochs()));
+                        : fmt::format("{} ({:.2f} epochs)", name, shard.epochs));
   }
   if (names.empty()) return std::nullopt;
-  const std::string missing = record.missing_rows() == 0
-                                  ? ""
-                                  : fmt::format("{} of the {} training rows are missing, because ",
-                                                record.missing_rows(), rows);
   return fmt::format(
-      "{}the {} of {} {} absent for a part of the run; the model may fit these rows badly", missing,
-      names.size() == 1 ? "shard" : "shards", fmt::join(names, ", "),
-      names.size() == 1 ? "was" : "were");
+      "{} of the {} training rows are missing, because the {} of {} did not return; the run ended "
+      "early",
+      record.missing_rows(), rows, names.size() == 1 ? "shard" : "shards", fmt::join(names, ", "));
 }
 
 /// Returns the contribution of each private shard (--shard) to the run that `record` ends.
@@ -42,7 +38,7 @@ std::vector<http::ShardInfo> list_shards(const sgd::FinalRecord& record) {
   for (const sgd::ShardResult& result : record.shards) {
     shards.push_back({sgd::hex(result.shard.fingerprint),
                       result.holder.empty() ? std::nullopt : std::optional(result.holder),
-                      result.shard.rows, result.epochs(), result.was_absent()});
+                      result.shard.rows, result.epochs, result.is_missing});
   }
   std::ranges::stable_sort(shards, node_name_less,
                            [](const http::ShardInfo& shard) { return shard.node.value_or(""); });

@@ -191,7 +191,7 @@ struct TrainingInfo {
   std::optional<std::uint64_t> round;  ///< The current round of a synchronous run.
   std::optional<double> eta_seconds;   ///< The estimated time until the run reaches a limit.
   std::optional<std::string> stop_reason;
-  std::optional<SamplingInfo> sampling;  ///< Unset with --shard.
+  std::optional<SamplingInfo> sampling;
   /// The fraction of time in which workers wait for the network. Unset in synchronous runs.
   std::optional<double> waiting_ratio;
 };
@@ -270,7 +270,7 @@ struct ShardInfo {
   std::optional<std::string> node;  ///< The last node that had the shard, if it is known.
   std::uint64_t rows = 0;
   double epochs = 0;    ///< The number of passes over the shard's rows.
-  bool absent = false;  ///< True if the shard missed a part of the run.
+  bool absent = false;  ///< True if the run ended for lack of this shard.
 };
 BOOST_DESCRIBE_STRUCT(ShardInfo, (), (fingerprint, node, rows, epochs, absent))
 

@@ -8,6 +8,8 @@ data:
   HOGWILD_MODE: async
   # The run starts when this many pods have joined. You do not need to change it when you scale later.
   HOGWILD_EXPECT: "4"
+  # A pod may be pending for much longer than the default of ten minutes.
+  HOGWILD_JOIN_TIMEOUT: 24h
   HOGWILD_TRAIN: synth:rcv1
   HOGWILD_TEST: synth:rcv1
   # The example is an SVM, trained by SGD alone. Remove both settings for your own data.

@@ -123,28 +123,6 @@ void combine_labels(Summaries parts, DataSummary& all) {
   if (!spreads.empty()) all.residual_spread = find_weighted_median(spreads);
 }
 
-/// Returns true if the values of `shard` are too large to be trained with the step sizes of `run`.
-/// REQUIRES: `shard` has the feature order and the global scale of `run`.
-bool has_oversized_values(const TrainingRows& shard, const RunConstants& run) {
-  // The run's own shards have at most the run's sum of squares, so they are far below the limit.
-  constexpr double kMaxSquaresRatio = 16;
-  double run_mean_square = 0.0;
-  for (const float root : run.preconditioner)
-    run_mean_square += std::pow(static_cast<double>(root), 2);
-  const RowMatrix& rows = shard.matrix();
-  const double scale = std::ldexp(1.0, run.scale_exponent);
-  double squares = 0.0;
-  for (std::size_t row = 0; row < rows.row_count(); ++row) {
-    rows.for_each_nonzero(row, [&](std::uint32_t index, float stored) {
-      double value = static_cast<double>(stored) - scale * run.subtracted_mean(index);
-      if (run.is_standardized()) value *= static_cast<double>(run.feature_scale[index]);
-      squares += value * value;
-    });
-  }
-  const auto count = static_cast<double>(std::max<std::uint64_t>(run.rows, rows.row_count()));
-  return squares > kMaxSquaresRatio * count * std::max(1.0, run_mean_square);
-}
-
 /// Returns the mapping whose "features" are the indices of `from`, and whose indices are those of
 /// `to`. Features that `from` lacks get numbers that it does not use.
 FeatureIndex map_indices(const FeatureIndex& from, const FeatureIndex& to) {
@@ -243,9 +221,7 @@ std::expected<TrainingSet, std::string> remap_shard(const TrainingSet& shard,
                            (run.labels.is_regression() ? "numbers" : "classes") +
                            "; start this node with the run's --loss");
   }
-  const std::string remedy =
-      " did not occur in any shard when the run began; set --expect to the number of shards, or "
-      "declare all features and labels with --features and --labels";
+  const std::string remedy = " did not occur in any shard when the run began";
   TrainingSet set{.feature_index = FeatureIndex::from_features(run.feature_ids),
                   .labels = run.labels,
                   .scale = shard.scale,
@@ -277,11 +253,6 @@ std::expected<TrainingSet, std::string> remap_shard(const TrainingSet& shard,
   RowLabels labels = remap_labels(shard.rows.labels(), shard.labels, run.labels);
   labels.set_mean_weight(run.mean_weight);
   set.rows = TrainingRows(std::move(rows), std::move(labels), set.feature_index.size());
-  if (has_oversized_values(set.rows, run)) {
-    return std::unexpected(
-        "the rows have far larger values than those of the shards with which the run began; "
-        "set --expect to the number of shards");
-  }
   return set;
 }
 

@@ -127,7 +127,7 @@ void code(Codec& codec, DataSummary& summary);
 /// standardized, and the order of the rows is unchanged. The copy is in memory, or on disk if
 /// it exceeds the limit of `spill`.
 ///
-/// Returns an error if the shard has a label or feature that the run lacks, or far larger values.
+/// Returns an error if the shard has a label or feature that the run lacks.
 /// The shards whose summaries were merged into `run` never cause these errors.
 [[nodiscard]] std::expected<TrainingSet, std::string> remap_shard(const TrainingSet& shard,
                                                                   const RunConstants& run,

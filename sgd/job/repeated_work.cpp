@@ -21,7 +21,7 @@ constexpr double kRecoveryShare = 0.2;
 /// Returns the number of extra visits that work stealing may have caused.
 std::uint64_t count_stolen_visits(const RunSpec& spec, const BlockCounts& counts) {
   const RunSettings& settings = spec.settings;
-  if (!is_regression(settings.loss) || settings.is_split || settings.epochs == 0) return 0;
+  if (!is_regression(settings.loss) || settings.divides_rows() || settings.epochs == 0) return 0;
   const double first_epoch = std::max(0.0, settings.epochs - BlockSampler::kStealableEpochs);
   return counts.extra_visits_since(static_cast<std::uint64_t>(first_epoch));
 }

@@ -15,7 +15,7 @@ namespace hogwild::sgd {
 ///
 /// The result is the number of updates that trained a row again within the same epoch, except
 /// through work stealing. If these exceed 3 % of the run, it includes another fifth of the run,
-/// which the merged sides then train together. It is at most `updates`, and 0 with --shard.
+/// which the merged sides then train together. It is at most `updates`.
 /// REQUIRES: `counts` stems from the same deltas as `updates`.
 [[nodiscard]] std::uint64_t estimate_repeated_updates(const RunSpec& spec,
                                                       const BlockCounts& counts,

@@ -11,7 +11,7 @@
 #include "sgd/data/training/training_rows.hpp"
 #include "sgd/learn/solver/problem.hpp"
 #include "sgd/sampling/block_sampler.hpp"
-#include "sgd/sampling/segment_sampler.hpp"
+#include "sgd/sampling/partition_sampler.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -41,9 +41,8 @@ std::vector<Partition> RunSpec::partitions() const {
 }
 
 std::uint64_t RunSpec::block_count() const {
-  if (settings.is_sharded) return 0;
-  return settings.is_split ? SegmentSampler(segment_rows(), true, 0, 0).block_count()
-                           : BlockSampler::count_blocks(trained_rows());
+  return settings.divides_rows() ? PartitionSampler::count_blocks(partitions())
+                                 : BlockSampler::count_blocks(trained_rows());
 }
 
 double RunSpec::max_updates() const {
@@ -56,8 +55,8 @@ double RunSpec::max_updates() const {
 std::size_t RunSpec::max_trainers() const {
   constexpr double kMinUpdatesPerTrainer = 16'000;
   constexpr double kUnlimited = 1e9;
-  const bool is_limited = is_regression(settings.loss) && max_updates() > 0 &&
-                          !settings.is_sharded && !settings.is_split;
+  const bool is_limited =
+      is_regression(settings.loss) && max_updates() > 0 && !settings.divides_rows();
   return static_cast<std::size_t>(
       is_limited ? std::clamp(max_updates() / kMinUpdatesPerTrainer, 1.0, kUnlimited) : kUnlimited);
 }
@@ -175,9 +174,11 @@ std::expected<void, std::string> validate_run_spec(const RunSpec& spec) {
   if (spec.settings.is_split ? spec.settings.is_sharded : spec.constants.text_id != 0) {
     return std::unexpected("the --split setting does not match the run's data");
   }
-  if (spec.settings.is_split && spec.block_count() > BlockCounts::kMaxBlocksPerEpoch) {
-    return std::unexpected("--split: " + std::to_string(spec.constants.rows) +
-                           " rows are too many; the limit is 17 billion");
+  if (spec.settings.is_sharded == spec.constants.shards.empty())
+    return std::unexpected("the --shard setting does not match the run's data");
+  if (spec.settings.divides_rows() && spec.block_count() > BlockCounts::kMaxBlocksPerEpoch) {
+    return std::unexpected(std::to_string(spec.constants.rows) +
+                           " rows are too many to divide; the limit is 17 billion");
   }
   const LabelEncoding& labels = spec.constants.labels;
   const auto valid =

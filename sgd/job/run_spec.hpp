@@ -166,7 +166,7 @@ struct RunSpec {
   /// Returns the row count of each segment, a range of rows that --split assigns to one member.
   [[nodiscard]] std::vector<std::uint64_t> segment_rows() const;
   /// Returns the number of blocks (the runs of consecutive rows that members divide among them) per
-  /// epoch, or 0 with --shard.
+  /// epoch.
   [[nodiscard]] std::uint64_t block_count() const;
   /// Returns the update limit of the run, the lower of --epochs and --updates, or 0 if neither is
   /// set.

@@ -91,6 +91,8 @@ struct RunSettings {
 
   /// Returns true if the run trains in synchronous rounds.
   [[nodiscard]] bool is_sync() const { return mode == "sync"; }
+  /// Returns true if each member trains only on the partitions that it owns.
+  [[nodiscard]] bool divides_rows() const { return is_sharded || is_split; }
   /// Returns true if a limit sets the length of SGD. With --solver auto, --max-time does not: it is
   /// only an upper bound.
   [[nodiscard]] bool has_length() const {

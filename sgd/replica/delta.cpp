@@ -12,12 +12,7 @@ std::expected<DeltaHeader, Rejection> read_header(ByteReader& reader) {
   DeltaHeader header;
   header.run = RunId(reader.u64());
   header.origin = OriginId(reader.u64());
-  const std::uint64_t seq_and_flag = reader.varint();
-  header.seq = seq_and_flag / 2;
-  if (seq_and_flag % 2 == 1) {
-    Codec codec(reader);
-    code(codec, header.shard_work.emplace());
-  }
+  header.seq = reader.varint();
   if (!reader.ok()) return std::unexpected(Rejection::kTruncated);
   if (header.run == 0 || header.origin == 0 || header.seq == 0 || header.seq >= (1ULL << 48U)) {
     return std::unexpected(Rejection::kBadHeader);
@@ -93,17 +88,6 @@ bool is_value_in_range(const SumsLayout& layout, CellDelta entry) {
 
 }  // namespace
 
-void code(Codec& codec, ShardKey& shard) {
-  codec.fixed(shard.fingerprint);
-  codec.counter(shard.rows);
-  codec.check([&] { return shard.rows > 0; });
-}
-
-void code(Codec& codec, ShardWork& work) {
-  code(codec, work.shard);
-  codec.counter(work.updates, work.weighted_updates);
-}
-
 std::size_t encode_delta(const DeltaHeader& header, std::span<const CellDelta> entries,
                          Bytes& out) {
   assert(!entries.empty());
@@ -112,8 +96,7 @@ std::size_t encode_delta(const DeltaHeader& header, std::span<const CellDelta> e
   writer.u8(static_cast<std::uint8_t>(MessageType::kDelta));
   writer.u64(header.run.bits);
   writer.u64(header.origin.bits);
-  writer.varint(2 * header.seq + (header.shard_work ? 1 : 0));
-  if (header.shard_work) encode_into(out, *header.shard_work);
+  writer.varint(header.seq);
   std::uint64_t next = 0;
   std::size_t count = 0;
   while (count < entries.size()) {

@@ -10,23 +10,8 @@
 #include "sgd/base/ids.hpp"
 #include "sgd/learn/rule/shared_sums.hpp"
 #include "sgd/replica/wire.hpp"
-#include "sgd/sampling/partition.hpp"
 
 namespace hogwild::sgd {
-
-/// An amount of training on one private shard.
-struct ShardWork {
-  ShardKey shard;
-  std::uint64_t updates = 0;
-  /// The updates times the weight that their rows had; see WorkerControl::row_weight.
-  std::uint64_t weighted_updates = 0;
-
-  friend bool operator==(const ShardWork&, const ShardWork&) = default;
-};
-
-/// Encodes or decodes a value, depending on the direction of `codec`.
-void code(Codec& codec, ShardKey& shard);
-void code(Codec& codec, ShardWork& work);
 
 /// The header of a delta. A delta is one datagram that says "add these integers to these cells" of
 /// the replicated state. Deltas are self-contained and commute, and each is applied exactly once.
@@ -36,8 +21,7 @@ void code(Codec& codec, ShardWork& work);
 ///     u8       1 (MessageType::kDelta)
 ///     u64      run
 ///     u64      origin
-///     varint   2·seq, plus 1 if a ShardWork follows
-///     …        the ShardWork, if any
+///     varint   seq
 ///     items    in ascending order of cell. `next` is the cell after the previous item, initially
 ///              0. An item has one of two encodings:
 ///              single cell: varint 2·(cell − next + 1), then the value as a zigzag varint
@@ -58,8 +42,6 @@ struct DeltaHeader {
   RunId run = 0;
   OriginId origin = 0;    ///< the process that produced the delta, which may not be its sender
   std::uint64_t seq = 0;  ///< the origin's sequence number for this delta, starting at 1
-  /// With --shard, the first delta of each batch says on which shard the batch was trained.
-  std::optional<ShardWork> shard_work{};
 };
 
 /// The maximum magnitude of a delta entry for the gradient sum of a feature.

@@ -97,13 +97,16 @@ std::optional<SharedSnapshot> Run::try_copy_checkpoint(Instant now) {
   if (!copy) return std::nullopt;
   copy->state.has_vote = run_->quorum().has_vote();
   copy->state.ballot = run_->quorum().ballot();
-  // A restart makes up for an interruption or a skipped step. Any other end is final.
+  // A restart makes up for an interruption, missing rows or a skipped step. Any other end is final.
   if (const auto end = outcome(); end && end->shortfall != Shortfall::kInterrupted &&
+                                  end->shortfall != Shortfall::kRowsMissing &&
                                   end->shortfall != Shortfall::kStepSkipped) {
     copy->state.final_record = final_record();
   }
-  if (stop_order() && stop_order()->reason == StopOrder::kInterrupted)
+  if (stop_order() && (stop_order()->reason == stop_reason::kInterrupted ||
+                       stop_order()->reason == stop_reason::kDataMissing)) {
     copy->state.stop.reset();  // A restart continues the run.
+  }
   return copy;
 }
 
@@ -121,7 +124,7 @@ void Run::set_members(const std::vector<MemberView>& members, Instant now, RunOu
   for (const auto& [id, peer] : change.departed) {
     const std::optional<ShardKey>& shard = peer.heartbeat.shard;
     if (phase() == Phase::kTraining && lifecycle().is_staying() && shard &&
-        peers().is_in_run(peer) && !run_->is_shard_present(*shard)) {
+        peers().is_in_run(peer) && std::ranges::count(run_->find_missing_shards(), *shard) > 0) {
       out.events.push_back(notice::ShardLost{id, shard->rows});
     }
   }
@@ -223,12 +226,12 @@ void Run::on_delta(PeerId from, std::span<const std::byte> payload, Instant now,
 
 void Run::request_stop(std::string reason, Instant now, RunOutbox& out) {
   if (run_->find_wait_for_rows()) run_->termination.give_up_on_rows();
+  if (!run_->find_missing_shards().empty()) reason = stop_reason::kDataMissing;
   run_->request_stop(std::move(reason), now, out);
 }
 
 void Run::leave(Instant now, RunOutbox& out) {
   if (!lifecycle().is_staying()) return;
-  if (run_) run_->termination.on_leave_begun();
   local_.lifecycle().begin_leave(now, out);
 }
 
@@ -267,6 +270,7 @@ std::optional<Wait> Run::tick_run(Instant now, RunOutbox& out) {
 void Run::on_tick(Instant now, RunOutbox& out) {
   TickSchedule& ticks = local_.ticks();
   ticks.clear_deadline();
+  is_paused_ = false;
   auto wait = run_ ? std::nullopt : start_run_if_due(now, out);
   complete_leave_if_due(now, out);
   if (lifecycle().presence() == Lifecycle::Presence::kGone) return;

@@ -141,7 +141,7 @@ class Run {
   /// Handles the result of an Evaluate command. Reports for outdated requests are ignored.
   void on_evaluated(const EvaluationReport& report, Instant now, RunOutbox& out);
   /// Orders all members to stop training and finish the run. `reason` is a short name for the
-  /// cause. If no member has training rows, the run then ends as incomplete. REQUIRES: joined().
+  /// cause. If a partition has no reader, the run then ends as incomplete. REQUIRES: joined().
   void request_stop(std::string reason, Instant now, RunOutbox& out);
   /// Reports that this node is getting on with a long task, such as loading or finishing. Call it
   /// about once per second then, so that the members that wait for it do not give up.
@@ -177,7 +177,7 @@ class Run {
   [[nodiscard]] bool is_training() const { return lifecycle().has_workers(); }
   /// Returns true while other threads train, evaluate or prepare a state for this member.
   [[nodiscard]] bool has_background_work() const {
-    return is_training() || input_jobs_ > 0 || (run_ && run_->is_evaluating());
+    return (is_training() && !is_paused_) || input_jobs_ > 0 || (run_ && run_->is_evaluating());
   }
   /// Returns true if the other members no longer need this member, after leave().
   [[nodiscard]] bool has_left() const { return lifecycle().has_left(); }
@@ -349,6 +349,7 @@ class Run {
   bool has_overflowed_ = false;     ///< True if the workers have failed, so the model is worthless.
   std::uint64_t progress_ = 0;      ///< See Heartbeat::progress.
   std::uint64_t last_updates_ = 0;  ///< The run's updates, which changed at `last_update_at_`.
+  bool is_paused_ = false;          ///< True if training waited for a reader at the last tick.
   Instant last_update_at_{};
   Instant last_tick_at_;
   Instant next_cleanup_at_;

@@ -16,6 +16,9 @@ void Run::note_progress(Instant now) {
 
 // The donors of a transfer train in the meantime, which does not help this member.
 void Run::note_progress_of(const Peer& peer, const Heartbeat& heartbeat, Instant now) {
+  // A node that is refused and restarted again and again must not prolong a pause for ever.
+  const auto timeout = options().join_timeout;
+  if (is_paused_ && timeout && peer.joined_at > local_.waits().since() + *timeout) return;
   const bool is_foreign = run_ && heartbeat.run != 0 && heartbeat.run != run_->spec().id;
   if (peer.has_heartbeat && heartbeat.progress > peer.heartbeat.progress && !is_foreign &&
       !local_.waits().is_waiting_for(Wait::Reason::kTransfer)) {
@@ -25,7 +28,12 @@ void Run::note_progress_of(const Peer& peer, const Heartbeat& heartbeat, Instant
 
 std::optional<Wait> Run::find_training_wait(Instant now) {
   if (std::exchange(last_updates_, run_->updates()) != run_->updates()) last_update_at_ = now;
-  if (auto wait = run_->find_wait_for_rows()) return wait;
+  if (auto wait = run_->find_wait_for_partitions()) {
+    is_paused_ = true;
+    last_update_at_ = now;
+    run_->discount_pause(now - last_tick_at_, now);
+    return wait;
+  }
   const auto has_train = [](const Peer& peer) { return peer.heartbeat.has_train; };
   if (fetcher_.is_fetching(TransferKind::kTrain))
     return peers().wait_for_transfer("the rows of the run", peers().filter_in_run(has_train));
@@ -49,7 +57,6 @@ void Run::set_wait(std::optional<Wait> wait, Instant now, RunOutbox& out) {
   waits.set(lifecycle().is_staying() ? std::move(wait) : std::nullopt, now);
 
   if (waits.is_waiting_for(Wait::Reason::kTrainingRows)) {
-    if (phase() == Phase::kTraining) run_->discount_pause(now - previous_tick, now);
     const Instant warning_at = waits.since() + kMissingDataWarningDelay;
     if (now < warning_at) {
       local_.ticks().wake_at(warning_at);
@@ -58,8 +65,14 @@ void Run::set_wait(std::optional<Wait> wait, Instant now, RunOutbox& out) {
     }
   }
 
+  if (!run_ && options().waits_for_job) return waits.note_progress(now);
   if (!waits.current() || waits.current()->ends_by_itself) return;
   if (now < waits.deadline()) return local_.ticks().wake_at(waits.deadline());
+  // A member with rows cannot leave the wait to others, because its own rows would be missing next.
+  if (is_paused_ && run_->can_train()) {
+    waits.note_progress(now);
+    return request_stop(std::string(stop_reason::kDataMissing), now, out);
+  }
   out.events.push_back(
       command::LeaveTimedOut{"--join-timeout has passed in the wait for " + waits.current()->text});
   leave(now, out);

@@ -7,8 +7,8 @@
 // 64 to 256 consecutive rows of the shuffled training set.
 //
 //   BlockSampler    the default, where every member has all rows; fast members cover for slow ones
-//   SegmentSampler  for --split, where each member reads only the segments of the data that it owns
-//   BlockCounts     how often the cluster has trained on each block in recent epochs
+//   PartitionSampler  for --split, where each member reads only the segments of the data that it
+//   owns BlockCounts     how often the cluster has trained on each block in recent epochs
 //
 // The caller (RowFeeder on a node) takes row ranges from a sampler's next() and queues them for the
 // workers. It adds the blocks from take_finished() to the node's next delta. Every replica applies

@@ -4,6 +4,8 @@
 #include <cstdint>
 #include <optional>
 
+#include "sgd/base/codec.hpp"
+
 namespace hogwild::sgd {
 
 /// Identifies a private shard of training rows (--shard) by its content.
@@ -13,6 +15,13 @@ struct ShardKey {
 
   friend auto operator<=>(const ShardKey&, const ShardKey&) = default;
 };
+
+/// Encodes or decodes `shard`, depending on the direction of `codec`.
+inline void code(Codec& codec, ShardKey& shard) {
+  codec.fixed(shard.fingerprint);
+  codec.counter(shard.rows);
+  codec.check([&] { return shard.rows > 0; });
+}
 
 /// A fixed set of training rows that one member works on at a time: a shard, a segment of text, or
 /// a range of rows that all members have. The members that have these rows are its *readers*.

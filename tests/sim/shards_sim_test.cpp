@@ -42,29 +42,49 @@ sgd::ShardResult find_result(SimCluster& cluster, std::size_t node, std::size_t 
 
 }  // namespace
 
-BOOST_AUTO_TEST_CASE(the_result_has_the_epochs_of_each_shard) {
-  SimOptions options = three_shards(6);
-  options.slow_nodes = 1;
-  in_both_modes(options, [](SimCluster& cluster) {
-    require_consistent_result(cluster, 60s);
-    BOOST_TEST(cluster.run(0).final_record()->missing_rows() == 0U);
-    for (const std::size_t node : cluster.up_nodes()) {
-      const sgd::ShardResult result = find_result(cluster, 0, node);
-      BOOST_TEST(result.updates == cluster.trained_updates(node));
-      BOOST_TEST(!result.was_absent());
+BOOST_AUTO_TEST_CASE(
+    shards_of_any_size_and_speed_advance_together_and_train_each_row_once_per_epoch) {
+  constexpr std::array<std::uint64_t, 3> kRows{8'000, 30'000, 5};
+  for (const auto& [is_sync, round_updates] : {std::pair(false, 0U), {true, 0U}, {true, 50U}}) {
+    SimOptions options = three_shards(3);
+    options.is_sync = is_sync;
+    options.round_updates = round_updates;
+    SimCluster cluster(options);
+    for (const std::uint64_t rows : kRows) {
+      cluster.options().rows = rows;
+      cluster.size() == 0 ? cluster.start({}) : cluster.start({0});
     }
-  });
+    const auto epochs = [&](std::size_t node) {
+      return static_cast<double>(cluster.trained_updates(node)) / static_cast<double>(kRows[node]);
+    };
+    double max_gap = 0;
+    require_within(cluster, 60s, [&] {
+      max_gap = std::max(max_gap, std::abs(epochs(0) - epochs(1)));
+      return cluster.all_done();
+    });
+    BOOST_TEST(max_gap < 0.06);
+    for (const std::size_t node : cluster.up_nodes()) {
+      BOOST_TEST(cluster.node(node).row_counts == std::vector<std::uint32_t>(kRows[node], 3));
+      BOOST_TEST(find_result(cluster, 0, node).epochs == 3);
+    }
+  }
 }
 
-BOOST_AUTO_TEST_CASE(the_rows_of_a_shard_that_is_gone_are_missing) {
+BOOST_AUTO_TEST_CASE(a_shard_that_is_gone_pauses_the_run_and_is_missing_if_the_user_stops_it) {
   for (const bool is_graceful : {false, true}) {
     in_both_modes(three_shards(10), [&](SimCluster& cluster) {
       cluster.run_for(1s);
       is_graceful ? cluster.leave(2) : cluster.crash(2);
+      cluster.run_for(10s);
+      const std::uint64_t updates = cluster.applied_updates(0);
+      cluster.run_for(60s);
+      BOOST_TEST(cluster.applied_updates(0) == updates);
+      BOOST_TEST(cluster.events<notice::ShardLost>().at(0).rows == kShardRows);
+      cluster.request_stop(0);
       require_consistent_result(cluster, 60s);
       BOOST_TEST(cluster.run(0).final_record()->missing_rows() == kShardRows);
-      BOOST_TEST(find_result(cluster, 0, 2).was_absent());
-      BOOST_TEST(!find_result(cluster, 0, 1).was_absent());
+      BOOST_TEST(find_result(cluster, 0, 2).is_missing);
+      BOOST_TEST(!find_result(cluster, 0, 1).is_missing);
     });
   }
 }
@@ -80,7 +100,7 @@ BOOST_AUTO_TEST_CASE(a_restarted_node_takes_over_its_shard) {
       const sgd::FinalRecord& record = *cluster.run(0).final_record();
       BOOST_TEST(record.shards.size() == 3U);
       BOOST_TEST(record.missing_rows() == 0U);
-      BOOST_TEST(find_result(cluster, 0, successor).updates > cluster.trained_updates(successor));
+      BOOST_TEST(find_result(cluster, 0, successor).epochs == 20);
     });
   }
 }
@@ -157,7 +177,12 @@ BOOST_AUTO_TEST_CASE(every_seed_accounts_for_every_shard) {
       require_within(cluster, 20s, [&] { return !cluster.is_up(victim); });
       cluster.run_for(milliseconds(random() % 2'000));
       const bool is_restarted = random() % 2 == 0;
-      if (is_restarted) start_with_shard_of(cluster, victim, cluster.up_nodes());
+      if (is_restarted) {
+        start_with_shard_of(cluster, victim, cluster.up_nodes());
+      } else {
+        cluster.run_for(30s);
+        cluster.request_stop(cluster.up_nodes().front());
+      }
       require_consistent_result(cluster, 180s);
       const sgd::FinalRecord& record = *cluster.run(cluster.up_nodes().front()).final_record();
       BOOST_TEST(record.shards.size() == shards);

@@ -64,40 +64,16 @@ BOOST_AUTO_TEST_CASE(a_joiner_takes_its_share_within_the_epoch) {
 BOOST_AUTO_TEST_CASE(others_train_on_the_share_of_a_node_whose_workers_hang) {
   StartedCluster cluster({.epochs = 1, .expect = 2, .is_split = true});
   cluster.node(1).speed = 0;
-  require_consistent_result(cluster, sgd::SegmentSampler::kStallTimeout + 5s);
+  require_consistent_result(cluster, sgd::PartitionSampler::kStallTimeout + 5s);
   BOOST_TEST(rows_read(cluster, 0) == 20'000U);
 }
 
-// Each node trains only on its own shard, and the rows of a lost shard are reported as missing.
-BOOST_AUTO_TEST_CASE(shards_form_one_run_that_survives_the_loss_of_a_shard) {
-  in_both_modes(
-      {.seed = 29,
-       .drop = 0.1,
-       .rows = 10'000,
-       .features = 301,
-       .epochs = 4,
-       .expect = 3,
-       .is_sharded = true},
-      [](SimCluster& cluster) {
-        const std::size_t follower = cluster.start({0}, /*has_data=*/false);
-        require_within(cluster, 10s, [&] {
-          return cluster.run(0).spec() != nullptr && cluster.run(0).joined()->rows_missing() == 0U;
-        });
-        // The run describes the union of the shards, whichever node created it.
-        BOOST_TEST(cluster.run(0).spec()->constants.rows == 30'000U);
-        BOOST_TEST(cluster.run(0).spec()->constants.preconditioner.size() == 301U);
-        cluster.run_for(300ms);
-        cluster.crash(2);
-        require_within(cluster, 10s,
-                       [&] { return cluster.run(1).joined()->rows_missing() == 10'000U; });
-        require_consistent_result(cluster, 60s);
-        BOOST_TEST(cluster.events<notice::ShardLost>().at(0).rows == 10'000U);
-        BOOST_TEST(cluster.trained_updates(follower) == 0U);
-        BOOST_TEST(cluster.applied_updates(0) >= 120'000U);
-        // The survivors make extra passes over their shards, because the third shard is missing.
-        for (const std::size_t node : {0U, 1U}) BOOST_TEST(cluster.trained_updates(node) > 40'000U);
-        for (const std::uint32_t count : cluster.row_counts()) BOOST_TEST(count >= 4U);
-      });
+BOOST_AUTO_TEST_CASE(the_end_of_an_epoch_does_not_wait_for_a_full_broadcast_interval) {
+  StartedCluster cluster(
+      {.epochs = 3, .expect = 2, .is_split = true, .configure = [](sgd::RunSettings& settings) {
+         settings.broadcast_interval = {true, 7'000};
+       }});
+  require_consistent_result(cluster, 10s);
 }
 
 BOOST_AUTO_TEST_CASE(no_shard_trains_while_others_still_lay_out_their_rows) {
@@ -105,7 +81,7 @@ BOOST_AUTO_TEST_CASE(no_shard_trains_while_others_still_lay_out_their_rows) {
                 [](SimCluster& cluster) {
                   require_consistent_result(cluster, 40s);
                   for (const std::size_t node : cluster.up_nodes())
-                    BOOST_TEST(cluster.trained_updates(node) > 6'000U);
+                    BOOST_TEST(cluster.trained_updates(node) == 8'000U);
                   BOOST_TEST(cluster.run(0).final_record()->missing_rows() == 0U);
                 });
 }

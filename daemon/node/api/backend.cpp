@@ -282,9 +282,9 @@ http::ApiResult<void> NodeBackend::request_stop(std::string_view reason) {
     return api_error(ApiError::kConflict, "this node is leaving; ask another node");
   static_assert(http::kMaxStopReasonBytes <= sgd::StopOrder::kMaxReasonBytes);
   // These reasons decide the outcome, which a user's words must not do.
-  const bool is_reserved = reason == sgd::stop_reason::kOverflow ||
-                           reason == sgd::stop_reason::kInterrupted ||
-                           reason == sgd::stop_reason::kMaxTime;
+  const bool is_reserved =
+      reason == sgd::stop_reason::kOverflow || reason == sgd::stop_reason::kInterrupted ||
+      reason == sgd::stop_reason::kMaxTime || reason == sgd::stop_reason::kDataMissing;
   context_.call_run(&sgd::Run::request_stop,
                     std::string(is_reserved ? "requested: " : "").append(reason));
   return {};

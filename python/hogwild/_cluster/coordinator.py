@@ -18,9 +18,6 @@ logger = logging.getLogger("hogwild")
 
 # Runs that are abandoned for a repeated task do not count, because the engine limits its repetitions.
 MAX_FAILED_RUNS = 5
-# The work that a lost shard misses acts like a penalty that is stronger by the same share. This much changes the log
-# loss by well under 1 %.
-MAX_MISSED_SHARE = 0.02
 # The user hears of a missing shard after this time.
 _NOTICE_AFTER_S = 10
 # Two tasks send the model, so that the fit does not depend on one worker at its very end.
@@ -164,12 +161,8 @@ class Coordinator:
         return task
 
     def _can_run_continue(self) -> bool:
-        """Return True if the run can still give a good model after the loss of a node."""
-        nodes = self._list_nodes()
-        if any(node.has_model for node in nodes):
-            return True
-        # If the shards differ in their labels, even a short absence leaves its mark on the model.
-        return not self.plan.has_uneven_labels and any(node.has_entered_run for node in nodes)
+        """Return True if a node still holds the state of the run, which pauses until all shards are back."""
+        return any(node.has_model or node.has_entered_run for node in self._list_nodes())
 
     def _handle_event(self, shard: int, task: _Task, event: messages.Event) -> None:
         match event:
@@ -195,16 +188,14 @@ class Coordinator:
                 self.model = event
 
     def _handle_exit(self, shard: int, node: _Node, exited: Exited) -> None:
-        has_lost_node = any(other.is_late for other in self._list_nodes())
-        lacks_rows = exited.lacks_rows or (has_lost_node and exited.missed_share > MAX_MISSED_SHARE)
-        if exited.error is None and not lacks_rows:
+        if exited.error is None:
             node.has_model = True
         elif any(other.has_model for other in self._list_nodes()):
             pass
         elif exited.was_killed:
             self._fail_run(f"the node of shard {shard + 1} was killed, possibly for lack of memory")
-        elif lacks_rows:  # such a model may also count as diverged
-            self._fail_run("a shard missed too much of the run")
+        elif exited.has_timed_out:  # its task may still be computing its rows
+            self._fail_run("a shard did not return in time")
         elif node.is_late:  # the engine may have computed other rows this time
             self._fail_run(f"shard {shard + 1} could not join the run again")
         else:

@@ -59,17 +59,7 @@ class Exited:
     run: int
     error: Exception | None = None
     was_killed: bool = False  # by a signal
-    lacks_rows: bool = False  # a shard had too little influence on the model
-    missed_share: float = 0.0  # the mean over all rows of the share of the rounds that their shard missed
-
-
-def compute_missed_share(shards: list[dict]) -> float:
-    """Return `Exited.missed_share` for the shards of a report. All nodes of a round make equally many updates."""
-    rows = [shard["rows"] for shard in shards]
-    updates = [shard["rows"] * shard["epochs"] for shard in shards]
-    if not any(updates):
-        return 0.0
-    return 1 - sum(count * done for count, done in zip(rows, updates)) / (sum(rows) * max(updates))
+    has_timed_out: bool = False  # the run has waited too long for a shard
 
 
 @dataclass(frozen=True)

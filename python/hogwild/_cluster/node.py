@@ -119,15 +119,11 @@ class Node:
                 self._problems.append(event["reason"])
 
     def _describe_exit(self, exit_code: int) -> messages.Exited:
-        path = self._directory / "report.json"
-        result = (json.loads(path.read_bytes()).get("result") if path.exists() else None) or {}
-        shards = result.get("shards") or []
         return messages.Exited(
             self._run,
             error=self._make_error(exit_code),
             was_killed=exit_code < 0 or exit_code in _SIGNAL_EXIT_CODES,
-            lacks_rows=exit_code == _INCOMPLETE_EXIT_CODE or any(shard["absent"] for shard in shards),
-            missed_share=messages.compute_missed_share(shards),
+            has_timed_out=exit_code == _INCOMPLETE_EXIT_CODE,
         )
 
     def _make_error(self, exit_code: int) -> Exception | None:

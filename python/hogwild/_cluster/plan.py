@@ -49,8 +49,6 @@ class Plan:
         Names of the features that occur in the sample. Nodes with --shard keep no names.
     n_features : int
         Number of columns of X.
-    has_uneven_labels : bool
-        Whether the shards differ clearly in their labels, as after sorting by them.
     """
 
     options: list[str]
@@ -59,7 +57,6 @@ class Plan:
     recipe: Recipe | None
     feature_names: dict[int, str] = field(repr=False)
     n_features: int
-    has_uneven_labels: bool
 
 
 def make_plan(estimator: Any, label_name: str, summaries: list[ShardSummary]) -> Plan:
@@ -100,7 +97,7 @@ def make_plan(estimator: Any, label_name: str, summaries: list[ShardSummary]) ->
         f"--join-timeout={math.ceil(estimator.timeout) + _NODE_TIMEOUT_MARGIN_S}s",
     ]
     key = base64.b64encode(secrets.token_bytes(32)) + b"\n"
-    return Plan(options, key, encoding, recipe, feature_names, widths[0], has_uneven_labels)
+    return Plan(options, key, encoding, recipe, feature_names, widths[0])
 
 
 def _are_classes_uneven(totals: np.ndarray) -> bool:
@@ -123,10 +120,7 @@ def _choose_epochs(estimator: Any, summaries: list[ShardSummary], encoding: Clas
     outputs = len(encoding.classes) if encoding and len(encoding.classes) > 2 else 1
     work_per_epoch = max(1, outputs * sum(summary.n_values for summary in summaries))
     default = min(max(round(_WORK_BUDGET / work_per_epoch), _MIN_EPOCHS), _MAX_EPOCHS)
-    epochs = _options.resolve_epochs(estimator, default)
-    # All nodes train on equally many rows. The node with the largest shard must get through it at least once.
-    rows = [summary.n_rows for summary in summaries]
-    return float(max(epochs, min(epochs, 1) * max(rows) * len(rows) / sum(rows)))
+    return float(_options.resolve_epochs(estimator, default))
 
 
 def _pool_samples(summaries: list[ShardSummary], encoding: ClassEncoding | None, label_name: str) -> Rows:

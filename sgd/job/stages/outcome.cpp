@@ -28,7 +28,8 @@ std::optional<Shortfall> find_shortfall(const RunSpec& spec, const EvaluationRep
   if (end.is_interrupted) return Shortfall::kInterrupted;
   if (result.has_diverged) return Shortfall::kDiverged;
   if (end.stop_reason == stop_reason::kOverflow) return Shortfall::kOverflowed;
-  if (end.missing_rows > 0) return Shortfall::kRowsMissing;
+  if (end.missing_rows > 0 || end.stop_reason == stop_reason::kDataMissing)
+    return Shortfall::kRowsMissing;
   if (!has_all_steps(spec, result, end.stop_reason) ||
       has_lost_stop_rule(spec.settings, result, end.stop_reason))
     return Shortfall::kStepSkipped;

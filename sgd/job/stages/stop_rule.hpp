@@ -19,6 +19,8 @@ inline constexpr std::string_view kMinLoss = "min_loss";
 inline constexpr std::string_view kEarlyStopping = "early_stopping";
 inline constexpr std::string_view kOverflow = "overflow";
 inline constexpr std::string_view kInterrupted = "interrupted";
+/// The run was paused for a partition without a reader, and has given up.
+inline constexpr std::string_view kDataMissing = "data_missing";
 }  // namespace stop_reason
 
 /// How far the training of a job has come.

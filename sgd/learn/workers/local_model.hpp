@@ -16,8 +16,7 @@ namespace hogwild::sgd {
 /// that it trains on next (docs/algorithm.md, "The worker").
 struct ExchangeFactors {
   /// The look-ahead, which multiplies this worker's unmerged gradients to stand in for the other
-  /// workers. It is divided by WorkerControl::row_weight, so that an exchange merges the gradients
-  /// with that weight.
+  /// workers.
   float lookahead = 1.0F;
   /// The factor of the node's unpublished gradients, which stands in for those of the other nodes.
   /// It is 0 in synchronous rounds.

@@ -203,18 +203,17 @@ void Worker::exchange(ExchangeScope scope) {
 }
 
 void Worker::merge_scalars() {
-  const double row_weight = params_.lookahead / static_cast<double>(factors_.lookahead);
   nonzeros_.fetch_add(stats_.nonzeros, std::memory_order_relaxed);
   context_.pending.add_scalar(SumsLayout::kUpdatesCell, static_cast<std::int64_t>(stats_.updates));
   discount_remainder_ += static_cast<double>(stats_.updates) - stats_.weight;
   merge_scalar(SumsLayout::kDiscountCell, kDiscountUnit, discount_remainder_);
   for (std::uint32_t c = 0; c < remainders_.size(); ++c) {
     Remainders& remainder = remainders_[c];
-    remainder.loss += std::min(row_weight * stats_.loss[c], kMaxWindowLoss);
-    remainder.errors += row_weight * static_cast<double>(stats_.errors[c]);
+    remainder.loss += std::min(stats_.loss[c], kMaxWindowLoss);
+    remainder.errors += static_cast<double>(stats_.errors[c]);
     merge_scalar(SumsLayout::loss_cell(c), kLossUnit, remainder.loss);
     merge_scalar(SumsLayout::errors_cell(c), 1.0, remainder.errors);
-    merge_norm_and_bias(c, row_weight * stats_.squared_gradients[c] / design_effect_);
+    merge_norm_and_bias(c, stats_.squared_gradients[c] / design_effect_);
   }
   clear_stats();
 }
@@ -287,15 +286,10 @@ float Worker::bias_step(double gradient_norm) const {
 
 void Worker::open_window() {
   const float lookahead = context_.control.lookahead.load(std::memory_order_relaxed);
-  const float row_weight = context_.control.row_weight.load(std::memory_order_relaxed);
   const float cluster_lookahead = context_.barrier == nullptr ? lookahead : 0.0F;
-  // The local model must weight a row at least as much as the published sums will.
-  const float effective_lookahead = std::max(lookahead, row_weight);
-  factors_.cluster_lookahead =
-      context_.barrier == nullptr ? effective_lookahead / row_weight : 0.0F;
-  factors_.lookahead = effective_lookahead * static_cast<float>(context_.workers) / row_weight;
-  params_.lookahead =
-      static_cast<double>(effective_lookahead * static_cast<float>(context_.workers));
+  factors_.cluster_lookahead = cluster_lookahead;
+  factors_.lookahead = lookahead * static_cast<float>(context_.workers);
+  params_.lookahead = static_cast<double>(factors_.lookahead);
   const double updates =
       std::max(0.0, estimate_scalar(SumsLayout::kUpdatesCell, cluster_lookahead));
   const double weighted_updates =

@@ -16,9 +16,6 @@ struct WorkerControl {
   /// training rate of the whole cluster divided by that of this node, or 1 for a single node. The
   /// network thread writes it.
   std::atomic<float> lookahead{1.0F};
-  /// The factor by which this node multiplies its gradients. With --shard, it compensates for
-  /// shards whose rows are visited more or less often than average. The network thread writes it.
-  std::atomic<float> row_weight{1.0F};
   /// The number of the cluster's updates that repeated other updates, for example during a network
   /// partition. They do not advance the decay at the end of the run. The network thread writes it
   /// as soon as it has applied deltas, because a value that is too low gives rows too little

@@ -188,7 +188,7 @@ AsyncMode::FeedResult AsyncMode::fill_queue(RowQueue& queue, Instant now) {
   if (feeder_.is_waiting_to_meet_members(now)) return FeedResult::kPartial;
   const std::vector<PeerId> ids = feeder_.trainers(now);
   trainer_count_ = ids.size();
-  if (std::ranges::count(ids, run_.local().id()) == 0 || feeder_.is_waiting_for_shards(now))
+  if (std::ranges::count(ids, run_.local().id()) == 0 || run_.find_wait_for_partitions())
     return FeedResult::kPartial;
   if (trainer_count_ > 1 && feeder_.must_catch_up(trainer_count_ * max_rows_in_flight())) {
     drain_queue(queue);
@@ -221,9 +221,11 @@ AsyncMode::FeedResult AsyncMode::fill_queue(RowQueue& queue, Instant now) {
   const auto must_wait = [&] {
     return in_flight() + block_rows > max_in_flight || updates_left() <= 0;
   };
+  bool awaits_owners = false;  // They may in turn wait for the unpublished work of this member.
   while (!must_wait() && queue.pushed() - queue.popped() < max_ranges &&
          feeder_.tokens() >= block_rows) {
     const auto range = feeder_.next_block();
+    awaits_owners = !range && run_.spec().settings.divides_rows();
     if (!range) break;
     const bool is_pushed = queue.push(*range);
     assert(is_pushed);
@@ -232,7 +234,7 @@ AsyncMode::FeedResult AsyncMode::fill_queue(RowQueue& queue, Instant now) {
     assert(in_flight() <= max_in_flight);
   }
   queued_blocks_ = queue.pushed() - queue.popped();
-  if (must_wait()) return FeedResult::kBlocked;
+  if (must_wait() || awaits_owners) return FeedResult::kBlocked;
   return queued_blocks_ >= max_ranges ? FeedResult::kFull : FeedResult::kPartial;
 }
 

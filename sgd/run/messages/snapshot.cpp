@@ -35,12 +35,8 @@ std::uint64_t FinalRecord::id() const {
 
 std::uint64_t FinalRecord::missing_rows() const {
   std::uint64_t rows = 0;
-  for (const ShardResult& shard : shards) rows += shard.missing_rows;
+  for (const ShardResult& shard : shards) rows += shard.is_missing ? shard.shard.rows : 0;
   return rows;
-}
-
-bool FinalRecord::has_shard(const ShardKey& shard) const {
-  return std::ranges::find(shards, shard, &ShardResult::shard) != shards.end();
 }
 
 // These functions are static, because Codec would not find them in an unnamed namespace.
@@ -116,9 +112,9 @@ void code(Codec& codec, EvaluationReport& result, const RunSpec& spec) {
 static void code(Codec& codec, ShardResult& result) {
   code(codec, result.shard);
   codec.array(result.holder, kMaxMemberNameBytes);
-  codec.counter(result.updates, result.missing_rows);
-  codec.fixed(result.presence);
-  codec.check([&] { return std::isfinite(result.presence); });
+  codec.fixed(result.epochs);
+  codec.flags(result.is_missing);
+  codec.check([&] { return std::isfinite(result.epochs); });
 }
 
 static void code(Codec& codec, RunMember& member) {
@@ -134,7 +130,7 @@ static void code(Codec& codec, FinalRecord& record, const RunSpec& spec) {
   code(codec, record.result, spec);
   codec.list(record.history, kMaxHistoryPoints);
   codec.counter(record.closed_epochs);
-  codec.list(record.shards, Replica::kMaxShards);
+  codec.list(record.shards, kMaxInitialMembers);
   codec.check([&] { return record.run == spec.id && !record.history.empty(); });
 }
 
@@ -151,7 +147,6 @@ static void code(Codec& codec, ReplicaSnapshot& replica, const RunSpec& spec) {
   codec.list(replica.version_vector, ByteReader::kMaxCounter, SeqWindow::kSize);
   codec.list(replica.retired, ByteReader::kMaxCounter, SeqWindow::kSize);
   code(codec, replica.block_counts);
-  codec.list(replica.shard_work, Replica::kMaxShards);
   codec.check([&] {
     const std::uint64_t blocks = replica.block_counts.blocks_per_epoch();
     return blocks == 0 || blocks == spec.block_count();

@@ -25,23 +25,9 @@ using RunResult = EvaluationReport;
 /// How much one private shard (--shard) has contributed to a run.
 struct ShardResult {
   ShardKey shard;
-  std::string holder;         ///< The name of the last node that had the shard; empty if unknown.
-  std::uint64_t updates = 0;  ///< How many of its rows were trained on, counting repeats.
-  /// The shard's weight in the model, relative to its share of the rows. It is about 1 if the shard
-  /// was present during the whole run.
-  double presence = 0;
-  /// The rows that count as missing: all of them if the shard was gone at the end, and otherwise
-  /// those that its absence kept from being trained on at all.
-  std::uint64_t missing_rows = 0;
-
-  /// A lower presence means that the shard was absent. Changing speeds cause smaller deviations.
-  static constexpr double kMinPresence = 0.8;
-  /// Returns true if the model may fit the shard badly, because it missed a part of the run.
-  [[nodiscard]] bool was_absent() const { return missing_rows > 0 || presence < kMinPresence; }
-  /// Returns the number of passes over the shard.
-  [[nodiscard]] double epochs() const {
-    return static_cast<double>(updates) / static_cast<double>(shard.rows);
-  }
+  std::string holder;       ///< The name of the last node that had the shard; empty if unknown.
+  double epochs = 0;        ///< The number of passes over its rows.
+  bool is_missing = false;  ///< True if the run has ended for lack of this shard.
 };
 
 /// The agreed outcome of a run. It identifies the final state and holds the metrics of the final
@@ -60,10 +46,8 @@ struct FinalRecord {
   std::uint64_t closed_epochs = 0;
   std::vector<ShardResult> shards{};  ///< Empty unless the run uses --shard.
 
-  /// Returns the number of training rows that are missing from the model; see ShardResult.
+  /// Returns the number of training rows in the missing shards.
   [[nodiscard]] std::uint64_t missing_rows() const;
-  /// Returns true if `shard` took part in the run.
-  [[nodiscard]] bool has_shard(const ShardKey& shard) const;
   /// Returns a nonzero hash that identifies this record in heartbeats.
   [[nodiscard]] std::uint64_t id() const;
   /// Returns true if another final record of the same run wins over this record. The record with

@@ -46,6 +46,7 @@ struct RunOptions {
   bool keeps_serving = false;  ///< True if this member stays after the run (--on-finish serve).
   RunId replaced_run = 0;      ///< The finished run that this node has left for the next job, or 0.
   bool saves_checkpoints = false;  ///< True if this member has --state.
+  bool waits_for_job = false;      ///< True if `join_timeout` applies only in a run.
 
   /// Returns true if this member is meant to train on rows of its own.
   [[nodiscard]] bool brings_rows() const { return is_trainer && names_training_data; }

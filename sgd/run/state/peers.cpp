@@ -118,7 +118,7 @@ bool Peers::record_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant no
   peer.heartbeat = heartbeat;
   peer.heartbeat.version_vector.clear();
   peer.heartbeat.recent_rows.clear();
-  if (heartbeat.shard && shard_holders_.size() < Replica::kMaxShards)
+  if (heartbeat.shard && shard_holders_.size() < kMaxRunMembers)
     shard_holders_[*heartbeat.shard] = peer.name;
   return true;
 }

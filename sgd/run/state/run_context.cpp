@@ -2,10 +2,12 @@
 
 #include <algorithm>
 #include <cassert>
+#include <iterator>
 #include <limits>
 #include <utility>
 
 #include "sgd/job/repeated_work.hpp"
+#include "sgd/sampling/partition_sampler.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -15,6 +17,10 @@ std::uint64_t compute_job_key(const RunSpec& spec) {
   JobStatement job = spec.job;
   job.erase("expect");
   return hash_job(job) ^ spec.constants.train_fingerprint;
+}
+
+bool is_reader(const Heartbeat& heartbeat) {
+  return heartbeat.phase >= Phase::kTraining && heartbeat.has_train;
 }
 
 bool enters_with_vote(PeerId id, const StateSnapshot& state) {
@@ -68,12 +74,70 @@ bool RunContext::can_read(const Partition& partition) const {
 
 std::vector<PeerId> RunContext::find_readers(const Partition& partition) const {
   std::vector<PeerId> readers = peers().filter_in_run([&](const Peer& peer) {
-    const Heartbeat& heartbeat = peer.heartbeat;
-    return heartbeat.phase >= Phase::kTraining && heartbeat.has_train &&
-           heartbeat.shard == partition.shard;
+    return is_reader(peer.heartbeat) && peer.heartbeat.shard == partition.shard;
   });
   if (can_read(partition)) readers.push_back(local_.id());
   return readers;
+}
+
+std::vector<ShardKey> RunContext::find_missing_shards() const {
+  if (spec_->constants.shards.empty()) return {};
+  std::vector<ShardKey> present;
+  if (can_train()) present.push_back(*local_.data()->shard());
+  for (const auto& [id, peer] : peers().in_run()) {
+    if (is_reader(peer.heartbeat) && peer.heartbeat.shard) present.push_back(*peer.heartbeat.shard);
+  }
+  std::ranges::sort(present);
+  std::vector<ShardKey> missing;
+  std::ranges::set_difference(spec_->constants.shards, present, std::back_inserter(missing));
+  return missing;
+}
+
+std::optional<std::uint64_t> RunContext::rows_missing() const {
+  if (spec_->constants.shards.empty()) return std::nullopt;
+  std::uint64_t rows = 0;
+  for (const ShardKey& shard : find_missing_shards()) rows += shard.rows;
+  return rows;
+}
+
+std::optional<Wait> RunContext::find_wait_for_partitions() const {
+  std::vector<ShardKey> missing = find_missing_shards();
+  if (missing.empty()) return find_wait_for_rows();
+  if (will_train() && !can_train())
+    return Wait{Wait::Reason::kOwnData, "its data", /*ends_by_itself=*/true};
+  std::vector<PeerId> loading;
+  for (const auto& [id, peer] : peers().in_run()) {
+    if (std::erase(missing, peer.heartbeat.shard) > 0) loading.push_back(id);
+  }
+  if (missing.empty())
+    return Wait{Wait::Reason::kPeers, peers().format_names(loading) + " to load its data"};
+  const std::string holder = peers().find_shard_holder(missing.front());
+  std::string text = "a node with the shard of " +
+                     (holder.empty() ? std::to_string(missing.front().rows) + " rows" : holder);
+  if (missing.size() > 1) text += ", and for " + std::to_string(missing.size() - 1) + " more";
+  return Wait{Wait::Reason::kTrainingRows, std::move(text)};
+}
+
+// A run that has reached its length has trained on all shards. Any other stop may have come between
+// the loss of a shard and its detection.
+std::vector<ShardResult> RunContext::list_shards() const {
+  const std::vector<ShardKey>& shards = spec_->constants.shards;
+  if (shards.empty()) return {};
+  const auto epochs = PartitionSampler::count_epochs(partitions_, replica_->block_counts());
+  const std::string& reason = stop_order()->reason;
+  const bool is_at_limit = reason == stop_reason::kEpochs || reason == stop_reason::kUpdates;
+  const auto gone =
+      is_at_limit || lifecycle().is_interrupted() ? std::vector<ShardKey>() : find_missing_shards();
+  std::vector<ShardResult> results;
+  for (std::size_t i = 0; i < shards.size(); ++i) {
+    const bool is_local = local_.data()->shard() == shards[i];
+    results.push_back(
+        {.shard = shards[i],
+         .holder = is_local ? local_.options().name : peers().find_shard_holder(shards[i]),
+         .epochs = epochs[i],
+         .is_missing = std::ranges::binary_search(gone, shards[i])});
+  }
+  return results;
 }
 
 // ── The leader's tasks ──
@@ -196,8 +260,7 @@ bool RunContext::has_indexed_rows() const {
 bool RunContext::will_train() const {
   const auto& data = local_.data();
   if (!local_.options().is_trainer || !data || !data->has_train) return false;
-  if (is_sharded()) return data->summary != nullptr;
-  if (spec_->is_built_from_summaries()) return data->text_id != 0;
+  if (spec_->is_built_from_summaries()) return data->shard() || data->text_id != 0;
   return !data->summary && data->constants &&
          data->constants->train_fingerprint == spec_->constants.train_fingerprint;
 }
@@ -225,23 +288,6 @@ bool RunContext::can_evaluate() const {
   return local_.data() && local_.data()->has_test && has_indexed_rows();
 }
 
-bool RunContext::is_shard_present(const ShardKey& shard) const {
-  if (can_train() && local_.data()->shard() == shard) return true;
-  return peers().any_in_run([&](const Peer& peer) {
-    return peer.heartbeat.phase >= Phase::kTraining && peer.heartbeat.has_train &&
-           peer.heartbeat.shard == shard;
-  });
-}
-
-std::optional<std::uint64_t> RunContext::rows_missing() const {
-  if (!is_sharded()) return std::nullopt;
-  std::uint64_t rows = 0;
-  for (const auto& [shard, work] : replica_->shard_work()) {
-    if (!is_shard_present(shard)) rows += shard.rows;
-  }
-  return rows;
-}
-
 bool RunContext::is_waiting_for_initial_members(Instant now) const {
   return phase() == Phase::kTraining &&
          now - created_at_ < timeouts().extended(kInitialMemberTimeout);
@@ -255,8 +301,9 @@ bool RunContext::is_trainer(PeerId id, const Peer& peer, Instant now) const {
 }
 
 bool RunContext::must_finish_epoch() const {
-  return spec_->settings.is_split && static_cast<double>(replica_->block_counts().progress().epoch +
-                                                         1) <= spec_->settings.epochs;
+  return spec_->settings.divides_rows() &&
+         static_cast<double>(replica_->block_counts().progress().epoch + 1) <=
+             spec_->settings.epochs;
 }
 
 std::uint64_t RunContext::repeated_updates() const {

@@ -96,6 +96,14 @@ class RunContext {
   /// Returns the live members of the run that can read `partition` now, including this member if it
   /// can. Partitions with the same Partition::shard have the same readers.
   [[nodiscard]] std::vector<PeerId> find_readers(const Partition& partition) const;
+  /// Returns the shards of the run that have no reader.
+  [[nodiscard]] std::vector<ShardKey> find_missing_shards() const;
+  /// Returns the number of rows in those shards, or nothing if the run has no shards.
+  [[nodiscard]] std::optional<std::uint64_t> rows_missing() const;
+  /// Returns the wait for a reader, if a partition has none. Training is paused meanwhile.
+  [[nodiscard]] std::optional<Wait> find_wait_for_partitions() const;
+  /// Returns the shards for the final record. REQUIRES: stop_order().
+  [[nodiscard]] std::vector<ShardResult> list_shards() const;
 
   // ── The leader's tasks ──
   /// Returns this member's position in the order of succession for the leader. It considers the
@@ -140,7 +148,7 @@ class RunContext {
   [[nodiscard]] double stopped_at_s() const { return stopped_at_s_.value(); }
   /// Records the time at which this member stopped training. Only the first call counts.
   void note_stopped(Instant time);
-  /// Leaves the last `duration` out of elapsed_s(), because no member had training rows.
+  /// Leaves the last `duration` out of elapsed_s(), because a partition had no reader.
   void discount_pause(std::chrono::nanoseconds duration, Instant now) {
     start_ = std::min(now, start_ + duration);
   }
@@ -166,8 +174,6 @@ class RunContext {
   [[nodiscard]] std::uint64_t updates() const { return replica_->sums().updates(); }
   /// Returns how many of updates() repeated other updates, and so do not count towards the limits.
   [[nodiscard]] std::uint64_t repeated_updates() const;
-  /// Returns true if each member trains on its own private rows (--shard).
-  [[nodiscard]] bool is_sharded() const { return spec_->settings.is_sharded; }
   /// Returns true if the run uses synchronous rounds of a fixed number of updates, so that the same
   /// seed and members give the same model.
   [[nodiscard]] bool is_reproducible() const { return spec_->settings.is_reproducible(); }
@@ -185,11 +191,6 @@ class RunContext {
   /// Returns true if a silent member of the run may still return, so that deltas must be kept for
   /// retransmission to it.
   [[nodiscard]] bool is_lost_member_expected() const;
-  /// Returns true if a live member of the run can train on `shard`.
-  [[nodiscard]] bool is_shard_present(const ShardKey& shard) const;
-  /// Returns the number of rows in the run's shards that no live member can train on. Returns
-  /// nothing unless the run uses --shard.
-  [[nodiscard]] std::optional<std::uint64_t> rows_missing() const;
 
   /// Returns true during kInitialMemberTimeout, in which initial members that have not joined yet
   /// are still expected.
@@ -197,7 +198,7 @@ class RunContext {
   /// Returns true if `peer` trains in this run, or is an initial member that is expected to.
   /// Without the second case, the creator of a short run would finish it before the others begin.
   [[nodiscard]] bool is_trainer(PeerId id, const Peer& peer, Instant now) const;
-  /// Returns true if the run uses --split and --epochs covers the whole current epoch. The epoch is
+  /// Returns true if the rows are divided and --epochs covers the whole current epoch. The epoch is
   /// then trained to its last block, even if repeated blocks have already used up the update limit.
   [[nodiscard]] bool must_finish_epoch() const;
   /// Returns the cluster-wide number of updates at which the run stops, or infinity without a

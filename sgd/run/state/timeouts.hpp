@@ -56,9 +56,8 @@ inline constexpr std::chrono::milliseconds kHeartbeatFragmentWait{200};
 inline constexpr std::chrono::milliseconds kSnapshotRequestDelay{10};
 /// How long a new run expects its missing initial members, and keeps all deltas for them. Extended.
 inline constexpr std::chrono::seconds kInitialMemberTimeout{10};
-/// How long training waits for a shard that is still being converted, so that the owner of a small
-/// shard does not finish the run alone.
-inline constexpr std::chrono::minutes kShardStartTimeout{1};
+/// The default of --join-timeout. It allows for a reboot, or for a new pod on another machine.
+inline constexpr std::chrono::minutes kDefaultJoinTimeout{10};
 /// Missing data are reported only after this time, because a member with data may be about to join.
 inline constexpr std::chrono::seconds kMissingDataWarningDelay{5};
 

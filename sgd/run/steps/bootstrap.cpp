@@ -170,7 +170,7 @@ LeaderRank Bootstrap::compute_rank(PeerId id) const {
 std::expected<std::vector<PeerId>, Wait> Bootstrap::count_members(
     const RunSettings& settings, std::optional<std::uint64_t> job_key) const {
   const Peers& peers = local_.peers();
-  const bool counts_parts = settings.is_sharded || settings.is_split;
+  const bool counts_parts = settings.divides_rows();
   std::vector<PeerId> candidates = peers.filter([&](const Peer& peer) {
     const Heartbeat& heartbeat = peer.heartbeat;
     return peer.has_heartbeat && !heartbeat.is_leaving && !has_rejected(heartbeat.run) &&
@@ -357,8 +357,7 @@ void Bootstrap::set_checkpoint(Snapshot checkpoint) {
   const RunOptions& options = local_.options();
   RunSpec& spec = checkpoint.spec;
   if (const auto& record = checkpoint.state.final_record) {
-    // More training does not repair a state that has diverged or lacks rows. The job starts again,
-    // or from the older checkpoint of the shard that was lost.
+    // More training does not repair a state that has diverged, so the job starts again.
     const RunEnd end{.stop_reason = record->stop.reason, .missing_rows = record->missing_rows()};
     if (derive_outcome(spec, record->result, end).is_incomplete()) return;
   }
@@ -390,11 +389,9 @@ void Bootstrap::drop_checkpoint_of_other_shards() {
     if (peer.heartbeat.run == spec.id) return;  // That member has made this check.
     if (peer.heartbeat.shard) shards.insert(*peer.heartbeat.shard);
   }
-  const FinalRecord& record = *state.final_record;
-  const bool are_known =
-      std::ranges::all_of(shards, [&](const ShardKey& shard) { return record.has_shard(shard); });
-  if (are_known &&
-      (shards.size() == record.shards.size() || !count_members(spec.settings, std::nullopt)))
+  const std::vector<ShardKey>& saved = spec.constants.shards;
+  if (std::ranges::includes(saved, shards) &&
+      (shards.size() == saved.size() || !count_members(spec.settings, std::nullopt)))
     return;
   reject_run(take_checkpoint().spec.id, "the run has finished with other shards");
   local_.ticks().note_change();
@@ -436,9 +433,8 @@ std::optional<Wait> Bootstrap::find_wait_to_resume(Instant now) const {
   const auto has_run = [this](const Peer& peer) {
     return peer.heartbeat.phase >= Phase::kTraining && !has_rejected(peer.heartbeat.run);
   };
-  // The first shard must neither train alone, nor return a result if another shard has changed.
-  if (spec.settings.is_sharded && (!state.stop || state.final_record) &&
-      peers.filter(has_run).empty()) {
+  // The first shard must not end the run alone, or return a result if another shard has changed.
+  if (spec.settings.is_sharded && state.stop && peers.filter(has_run).empty()) {
     if (auto members = count_members(spec.settings, std::nullopt); !members)
       return std::move(members.error());
   }

@@ -60,9 +60,10 @@ std::expected<void, std::string> validate_compatibility(const LocalMember& local
     return std::unexpected(conflict->describe("in the run"));
   const auto shard = local.data()->shard();
   if (!shard) return validate_training_data(local, spec);
-  if (has_final_shards && !state.final_record->has_shard(*shard))
-    return std::unexpected("the run has finished without this shard");
-  return {};
+  if (std::ranges::binary_search(spec.constants.shards, *shard)) return {};
+  return std::unexpected(
+      "the run began without this shard, and takes no other rows; for a new run, remove any "
+      "checkpoints, and set --expect to the number of shards");
 }
 
 std::expected<void, std::string> validate_test_data(std::uint64_t fingerprint,

@@ -55,11 +55,6 @@ std::expected<Snapshot, std::string> build_first_snapshot(const RunPlan& plan) {
     replica.sums.scalars.resize(snapshot.spec.layout().scalar_count());
     replica.sums.sums.resize(snapshot.spec.layout().sum_count());
   }
-  if (snapshot.spec.settings.is_sharded) {
-    // Listing the shards now makes the result mention even one that never trains.
-    for (const auto& summary : plan.summaries)
-      replica.shard_work.push_back({{summary->fingerprint, summary->rows}});
-  }
   return snapshot;
 }
 

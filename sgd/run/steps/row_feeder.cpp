@@ -11,6 +11,9 @@ namespace {
 /// The share of a run's updates that all members together may have in flight. All of it can arrive
 /// after the others have reached the run's limit.
 constexpr double kMaxOvershoot = 0.04;
+/// How far a shard may get ahead of the others. A shorter lead takes more round trips per epoch.
+constexpr double kMaxLeadEpochs = 1.0 / 32;
+constexpr double kMinLeadRows = 1'000;
 constexpr double kNoRateLimit = std::numeric_limits<double>::infinity();
 
 }  // namespace
@@ -30,16 +33,12 @@ RowFeeder::RowFeeder(RunContext& run, bool is_late_joiner)
 void RowFeeder::start(Instant now) {
   started_at_ = refilled_at_ = now;
   if (rate_limit()) tokens_ = 0;
-  updates_before_ = run_.updates();
-  if (run_.spec().settings.is_split) {
-    segment_sampler_.emplace(run_.spec().segment_rows(), !run_.spec().is_built_from_summaries(),
-                             run_.spec().settings.seed, run_.local().options().name_key);
-  }
-  if (!run_.is_sharded()) return;
-  // No other member has these rows, so this member's partition is the whole shard.
-  block_sampler_ = BlockSampler(run_.local().data()->summary->rows, run_.spec().settings.seed,
-                                sampling_key(run_.local().id()));
-  block_sampler_.start(updates_before_ / run_.spec().constants.rows, {});
+  const RunSpec& spec = run_.spec();
+  if (!spec.settings.divides_rows()) return;
+  partition_sampler_.emplace(run_.partitions(), run_.local().data()->shard(),
+                             !spec.is_built_from_summaries(), spec.settings.seed,
+                             run_.local().options().name_key);
+  if (const auto lead = max_lead()) partition_sampler_->limit_lead(*lead);
 }
 
 // ── Partitioning the rows ──
@@ -55,9 +54,8 @@ std::uint64_t RowFeeder::sampling_key(PeerId peer) const {
 
 // An initial or resumed member starts in the current epoch, and a late joiner in the next.
 bool RowFeeder::update_partition(Instant now) {
-  if (run_.is_sharded()) return false;
   const BlockCounts& counts = run_.replica().block_counts();
-  if (segment_sampler_) return segment_sampler_->update(segment_owners(now), counts, now);
+  if (partition_sampler_) return partition_sampler_->update(other_readers(now), counts, now);
   if (!block_sampler_.has_started()) {
     const std::uint64_t end = counts.end_epoch();
     block_sampler_.start(!is_late_joiner_ && end > 0 ? end - 1 : end, participants(now));
@@ -80,29 +78,44 @@ bool RowFeeder::update_partition(Instant now) {
 }
 
 std::optional<RowRange> RowFeeder::next_block() {
-  return segment_sampler_ ? segment_sampler_->next(run_.replica().block_counts())
-                          : block_sampler_.next(run_.replica().block_counts());
+  return partition_sampler_ ? partition_sampler_->next(run_.replica().block_counts())
+                            : block_sampler_.next(run_.replica().block_counts());
 }
 
 void RowFeeder::return_blocks(const std::vector<RowRange>& blocks) {
-  if (segment_sampler_) return segment_sampler_->requeue(blocks);
+  if (partition_sampler_) return partition_sampler_->requeue(blocks);
   block_sampler_.requeue(blocks);
 }
 
-// A shard has its own block size, because one that joins late may be larger than all others
-// together.
 std::uint32_t RowFeeder::block_rows() const {
-  const auto& data = run_.local().data();
-  const bool has_shard = run_.is_sharded() && data && data->summary;
-  return BlockSampler::rows_per_block(has_shard ? data->summary->rows : run_.spec().trained_rows());
+  return BlockSampler::rows_per_block(run_.spec().trained_rows());
 }
 
-// Returns the keys of the other members that own segments with --split. The keys come from names,
-// so a restarted node owns the same segments. A member that is still preparing its text counts,
+std::optional<double> RowFeeder::fixed_share() const {
+  const auto shard = run_.local().data()->shard();
+  if (!shard) return std::nullopt;
+  return static_cast<double>(shard->rows) / static_cast<double>(run_.spec().constants.rows);
+}
+
+// Reproducible rounds keep the members in step by themselves, so the lead must not shorten them.
+std::optional<double> RowFeeder::max_lead() const {
+  const RunSpec& spec = run_.spec();
+  if (spec.constants.shards.size() < 2) return std::nullopt;
+  const double lead =
+      std::max(kMinLeadRows, kMaxLeadEpochs * static_cast<double>(spec.trained_rows()));
+  if (!run_.is_reproducible()) return lead;
+  return lead + static_cast<double>(spec.settings.broadcast_interval.amount) *
+                    static_cast<double>(spec.constants.shards.size());
+}
+
+// Returns the keys of the other readers of this member's partitions. The keys come from names,
+// so a restarted node owns the same partitions. A member that is still preparing its text counts,
 // because the others would otherwise read its segments in the meantime.
-std::set<std::uint64_t> RowFeeder::segment_owners(Instant now) const {
+std::set<std::uint64_t> RowFeeder::other_readers(Instant now) const {
+  const std::optional<ShardKey> shard = run_.local().data()->shard();
   std::set<std::uint64_t> keys;
   for (const auto& [id, peer] : run_.peers()) {
+    if (peer.heartbeat.shard != shard) continue;
     const bool has_text = run_.peers().is_in_run(peer) && peer.heartbeat.text_id != 0 &&
                           (peer.heartbeat.phase == Phase::kTraining ||
                            run_.peers().is_missing_initial_member(id, peer));
@@ -161,14 +174,13 @@ BlockSampler::WorkShare RowFeeder::compute_share(std::uint64_t epoch) const {
 }
 
 std::optional<std::uint64_t> RowFeeder::epoch_to_skip_to() const {
-  if (run_.is_sharded() || segment_sampler_ || run_.is_reproducible()) return std::nullopt;
+  if (partition_sampler_ || run_.is_reproducible()) return std::nullopt;
   return block_sampler_.epoch_to_skip_to(kMaxRemainingTime.count() * rate() / block_rows());
 }
 
 void RowFeeder::close_passed_epochs(Instant now) {
   BlockCounts& counts = run_.replica().block_counts();
-  if (run_.is_sharded()) return;
-  if (run_.spec().settings.is_split) return counts.advance_to(counts.progress().epoch);
+  if (run_.spec().settings.divides_rows()) return counts.advance_to(counts.progress().epoch);
   std::uint64_t past = is_trainer(now) ? block_sampler_.epoch() : counts.end_epoch();
   for (const auto& [key, participant] : participants(now)) past = std::min(past, participant.epoch);
   counts.advance_to(past);
@@ -180,19 +192,12 @@ std::uint64_t RowFeeder::publish(std::vector<CellDelta> entries, std::uint64_t w
                                  RunOutbox& out) {
   const std::uint64_t rows = count_updates(entries);
   published_rows_ += rows;
-  const auto finished = segment_sampler_ ? segment_sampler_->take_finished(rows)
-                                         : block_sampler_.take_finished(waiting_blocks);
-  std::optional<ShardWork> work;
-  if (run_.is_sharded()) {
-    weighted_remainder_ += row_weight_ * static_cast<double>(rows);
-    work = {*run_.local().data()->shard(), rows, static_cast<std::uint64_t>(weighted_remainder_)};
-    weighted_remainder_ -= static_cast<double>(work->weighted_updates);
-  } else {
-    const std::uint32_t cells = run_.replica().sums().layout().cell_count();
-    for (const BlockSampler::FinishedBlock& block : finished)
-      entries.push_back({static_cast<std::uint32_t>(cells + block.index), block.increment});
-  }
-  run_.replica().publish(entries, out.broadcasts, work);
+  const auto finished = partition_sampler_ ? partition_sampler_->take_finished(rows)
+                                           : block_sampler_.take_finished(waiting_blocks);
+  const std::uint32_t cells = run_.replica().sums().layout().cell_count();
+  for (const BlockSampler::FinishedBlock& block : finished)
+    entries.push_back({static_cast<std::uint32_t>(cells + block.index), block.increment});
+  run_.replica().publish(entries, out.broadcasts);
   out.broadcast_to = run_.peers().filter_in_run(
       [](const Peer& peer) { return peer.heartbeat.phase < Phase::kConfirmed; });
   return rows;
@@ -241,7 +246,6 @@ void RowFeeder::refill_tokens(std::uint64_t max_rows, Instant now) {
 // A member that was frozen or cut off does not know which rows the others have trained on since,
 // and would repeat them. The trainer with the most updates is never behind, so the run goes on.
 bool RowFeeder::must_catch_up(std::uint64_t max_in_flight) {
-  if (run_.is_sharded()) return false;  // No other member has these rows.
   const std::uint64_t max_lag = is_catching_up_ ? 0 : max_in_flight;
   is_catching_up_ = run_.peers().any_in_run([&](const Peer& peer) {
     return peer.heartbeat.has_workers && peer.heartbeat.updates > run_.updates() + max_lag;
@@ -260,26 +264,6 @@ bool RowFeeder::is_waiting_to_meet_members(Instant now) {
   return !has_met_members_;
 }
 
-// All shards start training together. Otherwise the owner of a small shard could finish the whole
-// run while the others are still converting their rows. Reproducible rounds need no such wait,
-// because they wait for every trainer anyway.
-bool RowFeeder::is_waiting_for_shards(Instant now) {
-  if (have_shards_started_ || !run_.is_sharded() || run_.is_reproducible()) return false;
-  std::vector<PeerId> ids = trainers(now);
-  std::ranges::sort(ids);
-  const auto is_preparing = [&](const auto& entry) {
-    const Heartbeat& heartbeat = entry.second.heartbeat;
-    const bool is_outside = heartbeat.run != 0 && !run_.peers().is_in_run(entry.second);
-    return heartbeat.shard && heartbeat.phase <= Phase::kTraining && !is_outside &&
-           !heartbeat.is_leaving &&
-           (heartbeat.phase < Phase::kTraining || !heartbeat.has_train ||
-            !std::ranges::binary_search(ids, entry.first));
-  };
-  have_shards_started_ =
-      now - started_at_ >= kShardStartTimeout || std::ranges::none_of(run_.peers(), is_preparing);
-  return !have_shards_started_;
-}
-
 // A member with an unknown rate counts as the median of the known rates. All members count equally
 // before any rate is known, and in reproducible runs, which must not depend on a clock.
 double RowFeeder::lookahead(Instant now) const {
@@ -291,6 +275,7 @@ double RowFeeder::lookahead(Instant now) const {
     if (heartbeat != nullptr && heartbeat->rate > 0)
       known.push_back(static_cast<double>(heartbeat->rate));
   }
+  if (const auto share = fixed_share()) return std::min(1 / *share, 4 * trainers);
   const double local_rate = rate();
   if (local_rate <= 0 || known.empty() || run_.is_reproducible()) return trainers;
   double sum = local_rate;
@@ -305,26 +290,9 @@ double RowFeeder::lookahead(Instant now) const {
 void RowFeeder::update_control(WorkerControl& control, double latency_s, double interval_s,
                                Instant now) {
   const double ratio = lookahead(now);
-  row_weight_ = compute_row_weight(ratio);
   control.lookahead.store(static_cast<float>(lookahead_with_latency(ratio, latency_s, interval_s)),
                           std::memory_order_relaxed);
   control.repeated_updates.store(run_.repeated_updates(), std::memory_order_relaxed);
-  control.row_weight.store(static_cast<float>(row_weight_), std::memory_order_relaxed);
-}
-
-// A small shard, or the shard of a fast member, gets more passes than the others. The weight (local
-// rows / all rows) / (local updates / all updates) compensates for that. A prior based on the
-// look-ahead stands in for the update counts while they are small.
-double RowFeeder::compute_row_weight(double lookahead) const {
-  if (!run_.is_sharded() || !run_.local().data() || !run_.local().data()->summary) return 1.0;
-  constexpr double kMaxRowWeight = 1e3;
-  const auto rows = static_cast<double>(run_.local().data()->summary->rows);
-  const double prior_updates = std::max(1'000.0, rows / 8);
-  const double local_updates = prior_updates + static_cast<double>(published_rows_);
-  const std::uint64_t updates = std::max(run_.updates(), updates_before_);
-  const double all = prior_updates * lookahead + static_cast<double>(updates - updates_before_);
-  const double share = rows / static_cast<double>(run_.spec().constants.rows);
-  return std::clamp(share * all / local_updates, 1 / kMaxRowWeight, kMaxRowWeight);
 }
 
 }  // namespace hogwild::sgd

@@ -9,7 +9,7 @@
 #include "sgd/base/rates.hpp"
 #include "sgd/run/state/run_context.hpp"
 #include "sgd/sampling/block_sampler.hpp"
-#include "sgd/sampling/segment_sampler.hpp"
+#include "sgd/sampling/partition_sampler.hpp"
 
 namespace hogwild::sgd {
 
@@ -36,8 +36,11 @@ class RowFeeder {
   /// Returns true from the time at which this member lacks more than `max_in_flight` updates of
   /// another trainer until it has them all. It must not take rows meanwhile.
   [[nodiscard]] bool must_catch_up(std::uint64_t max_in_flight);
-  /// Returns true while training must wait for a shard (--shard) that is not ready yet.
-  [[nodiscard]] bool is_waiting_for_shards(Instant now);
+  /// Returns this member's share of all updates if that does not depend on its speed, because no
+  /// other member can read its rows.
+  [[nodiscard]] std::optional<double> fixed_share() const;
+  /// Returns the number of the cluster's updates by which such a member may be ahead of the others.
+  [[nodiscard]] std::optional<double> max_lead() const;
   /// Divides the rows among the current trainers. Returns true if blocks that were taken but not
   /// trained on may now belong to another member.
   bool update_partition(Instant now);
@@ -87,7 +90,7 @@ class RowFeeder {
   /// Returns the look-ahead, the estimated number of cluster-wide updates per update of this
   /// member. It is at least 1, and is computed from the rates in heartbeats.
   [[nodiscard]] double lookahead(Instant now) const;
-  /// Sets the look-ahead, the weight of the rows and the progress in `control`. Deltas take
+  /// Sets the look-ahead and the progress in `control`. Deltas take
   /// `latency_s` to arrive, and are sent every `interval_s`; pass zeros if the workers wait for
   /// them.
   void update_control(WorkerControl& control, double latency_s, double interval_s, Instant now);
@@ -104,29 +107,24 @@ class RowFeeder {
 
  private:
   [[nodiscard]] std::optional<double> highest_peer_limit() const;
-  [[nodiscard]] std::set<std::uint64_t> segment_owners(Instant now) const;
+  [[nodiscard]] std::set<std::uint64_t> other_readers(Instant now) const;
   [[nodiscard]] std::uint64_t sampling_key(PeerId peer) const;
   [[nodiscard]] std::vector<PeerId> other_trainers(Instant now) const;
   [[nodiscard]] BlockSampler::Participants participants(Instant now) const;
   [[nodiscard]] BlockSampler::WorkShare compute_share(std::uint64_t epoch) const;
-  [[nodiscard]] double compute_row_weight(double lookahead) const;
 
   RunContext& run_;
   bool is_late_joiner_;
   BlockSampler block_sampler_;
-  std::optional<SegmentSampler> segment_sampler_;  ///< Replaces block_sampler_ with --split.
-  bool is_catching_up_ = false;                    ///< See must_catch_up().
-  bool has_met_members_ = false;                   ///< See is_waiting_to_meet_members().
-  bool have_shards_started_ = false;               ///< See is_waiting_for_shards().
+  std::optional<PartitionSampler> partition_sampler_;  ///< Replaces block_sampler_ if set.
+  bool is_catching_up_ = false;                        ///< See must_catch_up().
+  bool has_met_members_ = false;                       ///< See is_waiting_to_meet_members().
   RateMeter rate_;
   Instant started_at_{};
   double rate_limit_ = std::numeric_limits<double>::infinity();
   double tokens_ = std::numeric_limits<double>::infinity();
   Instant refilled_at_{};
   std::uint64_t published_rows_ = 0;
-  std::uint64_t updates_before_ = 0;  ///< The cluster's update count at start().
-  double row_weight_ = 1;             ///< The weight that the workers give their rows.
-  double weighted_remainder_ = 0;     ///< The fraction of a weighted update that is unpublished.
 };
 
 }  // namespace hogwild::sgd

@@ -11,6 +11,7 @@ namespace hogwild::sgd {
 std::optional<Wait> Termination::on_tick(bool is_fetching, Instant now, RunOutbox& out) {
   if (run_.phase() < Phase::kStopped) return std::nullopt;
   run_.note_stopped(run_.lifecycle().state_since());
+  if (run_.stop_order()->reason == stop_reason::kDataMissing) give_up_on_rows();
   confirm_if_equal(now, out);
   if (!run_.final_record()) return evaluate_if_due(now, out);
   if (run_.phase() == Phase::kStopped) return await_final_state(is_fetching, now);
@@ -22,16 +23,6 @@ void Termination::on_heartbeat(const Heartbeat& heartbeat) {
   if (heartbeat.phase == Phase::kDone && done_origins_.size() < kMaxRunMembers)
     done_origins_.insert(heartbeat.origin);
   if (heartbeat.has_majority) note_majority(heartbeat.final_record_id);
-  if (heartbeat.stop && heartbeat.has_train && heartbeat.shard &&
-      run_.replica().shard_work().contains(*heartbeat.shard)) {
-    shards_at_end_.insert(*heartbeat.shard);
-  }
-}
-
-void Termination::on_leave_begun() {
-  for (const auto& [shard, work] : run_.replica().shard_work()) {
-    if (run_.is_shard_present(shard)) shards_at_end_.insert(shard);
-  }
 }
 
 void Termination::end_alone(Instant now, RunOutbox& out) {
@@ -144,33 +135,6 @@ std::optional<Wait> Termination::evaluate_if_due(Instant now, RunOutbox& out) {
   return std::nullopt;
 }
 
-// While a shard is present, its weighted updates keep up with its share of all updates.
-std::vector<ShardResult> Termination::summarize_shards() const {
-  const auto& resumed = run_.resumed();
-  const double epochs = run_.spec().to_epochs(run_.updates());
-  std::vector<ShardResult> results;
-  for (const auto& [shard, work] : run_.replica().shard_work()) {
-    const double share = epochs * static_cast<double>(shard.rows);
-    const bool is_local = run_.local().data() && run_.local().data()->shard() == shard;
-    ShardResult result{
-        .shard = shard,
-        .holder = is_local ? run_.local().options().name : run_.peers().find_shard_holder(shard),
-        .updates = work.updates,
-        .presence = share > 0 ? static_cast<double>(work.weighted_updates) / share : 0};
-    // After the stop, neither the return nor the loss of a shard changes what it has contributed.
-    const bool is_present = resumed && resumed->was_stopped
-                                ? !result.was_absent()
-                                : run_.is_shard_present(shard) || shards_at_end_.contains(shard);
-    if (!is_present) {
-      result.missing_rows = shard.rows;
-    } else if (result.was_absent() && epochs >= 1) {
-      result.missing_rows = shard.rows - std::min(shard.rows, work.updates);
-    }
-    results.push_back(std::move(result));
-  }
-  return results;
-}
-
 void Termination::on_evaluated(const EvaluationReport& local_report, Evaluator::Outcome outcome,
                                Instant now, RunOutbox& out) {
   if (outcome.kind == EvaluationKind::kHoldout) return holdouts_.on_evaluated(local_report, now);
@@ -198,8 +162,9 @@ void Termination::on_evaluated(const EvaluationReport& local_report, Evaluator::
                      .result = report,
                      .history = evaluator.history(),
                      .closed_epochs = replica.block_counts().closed_epochs()};
-  record.shards = summarize_shards();
-  if (report.is_out_of_time && record.stop.reason != stop_reason::kOverflow)
+  record.shards = run_.list_shards();
+  if (report.is_out_of_time && record.stop.reason != stop_reason::kDataMissing &&
+      record.stop.reason != stop_reason::kOverflow)
     record.stop.reason = stop_reason::kMaxTime;
   if (run_.lifecycle().is_interrupted()) record.stop.reason = StopOrder::kInterrupted;
   record.result.elapsed_s = run_.stopped_at_s();

@@ -40,7 +40,7 @@ class Termination {
   /// (such as Evaluate and ExportModel) to `out`.
   /// Returns what this member waits for, if anything.
   std::optional<Wait> on_tick(bool is_fetching, Instant now, RunOutbox& out);
-  /// Notes the end of a shard's work and the majority that `heartbeat`, from this run, reports.
+  /// Notes the result and the majority that `heartbeat`, from this run, reports.
   void on_heartbeat(const Heartbeat& heartbeat);
   /// Notes that a majority has confirmed the final record with the id `record`.
   void note_majority(std::uint64_t record) { majority_record_ = record; }
@@ -59,8 +59,6 @@ class Termination {
   /// Enters kConfirmed if this member has stopped, its state equals that of the final record, and
   /// its vote for that record is saved.
   void confirm_if_equal(Instant now, RunOutbox& out);
-  /// Notes which members and shards are present, because they may leave together with this member.
-  void on_leave_begun();
   /// Ends the run without the other members, because this member is the last one out.
   void end_alone(Instant now, RunOutbox& out);
 
@@ -91,7 +89,6 @@ class Termination {
   [[nodiscard]] std::optional<Wait> find_wait_for_barrier(Instant now) const;
   [[nodiscard]] std::optional<Wait> await_leader(Instant now, RunOutbox& out);
   [[nodiscard]] std::optional<Wait> evaluate_if_due(Instant now, RunOutbox& out);
-  [[nodiscard]] std::vector<ShardResult> summarize_shards() const;
   [[nodiscard]] bool try_vote(Instant now);
   [[nodiscard]] Wait await_final_state(bool is_fetching, Instant now);
   [[nodiscard]] std::optional<Wait> finish_if_confirmed(Instant now, RunOutbox& out);
@@ -108,8 +105,6 @@ class Termination {
   bool has_reached_all_ =
       false;  ///< True if all live members had confirmed when this one finished.
   std::uint64_t majority_record_ = 0;  ///< The id of a record that is known to have a majority.
-  /// The shards that trained until the stop, or until this member began to leave.
-  std::set<ShardKey> shards_at_end_;
   /// The id of a final record that was rejected or whose state no member has.
   std::uint64_t abandoned_record_id_ = 0;
   /// The time since which no live member has held the final state.

@@ -11,6 +11,12 @@ namespace {
 /// The assumed speed of the workers until it has been measured.
 constexpr double kInitialRowsPerSecond = 1e6;
 
+/// Rounds `quota` up in some rounds and down in others, so that the mean over the rounds is exact.
+double round_quota(double quota, std::uint64_t round) {
+  const auto rounds = static_cast<double>(round);
+  return std::floor(quota * (rounds + 1)) - std::floor(quota * rounds);
+}
+
 RoundOptions to_round_options(const Interval& interval) {
   RoundOptions options{.waits_for_all = interval.in_updates};
   if (!interval.in_updates) options.round_time = std::chrono::milliseconds(interval.amount);
@@ -94,10 +100,15 @@ SyncMode::BatchLimit SyncMode::compute_batch_limit(Instant now) const {
   double max_rows = std::min(std::max(1.0, std::floor(stability_limit)), left);
   const Interval& interval = run_.spec().settings.broadcast_interval;
   if (interval.in_updates) {
-    const double amount = std::min(max_rows, static_cast<double>(interval.amount));
-    return {static_cast<std::uint64_t>(amount), true};
+    max_rows = std::min(max_rows, static_cast<double>(interval.amount));
+  } else if (trainers > 1) {
+    max_rows = std::min(max_rows, 2 * feeder_.max_overshoot(trainers));
   }
-  if (trainers > 1) max_rows = std::min(max_rows, 2 * feeder_.max_overshoot(trainers));
+  if (const auto lead = feeder_.max_lead()) {
+    const double quota = std::min(max_rows * nodes, *lead) * *feeder_.fixed_share();
+    max_rows = round_quota(quota, rounds_.last_commit().round);
+  }
+  if (interval.in_updates) return {static_cast<std::uint64_t>(max_rows), true};
   const double seconds = std::chrono::duration<double>(rounds_.round_time()).count();
   const double time_limit =
       2 * (rows_per_second_ > 0 ? rows_per_second_ : kInitialRowsPerSecond) * seconds + 256;
@@ -112,10 +123,10 @@ bool SyncMode::can_start() const {
 }
 
 void SyncMode::start_round(RoundBarrier& barrier, Instant now) {
-  if (feeder_.is_waiting_to_meet_members(now)) return;
+  if (feeder_.is_waiting_to_meet_members(now) || run_.find_wait_for_partitions()) return;
   const std::uint64_t next = rounds_.last_commit().round + 1;
+  if (static_cast<double>(run_.updates()) >= run_.max_updates()) return;  // A stop order follows.
   BatchLimit batch = compute_batch_limit(now);
-  if (batch.rows == 0) return;  // the limit is reached, and the stop order will follow
   feeder_.refill_tokens(batch.rows, now);
   const double tokens = feeder_.tokens();
   if (static_cast<double>(batch.rows) > tokens) {
@@ -133,7 +144,7 @@ void SyncMode::start_round(RoundBarrier& barrier, Instant now) {
 
 std::vector<RowRange> SyncMode::take_rows(std::uint64_t max_rows, Instant now) {
   assert(!has_uncommitted_work());
-  if (!feeder_.is_trainer(now) || feeder_.is_waiting_for_shards(now)) return {};
+  if (!feeder_.is_trainer(now)) return {};
   // A member that has woken may coordinate rounds of its own until it has the others' deltas.
   if (rounds_.is_coordinator() && feeder_.must_catch_up((run_.peers().size() + 1) * max_rows))
     return {};

@@ -65,36 +65,34 @@ def test_rows_have_equal_weight_regardless_of_shard_size_and_node_speed(swarm):
     swarm.assert_same_result(nodes, accuracy=None)
     weight = dict(csv.reader((nodes[0].out / "weights.csv").read_text().splitlines()))
     weights = [abs(float(weight.get(str(row + 1), 0))) for row in range(3000)]
-    # The nodes make 20 passes over the small shard and 2 over the large shard.
-    assert statistics.median(weights[2500:]) == pytest.approx(statistics.median(weights[:2500]), rel=0.3)
+    assert statistics.median(weights[2500:]) == pytest.approx(statistics.median(weights[:2500]), rel=0.1)
 
 
-@pytest.mark.parametrize("is_killed", [False, True])
-def test_the_result_says_which_shards_had_an_effect_on_the_model(swarm, is_killed):
-    # With this lambda, each visit adds the same amount to the weight of the row's own feature.
-    rows = [f"{1 if row % 2 else -1} {row + 1}:1\n" for row in range(6000)]
-    shards = [rows[:2000], rows[2000:4000], rows[4000:]]
-    nodes = start_shards(swarm, shards, "--lambda", 1, "--bias=false", *ENDLESS)
+@pytest.mark.parametrize("mode", ["async", "sync"])
+def test_one_epoch_trains_on_every_row_of_unequal_shards(swarm, mode):
+    rows = [f"{1 if row % 2 else -1} {row + 1}:1\n" for row in range(20_000)]
+    nodes = start_shards(swarm, [rows[:18_000], rows[18_000:]], "--epochs", 1, "--bias=false", "--mode", mode)
+    result = swarm.assert_same_result(nodes, accuracy=None)["result"]
+    assert result["updates"] == 20_000
+    assert result["nonzero_weights"] > 19_000  # The final decay of SGD leaves the last rows almost no weight.
+    assert [shard["epochs"] for shard in result["shards"]] == [1, 1]
+
+
+def test_a_run_pauses_for_a_lost_shard_and_its_result_names_it(swarm):
+    nodes = start_thirds(swarm, 3, *ENDLESS)
     await_all_shards(*nodes)
-    nodes[2].await_status(lambda s: s["training"]["node_updates_total"] > 500, "the shard has had an effect")
-    if is_killed:
-        nodes.pop().signal(SIGKILL)
-    # However late a node has started or died, most of the run comes after that.
-    nodes[0].await_updates(max(4 * 6000, 4 * nodes[0].status()["training"]["updates_total"]))
+    nodes.pop().signal(SIGKILL)
+    for node in nodes:
+        node.await_status(lambda s: s["node"]["waiting_for"] == "a node with the shard of node-3", "the run pauses")
     nodes[0].stop_run()
-    result = swarm.assert_same_result(nodes, accuracy=None, code=5 if is_killed else 0)["result"]
-    weight = dict(csv.reader((nodes[0].out / "weights.csv").read_text().splitlines()))
-    weights = [abs(float(weight.get(str(row + 1), 0))) for row in range(6000)]
-    effects = [statistics.mean(weights[first : first + 2000]) for first in (0, 2000, 4000)]
-    assert [effect < 0.7 * max(effects) for effect in effects] == [False, False, is_killed]
+    result = swarm.assert_same_result(nodes, accuracy=None, code=5)["result"]
     assert [(shard["node"], shard["rows"], shard["absent"]) for shard in result["shards"]] == [
-        ("node-1", 2000, False),
-        ("node-2", 2000, False),
-        ("node-3", 2000, is_killed),
+        ("node-1", 3000, False),
+        ("node-2", 3000, False),
+        ("node-3", 3000, True),
     ]
-    assert sum(shard["epochs"] for shard in result["shards"]) == pytest.approx(3 * result["epochs"], abs=0.005)
-    assert result["missing_rows"] == (2000 if is_killed else 0)
-    assert ("shard of node-3" in (result["advice"] or "")) == is_killed
+    assert (result["stop_reason"], result["missing_rows"]) == ("data_missing", 3000)
+    assert "shard of node-3" in result["advice"]
 
 
 def test_a_second_node_with_the_same_shard_is_refused(swarm):
@@ -111,31 +109,13 @@ def test_shards_with_different_ids_may_have_the_same_rows(swarm):
     assert [shard["rows"] for shard in report["result"]["shards"]] == [3000, 3000]
 
 
-def test_a_late_shard_may_use_declared_features_and_labels(swarm):
-    (first,) = start_shards(
-        swarm,
-        [[f"{1 + i % 2} {1 + i % 2}:1 {3 + i % 7}:0.5\n" for i in range(400)]],
-        *ENDLESS,
-        "--test",
-        swarm.write("test.svm", "1 1:1\n2 2:1\n3 20:1\n"),
-        "--features",
-        25,
-        "--labels",
-        "1,2,3",
-    )
-    first.await_training()
-    rows = swarm.write("later.svm", [f"3 20:1 {3 + i % 7}:0.5\n" for i in range(400)])
-    later = swarm.start("later", "--shard", "--train", rows, *ENDLESS, "--join", first.gossip)
-    for node in [first, later]:
-        node.await_status(lambda s: (s["training"]["node_updates_total"] or 0) > 400, "one pass over the shard")
-    first.await_status(lambda s: s["training"]["test_accuracy"] == 1, "the late shard's class is learned")
-    first.stop_run()
-    report = swarm.assert_same_result([first, later])
+def test_shards_may_declare_features_and_labels(swarm):
+    rows = [f"{1 + i % 2} {1 + i % 2}:1 {3 + i % 7}:0.5\n" for i in range(400)]
+    nodes = start_shards(swarm, [rows], "--epochs", 1, "--features", 25, "--labels", "1,2,3")
+    report = swarm.assert_same_result(nodes, accuracy=None)
     assert (report["run"]["features"], report["run"]["labels"]) == (25, 3)
-    assert "nr_feature 25\n" in (later.out / "model.liblinear").read_text()
-    swarm.launch("narrow", "--shard", "--train", rows, "--features", 5).assert_ends(
-        3, "has feature 20, and --features is 5"
-    )
+    narrow = swarm.launch("narrow", "--shard", "--train", swarm.directory / "part-0.svm", "--features", 5)
+    narrow.assert_ends(3, "has feature 9, and --features is 5")
 
 
 @pytest.mark.parametrize(
@@ -156,11 +136,10 @@ def test_a_lost_shard_is_reported_and_a_replacement_must_be_compatible(swarm):
     first.await_log("event=shard_lost")
     assert "hogwild_rows_missing 3000" in first.text("/metrics")
 
-    # A replacement may have different rows if their features are known, and these are not. A node without --shard
-    # is refused too.
+    # A replacement needs the same rows, and --shard.
     strange = swarm.write("strange.svm", "+1 999999:0.5\n-1 999999:1\n")
     incompatible = swarm.launch("strange", "--shard", "--train", strange, "--join", first.gossip)
-    incompatible.assert_ends(3, "feature 999999 did not occur in any shard when the run began")
+    incompatible.assert_ends(4, "the run began without this shard")
     swarm.launch(
         "whole", "--train", swarm.write("whole.svm", synthetic_rows(9000)), "--join", first.gossip
     ).assert_ends(4, "--shard is false here and true in the run")
@@ -178,7 +157,7 @@ def test_a_lost_shard_is_reported_and_a_replacement_must_be_compatible(swarm):
 
 
 @pytest.mark.slow
-def test_a_resumed_run_waits_for_all_shards_unless_fewer_are_expected(swarm):
+def test_a_resumed_run_waits_for_all_shards(swarm):
     def interrupt(*nodes):
         await_all_shards(*nodes)
         for node in nodes:
@@ -188,18 +167,12 @@ def test_a_resumed_run_waits_for_all_shards_unless_fewer_are_expected(swarm):
     first = start_with_state(swarm, 0, "--expect", 2)
     interrupt(first, start_with_state(swarm, 1, "--join", first.gossip))
     first = start_with_state(swarm, 0)
-    status = first.await_status(
-        lambda s: "1 more node" in (s["node"]["waiting_for"] or ""),
-        "the node waits for the other shard",
-    )
-    assert status["run"]["id"] is None
+    first.await_log("event=data_missing .*the run is paused")
     interrupt(first, start_with_state(swarm, 1, "--join", first.gossip))
 
-    alone = start_with_state(swarm, 0, "--expect", 1)
-    # Rows of its own shard would count as missing too, if the node had not reached them yet.
-    alone.await_status(lambda s: (s["training"]["node_updates_total"] or 0) > 3000, "one pass over the shard")
-    alone.stop_run()
-    advice = swarm.assert_same_result([alone], accuracy=None, code=5)["result"]["advice"]
+    alone = start_with_state(swarm, 0, "--join-timeout", "1s")
+    alone.assert_ends(5)
+    advice = alone.report()["result"]["advice"]
     assert "3000 of the 6000 training rows are missing" in advice
 
 

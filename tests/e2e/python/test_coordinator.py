@@ -13,8 +13,8 @@ TIMEOUT = 60
 class Fit:
     """A coordinator of three shards. The id of a task is its shard and a letter, such as "0a"."""
 
-    def __init__(self, has_uneven_labels=False):
-        self.plan = SimpleNamespace(has_uneven_labels=has_uneven_labels)
+    def __init__(self):
+        self.plan = object()
         self.coordinator = Coordinator(3, lambda _: self.plan, lambda *sent: self._sent.append(sent), TIMEOUT)
         self._sent = []
 
@@ -80,40 +80,17 @@ def test_a_run_starts_again_if_a_task_is_lost_before_training():
     assert fit.prepare("1b")[-1] == ("0a", m.Start(2, ()))
 
 
-def test_a_run_starts_again_if_a_shard_with_other_labels_was_absent():
-    fit = Fit(has_uneven_labels=True).start_training()
-    assert fit.prepare("2b")[-1] == ("0a", m.Start(2, ()))
-
-
 def test_a_run_starts_again_if_all_its_nodes_are_lost():
     fit = Fit().start_training()
     fit.prepare("0b 1b")
     assert fit.prepare("2b")[-1] == ("0b", m.Start(2, ()))
 
 
-def test_a_model_that_lacks_rows_is_never_requested():
+def test_a_run_starts_again_if_a_replacement_is_not_ready_in_time():
     fit = Fit().start_training()
-    commands = fit.report("0a 1a", m.Exited(1, lacks_rows=True))
-    assert commands == [*send_all("0a 1a 2a", m.Abort()), ("0a", m.Start(2, ()))]
-    assert fit.report("2a", m.Exited(1)) == []
-
-
-def test_a_run_starts_again_if_a_replaced_shard_has_missed_too_much():
-    def finish(replaces_a_task, missed_share):
-        fit = Fit().start_training()
-        if replaces_a_task:
-            fit.prepare("0b")
-        return fit.report("1a", m.Exited(1, missed_share=missed_share))[-1][1]
-
-    assert finish(True, 0.03) == m.Start(2, ())
-    assert finish(True, 0.01) == m.SendModel()
-    assert finish(False, 0.03) == m.SendModel()  # a repetition would end in the same way
-
-
-def test_the_missed_share_weights_the_shards_by_their_rows():
-    shards = [{"rows": 100, "epochs": 6}, {"rows": 300, "epochs": 1}]  # the second missed half of the rounds
-    assert m.compute_missed_share(shards) == pytest.approx(0.75 * 0.5)
-    assert m.compute_missed_share([]) == 0
+    fit.report("2b", m.Heartbeat())
+    assert fit.report("0a", m.Exited(1, RuntimeError(), has_timed_out=True)) == send_all("0a 1a", m.Abort())
+    assert fit.prepare("2b")[-1] == ("0a", m.Start(2, ()))
 
 
 def test_another_task_sends_the_model_if_a_sender_is_lost():
@@ -140,7 +117,8 @@ def test_a_node_that_is_always_killed_ends_the_fit():
 
 
 def test_repeated_tasks_do_not_use_up_the_runs():
-    fit = Fit(has_uneven_labels=True).start_training()
+    fit = Fit()
+    fit.prepare("0a 1a 2a")
     for run in range(2, 2 * MAX_FAILED_RUNS):
         assert fit.prepare(f"1-{run}")[-1] == ("0a", m.Start(run, ()))
 

@@ -117,7 +117,6 @@ BOOST_AUTO_TEST_CASE(the_error_names_the_feature_or_label_that_is_unknown_to_the
   BOOST_TEST(error_for(kSecond).starts_with("feature 2 did not occur in any shard"));
   BOOST_TEST(error_for("5 3:1\n-1 3:1\n").starts_with("label 5 did not occur in any shard"));
   BOOST_TEST(error_for("+1,-1 3:1\n").starts_with("rows with several labels"));
-  BOOST_TEST(error_for("+1 3:80\n").starts_with("the rows have far larger values"));
 }
 
 BOOST_AUTO_TEST_CASE(shards_with_different_test_data_are_rejected) {

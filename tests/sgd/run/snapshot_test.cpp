@@ -42,7 +42,6 @@ Snapshot full_snapshot() {
   sums.add({0, 64});
   sums.add({7, -3});
   snapshot.state.replica = {sums.snapshot(), sums.digest(), 99, {{21, 4, {{6, 7}}}}};
-  snapshot.state.replica.shard_work = {{{31, 60}, 40, 38}, {{32, 40}, 24, 26}};
   snapshot.state.history = {{0.5, 64, 0.4, 0.8, 0.3, 0.9, 2.5, 0.25}};
   snapshot.state.stop = StopOrder{64, 11, "epochs"};
   FinalRecord record;
@@ -63,7 +62,7 @@ Snapshot full_snapshot() {
                            .regression = {.rmse = 2.5, .mae = 2, .r2 = 0.25, .mean_rmse = 3}};
   record.result.sigmoids = {{-1.0, 0.5}, {-2.0, 0.0}, {-3.0, -0.5}};
   record.history = snapshot.state.history;
-  record.shards = {{{31, 60}, "a", 120, 1.0, 0}, {{32, 40}, "", 10, 0.25, 30}};
+  record.shards = {{{31, 60}, "a", 2.0, false}, {{32, 40}, "", 0.25, true}};
   snapshot.state.final_record = record;
   snapshot.state.members = {{13, "c"}, {14, "d", /*has_vote=*/true, /*confirmed_record=*/9}};
   return snapshot;
@@ -117,21 +116,17 @@ BOOST_AUTO_TEST_CASE(the_members_of_the_run_round_trip) {
   BOOST_TEST(is_refused([](Snapshot& s) { s.state.members[0].name.resize(64, 'c'); }));
 }
 
-BOOST_AUTO_TEST_CASE(the_work_and_the_results_of_shards_round_trip) {
+BOOST_AUTO_TEST_CASE(the_results_of_shards_round_trip) {
   const Snapshot sent = full_snapshot();
   const StateSnapshot got = decode<Snapshot>(encoded(sent)).value().state;
-  BOOST_CHECK(got.replica.shard_work == sent.state.replica.shard_work);
   const std::vector<ShardResult>& shards = got.final_record.value().shards;
   BOOST_TEST_REQUIRE(shards.size() == 2U);
   BOOST_CHECK((shards[0].shard == ShardKey{31, 60}));
   BOOST_TEST(shards[0].holder == "a");
-  BOOST_TEST(shards[0].epochs() == 2.0);
-  BOOST_TEST(!shards[0].was_absent());
-  BOOST_TEST(shards[1].presence == 0.25);
-  BOOST_TEST(shards[1].was_absent());
-  BOOST_TEST(got.final_record->missing_rows() == 30U);
+  BOOST_TEST(shards[0].epochs == 2.0);
+  BOOST_TEST(got.final_record->missing_rows() == 40U);
   BOOST_TEST(is_refused([](Snapshot& s) { s.state.final_record->shards[0].shard.rows = 0; }));
-  BOOST_TEST(is_refused([](Snapshot& s) { s.state.final_record->shards[0].presence = kUnknown; }));
+  BOOST_TEST(is_refused([](Snapshot& s) { s.state.final_record->shards[0].epochs = kUnknown; }));
 }
 
 BOOST_AUTO_TEST_CASE(a_holdout_result_round_trips) {

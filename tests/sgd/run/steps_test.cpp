@@ -332,22 +332,6 @@ BOOST_FIXTURE_TEST_CASE(a_member_has_at_most_its_share_of_rows_in_flight, Cluste
   BOOST_TEST(is_quarter_of(train_all(), 1'500));
 }
 
-BOOST_AUTO_TEST_CASE(the_send_window_holds_at_least_one_block_of_the_local_shard) {
-  RunSettings settings;
-  settings.is_sharded = true;
-  Cluster cluster(settings);
-  cluster.local.set_data(
-      {.has_train = true,
-       .summary = std::make_shared<const DataSummary>(DataSummary{.rows = 1'000'000}),
-       .indexed_for_run = kRun});
-  cluster.add_members({3, 7, 12, 13, 14});
-  cluster.start_workers();
-  cluster.drive_workers();
-  RowQueue& queue = cluster.workers.queue;
-  BOOST_TEST(queue.pop().value().count == 256U);  // the run's own blocks have 64 rows
-  BOOST_CHECK(!queue.pop());
-}
-
 BOOST_AUTO_TEST_CASE(the_rate_limit_releases_rows_in_proportion_to_time) {
   Cluster alone({}, {.settings = {}, .explicit_settings = {}, .rate_limit = 1'000});
   alone.start_workers();

@@ -1,0 +1,208 @@
+#include "sgd/sampling/partition_sampler.hpp"
+
+#include <algorithm>
+#include <cassert>
+#include <map>
+#include <numeric>
+#include <utility>
+
+#include "sgd/base/mix64.hpp"
+
+namespace hogwild::sgd {
+
+namespace {
+
+std::uint64_t count_partition_rows(std::span<const Partition> partitions) {
+  std::uint64_t rows = 0;
+  for (const Partition& partition : partitions) rows += partition.rows;
+  return rows;
+}
+
+}  // namespace
+
+PartitionSampler::PartitionSampler(std::span<const Partition> partitions,
+                                   std::optional<ShardKey> shard, bool is_shuffled,
+                                   std::uint64_t seed, std::uint64_t self)
+    : rows_(count_partition_rows(partitions)),
+      is_shuffled_(is_shuffled),
+      seed_(seed),
+      self_key_(self),
+      slots_(lay_out_blocks(partitions)) {
+  assert(rows_ > 0);
+  for (std::size_t i = 0; i < slots_.size(); ++i)
+    slots_[i].is_readable = partitions[i].shard == shard;
+  if (is_shuffled || shard) return;
+  const std::uint64_t max_rows = std::ranges::max(partitions, {}, &Partition::rows).rows;
+  stall_timeout_ += kReadTimePerRow * static_cast<std::int64_t>(max_rows);
+}
+
+std::vector<PartitionSampler::Slot> PartitionSampler::lay_out_blocks(
+    std::span<const Partition> partitions) {
+  const std::uint32_t rows_per_block =
+      BlockSampler::rows_per_block(count_partition_rows(partitions));
+  std::vector<Slot> slots;
+  for (std::uint64_t first_block = 0; const Partition& partition : partitions) {
+    const std::uint64_t blocks = (partition.rows + rows_per_block - 1) / rows_per_block;
+    slots.push_back({partition.first_row, partition.rows, first_block, first_block + blocks});
+    first_block += blocks;
+  }
+  return slots;
+}
+
+std::uint64_t PartitionSampler::count_blocks(std::span<const Partition> partitions) {
+  return partitions.empty() ? 0 : lay_out_blocks(partitions).back().end_block;
+}
+
+std::vector<double> PartitionSampler::count_epochs(std::span<const Partition> partitions,
+                                                   const BlockCounts& counts) {
+  const std::uint64_t epoch = counts.progress().epoch;
+  std::vector<double> epochs;
+  for (const Slot& slot : lay_out_blocks(partitions)) {
+    double trained = 0;
+    for (std::uint64_t block = slot.first_block; block < slot.end_block; ++block)
+      trained += counts.is_trained(epoch, block) ? 1 : 0;
+    const auto blocks = static_cast<double>(slot.end_block - slot.first_block);
+    epochs.push_back(static_cast<double>(epoch) + trained / std::max(1.0, blocks));
+  }
+  return epochs;
+}
+
+// Each partition may have a block that is begun, and so is not counted yet.
+void PartitionSampler::limit_lead(double rows) {
+  max_lead_blocks_ =
+      rows / BlockSampler::rows_per_block(rows_) + static_cast<double>(slots_.size());
+}
+
+// The member that is furthest behind is never ahead of the mean, so some member can always go on.
+bool PartitionSampler::has_due_block() const {
+  if (queued_.empty()) return false;
+  if (!max_lead_blocks_) return true;
+  const double own_share =
+      1 - static_cast<double>(queued_.size()) / static_cast<double>(scheduled_blocks_);
+  return own_share * static_cast<double>(block_count()) <=
+         static_cast<double>(progress_->blocks) + *max_lead_blocks_;
+}
+
+std::vector<std::uint64_t> PartitionSampler::assign_owners(
+    const std::set<std::uint64_t>& members) const {
+  std::vector<std::size_t> largest_first(slots_.size());
+  std::iota(largest_first.begin(), largest_first.end(), std::size_t{0});
+  std::ranges::sort(largest_first, std::ranges::greater{},
+                    [&](std::size_t i) { return std::pair(slots_[i].rows, mix64(i)); });
+  const std::uint64_t fair_load = rows_ / members.size();
+  std::map<std::uint64_t, std::uint64_t> loads;
+  for (const std::uint64_t member : members) loads[member] = 0;
+  std::vector<std::uint64_t> found(slots_.size());
+  for (const std::size_t i : largest_first) {
+    // The hash decides among the members that stay within the fair load. If there is no such
+    // member, the least loaded member wins.
+    const auto owner = std::ranges::min_element(loads, {}, [&](const auto& entry) {
+      const auto& [member, load] = entry;
+      return std::pair(std::max(fair_load, load + slots_[i].rows), mix64(member ^ mix64(i)));
+    });
+    owner->second += slots_[i].rows;
+    found[i] = owner->first;
+  }
+  return found;
+}
+
+bool PartitionSampler::update(std::set<std::uint64_t> others, const BlockCounts& counts,
+                              Instant now) {
+  const auto before = std::exchange(progress_, counts.progress());
+  if (before != progress_ || has_due_block() || !taken_.empty()) progress_at_ = now;
+  const bool is_new_epoch = !before || before->epoch != progress_->epoch;
+  const bool is_stalled = now - progress_at_ > stall_timeout_;
+  others.insert(self_key_);
+  if (is_new_epoch || is_stalled) {
+    is_taken_.assign(block_count(), false);
+    progress_at_ = now;
+  } else if (others == members_) {
+    return false;
+  }
+  members_ = std::move(others);
+  schedule_blocks(is_stalled ? std::set{self_key_} : members_);
+  return true;
+}
+
+// Disks are fastest when rows are read in order. If the rows are already shuffled, each epoch only
+// starts at a different partition. Text may be sorted, so its partitions are put into random
+// groups, and the blocks within a group are interleaved.
+void PartitionSampler::schedule_blocks(const std::set<std::uint64_t>& members) {
+  const std::vector<std::uint64_t> owner = assign_owners(members);
+  const std::uint64_t order = members.size() == 1 ? 0 : self_key_;  // as in BlockSampler
+  const std::uint64_t random = order ^ mix64(seed_ ^ mix64(progress_->epoch));
+  std::map<std::uint64_t, const Slot*> owned;  // keyed by position in this epoch
+  for (std::size_t i = 0; i < slots_.size(); ++i) {
+    slots_[i].is_owned = slots_[i].is_readable && owner[i] == self_key_;
+    const std::uint64_t position =
+        is_shuffled_ ? (i + random % owner.size()) % owner.size() : mix64(random + i);
+    if (slots_[i].is_owned) owned[position] = &slots_[i];
+  }
+  constexpr std::size_t kMinInterleavedSegments = 64;
+  const std::size_t groups = is_shuffled_
+                                 ? owned.size()
+                                 : std::max<std::size_t>(1, owned.size() / kMinInterleavedSegments);
+  // Pairs of (position, block). The positions of group g lie in [g, g + 1).
+  std::vector<std::pair<double, std::uint64_t>> schedule;
+  for (std::size_t i = 0; const auto& [key, slot] : owned) {
+    const auto group = static_cast<double>(i++ % groups);
+    const double offset = static_cast<double>(mix64(key)) * 0x1p-64;
+    const std::uint64_t blocks = slot->end_block - slot->first_block;
+    // A single partition would otherwise have the same order in every epoch.
+    const std::uint64_t rotation = owned.size() == 1 ? mix64(random) / 2 : 0;
+    for (std::uint64_t block = 0; block < blocks; ++block) {
+      schedule.emplace_back(
+          group + (static_cast<double>(block) + offset) / static_cast<double>(blocks),
+          slot->first_block + (block + rotation) % blocks);
+    }
+  }
+  std::ranges::sort(schedule, std::ranges::greater{});
+  queued_.clear();
+  for (const auto& [position, block] : schedule) queued_.push_back(block);
+  scheduled_blocks_ = std::max<std::size_t>(1, queued_.size());
+}
+
+std::optional<RowRange> PartitionSampler::next(const BlockCounts& counts) {
+  const std::uint64_t rows_per_block = BlockSampler::rows_per_block(rows_);
+  while (has_due_block()) {
+    const std::uint64_t block = queued_.back();
+    queued_.pop_back();
+    const Slot& slot = *std::ranges::upper_bound(slots_, block, {}, &Slot::end_block);
+    if (!slot.is_owned || is_taken_[block] || counts.is_trained(progress_->epoch, block)) continue;
+    const std::uint64_t first = (block - slot.first_block) * rows_per_block;
+    const auto count = static_cast<std::uint32_t>(std::min(rows_per_block, slot.rows - first));
+    is_taken_[block] = true;
+    taken_.push_back({progress_->epoch, block, {slot.first_row + first, count}});
+    return taken_.back().rows;
+  }
+  return std::nullopt;
+}
+
+void PartitionSampler::requeue(std::span<const RowRange> rows) {
+  // `rows` may not be consecutive in taken_, because workers may have taken blocks in between.
+  for (auto taken = taken_.end(); !rows.empty();) {
+    assert(taken != taken_.begin());
+    if ((--taken)->rows != rows.back()) continue;
+    if (taken->epoch == progress_->epoch) {
+      is_taken_[taken->block] = false;
+      queued_.push_back(taken->block);
+    }
+    taken = taken_.erase(taken);
+    rows = rows.first(rows.size() - 1);
+  }
+}
+
+std::vector<BlockSampler::FinishedBlock> PartitionSampler::take_finished(std::uint64_t rows) {
+  trained_rows_ += rows;
+  std::set<std::uint64_t> indices;
+  for (; !taken_.empty() && taken_.front().rows.count <= trained_rows_; taken_.pop_front()) {
+    trained_rows_ -= taken_.front().rows.count;
+    indices.insert(
+        BlockCounts::block_index(taken_.front().epoch, taken_.front().block, block_count()));
+  }
+  std::vector<BlockSampler::FinishedBlock> finished;
+  for (const std::uint64_t index : indices) finished.push_back({index, BlockCounts::kAssigned});
+  return finished;
+}
+
+}  // namespace hogwild::sgd

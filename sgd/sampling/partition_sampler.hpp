@@ -1,0 +1,123 @@
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <set>
+#include <span>
+#include <vector>
+
+#include "sgd/base/ids.hpp"
+#include "sgd/base/row_range.hpp"
+#include "sgd/sampling/block_counts.hpp"
+#include "sgd/sampling/block_sampler.hpp"
+#include "sgd/sampling/partition.hpp"
+
+namespace hogwild::sgd {
+
+/// Chooses the rows that this member trains on if the rows are divided (--split or --shard), where
+/// it replaces BlockSampler.
+///
+/// Reading another member's rows is expensive or impossible, so fast members do not cover for slow
+/// ones. Each partition has one owner, which is computed from the set of its readers alone. A
+/// member trains on the blocks of its partitions that BlockCounts does not show as trained, and the
+/// next epoch begins when all blocks are trained. A failure or a join therefore needs no messages.
+///
+/// Shards may differ in size and content. If each went at its own pace, every epoch would end on
+/// the largest or slowest shard alone, and the model would lean towards it. limit_lead() prevents
+/// that.
+///
+/// Not thread-safe.
+class PartitionSampler {
+ public:
+  /// If the cluster finishes no block for this long, idle members train on all missing blocks. This
+  /// keeps the run going when a worker hangs, or when members have different member lists.
+  static constexpr std::chrono::seconds kStallTimeout{30};
+  /// The time added to kStallTimeout per row of the largest partition, if the data are text. A
+  /// worker may read 32 partitions, at about 200,000 rows per second, before it reports any work.
+  static constexpr std::chrono::microseconds kReadTimePerRow{160};
+
+  /// Creates a sampler for the member with the unique key `self`, which holds `shard`, if any.
+  /// `is_shuffled` is true if each partition is a random sample of the rows. `seed` determines the
+  /// sampling order.
+  /// REQUIRES: at least one partition has rows.
+  PartitionSampler(std::span<const Partition> partitions, std::optional<ShardKey> shard,
+                   bool is_shuffled, std::uint64_t seed, std::uint64_t self);
+
+  /// Keeps this member from getting further through its own rows than the cluster will be through
+  /// the epoch after `rows` more rows. REQUIRES: this member can read only one partition.
+  void limit_lead(double rows);
+
+  /// Returns the key of the owner of each partition. All members get about the same number of rows,
+  /// and most partitions keep their owner when a member joins or leaves.
+  /// Source: rendezvous hashing (Thaler and Ravishankar, 1998) with bounded loads (Mirrokni, Thorup
+  /// and Zadimoghaddam, 2018).
+  /// REQUIRES: `members` is not empty.
+  [[nodiscard]] std::vector<std::uint64_t> assign_owners(
+      const std::set<std::uint64_t>& members) const;
+
+  /// Reassigns the partitions to members if the members changed, a new epoch began
+  /// or training has stalled. `others` are the keys of the other readers of these rows, and
+  /// `counts` shows the cluster's progress. Returns true after a reassignment; the caller should
+  /// then requeue() the rows that still wait for a worker.
+  bool update(std::set<std::uint64_t> others, const BlockCounts& counts, Instant now);
+  /// Returns the rows of this member's next block that `counts` does not show as trained, or
+  /// nullopt if it must wait for other members.
+  [[nodiscard]] std::optional<RowRange> next(const BlockCounts& counts);
+  /// Gives back blocks that were not trained on, so that next() can return them again.
+  /// REQUIRES: `rows` are unfinished results of next(), in their original order.
+  void requeue(std::span<const RowRange> rows);
+  /// Records that `rows` more rows were trained on. Returns the blocks that are now complete,
+  /// sorted by index.
+  [[nodiscard]] std::vector<BlockSampler::FinishedBlock> take_finished(std::uint64_t rows);
+
+  /// Returns the number of blocks per epoch. Blocks never span two partitions.
+  [[nodiscard]] static std::uint64_t count_blocks(std::span<const Partition> partitions);
+  /// Returns the number of passes over each of the `partitions` that `counts` shows.
+  [[nodiscard]] static std::vector<double> count_epochs(std::span<const Partition> partitions,
+                                                        const BlockCounts& counts);
+
+ private:
+  /// A partition and its blocks.
+  struct Slot {
+    std::uint64_t first_row = 0;
+    std::uint64_t rows = 0;
+    std::uint64_t first_block = 0;
+    std::uint64_t end_block = 0;
+    bool is_readable = false;
+    bool is_owned = false;
+  };
+  struct TakenBlock {
+    std::uint64_t epoch = 0;
+    std::uint64_t block = 0;
+    RowRange rows;
+  };
+
+  [[nodiscard]] static std::vector<Slot> lay_out_blocks(std::span<const Partition> partitions);
+  [[nodiscard]] std::uint64_t block_count() const { return slots_.back().end_block; }
+  /// Returns true if a block is queued, and limit_lead() allows this member to take it.
+  [[nodiscard]] bool has_due_block() const;
+  /// Assigns the partitions to `members`, and fills queued_ with this member's blocks.
+  void schedule_blocks(const std::set<std::uint64_t>& members);
+
+  // Fixed after construction.
+  std::uint64_t rows_;
+  bool is_shuffled_;
+  std::uint64_t seed_;
+  std::uint64_t self_key_;
+  std::chrono::microseconds stall_timeout_ = kStallTimeout;
+
+  std::vector<Slot> slots_;
+  std::set<std::uint64_t> members_;
+  std::optional<double> max_lead_blocks_;
+  std::size_t scheduled_blocks_ = 0;  ///< the size of queued_ after schedule_blocks()
+  std::optional<BlockCounts::Progress> progress_;
+  Instant progress_at_{};
+  std::vector<std::uint64_t> queued_;  ///< candidate blocks; next() pops from the back
+  std::vector<bool> is_taken_;         ///< per block: next() returned it in this epoch
+  std::deque<TakenBlock> taken_;       ///< returned by next(), but not yet finished
+  std::uint64_t trained_rows_ = 0;     ///< trained rows that do not yet complete a block
+};
+
+}  // namespace hogwild::sgd
