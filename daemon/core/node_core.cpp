@@ -14,6 +14,7 @@ namespace {
 /// The first byte of a leave reason; see sgd::Quorum. A removal by an operator has no reason.
 constexpr std::byte kResigned{0};
 constexpr std::byte kEndedRun{1};
+constexpr std::byte kFailedShare{2};  ///< Resigned because of a failure in the statistics pass.
 
 using membership::Swim;
 
@@ -245,6 +246,7 @@ void NodeCore::on_tick(Instant now, NodeOutbox& out) {
   // Leave the run first, so that peers have all deltas of this node before it leaves the cluster.
   if (is_leaving_ && run_.has_left()) {
     Bytes reason{run_.has_resigned() ? kResigned : kEndedRun};
+    if (run_.is_in_statistics_pass() && !leave_reason_.empty()) reason = {kFailedShare};
     std::ranges::copy(leave_reason_, std::back_inserter(reason));
     swim_.set_leave_reason(std::move(reason));
     call_swim(now, out, &Swim::leave);
@@ -329,12 +331,11 @@ void NodeCore::route(membership::Outbox& actions, Instant now, NodeOutbox& out) 
   std::vector<sgd::MemberView> members;
   for (const membership::Member& member : swim_.members().all()) {
     const sgd::PeerId id(member.short_id());
-    const bool has_resigned =
-        member.state == membership::MemberState::kLeft &&
-        (member.leave_reason.empty() || member.leave_reason.front() == kResigned);
+    const std::byte reason = member.leave_reason.empty() ? kResigned : member.leave_reason.front();
+    const bool has_resigned = member.state == membership::MemberState::kLeft && reason != kEndedRun;
     if (member.is_self || !(member.is_live() || member.is_lost || has_resigned)) continue;
     members.push_back({id, member.profile.start_time_unix_ms, hash_member_name(member.profile.name),
-                       member.is_lost, has_resigned, member.profile.name});
+                       member.is_lost, has_resigned, member.profile.name, reason == kFailedShare});
   }
   call_run(now, out, &sgd::Run::set_members, members);
 }

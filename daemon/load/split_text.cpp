@@ -449,10 +449,6 @@ DataResult<TrainingData> open_text_segments(const TrainingData& listed, const Le
     return read_with_retries([&] { return reader->load(index, is_cancelled); }, handlers,
                              is_cancelled);
   };
-  data->check_segment = [reader](std::size_t index) -> sgd::Result<void> {
-    if (const auto read = reader->read(index, {}); !read) return std::unexpected(read.error());
-    return {};
-  };
   const sgd::TrainingRows no_rows_error({}, *sgd::encode_labels({}, constants.labels),
                                         reader->layout.feature_index.size());
   data->train = {.rows = {no_rows_error, rows, nonzeros, load, spill.on_corruption},

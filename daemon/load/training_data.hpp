@@ -50,11 +50,6 @@ struct DataFailure {
   SensitiveText message;
   /// The error in a file that caused the failure, if there is one. Its reason may quote the data.
   std::optional<sgd::DataError> cause{};
-
-  /// Returns true if the data were read and are invalid, so that any node with them would fail.
-  [[nodiscard]] bool is_invalid_content() const {
-    return exit_code == kBadData && !(cause && cause->cause == sgd::DataError::Cause::kUnreadable);
-  }
 };
 
 /// The result of a loading step: a value, or a DataFailure.
@@ -144,9 +139,6 @@ struct TrainingData {
   std::shared_ptr<const sgd::Dataset> held_out{};
   /// The callbacks for lazily standardized copies of the rows; see LearnOptions::read_handlers.
   ReadHandlers read_handlers{};
-  /// With --split on text, during a run: reads a segment again, and checks it against the run's
-  /// data. It keeps no rows. Any thread may call it.
-  std::function<sgd::Result<void>(std::size_t segment)> check_segment{};
 };
 
 /// Sets data.loss to the loss in `learn`, or else to the default for `data`, which is a regression

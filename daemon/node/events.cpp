@@ -48,7 +48,8 @@ void Node::on_member_event(membership::MemberEvent event) {
     timeline_.record_event(name.substr(std::string_view("member_").size()), member, event.evidence);
   backend_->publish_member(event, name);
   seeds_.save_members();
-  if (failure && failure->fault) fault_checker_.add_report(member, *failure);
+  if (event.type == Type::kLeft || event.type == Type::kFailed)
+    last_data_failure_ = failure && failure->exit_code == kBadData ? failure : std::nullopt;
   if (event.type == Type::kNameConflict) {
     context_.log.warning(
         "name_in_use",
@@ -212,6 +213,12 @@ void Node::handle(const sgd::notice::DataMissing& notice) {
     return context_.log.warning(
         "data_missing", {{"reason", "the run is paused, and waits for " + run.wait()->text},
                          {"hint", "start that node again, or end the run with hogwild stop"}});
+  }
+  if (last_data_failure_ && run.options().is_trainer && !run.options().keeps_serving) {
+    context_.log.warning("data_unusable",
+                         {{"reason", last_data_failure_->reason},
+                          {"hint", "the last node with the data found this; see its log"}});
+    return context_.leave(kBadData, last_data_failure_->reason);
   }
   context_.log.warning(
       "data_missing",

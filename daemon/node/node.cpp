@@ -150,7 +150,7 @@ int Node::run() {
     run_turn();
   } while (context_.io.run_one() > 0);
   // Threads that read data cannot be cancelled, so do not wait for them.
-  if ((loader_.is_loading() || fault_checker_.is_checking()) && !context_.has_next_job) {
+  if (loader_.is_loading() && !context_.has_next_job) {
     context_.log.drain();
     std::fflush(nullptr);
     ::_exit(context_.exit_code);

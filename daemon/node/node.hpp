@@ -37,7 +37,6 @@
 #include "daemon/node/context/transport.hpp"
 #include "daemon/node/services/checkpoints.hpp"
 #include "daemon/node/services/data_loader.hpp"
-#include "daemon/node/services/fault_checker.hpp"
 #include "daemon/node/services/results.hpp"
 #include "daemon/node/services/timeline_recorder.hpp"
 #include "daemon/node/services/trainer.hpp"
@@ -139,7 +138,8 @@ class Node {
   SeedJoiner seeds_{context_, transport_};
   DataLoader loader_;
   WaitMonitor wait_monitor_{context_, seeds_, loader_};
-  FaultChecker fault_checker_{context_, loader_};
+  /// The report of the member that went last, if it could not use its data.
+  std::optional<FailureReport> last_data_failure_;
   Trainer trainer_{context_, transport_};
   Checkpointer checkpointer_{context_};
   TimelineRecorder timeline_{context_};

@@ -44,8 +44,6 @@ struct DataError {
   std::uint64_t column = 0;  ///< 1-based byte offset within the line
   std::string reason{};      ///< human-readable: what was found and what was expected
   Cause cause = Cause::kOther;
-  /// For lazily loaded rows: the index of the segment, or of the checksum block of a cache.
-  std::optional<std::uint64_t> part{};
 
   /// Returns "FILE:LINE:COLUMN: reason", or "FILE: reason" if the error concerns the whole file.
   [[nodiscard]] std::string message() const {

@@ -179,6 +179,8 @@ class Run {
   [[nodiscard]] bool has_background_work() const {
     return (is_training() && !is_paused_) || input_jobs_ > 0 || (run_ && run_->is_evaluating());
   }
+  /// Returns true from the ComputeStatistics command until on_data_loaded().
+  [[nodiscard]] bool is_in_statistics_pass() const { return !run_ && awaits_rows_; }
   /// Returns true if the other members no longer need this member, after leave().
   [[nodiscard]] bool has_left() const { return lifecycle().has_left(); }
   /// Returns true if this member has left without a result or a ballot, so that it no longer counts

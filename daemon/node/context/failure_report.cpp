@@ -11,22 +11,12 @@
 
 namespace hogwild::daemon {
 
-// The wire format: exit_code:1 reason_len:varint reason flags:1, and then for a fault:
-// stage:1 scope:8 share_index:4 share_count:4 part:8.
-static_assert(1 + 2 + FailureReport::kMaxReasonBytes + 1 + 25 < membership::kMaxLeaveReasonBytes);
+// The wire format: exit_code:1 reason_len:varint reason.
+static_assert(1 + 2 + FailureReport::kMaxReasonBytes < membership::kMaxLeaveReasonBytes);
 
 void code(sgd::Codec& codec, FailureReport& failure) {
   codec.fixed(failure.exit_code);
   codec.array(failure.reason, FailureReport::kMaxReasonBytes);
-  codec.flags(failure.fault);
-  if (!failure.fault) return;
-  DataFault& fault = *failure.fault;
-  codec.bounded(fault.stage, DataFault::Stage::kRun);
-  codec.fixed(fault.scope, fault.share.index, fault.share.count, fault.part);
-  codec.check([&] {
-    return fault.stage != DataFault::Stage::kStatisticsPass ||
-           fault.share.index < fault.share.count;
-  });
 }
 
 std::string FailureReport::describe() const {

@@ -9,24 +9,8 @@
 #include "daemon/load/training_data.hpp"
 #include "membership/types/member.hpp"
 #include "sgd/base/error.hpp"
-#include "sgd/job/data_summary.hpp"
 
 namespace hogwild::daemon {
-
-/// Locates invalid content in the files that all nodes share under --split, so that other nodes can
-/// check whether it affects them too.
-struct DataFault {
-  /// The step in which the fault was found. The values are used on the wire.
-  enum class Stage : std::uint8_t { kStatisticsPass = 0, kRun = 1 };
-
-  Stage stage = Stage::kStatisticsPass;
-  /// Identifies the data: the id of the text in the statistics pass, and else the id of the run.
-  std::uint64_t scope = 0;
-  sgd::StatsAssignment share{};  ///< In the statistics pass: the share that has the fault.
-  std::uint64_t part = 0;        ///< In a run: see sgd::DataError::part.
-
-  friend bool operator==(const DataFault&, const DataFault&) = default;
-};
 
 /// The explanation that a failing node sends to the other members when it leaves.
 struct FailureReport {
@@ -36,7 +20,6 @@ struct FailureReport {
   std::uint8_t exit_code = 0;
   /// One line for the user. Other nodes publish it, so it must not quote the data.
   std::string reason{};
-  std::optional<DataFault> fault{};
 
   /// Returns a phrase such as "failed with exit code 3: a.svm:7: invalid data".
   [[nodiscard]] std::string describe() const;

@@ -102,11 +102,11 @@ struct NodeContext {
   /// Starts to leave the cluster gracefully and logs `reason`. The process then exits with `code`,
   /// unless an earlier call has set a failure code. Repeated calls are safe.
   ///
-  /// If `code` is a failure, the other members receive it with `reason` and `fault`. So `reason`
+  /// If `code` is a failure, the other members receive it with `reason`. So `reason`
   /// must make sense in their logs, and must not quote the data.
-  void leave(int code, std::string_view reason, std::optional<DataFault> fault = {}) {
+  void leave(int code, std::string_view reason) {
     has_next_job = false;
-    if (exit_code == kDone && is_failure(code)) set_failure(code, reason, fault);
+    if (exit_code == kDone && is_failure(code)) set_failure(code, reason);
     // An earlier failure code is kept. Only Ctrl-C overrides it.
     if (exit_code == kDone || code == kInterrupted) exit_code = code;
     if (is_leaving.exchange(true)) return;
@@ -122,10 +122,10 @@ struct NodeContext {
     core->leave(Clock::now(), outbox);
   }
   /// Sets the exit code, and the explanation that the other members receive when this node leaves.
-  void set_failure(int code, std::string_view reason, std::optional<DataFault> fault = {}) {
+  void set_failure(int code, std::string_view reason) {
     exit_code = code;
     core->set_leave_reason(
-        encode_failure_report({static_cast<std::uint8_t>(code), std::string(reason), fault}));
+        encode_failure_report({static_cast<std::uint8_t>(code), std::string(reason)}));
   }
   /// Logs `reason` as a fatal error, and leaves the cluster with the exit code kFailed.
   void fail(const std::string& reason) {

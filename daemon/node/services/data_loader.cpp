@@ -173,11 +173,7 @@ void DataLoader::log_progress(Instant start) {
 void DataLoader::reject_data(const DataFailure& failure) {
   if (is_failure(context_.exit_code)) return;  // The first failure has been reported.
   context_.log.log_sensitive(LogLevel::kMinimal, "data_unusable", "reason", failure.message);
-  std::optional<DataFault> fault;
-  if (counted_share_ && failure.is_invalid_content()) {
-    fault = {.scope = compute_text_id(data_->segments), .share = *counted_share_};
-  }
-  context_.leave(failure.exit_code, redact_data_failure(failure), fault);
+  context_.leave(failure.exit_code, redact_data_failure(failure));
 }
 
 void DataLoader::on_loaded(std::expected<TrainingData, DataFailure> loaded,
@@ -187,7 +183,6 @@ void DataLoader::on_loaded(std::expected<TrainingData, DataFailure> loaded,
     if (!retry_download()) reject_data(loaded.error());
     return;
   }
-  counted_share_.reset();
   // Data that are loaded after the node has joined a run must still be checked against that run.
   if (const sgd::RunSpec* run = context_.run().spec(); run != nullptr) {
     const auto valid = sgd::validate_test_data(loaded->test_fingerprint, *run);
@@ -237,7 +232,6 @@ void DataLoader::on_loaded(std::expected<TrainingData, DataFailure> loaded,
 void DataLoader::run_statistics_pass(sgd::StatsAssignment share) {
   context_.log.event(LogLevel::kMembership, "statistics_pass_started",
                      {{"share", share.index + 1}, {"of", share.count}});
-  counted_share_ = share;
   start_loading(
       [listed = data_, share, learn = context_.options.learn](sgd::LoadProgress* progress) {
         return daemon::run_statistics_pass(*listed, share, learn, progress);

@@ -90,8 +90,6 @@ class DataLoader {
   sgd::LoadProgress progress_;  ///< Written by the loader thread.
   std::jthread load_thread_;
   std::optional<Instant> loading_since_;
-  /// The share that the loader thread reads, while it runs the statistics pass.
-  std::optional<sgd::StatsAssignment> counted_share_;
   std::array<std::optional<SplitDownload>, 2> downloads_;  ///< Indexed by split: train, test.
   std::uint32_t bad_downloads_ = 0;  ///< How often downloaded data were invalid.
   LearnOptions run_learn_options_;   ///< The result of merged_learn_options().

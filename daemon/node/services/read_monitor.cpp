@@ -57,15 +57,8 @@ void ReadMonitor::on_disk_full(const std::string& reason, bool is_kept) {
 void ReadMonitor::on_failure(const sgd::DataError& error) {
   if (context_.is_leaving) return;
   context_.log.log_sensitive(LogLevel::kMinimal, "data_unusable", "reason", error.message());
-  if (error.cause == sgd::DataError::Cause::kUnreadable) {
-    return context_.leave(kFailed, redact_data_error(error));
-  }
-  std::optional<DataFault> fault;
-  const sgd::RunSpec* spec = context_.run().spec();
-  if (spec != nullptr && spec->settings.is_split && error.part) {
-    fault = {.stage = DataFault::Stage::kRun, .scope = spec->id.bits, .part = *error.part};
-  }
-  context_.leave(kBadData, redact_data_error(error), fault);
+  const bool is_unreadable = error.cause == sgd::DataError::Cause::kUnreadable;
+  context_.leave(is_unreadable ? kFailed : kBadData, redact_data_error(error));
 }
 
 }  // namespace hogwild::daemon

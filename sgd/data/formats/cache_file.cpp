@@ -204,9 +204,7 @@ class CacheVerifier final : public RowVerifier {
   void verify_block(std::uint64_t block) const override {
     guard([&] {
       if (is_block_valid(block)) return;
-      DataError error = describe_damage(block);
-      error.part = block;
-      fail(error);
+      fail(describe_damage(block));
     });
   }
 

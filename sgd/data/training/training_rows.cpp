@@ -101,7 +101,6 @@ struct TrainingRows::Segments {
                .reason = thrown.what(),
                .cause = DataError::Cause::kUnreadable};
     }
-    error.part = index;
     on_corruption(error);
     std::abort();
   }

@@ -33,6 +33,7 @@ struct MemberView {
   /// True if the member has left before the end of its run, or has been removed; see Quorum.
   bool has_resigned = false;
   std::string name{};
+  bool has_failed_share = false;  ///< True if the member has failed in the statistics pass.
 };
 
 /// The protocol state that this member tracks for one other live member.

@@ -220,7 +220,10 @@ Bootstrap::Step Bootstrap::plan_run(const JobStatement& job, Instant now) {
   const LocalData& data = *local_.data();
   const RunSettings settings = adopt_settings(local_.settings(), job);
   const auto members = count_members(settings, accepted_job_);
-  if (!members) return members.error();
+  if (!members) {
+    take_over_failed_share();
+    return members.error();
+  }
   if (auto wait = find_wait_for_newcomers(now)) return std::move(*wait);
 
   RunPlan plan{.settings = settings,
@@ -298,6 +301,19 @@ std::optional<Wait> Bootstrap::assign_shares(const std::vector<PeerId>& readers)
     return wait_for_own_data();
   if (reading.empty()) return std::nullopt;
   return Wait{Wait::Reason::kPeers, local_.peers().format_names(reading) + " to load its data"};
+}
+
+// The share of a failed member passes to the other readers, although they are too few for the run.
+// If the fault is in the files that all of them share, each finds it in turn and reports it.
+void Bootstrap::take_over_failed_share() {
+  const Peers& peers = local_.peers();
+  const std::uint64_t text_id = local_.data()->text_id;
+  if (text_id == 0 || std::ranges::none_of(peers.gone(), &MemberView::has_failed_share)) return;
+  std::vector<PeerId> readers =
+      peers.filter([&](const Peer& peer) { return peer.heartbeat.text_id == text_id; });
+  readers.push_back(local_.id());
+  std::ranges::sort(readers);
+  static_cast<void>(assign_shares(readers));
 }
 
 // Chooses the next member whose summary must be fetched, and waits while any summary is missing.

@@ -129,6 +129,7 @@ class Bootstrap {
   [[nodiscard]] std::optional<Wait> await_creator(const std::vector<PeerId>& trainers, Instant now);
   [[nodiscard]] std::optional<Wait> assign_shares(const std::vector<PeerId>& readers);
   [[nodiscard]] std::optional<Wait> collect_summaries(const std::vector<PeerId>& members);
+  void take_over_failed_share();
   void drop_checkpoint_of_other_shards();
   [[nodiscard]] std::optional<Wait> find_wait_to_resume(Instant now) const;
 

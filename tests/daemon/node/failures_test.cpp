@@ -45,20 +45,20 @@ struct FlakyFile {
 
 }  // namespace
 
-BOOST_AUTO_TEST_CASE(
-    failure_report_arrives_with_its_fault_and_a_printable_reason_of_limited_length) {
-  const FailureReport plain{3, "a.svm:7: invalid data", DataFault{.scope = 5, .share = {1, 4}}};
+BOOST_AUTO_TEST_CASE(failure_report_arrives_with_a_printable_reason_of_limited_length) {
+  const FailureReport plain{3, "a.svm:7: invalid data"};
   BOOST_CHECK(send_and_receive(plain) == plain);
   BOOST_TEST(send_and_receive({1, "a\n\x1b[2J"})->reason == "a??[2J");
-  const auto shortened =
-      send_and_receive({3, std::string(999, 'x') + ":7: invalid data", plain.fault});
+  const auto shortened = send_and_receive({3, std::string(999, 'x') + ":7: invalid data"});
   BOOST_TEST(shortened->reason.size() == FailureReport::kMaxReasonBytes);
   BOOST_TEST(shortened->reason.ends_with("x:7: invalid data"));
 }
 
 BOOST_AUTO_TEST_CASE(missing_or_malformed_failure_report_is_ignored) {
   BOOST_TEST(!find_failure_report({}).has_value());
-  BOOST_TEST(!send_and_receive({3, "", DataFault{.share = {.index = 0, .count = 0}}}).has_value());
+  membership::Member member;
+  member.leave_reason.assign(3, std::byte{9});
+  BOOST_TEST(!find_failure_report(member).has_value());
 }
 
 BOOST_AUTO_TEST_CASE(unreadable_file_is_retried_until_it_is_back_or_the_wait_ends) {

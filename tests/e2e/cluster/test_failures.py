@@ -82,7 +82,7 @@ def test_a_bad_line_in_the_copy_of_one_node_ends_only_that_node(swarm):
     # Each of the three files is in the share of one node, so one of the three orders finds the line.
     for position in range(3):
         copies = [bad if index == position else good for index in range(3)]
-        nodes = swarm.start_together(*(["--split", "--train", copy, *ENDLESS] for copy in copies))
+        nodes = swarm.start_together(*(["--split", "--train", copy, "--log-level", 2, *ENDLESS] for copy in copies))
         victim = nodes.pop(position)
         victim.await_log("event=(evaluation|left) ")
         if "event=left " in victim.log:
@@ -90,7 +90,7 @@ def test_a_bad_line_in_the_copy_of_one_node_ends_only_that_node(swarm):
         swarm.kill_nodes()
     victim.assert_ends(3, "2.svm.gz:2401:5")
     for node in nodes:
-        node.await_log("event=fault_not_confirmed")
+        node.await_log("event=statistics_pass_started .*of=2")
         node.await_status(lambda s: s["node"]["wait_reason"] == "more_nodes", "the node still waits")
 
 
@@ -119,9 +119,7 @@ def test_two_newcomers_with_the_same_wrong_copy_do_not_end_a_run(swarm):
     wrong = write_parts(swarm, "wrong", [row for at in range(0, ROW_COUNT, 200) for row in rows[at : at + 200][::-1]])
     (first,) = start_split(swarm, 1, right, *ENDLESS)
     first.await_training()
-    # Each newcomer reports one segment, so sooner or later two of them report the same one.
-    while "event=fault_not_confirmed" not in first.log:
-        assert first.process.poll() is None, first.log
+    for _ in range(2):
         swarm.launch(f"wrong-{len(swarm.nodes)}", "--split", "--train", wrong, "--join", first.gossip).assert_ends(3)
     first.stop_run()
     first.assert_ends()
