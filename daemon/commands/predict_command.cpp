@@ -84,7 +84,15 @@ PredictionResult to_prediction_failure(const sgd::DataError& error) {
 
 /// Predicts the numeric rows of `source`. Streams svmlight files, and loads other sources first.
 PredictionResult predict_rows(const sgd::DataSource& source, const sgd::Predictor& predictor,
-                              unsigned threads, const sgd::ByteSink& write, LoadDisplay& display) {
+                              const LearnOptions& learn, const sgd::ByteSink& write,
+                              LoadDisplay& display) {
+  const unsigned threads = learn.threads;
+  const auto validate = [&](const sgd::InputSchema& given) -> sgd::Result<void> {
+    const auto valid =
+        sgd::validate_conversion(predictor.model().input(), given, !learn.recipe.empty());
+    if (!valid) return sgd::file_error(source.name(), valid.error());
+    return {};
+  };
   sgd::LoadProgress* const progress = display.progress();
   const auto print_assumption = [&](const sgd::InputSchema& given) {
     display.finish();
@@ -92,6 +100,7 @@ PredictionResult predict_rows(const sgd::DataSource& source, const sgd::Predicto
     if (note) print_prose(stderr, source.name() + ": " + *note);
   };
   if (source.kind == sgd::DataSource::Kind::kSvmlight) {
+    if (const auto valid = validate({}); !valid) return to_prediction_failure(valid.error());
     sgd::PredictionStats sum;
     const std::vector<std::string> paths = sgd::list_files(source.path);
     for (const std::string& path : paths) progress->total_bytes += sgd::regular_file_size(path);
@@ -102,13 +111,16 @@ PredictionResult predict_rows(const sgd::DataSource& source, const sgd::Predicto
       sum += std::move(*stats);
     }
     if (sum.rows == 0) return to_prediction_failure(sgd::no_rows_error(source.path));
-    print_assumption({});
+    print_assumption(
+        {.feature_count = sum.feature_count, .rows = sum.rows, .nonzeros = sum.nonzeros});
     return sum;
   }
   auto spill = make_spill_policy(source);
   if (!spill) return std::unexpected(sgd::PredictionError{.message = std::move(spill.error())});
   const auto dataset = sgd::load_data(source, threads, {.progress = progress, .spill = *spill});
   if (!dataset) return to_prediction_failure(dataset.error());
+  if (const auto valid = validate(sgd::InputSchema::from_rows(*dataset)); !valid)
+    return to_prediction_failure(valid.error());
   auto stats = predictor.predict(*dataset, threads, write);
   if (stats) print_assumption(sgd::InputSchema::from_rows(*dataset));
   return stats;
@@ -168,6 +180,14 @@ int run_predict(const Options& options) {
     if (!parsed) return report_error("predict", parsed.error().message(), kBadData);
     recipe = std::move(*parsed);
   }
+  if (recipe && !options.learn.recipe.empty()) {
+    const auto given = sgd::load_recipe(options.learn.recipe.string());
+    if (!given) return report_error("predict", given.error().message(), kBadData);
+    if (sgd::strip_observations(sgd::format_recipe(*given)) !=
+        sgd::strip_observations(model->recipe)) {
+      return report_error("predict", "--recipe: the model was trained with another one", kBadData);
+    }
+  }
   const std::string& label = options.learn.recipe_options.label_column;
   if (!label.empty()) {
     if (!recipe || recipe->format != sgd::InputFormat::kCsv) {
@@ -203,7 +223,7 @@ int run_predict(const Options& options) {
   if (is_terminal(options.output)) display.finish();  // The predictions show the progress.
   auto stats = source->kind == sgd::DataSource::Kind::kCsvOrText
                    ? predict_records(options, *source, *model, *recipe, write, classes, display)
-                   : predict_rows(*source, predictor, options.learn.threads, write, display);
+                   : predict_rows(*source, predictor, options.learn, write, display);
   display.finish();
   if (!stats) {
     const bool may_be_csv_or_text =

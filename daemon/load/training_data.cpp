@@ -62,19 +62,21 @@ struct OpenedSource {
     const auto trained = options.recipe_context->expected_input();
     // A table has been checked before its conversion.
     if (!trained || source.kind == sgd::DataSource::Kind::kCsvOrText) return {};
-    if (const auto valid = sgd::validate_input(*trained, given); !valid) {
+    const bool is_converted = !learn.recipe.empty() || learn.is_recipe_from_run;
+    if (const auto valid = sgd::validate_conversion(*trained, given, is_converted); !valid) {
       return bad_data({.file = source.name(), .reason = valid.error()});
     }
-    // --recipe states how the rows were made.
     const auto note = sgd::describe_input_assumption(*trained, given);
-    if (note && learn.recipe.empty())
-      options.recipe_context->notes.push_back(source.name() + ": " + *note);
+    if (note) options.recipe_context->notes.push_back(source.name() + ": " + *note);
     return {};
   }
 };
 
 sgd::InputSchema describe_input(const sgd::TrainingSet& train) {
-  return {.array_columns = train.array_columns, .feature_count = train.feature_index.id_count()};
+  return {.array_columns = train.array_columns,
+          .feature_count = train.feature_index.id_count(),
+          .rows = train.rows.row_count(),
+          .nonzeros = train.rows.nonzero_count()};
 }
 
 /// Parses the source of the training or test data, and prepares the options for loading it. Gives

@@ -63,9 +63,10 @@ constexpr OptionSpec kOptions[] = {
      "Save the fitted recipe, which maps columns and words to features. Pass it to --recipe for "
      "test data and new data.",
      member_target<&Options::fit>()},
-    {"recipe", kFileValue, kRecipeFitting, {}, "none",
+    {"recipe", kFileValue, kRecipeFitting | kPredictCommand, {}, "none",
      "Apply this recipe to CSV or text input instead of fitting a new one. For converted training "
-     "data, store it in the model, which can then predict from CSV or text.",
+     "data, store it in the model, which can then predict from CSV or text. Such a model reads "
+     "converted data only with this option.",
      member_target<&Options::learn, &LearnOptions::recipe>()},
     {"hash", "BITS", kRecipeFitting, "18", {},
      "Hash words and categories into 2^BITS features. More bits mean fewer collisions, but larger "

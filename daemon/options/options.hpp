@@ -152,6 +152,8 @@ struct LearnOptions {
   /// The serialized conversion of CSV or text to features, once it has been loaded from `recipe` or
   /// from the `init` model.
   std::string recipe_text{};
+  /// True if `recipe_text` is that of a joined run, whose founder has checked the data against it.
+  bool is_recipe_from_run = false;
   /// True if `train` is only this node's shard of the training data. It is set when loading starts.
   bool is_shard = false;
   /// Distinguishes shards whose rows are equal (--shard-id). It becomes part of the fingerprint.

@@ -264,6 +264,7 @@ LearnOptions DataLoader::merged_learn_options(const sgd::RunSpec& spec) const {
   learn.loss = spec.settings.loss;
   learn.schema = spec.settings.schema;
   learn.recipe_text = spec.recipe;
+  learn.is_recipe_from_run = true;
   return learn;
 }
 

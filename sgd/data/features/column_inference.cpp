@@ -79,14 +79,24 @@ unsigned infer_first_year(const std::set<int>& years) {
   return static_cast<unsigned>(kEarliestMiddle + (middle + 100 - kEarliestMiddle) % 100 - 50);
 }
 
+/// Returns true if `dates` cover most of a year or more, and each is the first of its month.
+bool is_monthly(const Reading& dates) {
+  constexpr double kMinExtentDays = 300.0;
+  const auto is_first = [](double days) {
+    return to_calendar_date(days).day() == std::chrono::day(1);
+  };
+  return dates.extent() >= kMinExtentDays && std::ranges::all_of(dates.parsed, is_first);
+}
+
 /// Returns true if dates such as 24/08/21 more likely start with the year than end with it.
 bool is_year_first(const Reading& year_first, const Reading& year_last) {
   // A few more valid dates prove nothing, since the typo 31/02/24 is a day in 2031.
   if (9 * year_first.parsed.size() > 10 * year_last.parsed.size()) return true;
+  if (year_first.parsed.size() < year_last.parsed.size() || is_monthly(year_last)) return false;
+  if (is_monthly(year_first)) return true;
   // The days of a month, mistaken for years, run from 2001 to 2028 or further.
   constexpr double kSuspectExtentDays = 27 * 365.0;
-  return year_first.parsed.size() >= year_last.parsed.size() &&
-         year_last.extent() > std::max(kSuspectExtentDays, year_first.extent());
+  return year_last.extent() > std::max(kSuspectExtentDays, year_first.extent());
 }
 
 /// Infers the kind of one column from its sampled values that are not missing.
@@ -138,8 +148,16 @@ class ColumnInference {
     return {};
   }
 
-  /// Returns the values as dates in the order under which more of them parse. In a tie, a decimal
-  /// comma selects day/month.
+  /// Chooses between two readings that are valid for equally many values. A field that is always 1
+  /// is the day. Otherwise dots in the dates, or a decimal comma, select day/month.
+  [[nodiscard]] bool prefers_day_first(const Reading& day_first, const Reading& month_first) const {
+    if (is_monthly(day_first) != is_monthly(month_first)) return is_monthly(day_first);
+    if (values_.empty()) return false;
+    const SampledValue& first = values_.front();
+    return first.decimal_separator == ',' || first.text.substr(0, 3).contains('.');
+  }
+
+  /// Returns the values as dates in the order that fits best, and sets that order in the column.
   const Reading& dates() {
     if (dates_) return *dates_;
     Reading month_first(values_,
@@ -147,7 +165,7 @@ class ColumnInference {
     Reading day_first(values_, {.kind = ColumnKind::kDate, .date_order = DateOrder::kDayFirst});
     const bool is_tie = day_first.parsed.size() == month_first.parsed.size();
     column_.is_date_order_guessed = is_tie && day_first.parsed != month_first.parsed;
-    const bool is_day_first = is_tie ? !values_.empty() && values_.front().decimal_separator == ','
+    const bool is_day_first = is_tie ? prefers_day_first(day_first, month_first)
                                      : day_first.parsed.size() > month_first.parsed.size();
     column_.date_order = is_day_first ? DateOrder::kDayFirst : DateOrder::kBySeparator;
     Reading& year_last = is_day_first ? day_first : month_first;

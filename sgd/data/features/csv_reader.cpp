@@ -292,7 +292,8 @@ CsvDialect detect_quoting(std::string_view head, char delimiter, bool is_whole) 
   if (standard.is_valid) {
     // Most files with tabs have no quoting at all, whereas writers of CSV quote where they must.
     if (delimiter == '\t' && standard.quoted_records == 0) return {delimiter, Quoting::kNone, true};
-    return {delimiter, Quoting::kStandard, standard.quoted_records <= 1 + standard.records / 10};
+    return {delimiter, Quoting::kStandard, standard.quoted_records <= 1 + standard.records / 10,
+            trial(Quoting::kNone).has_equal_widths};
   }
   if (head.contains("\\\"") && trial(Quoting::kBackslash).is_valid) {
     return {delimiter, Quoting::kBackslash};

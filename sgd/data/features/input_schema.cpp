@@ -19,6 +19,12 @@ std::string contrast_schemas(const InputSchema& trained, const InputSchema& give
                      format_schema(trained), advice);
 }
 
+/// Returns true if sparse rows are so full that their highest id is their number of columns.
+bool is_full_table(const InputSchema& schema) {
+  constexpr std::uint64_t kMinRows = 10;
+  return schema.rows >= kMinRows && 4 * schema.nonzeros > 3 * schema.rows * schema.feature_count;
+}
+
 bool can_read(const InputSchema& trained, const InputSchema& given) {
   if (given.format) return given.format == trained.format;
   if (trained.format) return given.array_columns == 0;
@@ -45,15 +51,25 @@ std::expected<void, std::string> validate_input(const InputSchema& trained,
   return std::unexpected(contrast_schemas(trained, given, advice));
 }
 
+std::expected<void, std::string> validate_conversion(const InputSchema& trained,
+                                                     const InputSchema& given, bool is_converted) {
+  if (!trained.format || given.array_columns > 0 || is_converted)
+    return validate_input(trained, given);
+  return std::unexpected(
+      contrast_schemas(trained, given, "if hogwild data convert made the rows, add its --recipe"));
+}
+
 std::optional<std::string> describe_input_assumption(const InputSchema& trained,
                                                      const InputSchema& given) {
-  if (trained.format && !given.format) {
-    return contrast_schemas(
-        trained, given,
-        "that is right only if hogwild data convert made them with the model's recipe");
-  }
+  if (trained.format) return std::nullopt;
   if (trained.array_columns == 0 && given.array_columns > trained.feature_count) {
     return contrast_schemas(trained, given, "it has no weights for the further columns");
+  }
+  const std::uint32_t width =
+      trained.array_columns > 0 ? trained.array_columns : trained.feature_count;
+  if (given.array_columns == 0 && is_full_table(given) && width > 0 &&
+      given.feature_count != width) {
+    return contrast_schemas(trained, given, "check that the columns are the same");
   }
   return std::nullopt;
 }

@@ -16,10 +16,15 @@ struct InputSchema {
   std::optional<InputFormat> format{};  ///< Set for CSV and text, which a Recipe converts.
   std::uint32_t array_columns = 0;      ///< The width of an array, or 0.
   std::uint32_t feature_count = 0;      ///< The highest one-based id, or 0 if it is unknown.
+  std::uint64_t rows = 0;  ///< With `nonzeros`, it shows if sparse rows are really a full table.
+  std::uint64_t nonzeros = 0;
 
   /// Returns the schema of `rows`, which are already numbers.
   [[nodiscard]] static InputSchema from_rows(const Dataset& rows) {
-    return {.array_columns = rows.array_columns, .feature_count = rows.feature_count};
+    return {.array_columns = rows.array_columns,
+            .feature_count = rows.feature_count,
+            .rows = rows.row_count(),
+            .nonzeros = rows.rows.nonzero_count()};
   }
 };
 
@@ -27,11 +32,17 @@ struct InputSchema {
 /// names both. The names of a table's columns are checked later, when RowConverter looks them up.
 ///
 ///   trained on     accepts
-///   CSV or text    the same format, and sparse rows, which `data convert` writes
+///   CSV or text    the same format, and sparse rows; see validate_conversion()
 ///   an array       an array of the same width, and sparse rows with no id beyond that width
 ///   sparse rows    sparse rows, and an array with a column for each id
 [[nodiscard]] std::expected<void, std::string> validate_input(const InputSchema& trained,
                                                               const InputSchema& given);
+
+/// Like validate_input(), for numeric rows from a user. They fit a model for CSV or text only if
+/// `is_converted`, which means that the user has stated that the model's recipe made them.
+[[nodiscard]] std::expected<void, std::string> validate_conversion(const InputSchema& trained,
+                                                                   const InputSchema& given,
+                                                                   bool is_converted);
 
 /// Returns a note on what validate_input() assumes when it accepts `given`, but cannot check.
 [[nodiscard]] std::optional<std::string> describe_input_assumption(const InputSchema& trained,

@@ -114,7 +114,10 @@ struct DeclaredColumn {
 
   /// Returns true if `column` is read as this statement says.
   [[nodiscard]] bool matches(const RecipeColumn& column) const {
-    return kind == column.kind && (!date_order || date_order == column.date_order) &&
+    // Inference leaves the order to the separator unless it finds the day or the year first.
+    const DateOrder order =
+        column.date_order == DateOrder::kBySeparator ? DateOrder::kMonthFirst : column.date_order;
+    return kind == column.kind && (!date_order || date_order == order) &&
            (!first_year || first_year == column.first_year);
   }
 
@@ -170,7 +173,8 @@ struct Recipe {
   // The syntax of the training data, which decides if that of a later file is ambiguous.
   char delimiter = ',';
   char decimal_separator = '.';
-  bool has_header = true;  ///< If false, the columns are named 1, 2, ….
+  bool has_header = true;            ///< If false, the columns are named 1, 2, ….
+  std::optional<Quoting> quoting{};  ///< Set if the user stated it. It replaces the detection.
 
   std::string label_column{};      ///< CSV only; empty if there was none.
   std::size_t label_position = 0;  ///< How many of `columns` came before the label column.

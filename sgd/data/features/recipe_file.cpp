@@ -78,6 +78,7 @@ class RecipeReader {
     if (key == "cross") return take_cross();
     if (key == "label-position") return take(recipe_.label_position);
     if (key == "label-offset") return take(recipe_.label_offset);
+    if (key == "quoting") return choose(kQuotingNames, recipe_.quoting.emplace());
     if (key == "header") {
       recipe_.has_header = false;
       return take_word() == "false";
@@ -216,6 +217,7 @@ std::string format_recipe(const Recipe& recipe) {
                   enum_name(kTermWeightNames, recipe.weight), int{recipe.delimiter});
   if (recipe.decimal_separator == ',') text += "\ndecimal ,";
   if (!recipe.label_column.empty()) text += "\nlabel " + escape_name(recipe.label_column);
+  if (recipe.quoting) text += "\nquoting " + enum_name(kQuotingNames, *recipe.quoting);
   if (!recipe.has_header) text += "\nheader false";
   if (recipe.label_position != 0) text += fmt::format("\nlabel-position {}", recipe.label_position);
   if (recipe.label_offset != 0.0) text += "\nlabel-offset " + format_number(recipe.label_offset);

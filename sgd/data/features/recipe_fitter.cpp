@@ -248,6 +248,7 @@ Result<void> RecipeFitter::infer_columns(const TableSample& sample, unsigned thr
   recipe_.delimiter = file.dialect.delimiter;
   recipe_.decimal_separator = file.decimal_separator;
   recipe_.has_header = file.has_header;
+  recipe_.quoting = options_.csv.quoting;
   SampledColumns sampled;
   const Result<void> read = sampled.read(sample);
   std::vector<InferredColumn> inferred(file.names.size());

@@ -98,6 +98,27 @@ void index_names(TableFile& file) {
                                    repeated.front() + 1, file.names[repeated.front()]));
 }
 
+/// Returns true if the lines of `record` also read as rows of the same types as its `fields`: they
+/// have numbers wherever it has one, or they repeat one of its categories.
+bool encloses_rows(std::string_view record, std::span<const std::string_view> fields,
+                   char delimiter) {
+  // Only a writer that quotes its fields doubles quotes.
+  if (!has_lines_like_rows(record, delimiter, fields.size()) || record.contains("\"\""))
+    return false;
+  std::vector<std::size_t> similar_values(fields.size());
+  for (CsvReader lines(record, {delimiter, Quoting::kNone}); lines.next();) {
+    if (lines.fields().size() != fields.size()) continue;
+    for (std::size_t i = 0; i < fields.size(); ++i) {
+      const std::string_view value = lines.fields()[i];
+      if (is_missing(value)) continue;
+      const bool is_number = parse_formatted_number(fields[i]).has_value();
+      if (is_number && !parse_formatted_number(value)) return false;
+      if (is_number || value == fields[i]) ++similar_values[i];
+    }
+  }
+  return std::ranges::max(similar_values) > 1;  // One of them is the field itself.
+}
+
 /// Counts how the values of one column read with a decimal point and with a decimal comma.
 struct SeparatorEvidence {
   std::size_t point_only = 0;
@@ -200,8 +221,9 @@ Result<TableFile> inspect_table(std::string name, std::string_view head, bool is
         given != '\0' && (recipe == nullptr || table.substr(0, table.find('\n')).contains(given));
     delimiter = is_given ? given : detect_delimiter(table, given != '\0' ? given : usual);
   }
-  file.dialect = {delimiter, hints.csv.quoting.value_or(Quoting::kStandard)};
-  file.is_quoting_pending = !hints.csv.quoting;
+  const auto quoting = hints.csv.quoting || recipe == nullptr ? hints.csv.quoting : recipe->quoting;
+  file.dialect = {delimiter, quoting.value_or(Quoting::kStandard)};
+  file.is_quoting_pending = !quoting;
   if (file.is_quoting_pending && table.contains('"')) settle_quoting(table, is_whole, file);
   file.header_bytes = head.size() - table.size();
 
@@ -310,6 +332,14 @@ bool RecordCursor::next_csv_record() {
   while (reader_.next()) {
     if ((reader_.record().empty() && file_.names.size() != 1) || is_repeated_header()) continue;
     line_ = reader_.line();
+    if (file_.dialect.may_be_unquoted && reader_.has_quoted_field() &&
+        encloses_rows(reader_.record(), reader_.fields(), file_.dialect.delimiter)) {
+      status_ = error_at(file_.name, reader_.position(0),
+                         fmt::format("a quoted field joins {} lines that look like rows; use "
+                                     "--quoting none if they are rows, or else --quoting standard",
+                                     count_newlines(reader_.record()) + 1));
+      return false;
+    }
     may_join_rows_ =
         file_.dialect.is_quoting_uncertain && reader_.has_quoted_field() &&
         has_lines_like_rows(reader_.record(), file_.dialect.delimiter, file_.names.size());

@@ -61,15 +61,27 @@ def test_a_mismatch_is_an_error_that_names_both_sides(trained, given):
     ("trained", "given", "has_note"),
     [
         ("4.npy,y.npy", "4.npy,y.npy", False),
-        ("4.npy,y.npy", "3.svm", False),
+        ("4.npy,y.npy", "3.svm", True),
         ("3.svm", "3.npy,y.npy", False),
         ("3.svm", "4.npy,y.npy", True),
-        ("3.csv", "3.svm", True),
+        ("3.svm", "3.svm", False),
+        ("3.svm", "5.svm", True),
     ],
 )
 def test_input_that_fits_has_a_note_only_if_it_cannot_be_checked(trained, given, has_note):
     for output in use_in_every_command(trained, given, exit_code=0):
         assert ("but the model is for" in output) == has_note
+
+
+def test_the_model_of_a_table_reads_sparse_rows_only_with_its_recipe():
+    for output in use_in_every_command("3.csv", "3.svm", exit_code=3):
+        assert "add its --recipe" in output
+    hogwild("data", "convert", "--fit=recipe", "3.csv", "converted.svm")
+    hogwild("train", "3.csv", "--recipe=recipe", "--test=converted.svm", "--model=model")
+    hogwild("predict", "model", "converted.svm", "--recipe=recipe")
+    hogwild("train", "converted.svm", "--init=model", "--recipe=recipe")
+    hogwild("data", "convert", "--fit=other", "--hash=10", "3.csv", "other.svm")
+    hogwild("predict", "model", "other.svm", "--recipe=other", code=3)
 
 
 def test_the_width_reaches_a_server_through_a_cache_and_a_binary_model(swarm):

@@ -100,6 +100,15 @@ def test_a_declared_date_format_is_used_and_kept_in_the_model(tables, order, for
     assert tables.predict_numbers(new) == pytest.approx([1903, 1903], abs=0.2)
 
 
+@pytest.mark.parametrize("labels", [("0", "1"), ("ham", "spam")])
+def test_ambiguous_quotes_need_an_option_that_the_model_stores(tables, labels):
+    notes = ["new", "used", "new", '"']
+    table = tables.write_lines("t.csv", "label,note", *(f"{labels[i % 2]},{notes[i % 4]}" for i in range(200)))
+    assert "--quoting none" in hogwild("train", table, code=3).stderr
+    assert tables.train(table, "--quoting=none")[1]["run"]["rows"] == 200
+    assert len(tables.predict(table).stdout.splitlines()) == 200
+
+
 def write_without_header(tables):
     """Writes 200 rows of two numbers and a label, and returns the path."""
     return tables.write_lines("t.csv", *(f"{a},{b},{int(a > b)}" for a, b in tables.gaussians(200)))
@@ -407,7 +416,7 @@ def test_a_later_file_with_renamed_columns_is_not_read_as_rows(swarm, tables):
 
 def test_lines_that_two_quotes_may_have_joined_are_named(tables):
     tables.train(tables.write_lines("t.csv", "text,label", *(f"{text},{label}" for label, text in tables.reviews(100))))
-    new = tables.write_lines("new.csv", "text,id", "great,1", '",2', '",3', "awful,4")
+    new = tables.write_lines("new.csv", "text,id", "great,a", '",b', '",c', "awful,d")
     assert "lines look like rows: 1, the first is in line 3" in tables.predict(new).stderr
     assert len(tables.predict(new, "--quoting", "none").stdout.splitlines()) == 4
 

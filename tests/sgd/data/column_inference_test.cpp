@@ -108,6 +108,24 @@ BOOST_AUTO_TEST_CASE(the_position_and_the_century_of_short_years_are_inferred) {
   }
 }
 
+BOOST_AUTO_TEST_CASE(a_field_that_is_always_one_is_the_day) {
+  const std::pair<std::string_view, DateOrder> cases[] = {
+      {"{0}-{1:02}-01", DateOrder::kYearFirst},
+      {"01/{1:02}/{0}", DateOrder::kDayFirst},
+      {"01.{1:02}.{0}", DateOrder::kDayFirst},
+      {"{1:02}/01/{0}", DateOrder::kMonthFirst}};
+  for (const auto& [format, order] : cases) {
+    const std::string_view form = format;
+    const InferredColumn inferred =
+        infer([form](int i) { return fmt::format(fmt::runtime(form), 14 + i % 11, 1 + i % 12); });
+    for (const DateOrder stated :
+         {DateOrder::kMonthFirst, DateOrder::kDayFirst, DateOrder::kYearFirst}) {
+      const DeclaredColumn declared{.kind = ColumnKind::kDate, .date_order = stated};
+      BOOST_TEST(declared.matches(inferred.column) == (stated == order), form);
+    }
+  }
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace hogwild::sgd
