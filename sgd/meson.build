@@ -71,7 +71,7 @@ sgd_control_sources = files(
   'job/stages/outcome.cpp', 'job/repeated_work.cpp', 'job/run_spec.cpp', 'job/settings.cpp', 'job/statement.cpp',
   'job/summary_constants.cpp',
   'job/stages/advice.cpp', 'job/stages/conclusion.cpp', 'job/stages/divergence.cpp', 'job/stages/plan.cpp',
-  'job/stages/stop_rule.cpp',
+  'job/stages/row_sums.cpp', 'job/stages/stepwise_evaluation.cpp', 'job/stages/stop_rule.cpp',
   'learn/metrics/evaluation_report.cpp', 'learn/metrics/history.cpp',
   'learn/rule/class_weight.cpp', 'learn/rule/update_rule.cpp',
   'learn/solver/pass_request.cpp',
@@ -84,7 +84,7 @@ sgd_control_sources = files(
   'run/state/evaluator.cpp', 'run/state/lifecycle.cpp', 'run/state/peers.cpp', 'run/state/run_context.cpp',
   'run/state/local_member.cpp', 'run/state/quorum.cpp', 'run/state/timeouts.cpp', 'run/state/transfer.cpp',
   'run/steps/anti_entropy.cpp', 'run/steps/bootstrap.cpp', 'run/steps/compatibility.cpp', 'run/steps/departure.cpp',
-  'run/steps/first_snapshot.cpp', 'run/steps/holdouts.cpp', 'run/steps/row_feeder.cpp', 'run/steps/stop_rules.cpp',
-  'run/steps/job_choice.cpp', 'run/steps/termination.cpp',
+  'run/steps/first_snapshot.cpp', 'run/steps/row_feeder.cpp', 'run/steps/stop_rules.cpp',
+  'run/steps/job_choice.cpp', 'run/steps/sum_collector.cpp', 'run/steps/sum_server.cpp', 'run/steps/termination.cpp',
   'run/sync/rounds.cpp', 'run/sync/sync_mode.cpp',
   'sampling/block_sampler.cpp', 'sampling/partition_sampler.cpp')

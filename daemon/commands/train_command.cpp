@@ -167,6 +167,7 @@ StageResult prepare_run(TrainJob& job) {
   train.mean_square = std::vector<double>();  // Free this memory for training.
   job.spec.recipe = std::move(data.recipe);
   job.spec.feature_names = std::move(train.names);
+  job.spec.memory_bytes = available_memory_bytes();
   auto planned = sgd::plan_job(std::move(job.spec), job.explicit_settings, std::move(statistics),
                                data.initial.get());
   if (!planned) return data_failure(kBadData, planned.error());
@@ -271,18 +272,25 @@ void conclude(const TrainJob& job, const sgd::UpdateRule& rule, TrainingOutcome&
   const bool is_printed = job.progress_format != ProgressFormat::kNone;
   const sgd::EvaluationRequest request{
       .is_final = true, .sums = trained.sums, .skips_finish = Interruption::is_requested()};
+  bool has_status_line = false;
+  const auto show_pass = [&](std::uint64_t pass) {
+    if (job.progress_format == ProgressFormat::kText)
+      has_status_line |= draw_status_line(fmt::format("finishing  exact pass {}", pass));
+  };
   const sgd::EvaluationOptions options{
       .resources = {job.learn.threads, job.learn.instructions, Interruption::is_requested},
       .train_fold = make_fold_trainer(job.data, job.spec),
       .needs_train_metrics = is_printed || (job.report && job.options.has_train_metrics),
       .recent_train_loss = trained.progress.train_loss,
-      .is_out_of_time = make_time_check(job.spec.settings.max_time_s, trained.progress.train_s)};
+      .is_out_of_time = make_time_check(job.spec.settings.max_time_s, trained.progress.train_s),
+      .on_pass = show_pass};
   const auto start = std::chrono::steady_clock::now();
   sgd::JobRows rows = to_job_rows(job.data);
   // After SIGTERM there may be no time for another pass, and after a failure it may fail again.
   if (Interruption::is_requested() && Interruption::cause() != kInterrupted) rows.train = nullptr;
   Interruption::catch_failure(
       [&] { trained.evaluation = sgd::evaluate_state(request, job.spec, rule, rows, options); });
+  if (has_status_line) redraw_line(stderr);
   if (trained.evaluation.solution) {
     trained.progress.train_s +=
         std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();

@@ -172,6 +172,7 @@ std::string format_live_line(const http::NodeStatus& status) {
   if (status.node.waiting_for) return status.node.name + " waits for " + *status.node.waiting_for;
   const http::TrainingInfo& training = status.training;
   std::string text = to_display(status.node.state);
+  if (training.finishing) return text + "  " + http::format_finishing(*training.finishing);
   if (training.epoch) text += "  epoch " + format_fixed(training.epoch, 2);
   if (training.updates_per_second > 0)
     text += "  " + http::format_si(*training.updates_per_second) + " rows/s";

@@ -149,13 +149,7 @@ class SegmentScanner : public sgd::RowSink {
       if (auto valid = validate_labels(label_rows, segment); !valid)
         return std::unexpected(valid.error());
     }
-    sgd::SegmentSummary summary{label_rows.label.size(), nonzeros_, label_rows.fingerprint};
-    for (const double label : label_rows.label) {
-      if (std::isnan(label)) continue;
-      summary.label_sum += label;
-      summary.label_squares += label * label;
-    }
-    return summary;
+    return sgd::SegmentSummary{label_rows.label.size(), nonzeros_, label_rows.fingerprint};
   }
 
   void take(sgd::Dataset batch, std::uint64_t first_row) override {
@@ -319,8 +313,7 @@ std::expected<void, std::string> validate_split(const LearnOptions& learn,
   if (sgd::split_text_files(files).size() > sgd::kMaxTextSegments)
     return std::unexpected("there are too many files");
   if (learn.holdout_fraction()) return std::unexpected("--test " + learn.test + " needs all rows");
-  const std::string option(settings.option_requiring_all_rows());
-  if (!option.empty()) return std::unexpected(option + " needs all rows");
+  if (!settings.init.empty()) return std::unexpected("--init needs all rows");
   return {};
 }
 

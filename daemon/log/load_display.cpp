@@ -17,11 +17,8 @@
 #include "http/util/format.hpp"
 
 namespace hogwild::daemon {
-namespace {
 
-/// Draws `line` over the current line of the terminal, unless this process is a background job.
-/// Returns true if it did.
-bool redraw(std::string_view line) {
+bool draw_status_line(std::string_view line) {
   const auto size = terminal_size(STDERR_FILENO);
   const pid_t foreground = ::tcgetpgrp(STDERR_FILENO);
   if (!size || (foreground > 0 && foreground != ::getpgrp())) return false;
@@ -30,8 +27,6 @@ bool redraw(std::string_view line) {
   redraw_line(stderr, line.substr(0, size->columns - 1));
   return true;
 }
-
-}  // namespace
 
 std::optional<double> loaded_ratio(const sgd::LoadProgress& progress) {
   const auto total = static_cast<double>(progress.total_bytes);
@@ -90,7 +85,7 @@ LoadDisplay::LoadDisplay(std::string activity) {
     while (!sleeper.wait_for(lock, stop, kRefreshInterval,
                              [&stop] { return stop.stop_requested(); })) {
       const std::chrono::duration<double> time = std::chrono::steady_clock::now() - start;
-      has_line = redraw(format_load_progress(activity, progress_, time.count()));
+      has_line = draw_status_line(format_load_progress(activity, progress_, time.count()));
     }
     if (has_line) redraw_line(stderr);
   });

@@ -9,6 +9,10 @@
 
 namespace hogwild::daemon {
 
+/// Draws `line` over the current line of standard error, if that is a terminal and this process is
+/// not a background job. Returns true if it did.
+bool draw_status_line(std::string_view line);
+
 /// Returns the fraction of input bytes read, from 0 to 1, or nullopt if the total size is unknown.
 [[nodiscard]] std::optional<double> loaded_ratio(const sgd::LoadProgress& progress);
 /// Returns the percentage of input bytes read, "0" to "100", or "" if the total size is unknown.

@@ -24,6 +24,11 @@ bool is_oldest(const membership::MemberTable& members) {
   });
 }
 
+/// Makes the calling thread yield to training and gossip.
+void lower_thread_priority() {
+  static_cast<void>(::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), 10));
+}
+
 }  // namespace
 
 void Node::on_member_event(membership::MemberEvent event) {
@@ -96,35 +101,72 @@ void Node::handle(const sgd::command::StartWorkers&) { trainer_.start(loader_.ru
 void Node::handle(const sgd::command::StopWorkers&) { trainer_.stop(); }
 void Node::handle(const sgd::command::ExportModel&) { results_.export_model(); }
 
+std::shared_ptr<const TrainingData> Node::indexed_data() const {
+  return context_.run().joined()->has_indexed_rows() ? loader_.run_data() : nullptr;
+}
+
+sgd::FinishOptions Node::finish_resources() const {
+  const LearnOptions& learn = context_.options.learn;
+  return {learn.threads, learn.instructions,
+          [&flag = context_.cancels_finish] { return flag.load(); }};
+}
+
 void Node::handle(const sgd::command::Evaluate& command) {
   const sgd::RunContext& run = *context_.run().joined();
+  sgd::FinishOptions resources = finish_resources();
+  if (!command.request.is_final) resources.threads = 1;
+  const auto is_out_of_time =
+      make_time_check(run.spec().settings.max_time_s, run.elapsed_s(Clock::now()));
+  const auto evaluate = [command, resources, is_out_of_time, spec = run.shared_spec(),
+                         rule = run.rule(),
+                         data = indexed_data()](const sgd::SumOverPartitions& sum) {
+    if (!command.request.is_final) lower_thread_priority();
+    return sgd::evaluate_state(command.request, *spec, *rule,
+                               data ? to_job_rows(*data) : sgd::JobRows(),
+                               {.resources = resources,
+                                .train_fold = data ? make_fold_trainer(*data, *spec) : nullptr,
+                                .is_out_of_time = is_out_of_time,
+                                .sum = sum,
+                                .resume = command.resume.get()});
+  };
+  evaluation_ = {std::make_shared<sgd::StepwiseEvaluation>(evaluate), command.request.number,
+                 Clock::now()};
+  advance_evaluation(std::nullopt);
+}
+
+void Node::handle(const sgd::command::ContinueEvaluation& command) {
+  advance_evaluation(std::move(*command.total));
+}
+
+void Node::advance_evaluation(std::optional<sgd::SumAnswer> total) {
+  const std::uint64_t number = evaluation_.number;
   context_.run_in_background(
-      [request = command.request, spec = run.shared_spec(), rule = run.rule(),
-       data = run.has_indexed_rows() ? loader_.run_data() : nullptr,
-       all_threads = context_.options.learn.threads,
-       instructions = context_.options.learn.instructions,
-       is_out_of_time =
-           make_time_check(run.spec().settings.max_time_s, run.elapsed_s(Clock::now())),
-       &cancels_finish = context_.cancels_finish] {
-        // Evaluation yields to training and gossip. On Linux, this call affects only one thread.
-        static_cast<void>(::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), 10));
-        const auto start = Clock::now();
-        const unsigned threads = request.is_final ? all_threads : 1;
-        const auto is_cancelled = [&] { return cancels_finish.load(std::memory_order_relaxed); };
-        const sgd::EvaluationOptions options{
-            .resources = {threads, instructions, is_cancelled},
-            .train_fold = data ? make_fold_trainer(*data, *spec) : nullptr,
-            .is_out_of_time = is_out_of_time};
-        auto report = sgd::evaluate_state(request, *spec, *rule,
-                                          data ? to_job_rows(*data) : sgd::JobRows(), options);
-        return std::pair(std::move(report), sgd::seconds_between(start, Clock::now()));
+      [steps = evaluation_.steps, total = std::move(total)]() mutable {
+        return steps->advance(std::move(total));
       },
-      [this](const auto& result) {
-        const auto& [report, seconds] = result;
-        backend_->observe_evaluation_duration(seconds);
-        on_evaluated(report);
+      [this, number](sgd::StepwiseEvaluation::Step step) {
+        if (number != evaluation_.number) return;  // This node has entered another run.
+        if (auto* request = std::get_if<sgd::SumRequest>(&step)) {
+          if (request->kind == sgd::SumKind::kPass)
+            context_.log.event(LogLevel::kMembership, "exact_pass", {{"pass", request->passes()}});
+          return context_.run().start_sum(number, std::move(*request), Clock::now());
+        }
+        backend_->observe_evaluation_duration(
+            sgd::seconds_between(evaluation_.started_at, Clock::now()));
+        evaluation_.steps.reset();
+        on_evaluated(std::get<sgd::EvaluationReport>(step));
       },
-      /*on_error=*/[this, number = command.request.number] { on_evaluated({.number = number}); });
+      /*on_error=*/[this, number] { on_evaluated({.number = number}); });
+}
+
+void Node::handle(const sgd::command::ComputeSum& command) {
+  const auto on_done = [report = command.on_done] { report(Clock::now()); };
+  context_.run_in_background(
+      [compute = command.compute, data = indexed_data(), resources = finish_resources(), on_done] {
+        compute(data ? to_job_rows(*data) : sgd::JobRows(), resources);
+        return on_done;
+      },
+      [](const auto& completion) { completion(); }, /*on_error=*/on_done);
 }
 
 // The evaluation of a node that has failed may lack steps. It must not become the result of the

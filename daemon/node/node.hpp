@@ -42,6 +42,7 @@
 #include "daemon/node/services/trainer.hpp"
 #include "daemon/node/services/wait_monitor.hpp"
 #include "daemon/os/process.hpp"
+#include "sgd/job/stages/stepwise_evaluation.hpp"
 
 namespace hogwild::daemon {
 
@@ -104,6 +105,8 @@ class Node {
   void handle(const sgd::command::StopWorkers&);
   void handle(const sgd::command::ExportModel&);
   void handle(const sgd::command::Evaluate& command);
+  void handle(const sgd::command::ContinueEvaluation& command);
+  void handle(const sgd::command::ComputeSum& command);
   void handle(const sgd::command::LeaveRefused& command);
   void handle(const sgd::command::LeaveOverflowed&);
   void handle(const sgd::command::LeaveTimedOut& command);
@@ -130,6 +133,10 @@ class Node {
   }
   void log_evaluation();
   void on_evaluated(const sgd::EvaluationReport& report);
+  void advance_evaluation(std::optional<sgd::SumAnswer> total);
+  /// Returns this node's rows if they have the feature order of the run, and otherwise null.
+  [[nodiscard]] std::shared_ptr<const TrainingData> indexed_data() const;
+  [[nodiscard]] sgd::FinishOptions finish_resources() const;
 
   std::optional<DirectoryLock> state_lock_;  ///< It outlives the threads of context_.
   NodeContext context_;
@@ -156,6 +163,12 @@ class Node {
   NodeOutbox spare_outbox_;  ///< Swapped with the outbox while draining, to reuse its memory.
   std::uint64_t logged_updates_ = 0;  ///< The update count of the last logged evaluation.
   Instant next_invalid_object_warning_at_{};
+  /// The latest Evaluate command.
+  struct {
+    std::shared_ptr<sgd::StepwiseEvaluation> steps;  ///< Null once the report is there.
+    std::uint64_t number = 0;
+    Instant started_at{};
+  } evaluation_;
 };
 
 }  // namespace hogwild::daemon

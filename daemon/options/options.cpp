@@ -286,9 +286,6 @@ void validate_shard(const Options& options, UsageErrors& errors) {
   errors.add_if(!learn.init.empty(),
                 "--shard and --init: no node has the features of all shards before the run begins; "
                 "use only one of them");
-  errors.add_if(learn.probabilities && learn.loss != sgd::Loss::kLogistic,
-                "--shard and --probabilities: no node has rows from all shards for calibration; "
-                "use --loss logistic, which needs none");
   errors.add_if(
       learn.recipe.empty() && is_csv_or_text(learn.train, learn),
       "--shard: each node would fit its own recipe for CSV or text; use --recipe with one "

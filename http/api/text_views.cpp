@@ -317,6 +317,16 @@ std::string format_history_csv(const History& history) {
   return out;
 }
 
+std::string format_finishing(const FinishingInfo& finishing) {
+  constexpr std::size_t kMaxNames = 4;
+  const std::vector<std::string>& names = finishing.working_nodes;
+  std::string text = "exact pass " + std::to_string(finishing.pass);
+  if (names.size() > kMaxNames) return text + " on " + std::to_string(names.size()) + " nodes";
+  for (std::size_t i = 0; i < names.size(); ++i)
+    text += (i == 0 ? " on " : ", ") + to_display(names[i]);
+  return text;
+}
+
 std::string format_status_summary(const NodeStatus& status, std::string_view scheme) {
   SummaryBuilder summary;
   const NodeInfo& node = status.node;
@@ -328,6 +338,8 @@ std::string format_status_summary(const NodeStatus& status, std::string_view sch
   add_cluster(summary, status.cluster, status.rounds);
   if (status.run.id) {
     add_training(summary, status.run, status.training);
+    if (const auto& finishing = status.training.finishing)
+      summary.add_row("finish", {format_finishing(*finishing)});
     add_state(summary, status);
     add_result(summary, status.result.value_or(ResultInfo()), status.training.stop_reason);
   } else {

@@ -45,4 +45,7 @@ inline constexpr std::string_view kNoTestData = "unknown without test data, see 
 [[nodiscard]] std::string format_status_summary(const NodeStatus& status,
                                                 std::string_view scheme = "http");
 
+/// Formats the progress of the exact finish, such as "exact pass 7 on node-1, node-2".
+[[nodiscard]] std::string format_finishing(const FinishingInfo& finishing);
+
 }  // namespace hogwild::http

@@ -171,6 +171,13 @@ inline constexpr std::size_t kMaxStopReasonBytes = 200;
          std::ranges::none_of(text, is_control) && sanitize_utf8(text) == text;
 }
 
+/// The progress of the exact finish: the `training.finishing` field of `GET /v1/status`.
+struct FinishingInfo {
+  std::uint64_t pass = 0;  ///< The number of the current pass over the rows, from 1.
+  std::vector<std::string> working_nodes;  ///< The names of the live nodes that share the passes.
+};
+BOOST_DESCRIBE_STRUCT(FinishingInfo, (), (pass, working_nodes))
+
 /// The progress and the latest metrics of the run: the `training` field of `GET /v1/status`. One
 /// update is one training row processed.
 struct TrainingInfo {
@@ -194,12 +201,13 @@ struct TrainingInfo {
   std::optional<SamplingInfo> sampling;
   /// The fraction of time in which workers wait for the network. Unset in synchronous runs.
   std::optional<double> waiting_ratio;
+  std::optional<FinishingInfo> finishing;  ///< Set only during the exact finish.
 };
 BOOST_DESCRIBE_STRUCT(TrainingInfo, (),
                       (epoch, updates_total, node_updates_total, updates_per_second,
                        nonzeros_per_second, train_loss, test_loss, test_accuracy, majority_accuracy,
                        test_rmse, test_r2, best_test_loss, round, eta_seconds, stop_reason,
-                       sampling, waiting_ratio))
+                       sampling, waiting_ratio, finishing))
 
 /// The state of this node's copy (replica) of the model: the `replica` field of `GET /v1/status`.
 /// Nodes keep their replicas in step by broadcasting deltas, which are batches of model updates.

@@ -21,6 +21,7 @@ function formatHeadline({node, training, result}) {
     case "following":
       return `Following: the other nodes are in epoch ${epoch}`;
     case "finishing":
+      if (training.finishing) return `Finishing: exact pass ${training.finishing.pass} on ${formatNames(training.finishing.working_nodes)}`;
       return "Finishing: the nodes are agreeing on the final model";
     case "finished":
       if (isKnown(training.test_rmse)) return `${outcome}: RMSE ${formatNumber(training.test_rmse)}`;

@@ -60,13 +60,12 @@ double choose_epochs(const RunSpec& spec, const ProblemSize& size) {
 }  // namespace
 
 std::string_view explain_missing_finish(const RunSpec& spec) {
-  constexpr std::uint64_t kMaxSolverBytes = std::uint64_t{4} << 30U;
   const ProblemSize size = measure_problem(spec);
   if (spec.settings.solver == SolverKind::kSgd) return {};
   if (!spec.settings.init.empty()) return "they would forget the rows of the --init model";
-  if (spec.settings.is_split || spec.settings.is_sharded) return "no node has all rows";
   if (spec.settings.l1 > 0 && !size.is_small()) return "--l1 allows them only up to 512 weights";
-  if (estimate_solver_bytes(size) > kMaxSolverBytes) return "the model is too large for them";
+  if (estimate_finish_bytes(spec) > spec.memory_bytes)
+    return "the model is too large for them in the free memory";
   return {};
 }
 

@@ -30,8 +30,7 @@ ProblemSize measure_problem(const RunSpec& spec) {
   return {spec.constants.rows, spec.nonzeros, spec.layout().features(), spec.layout().outputs()};
 }
 
-Problem make_problem(const RunSpec& spec) {
-  const UpdateRule rule = spec.rule();
+Problem make_problem(const RunSpec& spec, const UpdateRule& rule) {
   const double scale = rule.loss_scale / (rule.target.unit * rule.target.unit);
   return {.size = measure_problem(spec),
           .loss = rule.loss,
@@ -46,10 +45,18 @@ Problem make_problem(const RunSpec& spec) {
           .validation_share = rule.validation_share};
 }
 
+std::uint64_t estimate_finish_bytes(const RunSpec& spec) {
+  const ProblemSize size = measure_problem(spec);
+  // A leader also has the request in two forms, its own answer, and one that it decodes.
+  const std::uint64_t messages = spec.initial_members.size() > 1 ? kMaxHeldAnswers + 4 : 0;
+  return estimate_solver_bytes(size) + messages * sizeof(double) * size.parameters() +
+         estimate_learner_bytes(size.features, size.outputs, /*threads=*/1);
+}
+
 Solution finish_exactly(const RunSpec& spec, const TrainingRows& rows, RowSpan excluded,
                         const Weights& start, const FinishOptions& resources) {
   assert(spec.settings.finish != Finish::kNone);
-  const Problem problem = make_problem(spec);
+  const Problem problem = make_problem(spec, spec.rule());
   const std::array spans{RowSpan{0, excluded.first}, RowSpan{excluded.last, rows.row_count()}};
   return solve(problem, start, [&](const PassRequest& request) -> SumFunction::result_type {
     if (resources.is_cancelled && resources.is_cancelled()) return std::nullopt;

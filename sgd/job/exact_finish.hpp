@@ -11,8 +11,13 @@ namespace hogwild::sgd {
 
 /// Returns the size of the problem that all training rows of `spec` pose.
 [[nodiscard]] ProblemSize measure_problem(const RunSpec& spec);
-/// Returns the problem that the finish of `spec` solves. Takes O(features) time.
-[[nodiscard]] Problem make_problem(const RunSpec& spec);
+/// Returns the problem that the finish of `spec` solves. `rule` is spec.rule().
+[[nodiscard]] Problem make_problem(const RunSpec& spec, const UpdateRule& rule);
+
+/// The number of large answers from other members that a leader holds at a time.
+inline constexpr std::size_t kMaxHeldAnswers = 3;
+/// Returns the peak memory of the process that leads the finish of `spec`, beside its rows.
+[[nodiscard]] std::uint64_t estimate_finish_bytes(const RunSpec& spec);
 
 /// The resources of finish_exactly().
 struct FinishOptions {

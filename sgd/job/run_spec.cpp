@@ -29,13 +29,34 @@ std::vector<std::uint64_t> RunSpec::segment_rows() const {
   return rows;
 }
 
+std::uint64_t RunSpec::trained_rows() const {
+  if (!is_calibrated()) return constants.rows;
+  const std::uint64_t reserved = calibration_row_count(constants.rows);
+  // Cross-validation needs all rows in one process. Without them, one of its folds is reserved.
+  const bool replaces_folds = reserved == 0 && is_built_from_summaries();
+  return constants.rows - (replaces_folds ? constants.rows / 5 : reserved);
+}
+
 std::vector<Partition> RunSpec::partitions() const {
   std::vector<Partition> partitions;
   for (const ShardKey& shard : constants.shards) partitions.push_back({0, shard.rows, shard});
-  if (!partitions.empty()) return partitions;
-  for (std::uint64_t first_row = 0; const std::uint64_t rows : segment_rows()) {
-    partitions.push_back({first_row, rows});
-    first_row += rows;
+  if (partitions.empty()) {
+    for (std::uint64_t first_row = 0; const std::uint64_t rows : segment_rows()) {
+      partitions.push_back({first_row, rows});
+      first_row += rows;
+    }
+  }
+  const std::uint64_t reserved = constants.rows - trained_rows();
+  if (reserved == 0) return partitions;
+  if (!is_built_from_summaries()) {
+    partitions.back().reserved_rows = reserved;
+    return partitions;
+  }
+  // These partitions may differ from each other, so each one gives its share.
+  for (std::uint64_t end = 0; Partition & partition : partitions) {
+    const std::uint64_t begin = std::exchange(end, end + partition.rows);
+    partition.reserved_rows = reserved * end / constants.rows - reserved * begin / constants.rows;
+    partition.rows -= partition.reserved_rows;
   }
   return partitions;
 }
@@ -83,29 +104,10 @@ std::uint64_t count_segment_rows(const std::vector<SegmentSummary>& segments) {
   return rows;
 }
 
-std::string_view diagnose_split(const std::vector<SegmentSummary>& segments, std::size_t members) {
-  if (members < 2) return {};
-  const auto rows = static_cast<double>(count_segment_rows(segments));
-  double mean = 0;
-  double mean_square = 0;
-  for (const SegmentSummary& segment : segments) {
-    mean += segment.label_sum / rows;
-    mean_square += segment.label_squares / rows;
-  }
-  // The variance of a member's mean label if segments are assigned at random.
-  double variance_of_shares = 0;
-  // The size of the largest segment, relative to one member's fair share of the rows.
-  double largest = 0;
-  for (const SegmentSummary& segment : segments) {
-    const auto size = static_cast<double>(segment.rows);
-    variance_of_shares +=
-        static_cast<double>(members) * std::pow((segment.label_sum - mean * size) / rows, 2);
-    largest = std::max(largest, static_cast<double>(members) * size / rows);
-  }
-  if (variance_of_shares > (mean_square - mean * mean) / 16) {
-    return "the files are sorted by label, so the model may be much worse than it could be";
-  }
-  return largest > 1.5 ? "there are too few files to give all nodes equal shares" : "";
+bool has_too_few_segments(const std::vector<SegmentSummary>& segments, std::size_t members) {
+  const std::uint64_t fair_share = count_segment_rows(segments) / members;
+  return std::ranges::any_of(
+      segments, [&](const SegmentSummary& segment) { return 2 * segment.rows > 3 * fair_share; });
 }
 
 namespace {
@@ -126,7 +128,6 @@ bool is_finish_possible(const RunSpec& spec) {
   const RunSettings& settings = spec.settings;
   if (settings.finish == Finish::kNone) return true;
   const ProblemSize size{.features = spec.layout().features(), .outputs = spec.layout().outputs()};
-  if (settings.is_sharded || settings.is_split) return false;
   if (settings.finish == Finish::kExactWithLambda) return settings.lambda > 0 && settings.l1 == 0;
   return size.is_small() || settings.l1 == 0;
 }
@@ -207,7 +208,7 @@ void code(Codec& codec, TargetStats& stats) {
 void code(Codec& codec, SegmentSummary& segment) {
   codec.bounded(segment.rows, kMaxRunRows);
   codec.counter(segment.nonzeros);
-  codec.fixed(segment.fingerprint, segment.label_sum, segment.label_squares);
+  codec.fixed(segment.fingerprint);
 }
 
 static void code(Codec& codec, RunConstants& constants) {
@@ -241,6 +242,7 @@ void code(Codec& codec, RunSpec& spec) {
   code_job(codec, spec.job);
   code(codec, spec.constants);
   codec.counter(spec.nonzeros);
+  codec.fixed(spec.memory_bytes);
   codec.array(spec.initial_members, kMaxInitialMembers);
   codec.array(spec.recipe, Codec::kAnySize);
   codec.array(spec.feature_names, Codec::kAnySize);

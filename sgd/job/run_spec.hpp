@@ -46,9 +46,6 @@ struct SegmentSummary {
   std::uint64_t rows = 0;
   std::uint64_t nonzeros = 0;
   std::uint64_t fingerprint = 0;  ///< a hash of the rows, to detect a changed file
-  /// The sum of the labels. With label_squares, it shows whether the text is sorted by label.
-  double label_sum = 0;
-  double label_squares = 0;  ///< the sum of the squared labels
 
   friend bool operator==(const SegmentSummary&, const SegmentSummary&) = default;
 };
@@ -131,12 +128,12 @@ struct RunSpec {
   std::uint64_t creator_start_time = 0;
   JobStatement job{};  ///< The job as it was stated, against which later members are checked.
   std::uint64_t nonzeros = 0;  ///< The number of values in all training rows.
+  /// The least free memory of any process with rows, when the job was planned.
+  std::uint64_t memory_bytes = UINT64_MAX;
 
   /// Returns the number of rows in one epoch: the training rows minus those reserved for
   /// calibrating probabilities.
-  [[nodiscard]] std::uint64_t trained_rows() const {
-    return constants.rows - (is_calibrated() ? calibration_row_count(constants.rows) : 0);
-  }
+  [[nodiscard]] std::uint64_t trained_rows() const;
   /// Returns the share of the training rows on which λ is chosen, or 0 if it needs none.
   [[nodiscard]] double validation_share() const;
   /// Returns true if the job was stated with test rows.
@@ -145,7 +142,7 @@ struct RunSpec {
   }
   /// Returns true if the final model gets sigmoids that turn its scores into probabilities.
   [[nodiscard]] bool is_calibrated() const {
-    return settings.probabilities && settings.loss != Loss::kLogistic && !is_built_from_summaries();
+    return settings.probabilities && settings.loss != Loss::kLogistic;
   }
   /// Returns the λ of the final model, given the result of the exact finish or null.
   [[nodiscard]] double final_lambda(const Solution* solution) const {
@@ -225,11 +222,9 @@ struct RunSpec {
 /// Returns the total number of rows in `segments`.
 [[nodiscard]] std::uint64_t count_segment_rows(const std::vector<SegmentSummary>& segments);
 
-/// Returns a warning if dividing `segments` (byte ranges of the training files) among `members`
-/// nodes would train badly, because the text is sorted by label or the segments are too few.
-/// Otherwise returns an empty string.
-[[nodiscard]] std::string_view diagnose_split(const std::vector<SegmentSummary>& segments,
-                                              std::size_t members);
+/// Returns true if one of `segments` far exceeds the fair share of each of `members` nodes.
+[[nodiscard]] bool has_too_few_segments(const std::vector<SegmentSummary>& segments,
+                                        std::size_t members);
 
 /// Encodes or decodes `stats`, depending on the direction of `codec`. Decoding validates it.
 void code(Codec& codec, TargetStats& stats);

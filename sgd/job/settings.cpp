@@ -164,11 +164,6 @@ std::optional<RunSettings> RunSettings::with_overrides(const SettingValues& valu
   return is_valid ? std::optional(std::move(changed)) : std::nullopt;
 }
 
-std::string_view RunSettings::option_requiring_all_rows() const {
-  if (!init.empty()) return "--init";
-  return probabilities && loss != Loss::kLogistic ? "--probabilities" : "";
-}
-
 std::string hash_text(std::string_view text) {
   return text.empty() ? "" : fmt::format("{:x}", hash_words(text));
 }

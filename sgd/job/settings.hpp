@@ -100,9 +100,6 @@ struct RunSettings {
   }
   /// Returns true if --min-loss or --early-stopping may end SGD before its limit.
   [[nodiscard]] bool stops_on_test_loss() const { return min_loss > 0 || early_stopping > 0; }
-  /// Returns the name of an option in use that requires one member to read all rows before the run,
-  /// such as "--init". Returns an empty string if there is none.
-  [[nodiscard]] std::string_view option_requiring_all_rows() const;
   /// Returns the number of rows that the --init model was trained on, or nullopt if that is unknown
   /// or there is no such model.
   [[nodiscard]] std::optional<std::uint64_t> init_rows() const;

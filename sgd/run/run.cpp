@@ -183,6 +183,11 @@ void Run::on_evaluated(const EvaluationReport& report, Instant now, RunOutbox& o
   run_->stop_rules.on_evaluated(std::move(*outcome), now, out);
 }
 
+void Run::start_sum(std::uint64_t evaluation, SumRequest request, Instant now) {
+  if (run_->evaluator().is_busy_with(evaluation))
+    run_->termination.sums().start(std::move(request), now);
+}
+
 // ── Datagrams ──
 
 void Run::on_datagram(PeerId from, std::span<const std::byte> payload, Instant now,
@@ -224,9 +229,14 @@ void Run::on_delta(PeerId from, std::span<const std::byte> payload, Instant now,
 
 // ── Stopping and leaving ──
 
+bool Run::is_waiting_for_reader() const {
+  const bool awaits_sum = phase() == Phase::kStopped && run_->is_evaluating() && wait();
+  return !final_record() && (awaits_sum || run_->find_wait_for_partitions());
+}
+
 void Run::request_stop(std::string reason, Instant now, RunOutbox& out) {
-  if (run_->find_wait_for_rows()) run_->termination.give_up_on_rows();
   if (!run_->find_missing_shards().empty()) reason = stop_reason::kDataMissing;
+  if (is_waiting_for_reader()) give_up_on_rows();
   run_->request_stop(std::move(reason), now, out);
 }
 
@@ -257,6 +267,7 @@ void Run::complete_leave_if_due(Instant now, RunOutbox& out) {
 std::optional<Wait> Run::tick_run(Instant now, RunOutbox& out) {
   if (run_->quorum().try_gain_vote(peers())) local_.ticks().note_change();
   if (run_->updates() == 0) run_->restart_clock(now);
+  run_->sum_server.on_tick(now, out);
   run_->continue_evaluation(now, out);
   run_->stop_rules.on_tick(now, out);
   run_->mode().on_tick(now, out);

@@ -46,6 +46,7 @@
 #include "sgd/run/steps/anti_entropy.hpp"
 #include "sgd/run/steps/bootstrap.hpp"
 #include "sgd/run/steps/stop_rules.hpp"
+#include "sgd/run/steps/sum_server.hpp"
 #include "sgd/run/steps/termination.hpp"
 #include "sgd/run/sync/sync_mode.hpp"
 
@@ -140,9 +141,17 @@ class Run {
   void on_workers_not_started(Instant now) { local_.lifecycle().on_workers_stopped(now); }
   /// Handles the result of an Evaluate command. Reports for outdated requests are ignored.
   void on_evaluated(const EvaluationReport& report, Instant now, RunOutbox& out);
+  /// Starts a sum for the final evaluation with the EvaluationRequest::number `evaluation`, unless
+  /// that is outdated. A ContinueEvaluation command brings the total.
+  void start_sum(std::uint64_t evaluation, SumRequest request, Instant now);
   /// Orders all members to stop training and finish the run. `reason` is a short name for the
   /// cause. If a partition has no reader, the run then ends as incomplete. REQUIRES: joined().
   void request_stop(std::string reason, Instant now, RunOutbox& out);
+  /// Returns true if the run cannot go on, because a partition has no working reader.
+  /// REQUIRES: joined().
+  [[nodiscard]] bool is_waiting_for_reader() const;
+  /// Makes the end of the run do without the rows that it would wait for. REQUIRES: joined().
+  void give_up_on_rows() { run_->termination.give_up_on_rows(); }
   /// Reports that this node is getting on with a long task, such as loading or finishing. Call it
   /// about once per second then, so that the members that wait for it do not give up.
   void note_progress(Instant now);
@@ -177,7 +186,8 @@ class Run {
   [[nodiscard]] bool is_training() const { return lifecycle().has_workers(); }
   /// Returns true while other threads train, evaluate or prepare a state for this member.
   [[nodiscard]] bool has_background_work() const {
-    return (is_training() && !is_paused_) || input_jobs_ > 0 || (run_ && run_->is_evaluating());
+    return (is_training() && !is_paused_) || input_jobs_ > 0 ||
+           (run_ && (run_->is_evaluating() || run_->sum_server.is_computing()));
   }
   /// Returns true from the ComputeStatistics command until on_data_loaded().
   [[nodiscard]] bool is_in_statistics_pass() const { return !run_ && awaits_rows_; }
@@ -255,6 +265,7 @@ class Run {
     StopRules stop_rules{*this};
     AntiEntropy anti_entropy{*this};
     Termination termination{*this, feeder};
+    SumServer sum_server{*this};
     std::unique_ptr<TrainingMode> training_mode;
     /// True if a peer has history rows or a final record to fetch.
     bool needs_report = false;
@@ -329,11 +340,9 @@ class Run {
   void request_missing_state(Instant now, RunOutbox& out);
   [[nodiscard]] RunJob make_snapshot_decoder(FetchResult fetched);
   [[nodiscard]] RunJob make_summary_decoder(FetchResult fetched);
-  template <typename Object>
-  [[nodiscard]] RunJob make_decoder(FetchResult fetched);
+  [[nodiscard]] RunJob make_report_decoder(FetchResult fetched);
   void on_fetched(Snapshot snapshot, PeerId from, Instant now, RunOutbox& out);
   void on_fetched(RunReport report, PeerId from, Instant now, RunOutbox& out);
-  void on_fetched(HoldoutResult result, PeerId from, Instant now, RunOutbox& out);
   [[nodiscard]] bool can_serve(TransferKind kind) const;
   [[nodiscard]] std::size_t estimate_bytes(TransferKind kind) const;
   [[nodiscard]] Encoder try_make_encoder(TransferKind kind, Instant now);

@@ -98,6 +98,7 @@ Heartbeat Run::build_heartbeat(Instant now) const {
   }
   if (!run_) {
     if (data) heartbeat.summarized_share = data->summarized_share();
+    if (heartbeat.has_train) heartbeat.memory_bytes = data->memory_bytes;
     // This is sent before the snapshot request, so that the other members keep all later deltas.
     heartbeat.run = lifecycle().target_run();
     heartbeat.has_leader_task = bootstrap_.has_leader_task();
@@ -126,8 +127,7 @@ Heartbeat Run::build_heartbeat(Instant now) const {
   heartbeat.applied_hash = replica.applied_hash();
   heartbeat.digest = replica.digest();
   heartbeat.final_record_id = final_record() ? final_record()->id() : 0;
-  if (const auto& holdout = run_->termination.holdouts().local_result())
-    heartbeat.holdout_hash = holdout->applied_hash;
+  heartbeat.finish_pass = run_->finish_pass();
   const std::vector<HistoryPoint>& history = evaluator.history();
   heartbeat.history_size = history.size();
   heartbeat.first_recent_row = history.size() - std::min(history.size(), kRecentRowsPerHeartbeat);

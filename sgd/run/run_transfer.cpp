@@ -31,11 +31,11 @@ std::optional<FetchTarget> Run::find_fetch_target() const {
                                 peer.heartbeat.phase >= Phase::kTraining;
                        })};
   }
-  const auto from_source = [this](TransferKind kind, PeerId source) {
-    const RunId run = run_ ? run_->spec().id : 0;
-    return source == 0 ? std::nullopt : std::optional(FetchTarget{kind, run, {source}});
-  };
-  if (!run_) return from_source(TransferKind::kDataSummary, bootstrap_.summary_source());
+  if (!run_) {
+    const PeerId source = bootstrap_.summary_source();
+    if (source == 0) return std::nullopt;
+    return FetchTarget{TransferKind::kDataSummary, 0, {source}};
+  }
   const RunId run = run_->spec().id;
   if (auto donors = run_->anti_entropy.donors(); !donors.empty()) {
     return FetchTarget{TransferKind::kSnapshot, run, std::move(donors)};
@@ -46,7 +46,7 @@ std::optional<FetchTarget> Run::find_fetch_target() const {
     });
     if (!donors.empty()) return FetchTarget{TransferKind::kReport, run, std::move(donors)};
   }
-  return from_source(TransferKind::kHoldout, run_->termination.holdout_source());
+  return std::nullopt;
 }
 
 void Run::request_missing_state(Instant now, RunOutbox& out) {
@@ -64,8 +64,12 @@ void Run::request_missing_state(Instant now, RunOutbox& out) {
 void Run::on_response(std::uint64_t token, std::optional<std::span<const std::byte>> response,
                       Instant now, RunOutbox& out) {
   if (has_left()) return;
-  auto result = fetcher_.on_response(token, response, now);
   local_.ticks().wake_at(now);
+  if (run_ && (run_->termination.sums().on_response(token, response, now) ||
+               run_->sum_server.on_response(token, response, now))) {
+    return;
+  }
+  auto result = fetcher_.on_response(token, response, now);
   // A whole object is progress only if it can be used, which ends the wait anyway.
   const bool is_served = response && !std::ranges::equal(*response, Donor::absent_response());
   if (is_served && (!result || is_dataset(result->kind))) local_.waits().note_progress(now);
@@ -80,9 +84,10 @@ void Run::on_response(std::uint64_t token, std::optional<std::span<const std::by
     case TransferKind::kDataSummary:
       return start_input_job(bytes, make_summary_decoder(std::move(*result)), now, out);
     case TransferKind::kReport:
-      return start_input_job(bytes, make_decoder<RunReport>(std::move(*result)), now, out);
-    case TransferKind::kHoldout:
-      return start_input_job(bytes, make_decoder<HoldoutResult>(std::move(*result)), now, out);
+      return start_input_job(bytes, make_report_decoder(std::move(*result)), now, out);
+    case TransferKind::kSumTask:
+    case TransferKind::kSumAnswer:
+      return;  // Each has a Fetcher of its own.
   }
 }
 
@@ -146,13 +151,12 @@ RunJob Run::make_summary_decoder(FetchResult fetched) {
   };
 }
 
-template <typename Object>
-RunJob Run::make_decoder(FetchResult fetched) {
+RunJob Run::make_report_decoder(FetchResult fetched) {
   return
       [this, fetched = std::move(fetched), spec = run_->shared_spec()]() mutable -> JobCompletion {
         const bool has_arrived = fetched.size() > 0;
         return [this, has_arrived, from = fetched.from, run = spec->id,
-                object = decode<Object>(concatenate(std::move(fetched.parts)), *spec)](
+                object = decode<RunReport>(concatenate(std::move(fetched.parts)), *spec)](
                    Instant now, RunOutbox& out) mutable {
           if (run != run_->spec().id) return;
           if (!object && has_arrived) out.events.push_back(notice::InvalidObject{from, "result"});
@@ -178,11 +182,6 @@ void Run::on_fetched(RunReport report, PeerId /*from*/, Instant now, RunOutbox& 
   }
 }
 
-void Run::on_fetched(HoldoutResult result, PeerId from, Instant /*now*/, RunOutbox& /*out*/) {
-  run_->termination.holdouts().store(from, std::move(result));
-  fetcher_.skip_wait();
-}
-
 // ── Serving ──
 
 void Run::offer_data(DataSplit split, OfferedData data) {
@@ -198,6 +197,13 @@ Bytes Run::on_request(PeerId from, std::span<const std::byte> request, Instant n
     if (peer->heartbeat.run == 0) run_->quorum().note_member(from, *peer);
     if (phase() == Phase::kDone) local_.waits().note_progress(now);
   }
+  if (const auto [kind, run, id, offset] = *chunk_request; is_part_of_sum(kind)) {
+    if (!run_ || run != run_->spec().id) return Donor::absent_response();
+    const auto object = kind == TransferKind::kSumTask
+                            ? run_->termination.sums().find_task(from, id, now)
+                            : run_->sum_server.find_answer(from, id, now);
+    return donor_.serve(object, offset, now);
+  }
   Donor::Serializer serializer;
   if (!is_dataset(chunk_request->kind)) serializer = [&] { return serialize(*chunk_request, now); };
   return donor_.on_request(from, *chunk_request, serializer, now);
@@ -206,8 +212,6 @@ Bytes Run::on_request(PeerId from, std::span<const std::byte> request, Instant n
 bool Run::can_serve(TransferKind kind) const {
   if (kind == TransferKind::kDataSummary) return local_.data() && local_.data()->summary;
   if (!run_ || next_run_) return false;
-  if (kind == TransferKind::kHoldout)
-    return run_->termination.holdouts().local_result().has_value();
   // A member that is about to leave this run, or is missing the final state, has no snapshot.
   return kind == TransferKind::kReport ||
          (lifecycle().target_run() == 0 && (!final_record() || phase() >= Phase::kConfirmed));
@@ -227,13 +231,11 @@ std::size_t Run::estimate_bytes(TransferKind kind) const {
 Run::Encoder Run::try_make_encoder(TransferKind kind, Instant now) {
   if (kind == TransferKind::kDataSummary)
     return [summary = local_.data()->summary] { return encode(*summary); };
-  const auto encode_later = [this](auto object) -> Encoder {
-    return
-        [object = std::move(object), spec = run_->shared_spec()] { return encode(object, *spec); };
-  };
-  if (kind == TransferKind::kHoldout)
-    return encode_later(*run_->termination.holdouts().local_result());
-  if (kind == TransferKind::kReport) return encode_later(RunReport{history(), final_record()});
+  if (kind == TransferKind::kReport) {
+    return [report = RunReport{history(), final_record()}, spec = run_->shared_spec()] {
+      return encode(report, *spec);
+    };
+  }
   auto copy = try_copy_run(now);
   if (!copy) return nullptr;
   copy->state.final_record = final_record();

@@ -20,6 +20,10 @@ void Run::note_progress_of(const Peer& peer, const Heartbeat& heartbeat, Instant
   const auto timeout = options().join_timeout;
   if (is_paused_ && timeout && peer.joined_at > local_.waits().since() + *timeout) return;
   const bool is_foreign = run_ && heartbeat.run != 0 && heartbeat.run != run_->spec().id;
+  if (run_ && !is_foreign && heartbeat.finish_pass > peer.heartbeat.finish_pass) {
+    run_->note_task_done(now);  // A finish may take any time, as long as its passes go on.
+    local_.waits().note_progress(now);
+  }
   if (peer.has_heartbeat && heartbeat.progress > peer.heartbeat.progress && !is_foreign &&
       !local_.waits().is_waiting_for(Wait::Reason::kTransfer)) {
     local_.waits().note_progress(now);

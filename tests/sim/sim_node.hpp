@@ -58,6 +58,7 @@ struct SimOptions {
   std::chrono::milliseconds loss_interval{200};
   std::chrono::milliseconds evaluation_time{3};
   std::chrono::milliseconds final_evaluation_time{3};
+  std::chrono::milliseconds sum_time{1};  ///< The time for a node's part of a sum.
   /// The extra delay of TCP responses of 1 kB or more.
   std::chrono::milliseconds transfer_time{0};
   std::size_t nodes_with_test_data = 1000;  ///< Nodes from this index on have no test data.
@@ -162,7 +163,8 @@ class SimNode {
   bool is_up = true;
   double speed = 1;  ///< Scales the worker's speed. At 0 the worker hangs, but the node responds.
   Instant stalled_until{};
-  bool is_disk_full = false;  ///< True if downloads cannot be stored.
+  bool is_disk_full = false;   ///< True if downloads cannot be stored.
+  bool hangs_in_sums = false;  ///< True if the node responds, but never completes a sum.
 
   // Observations, for tests to check.
   std::uint64_t trained_updates = 0;  ///< The rows that the worker trained on, published or not.

@@ -273,13 +273,17 @@ http::ApiResult<void> NodeBackend::request_stop(std::string_view reason) {
   if (run.spec() == nullptr) {
     return api_error(ApiError::kConflict, "no run is under way");
   }
-  const bool awaits_rows = !run.final_record() && run.joined()->find_wait_for_rows();
-  if (run.stop_order() && !awaits_rows) {
+  const bool awaits_file = loader_.read_monitor().unreadable_file().has_value();
+  if (run.stop_order() && !awaits_file && !run.is_waiting_for_reader()) {
     return api_error(ApiError::kConflict,
                      "the run is over; hogwild leave HOST:PORT ends a node that serves its result");
   }
   if (context_.is_leaving)
     return api_error(ApiError::kConflict, "this node is leaving; ask another node");
+  if (awaits_file) {  // The final sums would wait for that file again.
+    context_.cancels_finish = true;
+    context_.run().give_up_on_rows();
+  }
   static_assert(http::kMaxStopReasonBytes <= sgd::StopOrder::kMaxReasonBytes);
   // These reasons decide the outcome, which a user's words must not do.
   const bool is_reserved =

@@ -54,6 +54,20 @@ void fill_result_metrics(const sgd::Metrics& metrics, const sgd::RunSpec& run,
   result.roc_auc = if_finite(metrics.roc_auc);
 }
 
+std::optional<http::FinishingInfo> describe_finishing(const sgd::Run& run) {
+  http::FinishingInfo info;
+  const auto add_member = [&](const std::string& name, std::uint64_t pass) {
+    info.pass = std::max(info.pass, pass);
+    if (pass > 0) info.working_nodes.push_back(name);
+  };
+  add_member(run.options().name, run.joined()->finish_pass());
+  for (const auto& [id, peer] : run.peers().in_run())
+    add_member(peer.name, peer.heartbeat.finish_pass);
+  if (info.pass == 0 || run.final_record()) return std::nullopt;
+  std::ranges::sort(info.working_nodes, node_name_less);
+  return info;
+}
+
 /// Estimates the seconds until the run reaches its first limit. Returns infinity without a limit.
 double estimate_remaining_s(const sgd::Run& run, Instant now) {
   const sgd::RunSettings& settings = run.spec()->settings;
@@ -140,6 +154,7 @@ http::TrainingInfo NodeBackend::training() const {
     training.test_r2 = if_finite(result.test_r2);
   }
   training.sampling = to_sampling_info(*run.replica());
+  training.finishing = describe_finishing(run);
   if (run.stop_order()) training.stop_reason = run.stop_order()->reason;
   if (run.final_record()) training.stop_reason = run.final_record()->stop.reason;
   if (is_progressing)

@@ -71,7 +71,7 @@ struct NodeContext {
   std::atomic<bool> is_leaving = false;  ///< True after leave(). Any thread may read it.
   bool is_closed = false;                ///< True after shutdown. Scheduled actions no longer run.
   bool has_next_job = false;             ///< True if the process goes on after this node has left.
-  /// True once an exact finish that is running should end early. Any thread may read it.
+  /// True once sums should make no exact pass and load no rows. Any thread may read it.
   std::atomic<bool> cancels_finish{false};
   // Four threads, so that a long evaluation or a slow disk delays no joiner and no prediction.
   boost::asio::thread_pool background{1};       ///< Evaluates and writes the model.

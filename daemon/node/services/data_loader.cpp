@@ -10,6 +10,7 @@
 #include "daemon/log/console.hpp"
 #include "daemon/log/load_display.hpp"
 #include "daemon/os/exit_code.hpp"
+#include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
 #include "daemon/report/run_files.hpp"
 #include "sgd/data/data_source.hpp"
@@ -225,6 +226,7 @@ void DataLoader::on_loaded(std::expected<TrainingData, DataFailure> loaded,
                        {{"count", loaded->unknown_test_entries}});
   }
   data_ = std::make_shared<const TrainingData>(std::move(*loaded));
+  description.memory_bytes = available_memory_bytes();
   context_.call_run(&sgd::Run::on_data_loaded, std::move(description));
   offer_data();
 }
@@ -277,11 +279,10 @@ void DataLoader::index_rows() {
   if (data_ && !data_->segments.empty()) {
     const auto members =
         std::max<std::size_t>(context_.run().peers().size() + 1, spec.settings.expect);
-    if (const auto reason = sgd::diagnose_split(spec.constants.segments, members);
-        !reason.empty()) {
-      context_.log.warning(
-          "split_unbalanced",
-          {{"reason", reason}, {"hint", "train on a cache, see hogwild data convert"}});
+    if (sgd::has_too_few_segments(spec.constants.segments, members)) {
+      context_.log.warning("split_unbalanced",
+                           {{"reason", "there are too few files to give all nodes equal shares"},
+                            {"hint", "train on a cache, see hogwild data convert"}});
     }
     return start_loading([listed = data_, learn = merged_learn_options(spec),
                           shared_spec](sgd::LoadProgress* progress) {

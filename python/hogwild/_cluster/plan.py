@@ -17,16 +17,6 @@ from .._recipe import Recipe
 from .._training import TrainingResult, train
 from .summary import ShardSummary, concatenate_samples
 
-# The nodes train in synchronous rounds of a fixed number of rows, so the model does not depend on the speeds of the
-# workers. If the shards differ in their labels, each round pulls the nodes apart, and the rounds must be shorter.
-_ROUNDS, _ROUNDS_WITH_UNEVEN_LABELS = 300, 3000
-_MAX_ROUND_ROWS = 100_000
-# The labels are uneven if this share of a class would have to move to other shards to spread it evenly, or if the
-# shard explains this share of the variance of the targets.
-_MAX_CLASS_DISPLACEMENT = 0.1
-_MAX_EXPLAINED_VARIANCE = 0.01
-# The program's rule for the number of epochs (docs/algorithm.md), which must be known to size the rounds.
-_WORK_BUDGET, _MIN_EPOCHS, _MAX_EPOCHS = 5e7, 5, 1000
 # The driver reports a missing shard first, because it knows the reason.
 _NODE_TIMEOUT_MARGIN_S = 5
 
@@ -68,17 +58,16 @@ def make_plan(estimator: Any, label_name: str, summaries: list[ShardSummary]) ->
         raise ValueError(f"the rows of X have different numbers of features, such as {widths[0]} and {widths[1]}")
 
     if is_regressor(estimator):
-        encoding, label_options, has_uneven_labels = None, [], _are_targets_uneven(summaries)
+        encoding, label_options = None, []
     else:
         classes = np.concatenate([classes for summary in summaries for classes in summary.classes])
         encoding = ClassEncoding.from_classes(find_classes(classes))
         totals = np.array([[summary.class_totals[name] for name in encoding.classes.tolist()] for summary in summaries])
         label_options = _options.make_class_options(estimator, encoding, totals.sum(axis=0))
         label_options.append(_options.make_labels_option(encoding))
-        has_uneven_labels = _are_classes_uneven(totals)
 
-    epochs = _choose_epochs(estimator, summaries, encoding)
-    options = [*_options.make_learning_options(estimator, _options.resolve_alphas(estimator), None), *label_options]
+    epochs = _options.resolve_epochs(estimator)
+    options = [*_options.make_learning_options(estimator, _options.resolve_alphas(estimator), epochs), *label_options]
     if summaries[0].sample is not None:
         trial = _train_on_sample(estimator, _pool_samples(summaries, encoding, label_name), encoding)
         recipe, feature_names = trial.model.recipe, trial.feature_names
@@ -87,40 +76,12 @@ def make_plan(estimator: Any, label_name: str, summaries: list[ShardSummary]) ->
     else:
         recipe, feature_names = None, {}
 
-    rounds = _ROUNDS_WITH_UNEVEN_LABELS if has_uneven_labels else _ROUNDS
-    updates_per_node = epochs * sum(summary.n_rows for summary in summaries) / len(summaries)
     options += [
-        f"--epochs={epochs!r}",
-        "--mode=sync",
-        f"--broadcast-interval={min(math.ceil(updates_per_node / rounds), _MAX_ROUND_ROWS)}i",
         f"--expect={len(summaries)}",
         f"--join-timeout={math.ceil(estimator.timeout) + _NODE_TIMEOUT_MARGIN_S}s",
     ]
     key = base64.b64encode(secrets.token_bytes(32)) + b"\n"
     return Plan(options, key, encoding, recipe, feature_names, widths[0])
-
-
-def _are_classes_uneven(totals: np.ndarray) -> bool:
-    """Compare the spread of each class with that of all rows. `totals` has the shape (n_shards, n_classes)."""
-    shard_shares = totals.sum(axis=1, keepdims=True) / totals.sum()
-    displacements = np.abs(totals / totals.sum(axis=0) - shard_shares).sum(axis=0) / 2
-    return bool(displacements.max() > _MAX_CLASS_DISPLACEMENT)
-
-
-def _are_targets_uneven(summaries: list[ShardSummary]) -> bool:
-    moments = [np.array(summary.target_moments).T for summary in summaries]
-    counts, means, variances = np.hstack(moments)
-    mean = np.average(means, weights=counts)
-    total = np.sum(counts * (variances + (means - mean) ** 2))
-    between = sum(counts.sum() * (np.average(means, weights=counts) - mean) ** 2 for counts, means, _ in moments)
-    return bool(between > _MAX_EXPLAINED_VARIANCE * total)
-
-
-def _choose_epochs(estimator: Any, summaries: list[ShardSummary], encoding: ClassEncoding | None) -> float:
-    outputs = len(encoding.classes) if encoding and len(encoding.classes) > 2 else 1
-    work_per_epoch = max(1, outputs * sum(summary.n_values for summary in summaries))
-    default = min(max(round(_WORK_BUDGET / work_per_epoch), _MIN_EPOCHS), _MAX_EPOCHS)
-    return float(_options.resolve_epochs(estimator, default))
 
 
 def _pool_samples(summaries: list[ShardSummary], encoding: ClassEncoding | None, label_name: str) -> Rows:

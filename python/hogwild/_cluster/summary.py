@@ -6,7 +6,6 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 import numpy as np
-from scipy import sparse
 from sklearn.utils import check_array
 
 from .. import _frames, _validation
@@ -142,8 +141,6 @@ class ShardSummary:
     ----------
     n_rows : int
         Number of rows whose weight is not 0.
-    n_values : int
-        Number of nonzero features in these rows. For a table it is an estimate.
     widths : set of int
         Numbers of columns in the partitions.
     has_weights : bool
@@ -152,8 +149,6 @@ class ShardSummary:
         Classes of each partition, with their dtype.
     class_totals : Counter
         Total weight of each class.
-    target_moments : list of tuple
-        Row count, mean and variance of the regression targets of each partition.
     sample : Sample or None
         Random rows of a table, in random order.
     witnesses : list of Sample
@@ -161,12 +156,10 @@ class ShardSummary:
     """
 
     n_rows: int = 0
-    n_values: int = 0
     widths: set[int] = field(default_factory=set)
     has_weights: bool = False
     classes: list[np.ndarray] = field(default_factory=list)
     class_totals: Counter = field(default_factory=Counter)
-    target_moments: list[tuple[int, float, float]] = field(default_factory=list)
     sample: Sample | None = None
     witnesses: list[Sample] = field(default_factory=list)
 
@@ -177,12 +170,9 @@ def summarize_shard(partitions: Iterable[Partition], is_regression: bool, shard:
     sampler = _Sampler(max(_MIN_SHARD_SAMPLE_ROWS, _SAMPLE_ROWS // shard_count), seed=shard)
     for rows, y in validate_partitions(partitions, is_regression):
         summary.n_rows += len(y)
-        summary.n_values += _count_values(rows)
         summary.widths.add(rows.X.shape[1])
         summary.has_weights |= rows.weights is not None
-        if is_regression:
-            summary.target_moments.append((len(y), y.mean(), y.var()))
-        else:
+        if not is_regression:
             classes = find_classes(y)
             indices = ClassEncoding(classes, np.arange(len(classes))).find_indices(y)
             summary.classes.append(classes)
@@ -196,9 +186,3 @@ def summarize_shard(partitions: Iterable[Partition], is_regression: bool, shard:
         summary.sample = sample.take(np.arange(min(len(sample.y), max(_MIN_SHARD_SAMPLE_ROWS, fitting_rows))))
         summary.witnesses = witnesses.samples
     return summary
-
-
-def _count_values(rows: Rows) -> int:
-    if rows.is_table:  # a word takes about as many bytes as a number
-        return max(rows.X.shape[0] * rows.X.shape[1], rows.X.nbytes // 8)
-    return rows.X.nnz if sparse.issparse(rows.X) else np.count_nonzero(rows.X)

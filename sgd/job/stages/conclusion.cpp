@@ -1,165 +1,170 @@
 #include "sgd/job/stages/conclusion.hpp"
 
 #include <algorithm>
-#include <atomic>
+#include <array>
+#include <cmath>
 #include <memory>
-#include <vector>
+#include <utility>
 
 #include "sgd/base/parallel.hpp"
 #include "sgd/job/defaults.hpp"
 #include "sgd/job/stages/divergence.hpp"
-#include "sgd/learn/kernels/row_products.hpp"
 
 namespace hogwild::sgd {
 namespace {
 
-/// Returns the sigmoids that turn the scores of `weights` into probabilities. They are fitted to
-/// the reserved rows. Small data reserve none, and use the scores of five-fold cross-validation
-/// instead, as LIBSVM does. Returns no sigmoids if a fold overflows.
-Sigmoids calibrate(const RunSpec& spec, const TrainingRows& rows, const Weights& weights,
-                   const EvaluationOptions& options) {
+/// Returns the scores of five-fold cross-validation, as LIBSVM does, or none if a fold fails.
+LabeledScores score_folds(const RunSpec& spec, const TrainingRows& rows,
+                          const EvaluationOptions& options) try {
   constexpr unsigned kFolds = 5;
-  const RowSpan reserved = calibration_rows(spec);
-  const RowSpan scored = reserved.count() > 0 ? reserved : RowSpan{0, rows.row_count()};
-  const std::size_t outputs = rows.output_count();
-  std::vector<double> scores(scored.count() * outputs);
-  const auto score = [&](const Weights& model, RowSpan span) {
-    const auto keep = [&](std::uint64_t row, std::span<const double> row_scores) {
-      std::ranges::copy(row_scores, &scores[(row - scored.first) * outputs]);
-    };
-    RowScorer(model.w, model.bias, {InstructionSet::kPortable})
-        .for_each_row(rows, span.first, span.last, keep);
-  };
-  if (reserved.count() > 0) {
-    score(weights, reserved);
-    return fit_sigmoids(scores, rows, scored);
-  }
   // A time limit or very many epochs must not be spent five more times.
   double epochs = default_epochs(rows.nonzero_count(), rows.output_count());
   if (spec.max_updates() > 0)
     epochs = std::min(epochs, spec.max_updates() / static_cast<double>(rows.row_count()));
-  std::atomic<unsigned> scored_folds = 0;
+  std::array<std::optional<LabeledScores>, kFolds> folds;
   parallel_for(kFolds, options.resources.threads, [&](std::size_t index) {
     const RowSpan fold = fold_rows(rows.row_count(), kFolds, static_cast<unsigned>(index));
-    if (const auto model = options.train_fold(fold, epochs)) {
-      score(*model, fold);
-      ++scored_folds;
-    }
+    if (const auto model = options.train_fold(fold, epochs))
+      folds[index] = score_rows(*model, rows, fold);
   });
-  return scored_folds == kFolds ? fit_sigmoids(scores, rows, scored) : Sigmoids();
+  rows.verify_unchanged();
+  LabeledScores all;
+  for (const auto& fold : folds) {
+    if (!fold) return {};
+    all.append(*fold);
+  }
+  return all;
+} catch (const UnreadableRows&) {
+  return {};  // The reader has reported the error.
 }
 
-/// The steps of one call of evaluate_state(). Each step adds its results to the report.
-class StateEvaluation {
+/// The steps of a final evaluation. Each step adds its results to the report.
+class Conclusion {
  public:
-  StateEvaluation(const EvaluationRequest& request, const RunSpec& spec, const UpdateRule& rule,
-                  const JobRows& rows, const EvaluationOptions& options)
+  Conclusion(const EvaluationRequest& request, const RunSpec& spec, const UpdateRule& rule,
+             const JobRows& rows, const EvaluationOptions& options)
       : request_(request),
         spec_(spec),
         rule_(rule),
         rows_(rows),
         options_(options),
-        threads_(options.resources.threads),
-        weights_(compute_weights(*request.sums, rule)),
+        model_(std::make_shared<const Solution>(Solution{compute_weights(*request.sums, rule)})),
         report_{.number = request.number} {}
 
   EvaluationReport run() && {
-    if (request_.is_final && !request_.is_test_only) {
-      if (rows_.train != nullptr) run_while_readable(*rows_.train, &StateEvaluation::conclude);
-      // Weights that are not finite show a divergence even without rows.
-      if (!report_.is_checked) report_.has_diverged = shows_divergence({}, rule_);
+    if (spec_.settings.finish != Finish::kNone && !request_.skips_finish) finish();
+    const auto is_finite = [](double value) { return std::isfinite(value); };
+    if (is_finite(compute_penalty()) && std::ranges::all_of(model_->weights.bias, is_finite)) {
+      if (spec_.is_calibrated()) calibrate();
+      report_.is_checked = !options_.needs_train_metrics && passes_quick_check();
+      if (!report_.is_checked) measure_all_partitions();
+    } else {
+      report_.is_checked = report_.has_diverged = true;
     }
-    if (rows_.test != nullptr) run_while_readable(*rows_.test, &StateEvaluation::measure_test_rows);
+    if (rows_.test != nullptr && !spec_.settings.has_private_test) {
+      measure_test_rows(model_->weights, rule_, *rows_.test, /*is_final=*/true,
+                        options_.resources.threads, report_);
+      report_.metrics.score_quantiles = {};  // They serve only to merge private results.
+    }
     return std::move(report_);
   }
 
  private:
-  /// Runs `step`, and undoes it if its `rows` turn out to be unreadable or to have changed.
-  void run_while_readable(const TrainingRows& rows, void (StateEvaluation::*step)()) {
-    const EvaluationReport before = report_;
-    try {
-      rows.verify_unchanged();
-      (this->*step)();
-      rows.verify_unchanged();
-    } catch (const UnreadableRows&) {
-      // The reader has reported the error, and the model is still worth having.
-      if (report_.solution != before.solution) weights_ = compute_weights(*request_.sums, rule_);
-      report_ = before;
-    }
+  [[nodiscard]] std::optional<SumAnswer> sum(SumRequest request) const {
+    if (options_.sum) return options_.sum(std::move(request));
+    return answer_sum(request, spec_, rule_, rows_, spec_.partitions(), options_.resources);
   }
 
-  /// Runs the exact finish in the time that --max-time leaves.
   void finish() {
-    const auto holds = [](const CancelCheck& check) { return check && check(); };
-    report_.is_out_of_time = holds(options_.is_out_of_time);
-    if (report_.is_out_of_time) return;
-    FinishOptions resources = options_.resources;
-    resources.is_cancelled = [&] {
-      return holds(options_.resources.is_cancelled) || holds(options_.is_out_of_time);
+    const SumRequest* const resume = options_.resume;
+    if (resume != nullptr && resume->model && resume->passes() > 0) {
+      report_.solution = model_ = resume->model;
+      if (!model_->is_cancelled) return;
+    }
+    bool has_total = false;
+    const auto sum_pass = [&](const PassRequest& pass) -> SumFunction::result_type {
+      // The weights of an earlier leader are lost unless one pass has measured them.
+      const bool must_resume = resume != nullptr && resume->kind == SumKind::kPass && !has_total;
+      report_.is_out_of_time = !must_resume && options_.is_out_of_time && options_.is_out_of_time();
+      if (report_.is_out_of_time) return std::nullopt;
+      if (options_.on_pass) options_.on_pass(pass.progress.passes);
+      // Only a sum on the network may outlive this call, and so needs a copy of the weights.
+      const std::shared_ptr<const PassRequest> borrowed(std::shared_ptr<void>(), &pass);
+      auto total =
+          sum({.pass = options_.sum ? std::make_shared<const PassRequest>(pass) : borrowed});
+      if (!total) return std::nullopt;
+      has_total = true;
+      return std::move(total->pass);
     };
-    report_.solution = std::make_shared<const Solution>(
-        finish_exactly(spec_, *rows_.train, calibration_rows(spec_), weights_, resources));
-    report_.is_out_of_time = report_.solution->is_cancelled && holds(options_.is_out_of_time);
-    weights_ = report_.solution->weights;
+    Solution solution = solve(make_problem(spec_, rule_), model_->weights, sum_pass,
+                              resume != nullptr ? resume->pass.get() : nullptr);
+    if (has_total)
+      report_.solution = model_ = std::make_shared<const Solution>(std::move(solution));
   }
 
-  void conclude() {
-    const TrainingRows& train = *rows_.train;
-    UpdateRule final_rule = rule_;
-    if (spec_.settings.finish != Finish::kNone && !request_.skips_finish) finish();
-    if (report_.solution) final_rule.lambda *= report_.solution->lambda_ratio;
-    if (options_.needs_train_metrics || !passes_quick_check(final_rule))
-      measure_training_rows(final_rule);
-    report_.is_checked = true;
-    if (spec_.is_calibrated()) report_.sigmoids = calibrate(spec_, train, weights_, options_);
+  void calibrate() {
+    LabeledScores scores;
+    if (calibration_rows(spec_).count() == 0) {
+      if (rows_.train != nullptr && !spec_.is_built_from_summaries())
+        scores = score_folds(spec_, *rows_.train, options_);
+    } else if (auto total = sum({.kind = SumKind::kScores, .model = model_})) {
+      scores = std::move(total->scores);
+    }
+    report_.sigmoids = fit_sigmoids(scores, spec_.constants.labels);
   }
 
-  [[nodiscard]] bool shows_divergence(TrainingLoss loss, const UpdateRule& rule) const {
-    return has_diverged({weights_, request_.sums->updates(), loss}, spec_, rule, rows_, threads_);
+  [[nodiscard]] double compute_penalty() const {
+    return penalty(model_->weights, rule_, model_->lambda_ratio);
   }
 
-  [[nodiscard]] bool has_all_rows() const {
-    return !spec_.settings.is_sharded && !spec_.settings.is_split;
-  }
-
-  [[nodiscard]] Evaluation evaluate_first_rows(std::uint64_t count) const {
-    return evaluate(weights_, *rows_.train, {0, count}, rule_.loss, threads_, rule_.class_weight);
+  [[nodiscard]] bool is_worse_than(double baseline, double mean_loss) const {
+    const FinalModel model{.objective = compute_penalty() + mean_loss,
+                           .updates = request_.sums->updates(),
+                           .is_finished = report_.solution && !report_.solution->is_cancelled};
+    return has_diverged(model, baseline, spec_);
   }
 
   /// Returns true if a divergence can be ruled out without a pass over all rows.
-  [[nodiscard]] bool passes_quick_check(const UpdateRule& rule) const {
+  [[nodiscard]] bool passes_quick_check() const {
     constexpr std::uint64_t kQuickCheckRows = 10'000;
-    if (report_.solution && report_.solution->has_converged) return true;
-    if (!has_all_rows() || spec_.trained_rows() <= kQuickCheckRows) return false;
-    const double loss =
-        std::max(evaluate_first_rows(kQuickCheckRows).mean_loss, options_.recent_train_loss);
-    return !shows_divergence({loss, spec_.trained_rows()}, rule);
+    if (report_.solution) return report_.solution->has_converged;
+    if (spec_.trained_rows() <= kQuickCheckRows) return false;
+    const auto sample =
+        answer_sum({.kind = SumKind::kMetrics, .model = model_}, spec_, rule_, rows_,
+                   std::array{Partition{.rows = kQuickCheckRows}}, options_.resources);
+    return sample &&
+           !is_worse_than(sample->training.mean_zero_loss(),
+                          std::max(sample->training.mean_loss(), options_.recent_train_loss));
   }
 
-  void measure_training_rows(const UpdateRule& rule) {
-    TrainingLoss loss;
-    if (has_all_rows()) {
-      const Evaluation all = evaluate_first_rows(spec_.trained_rows());
-      loss = {all.mean_loss, all.rows};
-      report_.train_loss = all.mean_loss;
-      report_.train_accuracy = all.accuracy();
-      if (all.regression) report_.train_rmse = all.regression->rmse;
+  void measure_all_partitions() {
+    const auto total =
+        sum({.kind = SumKind::kMetrics, .model = model_, .sigmoids = report_.sigmoids});
+    if (!total) return;
+    const TrainingSums& training = total->training;
+    const auto rows = static_cast<double>(spec_.trained_rows());
+    report_ = merge_test_results(std::move(report_), total->private_tests);
+    report_.train_loss = training.mean_loss();
+    report_.objective = compute_penalty() + report_.train_loss;
+    if (is_regression(rule_.loss)) {
+      report_.train_rmse = std::sqrt(training.squared_error / rows);
     } else {
-      loss = measure_training_loss(weights_, spec_, rule, *rows_.train, threads_);
+      report_.train_accuracy = training.correct / rows;
     }
-    // One shard says too little about the others to estimate the objective.
-    if (!spec_.settings.is_sharded) report_.objective = objective(weights_, rule, loss.mean);
-    report_.has_diverged = shows_divergence(loss, rule);
+    std::optional baseline = training.mean_zero_loss();
+    if (rows_.initial != nullptr && is_worse_than(*baseline, report_.train_loss))
+      baseline = measure_initial_objective();
+    report_.is_checked = baseline.has_value();
+    report_.has_diverged = baseline && is_worse_than(*baseline, report_.train_loss);
   }
 
-  void measure_test_rows() {
-    const Loss loss = rule_.loss;
-    set_test_results(evaluate(weights_, *rows_.test, loss, threads_, rule_.class_weight), report_);
-    if (!request_.is_final || is_regression(loss)) return;
-    const auto sigmoids = resolve_sigmoids(loss, report_.sigmoids, weights_.output_count());
-    report_.metrics = compute_metrics(weights_, *rows_.test, sigmoids, threads_);
-    // The quantiles serve only to merge the results on private test rows.
-    if (!spec_.settings.has_private_test) report_.metrics.score_quantiles = {};
+  [[nodiscard]] std::optional<double> measure_initial_objective() const {
+    const auto start = std::make_shared<Solution>(Solution{model_->weights});
+    start->weights.w = rows_.initial->weights.w;
+    start->weights.bias = rows_.initial->weights.bias;
+    const auto total = sum({.kind = SumKind::kMetrics, .model = start});
+    if (!total) return std::nullopt;
+    return objective(start->weights, rule_, total->training.mean_loss());
   }
 
   const EvaluationRequest& request_;
@@ -167,8 +172,7 @@ class StateEvaluation {
   const UpdateRule& rule_;
   const JobRows& rows_;
   const EvaluationOptions& options_;
-  unsigned threads_;
-  Weights weights_;  ///< The model of SGD, until the exact finish replaces it.
+  std::shared_ptr<const Solution> model_;  ///< The model of SGD, until the finish replaces it.
   EvaluationReport report_;
 };
 
@@ -177,8 +181,13 @@ class StateEvaluation {
 EvaluationReport evaluate_state(const EvaluationRequest& request, const RunSpec& spec,
                                 const UpdateRule& rule, const JobRows& rows,
                                 const EvaluationOptions& options) {
-  if (!request.is_final && rows.test == nullptr) return {.number = request.number};
-  return StateEvaluation(request, spec, rule, rows, options).run();
+  if (request.is_final) return Conclusion(request, spec, rule, rows, options).run();
+  EvaluationReport report{.number = request.number};
+  if (rows.test != nullptr) {
+    measure_test_rows(compute_weights(*request.sums, rule), rule, *rows.test, /*is_final=*/false,
+                      options.resources.threads, report);
+  }
+  return report;
 }
 
 }  // namespace hogwild::sgd

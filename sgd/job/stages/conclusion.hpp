@@ -3,9 +3,7 @@
 #include <functional>
 #include <optional>
 
-#include "sgd/job/exact_finish.hpp"
-#include "sgd/job/stages/job_rows.hpp"
-#include "sgd/learn/metrics/evaluation_report.hpp"
+#include "sgd/job/stages/row_sums.hpp"
 
 namespace hogwild::sgd {
 
@@ -23,14 +21,17 @@ struct EvaluationOptions {
   double recent_train_loss = 0;  ///< HistoryPoint::train_loss of the last epoch.
   /// Returns true once --max-time is reached, which ends the exact finish. May be empty.
   CancelCheck is_out_of_time{};
+  SumOverPartitions sum{};             ///< Empty if this process sums all partitions itself.
+  const SumRequest* resume = nullptr;  ///< The last known request of an earlier leader.
+  std::function<void(std::uint64_t pass)> on_pass{};  ///< If set, is called before each exact pass.
 };
 
 /// Measures the state in `request` on the test rows. `rule` is the update rule of the job `spec`.
 ///
-/// A final request first concludes the job on the training rows: it runs the exact finish, checks
-/// for divergence and calibrates the probabilities. The report shows each of these steps only if it
-/// was done. Missing or unreadable training rows therefore lead to an incomplete outcome, whereas
-/// such test rows only leave the test metrics unknown.
+/// A final request first concludes the job with sums over all partitions: it runs the exact finish,
+/// calibrates the probabilities and checks for divergence. The report shows each of these steps
+/// only if it was done. A sum without a total therefore leads to an incomplete outcome, whereas
+/// missing or unreadable test rows only leave the test metrics unknown.
 ///
 /// Makes passes over the rows, so do not call it on the network thread.
 [[nodiscard]] EvaluationReport evaluate_state(const EvaluationRequest& request, const RunSpec& spec,

@@ -225,11 +225,12 @@ Evaluation evaluate(const Weights& weights, const TrainingRows& rows, RowSpan sp
   return total;
 }
 
-double penalty(const Weights& weights, const UpdateRule& rule) {
+double penalty(const Weights& weights, const UpdateRule& rule, double lambda_ratio) {
   const auto w = Eigen::VectorXd::Map(weights.w.data(), std::ssize(weights.w));
   const double unit = rule.target.unit;  // training divides the targets by this unit
   const double l1 = rule.l1 > 0.0 ? rule.l1 * w.lpNorm<1>() : 0.0;
-  return rule.loss_scale * (rule.lambda / 2.0 * w.squaredNorm() / (unit * unit) + l1 / unit);
+  return rule.loss_scale *
+         (rule.lambda * lambda_ratio / 2.0 * w.squaredNorm() / (unit * unit) + l1 / unit);
 }
 
 double zero_model_loss(const TrainingRows& rows, RowSpan span, const UpdateRule& rule) {

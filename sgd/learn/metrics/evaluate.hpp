@@ -152,7 +152,9 @@ struct RowSpan {
                                   std::span<const ClassWeight> class_weight = {});
 
 /// Returns λ/2·‖W‖² + λ₁·‖W‖₁ for the weights of the standardized features, in units of the loss.
-[[nodiscard]] double penalty(const Weights& weights, const UpdateRule& rule);
+/// λ is that of `rule` times `lambda_ratio`.
+[[nodiscard]] double penalty(const Weights& weights, const UpdateRule& rule,
+                             double lambda_ratio = 1.0);
 
 /// Returns the objective that training minimizes. `mean_loss` comes from evaluate().
 [[nodiscard]] inline double objective(const Weights& weights, const UpdateRule& rule,

@@ -19,7 +19,6 @@ struct EvaluationRequest {
   bool is_final = false;  ///< True if the training set is evaluated too, to compute the objective.
   /// The state from which the model's weights are computed.
   std::shared_ptr<const SumsSnapshot> sums;
-  bool is_test_only = false;  ///< True if a final evaluation must leave out the training rows.
   bool skips_finish = false;  ///< True if a final evaluation must leave out the exact finish.
 };
 
@@ -44,7 +43,7 @@ struct EvaluationReport {
   /// place of the state in the request. Only in a final evaluation.
   std::shared_ptr<const Solution> solution{};
   double test_weight = 0.0;  ///< The total sample weight of the test rows.
-  // The metrics on all training rows. Only in a final evaluation without --shard and --split.
+  // The metrics on all training rows. Only in a final evaluation.
   double train_loss = kUnknown;
   double train_accuracy = kUnknown;
   double train_rmse = kUnknown;

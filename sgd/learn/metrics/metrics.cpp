@@ -253,13 +253,21 @@ Metrics compute_metrics(const Weights& weights, const TrainingRows& rows, const 
   return std::move(all).finish();
 }
 
-Sigmoids fit_sigmoids(std::span<const double> scores, const TrainingRows& rows, RowSpan span) {
-  const std::size_t outputs = rows.output_count();
-  const std::size_t count = span.count();
-  assert(count > 0 && span.last <= rows.row_count() && scores.size() == count * outputs);
-  if (outputs > 1 && !rows.labels().is_multilabel()) {
-    std::vector<std::uint32_t> classes;
-    for (std::size_t i = 0; i < count; ++i) classes.push_back(rows.positives(span.first + i)[0]);
+void LabeledScores::append(const LabeledScores& other) {
+  scores.insert(scores.end(), other.scores.begin(), other.scores.end());
+  is_positive.insert(is_positive.end(), other.is_positive.begin(), other.is_positive.end());
+}
+
+Sigmoids fit_sigmoids(const LabeledScores& rows, const LabelEncoding& labels) {
+  const std::vector<double>& scores = rows.scores;
+  const std::size_t outputs = labels.output_count();
+  const std::size_t count = scores.size() / outputs;
+  if (count == 0) return {};
+  if (outputs > 1 && !labels.is_multilabel) {
+    std::vector<std::uint32_t> classes(count);
+    for (std::size_t i = 0; i < scores.size(); ++i) {
+      if (rows.is_positive[i] != 0) classes[i / outputs] = static_cast<std::uint32_t>(i % outputs);
+    }
     return Sigmoids(outputs, {.slope = -fit_inverse_temperature(scores, classes)});
   }
   std::vector<double> column(count);
@@ -268,7 +276,7 @@ Sigmoids fit_sigmoids(std::span<const double> scores, const TrainingRows& rows, 
   for (std::uint32_t c = 0; c < outputs; ++c) {
     for (std::size_t i = 0; i < count; ++i) {
       column[i] = scores[i * outputs + c];
-      is_positive[i] = std::ranges::binary_search(positive_outputs(rows, span.first + i), c);
+      is_positive[i] = rows.is_positive[i * outputs + c] != 0;
     }
     sigmoids.push_back(fit_sigmoid(column, {is_positive.get(), count}));
   }

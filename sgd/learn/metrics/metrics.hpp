@@ -146,11 +146,17 @@ class MetricsAccumulator {
 [[nodiscard]] Metrics compute_metrics(const Weights& weights, const TrainingRows& rows,
                                       const Sigmoids& sigmoids, unsigned threads);
 
+/// The scores of some rows and their true outputs. Both have the shape (rows, outputs).
+struct LabeledScores {
+  std::vector<double> scores{};
+  std::vector<std::uint8_t> is_positive{};
+
+  void append(const LabeledScores& other);
+};
+
 /// Fits the sigmoids that turn scores into probabilities: by temperature scaling for several
-/// classes, and otherwise by Platt scaling. `scores` has one value per output for each of the
-/// training `rows` in `span`, from models that were not trained on that row.
-/// REQUIRES: `span` is not empty.
-[[nodiscard]] Sigmoids fit_sigmoids(std::span<const double> scores, const TrainingRows& rows,
-                                    RowSpan span);
+/// classes, and otherwise by Platt scaling. Each of `rows` must have been scored by a model that
+/// was not trained on it. Returns no sigmoids if there are no rows.
+[[nodiscard]] Sigmoids fit_sigmoids(const LabeledScores& rows, const LabelEncoding& labels);
 
 }  // namespace hogwild::sgd

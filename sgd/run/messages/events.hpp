@@ -4,12 +4,15 @@
 // must carry out each command. A notice only informs, and goes to the log.
 
 #include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
 #include <string>
 #include <variant>
 
 #include "sgd/base/ids.hpp"
 #include "sgd/job/data_summary.hpp"
-#include "sgd/learn/metrics/evaluation_report.hpp"
+#include "sgd/job/stages/row_sums.hpp"
 
 namespace hogwild::sgd {
 
@@ -42,9 +45,20 @@ struct ObtainRows {};
 struct StartWorkers {};
 /// Stop the workers, then call Run::on_workers_stopped().
 struct StopWorkers {};
-/// Compute the metrics that `request` asks for, then call Run::on_evaluated().
+/// Compute the metrics that `request` asks for, then call Run::on_evaluated(). Pass each sum that a
+/// final evaluation needs to Run::start_sum(); see StepwiseEvaluation.
 struct Evaluate {
   EvaluationRequest request;
+  std::shared_ptr<const SumRequest> resume{};  ///< See EvaluationOptions::resume.
+};
+/// Continue the final evaluation with the result of Run::start_sum().
+struct ContinueEvaluation {
+  std::shared_ptr<std::optional<SumAnswer>> total;  ///< Never null. The caller may move from it.
+};
+/// Call `compute` with the local rows on another thread, and then `on_done`, even after a failure.
+struct ComputeSum {
+  std::function<void(const JobRows&, const FinishOptions&)> compute;
+  std::function<void(Instant now)> on_done;
 };
 /// Write the model, which is final now.
 struct ExportModel {};
@@ -145,15 +159,14 @@ struct CoordinatorLost {
 }  // namespace notice
 
 /// A command or a notice from Run to its caller.
-using RunEvent =
-    std::variant<command::ComputeStatistics, command::IndexRows, command::ObtainRows,
-                 command::StartWorkers, command::StopWorkers, command::Evaluate,
-                 command::ExportModel, command::LeaveRefused, command::LeaveOverflowed,
-                 command::LeaveTimedOut, command::BeginNextJob, notice::RunEntered,
-                 notice::RunAbandoned, notice::RunIgnored, notice::DataMissing, notice::ShardLost,
-                 notice::HistoryChanged, notice::StopOrdered, notice::StateConfirmed,
-                 notice::FellBehind, notice::LeaderBypassed, notice::WorkLost,
-                 notice::DigestMismatch, notice::InvalidObject, notice::SumOverflowed,
-                 notice::RoundCommitted, notice::CoordinatorChanged, notice::CoordinatorLost>;
+using RunEvent = std::variant<
+    command::ComputeStatistics, command::IndexRows, command::ObtainRows, command::StartWorkers,
+    command::StopWorkers, command::Evaluate, command::ContinueEvaluation, command::ComputeSum,
+    command::ExportModel, command::LeaveRefused, command::LeaveOverflowed, command::LeaveTimedOut,
+    command::BeginNextJob, notice::RunEntered, notice::RunAbandoned, notice::RunIgnored,
+    notice::DataMissing, notice::ShardLost, notice::HistoryChanged, notice::StopOrdered,
+    notice::StateConfirmed, notice::FellBehind, notice::LeaderBypassed, notice::WorkLost,
+    notice::DigestMismatch, notice::InvalidObject, notice::SumOverflowed, notice::RoundCommitted,
+    notice::CoordinatorChanged, notice::CoordinatorLost>;
 
 }  // namespace hogwild::sgd

@@ -63,15 +63,15 @@ void code(Codec& codec, Heartbeat& heartbeat) {
               heartbeat.has_checkpoint);
   codec.flags(heartbeat.has_leader_task, heartbeat.has_workers, heartbeat.is_leaving,
               heartbeat.knows_receiver_leaves, heartbeat.has_seeds, heartbeat.shard,
-              heartbeat.holdout_hash, heartbeat.rate_limit);
+              heartbeat.memory_bytes, heartbeat.rate_limit);
   codec.flags(heartbeat.has_vote, heartbeat.counts_receiver, heartbeat.has_majority,
               heartbeat.replaces_receivers_run);
   if (heartbeat.shard) code(codec, *heartbeat.shard);
-  if (heartbeat.holdout_hash) codec.fixed(*heartbeat.holdout_hash);
+  if (heartbeat.memory_bytes) codec.fixed(*heartbeat.memory_bytes);
   if (heartbeat.rate_limit) codec.fixed(*heartbeat.rate_limit);
   codec.check([&] { return !heartbeat.rate_limit || *heartbeat.rate_limit > 0; });
   codec.counter(heartbeat.updates, heartbeat.last_seq, heartbeat.rate, heartbeat.first_epoch,
-                heartbeat.text_id, heartbeat.progress);
+                heartbeat.text_id, heartbeat.progress, heartbeat.finish_pass);
   codec.bounded(heartbeat.summarized_share.index, kMaxTextSegments);
   codec.bounded(heartbeat.summarized_share.count, kMaxTextSegments);
   codec.fixed(heartbeat.job_key);

@@ -7,7 +7,8 @@
 //   Ack and Nack acknowledge deltas and request their retransmission.
 // * round_messages.hpp: RoundCommit and RoundReport, the UDP messages of synchronous rounds.
 // * snapshot.hpp: the large messages that travel over TCP. Snapshot is a whole run, for joiners and
-//   checkpoints. FinalRecord names the result of a run, and RunReport carries it.
+//   checkpoints. FinalRecord names the result of a run, and RunReport carries it. SumTask
+//   asks a member for its part of a sum over all partitions.
 // * outbox.hpp: RunOutbox, in which Run returns datagrams, TCP requests and events to its caller.
 // * events.hpp: those events, which are commands and notices.
 //
@@ -117,8 +118,9 @@ struct Heartbeat {
   std::optional<ShardKey> shard;  ///< The sender's private shard (--shard), if it has rows.
   /// RunContext::job_key(), or before kTraining the hash of the job that the sender accepts, or 0.
   std::uint64_t job_key = 0;
-  /// The `applied_hash` of the state that the sender has evaluated on its private test rows.
-  std::optional<std::uint64_t> holdout_hash;
+  /// The last pass of the exact finish that the sender has worked on, or 0.
+  std::uint64_t finish_pass = 0;
+  std::optional<std::uint64_t> memory_bytes;  ///< Before a run, LocalData::memory_bytes.
   /// Identifies the sender's text files with --split, by a hash of their segment sizes; else 0.
   std::uint64_t text_id = 0;
   /// Before a run, the share of the text that the sender has computed statistics for.

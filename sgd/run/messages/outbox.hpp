@@ -36,7 +36,8 @@ enum class TransferKind : std::uint8_t {
   kSnapshot,     ///< A Snapshot, for a member that joins or has fallen behind.
   kReport,       ///< A RunReport, with the history and the final record.
   kDataSummary,  ///< The DataSummary of a member's rows, for the member that creates the run.
-  kHoldout,      ///< The HoldoutResult of a member's private test rows, for the leader.
+  kSumTask,      ///< A SumTask, from the leader.
+  kSumAnswer,    ///< The SumAnswer to that task, for the leader.
   kTrain,        ///< The run's training rows, in the cache file format.
   kTest,         ///< The run's test rows, in the cache file format.
 };
@@ -44,6 +45,10 @@ enum class TransferKind : std::uint8_t {
 /// Returns true for the training and test rows, which are passed on chunk by chunk instead of being
 /// assembled in memory.
 [[nodiscard]] constexpr bool is_dataset(TransferKind kind) { return kind >= TransferKind::kTrain; }
+/// Returns true for the objects of a sum, which only one member has, under an id that both know.
+[[nodiscard]] constexpr bool is_part_of_sum(TransferKind kind) {
+  return kind == TransferKind::kSumTask || kind == TransferKind::kSumAnswer;
+}
 /// Returns the TransferKind that fetches the training split or the test split.
 [[nodiscard]] constexpr TransferKind to_transfer_kind(DataSplit split) {
   return split == DataSplit::kTrain ? TransferKind::kTrain : TransferKind::kTest;

@@ -90,23 +90,26 @@ static void code(Codec& codec, Solution& solution, const RunSpec& spec) {
   });
 }
 
+template <typename Record>
+static void code(Codec& codec, std::shared_ptr<const Record>& shared, const auto&... context) {
+  if (codec.is_reading()) shared = std::make_shared<Record>();
+  code(codec, const_cast<Record&>(*shared), context...);  // A writing Codec only reads it.
+}
+
+static void code(Codec& codec, Sigmoids& sigmoids, const RunSpec& spec) {
+  codec.list(sigmoids, kMaxOutputs);
+  codec.check([&] { return sigmoids.empty() || sigmoids.size() == spec.layout().outputs(); });
+}
+
 void code(Codec& codec, EvaluationReport& result, const RunSpec& spec) {
   codec.fixed(result.test_loss, result.test_accuracy, result.objective, result.micro_f1,
               result.macro_f1, result.elapsed_s, result.test_rmse, result.test_r2,
               result.test_weight, result.train_loss, result.train_accuracy, result.train_rmse);
   bool has_solution = result.solution != nullptr;
   codec.flags(result.has_diverged, result.is_checked, has_solution);
-  if (has_solution) {
-    Solution solution = codec.is_reading() ? Solution() : *result.solution;
-    code(codec, solution, spec);
-    if (codec.is_reading()) result.solution = std::make_shared<const Solution>(std::move(solution));
-  }
+  if (has_solution) code(codec, result.solution, spec);
   code(codec, result.metrics, spec);
-  codec.list(result.sigmoids, kMaxOutputs);
-  codec.check([&] {
-    return result.sigmoids.empty() ||
-           result.sigmoids.size() == spec.constants.labels.output_count();
-  });
+  code(codec, result.sigmoids, spec);
 }
 
 static void code(Codec& codec, ShardResult& result) {
@@ -173,9 +176,54 @@ void code(Codec& codec, RunReport& report, const RunSpec& spec) {
   if (report.final_record) code(codec, *report.final_record, spec);
 }
 
-void code(Codec& codec, HoldoutResult& result, const RunSpec& spec) {
-  codec.fixed(result.applied_hash);
-  code(codec, result.report, spec);
+void code(Codec& codec, PartitionSet& partitions) {
+  std::vector<std::uint32_t>& indices = partitions.indices;
+  codec.array(indices, Codec::kAnySize);
+  codec.check([&] {
+    return !indices.empty() &&
+           std::ranges::adjacent_find(indices, std::greater_equal{}) == indices.end();
+  });
+}
+
+void code(Codec& codec, SumRequest& request, const RunSpec& spec, const Problem& problem) {
+  codec.bounded(request.kind, SumKind::kMetrics);
+  if (request.kind == SumKind::kPass) {
+    code(codec, request.pass);
+    codec.check(
+        [&] { return spec.settings.finish != Finish::kNone && is_valid(*request.pass, problem); });
+  } else {
+    code(codec, request.model, spec);
+    code(codec, request.sigmoids, spec);
+  }
+}
+
+void code(Codec& codec, SumTask& task, const RunSpec& spec, const Problem& problem) {
+  code(codec, task.partitions);
+  code(codec, task.request, spec, problem);
+}
+
+static void code(Codec& codec, LabeledScores& rows, const RunSpec& spec) {
+  const std::size_t outputs = spec.layout().outputs();
+  codec.array(rows.scores, calibration_rows(spec).count() * outputs);
+  codec.raw(rows.is_positive, rows.scores.size());
+  codec.check([&] {
+    return rows.scores.size() % outputs == 0 &&
+           std::ranges::all_of(rows.scores, [](double score) { return std::isfinite(score); });
+  });
+}
+
+void code(Codec& codec, SumAnswer& answer, const SumRequest& request, const RunSpec& spec,
+          const Problem& problem) {
+  switch (request.kind) {
+    case SumKind::kPass:
+      return codec.raw(answer.pass, count_sums(*request.pass, problem));
+    case SumKind::kScores:
+      return code(codec, answer.scores, spec);
+    case SumKind::kMetrics:
+      TrainingSums& sums = answer.training;
+      codec.fixed(sums.weight, sums.loss, sums.zero_loss, sums.correct, sums.squared_error);
+      return codec.list(answer.private_tests, spec.settings.has_private_test ? 1 : 0, spec);
+  }
 }
 
 void code(Codec& codec, Snapshot& snapshot) {

@@ -57,10 +57,16 @@ struct FinalRecord {
   }
 };
 
-/// A member's evaluation of one state on its private test rows.
-struct HoldoutResult {
-  std::uint64_t applied_hash = 0;  ///< Identifies the state.
-  EvaluationReport report;
+/// Some of the partitions of a run.
+struct PartitionSet {
+  std::vector<std::uint32_t> indices;  ///< Positions in RunSpec::partitions(), in ascending order.
+};
+
+/// One member's part of a sum. Its encoding is that of its two fields, one after the other, so the
+/// leader encodes the request only once for all members.
+struct SumTask {
+  PartitionSet partitions;
+  SumRequest request;
 };
 
 /// A name that has entered a run, and the last known state of its process; see Quorum.
@@ -118,8 +124,14 @@ void code(Codec& codec, RunReport& report, const RunSpec& spec);
 /// Encodes or decodes all fields of `result` except its number, depending on the direction of
 /// `codec`. Decoding fails if it does not match the run that `spec` describes.
 void code(Codec& codec, EvaluationReport& result, const RunSpec& spec);
-/// Encodes or decodes `result`, depending on the direction of `codec`. Decoding fails if it does
-/// not match the run that `spec` describes.
-void code(Codec& codec, HoldoutResult& result, const RunSpec& spec);
+/// Encodes or decodes `partitions`. The receiver must check that it reads them.
+void code(Codec& codec, PartitionSet& partitions);
+/// Encodes or decodes `request`, which must suit the run `spec` and its `problem`.
+void code(Codec& codec, SumRequest& request, const RunSpec& spec, const Problem& problem);
+/// Encodes or decodes both fields of `task`.
+void code(Codec& codec, SumTask& task, const RunSpec& spec, const Problem& problem);
+/// Encodes or decodes one member's `answer`, which must have the shape that `request` asks for.
+void code(Codec& codec, SumAnswer& answer, const SumRequest& request, const RunSpec& spec,
+          const Problem& problem);
 
 }  // namespace hogwild::sgd

@@ -36,8 +36,7 @@ EvaluationRequest Evaluator::begin(EvaluationKind kind, std::shared_ptr<const Su
                                    double at_s) {
   assert(!pending_);
   pending_ = {++last_number_, kind, at_s, sums, history_.size()};
-  return {last_number_, kind != EvaluationKind::kPeriodic, std::move(sums),
-          /*is_test_only=*/kind == EvaluationKind::kHoldout};
+  return {last_number_, kind == EvaluationKind::kFinal, std::move(sums)};
 }
 
 std::optional<Evaluator::Outcome> Evaluator::complete(const EvaluationReport& report) {

@@ -17,7 +17,6 @@ namespace hogwild::sgd {
 enum class EvaluationKind : std::uint8_t {
   kPeriodic,  ///< The current state during training, for a new history row.
   kFinal,     ///< The final state, on the training set too.
-  kHoldout,   ///< The final state, only on this member's private test rows.
 };
 
 /// Holds a run's evaluation history, and schedules the next evaluation. It only creates requests
@@ -43,6 +42,10 @@ class Evaluator {
 
   /// Returns true if an evaluation is in progress.
   [[nodiscard]] bool is_busy() const { return pending_.has_value(); }
+  /// Returns true if the evaluation in progress has the EvaluationRequest::number `number`.
+  [[nodiscard]] bool is_busy_with(std::uint64_t number) const {
+    return pending_ && pending_->number == number;
+  }
   /// Starts an evaluation of `sums` and returns the request for the caller to carry out. `at_s` is
   /// the time since the start of the run, for the history row.
   /// REQUIRES: !is_busy().

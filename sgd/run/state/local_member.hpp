@@ -84,6 +84,8 @@ struct LocalData {
   std::string names{};   ///< RunSpec::feature_names for a run that this member creates.
   /// The loss that suits the training rows, if the user has not given one.
   std::optional<Loss> loss{};
+  /// The memory that was free when the rows had been loaded, if it is known.
+  std::optional<std::uint64_t> memory_bytes{};
 
   /// Returns the part of the --split files that the field `summary` describes, or 0 of 0 parts.
   [[nodiscard]] StatsAssignment summarized_share() const {

@@ -118,16 +118,12 @@ std::optional<Wait> RunContext::find_wait_for_partitions() const {
   return Wait{Wait::Reason::kTrainingRows, std::move(text)};
 }
 
-// A run that has reached its length has trained on all shards. Any other stop may have come between
-// the loss of a shard and its detection.
-std::vector<ShardResult> RunContext::list_shards() const {
+std::vector<ShardResult> RunContext::list_shards(bool has_given_up) const {
   const std::vector<ShardKey>& shards = spec_->constants.shards;
   if (shards.empty()) return {};
   const auto epochs = PartitionSampler::count_epochs(partitions_, replica_->block_counts());
-  const std::string& reason = stop_order()->reason;
-  const bool is_at_limit = reason == stop_reason::kEpochs || reason == stop_reason::kUpdates;
-  const auto gone =
-      is_at_limit || lifecycle().is_interrupted() ? std::vector<ShardKey>() : find_missing_shards();
+  const auto gone = has_given_up && !lifecycle().is_interrupted() ? find_missing_shards()
+                                                                  : std::vector<ShardKey>();
   std::vector<ShardResult> results;
   for (std::size_t i = 0; i < shards.size(); ++i) {
     const bool is_local = local_.data()->shard() == shards[i];
@@ -232,7 +228,7 @@ void RunContext::continue_evaluation(Instant now, RunOutbox& out) {
   const double at_s = kind == EvaluationKind::kPeriodic ? elapsed_s(now) : stopped_at_s();
   EvaluationRequest request = evaluator_.begin(kind, std::move(sums), at_s);
   request.skips_finish = lifecycle().is_interrupted();
-  out.events.push_back(command::Evaluate{std::move(request)});
+  out.events.push_back(command::Evaluate{std::move(request), last_sum_});
 }
 
 // ── Time ──

@@ -102,8 +102,9 @@ class RunContext {
   [[nodiscard]] std::optional<std::uint64_t> rows_missing() const;
   /// Returns the wait for a reader, if a partition has none. Training is paused meanwhile.
   [[nodiscard]] std::optional<Wait> find_wait_for_partitions() const;
-  /// Returns the shards for the final record. REQUIRES: stop_order().
-  [[nodiscard]] std::vector<ShardResult> list_shards() const;
+  /// Returns the shards for the final record. Those without a reader count as missing only if the
+  /// run `has_given_up` on them.
+  [[nodiscard]] std::vector<ShardResult> list_shards(bool has_given_up) const;
 
   // ── The leader's tasks ──
   /// Returns this member's position in the order of succession for the leader. It considers the
@@ -137,6 +138,12 @@ class RunContext {
   void continue_evaluation(Instant now, RunOutbox& out);
   /// Returns true from begin_evaluation() until the report has arrived.
   [[nodiscard]] bool is_evaluating() const { return wanted_evaluation_ || evaluator_.is_busy(); }
+  /// Returns the last sum that this member has worked on, or null. If this member comes to lead,
+  /// its final evaluation resumes from there.
+  [[nodiscard]] const std::shared_ptr<const SumRequest>& last_sum() const { return last_sum_; }
+  void set_last_sum(std::shared_ptr<const SumRequest> request) { last_sum_ = std::move(request); }
+  /// Returns the last pass of the exact finish that this member has worked on, or 0.
+  [[nodiscard]] std::uint64_t finish_pass() const { return last_sum_ ? last_sum_->passes() : 0; }
 
   // ── Time ──
   /// Returns the seconds since the run's first update, without pauses for missing data.
@@ -240,6 +247,7 @@ class RunContext {
   std::uint64_t last_copy_digest_ = 0;
   /// The evaluation that waits for try_copy_sums().
   std::optional<EvaluationKind> wanted_evaluation_;
+  std::shared_ptr<const SumRequest> last_sum_;
 };
 
 }  // namespace hogwild::sgd

@@ -66,8 +66,8 @@ inline constexpr std::chrono::seconds kMissingDataWarningDelay{5};
 /// The broadcast interval grows by this much per member, so that a member sends at most 4,000
 /// timer-driven batches of deltas per second.
 inline constexpr std::chrono::microseconds kBroadcastIntervalPerMember{250};
-/// A run without any update for this time counts as waiting. A dead member is noticed sooner.
-/// Extended.
+/// A run without any update for this time counts as waiting, and a member without progress on a sum
+/// is replaced. A dead member is noticed sooner. Extended.
 inline constexpr std::chrono::seconds kStallDelay{30};
 /// The time between refills of the workers' queue under --rate, which is too short to notice.
 inline constexpr std::chrono::milliseconds kRateLimitedFeedInterval{20};
@@ -127,6 +127,9 @@ inline constexpr std::chrono::seconds kSlowChunkLatency{2};
 inline constexpr std::chrono::seconds kMaxBarrierWait{10};
 /// A member's wait for its disk before it confirms without a vote. The others wait longer for it.
 inline constexpr std::chrono::seconds kMaxBallotWait{10};
+/// The bounds of the time between two questions for the answer to a sum, which grows with the wait.
+inline constexpr std::chrono::milliseconds kMinSumPollInterval{1};
+inline constexpr std::chrono::milliseconds kMaxSumPollInterval{500};
 /// The wait for the others to confirm the final state, which may take a snapshot. Extended.
 inline constexpr std::chrono::seconds kMaxConfirmationWait{15};
 /// A confirmed member's wait for a member without a run to join. A short run may end before that

@@ -34,6 +34,20 @@ void code(Codec& codec, ChunkRequest& request) {
 
 // ── Donor ──
 
+OfferedData view_as_offer(std::uint64_t id, std::span<const std::byte> head,
+                          std::span<const std::byte> tail) {
+  const auto read = [head, tail](std::uint64_t offset, std::span<std::byte> out) {
+    for (const std::span<const std::byte> part : {head, tail}) {
+      const std::size_t skipped = std::min<std::uint64_t>(offset, part.size());
+      const std::size_t count = std::min(out.size(), part.size() - skipped);
+      std::copy_n(part.data() + skipped, count, out.data());
+      offset -= skipped;
+      out = out.subspan(count);
+    }
+  };
+  return {id, head.size() + tail.size(), read};
+}
+
 bool Donor::Offer::has_readers(Instant now) const {
   return !readers.empty() && now - read_at < kReaderIdleTimeout;
 }
@@ -53,6 +67,30 @@ Donor::Offer Donor::make_offer(RunId run, Bytes bytes, Instant now) {
           .created_at = now,
           .readers = {},
           .is_new = true};
+}
+
+Bytes Donor::serve(const std::expected<OfferedData, Unavailable>& data, std::uint64_t offset,
+                   Instant now) {
+  if (!data) return {std::byte{data.error() == Unavailable::kBusy ? kBusy : kAbsent}};
+  if (rate_limiter_ && rate_limiter_->available(now) < 0) return {std::byte{kBusy}};
+  const std::uint64_t total = data->bytes;
+  if (offset > total) return {std::byte{kAbsent}};
+  const std::size_t size = std::min<std::uint64_t>(chunk_bytes_, total - offset);
+  if (rate_limiter_) rate_limiter_->spend(static_cast<double>(size));
+  Bytes response;
+  response.reserve(kResponseHeaderBytes + size);
+  ByteWriter writer(response);
+  writer.u8(kChunkFollows);
+  writer.u64(data->id);
+  writer.u64(total);
+  writer.u64(offset);
+  response.resize(kResponseHeaderBytes + size);
+  try {
+    data->read(offset, std::span(response).subspan(kResponseHeaderBytes));
+  } catch (const UnreadableRows&) {
+    return {std::byte{kAbsent}};
+  }
+  return response;
 }
 
 Bytes Donor::on_request(PeerId from, const ChunkRequest& request, const Serializer& serialize,
@@ -78,21 +116,9 @@ Bytes Donor::on_request(PeerId from, const ChunkRequest& request, const Serializ
   Offer& offer = at->second;
   const std::uint64_t total = offer.data.bytes;
   const std::uint64_t offset = is_continuation && request.offset < total ? request.offset : 0;
-  const std::size_t size = std::min<std::uint64_t>(chunk_bytes_, total - offset);
-  if (rate_limiter_) rate_limiter_->spend(static_cast<double>(size));
-  Bytes response;
-  response.reserve(kResponseHeaderBytes + size);
-  ByteWriter writer(response);
-  writer.u8(kChunkFollows);
-  writer.u64(offer.data.id);
-  writer.u64(total);
-  writer.u64(offset);
-  response.resize(kResponseHeaderBytes + size);
-  try {
-    offer.data.read(offset, std::span(response).subspan(kResponseHeaderBytes));
-  } catch (const UnreadableRows&) {
-    return {std::byte{kAbsent}};
-  }
+  Bytes response = serve(offer.data, offset, now);
+  if (response.size() < kResponseHeaderBytes) return response;
+  const std::size_t size = response.size() - kResponseHeaderBytes;
   offer.read_at = now;
   if (offset + size < total) {
     offer.readers.insert(from);
@@ -176,6 +202,12 @@ void Fetcher::Transfer::add_chunk(std::uint64_t offset, std::span<const std::byt
 void Fetcher::Transfer::on_busy(Instant now) {
   next_request_at = now + kChunkRetryDelay;
   if (!busy_since) busy_since = now;
+  if (is_part_of_sum(next.kind)) {
+    // A sum takes from microseconds to minutes, and polling should add only a fraction to that.
+    next_request_at = now + std::clamp<std::chrono::nanoseconds>(
+                                (now - *busy_since) / 8, kMinSumPollInterval, kMaxSumPollInterval);
+    return;
+  }
   if (window > 1) {
     --window;
     return;
@@ -184,6 +216,16 @@ void Fetcher::Transfer::on_busy(Instant now) {
   const bool should_move =
       is_dataset(next.kind) || (parts.empty() && now - *busy_since >= kBusyDonorTimeout);
   if (should_move && in_flight.empty()) donor = 0;
+}
+
+void Fetcher::start_from(PeerId donor, const ChunkRequest& first) {
+  transfers_.insert_or_assign(first.kind, Transfer{.next = first, .donor = donor});
+  last_token_ = random_();
+}
+
+bool Fetcher::awaits(std::uint64_t token) const {
+  return std::ranges::any_of(
+      transfers_, [token](const auto& entry) { return entry.second.in_flight.contains(token); });
 }
 
 void Fetcher::request_chunks(TransferKind kind, const std::vector<PeerId>& donors, Instant now,
@@ -264,8 +306,8 @@ std::optional<FetchResult> Fetcher::on_chunk(Transfer& transfer, const SentReque
                            (has_started && total != transfer.total);
   const bool is_valid = response.size() > kResponseHeaderBytes && status == kChunkFollows &&
                         total <= (is_dataset(kind) ? kMaxDatasetBytes : kMaxInMemoryBytes) &&
-                        (offset == 0 || !is_mismatch) && size <= kMaxChunkBytes &&
-                        offset <= total && size <= total - offset;
+                        (!is_mismatch || (offset == 0 && !is_part_of_sum(kind))) &&
+                        size <= kMaxChunkBytes && offset <= total && size <= total - offset;
   // Before discarding the received bytes, try whether another donor has the same object.
   if (!is_valid || (is_mismatch && has_started && ++transfer.mismatches < kMaxMismatches)) {
     return on_failure(transfer, /*is_absent=*/false, now);

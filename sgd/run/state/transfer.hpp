@@ -45,6 +45,10 @@ struct OfferedData {
   std::function<void(std::uint64_t offset, std::span<std::byte> out)> read;
 };
 
+/// Returns `head` followed by `tail` as the object `id`. Both must outlive the result.
+[[nodiscard]] OfferedData view_as_offer(std::uint64_t id, std::span<const std::byte> head,
+                                        std::span<const std::byte> tail = {});
+
 /// The reason why a member cannot serve an object now.
 enum class Unavailable : std::uint8_t {
   kAbsent,  ///< The member does not have the object.
@@ -78,6 +82,10 @@ class Donor {
   /// of the object is needed. Pass a null `serialize` for data that was registered with offer().
   [[nodiscard]] Bytes on_request(PeerId from, const ChunkRequest& request,
                                  const Serializer& serialize, Instant now);
+  /// Returns the response to a request for the chunk at `offset` of an object that the caller
+  /// keeps.
+  [[nodiscard]] Bytes serve(const std::expected<OfferedData, Unavailable>& data,
+                            std::uint64_t offset, Instant now);
   /// Returns true if a member is still downloading a serialized object. The caller must then keep
   /// the deltas that are newer than that object.
   [[nodiscard]] bool has_readers(Instant now) const;
@@ -138,6 +146,13 @@ class Fetcher {
   void start(const ChunkRequest& first) {
     transfers_.insert_or_assign(first.kind, Transfer{.next = first});
   }
+  /// Starts to download exactly the object first.id from `donor`. Its tokens are random, so that
+  /// they differ from those of other Fetchers. REQUIRES: is_part_of_sum(first.kind).
+  void start_from(PeerId donor, const ChunkRequest& first);
+  /// Returns true if `token` belongs to an outstanding request.
+  [[nodiscard]] bool awaits(std::uint64_t token) const;
+  /// Returns true if a part of the object has arrived. REQUIRES: is_fetching(kind).
+  [[nodiscard]] bool has_chunks(TransferKind kind) const { return transfers_.at(kind).total > 0; }
   /// Cancels all downloads.
   void clear() { transfers_.clear(); }
   /// Returns true if a download of this kind is in progress.

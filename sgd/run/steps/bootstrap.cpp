@@ -238,6 +238,8 @@ Bootstrap::Step Bootstrap::plan_run(const JobStatement& job, Instant now) {
         {id, peer != nullptr ? peer->name : local_.options().name, /*has_vote=*/true});
     if (peer != nullptr ? peer->heartbeat.has_train : data.has_train)
       plan.initial_members.push_back(id);
+    if (const auto bytes = peer != nullptr ? peer->heartbeat.memory_bytes : data.memory_bytes)
+      plan.memory_bytes = std::min(plan.memory_bytes, *bytes);
   }
   std::ranges::sort(plan.initial_members);
   std::vector<PeerId> readers = plan.initial_members;

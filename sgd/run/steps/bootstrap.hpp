@@ -18,7 +18,7 @@
 //
 // At the end:
 // * Termination agrees on the final state, and decides when this member may exit.
-// * Holdouts collects the members' results on their private test rows.
+// * SumCollector and SumServer compute the sums over all partitions with which a run concludes.
 // * decide_departure() decides when a leaving member may go, and whether it is the last one.
 //
 // Bootstrap lives as long as the process. The other steps are created again for each run.

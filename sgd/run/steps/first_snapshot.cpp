@@ -36,7 +36,8 @@ std::expected<Snapshot, std::string> build_first_snapshot(const RunPlan& plan) {
                .recipe = plan.data->recipe,
                .feature_names = plan.data->names,
                .creator_start_time = plan.creator_start_time,
-               .job = plan.job};
+               .job = plan.job,
+               .memory_bytes = plan.memory_bytes};
   auto planned = plan_job(std::move(spec), plan.explicit_settings, std::move(*statistics),
                           plan.data->initial_model.get());
   if (!planned) return std::unexpected(planned.error());

@@ -20,7 +20,8 @@ struct RunPlan {
   std::vector<std::shared_ptr<const DataSummary>> summaries{};
   std::uint64_t creator_start_time = 0;  ///< See RunSpec::creator_start_time.
   JobStatement job{};
-  std::vector<RunMember> members{};  ///< All members that have accepted the job.
+  std::vector<RunMember> members{};         ///< All members that have accepted the job.
+  std::uint64_t memory_bytes = UINT64_MAX;  ///< See RunSpec::memory_bytes.
 };
 
 /// Builds the snapshot with which a new run begins. It merges the summaries, applies the defaults,

@@ -11,8 +11,9 @@ namespace hogwild::sgd {
 std::optional<Wait> Termination::on_tick(bool is_fetching, Instant now, RunOutbox& out) {
   if (run_.phase() < Phase::kStopped) return std::nullopt;
   run_.note_stopped(run_.lifecycle().state_since());
-  if (run_.stop_order()->reason == stop_reason::kDataMissing) give_up_on_rows();
+  if (run_.stop_order()->reason == stop_reason::kDataMissing) sums_.stop_waiting();
   confirm_if_equal(now, out);
+  if (auto wait = sums_.on_tick(now, out)) return wait;
   if (!run_.final_record()) return evaluate_if_due(now, out);
   if (run_.phase() == Phase::kStopped) return await_final_state(is_fetching, now);
   if (run_.phase() == Phase::kConfirmed) return finish_if_confirmed(now, out);
@@ -90,12 +91,24 @@ std::optional<Wait> Termination::find_wait_for_barrier(Instant now) const {
 // Returns nothing if this member must create the final record. That takes training rows, for the
 // exact finish, the calibration and the check for divergence.
 std::optional<Wait> Termination::await_leader(Instant now, RunOutbox& out) {
-  if (auto wait = run_.find_wait_for_rows()) return needs_rows_ ? wait : std::nullopt;
+  if (auto wait = run_.find_wait_for_rows()) return sums_.may_wait() ? wait : std::nullopt;
   const Peers& peers = run_.peers();
+  auto wait_for_reader = run_.find_wait_for_partitions();
   if (run_.can_train()) {
     const auto& waits = run_.local().waits();
-    const bool is_overdue = now >= waits.deadline() && waits.current()->ends_by_itself;
+    const auto stagger =
+        std::max(0, run_.ranking().members_ahead() - 1) * run_.timeouts().leader_timeout();
+    // The leader itself limits the wait for a reader, and another leader would wait again. But it
+    // does not hear of a `hogwild stop` after the stop order.
+    const bool is_overdue =
+        wait_for_reader
+            ? !sums_.may_wait() && run_.stop_order()->reason != stop_reason::kDataMissing
+            : now - stagger >= waits.deadline() && waits.current()->ends_by_itself;
     if (run_.try_take_task(now, out) || is_overdue) return std::nullopt;
+  }
+  if (wait_for_reader) {
+    wait_for_reader->ends_by_itself = true;
+    return wait_for_reader;
   }
   const PeerId leader = run_.ranking().leader();
   if (run_.will_train() && !run_.can_train())
@@ -117,33 +130,16 @@ std::optional<Wait> Termination::evaluate_if_due(Instant now, RunOutbox& out) {
       run_.local().waits().note_progress(now);  // The patience with the leader starts afterwards.
       return wait;
     }
-    auto wait = await_leader(now, out);
-    is_leading_ = !wait;
-    if (wait) {
-      holdouts_.evaluate_if_due(now, out);
-      return wait;
-    }
-  }
-  const auto testers = holdouts_.list_missing(now);
-  if (!testers.empty() && now < run_.local().waits().deadline() &&
-      now - run_.lifecycle().state_since() < kTaskTimeout) {
-    return Wait{Wait::Reason::kPeers, "the test results of " + run_.peers().format_names(testers),
-                /*ends_by_itself=*/true};
+    if (auto wait = await_leader(now, out)) return wait;
   }
   run_.replica().freeze();
   run_.begin_evaluation(EvaluationKind::kFinal, now, out);
   return std::nullopt;
 }
 
-void Termination::on_evaluated(const EvaluationReport& local_report, Evaluator::Outcome outcome,
+void Termination::on_evaluated(const EvaluationReport& report, Evaluator::Outcome outcome,
                                Instant now, RunOutbox& out) {
-  if (outcome.kind == EvaluationKind::kHoldout) return holdouts_.on_evaluated(local_report, now);
   if (run_.final_record()) return;  // another member's record arrived in the meantime
-  const EvaluationReport report = holdouts_.merge_into(local_report);
-  outcome.point.test_loss = report.test_loss;
-  outcome.point.test_accuracy = report.test_accuracy;
-  outcome.point.test_rmse = report.test_rmse;
-  outcome.point.test_r2 = report.test_r2;
   Evaluator& evaluator = run_.evaluator();
   // A state that was already evaluated just before the stop gets no second history row, unless
   // the exact finish has changed its model.
@@ -162,7 +158,7 @@ void Termination::on_evaluated(const EvaluationReport& local_report, Evaluator::
                      .result = report,
                      .history = evaluator.history(),
                      .closed_epochs = replica.block_counts().closed_epochs()};
-  record.shards = run_.list_shards();
+  record.shards = run_.list_shards(/*has_given_up=*/!sums_.may_wait());
   if (report.is_out_of_time && record.stop.reason != stop_reason::kDataMissing &&
       record.stop.reason != stop_reason::kOverflow)
     record.stop.reason = stop_reason::kMaxTime;

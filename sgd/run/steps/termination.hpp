@@ -5,8 +5,8 @@
 #include <set>
 #include <vector>
 
-#include "sgd/run/steps/holdouts.hpp"
 #include "sgd/run/steps/row_feeder.hpp"
+#include "sgd/run/steps/sum_collector.hpp"
 
 namespace hogwild::sgd {
 
@@ -44,12 +44,12 @@ class Termination {
   void on_heartbeat(const Heartbeat& heartbeat);
   /// Notes that a majority has confirmed the final record with the id `record`.
   void note_majority(std::uint64_t record) { majority_record_ = record; }
-  /// Lets this member create the final record even if no member has training rows.
-  void give_up_on_rows() { needs_rows_ = false; }
-  /// Handles the result of the final evaluation. `local_report` has the metrics that the caller
+  /// Lets this member create the final record even if training rows are missing.
+  void give_up_on_rows() { sums_.stop_waiting(); }
+  /// Handles the result of the final evaluation. `report` has the metrics that the caller
   /// computed, and `outcome` has the evaluated state and its history row. Creates the final
   /// record, adopts it, and adds the resulting events to `out`.
-  void on_evaluated(const EvaluationReport& local_report, Evaluator::Outcome outcome, Instant now,
+  void on_evaluated(const EvaluationReport& report, Evaluator::Outcome outcome, Instant now,
                     RunOutbox& out);
   /// Adopts `record` as the run's agreed outcome, unless the current record wins over it or the
   /// local state is clearly ahead of it. A partition can produce two records, of which the record
@@ -71,13 +71,8 @@ class Termination {
   [[nodiscard]] bool needs_report_from(const Heartbeat& heartbeat) const;
   /// Returns which members hold the result. It is empty before kDone.
   [[nodiscard]] const Confirmation& confirmation() const { return confirmation_; }
-  /// Returns the results on the members' private test rows.
-  [[nodiscard]] Holdouts& holdouts() { return holdouts_; }
-  [[nodiscard]] const Holdouts& holdouts() const { return holdouts_; }
-  /// Returns a member whose HoldoutResult this member must fetch for the final record, or 0.
-  [[nodiscard]] PeerId holdout_source() const {
-    return is_leading_ && !run_.final_record() ? holdouts_.next_source() : 0;
-  }
+  /// Returns the collector of the sums that the final evaluation needs.
+  [[nodiscard]] SumCollector& sums() { return sums_; }
   /// Returns true if the run is done and this process may exit, because no other member needs
   /// anything from it or the wait has timed out.
   [[nodiscard]] bool can_exit(Instant now) const;
@@ -96,12 +91,10 @@ class Termination {
 
   RunContext& run_;
   RowFeeder& feeder_;
-  Holdouts holdouts_{run_};
+  SumCollector sums_{run_};
   Confirmation confirmation_;
   Instant voted_at_{};
-  bool is_leading_ = false;  ///< True once this member has taken the task of the final record.
   std::set<OriginId> done_origins_;  ///< The processes that have been seen with a result.
-  bool needs_rows_ = true;
   bool has_reached_all_ =
       false;  ///< True if all live members had confirmed when this one finished.
   std::uint64_t majority_record_ = 0;  ///< The id of a record that is known to have a majority.

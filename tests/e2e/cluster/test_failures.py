@@ -151,7 +151,7 @@ def test_files_that_are_briefly_missing_do_not_end_a_node(swarm, mode):
 def test_a_run_that_waits_for_a_file_can_be_stopped_with_its_model(swarm):
     survivor = lose_files_and_a_node(swarm)
     survivor.stop_run()
-    survivor.assert_ends()
+    survivor.assert_ends(5)  # the model cannot be checked on all rows
     assert (survivor.out / "model.bin").exists()
 
 

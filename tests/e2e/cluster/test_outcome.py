@@ -87,7 +87,7 @@ def test_a_run_without_one_of_its_shards_is_incomplete(swarm):
     second.await_own_updates()
     first.await_own_updates()
     second.signal(SIGKILL)
-    first.await_alive(1)
+    first.await_status(lambda s: s["run"]["rows_missing"], "the shard is missing")
     first.stop_run()
     assert "outcome    incomplete: rows missing" in hogwild("watch", first.http, code=5).stdout
     first.signal(SIGTERM)

@@ -48,7 +48,7 @@ def test_three_shards_train_as_well_as_the_full_data(swarm, mode):
     nodes = start_thirds(swarm, 3, *SGD, "--epochs", 3, "--rate", 5000, "--mode", mode)
     report = swarm.assert_same_result(nodes)
     assert [report["run"]["rows"], report["run"]["features"]] == [9000, alone["run"]["features"]]
-    assert report["result"]["objective"] is None
+    assert report["result"]["objective"] == pytest.approx(alone["result"]["objective"], rel=0.1)
     assert abs(report["result"]["test_accuracy"] - alone["result"]["test_accuracy"]) < 0.01
     assert report["result"]["test_loss"] < alone["result"]["test_loss"] * 1.1
     assert "fetching_data" not in "".join(node.log for node in nodes)

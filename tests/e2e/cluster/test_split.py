@@ -177,11 +177,9 @@ def test_a_node_without_split_is_refused_before_the_statistics_pass_and_test_dat
     assert "split_unbalanced" not in first.log
 
 
-def test_few_files_that_are_sorted_by_label_get_a_warning(swarm):
-    for is_negative in [True, False]:
-        write(swarm, f"{is_negative}.gz", [row for row in synthetic_rows(1000) if row.startswith("-") == is_negative])
-    start_split(swarm, 2, swarm.directory / "*.gz", *SGD, "--epochs", 1)[0].await_log(
-        "split_unbalanced.*sorted by label"
+def test_too_few_files_get_a_warning(swarm):
+    start_split(swarm, 2, write(swarm, "all.gz", synthetic_rows(1000)), "--epochs", 1)[0].await_log(
+        "split_unbalanced.*too few files"
     )
 
 
@@ -197,16 +195,7 @@ def test_equal_seeds_give_identical_states(swarm):
 
 
 def test_an_option_that_needs_all_rows_falls_back_to_reading_everything_with_a_note(swarm):
-    nodes = start_split(
-        swarm,
-        2,
-        write(swarm, "all.svm", synthetic_rows(8000)),
-        *SGD,
-        "--epochs",
-        3,
-        "--loss",
-        "hinge",
-        "--probabilities",
-    )
+    rows = swarm.write("all.svm", synthetic_rows(8000))
+    nodes = swarm.start_swarm(2, "--split", *SGD, "--epochs", 3, data=["--train", rows, "--test", "10%"])
     swarm.assert_same_result(nodes)
-    assert "each node reads all rows, because --probabilities needs all rows" in nodes[0].log
+    assert "each node reads all rows, because --test 10% needs all rows" in nodes[0].log

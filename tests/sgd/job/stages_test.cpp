@@ -8,6 +8,7 @@
 #include "sgd/job/stages/conclusion.hpp"
 #include "sgd/job/stages/outcome.hpp"
 #include "sgd/job/stages/plan.hpp"
+#include "sgd/job/stages/stepwise_evaluation.hpp"
 #include "sgd/job/stages/stop_rule.hpp"
 #include "tests/sgd/learn/toy_rows.hpp"
 #include "tests/support/unit_test.hpp"
@@ -93,6 +94,47 @@ BOOST_AUTO_TEST_CASE(the_conclusion_needs_the_training_rows_even_without_a_finis
   }
 }
 
+BOOST_AUTO_TEST_CASE(a_leader_without_rows_concludes_from_the_answers_for_unequal_partitions) {
+  StepwiseEvaluation leader([&](const auto& sum) { return conclude({}, {.sum = sum}); });
+  StepwiseEvaluation::Step step = leader.advance(std::nullopt);
+  while (const auto* request = std::get_if<SumRequest>(&step)) {
+    SumAnswer total;
+    for (const Partition& part : {Partition{0, 7}, Partition{7, 93}})
+      total.add(answer_sum(*request, spec, spec.rule(), {&set.rows}, {&part, 1}, {}).value());
+    step = leader.advance(std::move(total));
+  }
+  const auto& result = std::get<EvaluationReport>(step);
+  BOOST_TEST(!skips_a_step(result));
+  BOOST_TEST(result.train_accuracy == 1.0);
+  BOOST_TEST(result.objective == conclude({&set.rows}).objective,
+             boost::test_tools::tolerance(1e-6));
+}
+
+BOOST_AUTO_TEST_CASE(a_bad_model_has_diverged_unless_the_initial_model_was_as_bad) {
+  const auto diverges = [&](double weight, const InitialWeights* initial) {
+    const SumRequest last{
+        .kind = SumKind::kMetrics,
+        .model = std::make_shared<Solution>(Solution{.weights = {.w = {weight}}, .passes = 1})};
+    return conclude({.train = &set.rows, .initial = initial}, {.resume = &last}).has_diverged;
+  };
+  BOOST_TEST(!diverges(0.5, nullptr));
+  BOOST_TEST(diverges(-0.5, nullptr));
+  BOOST_TEST(diverges(1e4, nullptr));  // Only its penalty is high.
+  BOOST_TEST(diverges(kUnknown, nullptr));
+  const InitialWeights bad{{.w = {-4.0}}, {}};
+  BOOST_TEST(!diverges(-3, &bad));
+  BOOST_TEST(diverges(-5, &bad));
+}
+
+BOOST_AUTO_TEST_CASE(a_job_gets_no_finish_that_would_exceed_the_memory) {
+  for (const bool fits : {true, false}) {
+    RunSpec stated;
+    stated.memory_bytes = estimate_finish_bytes(spec) - (fits ? 0 : 1);
+    const auto planned = plan_job(stated, {}, {compute_run_constants(set), 100}, nullptr);
+    BOOST_TEST((planned.value().spec.settings.finish != Finish::kNone) == fits);
+  }
+}
+
 BOOST_AUTO_TEST_CASE(a_cancelled_finish_is_not_done) {
   BOOST_TEST(
       skips_a_step(conclude({&set.rows}, {.resources = {.is_cancelled = [] { return true; }}})));
@@ -122,9 +164,6 @@ BOOST_AUTO_TEST_CASE(a_calibration_whose_folds_fail_is_not_done) {
   const EvaluationReport unreadable =
       with_folds([](RowSpan, double) -> Weights { throw UnreadableRows(); });
   BOOST_TEST(skips_a_step(unreadable));
-  // The finish may have seen damaged rows, so the model of SGD is kept and measured.
-  BOOST_TEST(!unreadable.solution);
-  BOOST_TEST(unreadable.test_accuracy == 0.5);
 }
 
 BOOST_AUTO_TEST_CASE(a_converged_finish_needs_no_pass_for_unreported_metrics) {

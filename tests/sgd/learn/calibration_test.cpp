@@ -4,6 +4,7 @@
 #include <memory>
 #include <random>
 
+#include "sgd/job/stages/row_sums.hpp"
 #include "sgd/learn/metrics/metrics.hpp"
 #include "tests/sgd/learn/toy_rows.hpp"
 #include "tests/support/unit_test.hpp"
@@ -125,7 +126,8 @@ BOOST_AUTO_TEST_CASE(sigmoids_are_fitted_to_the_calibration_rows_only) {
     scores.push_back(naive_score(weights, rows, row));
     positive.push_back(rows.target(row) > 0 ? 1 : 0);
   }
-  const Sigmoid tail = fit_sigmoids(scores, rows, {1500, 2000})[0];
+  const Sigmoid tail =
+      fit_sigmoids(score_rows(weights, rows, {1500, 2000}), {.labels = {-1, 1}})[0];
   BOOST_TEST(tail.slope == fit(scores, positive).slope, boost::test_tools::tolerance(1e-9));
   BOOST_TEST(tail.offset == fit(scores, positive).offset, boost::test_tools::tolerance(1e-9));
 }

@@ -68,17 +68,17 @@ BOOST_AUTO_TEST_CASE(a_rate_limit_round_trips_and_must_be_positive) {
   }
 }
 
-BOOST_AUTO_TEST_CASE(the_job_the_shard_and_the_holdout_of_a_member_round_trip) {
+BOOST_AUTO_TEST_CASE(the_job_the_shard_and_the_memory_of_a_member_round_trip) {
   Heartbeat sent = full_heartbeat();
   const auto without = decode<Heartbeat>(encode(sent)).value();
-  BOOST_TEST((!without.shard && !without.holdout_hash));
+  BOOST_TEST((!without.shard && !without.memory_bytes));
   sent.job_key = 0xfedc'ba98'7654'3210U;
   sent.shard = ShardKey{0x8000'0000'0000'0001U, 600};
-  sent.holdout_hash = 0;
+  sent.memory_bytes = 0;
   const auto got = checked_decode<Heartbeat>(encode(sent));
   BOOST_TEST(got.job_key == sent.job_key);
   BOOST_CHECK(got.shard == sent.shard);
-  BOOST_CHECK(got.holdout_hash == sent.holdout_hash);
+  BOOST_CHECK(got.memory_bytes == sent.memory_bytes);
   sent.shard->rows = 0;
   BOOST_TEST(!decode<Heartbeat>(encode(sent)));
 }

@@ -129,14 +129,25 @@ BOOST_AUTO_TEST_CASE(the_results_of_shards_round_trip) {
   BOOST_TEST(is_refused([](Snapshot& s) { s.state.final_record->shards[0].epochs = kUnknown; }));
 }
 
-BOOST_AUTO_TEST_CASE(a_holdout_result_round_trips) {
-  const Snapshot snapshot = full_snapshot();
-  HoldoutResult sent{.applied_hash = 99, .report = snapshot.state.final_record->result};
-  sent.report.test_loss = 0.375;
-  const auto got = checked_decode<HoldoutResult>(encode(sent, snapshot.spec), snapshot.spec);
-  BOOST_TEST(got.applied_hash == 99U);
-  BOOST_TEST(got.report.test_loss == 0.375);
-  BOOST_CHECK(got.report.metrics == sent.report.metrics);
+BOOST_AUTO_TEST_CASE(the_messages_of_a_sum_must_fit_the_run_and_the_request) {
+  RunSpec spec = full_snapshot().spec;
+  spec.settings.finish = Finish::kExact;
+  const Problem problem = make_problem(spec, spec.rule());
+  const PassRequest pass{.loss = problem.loss,
+                         .parameters = std::vector(problem.size.parameters(), 0.5),
+                         .progress = {.l2 = problem.l2, .is_l2_final = true}};
+  const SumRequest request{.pass = std::make_shared<PassRequest>(pass)};
+  const Bytes task = encode(SumTask{{{0, 2}}, request}, spec, problem);
+  BOOST_TEST(checked_decode<SumTask>(task, spec, problem).request.pass->parameters ==
+             pass.parameters);
+  BOOST_TEST(encode(SumTask{{{2, 2}}, request}, spec, problem).empty());
+  const SumAnswer sent{.pass = std::vector(count_sums(pass, problem), 0.25)};
+  const Bytes answer = encode(sent, request, spec, problem);
+  BOOST_TEST(checked_decode<SumAnswer>(answer, request, spec, problem).pass == sent.pass);
+  Problem wider = problem;
+  ++wider.size.features;
+  BOOST_TEST(!decode<SumTask>(task, spec, wider));
+  BOOST_TEST(!decode<SumAnswer>(answer, request, spec, wider));
 }
 
 BOOST_AUTO_TEST_CASE(an_evaluation_report_keeps_what_is_needed_to_merge_it) {

@@ -1,0 +1,160 @@
+#include "sgd/job/stages/row_sums.hpp"
+
+#include <algorithm>
+#include <atomic>
+#include <cmath>
+#include <iterator>
+#include <utility>
+
+#include "sgd/base/parallel.hpp"
+#include "sgd/learn/kernels/row_products.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// Calls `visit` with each loaded segment of `rows` that overlaps `span`, and with the overlap.
+void for_each_loaded_part(const TrainingRows& rows, RowSpan span,
+                          const std::function<void(const TrainingRows&, RowSpan)>& visit) {
+  while (span.count() > 0) {
+    const auto [segment, first] = rows.load(span.first, {}).value();
+    const std::uint64_t count = std::min(span.count(), segment->row_count() - first);
+    visit(*segment, {first, first + count});
+    span.first += count;
+  }
+}
+
+/// Returns the rows of `partitions` as spans that are each in random order.
+std::vector<RowSpan> to_shuffled_spans(std::span<const Partition> partitions, const RunSpec& spec) {
+  const bool is_shuffled_as_a_whole = !spec.is_built_from_summaries();
+  std::vector<RowSpan> spans;
+  for (const Partition& partition : partitions) {
+    if (is_shuffled_as_a_whole && !spans.empty() && spans.back().last == partition.first_row) {
+      spans.back().last += partition.rows;
+    } else if (partition.rows > 0) {
+      spans.push_back({partition.first_row, partition.first_row + partition.rows});
+    }
+  }
+  return spans;
+}
+
+/// Parses the segments of text that this process has not read yet. Returns false if cancelled.
+bool load_spans(const TrainingRows& rows, std::vector<RowSpan> spans,
+                const FinishOptions& resources) {
+  std::erase_if(spans, [&](RowSpan span) { return rows.is_loaded(span.first); });
+  std::atomic<bool> is_complete = true;
+  parallel_for(spans.size(), resources.threads, [&](std::size_t i) {
+    if (is_complete && !rows.load(spans[i].first, resources.is_cancelled)) is_complete = false;
+  });
+  return is_complete;
+}
+
+TrainingSums sum_training_metrics(const Weights& weights, const UpdateRule& rule,
+                                  const TrainingRows& rows, std::span<const RowSpan> spans,
+                                  unsigned threads) {
+  UpdateRule zero_rule = rule;
+  zero_rule.target.unit = weights.unit;  // The exact finish changes the Huber width.
+  TrainingSums sums;
+  const auto add_part = [&](const TrainingRows& segment, RowSpan span) {
+    const Evaluation part = evaluate(weights, segment, span, rule.loss, threads, rule.class_weight);
+    sums.weight += part.weight;
+    sums.loss += part.weight * part.mean_loss;
+    sums.zero_loss += part.weight * zero_model_loss(segment, span, zero_rule);
+    sums.correct += static_cast<double>(part.correct);
+    if (part.regression)
+      sums.squared_error += static_cast<double>(part.rows) * std::pow(part.regression->rmse, 2);
+  };
+  for (const RowSpan span : spans) for_each_loaded_part(rows, span, add_part);
+  return sums;
+}
+
+}  // namespace
+
+void SumAnswer::add(SumAnswer other) {
+  if (pass.empty()) {
+    pass = std::move(other.pass);
+  } else {
+    std::ranges::transform(pass, other.pass, pass.begin(), std::plus{});
+  }
+  scores.append(other.scores);
+  training.weight += other.training.weight;
+  training.loss += other.training.loss;
+  training.zero_loss += other.training.zero_loss;
+  training.correct += other.training.correct;
+  training.squared_error += other.training.squared_error;
+  std::ranges::move(other.private_tests, std::back_inserter(private_tests));
+}
+
+std::optional<SumAnswer> answer_sum(const SumRequest& request, const RunSpec& spec,
+                                    const UpdateRule& rule, const JobRows& rows,
+                                    std::span<const Partition> partitions,
+                                    const FinishOptions& resources) try {
+  const bool is_cancelled = resources.is_cancelled && resources.is_cancelled();
+  if (rows.train == nullptr || (is_cancelled && request.kind == SumKind::kPass))
+    return std::nullopt;
+  const TrainingRows& train = *rows.train;
+  const std::vector<RowSpan> spans = to_shuffled_spans(partitions, spec);
+  train.verify_unchanged();
+  if (!load_spans(train, spans, resources)) return std::nullopt;
+  SumAnswer answer;
+  switch (request.kind) {
+    case SumKind::kPass:
+      answer.pass = sum_rows(*request.pass, make_problem(spec, rule), train, spans,
+                             {resources.threads, resources.instruction_set});
+      break;
+    case SumKind::kScores:
+      for (const Partition& partition : partitions) {
+        const std::uint64_t end = partition.first_row + partition.rows;
+        answer.scores.append(
+            score_rows(request.model->weights, train, {end, end + partition.reserved_rows}));
+      }
+      break;
+    case SumKind::kMetrics:
+      answer.training =
+          sum_training_metrics(request.model->weights, rule, train, spans, resources.threads);
+      if (spec.settings.has_private_test && rows.test != nullptr) {
+        answer.private_tests.push_back({.sigmoids = request.sigmoids});
+        measure_test_rows(request.model->weights, rule, *rows.test, /*is_final=*/true,
+                          resources.threads, answer.private_tests.back());
+        if (answer.private_tests.back().metrics.rows == 0 && rows.test->row_count() > 0)
+          return std::nullopt;
+      }
+      break;
+  }
+  train.verify_unchanged();
+  return answer;
+} catch (const UnreadableRows&) {
+  return std::nullopt;  // The reader has reported the error.
+}
+
+LabeledScores score_rows(const Weights& weights, const TrainingRows& rows, RowSpan span) {
+  LabeledScores scored;
+  for_each_loaded_part(rows, span, [&](const TrainingRows& segment, RowSpan part) {
+    const auto keep = [&](std::uint64_t row, std::span<const double> scores) {
+      const std::size_t first = scored.scores.size();
+      scored.scores.insert(scored.scores.end(), scores.begin(), scores.end());
+      scored.is_positive.resize(scored.scores.size());
+      for (const std::uint32_t c : positive_outputs(segment, row))
+        scored.is_positive[first + c] = 1;
+    };
+    RowScorer(weights.w, weights.bias, {InstructionSet::kPortable})
+        .for_each_row(segment, part.first, part.last, keep);
+  });
+  return scored;
+}
+
+void measure_test_rows(const Weights& weights, const UpdateRule& rule, const TrainingRows& test,
+                       bool is_final, unsigned threads, EvaluationReport& report) try {
+  EvaluationReport measured = report;
+  test.verify_unchanged();
+  set_test_results(evaluate(weights, test, rule.loss, threads, rule.class_weight), measured);
+  if (is_final && !is_regression(rule.loss)) {
+    const Sigmoids sigmoids = resolve_sigmoids(rule.loss, report.sigmoids, weights.output_count());
+    measured.metrics = compute_metrics(weights, test, sigmoids, threads);
+  }
+  test.verify_unchanged();
+  report = std::move(measured);
+} catch (const UnreadableRows&) {
+  return;  // The reader has reported the error, and the model is still worth having.
+}
+
+}  // namespace hogwild::sgd

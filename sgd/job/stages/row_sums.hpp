@@ -1,0 +1,85 @@
+#pragma once
+
+// After SGD, a job reaches its training rows in one way only: it asks for a sum over all
+// partitions. An answer depends only on the request and the rows, so any reader may compute it, at
+// any time and more than once, and the answers of disjoint partitions add up to the total.
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "sgd/job/exact_finish.hpp"
+#include "sgd/job/stages/job_rows.hpp"
+#include "sgd/learn/metrics/evaluation_report.hpp"
+
+namespace hogwild::sgd {
+
+/// Selects what a SumRequest asks for.
+enum class SumKind : std::uint8_t {
+  kPass,     ///< One pass of the exact finish.
+  kScores,   ///< The scores of the rows that are reserved for calibration.
+  kMetrics,  ///< The TrainingSums, and the results on private test rows.
+};
+
+/// A request for one sum. It also holds all that another leader needs to resume from it.
+struct SumRequest {
+  SumKind kind = SumKind::kPass;
+  std::shared_ptr<const PassRequest> pass{};  ///< Only for kPass.
+  /// The model that the other kinds measure. It has no passes unless it comes from the finish.
+  std::shared_ptr<const Solution> model{};
+  Sigmoids sigmoids{};  ///< The calibration of `model`, if it has one.
+
+  /// Returns the number of passes that the finish has requested so far.
+  [[nodiscard]] std::uint64_t passes() const {
+    return model ? model->passes : pass->progress.passes;
+  }
+};
+
+/// The sums from which the objective and the training metrics of a model follow.
+struct TrainingSums {
+  double weight = 0;
+  double loss = 0;       ///< Weighted.
+  double zero_loss = 0;  ///< The weighted loss of a model whose weights are all 0.
+  double correct = 0;
+  double squared_error = 0;
+
+  [[nodiscard]] double mean_loss() const { return weight > 0 ? loss / weight : 0; }
+  [[nodiscard]] double mean_zero_loss() const { return weight > 0 ? zero_loss / weight : 0; }
+};
+
+/// The answer to a SumRequest for some partitions. The fields of the other kinds are empty.
+struct SumAnswer {
+  std::vector<double> pass{};
+  LabeledScores scores{};
+  TrainingSums training{};
+  std::vector<EvaluationReport> private_tests{};  ///< One for each shard that has test rows.
+
+  /// Adds `other`, which answers the same request for other partitions.
+  void add(SumAnswer other);
+};
+
+/// Returns the total over all partitions of a job, or nullopt if it is not to be had.
+using SumOverPartitions = std::function<std::optional<SumAnswer>(SumRequest)>;
+
+/// Answers `request` for `partitions` of the job `spec`, whose update rule is `rule`. Returns
+/// nullopt if the rows are missing or unreadable. Once `resources` cancel, it makes no pass of the
+/// finish and loads no more rows. The result does not depend on the threads.
+/// REQUIRES: `partitions` are in ascending order, and this process is one of their readers.
+[[nodiscard]] std::optional<SumAnswer> answer_sum(const SumRequest& request, const RunSpec& spec,
+                                                  const UpdateRule& rule, const JobRows& rows,
+                                                  std::span<const Partition> partitions,
+                                                  const FinishOptions& resources);
+
+/// Returns the scores of `weights` for the training `rows` in `span`, with their labels.
+[[nodiscard]] LabeledScores score_rows(const Weights& weights, const TrainingRows& rows,
+                                       RowSpan span);
+
+/// Stores the results of `weights` on the `test` rows in `report`, unless the rows are unreadable.
+/// If `is_final`, they include the detailed metrics, for which it uses report.sigmoids.
+void measure_test_rows(const Weights& weights, const UpdateRule& rule, const TrainingRows& test,
+                       bool is_final, unsigned threads, EvaluationReport& report);
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,168 @@
+// Tests the sums over all partitions with which a run concludes, and failures during them.
+#include <random>
+
+#include "tests/sim/sim_checks.hpp"
+#include "tests/support/labels.hpp"
+#include "tests/support/seeds.hpp"
+#include "tests/support/unit_test.hpp"
+
+namespace hogwild::sim {
+
+BOOST_AUTO_TEST_SUITE(sums)
+
+namespace {
+
+enum class Division : std::uint8_t { kReplicated, kSplit, kShards };
+
+/// Returns a job with an exact finish that chooses λ. Replicated rows must be many to be shared.
+SimOptions make_finished_job(Division division, std::uint32_t nodes = 3) {
+  return {.rows = division == Division::kReplicated ? 36'000U : 1'500U,
+          .features = 40,
+          .epochs = 0,
+          .updates_per_second = 400'000,
+          .expect = nodes,
+          .chunk_bytes = 256,
+          .is_sharded = division == Division::kShards,
+          .is_split = division == Division::kSplit,
+          .text_segments = division == Division::kSplit ? 4 * nodes : 0,
+          .is_learning = true,
+          .configure = [](sgd::RunSettings& settings) {
+            settings.solver = sgd::SolverKind::kAuto;
+            settings.loss = sgd::Loss::kLogistic;
+            settings.lambda = sgd::kAutomaticLambda;
+          }};
+}
+
+/// Runs the job to its end, and returns its result, which must have every planned step.
+sgd::RunResult require_finish(SimCluster& cluster) {
+  require_consistent_result(cluster, 200s);
+  const sgd::Run& run = cluster.run(cluster.up_nodes().front());
+  BOOST_TEST_REQUIRE(!run.outcome()->is_incomplete());
+  BOOST_TEST_REQUIRE((run.solution() != nullptr && run.solution()->has_converged));
+  return run.final_record()->result;
+}
+
+sgd::RunResult finish_undisturbed(const SimOptions& options) {
+  StartedCluster cluster(options);
+  return require_finish(cluster);
+}
+
+void check_same_quality(const sgd::RunResult& result, const sgd::RunResult& expected,
+                        double tolerance = 1e-3) {
+  BOOST_TEST(result.test_loss == expected.test_loss, boost::test_tools::tolerance(tolerance));
+}
+
+void await_sum(SimCluster& cluster, std::size_t number) {
+  require_within(cluster, 100s, [&] { return cluster.started_sums() >= number; });
+}
+
+/// Kills `victim` at `delay` after the start of the sum `number`, and checks the price of that.
+void check_crash(const SimOptions& options, const sgd::RunResult& expected, std::size_t victim,
+                 std::size_t number, milliseconds delay) {
+  BOOST_TEST_CONTEXT("node " << victim << " dies in sum " << number) {
+    StartedCluster cluster(options);
+    await_sum(cluster, number);
+    cluster.run_for(delay);
+    const bool is_leader = cluster.leader() == victim;
+    cluster.crash(victim);
+    if (options.is_sharded) {
+      cluster.options().shard = victim;
+      cluster.start(cluster.up_nodes());
+    }
+    const bool is_small = sgd::is_small_model(options.features, 1);
+    check_same_quality(require_finish(cluster), expected, is_small ? 1e-3 : 2e-2);
+    // The last sum has the metrics.
+    const std::size_t undisturbed_sums = expected.solution->passes + 1;
+    // The steps that L-BFGS remembers die with the leader, so a wide model may take another path.
+    const std::size_t extra_sums = is_leader && !is_small ? 10 : 5;
+    BOOST_TEST(cluster.started_sums() <= undisturbed_sums + extra_sums);
+  }
+}
+
+}  // namespace
+
+BOOST_AUTO_TEST_CASE(several_members_reach_the_result_of_one) {
+  for (const Division division : {Division::kReplicated, Division::kSplit}) {
+    const sgd::RunResult alone = finish_undisturbed(make_finished_job(division, 1));
+    SimOptions options = make_finished_job(division, 2);
+    options.is_encrypted = true;
+    in_both_modes(options, [&](SimCluster& cluster) {
+      await_sum(cluster, 2);
+      for (const std::size_t node : cluster.up_nodes())
+        BOOST_TEST(cluster.run(node).joined()->finish_pass() > 0U);
+      const sgd::RunResult result = require_finish(cluster);
+      check_same_quality(result, alone);
+      BOOST_TEST(result.objective == alone.objective, boost::test_tools::tolerance(1e-3));
+    });
+  }
+}
+
+BOOST_AUTO_TEST_CASE(the_death_of_any_node_in_any_sum_costs_at_most_five_sums) {
+  const SimOptions options = make_finished_job(Division::kSplit);
+  const sgd::RunResult expected = finish_undisturbed(options);
+  for (std::size_t number = 1; number <= expected.solution->passes + 1; ++number) {
+    for (std::size_t victim = 0; victim < options.expect; ++victim)
+      check_crash(options, expected, victim, number, 21ms);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(every_seed_survives_a_death_in_a_sum) {
+  for (const std::uint64_t seed : seeds_to_run(12)) {
+    BOOST_TEST_CONTEXT("HOGWILD_SIM_SEED=" << seed) {
+      std::mt19937_64 random(seed);
+      SimOptions options = make_finished_job(static_cast<Division>(seed % 3));
+      options.seed = seed;
+      options.drop = static_cast<double>(random() % 2) / 10;
+      options.is_sync = random() % 2 == 0;
+      options.features = random() % 2 == 0 ? 40 : 2'000;
+      options.chunk_bytes = 4'096;
+      const sgd::RunResult expected = finish_undisturbed(options);
+      const std::size_t victim = random() % options.expect;
+      const std::size_t number = 1 + random() % expected.solution->passes;
+      check_crash(options, expected, victim, number, milliseconds(random() % 40));
+    }
+  }
+}
+
+BOOST_AUTO_TEST_CASE(other_readers_replace_a_member_that_hangs_is_unreachable_or_leaves) {
+  const SimOptions options = make_finished_job(Division::kSplit);
+  const sgd::RunResult expected = finish_undisturbed(options);
+  for (const std::string_view fault : {"hangs", "is unreachable", "leaves"}) {
+    StartedCluster cluster(options);
+    await_sum(cluster, 2);
+    const std::size_t victim = (*cluster.leader() + 1) % cluster.size();
+    cluster.node(victim).hangs_in_sums = fault == "hangs";
+    if (fault == "is unreachable") cluster.block_tcp(victim);
+    if (fault == "leaves") cluster.leave(victim);
+    check_same_quality(require_finish(cluster), expected, 1e-9);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_shard_that_does_not_answer_is_awaited_and_leaves_the_result_incomplete,
+                     *expensive()) {
+  for (const bool is_dead : {false, true}) {
+    StartedCluster cluster(make_finished_job(Division::kShards));
+    await_sum(cluster, 3);
+    const std::size_t leader = *cluster.leader();
+    const std::size_t victim = (leader + 1) % cluster.size();
+    cluster.node(victim).hangs_in_sums = true;
+    if (is_dead) cluster.crash(victim);
+    cluster.run_for(60s);
+    BOOST_TEST(cluster.run(leader).wait().value().text.contains(node_name(victim)));
+    if (!is_dead) cluster.request_stop(leader);
+    require_consistent_result(cluster, is_dead ? 600s : 5s);
+    BOOST_TEST(cluster.run(leader).outcome()->is_incomplete());
+    BOOST_TEST(std::isnan(cluster.run(leader).final_record()->result.objective));
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_hundred_shards_finish, *expensive()) {
+  SimOptions options = make_finished_job(Division::kShards, 100);
+  options.rows = 100;
+  options.chunk_bytes = 4'096;
+  BOOST_TEST(finish_undisturbed(options).train_accuracy > 0.9);
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace hogwild::sim
