@@ -54,9 +54,9 @@ sgd::WriteResult commit_with_weights(OutputFile& text, const sgd::Dataset& datas
 int print_info(const sgd::Dataset& dataset, bool as_json) {
   std::map<float, std::uint64_t> labels;
   std::uint64_t unlabelled = 0;
-  for (const float label : dataset.label) {
+  for (const double label : dataset.label) {
     if (label == label) {
-      ++labels[label];
+      ++labels[static_cast<float>(label)];
     } else {
       ++unlabelled;
     }
@@ -128,12 +128,6 @@ std::expected<void, std::string> write_recipe(const sgd::RecipeContext& recipe_c
         stderr,
         "most rows have a unique label; for regression, the labels must be plain numbers such as "
         "1234.50");
-  }
-  if (recipe_context.recipe && recipe_context.recipe->label_offset != 0.0) {
-    print_prose(
-        stderr,
-        fmt::format("the recipe subtracts {} from the labels; train with --recipe to get it back",
-                    recipe_context.recipe->label_offset));
   }
   if (fit == nullptr) return {};
   if (auto written = fit->write(sgd::format_recipe(*recipe_context.recipe)); !written)

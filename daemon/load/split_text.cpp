@@ -24,6 +24,7 @@
 #include "sgd/data/io/input_file.hpp"
 #include "sgd/data/load.hpp"
 #include "sgd/data/training/training_rows.hpp"
+#include "sgd/job/outlier_warning.hpp"
 #include "sgd/job/summary_collector.hpp"
 
 namespace hogwild::daemon {
@@ -92,22 +93,20 @@ sgd::Result<void> prepare_recipe(const LearnOptions& learn, TrainingData& data) 
     data.notes.emplace_back(learn.train + ": " + note);
   std::ranges::move(fitter.summary(), std::back_inserter(data.notes));
   std::ranges::move(fitter.warnings(), std::back_inserter(data.notes));
-  choose_loss(learn, fitter.label_kind() == sgd::LabelKind::kRegression, data);
   return {};
 }
 
-/// Returns true if the labels are numbers to predict. A guess comes from a sample of all files.
-sgd::Result<bool> has_regression_labels(const LearnOptions& learn, const TrainingData& data) {
-  if (learn.label_kind() != sgd::LabelKind::kGuess ||
-      !sgd::parse_class_names(data.recipe).empty()) {
-    return learn.label_kind() == sgd::LabelKind::kRegression;
-  }
+/// Returns the labels of a sample of all files if the task has to be guessed, and otherwise two
+/// classes.
+sgd::Result<sgd::LabelEncoding> sample_labels(const LearnOptions& learn, const TrainingData& data) {
+  if (learn.label_kind() != sgd::LabelKind::kGuess || !sgd::parse_class_names(data.recipe).empty())
+    return sgd::LabelEncoding();
   const auto source = SegmentSource::open(learn, data.recipe);
   if (!source) return std::unexpected(source.error());
+  // The statistics pass reports errors in the rows, with their lines.
   const auto rows = source->sample(data.segments);
-  if (!rows) return false;  // The statistics pass reports the error, with its line.
-  const auto labels = sgd::infer_label_encoding(*rows, sgd::LabelKind::kGuess);
-  return labels && labels->is_regression();
+  if (!rows) return sgd::LabelEncoding();
+  return sgd::infer_label_encoding(*rows, sgd::LabelKind::kGuess).value_or(sgd::LabelEncoding());
 }
 
 /// Returns true if the training rows are CSV with a column of weights.
@@ -166,7 +165,7 @@ class SegmentScanner : public sgd::RowSink {
  private:
   sgd::Result<void> validate_labels(const sgd::Dataset& label_rows,
                                     const sgd::TextSegment& segment) {
-    const auto is_missing = [](float label) { return std::isnan(label); };
+    const auto is_missing = [](double label) { return std::isnan(label); };
     if (const auto labels = sgd::infer_label_encoding(label_rows, kind_); !labels) {
       // A row without a label is valid in multilabel data, which another segment may reveal.
       const bool may_be_multilabel = kind_ == sgd::LabelKind::kClasses &&
@@ -332,11 +331,9 @@ DataResult<TrainingData> list_text_segments(const LearnOptions& learn,
     return std::unexpected(usable.error());
   if (const auto prepared = prepare_recipe(learn, data); !prepared)
     return bad_data(prepared.error());
-  if (!data.loss) {
-    const auto is_regression = has_regression_labels(learn, data);
-    if (!is_regression) return bad_data(is_regression.error());
-    choose_loss(learn, *is_regression, data);
-  }
+  const auto labels = sample_labels(learn, data);
+  if (!labels) return bad_data(labels.error());
+  choose_loss(learn, *labels, data);
   if (learn.test.empty()) return data;
   LearnOptions with_recipe = learn;
   with_recipe.recipe_text = data.recipe;
@@ -436,7 +433,8 @@ DataResult<TrainingData> open_text_segments(const TrainingData& listed, const Le
                     .layout = make_empty_set(constants),
                     .standardization = make_standardization(constants),
                     .spill = spill});
-  data->feature_warning = describe_outliers(constants.outliers, reader->layout);
+  data->feature_warning =
+      sgd::describe_outliers(constants.outliers, constants.feature_ids, learn.recipe_text);
   const auto load = [reader, handlers = learn.read_handlers](std::size_t index,
                                                              const sgd::CancelCheck& is_cancelled) {
     return read_with_retries([&] { return reader->load(index, is_cancelled); }, handlers,

@@ -25,6 +25,7 @@
 #include "sgd/data/formats/cache_file.hpp"
 #include "sgd/data/load.hpp"
 #include "sgd/job/defaults.hpp"
+#include "sgd/job/outlier_warning.hpp"
 #include "sgd/job/stages/plan.hpp"
 #include "sgd/job/summary_collector.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
@@ -119,12 +120,17 @@ DataResult<sgd::Dataset> read_test_with_recipe(const LearnOptions& learn,
   return std::move(*rows);
 }
 
-/// Returns true if the classes of `rows` rows may have been meant as numbers to predict.
-bool may_be_measurements(const sgd::LabelEncoding& labels, std::uint64_t rows) {
-  if (labels.is_multilabel || labels.labels.size() <= 2) return false;
-  const auto is_integer = [](float label) { return label == std::nearbyint(label); };
-  return !std::ranges::all_of(labels.labels, is_integer) ||
-         sgd::look_like_targets(labels.labels, rows);
+/// Replaces the offset that the regression targets of `train` suggest, if it does not suit `learn`.
+void adjust_label_offset(const LearnOptions& learn, sgd::TrainingSet& train) {
+  constexpr std::size_t kMinTargets = 10;
+  const std::span<const float> targets = train.rows.targets();
+  const bool shows_spread =
+      targets.size() >= kMinTargets &&
+      std::ranges::adjacent_find(targets, std::not_equal_to()) != targets.end();
+  double offset = train.labels.offset;
+  if (!shows_spread) offset = learn.label_offset.value_or(offset);
+  if (!learn.bias) offset = 0.0;  // Only an intercept can take it up.
+  if (offset != train.labels.offset) train.relabel(sgd::LabelEncoding::regression(offset));
 }
 
 /// Converts the `test` rows to the feature order, scale and labels of `reference`, and stores them
@@ -189,19 +195,13 @@ DataResult<void> add_fetched_test(const std::string& path, const sgd::RunConstan
   return {};
 }
 
-/// Returns the name of the feature with `index` in quotes, or its one-based id if it has no name.
-std::string format_feature(const sgd::TrainingSet& train, std::uint32_t index) {
-  const std::vector<std::string_view> names = sgd::split_names(train.names);
-  if (index < names.size() && !names[index].empty()) return sgd::quote_value(names[index]);
-  return std::to_string(train.feature_index.to_feature(index) + 1);
-}
-
 /// Returns the standardization to apply to `data`, and sets data.feature_warning if needed.
 sgd::Standardization plan_standardization(const sgd::RunSettings& settings, TrainingData& data) {
   auto standardization = sgd::fit_standardization(
       *data.train, sgd::make_standardization_options(settings, data.recipe));
   if (data.feature_warning.text.empty())
-    data.feature_warning = describe_outliers(standardization.outliers, *data.train);
+    data.feature_warning = sgd::describe_outliers(
+        standardization.outliers, data.train->feature_index.features(), data.recipe);
   return standardization;
 }
 
@@ -285,27 +285,23 @@ DataResult<void> check_memory(const std::string& data_name, const sgd::TrainingS
   return data_failure(kFailed, valid.error() + "; use fewer threads or features");
 }
 
-void choose_loss(const LearnOptions& learn, bool is_regression, TrainingData& data) {
-  data.loss = learn.loss.value_or(sgd::default_loss(is_regression));
-  if (learn.loss) return;
-  data.notes.emplace_back(
-      is_regression ? "the labels are many different numbers, so this is a regression with the "
-                      "squared loss; --loss logistic treats them as classes"
-                    : "the labels are classes, so this is a logistic regression; --loss chooses "
-                      "another model");
-}
-
-std::string describe_outliers(const std::vector<sgd::OutlierFeature>& outliers,
-                              const sgd::TrainingSet& train) {
-  constexpr float kMinReportedRatio = 2;
-  for (const auto [index, ratio] : outliers) {
-    if (ratio < kMinReportedRatio) continue;
-    return fmt::format(
-        "a few values of feature {} dwarf all its others, which can distort the model; if they "
-        "are mistakes or stand for missing values, remove them",
-        format_feature(train, index));
+void choose_loss(const LearnOptions& learn, const sgd::LabelEncoding& labels, TrainingData& data) {
+  data.loss = learn.loss.value_or(sgd::default_loss(labels.is_regression()));
+  const bool has_numbered_classes = labels.output_count() > 1 && !labels.is_multilabel &&
+                                    sgd::parse_class_names(data.recipe).empty();
+  const auto has_fraction = [](float label) { return label != std::nearbyint(label); };
+  if (has_numbered_classes && (!learn.loss || std::ranges::any_of(labels.labels, has_fraction))) {
+    data.notes.push_back(
+        fmt::format("the labels are {} different numbers, each taken for a class; --loss squared "
+                    "predicts numbers",
+                    labels.labels.size()));
+  } else if (!learn.loss) {
+    data.notes.emplace_back(labels.is_regression()
+                                ? "the labels are many different numbers, so this is a regression "
+                                  "with the squared loss; --loss logistic treats them as classes"
+                                : "the labels are classes, so this is a logistic regression; "
+                                  "--loss chooses another model");
   }
-  return {};
 }
 
 sgd::TrainingSet make_empty_set(const sgd::RunConstants& constants) {
@@ -396,13 +392,8 @@ DataResult<TrainingData> load_training_data(const LearnOptions& learn,
       sgd::has_too_many_classes(labels, train.rows.row_count())) {
     return too_many_classes(learn.train, labels, train.rows.row_count());
   }
-  choose_loss(learn, train.labels.is_regression(), data);
-  if (may_be_measurements(train.labels, train.rows.row_count())) {
-    data.notes.push_back(
-        fmt::format("the labels are {} different numbers, each taken for a class; --loss squared "
-                    "predicts numbers",
-                    labels));
-  }
+  choose_loss(learn, train.labels, data);
+  if (train.labels.is_regression()) adjust_label_offset(learn, train);
   auto done = check_memory(learn.train, train, learn);
   if (input->test && learn.is_shard) {
     keep_shard_test(std::move(*input->test), learn, data);
@@ -502,7 +493,8 @@ DataResult<TrainingData> prepare_shard(const TrainingData& local, const LearnOpt
   TrainingData data{
       .train = std::move(*shard), .summary = local.summary, .held_out = local.held_out};
   data.read_handlers = learn.read_handlers;
-  data.feature_warning = describe_outliers(constants.outliers, *data.train);
+  data.feature_warning =
+      sgd::describe_outliers(constants.outliers, constants.feature_ids, learn.recipe_text);
   auto done = check_memory(learn.train, *data.train, learn);
   if (done && data.held_out) done = add_held_out(learn.threads, data);
   if (done && !learn.holdout_fraction()) done = load_and_add_test(learn, progress, data);

@@ -141,9 +141,9 @@ struct TrainingData {
   ReadHandlers read_handlers{};
 };
 
-/// Sets data.loss to the loss in `learn`, or else to the default for `data`, which is a regression
-/// problem if `is_regression`. A note explains the default.
-void choose_loss(const LearnOptions& learn, bool is_regression, TrainingData& data);
+/// Sets data.loss to the loss in `learn`, or else to the default for `labels`. A note names the
+/// guess, and the option that reverses it.
+void choose_loss(const LearnOptions& learn, const sgd::LabelEncoding& labels, TrainingData& data);
 
 /// Loads and validates the training and test data named in `learn`, and converts the test rows to
 /// the feature order of the training rows. Blocks until it is done. `progress` may be null.
@@ -171,11 +171,6 @@ void choose_loss(const LearnOptions& learn, bool is_regression, TrainingData& da
 /// Centres and scales, in place, the features of `data` that would train slowly: those far from
 /// zero, or much larger or smaller than the rest. May set data.feature_warning.
 void standardize_in_place(const sgd::RunSettings& settings, unsigned threads, TrainingData& data);
-
-/// Returns a warning about the first of the `outliers` that may distort the model, or an empty
-/// string. `train` gives the ids and names of the features.
-[[nodiscard]] std::string describe_outliers(const std::vector<sgd::OutlierFeature>& outliers,
-                                            const sgd::TrainingSet& train);
 
 /// Returns a training set without rows that has the feature order, labels and scale of a run. It
 /// serves as the template to which other rows are converted.

@@ -145,6 +145,9 @@ std::expected<void, std::string> keep_settings(const sgd::LinearModel& model,
                                                const ExplicitOptions& given, LearnOptions& learn) {
   if (!learn.loss) learn.loss = model.loss.value_or(sgd::Loss::kHinge);
   if (!given.contains("probabilities")) learn.probabilities = !model.sigmoids.empty();
+  if (!given.contains("bias")) learn.bias = !model.intercept.empty();
+  if (!given.contains("keep-state")) learn.keep_state = !model.state.feature.empty();
+  learn.label_offset = model.find_label_offset();
   if (!model.settings) return {};
   if (!given.contains("lambda") && !model.settings->is_lambda_automatic) {
     learn.lambda = {model.settings->lambda};
@@ -239,8 +242,7 @@ DataResult<void> prepare_warm_start(const WarmStartModel& initial, const sgd::Ru
     }
   });
   for (std::size_t c = 0; c < outputs && !model.intercept.empty(); ++c) {
-    weights.bias[c] +=
-        map.sign * model.intercept[map.source[c]] - sgd::parse_label_offset(data.recipe);
+    weights.bias[c] += map.sign * model.intercept[map.source[c]] - constants.labels.offset;
   }
 
   if (is_worse_than_baseline(weights, rule, data.train->rows)) {

@@ -105,6 +105,9 @@ struct LearnOptions {
   std::string train;  ///< The source of the training data; empty if not given.
   /// The source of the test data, or a percentage of the training rows (`10%`); may be empty.
   std::string test;
+  /// The sgd::LabelEncoding::offset of the --init model or of the run, for too few targets to show
+  /// their spread.
+  std::optional<double> label_offset;
   /// Returns `recipe_options`, completed for training and test rows with this loss and intercept.
   [[nodiscard]] sgd::RecipeOptions fitting_options() const {
     sgd::RecipeOptions options = recipe_options;

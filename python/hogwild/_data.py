@@ -127,14 +127,14 @@ def _open_arrays(parts: list[Rows], create_file: Callable[[], BinaryIO] | None) 
     """Do the work of open_rows() for dense arrays."""
     with ExitStack() as stack:
 
-        def write_file(arrays: list[np.ndarray]) -> BinaryIO:
+        def write_file(arrays: list[np.ndarray], dtype: str = "<f4") -> BinaryIO:
             file = stack.enter_context((create_file or create_memory_file)())
-            write_npy(file, arrays)
+            write_npy(file, arrays, dtype)
             return file
 
         matrices = [part.X for part in parts]
         files = [write_file(matrices) if create_file else stack.enter_context(stream_npy(matrices))]
-        files.append(write_file([part.labels for part in parts]))
+        files.append(write_file([part.labels for part in parts], "<f8"))
         if any(part.weights is not None for part in parts):
             files.append(write_file([_get_weights(part) for part in parts]))
         try:
@@ -164,12 +164,12 @@ def write_csr(file: BinaryIO, rows: Rows) -> None:
     if X.nnz == 0 and X.shape[0] > 0:  # the program needs at least one entry, even to fit only the intercept
         X = sparse.csr_matrix(([0.0], ([0], [0])), shape=X.shape)
     has_weights = rows.weights is not None and bool(np.any(rows.weights != 1))
-    file.write(b"\x89HWR\r\n\x1a\n" + struct.pack("<3Q", X.shape[0], X.nnz, has_weights))
+    file.write(b"\x89HWR\r\n\x1a\n" + struct.pack("<2Q2I", X.shape[0], X.nnz, has_weights, True))
     for array, dtype in (
         (X.indptr, "<u8"),
         (X.indices, "<u4"),
         (X.data, "<f4"),
-        (rows.labels, "<f4"),
+        (rows.labels, "<f8"),
         (rows.weights if has_weights else [], "<f4"),
     ):
         file.write(np.ascontiguousarray(array, dtype).data)

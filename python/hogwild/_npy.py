@@ -20,14 +20,14 @@ def iterate_blocks(array: np.ndarray) -> Iterator[np.ndarray]:
         yield array[first : first + rows]
 
 
-def write_npy(file: BinaryIO, arrays: Sequence[np.ndarray]) -> None:
-    """Write the concatenation of `arrays` as float32. They may have any numeric dtype and any order in memory."""
+def write_npy(file: BinaryIO, arrays: Sequence[np.ndarray], dtype: str = "<f4") -> None:
+    """Write the concatenation of `arrays` as `dtype`. They may have any numeric dtype and any order in memory."""
     shape = (sum(map(len, arrays)), *arrays[0].shape[1:])
-    np.lib.format.write_array_header_1_0(file, {"descr": "<f4", "fortran_order": False, "shape": shape})
+    np.lib.format.write_array_header_1_0(file, {"descr": dtype, "fortran_order": False, "shape": shape})
     with np.errstate(over="ignore"):  # the program reports values that are too large
         for array in arrays:
             for block in iterate_blocks(array):
-                file.write(np.ascontiguousarray(block, "<f4").data)
+                file.write(np.ascontiguousarray(block, dtype).data)
     file.flush()
 
 

@@ -54,7 +54,7 @@ def validate_rows(
     if not reset:
         X = validate_features(estimator, X)
     elif _frames.is_table(X):
-        X = _validate_new_table(estimator, _frames.as_frame(X), targets, label_name)
+        X = _validate_new_table(estimator, _frames.as_frame(X), label_name)
     else:
         X = _validate_new_matrix(estimator, X)
     if X.shape[0] != len(targets):
@@ -147,7 +147,7 @@ def _validate_new_matrix(estimator: Any, X: Features) -> Any:
         raise ValueError(f"{error}; for categories, text or missing values, pass X as a DataFrame") from None
 
 
-def _validate_new_table(estimator: Any, frame: _frames.Frame, y: np.ndarray, label_name: str) -> Any:
+def _validate_new_table(estimator: Any, frame: _frames.Frame, label_name: str) -> Any:
     """Record the columns of `frame`, and return it as a matrix or as a ``pyarrow.Table``."""
     names = _frames.get_names(frame)
     if 0 in frame.shape:
@@ -158,7 +158,7 @@ def _validate_new_table(estimator: Any, frame: _frames.Frame, y: np.ndarray, lab
     if matrix is None:
         return _frames.to_arrow(frame)
     sample = _frames.to_matrix(_frames.sample_rows(frame), np.float64)
-    if _frames.is_blurred_by_float32(sample) or (is_regressor(estimator) and _frames.is_blurred_by_float32(y)):
+    if _frames.is_blurred_by_float32(sample):
         return _frames.to_arrow(frame)  # a recipe subtracts the means before it rounds
     if not sparse.issparse(sample):
         for position in np.flatnonzero(np.all(sample % 1 == 0, axis=0)):

@@ -174,21 +174,18 @@ Result<TrainingSet> load_training(const DataSource& source, unsigned threads,
   if (source.kind == DataSource::Kind::kCache) {
     auto set = open_cache(source.path, threads, options.progress, options.spill.on_corruption);
     if (!set || !options.kind) return set;
-    const LabelEncoding& labels = set->labels;
-    const bool wants_regression =
-        options.kind != LabelKind::kGuess
-            ? options.kind == LabelKind::kRegression
-            : labels.is_regression() || (!labels.is_multilabel &&
-                                         look_like_targets(labels.labels, set->rows.row_count()));
-    if (labels.is_regression() == wants_regression) return set;
-    if (!wants_regression || set->labels.is_multilabel) {
-      return file_error(
-          source.text,
-          wants_regression
-              ? "rows have several labels; expected one number each"
-              : "its labels are numbers, too many for classes; expected --loss squared");
-    }
-    set->relabel(LabelEncoding::regression());
+    const LabelEncoding& stored = set->labels;
+    if (options.kind == LabelKind::kClasses && stored.is_regression())
+      return file_error(source.text,
+                        "its labels are numbers, too many for classes; expected --loss squared");
+    if (options.kind == LabelKind::kRegression && stored.is_multilabel)
+      return file_error(source.text, "rows have several labels; expected one number each");
+    const bool is_open =
+        options.kind == LabelKind::kGuess && !stored.is_binary() && !stored.is_multilabel;
+    if (stored.is_regression() || (options.kind != LabelKind::kRegression && !is_open)) return set;
+    const auto wanted =
+        infer_label_encoding(decode_labels(set->rows.labels(), stored), options.kind);
+    if (wanted && wanted->is_regression()) set->relabel(*wanted);
     return set;
   }
   SourceLoader loader(source, threads, options);

@@ -123,11 +123,7 @@ LinearModel to_linear_model(const Weights& weights, const RunSpec& spec, const S
   model.sigmoids = sigmoids;
   model.recipe = spec.recipe;
   if (!model.recipe.empty()) model.recipe = list_unweighted_features(model, constants);
-  if (const double offset = parse_label_offset(spec.recipe);
-      offset != 0.0 && model.is_regression()) {
-    model.intercept.resize(1);
-    model.intercept[0] += offset;
-  }
+  if (spec.settings.bias) model.intercept[0] += constants.labels.offset;
   model.rows = spec.rows_learned();
   model.settings = {spec.settings.lambda, spec.settings.l1, spec.settings.class_weight.to_string(),
                     spec.settings.is_lambda_automatic};

@@ -122,7 +122,8 @@ UpdateRule RunSpec::rule() const {
     for (float& sv : preconditioner) sv = std::fma(static_cast<float>(factor) * sv, sv, sv);
   }
   // These features then take the steps that they would take with their deviation as their unit.
-  for (const auto [index, ratio] : constants.outliers) preconditioner[index] *= ratio;
+  for (const OutlierFeature& outlier : constants.outliers)
+    preconditioner[outlier.index] *= outlier.ratio;
   return {
       .loss = settings.loss,
       .has_bias = settings.bias,

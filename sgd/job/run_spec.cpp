@@ -156,7 +156,8 @@ bool is_valid(const RunConstants& constants) {
   };
   return std::ranges::all_of(constants.outliers, is_valid_outlier) && constants.rows > 0 &&
          constants.mean_weight > 0 && std::isfinite(constants.mean_weight) &&
-         are_valid_labels(constants.labels.labels) && !constants.preconditioner.empty() &&
+         are_valid_labels(constants.labels.labels) && std::isfinite(constants.labels.offset) &&
+         !constants.preconditioner.empty() &&
          std::ranges::all_of(constants.preconditioner, is_valid_entry) &&
          are_valid_feature_ids(constants.feature_ids) &&
          std::ranges::all_of(constants.positive_shares,
@@ -219,7 +220,7 @@ static void code(Codec& codec, RunConstants& constants) {
   codec.array(constants.labels.labels, kMaxOutputs);
   codec.raw(constants.positive_shares, constants.labels.output_count());
   code(codec, constants.target_stats);
-  codec.fixed(constants.mean_weight);
+  codec.fixed(constants.labels.offset, constants.mean_weight);
   codec.array(constants.preconditioner, DeclaredSchema::kMaxFeatures);
   const std::size_t features = constants.preconditioner.size();
   codec.raw(constants.feature_ids, features);

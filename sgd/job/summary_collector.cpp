@@ -11,7 +11,8 @@ namespace {
 
 /// The memory that a sampled row takes besides its entries, in units of one entry.
 constexpr std::uint64_t kSampledRowOverhead = 8;
-/// The number of sparse columns that get a sketch, in addition to all that can be dense.
+/// The number of sparse columns of wide data that get a sketch, in addition to all that can be
+/// dense.
 constexpr std::uint64_t kSparseSketches = 256;
 /// The number of targets at which they are compressed, so that their memory is bounded.
 constexpr std::size_t kMaxBufferedTargets = std::size_t{1} << 16U;
@@ -20,18 +21,25 @@ constexpr std::size_t kMaxBufferedTargets = std::size_t{1} << 16U;
 
 void SummaryCollector::FeatureSums::add(float value) {
   if (rows == std::numeric_limits<std::uint32_t>::max()) return;
-  if (rows++ == 0) origin = value;
+  if (rows++ == skipped) origin = value;
   if (std::abs(value) > std::abs(extreme)) extreme = value;
   const double offset = static_cast<double>(value) - static_cast<double>(origin);
   sum += offset;
   squares += offset * offset;
 }
 
+void SummaryCollector::FeatureSums::skip() {
+  if (rows == std::numeric_limits<std::uint32_t>::max()) return;
+  ++rows;
+  ++skipped;
+}
+
 EntryStats SummaryCollector::FeatureSums::stats() const {
-  const double offset = sum / rows;
+  const double count = std::max(1U, rows - skipped);
+  const double offset = sum / count;
   return {
       .mean = static_cast<float>(static_cast<double>(origin) + offset),
-      .deviation = static_cast<float>(std::sqrt(std::max(0.0, squares / rows - offset * offset))),
+      .deviation = static_cast<float>(std::sqrt(std::max(0.0, squares / count - offset * offset))),
       .extreme = extreme};
 }
 
@@ -72,13 +80,13 @@ std::uint32_t SummaryCollector::find_slot(std::uint32_t feature) {
 void SummaryCollector::add_row(std::span<const Entry> entries, const Dataset& metadata,
                                std::size_t row) {
   const float weight = metadata.weight.empty() ? 1.0F : metadata.weight[row];
-  const float label = metadata.label[row];
+  const double label = metadata.label[row];
   const auto add_label = [&](float value) {
-    if (std::isnan(value)) return;
-    if (is_regression_) return targets_.push_back({static_cast<double>(value), 1.0});
-    label_weights_[value + 0.0F] += static_cast<double>(weight);  // −0 becomes 0
+    if (!is_regression_ && !std::isnan(value))
+      label_weights_[value + 0.0F] += static_cast<double>(weight);  // −0 becomes 0
   };
-  add_label(label);
+  if (is_regression_ && weight > 0.0F && !std::isnan(label)) targets_.push_back({label, 1.0});
+  add_label(static_cast<float>(label));
   for (const ExtraLabel& extra : metadata.find_extra_labels(row)) add_label(extra.label);
   is_multilabel_ |= !metadata.extra_labels.empty();
   if (targets_.size() >= kMaxBufferedTargets)
@@ -86,13 +94,17 @@ void SummaryCollector::add_row(std::span<const Entry> entries, const Dataset& me
 
   double squared_norm = 0.0;
   for (const auto [slot, value] : entries) {
+    if (weight == 0.0F) {
+      features_[slot].skip();
+      continue;
+    }
     features_[slot].add(value);
     squared_norm += static_cast<double>(value) * static_cast<double>(value);
   }
   if (squared_norm > 0.0) ++norms_[std::ilogb(std::sqrt(squared_norm) / kUnitRowNorm)];
   nonzeros_ += entries.size();
   weight_ += static_cast<double>(weight);
-  if (const std::uint64_t key = row_key(rows_++); key <= max_key_)
+  if (const std::uint64_t key = row_key(rows_++); key <= max_key_ && weight > 0.0F)
     add_to_sample({key, label, weight, {entries.begin(), entries.end()}});
 }
 
@@ -125,11 +137,12 @@ std::vector<std::uint32_t> SummaryCollector::find_frequent_slots(std::size_t cou
 std::vector<ColumnSketch> SummaryCollector::sketch_columns() const {
   // At most twice as many columns as a row has entries can occur in over half of the rows.
   boost::unordered_flat_map<std::uint32_t, ValueSketch> columns;
-  for (const std::uint32_t slot : find_frequent_slots(2 * nonzeros_ / rows_ + kSparseSketches))
-    columns.try_emplace(slot);
+  const std::size_t count = features_.size() <= kMaxSparseTableColumns
+                                ? features_.size()
+                                : 2 * nonzeros_ / rows_ + kSparseSketches;
+  for (const std::uint32_t slot : find_frequent_slots(count)) columns.try_emplace(slot);
   double sample_weight = 0.0;
   for (const SampledRow& row : sample_) {
-    if (row.weight == 0.0F) continue;
     sample_weight += static_cast<double>(row.weight);
     for (const auto [slot, value] : row.entries) {
       if (const auto at = columns.find(slot); at != columns.end())
@@ -137,14 +150,15 @@ std::vector<ColumnSketch> SummaryCollector::sketch_columns() const {
     }
   }
   if (sample_weight == 0.0) return {};
+  const bool is_sampled = max_key_ < std::numeric_limits<std::uint64_t>::max();
   std::vector<ColumnSketch> sketches;
   for (auto& [slot, values] : columns) {
-    if (values.empty() && sample_.size() < rows_) continue;  // The exact moments say more.
+    if (values.empty() && is_sampled) continue;  // The exact moments say more.
     values.push_back({0.0, sample_weight - measure_moments(values).weight()});
     for (WeightedValue& each : values) each.weight *= weight_ / sample_weight;
     // A sample is likely to miss a rare outlier.
     const auto extreme = static_cast<double>(features_[slot].extreme);
-    if (sample_.size() < rows_ && std::ranges::count(values, extreme, &WeightedValue::value) == 0)
+    if (is_sampled && std::ranges::count(values, extreme, &WeightedValue::value) == 0)
       values.push_back({extreme, weight_ / static_cast<double>(rows_)});
     sketches.push_back(
         {features_[slot].feature, compress_values(std::move(values), kColumnResolution)});
@@ -167,13 +181,13 @@ double SummaryCollector::measure_residuals(double median) const {
       rows.all_features()[end] = static_cast<std::uint32_t>(at - slots.begin());
       rows.all_values()[end++] = value;
     }
-    targets.push_back(row.label);
+    targets.push_back(static_cast<float>(row.label - median));
     rows.starts()[targets.size()] = end;
   }
   rows.truncate(count, end);
   const TrainingRows fitted(std::move(rows), std::move(targets),
                             static_cast<std::uint32_t>(slots.size()));
-  const auto spread = estimate_residual_spread(fitted, median);
+  const auto spread = estimate_residual_spread(fitted, 0.0);
   // An exact fit must differ from 0, which stands for an unknown spread.
   return spread && std::isfinite(*spread) ? std::max(*spread, std::numeric_limits<double>::min())
                                           : 0.0;

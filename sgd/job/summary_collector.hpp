@@ -39,11 +39,14 @@ class SummaryCollector {
     std::uint32_t feature = 0;
     float origin = 0.0F;
     float extreme = 0.0F;
-    std::uint32_t rows = 0;  ///< Entries beyond the range of this counter are ignored.
+    std::uint32_t rows = 0;     ///< Entries beyond the range of this counter are ignored.
+    std::uint32_t skipped = 0;  ///< How many of these rows have the weight 0.
     double sum = 0.0;
     double squares = 0.0;
 
     void add(float value);
+    /// Counts an entry in a row of weight 0, whose value has no effect.
+    void skip();
     [[nodiscard]] EntryStats stats() const;
   };
   struct Entry {
@@ -52,7 +55,7 @@ class SummaryCollector {
   };
   struct SampledRow {
     std::uint64_t key = 0;
-    float label = 0.0F;
+    double label = 0.0;
     float weight = 1.0F;
     std::vector<Entry> entries{};
   };

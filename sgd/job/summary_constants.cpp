@@ -60,7 +60,8 @@ class SummaryColumns final : public ColumnStatistics {
     return {.rows = summary_.rows,
             .nonzeros = std::accumulate(summary_.frequency.begin(), summary_.frequency.end(),
                                         std::uint64_t{0}),
-            .feature_ids = ids_};
+            .feature_ids = ids_,
+            .has_unit_rows = !summary_.norms.empty() && summary_.norms.back().exponent == -1};
   }
 
   [[nodiscard]] SampleSums sum_columns(std::uint32_t count) const override {
@@ -72,10 +73,10 @@ class SummaryColumns final : public ColumnStatistics {
     return sums;
   }
 
-  [[nodiscard]] std::vector<ColumnScale> measure_scales(std::uint32_t count,
+  [[nodiscard]] std::vector<ColumnScale> measure_scales(std::span<const std::uint32_t> columns,
                                                         std::uint64_t /*max_rows*/) const override {
     std::vector<ColumnScale> scales;
-    for (std::uint32_t j = 0; j < count; ++j)
+    for (const std::uint32_t j : columns)
       scales.push_back(measure_column_scale(summary_.describe_column(ids_[j])));
     return scales;
   }
@@ -166,12 +167,12 @@ void set_features(const DataSummary& all, const SummaryColumns& columns,
   const auto ids = columns.shape().feature_ids;
   constants.feature_ids.assign(ids.begin(), ids.end());
   Standardization standardization = fit_standardization(columns, options);
+  constants.outliers = std::move(standardization.outliers);
   if (standardization.changes_rows()) {
     constants.scale_exponent = std::ilogb(standardization.common_factor);
     for (float& factor : standardization.factor) factor /= standardization.common_factor;
     constants.feature_scale = std::move(standardization.factor);
     constants.feature_mean = std::move(standardization.mean);
-    constants.outliers = std::move(standardization.outliers);
   } else {
     constants.scale_exponent = find_scale_exponent(all.norms);
   }
@@ -183,10 +184,12 @@ void set_features(const DataSummary& all, const SummaryColumns& columns,
   constants.preconditioner = compute_preconditioner(mean_square, constants.rows);
 }
 
-/// Returns the statistics of the regression targets. The median and its deviation are estimates.
-TargetStats derive_target_stats(const DataSummary& all) {
+/// Returns the statistics of the regression targets minus `offset`. The median and its deviation
+/// are estimates.
+TargetStats derive_target_stats(const DataSummary& all, double offset) {
   if (all.targets.empty()) return {};
   ValueSketch targets = all.targets;
+  for (WeightedValue& target : targets) target.value -= offset;
   const Moments moments = measure_moments(targets);
   TargetStats stats{.mean = moments.mean(),
                     .stddev = moments.deviation(),
@@ -209,10 +212,11 @@ std::vector<double> derive_positive_shares(const DataSummary& all, const LabelEn
 }
 
 /// Sets the label encoding in `constants` as infer_label_encoding() and apply_schema() would, and
-/// the statistics of the labels. Fails if a label is not in `schema`, or the text has one class.
+/// the statistics of the labels. Fails if a label is not in the schema, or the text has one class.
 /// REQUIRES: constants.segments is set.
-std::expected<void, std::string> set_labels(const DataSummary& all, const DeclaredSchema& schema,
+std::expected<void, std::string> set_labels(const DataSummary& all, const RunSettings& settings,
                                             RunConstants& constants) {
+  const DeclaredSchema& schema = settings.schema;
   std::set<float> labels(schema.labels.begin(), schema.labels.end());
   labels.insert(all.labels.begin(), all.labels.end());
   if (!schema.labels.empty() && labels.size() > schema.labels.size()) {
@@ -220,8 +224,12 @@ std::expected<void, std::string> set_labels(const DataSummary& all, const Declar
   }
   if (labels.empty()) {
     constants.labels = LabelEncoding::regression();
+    if (settings.bias && !all.targets.empty()) {
+      const auto [min, max] = std::ranges::minmax(all.targets, {}, &WeightedValue::value);
+      constants.labels.offset = choose_label_offset(min.value, max.value);
+    }
     constants.positive_shares = {0};
-    constants.target_stats = derive_target_stats(all);
+    constants.target_stats = derive_target_stats(all, constants.labels.offset);
     return {};
   }
   if (labels.size() == 1 && !constants.segments.empty()) {
@@ -352,7 +360,7 @@ std::expected<RunConstants, std::string> merge_summaries(std::span<const DataSum
     return impossible;
   }
   const DeclaredSchema& schema = settings.schema;
-  if (auto set = set_labels(all, schema, constants); !set) return std::unexpected(set.error());
+  if (auto set = set_labels(all, settings, constants); !set) return std::unexpected(set.error());
   if (schema.features > 0 && all.features.back() >= schema.features) {
     return std::unexpected("a shard has features beyond --features " +
                            std::to_string(schema.features));

@@ -75,7 +75,7 @@ class TableJoiner {
 
   /// Reformats `number` with the precision of a float, unless the labels have more digits.
   [[nodiscard]] std::string format_score(std::string_view number) const {
-    const auto rounded = recipe_.label_offset == 0.0 ? parse_number<float>(number) : std::nullopt;
+    const auto rounded = fits_float_ ? parse_number<float>(number) : std::nullopt;
     std::string text = rounded ? format_number(*rounded) : std::string(number);
     std::ranges::replace(text, '.', first_->decimal_separator);
     return text;
@@ -84,6 +84,7 @@ class TableJoiner {
   const Predictor& predictor_;
   const Recipe& recipe_;
   std::shared_ptr<const TableFile> first_;
+  bool fits_float_ = predictor_.model().find_label_offset() == 0.0;
 };
 
 std::unexpected<PredictionError> to_prediction_error(const DataError& error) {

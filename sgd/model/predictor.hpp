@@ -128,8 +128,7 @@ class Predictor {
   const LinearModel& model_;
   PredictionFormat format_;
   char separator_;
-  double label_offset_;  ///< Added to the rows' labels; see Recipe::label_offset.
-  Sigmoids sigmoids_;    ///< Empty if the model has no probabilities.
+  Sigmoids sigmoids_;  ///< Empty if the model has no probabilities.
   std::size_t output_count_;
   /// Maps a feature to its index in model_.feature. It is empty if the ids are too sparse for a
   /// table, and binary search is then used.

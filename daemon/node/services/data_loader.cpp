@@ -264,6 +264,8 @@ LearnOptions DataLoader::merged_learn_options(const sgd::RunSpec& spec) const {
   LearnOptions learn = context_.options.learn;
   if (learn.test.empty()) learn.test = spec.settings.test_source;
   learn.loss = spec.settings.loss;
+  learn.bias = spec.settings.bias;
+  learn.label_offset = spec.constants.labels.offset;
   learn.schema = spec.settings.schema;
   learn.recipe_text = spec.recipe;
   learn.is_recipe_from_run = true;

@@ -98,7 +98,7 @@ def _pool_samples(summaries: list[ShardSummary], encoding: ClassEncoding | None,
 def _train_on_sample(estimator: Any, sample: Rows, encoding: ClassEncoding | None) -> TrainingResult:
     """Train briefly on `sample`, for the recipe and the names of the features.
 
-    Unlike `data convert`, training also chooses an offset for large targets, and reports its warnings. It names the
+    Unlike `data convert`, training also respects `fit_intercept`, and reports its warnings. It names the
     features that have a weight. The strong penalty gives all of them one, and rules out divergence.
     """
     _validation.validate_column_parameters(estimator, sample.X.column_names)

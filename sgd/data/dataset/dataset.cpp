@@ -45,7 +45,7 @@ std::vector<std::uint64_t> hash_rows(const Dataset& dataset) {
   for (const auto [row, label] : dataset.extra_labels) hashes[row] += label_hash(label);
   for (std::size_t row = 0; row < hashes.size(); ++row) {
     std::uint64_t sum = hashes[row];
-    if (!std::isnan(dataset.label[row])) sum += label_hash(dataset.label[row]);
+    if (!std::isnan(dataset.label[row])) sum += label_hash(static_cast<float>(dataset.label[row]));
     const std::uint32_t* feature = dataset.rows.features(row).data();
     for (const float value : dataset.rows.values(row)) {
       const std::uint64_t hash = mix64(std::uint64_t{*feature++} << 32U | bits(value)) + 1;

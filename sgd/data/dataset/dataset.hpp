@@ -72,7 +72,7 @@ struct SourceFile {
 [[nodiscard]] DataError locate_error(const std::vector<SourceFile>& files, DataError error);
 
 /// The label value of an unlabeled row. It is NaN, so test for it with std::isnan().
-inline constexpr float kNoLabel = std::numeric_limits<float>::quiet_NaN();
+inline constexpr double kNoLabel = std::numeric_limits<double>::quiet_NaN();
 
 /// The second or a later label of a multilabel row, such as 17 in the line `3,17 5:1`.
 struct ExtraLabel {
@@ -89,7 +89,7 @@ struct ExtraLabel {
 struct Dataset {
   std::string name{};                      ///< the path, "-" or synth:…, for messages
   RowMatrix rows{};                        ///< feature j is svmlight id j + 1
-  std::vector<float> label{};              ///< first label of each row, or kNoLabel
+  std::vector<double> label{};             ///< first label of each row, or kNoLabel
   std::vector<ExtraLabel> extra_labels{};  ///< sorted by row; empty unless multilabel
   std::vector<float> weight{};             ///< one per row; empty if all weights are 1
   std::uint32_t feature_count = 0;         ///< the largest 1-based feature id
@@ -112,7 +112,7 @@ struct Dataset {
 /// Returns one hash per row, which covers its labels and nonzeros but not its weight:
 ///
 ///   mix64(Σ over nonzeros mix64(feature·2³² + bits of value)
-///         + Σ over labels mix64(~(bits of label)) + number of nonzeros)
+///         + Σ over labels mix64(~(bits of label as a float)) + number of nonzeros)
 [[nodiscard]] std::vector<std::uint64_t> hash_rows(const Dataset& dataset);
 
 /// Returns the contribution of `batch`, which starts at row `first_row`, to Dataset::fingerprint.

@@ -49,9 +49,9 @@ Dataset select_rows(const Dataset& dataset, std::size_t first, std::size_t last,
 
 void MetadataCollector::add(const Dataset& batch, std::uint64_t first_row) {
   const std::uint64_t terms = hashes_rows_ ? partial_fingerprint(batch, first_row) : 0;
-  const auto put = [first_row](const std::vector<float>& values, std::vector<float>& all) {
+  const auto put = [first_row](const auto& values, auto& all) {
     if (values.empty()) return;
-    all.resize(std::max<std::size_t>(all.size(), first_row + values.size()), 1.0F);
+    all.resize(std::max<std::size_t>(all.size(), first_row + values.size()), 1);
     std::copy(values.begin(), values.end(), all.data() + first_row);
   };
   const std::lock_guard lock(mutex_);

@@ -7,6 +7,7 @@
 #include <cassert>
 #include <cmath>
 #include <expected>
+#include <limits>
 #include <numeric>
 #include <string_view>
 
@@ -35,7 +36,8 @@ std::unexpected<DataError> too_many_labels_error(const Dataset& dataset, ExtraLa
 /// every row, and then all extra labels.
 template <class IsWanted>
 std::optional<ExtraLabel> find_label(const Dataset& dataset, const IsWanted& is_wanted) {
-  for (std::uint64_t row = 0; const float label : dataset.label) {
+  for (std::uint64_t row = 0; const double exact : dataset.label) {
+    const auto label = static_cast<float>(exact);
     if (!std::isnan(label) && is_wanted(label)) return ExtraLabel{row, label};
     ++row;
   }
@@ -48,14 +50,14 @@ std::optional<ExtraLabel> find_label(const Dataset& dataset, const IsWanted& is_
 /// Returns an error for the first row that does not have exactly one label.
 Result<void> validate_single_labels(const Dataset& dataset, const std::string& expected) {
   const auto unlabeled =
-      std::ranges::find_if(dataset.label, [](float label) { return std::isnan(label); });
+      std::ranges::find_if(dataset.label, [](double label) { return std::isnan(label); });
   const auto row = static_cast<std::uint64_t>(unlabeled - dataset.label.begin());
   if (!dataset.extra_labels.empty() && dataset.extra_labels.front().row < row) {
     const auto [extra_row, second] = dataset.extra_labels.front();
-    return row_error(
-        dataset, extra_row,
-        fmt::format("several labels ({},{}); expected {}", format_label(dataset.label[extra_row]),
-                    format_label(second), expected));
+    return row_error(dataset, extra_row,
+                     fmt::format("several labels ({},{}); expected {}",
+                                 format_label(static_cast<float>(dataset.label[extra_row])),
+                                 format_label(second), expected));
   }
   if (unlabeled != dataset.label.end()) {
     auto failure = row_error(dataset, row, "no label; expected " + expected);
@@ -71,7 +73,7 @@ Result<LabelEncoding> find_classes(const Dataset& dataset) {
       is_multilabel ? Result<void>() : validate_single_labels(dataset, "a class");
   if (!checked) return std::unexpected(checked.error());
   std::vector<float> classes;
-  std::vector recent(256, kNoLabel);  // a small cache that avoids most binary searches
+  std::vector recent(256, std::nanf(""));  // a small cache that avoids most binary searches
   const auto cannot_add = [&](float label) {
     float& known = recent[mix64(std::bit_cast<std::uint32_t>(label)) % 256];
     if (std::exchange(known, label) == label) return false;
@@ -91,10 +93,28 @@ Result<LabelEncoding> find_classes(const Dataset& dataset) {
   return LabelEncoding{std::move(classes), is_multilabel};
 }
 
+LabelEncoding find_target_encoding(const Dataset& dataset) {
+  double min = std::numeric_limits<double>::infinity();
+  double max = -min;
+  for (std::size_t row = 0; row < dataset.label.size(); ++row) {
+    if (!dataset.weight.empty() && dataset.weight[row] == 0.0F) continue;
+    min = std::min(min, dataset.label[row]);
+    max = std::max(max, dataset.label[row]);
+  }
+  return LabelEncoding::regression(choose_label_offset(min, max));
+}
+
+RowLabels encode_targets(const Dataset& dataset, double offset) {
+  std::vector<float> targets(dataset.label.size());
+  std::ranges::transform(dataset.label, targets.begin(),
+                         [offset](double label) { return static_cast<float>(label - offset); });
+  return RowLabels(std::move(targets));
+}
+
 Result<RowLabels> encode_binary(const Dataset& dataset, float negative, float positive) {
   std::vector<float> target(dataset.label.size());
   for (std::size_t row = 0; row < target.size(); ++row) {
-    const float label = dataset.label[row];
+    const auto label = static_cast<float>(dataset.label[row]);
     // Branch-free, because the classes come in unpredictable order.
     target[row] = static_cast<float>(int{label == positive} - int{label == negative});
     if (target[row] != 0.0F) continue;
@@ -123,7 +143,7 @@ RowLabels encode_outputs(const Dataset& dataset, const LabelEncoding& encoding) 
   };
   auto extra = dataset.extra_labels.begin();
   for (std::size_t row = 0; row < dataset.label.size(); ++row) {
-    if (!std::isnan(dataset.label[row])) add(dataset.label[row]);
+    if (!std::isnan(dataset.label[row])) add(static_cast<float>(dataset.label[row]));
     while (extra != dataset.extra_labels.end() && extra->row == row) add(extra++->label);
     std::ranges::sort(std::span(positive).subspan(start[row]));
     start[row + 1] = positive.size();
@@ -140,7 +160,7 @@ Result<RowLabels> encode_without_weights(const Dataset& dataset, const LabelEnco
   const Result<void> checked =
       encoding.is_multilabel ? Result<void>() : validate_single_labels(dataset, expected);
   if (!checked) return std::unexpected(checked.error());
-  if (encoding.is_regression()) return RowLabels(dataset.label);
+  if (encoding.is_regression()) return encode_targets(dataset, encoding.offset);
   if (encoding.is_binary()) return encode_binary(dataset, encoding.negative(), encoding.positive());
   RowLabels rows = encode_outputs(dataset, encoding);
   const std::vector<float>& known = encoding.labels;
@@ -246,26 +266,52 @@ Result<LabelEncoding> infer_label_encoding(const Dataset& dataset, std::optional
   if (kind == LabelKind::kRegression) {
     const Result<void> checked = validate_single_labels(dataset, "a number");
     if (!checked) return std::unexpected(checked.error());
-    return LabelEncoding::regression();
+    return find_target_encoding(dataset);
   }
   auto classes = find_classes(dataset);
   if (kind == LabelKind::kClasses || !validate_single_labels(dataset, "")) return classes;
-  const bool is_regression = !classes || (kind == LabelKind::kGuess &&
-                                          look_like_targets(classes->labels, dataset.label.size()));
-  return is_regression ? LabelEncoding::regression() : classes;
+  if (!classes) return find_target_encoding(dataset);
+  const LabelEncoding targets = find_target_encoding(dataset);
+  // Without an offset, floats tell the labels apart, so classes can still become targets.
+  if ((!kind || classes->is_binary()) && targets.offset == 0.0) return classes;
+  std::map<double, std::uint64_t> counts;
+  for (const double label : dataset.label) {
+    ++counts[label];
+    if (counts.size() > 2 && label != std::nearbyint(label)) return targets;
+  }
+  return kind && look_like_targets(counts) ? targets : classes;
 }
 
-bool look_like_targets(std::span<const float> labels, std::uint64_t rows) {
-  constexpr std::size_t kMaxFractionalClasses = 8;
-  constexpr float kMaxFirstClass = 10;
-  const std::size_t count = labels.size();
-  if (!std::ranges::all_of(labels, [](float label) { return label == std::nearbyint(label); })) {
-    return count > kMaxFractionalClasses || (count > 2 && count > rows / 2);
+bool look_like_targets(const std::map<double, std::uint64_t>& counts) {
+  constexpr double kMaxNumbersPerClass = 1.25;  // A few class numbers may be unused.
+  constexpr double kMaxImbalance = 8;
+  constexpr double kMinRoughness = 0.6;
+  constexpr double kMinRowsForRoughness = 8;  // Per label. Fewer rows are rough by chance.
+  if (counts.size() <= 2) return false;
+  std::vector<double> sizes;
+  for (const auto& [label, rows] : counts) {
+    if (label != std::nearbyint(label)) return true;
+    sizes.push_back(static_cast<double>(rows));
   }
-  if (count <= kManyClasses) return false;
-  return has_too_many_classes(count, rows) || labels.front() < -1 ||
-         labels.front() > kMaxFirstClass ||
-         labels.back() - labels.front() > 2 * static_cast<float>(count);
+  if (counts.size() <= kManyClasses) return false;
+  const auto labels = static_cast<double>(counts.size());
+  const double first = counts.begin()->first;
+  if ((first != 0 && first != 1) || counts.rbegin()->first > kMaxNumbersPerClass * labels)
+    return true;
+  // The frequencies of counts and scores change gradually, and have a tail of rare values.
+  const auto [rarest, commonest] = std::ranges::minmax(sizes);
+  const double rows = std::accumulate(sizes.begin(), sizes.end(), 0.0);
+  double steps = 0.0;  // Without the ends, where values such as 0 may pile up.
+  for (std::size_t i = 2; i + 1 < sizes.size(); ++i) steps += std::abs(sizes[i] - sizes[i - 1]);
+  const bool is_rough = steps > kMinRoughness * rows && rows > kMinRowsForRoughness * labels;
+  return !is_rough && (rarest == 1 || commonest > kMaxImbalance * rarest);
+}
+
+double choose_label_offset(double min, double max) {
+  // Up to this ratio, a float resolves 2^-16 of the range.
+  constexpr double kMaxOffsetInRanges = 256;
+  const double middle = (min + max) / 2;
+  return std::abs(middle) > kMaxOffsetInRanges * (max - min) ? middle : 0.0;
 }
 
 Result<RowLabels> encode_labels(const Dataset& dataset, const LabelEncoding& encoding) {
@@ -288,15 +334,16 @@ Result<RowLabels> encode_labels(const Dataset& dataset, const LabelEncoding& enc
 Dataset decode_labels(const RowLabels& rows, const LabelEncoding& encoding) {
   Dataset decoded{.label = {rows.targets().begin(), rows.targets().end()},
                   .weight = {rows.weights().begin(), rows.weights().end()}};
-  if (encoding.is_binary()) {
-    for (float& label : decoded.label) label = encoding.labels[label > 0 ? 1 : 0];
-  }
+  for (double& label : decoded.label)
+    label = encoding.is_binary() ? static_cast<double>(encoding.labels[label > 0 ? 1 : 0])
+                                 : label + encoding.offset;
   if (rows.output_count() == 1) return decoded;
   std::vector<float> labels = encoding.labels;  // indexed by output
   labels.insert(labels.end(), rows.unseen().begin(), rows.unseen().end());
   for (std::size_t row = 0; row < rows.row_count(); ++row) {
     const auto outputs = rows.positives(row);
-    decoded.label.push_back(outputs.empty() ? kNoLabel : labels[outputs.front()]);
+    decoded.label.push_back(outputs.empty() ? kNoLabel
+                                            : static_cast<double>(labels[outputs.front()]));
     for (std::size_t i = 1; i < outputs.size(); ++i) {
       decoded.extra_labels.push_back({.row = row, .label = labels[outputs[i]]});
     }
@@ -307,10 +354,10 @@ Dataset decode_labels(const RowLabels& rows, const LabelEncoding& encoding) {
 RowLabels remap_labels(const RowLabels& rows, const LabelEncoding& from, const LabelEncoding& to) {
   Dataset decoded = decode_labels(rows, from);
   if (to.is_binary()) {
-    for (float& label : decoded.label) label = label == to.positive() ? 1.0F : -1.0F;
+    for (double& label : decoded.label) label = static_cast<float>(label) == to.positive() ? 1 : -1;
   }
   RowLabels labels =
-      to.output_count() == 1 ? RowLabels(std::move(decoded.label)) : encode_outputs(decoded, to);
+      to.output_count() == 1 ? encode_targets(decoded, to.offset) : encode_outputs(decoded, to);
   labels.set_weights(rows.weights());
   return labels;
 }

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <expected>
+#include <map>
 #include <optional>
 #include <set>
 #include <span>
@@ -41,9 +42,14 @@ enum class LabelKind : std::uint8_t {
 struct LabelEncoding {
   std::vector<float> labels{-1.0F, 1.0F};  ///< the distinct label values of the source
   bool is_multilabel = false;
+  /// Subtracted from regression targets before they are rounded to floats; see
+  /// choose_label_offset(). The intercept of an exported model includes it again.
+  double offset = 0.0;
 
   /// Returns the encoding of a regression problem.
-  [[nodiscard]] static LabelEncoding regression() { return {.labels = {}}; }
+  [[nodiscard]] static LabelEncoding regression(double offset = 0.0) {
+    return {.labels = {}, .offset = offset};
+  }
 
   [[nodiscard]] bool is_regression() const { return labels.empty(); }
   /// Returns true if there are exactly two classes and each row has one of them.
@@ -190,10 +196,13 @@ inline constexpr std::uint64_t kManyClasses = 20;
   return labels > kManyClasses && labels > rows / 2;
 }
 
-/// Returns true if the ascending, distinct `labels` of `rows` rows are more likely numbers to
-/// predict than classes: they are many, and are not the nearly consecutive integers that number
-/// classes.
-[[nodiscard]] bool look_like_targets(std::span<const float> labels, std::uint64_t rows);
+/// Returns true if numeric labels are more likely numbers to predict than classes. `counts` has the
+/// number of rows with each label. See docs/algorithm.md, "Defaults".
+[[nodiscard]] bool look_like_targets(const std::map<double, std::uint64_t>& counts);
+
+/// Returns the LabelEncoding::offset for regression targets from `min` to `max`: their middle if a
+/// float would blur their differences, as with Unix times, and otherwise 0.
+[[nodiscard]] double choose_label_offset(double min, double max);
 
 /// Formats a label for display. Integers are printed without a decimal point or exponent. A label
 /// k with 1 <= k <= names.size() is printed as the class name names[k − 1]. If there are names, any

@@ -75,7 +75,7 @@ struct RecipeColumn {
   /// True if the column is ignored only because it had no values when the recipe was fitted.
   bool is_empty = false;
   // The remaining fields apply only to numeric and date columns.
-  double mean = 0.0;        ///< Subtracted from each value.
+  double mean = 0.0;        ///< Subtracted from each value; 0 if most values are 0.
   double deviation = 0.0;   ///< Divides each value. If it is 0, the values give no feature.
   bool is_lenient = false;  ///< If true, unparsable values count as missing instead of as errors.
   std::string unit{};       ///< A suffix that numbers may have; see find_unit().
@@ -141,8 +141,8 @@ struct RecipeOptions {
   CsvOptions csv{};
   std::string label_column{};  ///< CSV only. If empty, the column "label", if it exists.
   bool needs_labels = false;   ///< If true, rows without a label are left out.
-  LabelKind label_kind = LabelKind::kClasses;  ///< Fitting replaces kGuess by its guess.
-  bool has_intercept = false;             ///< If true, targets may be shifted; see label_offset.
+  LabelKind label_kind = LabelKind::kClasses;  ///< Class names turn kGuess into kClasses.
+  bool has_intercept = true;                   ///< If false, numbers are not centred.
   std::vector<std::string> classes{};     ///< All class names, sorted; if empty, they are inferred.
   std::vector<DeclaredColumn> columns{};  ///< Overrides inferred kinds.
   std::vector<std::string> crosses{};     ///< Pairs of columns, as `A:B`.
@@ -158,6 +158,9 @@ struct RecipeOptions {
 ///   categorical  an indicator for the value
 ///   text         the weights of its terms (see Tokenizer), scaled to unit norm
 ///   a cross      the products of the features of two numeric, date or categorical columns
+///
+/// The mean and the deviation only bring numbers into the range and the precision of a float. Their
+/// scale in the objective comes from fit_standardization(), as for every other format.
 ///
 /// A term's tf-idf weight is tf·(ln((1 + N)/(1 + df)) + 1), where df of the N sampled texts have
 /// the term. Lines of text get the features of scikit-learn's HashingVectorizer(alternate_sign=
@@ -176,12 +179,9 @@ struct Recipe {
   bool has_header = true;            ///< If false, the columns are named 1, 2, ….
   std::optional<Quoting> quoting{};  ///< Set if the user stated it. It replaces the detection.
 
-  std::string label_column{};      ///< CSV only; empty if there was none.
-  std::size_t label_position = 0;  ///< How many of `columns` came before the label column.
-  std::string label_unit{};        ///< A suffix that regression targets may have.
-  /// Subtracted from regression targets that a float could not tell apart, such as Unix times. The
-  /// intercept of an exported model includes it again.
-  double label_offset = 0.0;
+  std::string label_column{};           ///< CSV only; empty if there was none.
+  std::size_t label_position = 0;       ///< How many of `columns` came before the label column.
+  std::string label_unit{};             ///< A suffix that regression targets may have.
   std::vector<std::string> classes{};   ///< The names of the labels 1, 2, …; empty if numeric.
   std::vector<RecipeColumn> columns{};  ///< CSV only; excludes the label column.
   std::vector<std::pair<std::size_t, std::size_t>> crosses{};  ///< Pairs of indices of `columns`.
@@ -233,7 +233,5 @@ struct FeatureLayout {
 /// Returns the class names (for labels 1, 2, …) from a serialized recipe, without parsing the rest.
 /// Returns an empty list if `recipe_text` is empty or the labels are numeric.
 [[nodiscard]] std::vector<std::string> parse_class_names(std::string_view recipe_text);
-/// Returns Recipe::label_offset from a serialized recipe, or 0 if `recipe_text` is empty.
-[[nodiscard]] double parse_label_offset(std::string_view recipe_text);
 
 }  // namespace hogwild::sgd

@@ -77,7 +77,6 @@ class RecipeReader {
     if (key == "column") return take_column(recipe_.columns.emplace_back());
     if (key == "cross") return take_cross();
     if (key == "label-position") return take(recipe_.label_position);
-    if (key == "label-offset") return take(recipe_.label_offset);
     if (key == "quoting") return choose(kQuotingNames, recipe_.quoting.emplace());
     if (key == "header") {
       recipe_.has_header = false;
@@ -220,7 +219,6 @@ std::string format_recipe(const Recipe& recipe) {
   if (recipe.quoting) text += "\nquoting " + enum_name(kQuotingNames, *recipe.quoting);
   if (!recipe.has_header) text += "\nheader false";
   if (recipe.label_position != 0) text += fmt::format("\nlabel-position {}", recipe.label_position);
-  if (recipe.label_offset != 0.0) text += "\nlabel-offset " + format_number(recipe.label_offset);
   if (!recipe.label_unit.empty()) text += "\nlabel-unit " + escape_name(recipe.label_unit);
   for (const RecipeColumn& column : recipe.columns) {
     text += "\ncolumn " + enum_name(kColumnKindNames, column.kind) + ' ';
@@ -264,14 +262,6 @@ std::string format_recipe(const Recipe& recipe) {
 
 std::string_view strip_observations(std::string_view recipe_text) {
   return recipe_text.substr(0, recipe_text.rfind(kObservations));
-}
-
-double parse_label_offset(std::string_view recipe_text) {
-  while (!recipe_text.empty() && !recipe_text.starts_with("texts ")) {
-    std::string_view line = take_until(recipe_text, '\n');
-    if (take_until(line, ' ') == "label-offset") return parse_number<double>(line).value_or(0.0);
-  }
-  return 0.0;
 }
 
 std::optional<InputFormat> parse_input_format(std::string_view recipe_text) {

@@ -8,7 +8,6 @@
 #include <cmath>
 #include <deque>
 #include <map>
-#include <set>
 #include <utility>
 
 #include "sgd/base/decimal.hpp"
@@ -27,8 +26,6 @@ constexpr std::size_t kMinInferenceRows = 256;
 constexpr std::size_t kMaxInferenceValues = 400'000;
 /// A sample may misjudge the scale of a column by this factor. The learner corrects the rest.
 constexpr double kMaxScaleError = 16.0;
-/// The largest rounding error of regression targets that is accepted, relative to their deviation.
-constexpr double kMaxTargetRounding = 1e-4;
 
 /// Returns true if the label `text` is a plain number. "5 %" and "$5" are class names instead. So
 /// is "02134", which would lose its leading zero as a number.
@@ -36,12 +33,6 @@ bool is_plain_number(std::string_view text, char decimal_separator) {
   if (text.find_first_not_of("+-0123456789.,eE") != std::string_view::npos) return false;
   if (text.size() > 1 && text[0] == '0' && text[1] >= '0' && text[1] <= '9') return false;
   return std::abs(parse_formatted_number(text, decimal_separator).value_or(1e39)) < 1e38;
-}
-
-/// Returns true if storing `targets` − `offset` as floats would blur them.
-bool is_rounding_visible(const NumberStats& targets, double offset) {
-  const double largest = std::max(targets.range.max - offset, offset - targets.range.min);
-  return targets.deviation() > 0.0 && largest * 0x1p-24 > kMaxTargetRounding * targets.deviation();
 }
 
 /// Returns true if the target with the largest magnitude causes over a quarter of the variance, and
@@ -396,11 +387,17 @@ bool RecipeFitter::reinfer_columns(const TableStats& stats) {
 // Returns true if it has set them.
 Result<bool> RecipeFitter::update_scales(const TableStats& stats, bool is_first) {
   bool is_off = is_first;
+  // Centring would fill a sparse column, and without an intercept it would change the model.
+  const auto choose_centre = [this](const RecipeColumn& column, const NumberStats& numbers) {
+    const bool keeps_zero = !options_.has_intercept || 2 * numbers.zeros > numbers.count;
+    return column.kind == ColumnKind::kNumeric && keeps_zero ? 0.0 : numbers.mean;
+  };
   for (std::size_t i = 0; i < stats.numbers.size(); ++i) {
     const RecipeColumn& column = recipe_.columns[i];
     const NumberStats& numbers = stats.numbers[i];
     if (!column.is_number() || numbers.count == 0) continue;
-    const double error = std::hypot(numbers.deviation(), numbers.mean - column.mean);
+    const double error =
+        std::hypot(numbers.deviation(), choose_centre(column, numbers) - column.mean);
     if (!std::isfinite(error)) {
       return error_at(
           name_, {},
@@ -414,41 +411,33 @@ Result<bool> RecipeFitter::update_scales(const TableStats& stats, bool is_first)
   for (std::size_t i = 0; is_off && i < stats.numbers.size(); ++i) {
     RecipeColumn& column = recipe_.columns[i];
     if (!column.is_number()) continue;
-    column.mean = stats.numbers[i].mean;
+    column.mean = choose_centre(column, stats.numbers[i]);
     column.deviation = stats.numbers[i].deviation();
+    // A constant that is not subtracted stays a feature.
+    if (column.deviation == 0.0) column.deviation = std::abs(stats.numbers[i].mean - column.mean);
     column.calendar_parts = find_varying_parts(stats.numbers[i].calendar);
   }
   return is_off;
 }
 
-// Tables rarely number their classes, so they need less evidence for regression than other formats.
+// This only decides whether labels such as "$5" are parsed as numbers. The task follows from the
+// converted labels of all rows, as in every format.
 bool RecipeFitter::has_numbers_to_predict(const TableStats& stats) const {
-  constexpr std::size_t kMaxNumberedClasses = 100;
-  std::set<double> numbers;
+  std::map<double, std::uint64_t> numbers;
   std::uint64_t other_rows = 0;
-  std::uint64_t rarest = stats.rows;
   for (const auto& [label, occurrences] : stats.labels) {
     const bool is_code = label.size() > 1 && label[0] == '0' && is_digit(label[1]);
     const auto number =
         parse_formatted_number(strip_unit(label, label_unit_), recipe_.decimal_separator);
     if (is_code) return false;
     if (number) {
-      numbers.insert(*number);
-      rarest = std::min(rarest, occurrences.count);
+      numbers[*number] += occurrences.count;
     } else if (!is_missing(label)) {
       other_rows += occurrences.count;
     }
   }
   // A few typos do not make prices classes. Converting the rows then reports the first of them.
-  if (100 * other_rows > stats.rows) return false;
-  std::vector<float> labels;
-  for (const double number : numbers) {
-    labels.push_back(static_cast<float>(std::clamp(number, -1e38, 1e38)));
-  }
-  // Counts have a tail of rare values.
-  return look_like_targets(labels, stats.rows) ||
-         (recipe_.format == InputFormat::kCsv && labels.size() > kManyClasses &&
-          (labels.size() > kMaxNumberedClasses || rarest == 1));
+  return 100 * other_rows <= stats.rows && look_like_targets(numbers);
 }
 
 // Labels are class names, unless all of them are numbers or missing values. Among numbers, a
@@ -461,13 +450,7 @@ Result<bool> RecipeFitter::update_labels(const TableStats& stats, bool is_comple
     recipe_.classes.clear();
     return true;
   }
-  if (is_regression()) {
-    if (!options_.has_intercept || recipe_.label_offset != 0.0 ||
-        !is_rounding_visible(stats.targets, 0.0))
-      return false;
-    recipe_.label_offset = stats.targets.mean;
-    return true;
-  }
+  if (is_regression()) return false;
   const std::vector<std::string>& allowed = options_.classes;
   std::vector<std::string> names;
   std::size_t numbers = 0;
@@ -621,13 +604,6 @@ void RecipeFitter::add_label_notes(std::vector<std::string>& notes) const {
     notes.push_back(fmt::format(
         R"(column "{}" has an extreme value in {}, which can distort the model; if it is a total or a mistake, delete that row)",
         recipe_.label_column, stats_.extreme_target.format_place()));
-  }
-  if (classes.empty() && stats_.rounded_targets.count > 0 &&
-      is_rounding_visible(stats_.targets, recipe_.label_offset)) {
-    notes.push_back(
-        fmt::format("labels such as {} are rounded to 7 digits, which blurs them; training on the "
-                    "table itself, with an intercept, keeps all digits",
-                    quote_value(stats_.rounded_targets.value)));
   }
 }
 

@@ -38,10 +38,6 @@ class RecipeFitter {
   [[nodiscard]] Recipe make_provisional_recipe() const;
 
   [[nodiscard]] const Recipe& recipe() const { return recipe_; }
-  /// Returns how the labels are read, as given or as guessed so far. Never LabelKind::kGuess.
-  [[nodiscard]] LabelKind label_kind() const {
-    return is_regression() ? LabelKind::kRegression : LabelKind::kClasses;
-  }
   /// Returns the options with which to convert rows for confirm().
   [[nodiscard]] ConversionOptions conversion_options() const;
   /// Returns lines for the user that list the columns by kind.

@@ -131,7 +131,7 @@ using CalendarFactors = boost::container::static_vector<CrossFactor, kCalendarPa
 
 /// The meaning of one distinct label text, so that it is looked up or parsed only once per chunk.
 struct KnownLabel {
-  float label = kNoLabel;
+  double label = kNoLabel;
   std::optional<double> number{};
   Occurrences* occurrences = nullptr;  ///< Where to count it, or null.
 };
@@ -212,8 +212,11 @@ class RowConverter::ChunkConversion {
       const bool is_ignored = column.kind == ColumnKind::kIgnored;
       if (field != kNoField) {
         if (is_ignored && !column.is_empty) continue;
-        columns_.push_back({&column, i, field, murmur3(column.name)});
-        has_weight_ |= column.kind == ColumnKind::kWeight;
+        // Weights come first, because the numbers in a row of weight 0 do not count.
+        const bool is_weight = column.kind == ColumnKind::kWeight;
+        columns_.insert(is_weight ? columns_.begin() : columns_.end(),
+                        {&column, i, field, murmur3(column.name)});
+        has_weight_ |= is_weight;
       } else if (!is_ignored && (column.kind != ColumnKind::kWeight || is_fitting())) {
         return missing_column_error(column.name);
       }
@@ -286,13 +289,13 @@ class RowConverter::ChunkConversion {
     count(out_.stats.labels[std::string(text)], label_field_);
   }
 
-  float convert_label(std::string_view text) {
+  double convert_label(std::string_view text) {
     constexpr std::size_t kMaxCachedLabels = 4096;
     const auto cached = labels_.find(text);
     const KnownLabel known = cached != labels_.end() ? cached->second : look_up_label(text);
     if (cached == labels_.end() && labels_.size() < kMaxCachedLabels) labels_.emplace(text, known);
     if (known.occurrences != nullptr) count(*known.occurrences, label_field_);
-    if (known.number) observe_target(*known.number, known.label);
+    if (known.number) observe_target(*known.number);
     return known.label;
   }
 
@@ -312,7 +315,7 @@ class RowConverter::ChunkConversion {
     }
     if (!classes.empty()) {
       known.label =
-          static_cast<float>((found ? found.begin() : classes.end()) - classes.begin() + 1);
+          static_cast<double>((found ? found.begin() : classes.end()) - classes.begin() + 1);
       return known;
     }
     known.number =
@@ -320,7 +323,7 @@ class RowConverter::ChunkConversion {
     if (known.number && std::abs(*known.number) > std::numeric_limits<float>::max())
       known.number.reset();
     if (known.number) {
-      known.label = static_cast<float>(*known.number - recipe_.label_offset);
+      known.label = *known.number;
     } else if (known.occurrences == nullptr) {
       fail(label_field_,
            fmt::format(
@@ -330,15 +333,13 @@ class RowConverter::ChunkConversion {
     return known;
   }
 
-  void observe_target(double number, float label) {
+  void observe_target(double number) {
     TableStats& stats = out_.stats;
     if (std::abs(number) > largest_target_) {
       largest_target_ = std::abs(number);
       count(stats.extreme_target = {}, label_field_);
     }
     stats.targets.add(number);
-    if (static_cast<double>(label) != number - recipe_.label_offset)
-      count(stats.rounded_targets, label_field_);
   }
 
   // ── Features ──
@@ -422,7 +423,8 @@ class RowConverter::ChunkConversion {
       if (column.is_lenient || is_fitting()) return record_invalid(bound, value);
       return fail(bound.field, format_invalid_value(value, column));
     }
-    if (is_training()) out_.stats.numbers[bound.index].add(*number);
+    if (is_training() && !(has_weight_ && out_.rows.weight.back() == 0.0F))
+      out_.stats.numbers[bound.index].add(*number);
     if (column.kind == ColumnKind::kDate) {
       number = add_calendar(bound, *number);
     } else if (options_.use == TableUse::kPredict && column.range && column.deviation > 0.0 &&

@@ -79,8 +79,9 @@ Result<TablePass> fit_and_convert(TableInput& input, RecipeContext& context,
   } else if (auto fitted = fitter.fit(*sample, options.threads); !fitted) {
     return std::unexpected(fitted.error());
   }
+  const LabelKind given_kind = context.options.label_kind;
   for (int passes = 1; passes <= kMaxPasses; ++passes) {
-    context.options.label_kind = fitter.label_kind();
+    context.options.label_kind = fitter.recipe().classes.empty() ? given_kind : LabelKind::kClasses;
     auto pass = convert_table(input, fitter.recipe(), csv, fitter.conversion_options(), options,
                               make_sink());
     if (!pass) return pass;

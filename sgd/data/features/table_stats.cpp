@@ -46,6 +46,7 @@ void NumberStats::merge(const NumberStats& other) {
   squares += other.squares + static_cast<double>(count) * share * step * step;
   mean += step * share;
   count += other.count;
+  zeros += other.zeros;
   range = {std::min(range.min, other.range.min), std::max(range.max, other.range.max)};
   calendar |= other.calendar;
 }
@@ -75,7 +76,6 @@ void TableStats::merge(TableStats later) {
     extreme_target = later.extreme_target;
   }
   targets.merge(later.targets);
-  rounded_targets.merge(later.rounded_targets);
 }
 
 std::vector<std::string> describe_invalid_values(const Recipe& recipe, const TableStats& stats) {

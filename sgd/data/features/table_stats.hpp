@@ -39,6 +39,7 @@ struct Occurrences {
 /// The count, mean, spread and range of the parsed values of one numeric or date column.
 struct NumberStats {
   std::uint64_t count = 0;
+  std::uint64_t zeros = 0;
   double mean = 0.0;
   double squares = 0.0;  ///< The sum of squared deviations from the mean (Welford, 1962).
   NumberRange range{std::numeric_limits<double>::infinity(),
@@ -46,6 +47,7 @@ struct NumberStats {
   std::uint64_t calendar = 0;  ///< See RecipeColumn::calendar.
 
   void add(double value) {
+    zeros += value == 0.0 ? 1U : 0U;
     const double step = value - mean;
     mean += step / static_cast<double>(++count);
     squares += step * (value - mean);
@@ -80,9 +82,8 @@ struct TableStats {
   /// While fitting classes, the distinct labels; otherwise the labels that the recipe lacks. It is
   /// cut off at a size that is too large for classes.
   std::map<std::string, Occurrences> labels{};
-  NumberStats targets{};          ///< The labels that are numbers, before any rounding.
-  Occurrences extreme_target{};   ///< The one with the largest magnitude.
-  Occurrences rounded_targets{};  ///< Those that have more digits than a float can hold.
+  NumberStats targets{};         ///< The labels that are numbers.
+  Occurrences extreme_target{};  ///< The one with the largest magnitude.
 
   /// Adds the statistics of a later part of the input. The order fixes the rounding, so merge in
   /// input order to get the same result with any number of threads.

@@ -72,7 +72,9 @@ bool has_valid_counts(const CacheHeader& header) {
          header.dense_columns <= header.index_count &&
          (header.dense_columns == 0 || header.nonzeros <= header.rows * header.dense_columns) &&
          header.array_columns <= 0x7fffffffU && header.has_weights <= 1 && is_scale &&
-         std::isfinite(header.median_norm) && std::isfinite(header.max_norm);
+         std::isfinite(header.median_norm) && std::isfinite(header.max_norm) &&
+         std::isfinite(static_cast<float>(header.label_offset)) &&
+         (header.labels == 0 || header.label_offset == 0.0);
 }
 
 Result<CacheHeader> read_header(const std::string& path, std::string_view file) {
@@ -157,7 +159,8 @@ struct MappedCache {
 
   /// Returns the stored TrainingSet. REQUIRES: has_valid_features() and has_valid_labels().
   [[nodiscard]] TrainingSet training_set(std::shared_ptr<const RowVerifier> verifier) const {
-    const LabelEncoding encoding{copy<float>(kLabels), header.is_multilabel != 0};
+    const LabelEncoding encoding{copy<float>(kLabels), header.is_multilabel != 0,
+                                 header.label_offset};
     RowLabels labels =
         encoding.output_count() == 1
             ? RowLabels(copy<float>(kTargets))
@@ -298,6 +301,7 @@ CacheHeader make_header(const TrainingSet& set, std::uint32_t feature_count,
           .names_bytes = names.size(),
           .median_norm = set.scale.median_norm,
           .max_norm = set.scale.max_norm,
+          .label_offset = set.labels.offset,
           .scale = set.scale.factor,
           .index_count = set.feature_index.size(),
           .feature_count = feature_count,

@@ -52,7 +52,7 @@ inline constexpr std::size_t kCacheSections = static_cast<std::size_t>(CacheSect
 /// A marker that reveals a cache written on a machine with a different byte order.
 inline constexpr std::uint32_t kCacheByteOrder = 0x01020304U;
 /// The version of the cache format. A file with any other version is rejected.
-inline constexpr std::uint32_t kCacheVersion = 9;
+inline constexpr std::uint32_t kCacheVersion = 10;
 /// The header at the start of a cache file. Its counts determine the CacheLayout.
 struct CacheHeader {
   std::array<char, 8> magic{'\x89', 'H', 'W', 'D', '\r', '\n', '\x1a', '\n'};
@@ -68,6 +68,7 @@ struct CacheHeader {
   std::uint64_t names_bytes{};    ///< the size of the kNames section
   double median_norm{};           ///< the median row norm before scaling, or 0
   double max_norm{};              ///< the largest row norm before scaling
+  double label_offset{};          ///< LabelEncoding::offset
   float scale{};                  ///< the power of two by which all values were multiplied
   std::uint32_t index_count{};    ///< the number of feature indices
   std::uint32_t feature_count{};  ///< the largest 1-based feature id
@@ -79,7 +80,7 @@ struct CacheHeader {
   std::uint64_t header_hash{};  ///< checksum of all preceding fields
 };
 static_assert(std::is_trivially_copyable_v<CacheHeader>);
-static_assert(sizeof(CacheHeader) == 128 + 8 * kCacheSections + 8);
+static_assert(sizeof(CacheHeader) == 136 + 8 * kCacheSections + 8);
 
 /// Returns true if the CacheSection with this number is checksummed per block of rows. Its entry in
 /// CacheHeader::section_hash is then 0.

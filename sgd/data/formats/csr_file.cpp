@@ -29,7 +29,8 @@ struct CsrHeader {
   std::array<char, 8> magic;
   std::uint64_t rows;
   std::uint64_t nonzeros;
-  std::uint64_t has_weights;
+  std::uint32_t has_weights;
+  std::uint32_t has_double_labels;
 };
 
 /// The arrays of a mapped file.
@@ -37,8 +38,13 @@ struct CsrArrays {
   std::span<const std::uint64_t> starts;
   std::span<const std::uint32_t> features;
   std::span<const float> values;
-  std::span<const float> labels;
+  std::span<const float> float_labels;  ///< empty if there are double_labels
+  std::span<const double> double_labels;
   std::span<const float> weights;  ///< may be empty
+
+  [[nodiscard]] double label(std::size_t row) const {
+    return float_labels.empty() ? double_labels[row] : static_cast<double>(float_labels[row]);
+  }
 
   /// Checks the features, values and label of `row`. REQUIRES: the row offsets are valid.
   [[nodiscard]] std::expected<void, std::string> validate_row(std::size_t row) const {
@@ -58,9 +64,9 @@ struct CsrArrays {
       }
       min_feature = std::uint64_t{feature} + 1;
     }
-    if (!std::isinf(labels[row])) return {};
+    if (!std::isinf(static_cast<float>(label(row)))) return {};
     return std::unexpected(
-        fmt::format("label {}; expected a finite number, or NaN for none", labels[row]));
+        fmt::format("label {}; expected a finite number, or NaN for none", label(row)));
   }
 
   /// Returns rows [first, last) as a batch that views the mapping and keeps `file` alive.
@@ -73,13 +79,13 @@ struct CsrArrays {
                            [begin](std::uint64_t start) { return start - begin; });
     Dataset batch;
     for (std::size_t row = first; row < last; ++row) {
+      batch.label.push_back(label(row));
       if (starts[row] == starts[row + 1]) continue;
       batch.feature_count = std::max(batch.feature_count, features[starts[row + 1] - 1] + 1);
     }
     batch.rows = RowMatrix(std::move(batch_starts),
                            Array<std::uint32_t>::view(features.subspan(begin, size), file),
                            Array<float>::view(values.subspan(begin, size), file));
-    batch.label.assign(labels.data() + first, labels.data() + last);
     if (!weights.empty()) batch.weight.assign(weights.data() + first, weights.data() + last);
     return batch;
   }
@@ -105,8 +111,9 @@ Result<CsrArrays> locate_arrays(const std::string& path, std::string_view file) 
   // If is_possible holds, both counts are below the file size, so the products cannot overflow.
   const std::uint64_t rest = file.size() - sizeof header;
   const bool is_possible = header.rows < rest && header.nonzeros < rest;
+  const std::uint64_t doubles = header.has_double_labels != 0 ? header.rows : 0;
   const std::uint64_t four_byte_items =
-      2 * header.nonzeros + (1 + header.has_weights) * header.rows;
+      2 * header.nonzeros + (1 + header.has_weights) * header.rows + doubles;
   if (!is_possible || rest != 8 * (header.rows + 1) + 4 * four_byte_items) {
     return file_error(path,
                       fmt::format("has {} bytes, which does not match {} rows with {} nonzeros",
@@ -127,7 +134,8 @@ Result<CsrArrays> locate_arrays(const std::string& path, std::string_view file) 
   next(arrays.starts, header.rows + 1);
   next(arrays.features, header.nonzeros);
   next(arrays.values, header.nonzeros);
-  next(arrays.labels, header.rows);
+  next(arrays.double_labels, doubles);
+  next(arrays.float_labels, header.rows - doubles);
   next(arrays.weights, header.has_weights != 0 ? header.rows : 0);
   if (arrays.starts.front() != 0 || arrays.starts.back() != header.nonzeros ||
       !std::ranges::is_sorted(arrays.starts)) {
@@ -159,7 +167,7 @@ Result<void> feed_csr_file(const std::string& path, unsigned threads, LoadProgre
     progress->bytes += 8 * (arrays->starts[last] - arrays->starts[first]);
     return {};
   };
-  return parallel_for_ranges_ordered(arrays->labels.size(), kRowStep, threads, feed);
+  return parallel_for_ranges_ordered(arrays->starts.size() - 1, kRowStep, threads, feed);
 }
 
 }  // namespace hogwild::sgd

@@ -31,15 +31,16 @@ struct Half {
                                                  : std::numeric_limits<float>::quiet_NaN();
     return bits == magnitude ? value : -value;
   }
+  explicit operator double() const { return static_cast<double>(static_cast<float>(*this)); }
 };
 
-template <class Element, bool kIsBigEndian>
-void convert_elements(const char* elements, std::size_t stride, std::size_t count, float* out) {
+template <class Element, bool kIsBigEndian, class Number>
+void convert_elements(const char* elements, std::size_t stride, std::size_t count, Number* out) {
   for (std::size_t i = 0; i < count; ++i) {
     std::array<char, sizeof(Element)> bytes;
     std::memcpy(bytes.data(), elements + i * stride, sizeof(Element));
     if constexpr (kIsBigEndian) std::ranges::reverse(bytes);
-    out[i] = static_cast<float>(std::bit_cast<Element>(bytes));
+    out[i] = static_cast<Number>(std::bit_cast<Element>(bytes));
   }
 }
 
@@ -47,13 +48,16 @@ void convert_elements(const char* elements, std::size_t stride, std::size_t coun
 struct ElementType {
   std::string_view code;
   std::size_t bytes;
-  NpyArray::Converter from_little_endian;
-  NpyArray::Converter from_big_endian;
+  NpyArray::Converters from_little_endian;
+  NpyArray::Converters from_big_endian;
 };
 
 template <class Element>
 constexpr ElementType make_element_type(std::string_view code) {
-  return {code, sizeof(Element), convert_elements<Element, false>, convert_elements<Element, true>};
+  return {code,
+          sizeof(Element),
+          {convert_elements<Element, false, float>, convert_elements<Element, false, double>},
+          {convert_elements<Element, true, float>, convert_elements<Element, true, double>}};
 }
 
 constexpr std::array kElementTypes{
@@ -146,7 +150,7 @@ Result<void> NpyArray::parse_dictionary(std::string_view text) {
                       "numpy.unique(y, return_inverse=True)[1]");
   }
   const bool is_big_endian = type[1] == '>';
-  convert_ = is_big_endian ? found->from_big_endian : found->from_little_endian;
+  converters_ = is_big_endian ? found->from_big_endian : found->from_little_endian;
   element_bytes_ = found->bytes;
   is_native_float_ = found->code == "f4" && !is_big_endian;
   return {};
@@ -175,27 +179,33 @@ Result<void> NpyArray::locate_elements() {
   return {};
 }
 
-Result<Array<float>> NpyArray::read_rows(std::uint64_t rows) {
+template <class Number>
+Result<Array<Number>> NpyArray::read_rows(std::uint64_t rows) {
+  const auto convert = std::get<Converter<Number>>(converters_);
+  const bool is_native = std::is_same_v<Number, float> && is_native_float_;
   const std::uint64_t columns = column_count();
   const std::uint64_t first = std::exchange(next_row_, next_row_ + rows);
-  Array<float> values(rows * columns);
+  Array<Number> values(rows * columns);
   if (mapped_) {
     const char* const elements = mapped_->data() + input_.offset();
     for (std::uint64_t row = 0; row < rows; ++row) {
-      convert_(elements + (first + row) * element_bytes_, shape_[0] * element_bytes_, columns,
-               values.data() + row * columns);
+      convert(elements + (first + row) * element_bytes_, shape_[0] * element_bytes_, columns,
+              values.data() + row * columns);
     }
     return values;
   }
   const std::size_t bytes = values.size() * element_bytes_;
-  if (!is_native_float_) buffer_.resize(bytes);
-  char* const target = is_native_float_ ? reinterpret_cast<char*>(values.data()) : buffer_.data();
+  if (!is_native) buffer_.resize(bytes);
+  char* const target = is_native ? reinterpret_cast<char*>(values.data()) : buffer_.data();
   if (const auto done = read_exactly({target, bytes}); !done) return std::unexpected(done.error());
-  if (!is_native_float_) convert_(target, element_bytes_, values.size(), values.data());
+  if (!is_native) convert(target, element_bytes_, values.size(), values.data());
   if (next_row_ == shape_[0] && !input_.peek(1).empty()) {
     return file_error(name(), "goes on after the array; expected only one array");
   }
   return values;
 }
+
+template Result<Array<float>> NpyArray::read_rows(std::uint64_t);
+template Result<Array<double>> NpyArray::read_rows(std::uint64_t);
 
 }  // namespace hogwild::sgd

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "sgd/base/array.hpp"
@@ -12,14 +13,16 @@
 
 namespace hogwild::sgd {
 
-/// Reads the elements of one NumPy file (`.npy`) as floats, in row-major order.
+/// Reads the elements of one NumPy file (`.npy`) as floats or doubles, in row-major order.
 ///
 /// Thread safety: not thread-safe.
 class NpyArray {
  public:
-  /// Converts `count` elements, which lie `stride` bytes apart, to consecutive floats.
+  /// Converts `count` elements, which lie `stride` bytes apart, to consecutive numbers.
+  template <class Number>
   using Converter = void (*)(const char* elements, std::size_t stride, std::size_t count,
-                             float* out);
+                             Number* out);
+  using Converters = std::pair<Converter<float>, Converter<double>>;
 
   /// Opens `path`, which may be a pipe or "-". `progress` may be null.
   NpyArray(std::string path, LoadProgress* progress) : input_(std::move(path), progress) {}
@@ -33,10 +36,11 @@ class NpyArray {
   /// Returns the shape as NumPy prints it, such as "(3,)".
   [[nodiscard]] std::string format_shape() const;
 
-  /// Returns the next `rows` rows. A value beyond the range of floats becomes infinite. Fails if
+  /// Returns the next `rows` rows. A value beyond the range of Number becomes infinite. Fails if
   /// the input ends early, or goes on after the last row.
   /// REQUIRES: the array has one or two dimensions, and at least `rows` rows are left.
-  [[nodiscard]] Result<Array<float>> read_rows(std::uint64_t rows);
+  template <class Number = float>
+  [[nodiscard]] Result<Array<Number>> read_rows(std::uint64_t rows);
 
  private:
   [[nodiscard]] Result<void> parse_dictionary(std::string_view text);
@@ -47,7 +51,7 @@ class NpyArray {
   InputFile input_;
   // Set by read_header().
   std::vector<std::uint64_t> shape_;
-  Converter convert_ = nullptr;
+  Converters converters_{};
   std::size_t element_bytes_ = 0;
   bool is_native_float_ = false;  ///< true if the elements need no conversion
   bool is_fortran_order_ = false;

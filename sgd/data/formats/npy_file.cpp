@@ -24,8 +24,9 @@ constexpr std::uint64_t kMaxArrayColumns = 1U << 24U;
 
 /// Reads the file `path`, which must have one number for each row of `matrix`. Returns no numbers
 /// if `path` is empty.
-Result<std::vector<float>> read_column(const std::string& path, const NpyArray& matrix) {
-  std::vector<float> column;
+template <class Number>
+Result<std::vector<Number>> read_column(const std::string& path, const NpyArray& matrix) {
+  std::vector<Number> column;
   if (path.empty()) return column;
   NpyArray array(path, nullptr);
   if (const auto done = array.read_header(); !done) return std::unexpected(done.error());
@@ -38,11 +39,12 @@ Result<std::vector<float>> read_column(const std::string& path, const NpyArray& 
   }
   // The header of a pipe may promise more than arrives, so the memory is not allocated at once.
   while (column.size() < rows) {
-    const auto part = array.read_rows(std::min(kValuesPerBatch, rows - column.size()));
+    const auto part = array.read_rows<Number>(std::min(kValuesPerBatch, rows - column.size()));
     if (!part) return std::unexpected(part.error());
     column.insert(column.end(), part->data(), part->data() + part->size());
   }
-  const auto infinite = std::ranges::find_if(column, [](float each) { return std::isinf(each); });
+  const auto infinite = std::ranges::find_if(
+      column, [](Number each) { return std::isinf(static_cast<float>(each)); });
   if (infinite == column.end()) return column;
   return file_error(path, fmt::format("the value at [{}] is infinite or too large for float32",
                                       infinite - column.begin()));
@@ -59,9 +61,9 @@ class NpyFeeder {
     NpyArray matrix(files.values, progress_);
     if (const auto done = matrix.read_header(); !done) return done;
     if (const auto valid = adopt_shape(matrix); !valid) return valid;
-    const auto labels = read_column(files.labels, matrix);
+    const auto labels = read_column<double>(files.labels, matrix);
     if (!labels) return std::unexpected(labels.error());
-    const auto weights = read_column(files.weights, matrix);
+    const auto weights = read_column<float>(files.weights, matrix);
     if (!weights) return std::unexpected(weights.error());
     return feed_rows(matrix, *labels, *weights);
   }
@@ -90,7 +92,7 @@ class NpyFeeder {
     return wrong_shape(fmt::format("{} columns, as in the first file", features_.size()));
   }
 
-  Result<void> feed_rows(NpyArray& matrix, std::span<const float> labels,
+  Result<void> feed_rows(NpyArray& matrix, std::span<const double> labels,
                          std::span<const float> weights) {
     const std::uint64_t rows = matrix.shape()[0];
     const std::uint64_t rows_before = std::exchange(row_count_, row_count_ + rows);

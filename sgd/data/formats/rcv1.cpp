@@ -125,10 +125,10 @@ Result<Dataset> assign_topics(Dataset rows, const Topics& topics, const std::str
               document, kQrels));
     }
     if (!wanted.empty()) {
-      rows.label[row] = std::ranges::any_of(judgements, is_wanted) ? 1.0F : -1.0F;
+      rows.label[row] = std::ranges::any_of(judgements, is_wanted) ? 1 : -1;
       continue;
     }
-    rows.label[row] = static_cast<float>(judgements.front().topic);
+    rows.label[row] = judgements.front().topic;
     for (const auto& extra : judgements.next()) {
       rows.extra_labels.push_back({.row = row, .label = static_cast<float>(extra.topic)});
     }

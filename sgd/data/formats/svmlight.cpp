@@ -11,6 +11,7 @@
 
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/parallel.hpp"
+#include "sgd/data/dataset/labels.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -100,7 +101,7 @@ class SvmlightParser {
   /// Parses `1` or `3,17`. Consumes nothing if the line starts with an entry.
   const char* read_labels(const char* at) {
     const std::size_t row = rows_.label.size();
-    float& first = rows_.label.emplace_back(kNoLabel);
+    double& first = rows_.label.emplace_back(kNoLabel);
     if (*std::find_if_not(at, end_, is_digit) == ':' ||
         std::string_view(at, end_).starts_with(kQid))
       return at;
@@ -116,8 +117,10 @@ class SvmlightParser {
       }
       const ExtraLabel next{row, label.value};
       if (std::isnan(first)) {
-        first = label.value;
-      } else if (first == label.value ||
+        // A float may blur a regression target, but it holds a label such as -1 exactly.
+        first = static_cast<double>(label.value);
+        if (label.end - at > 2) std::from_chars(*at == '+' ? at + 1 : at, label.end, first);
+      } else if (static_cast<float>(first) == label.value ||
                  std::ranges::count(std::span(extra).subspan(begin), next) > 0) {
         return fail(at, "label " + describe_token(at) + " appears twice; expected it once per row");
       } else {
@@ -266,10 +269,19 @@ class SvmlightParser {
   std::vector<float> unsorted_;
 };
 
+/// Appends `label` with all of its digits, but 0.1 for the float that is nearest to 0.1.
+void append_label(double label, std::string& out) {
+  constexpr auto kFormat = std::chars_format::general;
+  const auto rounded = static_cast<float>(label);
+  if (static_cast<double>(rounded) == label && std::abs(rounded) <= kMaxClassLabel)
+    return append_number(rounded, out, kFormat);
+  append_number(label, out, kFormat);
+}
+
 void append_line(const Dataset& dataset, std::size_t row, std::string& out) {
   constexpr auto kFormat = std::chars_format::general;
   const bool has_label = !std::isnan(dataset.label[row]);
-  if (has_label) append_number(dataset.label[row], out, kFormat);
+  if (has_label) append_label(dataset.label[row], out);
   for (const ExtraLabel& extra : dataset.find_extra_labels(row)) {
     append_number(extra.label, out += ',', kFormat);
   }
@@ -300,11 +312,11 @@ DataError no_rows_error(const std::string& name) {
 }
 
 WriteResult write_svmlight(const Dataset& dataset, unsigned threads, const ByteSink& write) {
-  const bool has_signs = std::ranges::find(dataset.label, -1.0F) != dataset.label.end();
+  const bool has_signs = std::ranges::find(dataset.label, -1.0) != dataset.label.end();
   const auto write_rows = [&](std::size_t first, std::size_t last, OrderedTicket& ticket) {
     std::string text;
     for (std::size_t row = first; row < last; ++row) {
-      if (has_signs && dataset.label[row] == 1.0F) text += '+';
+      if (has_signs && dataset.label[row] == 1.0) text += '+';
       append_line(dataset, row, text);
     }
     return ticket.wait() ? write(text) : WriteResult();

@@ -17,6 +17,34 @@ constexpr double kMaxOutlierInflation = 8.0;
 /// The largest standardized value for which the gradient sums stay in range.
 constexpr double kMaxStandardizedValue = 32'768;
 
+/// One end of the range of a column, which may be a placeholder.
+struct RangeEnd {
+  double value = 0.0;
+  double tolerance = 0.0;  ///< Closer values belong to the end, as the code 998 does to 999.
+  double weight = 0.0;
+  double gap = std::numeric_limits<double>::infinity();  ///< The distance to the other values.
+
+  void add(double other, double other_weight) {
+    const double distance = std::abs(other - value);
+    if (distance <= tolerance) {
+      weight += other_weight;
+    } else {
+      gap = std::min(gap, distance);
+    }
+  }
+
+  /// Returns true if the end lies far from the other values in `all`, and causes much of the
+  /// variance. Unlike a distance from the mean, this finds frequent placeholders too.
+  [[nodiscard]] bool is_isolated(const Moments& all) const {
+    constexpr double kMinGapDeviations = 3.0;
+    const double other_share = 1 - weight / all.weight();
+    const double variance = std::pow(all.deviation(), 2);
+    const double caused = std::pow(value - all.mean(), 2) * (1 - other_share) / other_share;
+    return caused > variance / 3 &&
+           std::pow(gap / kMinGapDeviations, 2) > (variance - caused) / other_share;
+  }
+};
+
 /// Collects what the scale of one column depends on. Every value is added in both passes.
 class ColumnSurvey {
  public:
@@ -33,9 +61,14 @@ class ColumnSurvey {
   void start_second_pass() {
     mean_ = all_.mean();
     reach_ = kOutlierDeviations * all_.deviation();
+    constexpr double kEndTolerance = 0.002;
+    low_ = {min_, kEndTolerance * (mean_ - min_)};
+    high_ = {max_, kEndTolerance * (max_ - mean_)};
   }
 
   void add_to_second_pass(double value, double weight) {
+    low_.add(value, weight);
+    high_.add(value, weight);
     has_third_value_ |= value != min_ && value != max_;
     varying_weight_ += value != usual_ ? weight : 0.0;
     if (std::abs(value - mean_) > reach_) return;
@@ -48,12 +81,22 @@ class ColumnSurvey {
     if (const double share = varying_weight_ / all_.weight(); share < kMinVaryingShare) {
       return {mean_, deviation * std::sqrt(kMinVaryingShare / share), deviation};
     }
-    if (deviation <= kMaxOutlierInflation * inliers_.deviation()) {
-      return {mean_, deviation, deviation};
+    ColumnScale scale{mean_, deviation, deviation};
+    if (deviation > kMaxOutlierInflation * inliers_.deviation()) {
+      const double min_unit = std::min(deviation, (max_ - min_) / kMaxStandardizedValue);
+      scale = {inliers_.mean(), std::max(kMaxOutlierInflation * inliers_.deviation(), min_unit),
+               deviation, inliers_.deviation()};
     }
-    const double min_unit = std::min(deviation, (max_ - min_) / kMaxStandardizedValue);
-    return {inliers_.mean(), std::max(kMaxOutlierInflation * inliers_.deviation(), min_unit),
-            deviation, inliers_.deviation()};
+    scale.extreme = max_ - mean_ > mean_ - min_ ? max_ : min_;
+    // Beside a huge placeholder, all other values fit into one end, whose gap is then the range.
+    const bool has_only_ends =
+        high_.gap >= max_ - min_ - low_.tolerance && low_.gap >= max_ - min_ - high_.tolerance;
+    const bool is_high = has_only_ends ? high_.gap < low_.gap : high_.gap > low_.gap;
+    if (const RangeEnd& end = is_high ? high_ : low_; end.is_isolated(all_)) {
+      scale.extreme = end.value;
+      scale.gap = end.gap / (max_ - min_);
+    }
+    return scale;
   }
 
  private:
@@ -69,27 +112,33 @@ class ColumnSurvey {
   bool has_third_value_ = false;
   double varying_weight_ = 0.0;
   Moments inliers_;
+  RangeEnd low_;
+  RangeEnd high_;
 };
 
 }  // namespace
 
 std::vector<ColumnScale> measure_column_scales(const TrainingRows& rows, std::uint64_t sample,
-                                               std::uint32_t columns) {
-  std::vector<ColumnSurvey> surveys(columns);
+                                               std::span<const std::uint32_t> columns) {
+  if (columns.empty()) return {};
+  std::vector<std::uint32_t> positions(columns.back() + 1, FeatureIndex::kNoIndex);
+  for (std::uint32_t j = 0; j < columns.size(); ++j) positions[columns[j]] = j;
+  std::vector<ColumnSurvey> surveys(columns.size());
   const auto make_pass = [&](const auto& add) {
     double total = 0.0;
-    std::vector<double> present(columns);
+    std::vector<double> present(columns.size());
     for (std::uint64_t row = 0; row < sample; ++row) {
       const double weight = rows.weights().empty() ? 1.0 : static_cast<double>(rows.weights()[row]);
       if (weight == 0.0) continue;
       total += weight;
-      rows.for_each_nonzero(row, [&](std::uint32_t j, float value) {
-        if (j >= columns) return;
+      rows.for_each_nonzero(row, [&](std::uint32_t index, float value) {
+        if (index >= positions.size() || positions[index] == FeatureIndex::kNoIndex) return;
+        const std::uint32_t j = positions[index];
         present[j] += weight;
         add(surveys[j], static_cast<double>(value), weight);
       });
     }
-    for (std::uint32_t j = 0; j < columns; ++j) {
+    for (std::uint32_t j = 0; j < columns.size(); ++j) {
       if (total == 0.0 || present[j] < total)
         add(surveys[j], 0.0, total == 0.0 ? 1.0 : total - present[j]);
     }

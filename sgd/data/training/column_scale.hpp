@@ -20,12 +20,17 @@ struct ColumnScale {
   double unit = 0.0;
   double deviation = 0.0;               ///< The plain standard deviation.
   double inlier_deviation = deviation;  ///< The standard deviation without outliers.
+  /// The smallest or the largest value, whichever lies further from the others.
+  double extreme = 0.0;
+  /// The empty share of the range next to `extreme`, if that value is isolated like a placeholder
+  /// such as −999, and causes much of the variance. Otherwise 0.
+  double gap = 0.0;
 };
 
-/// Measures the first `columns` features on the first `sample` rows, in two passes over them.
-[[nodiscard]] std::vector<ColumnScale> measure_column_scales(const TrainingRows& rows,
-                                                             std::uint64_t sample,
-                                                             std::uint32_t columns);
+/// Measures the ascending feature indices `columns` on the first `sample` rows, in two passes over
+/// them.
+[[nodiscard]] std::vector<ColumnScale> measure_column_scales(
+    const TrainingRows& rows, std::uint64_t sample, std::span<const std::uint32_t> columns);
 /// Measures a column whose rows have the given `values`. REQUIRES: their total weight is positive.
 [[nodiscard]] ColumnScale measure_column_scale(std::span<const WeightedValue> values);
 

@@ -31,7 +31,8 @@ struct DataShape {
   std::uint64_t nonzeros = 0;
   /// The feature id of each column. Frequent features come first.
   std::span<const std::uint32_t> feature_ids{};
-  double one = 1.0;  ///< The value that an input value of 1 has in the columns.
+  double one = 1.0;            ///< The value that an input value of 1 has in the columns.
+  bool has_unit_rows = false;  ///< True if the longest row of the input has a norm from ½ to 1.
 };
 
 /// Measures a data set for fit_standardization(). One implementation reads rows. Another reads the
@@ -46,9 +47,9 @@ class ColumnStatistics {
   [[nodiscard]] virtual DataShape shape() const = 0;
   /// Returns the sums of the first `count` columns.
   [[nodiscard]] virtual SampleSums sum_columns(std::uint32_t count) const = 0;
-  /// Returns the scales of the first `count` columns. It need not read more than `max_rows` rows.
-  [[nodiscard]] virtual std::vector<ColumnScale> measure_scales(std::uint32_t count,
-                                                                std::uint64_t max_rows) const = 0;
+  /// Returns the scales of the ascending `columns`. It need not read more than `max_rows` rows.
+  [[nodiscard]] virtual std::vector<ColumnScale> measure_scales(
+      std::span<const std::uint32_t> columns, std::uint64_t max_rows) const = 0;
   /// Returns the largest magnitude in each column that `is_rare` selects, if it exceeds `limit`.
   [[nodiscard]] virtual std::map<std::uint32_t, double> find_huge_values(
       double limit, const ColumnFilter& is_rare) const = 0;

@@ -59,10 +59,16 @@ std::uint64_t sample_size(const TrainingRows& rows) {
   return count_sample_rows(rows.row_count(), rows.nonzero_count(), kMaxSampleValues, kSampleRows);
 }
 
-/// Calls visit(feature, value) for each nonzero of the first `sample` rows.
+bool has_weight(const TrainingRows& rows, std::uint64_t row) {
+  return rows.weights().empty() || rows.weights()[row] > 0.0F;
+}
+
+/// Calls visit(feature, value) for each nonzero of the first `sample` rows, unless its row has the
+/// weight 0.
 template <class Visit>
 void for_each_value(const TrainingRows& rows, std::uint64_t sample, const Visit& visit) {
   for (std::uint64_t row = 0; row < sample; ++row) {
+    if (!has_weight(rows, row)) continue;
     rows.for_each_nonzero(row, [&](std::uint32_t j, float x) { visit(j, static_cast<double>(x)); });
   }
 }
@@ -78,7 +84,10 @@ std::uint32_t count_frequent_columns(std::uint64_t rows, std::uint64_t nonzeros,
 
 /// Returns the sums of the first `count` columns over a sample of `rows`.
 SampleSums sum_sample(const TrainingRows& rows, std::uint32_t count) {
-  SampleSums sums{.rows = static_cast<double>(sample_size(rows))};
+  const auto weighted_rows =
+      std::ranges::count_if(std::views::iota(std::uint64_t{0}, sample_size(rows)),
+                            [&](std::uint64_t row) { return has_weight(rows, row); });
+  SampleSums sums{.rows = std::max(1.0, static_cast<double>(weighted_rows))};
   sums.columns.resize(count + 1);  // the last element pools all other features
   for_each_value(rows, sample_size(rows), [&](std::uint32_t feature, double value) {
     ColumnSums& column = sums.columns[std::min(feature, count)];
@@ -180,16 +189,25 @@ class RowStatistics final : public ColumnStatistics {
     return {.rows = rows_.row_count(),
             .nonzeros = rows_.nonzero_count(),
             .feature_ids = set_.feature_index.features(),
-            .one = static_cast<double>(set_.scale.factor)};
+            .one = static_cast<double>(set_.scale.factor),
+            .has_unit_rows = std::ilogb(set_.scale.max_norm / kUnitRowNorm) == -1};
   }
 
   [[nodiscard]] SampleSums sum_columns(std::uint32_t count) const override {
     return sum_sample(rows_, count);
   }
 
-  [[nodiscard]] std::vector<ColumnScale> measure_scales(std::uint32_t count,
+  [[nodiscard]] std::vector<ColumnScale> measure_scales(std::span<const std::uint32_t> columns,
                                                         std::uint64_t max_rows) const override {
-    return measure_column_scales(rows_, count > 0 ? max_rows : 0, count);
+    std::vector<ColumnScale> scales = measure_column_scales(rows_, max_rows, columns);
+    if (max_rows == rows_.row_count()) return scales;
+    // A column that the sample lacks has few values. Its norm bounds them, and takes no pass.
+    for (std::size_t i = 0; i < columns.size(); ++i) {
+      if (scales[i].unit != 0.0 || scales[i].centre != 0.0) continue;
+      scales[i].unit =
+          std::sqrt(set_.mean_square[columns[i]] * static_cast<double>(rows_.row_count()));
+    }
+    return scales;
   }
 
   // A rare feature with huge values may be missing from the sample, but it shows in the maximum
@@ -220,6 +238,7 @@ class RowStatistics final : public ColumnStatistics {
     const TrainingRows sample = standardize_sample(rows_, standardization);
     std::vector<double> norms;
     for (std::uint64_t row = 0; row < sample.row_count(); ++row) {
+      if (!has_weight(sample, row)) continue;
       if (const double norm = l2_norm(sample.values(row)); norm > 0.0) norms.push_back(norm);
     }
     if (norms.empty()) return 0.0;
@@ -244,16 +263,14 @@ class StandardizationFitter {
       if (!is_rare(j) && columns_[j].mean != 0.0) means_[j] = columns_[j].mean;
     }
     const std::size_t features = shape_.feature_ids.size();
-    // With fewer rows than columns, the scale of a column is the best hint at its importance.
-    const bool is_wide = shape_.rows < features && 2 * shape_.nonzeros > shape_.rows * features;
-    if (options_.numeric_ids || (typical_.is_table && !is_wide)) {
+    if (has_numeric_columns()) {
       scale_numeric_columns();
-      typical_ = {.magnitude = one_, .norm = one_ * typical_.norm / typical_.magnitude};
     } else {
       scale_unusual_features();
+      scale_rare_huge_features();
     }
-    if (!options_.numeric_ids) scale_rare_huge_features();
-    if (factors_.empty() && means_.empty()) return {};
+    if (factors_.empty() && means_.empty())
+      return {.mean = {}, .factor = {}, .outliers = std::move(result_.outliers)};
     result_.mean.assign(features, 0.0F);
     result_.factor.assign(features, 1.0F);
     for (const auto& [j, mean] : means_) result_.mean[j] = static_cast<float>(mean);
@@ -273,37 +290,69 @@ class StandardizationFitter {
     return !options_.numeric_ids || shape_.feature_ids[j] < *options_.numeric_ids;
   }
 
-  void scale_numeric_columns() {
+  [[nodiscard]] bool has_numeric_columns() const {
+    if (options_.numeric_ids) return true;
+    // So few new rows say little about the scales with which the model was trained.
+    if (options_.is_warm_start && shape_.rows < shape_.feature_ids.size()) return false;
+    return typical_.is_table ||
+           (!shape_.has_unit_rows && std::ranges::max(shape_.feature_ids) < kMaxSparseTableColumns);
+  }
+
+  [[nodiscard]] std::uint64_t count_measured_rows() const {
     constexpr std::uint64_t kMaxMeasuredValues = 4'000'000;
+    const std::size_t features = shape_.feature_ids.size();
+    const bool is_dense = is_dense_enough(shape_.nonzeros, shape_.rows, features);
+    const std::uint64_t values = is_dense ? shape_.rows * features : shape_.nonzeros;
     // Training on that many dense values takes less time than measuring them.
-    const bool is_large_and_dense =
-        shape_.nonzeros > kMaxMeasuredValues &&
-        is_dense_enough(shape_.nonzeros, shape_.rows, shape_.feature_ids.size());
-    const std::uint64_t values = kMaxMeasuredValues / (is_large_and_dense ? 4 : 1);
-    const std::uint64_t sample = count_sample_rows(shape_.rows, shape_.nonzeros, values, values);
-    // A change within the error of the measurement is not worth a copy of the rows.
-    const double tolerance = options_.is_warm_start ? 3.0 : sample < shape_.rows ? 1.25 : 1.001;
-    auto count = static_cast<std::uint32_t>(columns_.size());
-    while (count > 0 && !is_numeric(count - 1)) --count;
-    const std::vector<ColumnScale> scales = statistics_.measure_scales(count, sample);
-    for (std::uint32_t j = 0; j < count; ++j) {
-      if (!is_numeric(j)) continue;
-      const ColumnScale& scale = scales[j];
-      const bool has_outliers = scale.deviation > scale.unit;
-      if (has_outliers && options_.has_intercept && 2 * columns_[j].rows > sums_.rows) {
-        means_[j] = scale.centre;
-      }
-      const double factor = std::clamp(one_ / find_unit(scale), 0x1p-100, 0x1p100);
-      if (factor > tolerance || factor < 1.0 / tolerance) factors_[j] = factor;
-      if (has_outliers && options_.has_intercept)
-        result_.outliers.push_back({j, static_cast<float>(scale.deviation / scale.unit)});
+    const std::uint64_t budget =
+        kMaxMeasuredValues / (is_dense && values > kMaxMeasuredValues ? 3 : 1);
+    return count_sample_rows(shape_.rows, values, budget, budget);
+  }
+
+  void scale_numeric_columns() {
+    std::vector<std::uint32_t> numeric;
+    for (std::uint32_t j = 0; j < shape_.feature_ids.size(); ++j) {
+      if (is_numeric(j)) numeric.push_back(j);
     }
+    const std::uint64_t sample = count_measured_rows();
+    const std::vector<ColumnScale> scales = statistics_.measure_scales(numeric, sample);
+    for (std::size_t i = 0; i < numeric.size(); ++i) scale_column(numeric[i], scales[i]);
+    // Changes that are all within the error of the measurement are not worth a copy of the rows.
+    const double error = sample < shape_.rows ? 4 / std::sqrt(static_cast<double>(sample)) : 0.001;
+    const auto is_negligible = [error](const auto& entry) {
+      return std::abs(entry.second - 1) < error;
+    };
+    const auto is_centred = [&](const auto& entry) {
+      return sample < shape_.rows && std::abs(entry.second) < 2 * error * one_;
+    };
+    if (std::ranges::all_of(means_, is_centred) && std::ranges::all_of(factors_, is_negligible)) {
+      means_.clear();
+      factors_.clear();
+    }
+  }
+
+  void scale_column(std::uint32_t j, const ColumnScale& scale) {
+    constexpr double kWarmStartTolerance = 3;
+    const double factor = std::clamp(one_ / find_unit(scale), 0x1p-100, 0x1p100);
+    if (!options_.is_warm_start || std::max(factor, 1 / factor) > kWarmStartTolerance)
+      factors_[j] = factor;
+    const bool has_outliers = options_.has_intercept && scale.deviation > scale.unit;
+    // A recipe centres the same columns, so all formats give the same rows.
+    const bool may_centre = has_outliers || (options_.has_intercept && !options_.is_warm_start);
+    if (may_centre && !is_rare(j) && 2 * columns_[j].rows > sums_.rows) means_[j] = scale.centre;
+    if (!has_outliers && scale.gap == 0.0) return;
+    result_.outliers.push_back(
+        {.index = j,
+         .ratio = has_outliers ? static_cast<float>(scale.deviation / scale.unit) : 1.0F,
+         .extreme = static_cast<float>(scale.extreme / one_),
+         .gap = static_cast<float>(scale.gap)});
   }
 
   /// Returns the value of a numeric column that becomes 1.
   [[nodiscard]] double find_unit(const ColumnScale& scale) const {
     const double offset = std::abs(scale.centre);
-    if (scale.unit == 0.0) return std::max(one_, offset);
+    if (scale.unit == 0.0)
+      return options_.is_warm_start || offset == 0.0 ? std::max(one_, offset) : offset;
     // Without an intercept, the offset stays in the values.
     return options_.has_intercept ? scale.unit
                                   : std::max(scale.unit, std::hypot(scale.deviation, offset));
@@ -336,7 +385,7 @@ class StandardizationFitter {
   std::vector<FeatureMoments> columns_ = compute_moments(sums_, options_);
   // The choices so far.
   TypicalScale typical_ = compute_typical_scale(columns_, sums_.rows);
-  std::map<std::uint32_t, double> factors_;  ///< Only factors other than 1.
+  std::map<std::uint32_t, double> factors_;  ///< The other features have the factor 1.
   std::map<std::uint32_t, double> means_;    ///< Only means other than 0.
   Standardization result_;
 };
@@ -535,11 +584,15 @@ void standardize(TrainingSet& set, const Standardization& standardization, unsig
   const SampleSums changed = sum_sample(
       sample,
       count_frequent_columns(sample.row_count(), sample.nonzero_count(), sample.feature_count()));
+  // The mean squares of the builder include rows of weight 0, whose values may be anything.
+  const bool has_unused_rows = std::ranges::count(set.rows.weights(), 0.0F) > 0;
   for (std::size_t j = 0; j < set.mean_square.size(); ++j) {
     const auto factor = static_cast<double>(standardization.factor[j]);
-    const bool is_centred = j < changed.columns.size() && standardization.mean[j] != 0.0F;
-    set.mean_square[j] = is_centred ? changed.columns[j].squares / changed.rows
-                                    : set.mean_square[j] * (factor * factor);
+    const bool is_stale =
+        j < changed.columns.size() &&
+        (standardization.mean[j] != 0.0F || (has_unused_rows && changed.columns[j].rows > 0));
+    set.mean_square[j] = is_stale ? changed.columns[j].squares / changed.rows
+                                  : set.mean_square[j] * (factor * factor);
   }
   set.scale.factor *= standardization.common_factor;
   standardize(set.rows, standardization, threads, spill);

@@ -11,10 +11,15 @@
 
 namespace hogwild::sgd {
 
-/// A feature whose outliers make its standard deviation larger than its unit; see ColumnScale.
+/// Sparse rows with more feature ids than this count as text.
+inline constexpr std::uint32_t kMaxSparseTableColumns = 4096;
+
+/// A feature with outliers or with an isolated value; see ColumnScale.
 struct OutlierFeature {
   std::uint32_t index = 0;
-  float ratio = 1.0F;  ///< The standard deviation divided by the unit.
+  float ratio = 1.0F;    ///< The standard deviation divided by the unit.
+  float extreme = 0.0F;  ///< In the unit of the input.
+  float gap = 0.0F;
 
   friend bool operator==(const OutlierFeature&, const OutlierFeature&) = default;
 };
@@ -45,9 +50,8 @@ struct StandardizationOptions {
   /// If true, constant columns are not centred, because they may distinguish these rows from
   /// earlier ones. Columns near the right scale keep it, because few rows measure it poorly.
   bool is_warm_start = false;
-  /// If set, exactly the feature ids below it are numeric columns. Otherwise all features are if
-  /// most entries lie in columns that over half of the rows have, and none is if not. A
-  /// dense matrix with fewer rows than columns has none either.
+  /// If set, exactly the feature ids below it are numeric columns. Otherwise all features are,
+  /// unless the rows look like text; see docs/algorithm.md, "Column scales".
   std::optional<std::uint32_t> numeric_ids{};
 };
 

@@ -333,7 +333,7 @@ Result<TrainingSet> TrainingSetBuilder::finish(std::string name, unsigned thread
   const auto file_labels = encode_labels(metadata, *labels);
   if (!file_labels) return std::unexpected(file_labels.error());
   // The memory peaks from here on, and file_labels has both of these.
-  metadata.label = std::vector<float>();
+  metadata.label = std::vector<double>();
   metadata.weight = std::vector<float>();
   buckets_.seal();
   if (buckets_.nonzero_count() == 0) {

@@ -4,19 +4,31 @@
 #include <cmath>
 #include <limits>
 #include <map>
+#include <optional>
 #include <utility>
 
 namespace hogwild::sgd {
 namespace {
 
-/// Returns the median distance from `centre` of the `values` that differ from it, or 1 if none
-/// does.
-double find_typical_distance(const ValueSketch& values, double centre) {
+/// Returns the median distance from `centre` of the `values` that differ from it, if any does.
+std::optional<double> find_typical_distance(const ValueSketch& values, double centre) {
   ValueSketch distances;
   for (const auto [value, weight] : values) {
     if (value != centre) distances.push_back({std::abs(value - centre), weight});
   }
-  return distances.empty() ? 1.0 : find_weighted_median(distances);
+  return distances.empty() ? std::nullopt : std::optional(find_weighted_median(distances));
+}
+
+/// Returns about `count` of the `values`, each with the weight of those that it replaces.
+ValueSketch thin_out(const ValueSketch& values, std::size_t count) {
+  const double step = measure_moments(values).weight() / static_cast<double>(count);
+  ValueSketch kept;
+  double pending = 0.0;
+  for (const auto [value, weight] : values) {
+    pending += weight;
+    if (pending >= step) kept.push_back({value, std::exchange(pending, 0.0)});
+  }
+  return kept;
 }
 
 /// Appends one or two values with the weight, mean and variance of `bin` to `sketch`.
@@ -38,8 +50,14 @@ double Moments::deviation() const {
 ValueSketch compress_values(ValueSketch values, int resolution) {
   std::erase_if(values, [](WeightedValue each) { return each.weight <= 0.0; });
   if (values.empty()) return {};
-  const double median = find_weighted_median(values);
-  const double typical_distance = find_typical_distance(values, median);
+  // The bins need only a rough median, and sorting all values would take most of the time.
+  constexpr std::size_t kPilotValuesPerBin = 256;
+  ValueSketch pilot = thin_out(values, kPilotValuesPerBin * static_cast<std::size_t>(resolution));
+  const double median = find_weighted_median(pilot);
+  const double typical_distance =
+      find_typical_distance(pilot, median)
+          .or_else([&] { return find_typical_distance(values, median); })
+          .value_or(1.0);
   Moments zeros;
   std::map<int, Moments> bins;  // Negative keys lie below the median, and 0 is the median.
   for (const auto [value, weight] : values) {

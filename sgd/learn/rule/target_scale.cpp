@@ -68,21 +68,28 @@ TargetStats compute_target_stats(std::span<const float> values) {
 }
 
 TargetStats compute_target_stats(const TrainingRows& rows) {
-  TargetStats stats = compute_target_stats(rows.targets());
+  std::vector<float> weighted;
+  for (std::size_t row = 0; row < rows.weights().size(); ++row) {
+    if (rows.weights()[row] > 0.0F) weighted.push_back(rows.target(row));
+  }
+  TargetStats stats = compute_target_stats(weighted.empty() ? rows.targets() : weighted);
   if (const auto spread = estimate_residual_spread(rows, stats.median))
     stats.huber_halvings = count_huber_halvings(stats, *spread);
   return stats;
 }
 
 std::optional<double> estimate_residual_spread(const TrainingRows& rows, double median) {
-  const auto count =
-      static_cast<Eigen::Index>(std::min<std::uint64_t>(rows.row_count(), kResidualFitRows));
+  std::vector<std::uint64_t> fitted;
+  for (std::uint64_t row = 0; row < rows.row_count() && fitted.size() < kResidualFitRows; ++row) {
+    if (rows.weights().empty() || rows.weights()[row] > 0.0F) fitted.push_back(row);
+  }
+  const Eigen::Index count = std::ssize(fitted);
   const auto features = std::min<Eigen::Index>(rows.feature_count(), kResidualFitFeatures);
   if (count < features + 4) return std::nullopt;
   Eigen::MatrixXd x = Eigen::MatrixXd::Zero(count, features + 1);
   Eigen::VectorXd y(count);
   for (Eigen::Index i = 0; i < count; ++i) {
-    const auto row = static_cast<std::uint64_t>(i);
+    const std::uint64_t row = fitted[static_cast<std::size_t>(i)];
     const auto indices = rows.features(row);
     const auto values = rows.values(row);
     for (std::size_t k = 0; k < indices.size(); ++k) {

@@ -255,11 +255,11 @@ def test_large_regression_targets_keep_their_precision(tables):
     assert arrival == pytest.approx(1_760_000_077, abs=0.5)
 
 
-def test_conversion_keeps_large_labels_numeric_and_notes_the_rounding(swarm, tables):
+def test_conversion_keeps_all_digits_of_large_labels(swarm, tables):
     table, rows = write_arrivals(tables), swarm.directory / "rows.svm"
-    assert "are rounded to 7 digits" in hogwild("data", "convert", table, rows).stderr
+    hogwild("data", "convert", table, rows)
     for record, row in zip(table.read_text().splitlines()[1:], rows.read_text().splitlines(), strict=True):
-        assert float(row.split()[0]) == pytest.approx(int(record.split(",")[1]), abs=128)
+        assert float(row.split()[0]) == int(record.split(",")[1])
 
 
 def test_a_class_that_looks_like_a_missing_value_gets_a_note(tables):

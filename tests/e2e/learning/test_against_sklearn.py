@@ -63,7 +63,9 @@ def score(swarm, name, seed, loss, node_count):
 
 def compare_accuracy(swarm, name, loss, splits, node_count, tolerance):
     ours = mean(score(swarm, name, seed, loss, node_count) for seed in splits)
-    theirs = max(100 * mean(each[seed] for seed in splits) for each in PEERS[name][loss].values())
+    # In "wide", the unit of a column gives away its importance, but units must not affect the model.
+    peers = [PEERS[name][loss]["scaled"]] if name == "wide" else PEERS[name][loss].values()
+    theirs = max(100 * mean(each[seed] for seed in splits) for each in peers)
     print(f"{name:15}{loss:10}{node_count} nodes: {ours:6.1f} %, scikit-learn {theirs:5.1f} %", file=sys.stderr)
     assert ours >= theirs - tolerance, f"{name}, {loss}"
 

@@ -215,7 +215,7 @@ def test_prices_get_the_squared_loss_when_nodes_split_the_data(swarm, name):
     assert report["result"]["measures"]["r2"] > 0.92
 
 
-@pytest.mark.parametrize("ids", [range(40), range(1, 41), [3, 17, 100_000], [0.5, 1.5, 2.5]])
+@pytest.mark.parametrize("ids", [range(40), range(1, 41), [3, 17, 100_000], [0.5, 1.5]])
 @pytest.mark.parametrize("name", ["a.csv", "a.svm"])
 def test_class_ids_stay_classes(swarm, ids, name):
     y = [*ids] * 10

@@ -23,7 +23,8 @@ ColumnScale measure(const std::vector<float>& values, const std::vector<float>& 
   }
   RowLabels labels(std::vector(values.size(), 1.0F));
   labels.set_weights(weights);
-  return measure_column_scales({std::move(matrix), std::move(labels), 1}, values.size(), 1)[0];
+  return measure_column_scales({std::move(matrix), std::move(labels), 1}, values.size(),
+                               std::vector{0U})[0];
 }
 
 }  // namespace
@@ -63,6 +64,16 @@ BOOST_AUTO_TEST_CASE(an_outlier_leaves_the_centre_and_enlarges_the_unit_at_most_
   BOOST_TEST(scale.deviation > 300.0);
   values[0] = 100.0F;  // A long tail is part of the spread.
   BOOST_TEST(measure(values).unit == measure(values).deviation);
+}
+
+BOOST_AUTO_TEST_CASE(a_placeholder_is_found_whatever_its_share_of_the_rows) {
+  for (const std::size_t count : {0U, 1U, 10U, 500U}) {
+    std::vector values(count, -999.0F);
+    for (int i = 1; i <= 100; ++i) values.push_back(static_cast<float>(i));
+    const ColumnScale scale = measure(values);
+    BOOST_TEST(scale.gap == (count > 0 ? 1000.0 / 1099 : 0.0));
+    if (count > 0) BOOST_TEST(scale.extreme == -999.0);
+  }
 }
 
 BOOST_AUTO_TEST_CASE(a_sample_weight_counts_as_copies_of_the_row) {

@@ -113,10 +113,13 @@ inline std::string with_empty_rows(std::string text, std::string_view label) {
   return text;
 }
 
-/// Returns true if the nonzeros, labels, weights and fingerprints are bit-identical.
+/// Returns true if the nonzeros, labels as floats, weights and fingerprints are bit-identical.
 inline bool equal_contents(const Dataset& a, const Dataset& b) {
+  const auto to_bits = [](double label) {
+    return std::bit_cast<std::uint32_t>(static_cast<float>(label));
+  };
   return equal_nonzeros(a.rows, b.rows) &&
-         equal_bits(std::span<const float>(a.label), std::span<const float>(b.label)) &&
+         std::ranges::equal(a.label, b.label, {}, to_bits, to_bits) &&
          equal_bits(std::span<const float>(a.weight), std::span<const float>(b.weight)) &&
          a.extra_labels == b.extra_labels && a.feature_count == b.feature_count &&
          a.fingerprint == b.fingerprint;
@@ -129,8 +132,8 @@ inline std::string to_csr_bytes(const Dataset& dataset) {
     const auto bytes = std::as_bytes(std::span(numbers));
     file.append(reinterpret_cast<const char*>(bytes.data()), bytes.size());
   };
-  append(std::vector<std::uint64_t>{dataset.row_count(), dataset.rows.nonzero_count(),
-                                    dataset.weight.empty() ? 0U : 1U});
+  append(std::vector<std::uint64_t>{dataset.row_count(), dataset.rows.nonzero_count()});
+  append(std::vector<std::uint32_t>{dataset.weight.empty() ? 0U : 1U, 1});
   append(dataset.rows.starts());
   append(dataset.rows.all_features());
   append(dataset.rows.all_values());

@@ -233,8 +233,8 @@ BOOST_AUTO_TEST_CASE(plain_and_compressed_files_give_the_same_dataset, *expensiv
   }
 }
 
-std::vector<float> read_labels(const std::vector<TextSegment>& segments) {
-  std::vector<float> labels;
+std::vector<double> read_labels(const std::vector<TextSegment>& segments) {
+  std::vector<double> labels;
   for (const TextSegment& segment : segments) {
     DatasetBuilder builder;
     BOOST_TEST_REQUIRE(feed_segment(segment, builder).has_value());
@@ -250,7 +250,7 @@ BOOST_AUTO_TEST_CASE(each_line_is_in_one_segment_wherever_the_text_is_cut) {
   for (std::size_t cut = 0; cut + 3 <= text.size(); ++cut) {
     BOOST_TEST(
         (read_labels({{file, 0, cut}, {file, cut, 3}, {file, cut + 3, text.size() - cut - 3}}) ==
-         std::vector<float>{11, 22, 33}),
+         std::vector<double>{11, 22, 33}),
         cut);
   }
 }
@@ -262,7 +262,7 @@ BOOST_AUTO_TEST_CASE(only_uncompressed_files_are_split_into_segments) {
       {write_file("a", line + "\n2 1:1\n"), write_file("b", ""), write_file("c", gzip(line))});
   BOOST_TEST(segments.size() == 5U + 1U);
   BOOST_TEST(segments.back().bytes > segments.front().bytes);
-  BOOST_TEST((read_labels(segments) == std::vector<float>{1, 2, 1}));
+  BOOST_TEST((read_labels(segments) == std::vector<double>{1, 2, 1}));
 }
 
 BOOST_AUTO_TEST_CASE(cancelled_load_is_not_corruption_and_can_be_retried) {

@@ -185,7 +185,7 @@ BOOST_AUTO_TEST_CASE(corrupt_csr_file_is_rejected_with_the_reason) {
   BOOST_TEST(load_error(to_csr_bytes({.rows = RowMatrix(0, 0)})) ==
              "no rows; expected at least one");
   BOOST_TEST(load_error(original + "x") ==
-             "has 97 bytes, which does not match 2 rows with 4 nonzeros");
+             "has 105 bytes, which does not match 2 rows with 4 nonzeros");
   BOOST_TEST(with(8, ~std::uint64_t{0})
                  .ends_with("does not match 18446744073709551615 rows with 4 nonzeros"));
   BOOST_TEST(with(24, std::uint64_t{7}) ==
@@ -198,7 +198,7 @@ BOOST_AUTO_TEST_CASE(corrupt_csr_file_is_rejected_with_the_reason) {
              "row 1, counted from 0: feature 2147483647; expected less than 2147483647");
   BOOST_TEST(with(kValues + 8, kNan) ==
              "row 1, counted from 0: the value of feature 1 is nan; expected a finite number");
-  BOOST_TEST(with(kLabels, std::numeric_limits<float>::infinity()) ==
+  BOOST_TEST(with(kLabels, std::numeric_limits<double>::infinity()) ==
              "row 0, counted from 0: label inf; expected a finite number, or NaN for none");
 }
 

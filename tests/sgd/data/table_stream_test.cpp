@@ -140,7 +140,7 @@ BOOST_AUTO_TEST_CASE(alignment_skips_the_lines_inside_a_quoted_field) {
 
 BOOST_AUTO_TEST_CASE(segments_give_every_record_once_wherever_they_are_cut) {
   const Recipe recipe = fit_csv(kQuotedBreaks, {.hash_bits = 4}).recipe;
-  const std::vector<float> expected{1, 2, 3, 4, 5};
+  const std::vector<double> expected{1, 2, 3, 4, 5};
   for (const std::string_view mark : {std::string_view(), kByteOrderMark}) {
     const std::string text = fmt::format("{}{}", mark, kQuotedBreaks);
     const std::string path = write_file("g", text);

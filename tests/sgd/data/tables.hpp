@@ -104,14 +104,14 @@ inline void check_entries(const Dataset& dataset, std::size_t row, ExpectedRow e
 
 /// Reads the file at `path` in segments that end at the ascending offsets `cuts`, and returns the
 /// labels of all rows in order.
-inline Result<std::vector<float>> read_labels_in_segments(const TableSegmentReader& reader,
-                                                          const std::string& path,
-                                                          const std::vector<std::uint64_t>& cuts) {
+inline Result<std::vector<double>> read_labels_in_segments(const TableSegmentReader& reader,
+                                                           const std::string& path,
+                                                           const std::vector<std::uint64_t>& cuts) {
   struct LabelSink : RowSink {
     void take(Dataset batch, std::uint64_t /*first_row*/) override {
       labels.insert(labels.end(), batch.label.begin(), batch.label.end());
     }
-    std::vector<float> labels;
+    std::vector<double> labels;
   } sink;
   std::uint64_t first = 0;
   for (const std::uint64_t cut : cuts) {

@@ -100,6 +100,7 @@ void check_standardization(const RunConstants& merged, TrainingSet whole, bool b
         std::abs(merged.subtracted_mean(j) - static_cast<double>(expected.mean[index]) / one) *
             factor <
         kTolerance);
+    if (!whole.rows.weights().empty()) continue;  // `squares` includes rows of weight 0.
     const double root =
         std::sqrt(squares[index] / kTableRows) / static_cast<double>(whole.scale.factor);
     BOOST_TEST(
@@ -187,7 +188,7 @@ BOOST_AUTO_TEST_CASE(text_keeps_its_columns_and_gets_the_scale_of_the_median_row
   for (std::size_t row = 0; row < kTableRows; ++row) {
     std::string line = row % 4 == 0 ? "1" : "-1";
     for (std::uint32_t word = 0; word < 10; ++word)
-      line += " " + std::to_string(1 + 40 * word + engine() % 40) + (row < 100 ? ":4" : ":1");
+      line += " " + std::to_string(1 + 500 * word + engine() % 40) + (row < 100 ? ":4" : ":1");
     text.lines.push_back(line);
   }
   const RunConstants merged = text.merge();
@@ -196,7 +197,7 @@ BOOST_AUTO_TEST_CASE(text_keeps_its_columns_and_gets_the_scale_of_the_median_row
   BOOST_TEST(merged.positive_shares == std::vector{0.25});
   BOOST_TEST(remap_shard(text.prepare(0, 100), merged).has_value());
 
-  text.lines.back() += " 500:1e6";  // a rare feature with a huge value
+  text.lines.back() += " 5000:1e6";  // a rare feature with a huge value
   check_standardization(text.merge(), text.whole(), true);
 }
 
@@ -216,6 +217,17 @@ BOOST_AUTO_TEST_CASE(shards_of_skewed_targets_get_the_target_statistics_of_the_w
   BOOST_TEST(merged.median_abs_deviation == whole.median_abs_deviation, tolerance(0.05));
   BOOST_TEST(whole.huber_halvings > 0U);
   BOOST_TEST(merged.huber_halvings == whole.huber_halvings);
+}
+
+BOOST_AUTO_TEST_CASE(sorted_shards_of_large_targets_keep_all_digits_under_a_common_offset) {
+  SourceRows table{.kind = LabelKind::kRegression};
+  for (std::size_t row = 0; row < kTableRows; ++row)
+    table.lines.push_back(std::to_string(1'800'000'000 + row) + " 1:1");
+  const RunConstants merged = table.merge();
+  BOOST_TEST(std::abs(merged.labels.offset + merged.target_stats.mean - 1'800'001'499.5) < 1e-3);
+  const double target = remap_shard(table.prepare(7, 8), merged).value().rows.target(0);
+  BOOST_TEST(std::abs(merged.labels.offset + target - 1'800'000'007) < 1e-3);
+  BOOST_TEST(table.merge(/*bias=*/false).labels.offset == 0.0);
 }
 
 BOOST_AUTO_TEST_CASE(a_class_that_occurs_only_in_held_out_rows_gets_an_output) {

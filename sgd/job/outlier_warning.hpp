@@ -1,0 +1,19 @@
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "sgd/data/training/standardization.hpp"
+
+namespace hogwild::sgd {
+
+/// Returns a warning that names the `outliers` that may distort the model, or an empty string.
+/// `feature_ids` has the id of each feature index. With the serialized `recipe`, which may be
+/// empty, columns and values appear as in the table.
+[[nodiscard]] std::string describe_outliers(std::span<const OutlierFeature> outliers,
+                                            std::span<const std::uint32_t> feature_ids,
+                                            std::string_view recipe);
+
+}  // namespace hogwild::sgd

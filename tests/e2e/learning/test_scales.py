@@ -1,0 +1,103 @@
+"""The numbers decide the task and the scales of the columns, whatever their format."""
+
+import numpy as np
+import pytest
+
+from support import hogwild, trained
+
+
+def write_formats(swarm, X, y, weights=None):
+    """Returns the arguments that name the rows as CSV, svmlight, arrays and a cache."""
+    weights = np.ones(len(y)) if weights is None else weights
+    table, cache = swarm.directory / "rows.csv", swarm.directory / "rows.hwd"
+    header = ",".join([*(f"x{j}" for j in range(X.shape[1])), "weight", "label"])
+    np.savetxt(table, np.c_[X, weights, y], "%.15g", ",", header=header, comments="")
+    entries = (" ".join(f"{j + 1}:{x[j]}" for j in np.flatnonzero(x)) for x in X)
+    text = swarm.write("rows.svm", (f"{label} {line}\n" for label, line in zip(y, entries)))
+    np.savetxt(f"{text}.weight", weights)
+    paths = [str(swarm.directory / f"{name}.npy") for name in "Xyw"]
+    for path, array in zip(paths, (X, y, weights)):
+        np.save(path, array)
+    hogwild("data", "convert", text, cache)
+    return [[table, "--columns", "weight=weight"], [text], [",".join(paths)], [cache]]
+
+
+def wide(rng):
+    X = rng.normal(3, 1, (40, 60)) * rng.uniform(0.2, 5, 60)
+    return X, (X[:, 0] > X[:, 0].mean()).astype(int)
+
+
+def rare_counts(rng):
+    X = rng.integers(1, 4, (1000, 300)) * (rng.random((1000, 300)) < 0.2 / np.arange(1, 301))
+    return X, (X[:, :20].sum(axis=1) + rng.normal(size=1000) > 1).astype(int)
+
+
+def scores(rng):
+    X = rng.normal(size=(2000, 3))
+    return X, np.clip(np.round(50 + 30 * X[:, 0] + rng.normal(size=2000)), 0, 100)
+
+
+def times(rng):
+    X = rng.normal(size=(500, 3))
+    return X, 1.8e9 + 10 * X[:, 0] + rng.normal(size=500)
+
+
+def train_objective(source, *options):
+    report = trained("--train", *source, "--lambda", 0.01, "--threads", 1, *options)
+    return report["settings"]["loss"], report["result"]["objective"]
+
+
+@pytest.mark.parametrize(
+    ("make_rows", "bias", "loss"),
+    [
+        (wide, "true", "logistic"),
+        (wide, "false", "logistic"),
+        (rare_counts, "true", "logistic"),
+        (scores, "true", "squared"),
+        (times, "true", "squared"),
+    ],
+)
+def test_every_format_gives_the_same_task_and_objective(swarm, make_rows, bias, loss):
+    sources = write_formats(swarm, *make_rows(np.random.default_rng(1)))
+    results = [train_objective(source, f"--bias={bias}") for source in sources]
+    assert results == [(loss, pytest.approx(results[0][1], rel=1e-3))] * len(sources)
+
+
+def test_rows_of_weight_zero_do_not_change_the_objective(swarm):
+    X, y = times(np.random.default_rng(2))
+    _, expected = train_objective(write_formats(swarm, X[50:], y[50:])[0])
+    assert expected == pytest.approx(1, abs=0.1)  # half of the noise, and half of 0.01·10²
+    X[:50], y[:50] = 1e9, 0
+    for source in write_formats(swarm, X, y, (y > 0).astype(float)):
+        assert train_objective(source)[1] == pytest.approx(expected, rel=1e-3)
+
+
+def test_a_placeholder_and_counts_as_classes_are_reported_in_every_format(swarm):
+    X = np.random.default_rng(3).uniform(0, 30, (400, 2))
+    X[::10, 1] = -999
+    for source, name in zip(write_formats(swarm, X, X[:, 0] // 2), ['"x1"', 2, 2, 2]):
+        result = hogwild("train", *source)
+        assert f"the value -999 of feature {name} lies far" in result.stderr
+        assert "15 different numbers, each taken for a class; --loss squared" in result.stdout
+
+
+def test_a_placeholder_among_dates_is_reported_as_a_date(swarm):
+    days = [f"2024-03-{1 + 7 * i % 29:02}" if i % 10 else "9999-12-31" for i in range(200)]
+    table = swarm.write("rows.csv", ["end,label\n", *(f"{day},{i % 2}\n" for i, day in enumerate(days))])
+    assert 'the value 9999-12-31 of feature "end"' in hogwild("train", table).stderr
+
+
+def test_init_keeps_the_lack_of_an_intercept_and_the_state(swarm):
+    source, model = write_formats(swarm, *wide(np.random.default_rng(4)))[1], swarm.directory / "model"
+    hogwild("train", *source, "--bias=false", "--keep-state", "--model", model)
+    hogwild("train", *source, "--init", model, "--model", model)
+    assert "\nbias -1\n" in model.read_text()
+    assert "\nstate 1 " in model.read_text()
+
+
+def test_init_keeps_the_precision_of_large_labels(swarm):
+    model = swarm.directory / "model"
+    for source in write_formats(swarm, *times(np.random.default_rng(5))):
+        hogwild("train", *source, "--model", model)
+        report = trained("--train", *source, "--test", source[0], "--init", model)
+        assert report["result"]["measures"]["rmse"] == pytest.approx(1, abs=0.1)
