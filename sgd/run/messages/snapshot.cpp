@@ -30,7 +30,9 @@ bool matches_labels(const Metrics& metrics, const RunSpec& spec) {
 std::uint64_t FinalRecord::id() const {
   const std::uint64_t hash =
       mix64(run.bits ^ mix64(leader.bits ^ mix64(applied_hash ^ mix64(digest))));
-  return hash == 0 ? 1 : hash;
+  // The lower id wins, so a leader that gave up on some rows cannot displace a finished model.
+  constexpr std::uint64_t kUncheckedBit = std::uint64_t{1} << 63U;
+  return (hash >> 1U) | 1U | (result.is_checked ? 0 : kUncheckedBit);
 }
 
 std::uint64_t FinalRecord::missing_rows() const {
