@@ -125,8 +125,11 @@ Census read_census(std::span<const double> totals, const ProblemSize& size) {
     // If each row stands for all repeats with its label, setting it aside would bias the others.
     return {weight, sample.has_equal_rows};
   }
-  // Labels also agree if the features determine them, and short rows are often equal by chance.
-  const double max_copies = std::max(1.0, size.row_length() * size.row_length());
+  // Labels also agree if the features determine them. Rows are often equal by chance if they are
+  // short, or if there are only a few kinds.
+  constexpr double kMinGroups = 30;
+  const double max_copies =
+      sample.groups < kMinGroups ? 1.0 : std::max(1.0, size.row_length() * size.row_length());
   const double copies = sample.groups > 0.0 ? sample.rows / sample.groups : 1.0;
   return {std::max(1.0, rows / std::min(copies, max_copies)), copies > max_copies};
 }

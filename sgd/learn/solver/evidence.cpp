@@ -39,17 +39,22 @@ double compute_surprise(const LossPoint& point, QuadraticModel& model, double l2
 /// Returns the best value in the whole range. The evidence may have several maxima, but the loss of
 /// a regression is quadratic, so that comparing them takes no pass.
 double scan_evidence(const LossPoint& point, QuadraticModel model, double observations) {
-  constexpr double kFactor = 4.0;
+  constexpr double kCoarseFactor = 8.0;
+  constexpr double kFineFactor = 1.5;
   model.clear_steps();
-  std::vector<double> surprises;
-  for (double ratio = kMinRelativeL2; ratio < kMaxRelativeL2; ratio *= kFactor) {
-    surprises.push_back(compute_surprise(point, model, ratio * model.trace(), observations));
-  }
-  const auto best = std::ranges::min_element(surprises);
-  auto position = static_cast<double>(best - surprises.begin());
-  if (best != surprises.begin() && best + 1 != surprises.end())
-    position += interpolate_minimum(best[-1], best[0], best[1]);
-  return kMinRelativeL2 * model.trace() * std::pow(kFactor, position);
+  const auto scan = [&](double first, double last, double factor) {
+    std::vector<double> surprises;
+    for (double ratio = first; ratio <= last; ratio *= factor) {
+      surprises.push_back(compute_surprise(point, model, ratio * model.trace(), observations));
+    }
+    const auto best = std::ranges::min_element(surprises);
+    auto position = static_cast<double>(best - surprises.begin());
+    if (best != surprises.begin() && best + 1 != surprises.end())
+      position += interpolate_minimum(best[-1], best[0], best[1]);
+    return first * std::pow(factor, position);
+  };
+  const double coarse = scan(kMinRelativeL2, kMaxRelativeL2, kCoarseFactor);
+  return model.trace() * scan(coarse / 4.0, coarse * 4.0, kFineFactor);
 }
 
 }  // namespace
