@@ -32,9 +32,9 @@ void fill(FakeBackend& node) {
   node.status_value.run = {"r1", "hinge", 1e-4, 47236,      200000, "18446744073709551615",
                            3000, "r0",    7,    WallTime{}, true};
   node.status_value.training = {
-      1.5,  300000, 75000, 1e6,  7.5e7, 0.31, 0.22,     0.94,
-      0.52, 12.5,   0.75,  0.21, 3,     8.5,  "epochs", SamplingInfo{2, 782, 3, 4},
-      0.25};
+      1.5,  300000,      75000, 1e6,  7.5e7, 0.31, 0.22,     0.94,
+      0.52, 12.5,        0.75,  0.21, 3,     8.5,  "epochs", SamplingInfo{2, 782, 3, 4},
+      0.25, std::nullopt};
   node.status_value.replica = {"d16e57", 100, 2, 55};
   node.status_value.network = {1, 2, 3, 4, 5};
   node.status_value.rounds = RoundsInfo{4, true, 3, 0.02, 5, 6, "coordinator"};

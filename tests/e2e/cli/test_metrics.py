@@ -57,6 +57,11 @@ def predict(swarm, held_out, output_flag, model="m"):
     return labels, values, json.loads(report.read_text())["measures"]
 
 
+def up_to_rounding(measures):
+    """Returns what `predict` must report, which reads the values unscaled and so rounds them differently."""
+    return measures | {"log_loss": pytest.approx(measures["log_loss"], rel=1e-6)}
+
+
 def log_loss(labels, probabilities):
     return -statistics.mean(math.log(p if label == 1 else 1 - p) for p, label in zip(probabilities, labels))
 
@@ -65,7 +70,7 @@ def test_a_logistic_model_has_probabilities_and_its_metrics_match_scikit_learn(s
     report = fit(swarm, data, "--loss", "logistic")
     _, scores, _ = predict(swarm, held_out, "--scores")
     predictions, probabilities, reported = predict(swarm, held_out, "--probabilities")
-    assert [report["result"]["measures"], report["run"]["calibration_rows"]] == [reported, 0]
+    assert [report["result"]["measures"], report["run"]["calibration_rows"]] == [up_to_rounding(reported), 0]
     assert reported["log_loss"] == pytest.approx(report["result"]["test_loss"], abs=5e-7)
     for probability, score in zip(probabilities, scores):
         assert probability == pytest.approx(1 / (1 + math.exp(-score)), abs=5e-8)
@@ -87,6 +92,7 @@ def test_a_logistic_model_has_probabilities_and_its_metrics_match_scikit_learn(s
 
 @pytest.mark.slow
 def test_a_hinge_model_is_calibrated_by_cross_validation(swarm, data, held_out, labels):
+    data = [*data, "--loss", "hinge"]
     assert fit(swarm, data, "--epochs", 1)["result"]["measures"]["log_loss"] is None
     for model in ["m", "m.bin"]:
         report = fit(swarm, data, "--probabilities", model=model)
@@ -96,7 +102,10 @@ def test_a_hinge_model_is_calibrated_by_cross_validation(swarm, data, held_out, 
         round(report["result"]["epochs"]) * 8000,
     )
     _, probabilities, reported = predict(swarm, held_out, "--probabilities")
-    assert predict(swarm, held_out, "--probabilities", "m.bin")[1:] == (probabilities, report["result"]["measures"])
+    assert predict(swarm, held_out, "--probabilities", "m.bin")[1:] == (
+        probabilities,
+        up_to_rounding(report["result"]["measures"]),
+    )
     assert reported["log_loss"] == pytest.approx(log_loss(labels, probabilities), abs=5e-7)
     positive_rate = labels.count(1) / 2000
     # The uncalibrated probability 1 / (1 + e^-score) would exceed this bound.
@@ -119,7 +128,7 @@ def test_a_hinge_model_of_many_rows_is_calibrated_on_held_out_rows(swarm, data, 
 
 
 def test_all_nodes_end_with_the_same_calibrated_model(swarm, data, held_out):
-    arguments = [*data, "--epochs", 5, "--on-finish", "serve"]
+    arguments = [*data, "--loss", "hinge", "--epochs", 5, "--on-finish", "serve"]
     # The second node adopts --probabilities from the run.
     nodes = swarm.start_together([*arguments, "--probabilities"], arguments)
     result, _ = (node.await_finished()["result"] for node in nodes)
@@ -131,4 +140,4 @@ def test_all_nodes_end_with_the_same_calibrated_model(swarm, data, held_out):
     assert [reported, reported["rows"]] == [nodes[1].report()["result"]["measures"], 2000]
     for key in ["majority_accuracy", "balanced_accuracy", "f1", "roc_auc", "log_loss"]:
         assert result[key] == reported[key]
-    assert predict(swarm, held_out, "--probabilities", "node-1/model.liblinear")[2] == reported
+    assert predict(swarm, held_out, "--probabilities", "node-1/model.liblinear")[2] == up_to_rounding(reported)

@@ -198,4 +198,4 @@ def test_an_option_that_needs_all_rows_falls_back_to_reading_everything_with_a_n
     rows = swarm.write("all.svm", synthetic_rows(8000))
     nodes = swarm.start_swarm(2, "--split", *SGD, "--epochs", 3, data=["--train", rows, "--test", "10%"])
     swarm.assert_same_result(nodes)
-    assert "each node reads all rows, because --test 10% needs all rows" in nodes[0].log
+    assert "each node reads all rows to hold out a test set" in nodes[0].log

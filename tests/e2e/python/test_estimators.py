@@ -7,7 +7,7 @@ import warnings
 
 import pytest
 
-from support import REPOSITORY, TEST, clean_environment, run
+from support import REPOSITORY, clean_environment, run
 
 pytest.importorskip("sklearn")
 
@@ -105,13 +105,13 @@ def test_a_default_fit_is_the_ridge_solution_for_the_alpha_that_it_reports():
 @pytest.mark.parametrize(
     ("parameters", "expected"),
     [
-        ({"solver": "sgd", "max_iter": 5}, 1 / 2000),
+        ({"solver": "sgd", "max_iter": 5}, 50 / 10 / 2000),
         ({"alpha": 0.02}, 0.02),
         ({"penalty": None}, 0),
         ({"penalty": "l1"}, 1e-4),
         ({"penalty": "elasticnet"}, 1e-4),
         ({"penalty": "elasticnet", "alpha": 0.02}, 0.02),
-        ({"penalty": "elasticnet", "l1_ratio": 0, "solver": "sgd", "max_iter": 5}, 1 / 2000),
+        ({"penalty": "elasticnet", "l1_ratio": 0, "solver": "sgd", "max_iter": 5}, 50 / 10 / 2000),
     ],
 )
 def test_alpha_follows_the_documented_rules(tmp_path, parameters, expected):
@@ -122,7 +122,7 @@ def test_alpha_follows_the_documented_rules(tmp_path, parameters, expected):
 
 
 def test_an_automatic_alpha_falls_with_the_rows_of_partial_fit():
-    for model, y in (HogwildClassifier(), LABELS), (HogwildRegressor(), ROWS[:, 0]):
+    for model, y in (HogwildClassifier("hinge"), LABELS), (HogwildRegressor(), ROWS[:, 0]):
         assert model.partial_fit(ROWS[:100], y[:100]).alpha_ == pytest.approx(1 / 100, abs=5e-8)
         assert model.partial_fit(ROWS[100:400], y[100:400]).alpha_ == pytest.approx(1 / 400, abs=5e-8)
         model.partial_fit(ROWS[400:600], y[400:600], sample_weight=np.full(200, 3))
@@ -221,7 +221,8 @@ def test_uniform_sample_weights_count_relative_to_other_batches(tmp_path):
     for weight in [5, 1]:
         model.partial_fit(ROWS[:100], ROWS[:100, 0], sample_weight=np.full(100, weight))
     model.save(tmp_path / "model.bin")
-    completed = run("train", TEST, "--loss", "squared", "--epochs", 1, "--init", tmp_path / "model.bin")
+    (tmp_path / "more.svm").write_text("1.5 1:1\n2.5 50:1\n")
+    completed = run("train", tmp_path / "more.svm", "--epochs", 1, "--init", tmp_path / "model.bin")
     assert "it counts as 600 rows" in completed.stdout
 
 

@@ -140,11 +140,12 @@ BOOST_AUTO_TEST_CASE(a_time_limit_replaces_the_default_epochs_only_for_sgd_alone
   BOOST_TEST(complete(spec).epochs == 0.0);
 }
 
-BOOST_AUTO_TEST_CASE(solver_sgd_a_warm_start_or_divided_data_turn_the_finish_off) {
+BOOST_AUTO_TEST_CASE(solver_sgd_and_a_warm_start_turn_the_finish_off_but_divided_rows_do_not) {
   BOOST_TEST(find_finish(make_table(), [](auto& s) { s.solver = SolverKind::kSgd; }) == "none");
   BOOST_TEST(find_finish(make_table(), [](auto& s) { s.init = "0123456789abcdef"; }) == "none");
-  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.is_split = true; }) == "none");
-  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.is_sharded = true; }) == "none");
+  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.is_split = true; }) == "exact-with-lambda");
+  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.is_sharded = true; }) ==
+             "exact-with-lambda");
 }
 
 BOOST_AUTO_TEST_CASE(without_a_finish_smaller_data_get_more_epochs) {

@@ -76,6 +76,13 @@ SourceRows make_sorted_table() {
   return table;
 }
 
+/// Returns the features whose outliers shorten their steps, without the possible placeholders.
+std::vector<OutlierFeature> list_damped_features(const RunConstants& constants) {
+  std::vector features = constants.outliers;
+  std::erase_if(features, [](const OutlierFeature& feature) { return feature.ratio == 1.0F; });
+  return features;
+}
+
 /// Checks that `merged` scales and centres each feature as a run on `whole` does.
 void check_standardization(const RunConstants& merged, TrainingSet whole, bool bias) {
   constexpr double kTolerance = 1e-3;
@@ -115,7 +122,7 @@ BOOST_AUTO_TEST_CASE(sorted_shards_get_the_column_scales_of_the_whole_table) {
   const SourceRows table = make_sorted_table();
   for (const bool bias : {true, false})
     check_standardization(table.merge(bias), table.whole(), bias);
-  BOOST_TEST(table.merge().outliers.size() == 1U);
+  BOOST_TEST(list_damped_features(table.merge()).size() == 1U);
 }
 
 BOOST_AUTO_TEST_CASE(outliers_in_all_columns_do_not_shrink_the_other_rows) {
@@ -129,7 +136,7 @@ BOOST_AUTO_TEST_CASE(outliers_in_all_columns_do_not_shrink_the_other_rows) {
   }
   const RunConstants merged = table.merge();
   BOOST_TEST(merged.outliers.size() == 3U);
-  BOOST_TEST(merged.scale_exponent == 2);  // Without outliers, each column has the deviation 1/8.
+  BOOST_TEST(merged.scale_exponent >= 2);  // The other values have a deviation of at most 1/8.
 }
 
 BOOST_AUTO_TEST_CASE(skewed_columns_get_the_scale_of_the_median_row) {
@@ -174,8 +181,8 @@ BOOST_AUTO_TEST_CASE(a_sample_that_misses_an_outlier_gives_nearly_the_same_scale
   const RunConstants merged =
       merge_summaries(std::vector{std::move(collector).finish()}, {.bias = true}).value();
   const RunConstants exact = table.merge();
-  BOOST_TEST_REQUIRE(merged.outliers.size() == 1U);
-  const std::uint32_t index = merged.outliers[0].index;
+  BOOST_TEST_REQUIRE(list_damped_features(merged).size() == 1U);
+  const std::uint32_t index = list_damped_features(merged)[0].index;
   BOOST_TEST(merged.feature_ids[index] == kOutlierColumn);
   const auto exact_index = static_cast<std::size_t>(
       std::ranges::find(exact.feature_ids, kOutlierColumn) - exact.feature_ids.begin());

@@ -218,7 +218,7 @@ BOOST_AUTO_TEST_CASE(equal_columns_share_the_weight_of_a_single_one) {
 }
 
 BOOST_AUTO_TEST_CASE(the_weights_are_optimal_for_the_chosen_lambda_which_ignores_the_first_guess) {
-  const Eigen::MatrixXd x = random_matrix(60, 12);
+  const Eigen::MatrixXd x = random_matrix(600, 12);
   const TrainingRows rows = make_dense_rows(x, Task::kRegression);
   std::vector<double> chosen;
   for (const double guess : {1e-3, 1.0}) {
@@ -229,7 +229,7 @@ BOOST_AUTO_TEST_CASE(the_weights_are_optimal_for_the_chosen_lambda_which_ignores
                boost::test_tools::tolerance(1e-6));
   }
   // The noise has the variance 1/3, and the true weights have the mean square 5/12.
-  BOOST_TEST(chosen[0] == (1.0 / 3) / (5.0 / 12) / 60, boost::test_tools::tolerance(0.5));
+  BOOST_TEST(chosen[0] == (1.0 / 3) / (5.0 / 12) / 600, boost::test_tools::tolerance(0.3));
   BOOST_TEST(chosen[0] == chosen[1], boost::test_tools::tolerance(0.2));
 }
 
