@@ -230,7 +230,7 @@ class HogwildClassifier(LinearClassifier, SingleAlphaModel):
         where each sample counts by its weight.
     solver : {"auto", "sgd"}, default="auto"
         "auto" runs stochastic gradient descent (SGD), and then exact passes for as long as they improve the model.
-        "sgd" runs SGD alone, as `partial_fit` always does.
+        "sgd" runs SGD alone, as do `partial_fit`, a warm start, and an L1 penalty on more than 512 weights.
     max_iter : int, default=None
         Number of epochs of SGD in `fit`. None lets the program choose.
     tol : float, default=None

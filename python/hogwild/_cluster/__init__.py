@@ -14,8 +14,8 @@ that called ``fit`` is the *driver*. It runs no node, and only coordinates the t
     Model        ------------------>
                  <------------------  Close
 
-If a worker dies, the other nodes continue, and the engine repeats its task. The new task joins the run. If the run has
-ended by then, or has suffered from the absence, all tasks train again from the files that they still have. A barrier
+If a worker dies, the other nodes pause, and the engine repeats its task. The new task joins the run. If the run has
+given up by then, or refuses the new task's rows, all tasks train again from the files that they still have. A barrier
 stage was rejected, because the engine would then restart all tasks, and compute all data again, after each failure.
 
 =============  ====================================================================
