@@ -10,6 +10,7 @@ namespace {
 /// baseline is the optimum, even the finish ends slightly above it.
 constexpr double kMaxSgdRatio = 2;
 constexpr double kMaxFinishedRatio = 1.01;
+constexpr double kMaxRoundedRatio = 1.1;  ///< The finish rounds the corners of a hinge.
 
 /// The limits for is_short_run().
 constexpr std::uint64_t kMinShortRunUpdates = 1'000;
@@ -34,7 +35,10 @@ bool is_short_run(std::uint64_t updates, const RunSpec& spec) {
 bool has_diverged(const FinalModel& model, double baseline, const RunSpec& spec) {
   if (!std::isfinite(model.objective)) return true;
   baseline = std::max(baseline, kNegligibleObjective * spec.loss_scale());
-  if (model.is_finished) return model.objective > kMaxFinishedRatio * baseline;
+  if (model.is_finished) {
+    const bool is_rounded = !is_smooth(spec.settings.loss, spec.layout().outputs() > 1);
+    return model.objective > (is_rounded ? kMaxRoundedRatio : kMaxFinishedRatio) * baseline;
+  }
   return !is_short_run(model.updates, spec) && model.objective > kMaxSgdRatio * baseline;
 }
 

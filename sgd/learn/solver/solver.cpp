@@ -289,13 +289,14 @@ class Solver {
 
   /// Rounds the corners of a hinge less and less, until they add too little to the loss to matter.
   void sharpen_hinge() {
-    constexpr double kMinWidth = 1.0 / 64;
+    // The validation rows have judged a rounded loss. A sharp one predicts no better.
+    const double min_width = problem_.chooses_l2 && !size_.is_small() ? 1.0 / 4 : 1.0 / 64;
     constexpr double kExcessPerGain = 20;  // Most of the excess does not move the minimum.
     // A row within a corner has the curvature 1/width, and on average width/24 too much loss.
     const auto excess = [&] {
       return point().mean_curvatures.sum() * request_.width * request_.width / 24.0;
     };
-    while (request_.width > kMinWidth) {
+    while (request_.width > min_width) {
       approach_minimum();
       if (excess() <= kExcessPerGain * choose_final_gain() * minimizer_.scale()) return;
       set_width(request_.width / 4.0);
