@@ -39,7 +39,7 @@ _Estimator = TypeVar("_Estimator", bound="SingleAlphaModel")
 def warn_if_unconverged(result: TrainingResult) -> None:
     """Issue a ConvergenceWarning if the report says that the exact passes did not converge."""
     if result.report["result"]["far_from_optimum"]:
-        warn("the exact passes ended before the optimum; set a larger alpha, or allow more time", ConvergenceWarning)
+        warn("the exact passes ended before the optimum; set alpha, or increase it", ConvergenceWarning)
 
 
 @generate_init

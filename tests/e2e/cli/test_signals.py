@@ -172,6 +172,7 @@ def test_help_is_wrapped_to_the_terminal(columns):
 def test_peak_memory_is_close_to_the_documented_estimate(swarm):
     """The check that refuses oversized models relies on this estimate. See "Memory" in docs/data.md."""
     features = 1_000_000
+    model = swarm.directory / "m.bin"
     rows = swarm.write(
         "rows.svm",
         [f"{row % 2} " + " ".join(f"{250 * row + i + 1}:0.06" for i in range(250)) + "\n" for row in range(4000)],
@@ -181,7 +182,7 @@ def test_peak_memory_is_close_to_the_documented_estimate(swarm):
     # A child inherits its parent's peak RSS, so start it from a small process.
     measure = "from resource import *; import os, sys; assert not os.system(sys.argv[1]); print(getrusage(RUSAGE_CHILDREN).ru_maxrss)"
     for threads in [1, 2]:
-        train = f"hogwild train {rows} --threads {threads} --epochs 2 --log-level 0 --model {swarm.directory}/m.bin"
+        train = f"hogwild train {rows} --threads {threads} --solver sgd --epochs 2 --log-level 0 --model {model}"
         peak = 1024 * int(shell(shlex.join([sys.executable, "-S", "-c", measure, train])))
         documented_bytes = features * (72 + 16 * threads)
         assert documented_bytes / 2 < peak < documented_bytes + row_bytes + overhead_bytes, (threads, peak)
