@@ -337,8 +337,11 @@ class StandardizationFitter {
     if (!options_.is_warm_start || std::max(factor, 1 / factor) > kWarmStartTolerance)
       factors_[j] = factor;
     const bool has_outliers = options_.has_intercept && scale.deviation > scale.unit;
-    // A recipe centres the same columns, so all formats give the same rows.
-    const bool may_centre = has_outliers || (options_.has_intercept && !options_.is_warm_start);
+    // A recipe centres the same columns, so all formats give the same rows. Sparse rows would have
+    // to be copied, which is only worth it for the columns far from 0 that are already in `means_`.
+    const bool is_dense = is_dense_enough(shape_.nonzeros, shape_.rows, shape_.feature_ids.size());
+    const bool may_centre = has_outliers || (options_.has_intercept && !options_.is_warm_start &&
+                                             (is_dense || means_.contains(j)));
     if (may_centre && !is_rare(j) && 2 * columns_[j].rows > sums_.rows) means_[j] = scale.centre;
     if (!has_outliers && scale.gap == 0.0) return;
     result_.outliers.push_back(
