@@ -57,7 +57,8 @@ def test_a_node_that_met_another_protocol_version_warns_before_it_starts_a_run(s
         first = swarm.start("first", *train)
         swarm.start("other", *IDLE, "--join", first.gossip, **protocol)
     else:
-        first = swarm.start("first", *train, "--join", swarm.start("other", *IDLE, **protocol).gossip)
+        seeds = swarm.start("other", *IDLE, **protocol), swarm.start("seed", *IDLE)
+        first = swarm.start("first", *train, "--join", ",".join(seed.gossip for seed in seeds))
     first.await_log("event=(traffic_refused|refused_by_peer)")
     swarm.launch("second", "--join", first.gossip)
     first.assert_ends(0, "event=run_starts_over .*--state")

@@ -154,7 +154,7 @@ def test_a_text_model_takes_objects_strings_and_plain_text(swarm, model):
 
 
 def test_an_svmlight_model_takes_feature_ids_or_arrays(swarm, model):
-    server = serve_trained(swarm, model, swarm.write("t.svm", "1 1:1 2:0.5\n-1 2:1 3:2\n" * 20), "--loss", "hinge")
+    server = serve_trained(swarm, model, swarm.write("t.svm", "1 1:1 2:1\n-1 2:1 3:2\n" * 20), "--loss", "hinge")
     expected = predict_file(swarm, model, "new.svm", "1 1:0.1 3:1\n1\n", "--scores")
     answer = server.predict([{"3": True, "1": 0.1, "2": None, "77": 5}, {}])
     assert_scores(answer, expected)

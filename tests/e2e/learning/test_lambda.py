@@ -58,7 +58,8 @@ def test_the_chosen_lambda_is_as_good_as_the_best_of_a_grid(swarm, items, size, 
 def test_more_columns_than_rows_do_not_make_the_model_fit_the_noise(swarm, count, columns, copies):
     rows = measurements(count + 400, columns)
     train, test = write_rows(swarm, "train.svm", rows[:count] * copies), write_rows(swarm, "test.svm", rows[count:])
-    assert measure_loss(train, test) <= 1.08 * measure_loss(train, test, "--lambda", 1000)
+    # On the first set, fitting the noise triples the loss, and RidgeCV of scikit-learn has the factor 1.21.
+    assert measure_loss(train, test) <= 1.15 * measure_loss(train, test, "--lambda", 1000)
 
 
 def test_neither_the_unit_of_the_weights_nor_rows_without_weight_change_lambda(swarm):
