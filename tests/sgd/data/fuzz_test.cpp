@@ -449,7 +449,7 @@ BOOST_AUTO_TEST_CASE(segments_of_valid_csv_cover_each_record_once_or_fail) {
     const std::size_t width = random.below(3) + 1;
     const std::size_t label_field = random.below(width);
     bool is_deceptive = false;
-    std::vector<float> expected;
+    std::vector<double> expected;
     std::string text = random.one_of({"", "", "\xef\xbb\xbf"});
     for (std::size_t row = 0, rows = random.below(30) + 2; row < rows; ++row) {
       for (std::size_t i = 0; i < width; ++i) {
@@ -461,7 +461,7 @@ BOOST_AUTO_TEST_CASE(segments_of_valid_csv_cover_each_record_once_or_fail) {
         text += (i > 0 ? "," : "") + encode_field(random, field, {});
       }
       text += random.one_of({"\n", "\r\n", "\n\n"});
-      if (row > 0) expected.push_back(static_cast<float>(row));
+      if (row > 0) expected.push_back(static_cast<double>(row));
     }
     std::vector<std::uint64_t> cuts{text.size()};
     for (auto n = random.below(5); n > 0; --n) cuts.push_back(random.below(text.size()));
