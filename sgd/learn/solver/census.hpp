@@ -18,7 +18,7 @@
 
 namespace hogwild::sgd {
 
-/// What the total of a PassKind::kCensus says about the rows.
+/// Describes how many independent observations the rows hold, as a PassKind::kCensus found.
 struct Census {
   /// The number of independent observations, at least 1. Copies of a row count once. Sample weights
   /// count only in a table of frequencies: they are whole numbers, and equal rows differ in their

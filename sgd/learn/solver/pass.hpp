@@ -36,7 +36,7 @@ enum class Validation : std::uint8_t {
   kByPosition,  ///< The same share of the rows, by a hash of their numbers.
 };
 
-/// What the solver has found out so far, apart from the weights.
+/// Holds the state of the solver, apart from the weights, that a resumed solver needs.
 struct SolverProgress {
   std::uint64_t passes = 0;  ///< The passes so far, including the requested one.
   double l2 = 0.0;           ///< The current value of Problem::l2.

@@ -61,7 +61,7 @@ struct ProblemSize {
 /// Returns the peak memory of solve() and of sum_rows() on two threads, beside the rows.
 [[nodiscard]] std::uint64_t estimate_solver_bytes(const ProblemSize& size);
 
-/// What the solver minimizes: the weighted mean loss + l2/2·‖w‖² + l1·‖w‖₁, for normalized targets.
+/// Defines the objective: the weighted mean loss + l2/2·‖w‖² + l1·‖w‖₁, for normalized targets.
 /// It is the same on all nodes.
 struct Problem {
   ProblemSize size{};  ///< Of all rows, wherever they are.
