@@ -46,6 +46,14 @@ BOOST_AUTO_TEST_CASE(a_run_with_a_time_limit_counts_as_short_until_100000_update
   BOOST_TEST(has_diverged({100, 100'000}, 1, spec));
 }
 
+BOOST_AUTO_TEST_CASE(a_time_limit_that_cuts_off_the_finish_makes_a_run_short) {
+  spec.settings.max_time_s = 0.001;
+  spec.settings.epochs = 1;
+  BOOST_TEST(has_diverged({100, kRows}, 1, spec));
+  spec.settings.finish = Finish::kExact;
+  BOOST_TEST(!has_diverged({100, kRows}, 1, spec));
+}
+
 BOOST_AUTO_TEST_CASE(rounding_errors_on_equal_labels_are_not_divergence) {
   BOOST_TEST(!has_diverged({1e-8, kRows}, 0, spec));
   BOOST_TEST(has_diverged({0.5, kRows}, 0, spec));
