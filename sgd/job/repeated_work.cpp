@@ -7,9 +7,6 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Work stealing shortens the wait for slow members, so its repeats count as progress. It explains
-/// repeats of up to this share of the run.
-constexpr double kMaxStolenShare = 0.1;
 /// Healthy members also repeat a few blocks when they join or fail. Repeats beyond this share of
 /// the run show that states were merged.
 constexpr double kMaxHealthyShare = 0.03;
@@ -17,14 +14,6 @@ constexpr double kMaxHealthyShare = 0.03;
 /// whole final decay and as many updates at full weight. With little noise in the targets, a merged
 /// regression model needs both to return to within 1 % of the objective.
 constexpr double kRecoveryShare = 0.2;
-
-/// Returns the number of extra visits that work stealing may have caused.
-std::uint64_t count_stolen_visits(const RunSpec& spec, const BlockCounts& counts) {
-  const RunSettings& settings = spec.settings;
-  if (!is_regression(settings.loss) || settings.divides_rows() || settings.epochs == 0) return 0;
-  const double first_epoch = std::max(0.0, settings.epochs - BlockSampler::kStealableEpochs);
-  return counts.extra_visits_since(static_cast<std::uint64_t>(first_epoch));
-}
 
 }  // namespace
 
@@ -40,14 +29,9 @@ std::uint64_t estimate_repeated_updates(const RunSpec& spec, const BlockCounts& 
   const double epochs_done =
       static_cast<double>(visits.first) / static_cast<double>(counts.blocks_per_epoch());
   const double surplus = static_cast<double>(updates) - epochs_done * static_cast<double>(rows);
-  const auto estimate_rows = [&](std::uint64_t blocks) {
-    return std::clamp(surplus, 0.0,
-                      static_cast<double>(blocks) * BlockSampler::rows_per_block(rows));
-  };
+  const double full_blocks = static_cast<double>(visits.extra) * BlockSampler::rows_per_block(rows);
   const double limit = spec.max_updates();
-  double repeated = estimate_rows(visits.extra);
-  if (repeated <= kMaxStolenShare * limit)
-    repeated = estimate_rows(visits.extra - count_stolen_visits(spec, counts));
+  double repeated = std::clamp(surplus, 0.0, full_blocks);
   if (repeated > kMaxHealthyShare * limit) repeated += kRecoveryShare * limit;
   return static_cast<std::uint64_t>(std::min(repeated, static_cast<double>(updates)));
 }

@@ -13,9 +13,9 @@ namespace hogwild::sgd {
 /// checkpoints. When their states merge, the updates add up although the run is no nearer to its
 /// end. The run's limits and its final decay therefore use `updates` minus this number.
 ///
-/// The result is the number of updates that trained a row again within the same epoch, except
-/// through work stealing. If these exceed 3 % of the run, it includes another fifth of the run,
-/// which the merged sides then train together. It is at most `updates`.
+/// The result is the number of updates that trained a row again within the same epoch. If these
+/// exceed 3 % of the run, it includes another fifth of the run, which the merged sides then train
+/// together. It is at most `updates`.
 /// REQUIRES: `counts` stems from the same deltas as `updates`.
 [[nodiscard]] std::uint64_t estimate_repeated_updates(const RunSpec& spec,
                                                       const BlockCounts& counts,

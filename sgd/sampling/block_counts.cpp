@@ -136,13 +136,6 @@ BlockCounts::Visits BlockCounts::visits() const {
   return {.first = first, .extra = all - first};
 }
 
-std::uint64_t BlockCounts::extra_visits_since(std::uint64_t epoch) const {
-  std::uint64_t extra = 0;
-  for (std::uint64_t i = std::max(epoch, first_) - first_; i < epochs_.size(); ++i)
-    extra += epochs_[i].visits - std::min(epochs_[i].visits, epochs_[i].trained);
-  return extra;
-}
-
 void code(Codec& codec, BlockCounts& counts) {
   codec.bounded(counts.blocks_, BlockCounts::kMaxBlocksPerEpoch);
   codec.counter(counts.base_, counts.closed_, counts.first_, counts.evicted_missed_,

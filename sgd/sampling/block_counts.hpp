@@ -93,8 +93,6 @@ class BlockCounts {
   /// their visits count as extra once there are more visits than blocks. Takes O(stored epochs)
   /// time.
   [[nodiscard]] Visits visits() const;
-  /// Returns the number of visits that repeated work in the stored epochs from `epoch` on.
-  [[nodiscard]] std::uint64_t extra_visits_since(std::uint64_t epoch) const;
 
   /// Encodes or decodes `counts`, depending on the direction of `codec`.
   friend void code(Codec& codec, BlockCounts& counts);

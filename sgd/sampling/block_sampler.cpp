@@ -82,25 +82,6 @@ RowRange BlockSampler::take(const Block& block) {
                      std::min<std::uint64_t>(rows_per_block(rows_), rows_ - first))};
 }
 
-std::optional<BlockSampler::Block> BlockSampler::find_block_to_steal(const BlockCounts& counts) {
-  if (static_cast<double>(epoch_) < steal_after_epochs_ || rows_ >= kMinRowsForSequentialOrder)
-    return std::nullopt;
-  const auto end = static_cast<std::uint64_t>(steal_after_epochs_);
-  const std::uint64_t epochs = std::min<std::uint64_t>(end, kStealableEpochs);
-  while (steal_position_ < epochs * block_count_) {
-    const std::uint64_t epoch = end - epochs + steal_position_ / block_count_;
-    const std::uint64_t index =
-        permute_index(epoch, steal_position_++ % block_count_, block_count_);
-    const auto is_same_block = [&](const Block& taken) {
-      return taken.epoch == epoch && taken.index == index;
-    };
-    if (!counts.is_trained(epoch, index) && std::ranges::none_of(taken_, is_same_block)) {
-      return Block{epoch, index, true};
-    }
-  }
-  return std::nullopt;
-}
-
 std::optional<RowRange> BlockSampler::next(const BlockCounts& counts) {
   assert(has_started());
   while (!queued_.empty()) {
@@ -109,7 +90,6 @@ std::optional<RowRange> BlockSampler::next(const BlockCounts& counts) {
     if (!counts.is_trained(block.epoch, block.index)) return take(block);
   }
   for (int ahead = 0; ahead < kMaxEpochsAhead;) {
-    if (const auto block = find_block_to_steal(counts)) return take(*block);
     const std::uint64_t size = partition_.end - partition_.begin;
     if (partition_position_ == size) {
       begin_epoch(epoch_ + 1);

@@ -6,9 +6,9 @@
 // on exactly once, although members differ in speed, join and fail. The unit of work is a block of
 // 64 to 256 consecutive rows of the shuffled training set.
 //
-//   BlockSampler    the default, where every member has all rows; fast members cover for slow ones
-//   PartitionSampler  for --split, where each member reads only the segments of the data that it
-//   owns BlockCounts     how often the cluster has trained on each block in recent epochs
+//   BlockSampler      the default, where all members have all rows and cover for slow members
+//   PartitionSampler  for --split and --shard, where each member reads only its own partitions
+//   BlockCounts       how often the cluster has trained on each block in recent epochs
 //
 // The caller (RowFeeder on a node) takes row ranges from a sampler's next() and queues them for the
 // workers. It adds the blocks from take_finished() to the node's next delta. Every replica applies
@@ -62,13 +62,6 @@ class BlockSampler {
   /// Updates the members that divide the rows, and their progress. Their shares change from the
   /// next epoch on.
   void set_participants(Participants participants);
-  /// The number of epochs at the end of a run whose blocks may be stolen.
-  static constexpr std::uint32_t kStealableEpochs = 2;
-  /// Enables work stealing once this member has finished `epochs` epochs, the length of the run. It
-  /// then takes blocks of the last two epochs that slower members have not trained on yet, so that
-  /// all rows get equal weight. Two members may steal the same block. Has no effect with 250,000
-  /// rows or more.
-  void steal_work_after(double epochs) { steal_after_epochs_ = epochs; }
 
   /// Returns the rows of this member's next block, skipping blocks that `counts` shows as trained.
   /// Returns nullopt if the member has no block in the next few epochs.
@@ -139,7 +132,6 @@ class BlockSampler {
   [[nodiscard]] std::uint64_t permute_index(std::uint64_t epoch, std::uint64_t i,
                                             std::uint64_t size) const;
   void claim_leftovers(std::uint64_t epoch, const BlockCounts& counts, WorkShare share);
-  [[nodiscard]] std::optional<Block> find_block_to_steal(const BlockCounts& counts);
   [[nodiscard]] RowRange take(const Block& block);
 
   // Fixed after construction.
@@ -155,8 +147,6 @@ class BlockSampler {
   std::uint64_t partition_position_ = 0;  ///< the number of blocks visited in partition_
   std::uint64_t order_key_ = 0;           ///< seeds permute_index() in epoch_
   std::uint64_t leftover_epoch_ = 0;      ///< the first epoch with unclaimed leftovers
-  double steal_after_epochs_ = 0;         ///< see steal_work_after(); 0 disables it
-  std::uint64_t steal_position_ = 0;      ///< a cursor over the last two epochs' blocks
   std::deque<Block> queued_;              ///< requeued and leftover blocks; served first
   std::deque<Block> taken_;               ///< returned by next(), but not yet reported
 };

@@ -176,19 +176,6 @@ BOOST_AUTO_TEST_CASE(a_node_that_wakes_from_a_freeze_repeats_no_work) {
   }
 }
 
-BOOST_AUTO_TEST_CASE(blocks_that_healthy_nodes_steal_from_each_other_do_not_prolong_the_run) {
-  StartedCluster cluster({.drop = 0.1,
-                          .rows = 64'000,
-                          .features = 40,
-                          .epochs = 1,
-                          .slow_nodes = 2,
-                          .expect = kNodes,
-                          .is_regression = true});
-  require_consistent_result(cluster, 60s);
-  BOOST_TEST(cluster.run(0).replica()->block_counts().visits().extra > 0U);
-  BOOST_TEST(cluster.applied_updates(0) < 64'000U * 104 / 100);
-}
-
 BOOST_AUTO_TEST_CASE(with_split_rows_that_both_sides_trained_cancel_no_others) {
   in_both_modes(row_counting_options(), [](SimCluster& cluster) {
     train_apart(cluster, {{0b0011}, 0.75});

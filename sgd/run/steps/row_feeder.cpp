@@ -60,9 +60,6 @@ bool RowFeeder::update_partition(Instant now) {
     const std::uint64_t end = counts.end_epoch();
     block_sampler_.start(!is_late_joiner_ && end > 0 ? end - 1 : end, participants(now));
     run_.local().ticks().note_change();  // first_epoch() has changed
-    if (is_regression(run_.spec().settings.loss) && !run_.is_reproducible()) {
-      block_sampler_.steal_work_after(run_.spec().settings.epochs);
-    }
   } else {
     block_sampler_.set_participants(participants(now));
     // In a synchronous run, a late contribution is not in the block counts yet, but all members

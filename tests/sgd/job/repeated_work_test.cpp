@@ -27,17 +27,6 @@ BOOST_AUTO_TEST_CASE(many_repeats_also_add_a_fifth_to_the_run) {
   BOOST_TEST(estimate_repeated_updates(spec, counts, 275 * 64) == (125U + 40U) * 64U);
 }
 
-BOOST_AUTO_TEST_CASE(a_few_repeats_in_the_epochs_of_work_stealing_count_as_progress) {
-  RunSpec spec;
-  spec.settings.loss = Loss::kSquared;
-  spec.settings.epochs = 3;
-  spec.constants.rows = 100 * 64;
-  BlockCounts counts(spec.block_count());
-  visit_blocks(counts, 290);
-  for (const std::uint64_t index : {99U, 100U, 289U}) counts.add(index, BlockCounts::kLeftover);
-  BOOST_TEST(estimate_repeated_updates(spec, counts, 293 * 64) == 64U);
-}
-
 BOOST_AUTO_TEST_CASE(with_uneven_blocks_an_epoch_is_complete_with_its_last_block) {
   RunSpec spec;
   spec.settings.epochs = 100;

@@ -140,22 +140,6 @@ BOOST_AUTO_TEST_CASE(members_take_turns_if_there_are_more_members_than_blocks) {
   BOOST_TEST(got == 10U);
 }
 
-BOOST_AUTO_TEST_CASE(a_member_that_has_finished_its_epochs_steals_blocks_from_slow_members) {
-  BlockSampler sampler(kRows, kSeed, 1);
-  sampler.start(0, {{2, {}}, {3, {}}, {4, {}}, {5, {}}, {6, {}}});
-  sampler.steal_work_after(2);
-  BlockCounts counts(sampler.block_count());
-  const std::uint64_t last = sampler.block_count() - 1;  // another member has trained on it
-  for (const std::uint64_t epoch : {0U, 1U}) {
-    static_cast<void>(
-        counts.add(BlockCounts::block_index(epoch, last, last + 1), BlockCounts::kAssigned));
-  }
-  std::map<std::uint64_t, int> increment;
-  for (std::uint64_t i = 0; i < 2 * last; ++i) ++increment[sampler.next(counts)->first];
-  BOOST_TEST(increment.size() == last);
-  for (const auto& [first, count] : increment) BOOST_TEST(count == 2);
-}
-
 BOOST_AUTO_TEST_CASE(a_block_between_two_requeued_blocks_is_not_returned_again) {
   BlockSampler sampler(10'000, 1, 1);
   sampler.start(0, {});
