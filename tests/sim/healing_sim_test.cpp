@@ -44,8 +44,7 @@ SimOptions learning_options(sgd::Loss loss, SimTask regression_task) {
 
 /// Returns the options of a --split run of one epoch, whose sums show how often each row counted.
 SimOptions row_counting_options() {
-  return {.seed = 2,
-          .rows = 8'000,
+  return {.rows = 8'000,
           .features = 8'000,
           .epochs = 1,
           .updates_per_second = 200,
@@ -177,12 +176,16 @@ BOOST_AUTO_TEST_CASE(a_node_that_wakes_from_a_freeze_repeats_no_work) {
 }
 
 BOOST_AUTO_TEST_CASE(with_split_rows_that_both_sides_trained_cancel_no_others) {
-  in_both_modes(row_counting_options(), [](SimCluster& cluster) {
-    train_apart(cluster, {{0b0011}, 0.75});
-    reunite(cluster);
-    require_consistent_result(cluster, 120s);
-    BOOST_TEST(count_neglected_rows(cluster, 0) == 0);
-  });
+  for (const std::uint64_t seed : seeds_to_run(3)) {
+    SimOptions options = row_counting_options();
+    options.seed = seed;
+    in_both_modes(options, [](SimCluster& cluster) {
+      train_apart(cluster, {{0b0011}, 0.75});
+      reunite(cluster);
+      require_consistent_result(cluster, 120s);
+      BOOST_TEST(count_neglected_rows(cluster, 0) == 0);
+    });
+  }
 }
 
 BOOST_AUTO_TEST_CASE(with_split_rows_that_an_older_checkpoint_repeats_cancel_no_others) {

@@ -77,8 +77,7 @@ struct WindowParams {
   float inverse_mean_weight = 1.0F;       ///< 1 / the mean sample weight.
   double threshold = 0.0;                 ///< The L1 threshold, `l1` times the updates so far.
   double l1 = 0.0;                        ///< The L1 strength λ₁; 0 turns thresholding off.
-  /// The factor θ of the first row's gradient. It falls from 1 to 0 at the end of a run, which
-  /// averages out noise. Values above 1 count as 1.
+  /// The factor θ of the first row's gradient. weight_after() limits its range.
   double weight = 1.0;
   double weight_decrement = 0.0;  ///< The decrease of `weight` per row.
   /// The limit at which the weighted derivative of the loss is clipped. Only the two squared losses
@@ -93,11 +92,14 @@ struct WindowParams {
   explicit WindowParams(std::uint32_t outputs)
       : bias(outputs), bias_step(outputs), class_weight(outputs) {}
 
-  /// Returns the factor in [0, 1] by which the next row's gradient is multiplied, once `updates`
-  /// rows of the window (the rows that a worker trains between two merges with the shared state)
-  /// are done. It is 1 for most of a run, and falls to 0 at its end to average out noise.
+  /// The weight of the last rows of a run. With less, their gradients would be rounded away, and a
+  /// run of one epoch would not learn from every row.
+  static constexpr double kMinWeight = 1.0 / 32;
+
+  /// Returns the factor by which the next row's gradient is multiplied, once `updates` rows of the
+  /// window are done. It is 1 for most of a run, and falls to kMinWeight to average out noise.
   [[nodiscard]] double weight_after(std::uint64_t updates) const {
-    return std::clamp(weight - weight_decrement * static_cast<double>(updates), 0.0, 1.0);
+    return std::clamp(weight - weight_decrement * static_cast<double>(updates), kMinWeight, 1.0);
   }
 };
 

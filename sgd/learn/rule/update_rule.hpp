@@ -91,8 +91,8 @@ struct UpdateRule {
   [[nodiscard]] std::uint32_t feature_count() const {
     return static_cast<std::uint32_t>(preconditioner.size());
   }
-  /// Returns the number of updates at the end of the run over which the weight of a row falls from
-  /// 1 to 0, which averages out the noise of single rows. Returns 0 if `total_updates` is 0.
+  /// Returns the number of updates at the end of the run over which the weight of a row falls,
+  /// which averages out the noise of single rows. Returns 0 if `total_updates` is 0.
   [[nodiscard]] double decay_updates() const { return total_updates / 10.0; }
   /// Returns the part of the divisor from gradient sums to weights that all features share. It
   /// grows with training, so steps shrink. `weighted_updates` comes from to_weighted_updates().

@@ -303,10 +303,14 @@ void Worker::open_window() {
   if (const double decay = context_.rule.decay_updates(); decay > 0.0) {
     const std::uint64_t repeated =
         context_.control.repeated_updates.load(std::memory_order_relaxed);
-    const double progress = updates - static_cast<double>(repeated);
+    const float pace = std::min(
+        lookahead, context_.control.max_progress_lookahead.load(std::memory_order_relaxed));
+    const double progress =
+        estimate_scalar(SumsLayout::kUpdatesCell, std::min(pace, cluster_lookahead)) -
+        static_cast<double>(repeated);
     params_.weight = (context_.rule.total_updates - progress) / decay;
     params_.weight_decrement =
-        static_cast<double>(lookahead * static_cast<float>(context_.workers)) / decay;
+        static_cast<double>(pace * static_cast<float>(context_.workers)) / decay;
   }
   for (std::uint32_t c = 0; c < remainders_.size(); ++c) {
     const auto [norm, bias] = estimate_output(c);

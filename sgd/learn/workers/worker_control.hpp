@@ -4,6 +4,7 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <limits>
 
 namespace hogwild::sgd {
 
@@ -16,6 +17,9 @@ struct WorkerControl {
   /// training rate of the whole cluster divided by that of this node, or 1 for a single node. The
   /// network thread writes it.
   std::atomic<float> lookahead{1.0F};
+  /// The largest look-ahead with which a worker estimates how near the run is to its end. The
+  /// network thread writes it.
+  std::atomic<float> max_progress_lookahead{std::numeric_limits<float>::infinity()};
   /// The number of the cluster's updates that repeated other updates, for example during a network
   /// partition. They do not advance the decay at the end of the run. The network thread writes it
   /// as soon as it has applied deltas, because a value that is too low gives rows too little

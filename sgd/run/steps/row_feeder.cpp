@@ -289,6 +289,10 @@ void RowFeeder::update_control(WorkerControl& control, double latency_s, double 
   const double ratio = lookahead(now);
   control.lookahead.store(static_cast<float>(lookahead_with_latency(ratio, latency_s, interval_s)),
                           std::memory_order_relaxed);
+  // However slow this member is, no other trainer may have more rows in flight than it may. A
+  // higher estimate would down-weight rows long before the end of the run.
+  const double pace = fixed_share() ? ratio : static_cast<double>(other_trainers(now).size() + 1);
+  control.max_progress_lookahead.store(static_cast<float>(pace), std::memory_order_relaxed);
   control.repeated_updates.store(run_.repeated_updates(), std::memory_order_relaxed);
 }
 

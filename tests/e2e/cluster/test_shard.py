@@ -71,10 +71,10 @@ def test_rows_have_equal_weight_regardless_of_shard_size_and_node_speed(swarm):
 @pytest.mark.parametrize("mode", ["async", "sync"])
 def test_one_epoch_trains_on_every_row_of_unequal_shards(swarm, mode):
     rows = [f"{1 if row % 2 else -1} {row + 1}:1\n" for row in range(20_000)]
-    nodes = start_shards(swarm, [rows[:18_000], rows[18_000:]], "--epochs", 1, "--bias=false", "--mode", mode)
+    nodes = start_shards(swarm, [rows[:18_000], rows[18_000:]], *SGD, "--epochs", 1, "--bias=false", "--mode", mode)
     result = swarm.assert_same_result(nodes, accuracy=None)["result"]
     assert result["updates"] == 20_000
-    assert result["nonzero_weights"] > 19_000  # The final decay of SGD leaves the last rows almost no weight.
+    assert result["nonzero_weights"] == 20_000
     assert [shard["epochs"] for shard in result["shards"]] == [1, 1]
 
 
