@@ -27,6 +27,12 @@ void Swim::join(Endpoint seed, Instant /*now*/, Outbox& out) {
   start_push_pull(seed, 0, out);
 }
 
+void Swim::push_pull(std::uint64_t short_id, Instant /*now*/, Outbox& out) {
+  const Member* member = members().find(short_id);
+  if (view_.has_left() || member == nullptr || member->is_self || !member->is_live()) return;
+  start_push_pull(member->profile.gossip, short_id, out);
+}
+
 bool Swim::is_joined_via(Endpoint seed) const {
   const auto known = std::ranges::find(seeds_, seed, &Seed::endpoint);
   const std::uint64_t responder_id = known == seeds_.end() ? 0 : known->responder_id;

@@ -395,8 +395,21 @@ void NodeCore::route(sgd::RunOutbox& actions, Instant now, NodeOutbox& out) {
                      kChunkTimeout, out);
   }
   for (sgd::FetchResult& chunk : actions.chunks) out.chunks.push_back(std::move(chunk));
-  for (sgd::RunEvent& event : actions.events) out.run_events.push_back(std::move(event));
+  for (sgd::RunEvent& event : actions.events) {
+    if (std::holds_alternative<sgd::notice::RunEntered>(event)) meet_initial_members(now, out);
+    out.run_events.push_back(std::move(event));
+  }
   for (sgd::RunJob& job : actions.jobs) out.jobs.push_back(std::move(job));
+}
+
+// A member does not train before it knows them, and a short run ends before lost gossip is
+// repaired.
+void NodeCore::meet_initial_members(Instant now, NodeOutbox& out) {
+  const auto is_unknown = [this](sgd::PeerId id) {
+    return swim_.members().find(id.bits) == nullptr;
+  };
+  if (run_.spec() != nullptr && std::ranges::any_of(run_.spec()->initial_members, is_unknown))
+    call_swim(now, out, &Swim::push_pull, run_.leader().bits);
 }
 
 NodeCore::EncodedBatch NodeCore::encode_datagram(Channel channel, std::uint64_t recipient,

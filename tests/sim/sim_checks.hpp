@@ -76,7 +76,8 @@ inline void require_consistent_result(SimCluster& cluster, milliseconds timeout,
                   cluster.node(first_with_record.try_emplace(record.id(), node).first->second));
       BOOST_TEST(run.replica()->digest() == record.digest);
       BOOST_TEST(cluster.applied_updates(node) == record.updates);
-      BOOST_TEST(record.updates > 0U);
+      // The loss of a shard pauses a run, even before its first update.
+      BOOST_TEST((record.updates > 0U || record.missing_rows() > 0U));
       BOOST_TEST(run.history().back().updates == record.updates);
       if (const auto& sums = cluster.node(node).model->sums)
         BOOST_TEST(record.updates == sums->updates());

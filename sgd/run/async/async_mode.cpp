@@ -132,24 +132,19 @@ std::uint64_t AsyncMode::max_rows_in_flight() const {
   return std::max<std::uint64_t>(feeder_.block_rows(), static_cast<std::uint64_t>(share));
 }
 
-// Until all initial members have joined, every fed row counts as in flight, so that the run cannot
-// finish without them.
 std::uint64_t AsyncMode::count_rows_in_flight(Instant now) {
-  const std::uint64_t unacknowledged = window_.update(now);
-  return is_waiting_for_initial_members(now)
-             ? fed_rows_
-             : fed_rows_ - feeder_.published_rows() + unacknowledged;
+  return fed_rows_ - feeder_.published_rows() + window_.update(now);
 }
 
-bool AsyncMode::is_waiting_for_initial_members(Instant now) {
-  if (has_all_initial_members_) return false;
-  const Peers& peers = run_.peers();
-  const auto is_missing = [&](const auto& entry) {
-    return peers.is_missing_initial_member(entry.first, entry.second);
-  };
-  has_all_initial_members_ = now - feeder_.started_at() > peers.timeouts().leader_timeout() ||
-                             std::ranges::none_of(peers, is_missing);
-  return !has_all_initial_members_;
+// A short run must not finish without them. Also, a snapshot does not say who trained on its
+// blocks, so a member that entered after the first delta would divide the leftover blocks
+// differently.
+bool AsyncMode::is_waiting_for_initial_members(Instant now) const {
+  // An update shows that another member has seen them all, even if their heartbeats were lost here.
+  if (run_.updates() > 0 || !run_.is_waiting_for_initial_members(now)) return false;
+  return std::ranges::any_of(run_.peers(), [this](const auto& entry) {
+    return run_.peers().is_missing_initial_member(entry.first, entry.second);
+  });
 }
 
 void AsyncMode::request_acks(Instant now, RunOutbox& out) {
@@ -185,7 +180,8 @@ AsyncMode::FeedResult AsyncMode::fill_queue(RowQueue& queue, Instant now) {
     queued_blocks_ = 0;
     return FeedResult::kBlocked;
   }
-  if (feeder_.is_waiting_to_meet_members(now)) return FeedResult::kPartial;
+  if (feeder_.is_waiting_to_meet_members(now) || is_waiting_for_initial_members(now))
+    return FeedResult::kBlocked;
   const std::vector<PeerId> ids = feeder_.trainers(now);
   trainer_count_ = ids.size();
   if (std::ranges::count(ids, run_.local().id()) == 0 || run_.find_wait_for_partitions())

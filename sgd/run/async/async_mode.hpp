@@ -58,7 +58,8 @@ class AsyncMode final : public TrainingMode {
   enum class FeedResult : std::uint8_t {
     kFull,     ///< It has its target length. Refill it when the workers have drained half.
     kPartial,  ///< The rate limit is reached, or there are no rows. Retry after a short delay.
-    /// The limit on rows in flight or on the run's updates is reached. Retry after the next input.
+    /// This member must wait for others, or the run has all its updates. Retry after the next
+    /// input.
     kBlocked,
   };
 
@@ -69,7 +70,7 @@ class AsyncMode final : public TrainingMode {
   [[nodiscard]] FeedResult fill_queue(RowQueue& queue, Instant now);
   void drain_queue(RowQueue& queue);
   void request_acks(Instant now, RunOutbox& out);
-  [[nodiscard]] bool is_waiting_for_initial_members(Instant now);
+  [[nodiscard]] bool is_waiting_for_initial_members(Instant now) const;
   [[nodiscard]] std::uint64_t max_rows_in_flight() const;
   [[nodiscard]] std::uint64_t count_rows_in_flight(Instant now);
   [[nodiscard]] std::uint64_t target_queued_rows(const RowQueue& queue, Instant now) const;
@@ -85,7 +86,6 @@ class AsyncMode final : public TrainingMode {
   std::size_t trainer_count_ = 1;          ///< The number of trainers at the last unblocked feed.
   bool is_blocked_ = false;                ///< True if the last feed ended with kBlocked.
   bool is_waiting_ = false;                ///< See is_waiting_for_network().
-  bool has_all_initial_members_ = false;   ///< See is_waiting_for_initial_members().
 };
 
 }  // namespace hogwild::sgd

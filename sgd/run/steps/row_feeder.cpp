@@ -43,10 +43,10 @@ void RowFeeder::start(Instant now) {
 
 // ── Partitioning the rows ──
 
-// Synchronous runs key members by name, which makes them reproducible, because names stay the same
-// from run to run while ids are random.
+// Reproducible runs key members by name, because ids differ from run to run. Other runs cannot:
+// their rounds go on while the roster lists a dead member whose name some members have forgotten.
 std::uint64_t RowFeeder::sampling_key(PeerId peer) const {
-  if (!run_.spec().settings.is_sync()) return peer.bits;
+  if (!run_.is_reproducible()) return peer.bits;
   if (peer == run_.local().id()) return run_.local().options().name_key;
   const Peer* found = run_.peers().find(peer);
   return found == nullptr ? 0 : found->name_key;
