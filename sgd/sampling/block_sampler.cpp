@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <bit>
 #include <cassert>
+#include <cmath>
+#include <numbers>
 #include <numeric>
 #include <utility>
 
@@ -56,10 +58,16 @@ void BlockSampler::begin_epoch(std::uint64_t epoch) {
     if (member == self_key_) rank = members;
     ++members;
   }
-  // Partitions rotate among the members. A late member may miss many short epochs, and these should
-  // not all miss the same rows.
-  const std::uint64_t slot = (rank + epoch) % members;
-  partition_ = {block_count_ * slot / members, block_count_ * (slot + 1) / members};
+  // The partitions lie on a ring that turns from epoch to epoch, so that a late member does not
+  // always miss the same rows. The turn does not depend on the number of members. Two members that
+  // disagree about a third thus overlap only at their boundary.
+  const double turns = members == 1 ? 0 : static_cast<double>(epoch) * std::numbers::phi;
+  const auto offset =
+      static_cast<std::uint64_t>(std::fmod(turns, 1.0) * static_cast<double>(block_count_));
+  const auto boundary = [&](std::uint64_t i) {
+    return offset + (block_count_ * i + epoch % members) / members;  // Each is rounded up in turn.
+  };
+  partition_ = {boundary(rank), boundary(rank + 1)};
   partition_position_ = 0;
   order_key_ = members == 1 ? 1 : self_key_;
 }
@@ -96,8 +104,8 @@ std::optional<RowRange> BlockSampler::next(const BlockCounts& counts) {
       ++ahead;
       continue;
     }
-    const Block block{epoch_,
-                      partition_.begin + permute_index(epoch_, partition_position_++, size)};
+    const std::uint64_t position = permute_index(epoch_, partition_position_++, size);
+    const Block block{epoch_, (partition_.begin + position) % block_count_};
     if (!counts.is_trained(block.epoch, block.index)) return take(block);
   }
   return std::nullopt;

@@ -122,6 +122,7 @@ class BlockSampler {
     std::uint64_t index = 0;
     bool is_leftover = false;
   };
+  /// A range of blocks, whose indices count modulo block_count().
   struct Partition {
     std::uint64_t begin = 0;
     std::uint64_t end = 0;

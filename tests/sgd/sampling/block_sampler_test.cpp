@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <random>
+#include <set>
 #include <vector>
 
 #include "tests/sgd/sampling/sampler_cluster.hpp"
@@ -138,6 +139,19 @@ BOOST_AUTO_TEST_CASE(members_take_turns_if_there_are_more_members_than_blocks) {
     }
   }
   BOOST_TEST(got == 10U);
+}
+
+BOOST_AUTO_TEST_CASE(members_that_disagree_about_a_death_overlap_only_if_they_are_neighbours) {
+  for (std::uint64_t epoch = 0; epoch < 20; ++epoch) {
+    BlockSampler informed(20 * 64, kSeed, 1);
+    informed.start(epoch, {{2, {}}, {3, {}}, {4, {}}});
+    BlockSampler uninformed(20 * 64, kSeed, 3);
+    uninformed.start(epoch, {{1, {}}, {2, {}}, {4, {}}, {5, {}}});
+    std::set<std::uint64_t> blocks;
+    for (int i = 0; i < 5; ++i) blocks.insert(informed.next()->first);
+    for (int i = 0; i < 4; ++i) blocks.insert(uninformed.next()->first);
+    BOOST_TEST(blocks.size() == 9U);
+  }
 }
 
 BOOST_AUTO_TEST_CASE(a_block_between_two_requeued_blocks_is_not_returned_again) {
