@@ -52,16 +52,16 @@ sgd::WriteResult commit_with_weights(OutputFile& text, const sgd::Dataset& datas
 
 /// Prints the output of `data info`. Reads only the labels and row offsets, not the entries.
 int print_info(const sgd::Dataset& dataset, bool as_json) {
-  std::map<float, std::uint64_t> labels;
+  std::map<double, std::uint64_t> labels;
   std::uint64_t unlabelled = 0;
   for (const double label : dataset.label) {
     if (label == label) {
-      ++labels[static_cast<float>(label)];
+      ++labels[label];
     } else {
       ++unlabelled;
     }
   }
-  for (const auto& extra : dataset.extra_labels) ++labels[extra.label];
+  for (const auto& extra : dataset.extra_labels) ++labels[double{extra.label}];
   std::uint64_t empty = 0;
   std::uint64_t max_row_nonzeros = 0;
   for (std::size_t row = 0; row < dataset.row_count(); ++row) {
@@ -90,7 +90,8 @@ int print_info(const sgd::Dataset& dataset, bool as_json) {
     boost::json::object counts;
     for (const auto& [label, count] : labels) {
       if (counts.size() == 1000) break;
-      counts[sgd::format_label(label)] = count;
+      const auto rounded = static_cast<float>(label);
+      counts[double{rounded} == label ? sgd::format_label(rounded) : fmt::to_string(label)] = count;
     }
     info["label_counts"] = std::move(counts);
     print_to(stdout, "{}\n", http::format_json_value(info));

@@ -88,8 +88,7 @@ PredictionResult predict_rows(const sgd::DataSource& source, const sgd::Predicto
                               LoadDisplay& display) {
   const unsigned threads = learn.threads;
   const auto validate = [&](const sgd::InputSchema& given) -> sgd::Result<void> {
-    const auto valid =
-        sgd::validate_conversion(predictor.model().input(), given, !learn.recipe.empty());
+    const auto valid = sgd::validate_input(predictor.model().input(), given, !learn.recipe.empty());
     if (!valid) return sgd::file_error(source.name(), valid.error());
     return {};
   };
@@ -210,8 +209,10 @@ int run_predict(const Options& options) {
   }
   const auto report = OutputFile::open_optional(options.report);
   if (!report) return report_error("predict", report.error(), kFailed);
-  // The predictor checks numeric rows as they are read.
-  if (const auto valid = sgd::validate_input(model->input(), {source->format}); !valid) {
+  // predict_rows() checks numeric rows as they are read.
+  if (const auto valid =
+          sgd::validate_input(model->input(), {source->format}, /*is_converted=*/true);
+      !valid) {
     return report_error("predict", source->path + ": " + valid.error(), kBadData);
   }
   std::vector<std::string> classes = source->format ? recipe->classes : model->class_names;

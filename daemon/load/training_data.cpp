@@ -64,7 +64,7 @@ struct OpenedSource {
     // A table has been checked before its conversion.
     if (!trained || source.kind == sgd::DataSource::Kind::kCsvOrText) return {};
     const bool is_converted = !learn.recipe.empty() || learn.is_recipe_from_run;
-    if (const auto valid = sgd::validate_conversion(*trained, given, is_converted); !valid) {
+    if (const auto valid = sgd::validate_input(*trained, given, is_converted); !valid) {
       return bad_data({.file = source.name(), .reason = valid.error()});
     }
     const auto note = sgd::describe_input_assumption(*trained, given);

@@ -46,20 +46,13 @@ sgd::Result<sgd::Dataset> convert_body(sgd::TextBuffer body, const sgd::RowConve
 }
 
 /// Returns advice on how to send `body`, which could not be parsed, or an empty string.
-/// `unused_recipe` is the model's recipe if the body was read as svmlight, and otherwise null.
-std::string suggest_request(std::string_view body, const sgd::Recipe* unused_recipe) {
+std::string suggest_request(std::string_view body) {
   const std::string_view content = http::trim_ascii(body);
   if (content.starts_with('[') || content.starts_with('{')) {
     return "; for JSON, send Content-Type: application/json, as curl --json does";
   }
-  std::string advice;
-  if (!content.empty() && !body.contains('\n')) {
-    advice += "; the body has no line breaks, which curl -d removes: use curl --data-binary";
-  }
-  if (unused_recipe == nullptr) return advice;
-  return advice + (unused_recipe->format == sgd::InputFormat::kCsv
-                       ? "; for CSV, send Content-Type: text/csv or add ?from=csv"
-                       : "; for text, send Content-Type: text/plain or add ?from=text");
+  if (content.empty() || body.contains('\n')) return {};
+  return "; the body has no line breaks, which curl -d removes: use curl --data-binary";
 }
 
 }  // namespace
@@ -104,7 +97,7 @@ ServedModel::ServedModel(sgd::LinearModel model, std::optional<sgd::Recipe> reci
                                                         .model_features = model_.feature});
   }
   // Build the usual predictor now, so that the first request does not wait for it.
-  static_cast<void>(predictor(recipe_.has_value(), /*with_probabilities=*/false));
+  static_cast<void>(predictor(/*with_probabilities=*/false));
 }
 
 http::PredictResult ServedModel::predict(const http::PredictionQuery& query) const {
@@ -137,12 +130,10 @@ ServedModel::Answer ServedModel::predict_json(const std::string& body) const {
   if (const auto valid = validate_row_count(rows->size()); !valid) {
     return std::unexpected(valid.error());
   }
-  const bool uses_recipe = recipe_.has_value();
-  const auto input = uses_recipe ? convert_json_records(*rows, *converter_)
-                                 : convert_json_features(*rows, model_.input());
+  const auto input = recipe_ ? convert_json_records(*rows, *converter_)
+                             : convert_json_features(*rows, model_.input());
   if (!input) return std::unexpected(input.error());
-  return predict_as_json(*input, predictor(uses_recipe, /*with_probabilities=*/false),
-                         class_names(uses_recipe));
+  return predict_as_json(*input, predictor(/*with_probabilities=*/false), class_names());
 }
 
 ServedModel::Answer ServedModel::predict_lines(const http::PredictionQuery& query) const {
@@ -154,31 +145,28 @@ ServedModel::Answer ServedModel::predict_lines(const http::PredictionQuery& quer
     given.format = sgd::InputFormat::kText;
   }
   if (const auto valid = sgd::validate_input(trained, given); !valid)
-    return std::unexpected(valid.error());
-  const bool uses_recipe = given.format.has_value();
-  const auto rows = read_lines(query.rows, uses_recipe);
+    return std::unexpected(valid.error() + suggest_request(query.rows));
+  const auto rows = read_lines(query.rows);
   if (!rows) return std::unexpected(rows.error());
   if (const auto valid = validate_row_count(rows->row_count()); !valid) {
     return std::unexpected(valid.error());
   }
   std::string lines;
-  const auto done = predictor(uses_recipe, query.with_probabilities)
+  const auto done = predictor(query.with_probabilities)
                         .predict(*rows, /*threads=*/1, sgd::make_string_sink(lines));
   if (!done) return std::unexpected(done.error().message);
   return lines;
 }
 
-std::expected<sgd::Dataset, std::string> ServedModel::read_lines(const std::string& body,
-                                                                 bool uses_recipe) const {
+std::expected<sgd::Dataset, std::string> ServedModel::read_lines(const std::string& body) const {
   if (const auto valid = sgd::validate_text_prefix(body); !valid) {
     return std::unexpected("body: " + valid.error());
   }
   sgd::TextBuffer text = sgd::TextBuffer::copy_of(body);
   auto rows =
-      uses_recipe ? convert_body(std::move(text), *converter_) : sgd::parse_svmlight(text, "body");
+      recipe_ ? convert_body(std::move(text), *converter_) : sgd::parse_svmlight(text, "body");
   if (rows) return std::move(*rows);
-  return std::unexpected(rows.error().message() +
-                         suggest_request(body, uses_recipe ? nullptr : recipe()));
+  return std::unexpected(rows.error().message() + suggest_request(body));
 }
 
 std::expected<void, std::string> ServedModel::validate_row_count(std::size_t rows) const {
@@ -188,17 +176,17 @@ std::expected<void, std::string> ServedModel::validate_row_count(std::size_t row
                                      kMaxScoresPerRequest / scores_per_row, scores_per_row, rows));
 }
 
-std::span<const std::string> ServedModel::class_names(bool uses_recipe) const {
-  return uses_recipe ? recipe_->classes : model_.class_names;
+std::span<const std::string> ServedModel::class_names() const {
+  return recipe_ ? recipe_->classes : model_.class_names;
 }
 
-const sgd::Predictor& ServedModel::predictor(bool uses_recipe, bool with_probabilities) const {
-  LazyPredictor& lazy = predictors_[uses_recipe ? 1 : 0][with_probabilities ? 1 : 0];
+const sgd::Predictor& ServedModel::predictor(bool with_probabilities) const {
+  LazyPredictor& lazy = predictors_[with_probabilities ? 1 : 0];
   std::call_once(lazy.once, [&] {
     lazy.predictor.emplace(
         model_,
         with_probabilities ? sgd::PredictionFormat::kProbabilities : sgd::PredictionFormat::kScores,
-        class_names(uses_recipe));
+        class_names());
   });
   return *lazy.predictor;
 }

@@ -64,17 +64,16 @@ class ServedModel {
 
   [[nodiscard]] Answer predict_json(const std::string& body) const;
   [[nodiscard]] Answer predict_lines(const http::PredictionQuery& query) const;
-  [[nodiscard]] std::expected<sgd::Dataset, std::string> read_lines(const std::string& body,
-                                                                    bool uses_recipe) const;
+  [[nodiscard]] std::expected<sgd::Dataset, std::string> read_lines(const std::string& body) const;
   [[nodiscard]] std::expected<void, std::string> validate_row_count(std::size_t rows) const;
-  [[nodiscard]] std::span<const std::string> class_names(bool uses_recipe) const;
-  [[nodiscard]] const sgd::Predictor& predictor(bool uses_recipe, bool with_probabilities) const;
+  [[nodiscard]] std::span<const std::string> class_names() const;
+  [[nodiscard]] const sgd::Predictor& predictor(bool with_probabilities) const;
 
   const sgd::LinearModel model_;
   const std::optional<sgd::Recipe> recipe_;
   std::optional<sgd::RowConverter> converter_;  ///< Applies `recipe_`.
-  /// Indexed by whether the rows use the recipe, and then by whether probabilities are requested.
-  mutable std::array<std::array<LazyPredictor, 2>, 2> predictors_;
+  /// Indexed by whether probabilities are requested.
+  mutable std::array<LazyPredictor, 2> predictors_;
 };
 
 }  // namespace hogwild::daemon

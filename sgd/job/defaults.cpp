@@ -7,6 +7,7 @@
 
 #include "sgd/base/decimal.hpp"
 #include "sgd/job/exact_finish.hpp"
+#include "sgd/learn/solver/lambda_search.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -80,6 +81,9 @@ double default_lambda(const RunSpec& spec, const InitialWeights* initial) {
   double strength = is_provisional || spec.settings.loss == Loss::kLogistic
                         ? norm / 10.0
                         : std::min(1.0, 4.0 * norm);
+  // The hinge needs smaller scores than the logistic loss, so its search starts a step higher.
+  if (spec.validation_share() > 0 && spec.settings.loss == Loss::kHinge)
+    strength *= LambdaSearch::kFactor;
   if (norm == 0.0) strength = 1.0;
   const double lambda = parse_number<double>(fmt::format("{:.3g}", strength / rows)).value_or(0.0);
   return initial != nullptr ? std::min(lambda, initial->lambda.value_or(lambda)) : lambda;

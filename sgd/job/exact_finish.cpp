@@ -42,7 +42,7 @@ Problem make_problem(const RunSpec& spec, const UpdateRule& rule) {
           .l2 = scale * rule.lambda,
           .l1 = scale * rule.l1,
           .chooses_l2 = spec.settings.finish == Finish::kExactWithLambda,
-          .validation_share = rule.validation_share};
+          .validation = rule.validation};
 }
 
 std::uint64_t estimate_finish_bytes(const RunSpec& spec) {
@@ -76,8 +76,10 @@ std::string describe_finish(const RunSpec& spec, const Solution& solution) {
     line += solution.has_converged ? "the objective no longer falls" : "the objective still falls";
   }
   if (spec.settings.finish != Finish::kExactWithLambda || solution.is_cancelled) return line;
-  return fmt::format("{}; lambda {:.3g} was chosen from the data", line,
-                     spec.final_lambda(&solution));
+  return fmt::format("{}; lambda {:.3g} {}", line, spec.final_lambda(&solution),
+                     solution.lambda_ratio != 1.0 ? "was chosen from the data"
+                                                  : "is a default, because the rows are too few or "
+                                                    "too alike to choose it; --lambda sets it");
 }
 
 }  // namespace hogwild::sgd

@@ -6,6 +6,7 @@
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/job/defaults.hpp"
 #include "sgd/job/run_spec.hpp"
+#include "sgd/learn/rule/validation_rows.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -21,6 +22,33 @@ constexpr double kMaxInitialUpdates = 1e8;
 /// compromise between text and tabular data.
 constexpr double kAnchorFactor = 0.0075;
 constexpr double kSquareAnchorFactor = 0.15;
+
+/// Returns the validation rows of `spec`, or null if it needs none.
+std::shared_ptr<const ValidationRows> select_validation_rows(const RunSpec& spec) {
+  if (spec.validation_share() == 0.0) return nullptr;
+  const RunConstants& constants = spec.constants;
+  const std::vector<RecipeColumn> columns = parse_number_columns(spec.recipe);
+  const auto rows =
+      std::make_shared<ValidationRows>(spec.validation_share(), constants.feature_ids.size());
+  const double common_scale = std::ldexp(1.0, constants.scale_exponent);
+  const RecipeColumn unchanged{.deviation = 1.0};
+  for (std::size_t j = 0; j < constants.feature_ids.size(); ++j) {
+    const std::uint32_t id = constants.feature_ids[j];
+    const RecipeColumn& column = id < columns.size() ? columns[id] : unchanged;
+    const double scale = column.deviation / constants.total_scale(j);
+    rows->add_feature({.id = id,
+                       .scale = scale,
+                       .offset = column.mean + column.deviation * constants.subtracted_mean(j),
+                       .spread = scale * common_scale});
+  }
+  // A recipe leaves out constant columns, which other formats keep.
+  for (std::uint32_t id = 0; id < columns.size(); ++id) {
+    const double value = columns[id].mean;
+    if (columns[id].deviation == 0.0)
+      rows->add_feature({.id = id, .offset = value, .spread = std::abs(value)});
+  }
+  return rows;
+}
 
 }  // namespace
 
@@ -138,7 +166,7 @@ UpdateRule RunSpec::rule() const {
       .initial_gradient_count = squared_gradient_sum,
       // With --init, the last updates keep their full weight, because further runs may follow.
       .total_updates = settings.init.empty() ? max_updates() : 0.0,
-      .validation_share = validation_share()};
+      .validation = select_validation_rows(*this)};
 }
 
 }  // namespace hogwild::sgd

@@ -212,6 +212,11 @@ void code(Codec& codec, SegmentSummary& segment) {
   codec.fixed(segment.fingerprint);
 }
 
+static void code(Codec& codec, OutlierFeature& outlier) {
+  codec.fixed(outlier.index, outlier.ratio, outlier.extreme, outlier.gap);
+  codec.flags(outlier.is_blurred);
+}
+
 static void code(Codec& codec, RunConstants& constants) {
   codec.bounded(constants.rows, kMaxRunRows);
   codec.zigzag(constants.scale_exponent, kMaxScaleExponent);
@@ -229,7 +234,7 @@ static void code(Codec& codec, RunConstants& constants) {
   codec.flags(is_standardized);
   codec.raw(constants.feature_scale, is_standardized ? features : 0);
   codec.raw(constants.feature_mean, is_standardized ? features : 0);
-  codec.array(constants.outliers, features);
+  codec.list(constants.outliers, features);
   codec.counter(constants.text_id);
   codec.list(constants.segments, kMaxTextSegments);
   codec.array(constants.shards, kMaxInitialMembers);

@@ -315,7 +315,7 @@ StandardizationOptions make_standardization_options(const RunSettings& settings,
                                                     std::string_view recipe) {
   StandardizationOptions options{.has_intercept = settings.bias,
                                  .is_warm_start = !settings.init.empty()};
-  if (const auto parsed = parse_recipe(recipe, "recipe")) {
+  if (const auto parsed = parse_recipe(recipe, "recipe"); parsed && !parsed->is_plain_matrix()) {
     options.numeric_ids = static_cast<std::uint32_t>(
         std::ranges::count_if(parsed->columns, &RecipeColumn::is_number));
   }

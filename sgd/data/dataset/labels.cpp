@@ -178,6 +178,32 @@ Result<RowLabels> encode_without_weights(const Dataset& dataset, const LabelEnco
   return too_many_labels_error(dataset, *find_label(dataset, is_last));
 }
 
+/// Returns true if a few whole numbers, with these numbers of rows, are scores such as 0, 2, …, 10,
+/// or counts, whose frequencies fall from one peak until they peter out. Taking classes for numbers
+/// does more harm than the reverse, so anything less clear is classes.
+bool look_like_few_counts(const std::map<double, std::uint64_t>& counts) {
+  constexpr std::size_t kMinLabels = 6;
+  constexpr double kMinPeakToTail = 30;
+  constexpr double kNoiseDeviations = 3;
+  if (counts.size() < kMinLabels || counts.begin()->first != 0) return false;
+  const double step = std::next(counts.begin())->first;
+  const auto peak =
+      std::ranges::max_element(counts, {}, [](const auto& entry) { return entry.second; });
+  bool has_equal_steps = true;
+  bool has_one_peak = true;
+  for (auto left = counts.begin(), right = std::next(left); right != counts.end(); left = right++) {
+    const auto a = static_cast<double>(left->second);
+    const auto b = static_cast<double>(right->second);
+    has_equal_steps &= right->first - left->first == step;
+    has_one_peak &=
+        (left->first < peak->first ? a - b : b - a) <= kNoiseDeviations * std::sqrt(a + b);
+  }
+  // Codes often go up by tens or hundreds.
+  if (step > 1) return has_equal_steps && step < 10;
+  return has_one_peak && static_cast<double>(peak->second) >
+                             kMinPeakToTail * static_cast<double>(counts.rbegin()->second);
+}
+
 }  // namespace
 
 std::uint32_t LabelEncoding::find_output(float label) const {
@@ -293,7 +319,7 @@ bool look_like_targets(const std::map<double, std::uint64_t>& counts) {
     if (label != std::nearbyint(label)) return true;
     sizes.push_back(static_cast<double>(rows));
   }
-  if (counts.size() <= kManyClasses) return false;
+  if (counts.size() <= kManyClasses) return look_like_few_counts(counts);
   const auto labels = static_cast<double>(counts.size());
   const double first = counts.begin()->first;
   if ((first != 0 && first != 1) || counts.rbegin()->first > kMaxNumbersPerClass * labels)

@@ -25,9 +25,9 @@ bool is_full_table(const InputSchema& schema) {
   return schema.rows >= kMinRows && 4 * schema.nonzeros > 3 * schema.rows * schema.feature_count;
 }
 
-bool can_read(const InputSchema& trained, const InputSchema& given) {
+bool can_read(const InputSchema& trained, const InputSchema& given, bool is_converted) {
   if (given.format) return given.format == trained.format;
-  if (trained.format) return given.array_columns == 0;
+  if (trained.format) return given.array_columns == 0 && is_converted;
   if (given.array_columns == 0) {
     return trained.array_columns == 0 || given.feature_count <= trained.array_columns;
   }
@@ -39,24 +39,18 @@ bool can_read(const InputSchema& trained, const InputSchema& given) {
 }  // namespace
 
 std::expected<void, std::string> validate_input(const InputSchema& trained,
-                                                const InputSchema& given) {
-  if (can_read(trained, given)) return {};
+                                                const InputSchema& given, bool is_converted) {
+  if (can_read(trained, given, is_converted)) return {};
   std::string advice = "use the columns of the training data, in the same order";
   if (trained.format) {
     advice = fmt::format("use that format (--from {0}, or ?from={0} over HTTP)",
                          enum_name(kInputFormatNames, *trained.format));
+    if (!given.format && given.array_columns == 0)
+      advice += "; for a file from hogwild data convert, add its --recipe";
   } else if (given.format) {
     advice = "use that format, or train with the --recipe that made the training data";
   }
   return std::unexpected(contrast_schemas(trained, given, advice));
-}
-
-std::expected<void, std::string> validate_conversion(const InputSchema& trained,
-                                                     const InputSchema& given, bool is_converted) {
-  if (!trained.format || given.array_columns > 0 || is_converted)
-    return validate_input(trained, given);
-  return std::unexpected(
-      contrast_schemas(trained, given, "if hogwild data convert made the rows, add its --recipe"));
 }
 
 std::optional<std::string> describe_input_assumption(const InputSchema& trained,

@@ -32,17 +32,12 @@ struct InputSchema {
 /// names both. The names of a table's columns are checked later, when RowConverter looks them up.
 ///
 ///   trained on     accepts
-///   CSV or text    the same format, and sparse rows; see validate_conversion()
+///   CSV or text    the same format, and sparse rows if `is_converted` by its recipe
 ///   an array       an array of the same width, and sparse rows with no id beyond that width
 ///   sparse rows    sparse rows, and an array with a column for each id
 [[nodiscard]] std::expected<void, std::string> validate_input(const InputSchema& trained,
-                                                              const InputSchema& given);
-
-/// Like validate_input(), for numeric rows from a user. They fit a model for CSV or text only if
-/// `is_converted`, which means that the user has stated that the model's recipe made them.
-[[nodiscard]] std::expected<void, std::string> validate_conversion(const InputSchema& trained,
-                                                                   const InputSchema& given,
-                                                                   bool is_converted);
+                                                              const InputSchema& given,
+                                                              bool is_converted = false);
 
 /// Returns a note on what validate_input() assumes when it accepts `given`, but cannot check.
 [[nodiscard]] std::optional<std::string> describe_input_assumption(const InputSchema& trained,

@@ -193,6 +193,8 @@ struct Recipe {
   /// useless category from an unknown one.
   std::vector<std::uint32_t> unweighted_features{};
 
+  /// Returns true if all features are the unchanged values of numeric columns.
+  [[nodiscard]] bool is_plain_matrix() const;
   /// Returns the name of crosses[index], `A*B`.
   [[nodiscard]] std::string cross_name(std::size_t index) const {
     return columns[crosses[index].first].name + '*' + columns[crosses[index].second].name;
@@ -230,6 +232,9 @@ struct FeatureLayout {
 [[nodiscard]] std::string_view strip_observations(std::string_view recipe_text);
 /// Returns Recipe::format from a serialized recipe, or nullopt if `recipe_text` is empty.
 [[nodiscard]] std::optional<InputFormat> parse_input_format(std::string_view recipe_text);
+/// Returns the numeric and date columns of a serialized recipe, which give its first features.
+/// They may lack their ranges. Returns an empty list if `recipe_text` is empty or invalid.
+[[nodiscard]] std::vector<RecipeColumn> parse_number_columns(std::string_view recipe_text);
 /// Returns the class names (for labels 1, 2, …) from a serialized recipe, without parsing the rest.
 /// Returns an empty list if `recipe_text` is empty or the labels are numeric.
 [[nodiscard]] std::vector<std::string> parse_class_names(std::string_view recipe_text);

@@ -74,6 +74,8 @@ class RecipeReader {
     if (key == "weight") return choose(kTermWeightNames, recipe_.weight);
     if (key == "label") return take_name(recipe_.label_column);
     if (key == "label-unit") return take_name(recipe_.label_unit);
+    // Earlier versions wrote this line. The intercept of their models includes the offset.
+    if (key == "label-offset") return !take_word().empty();
     if (key == "column") return take_column(recipe_.columns.emplace_back());
     if (key == "cross") return take_cross();
     if (key == "label-position") return take(recipe_.label_position);
@@ -209,6 +211,14 @@ class RecipeReader {
 
 }  // namespace
 
+bool Recipe::is_plain_matrix() const {
+  const auto is_plain = [](const RecipeColumn& column) {
+    return column.kind == ColumnKind::kIgnored || column.kind == ColumnKind::kWeight ||
+           (column.kind == ColumnKind::kNumeric && column.mean == 0.0 && column.deviation == 1.0);
+  };
+  return format == InputFormat::kCsv && crosses.empty() && std::ranges::all_of(columns, is_plain);
+}
+
 std::string format_recipe(const Recipe& recipe) {
   std::string text =
       fmt::format("{}\nform {}\nhash {}\nngrams {}\nweight {}\ndelimiter {}", kFirstLine,
@@ -269,6 +279,14 @@ std::optional<InputFormat> parse_input_format(std::string_view recipe_text) {
   while (!recipe_text.empty() && !recipe_text.starts_with("form "))
     std::ignore = take_until(recipe_text, '\n');
   return recipe_text.starts_with("form csv") ? InputFormat::kCsv : InputFormat::kText;
+}
+
+std::vector<RecipeColumn> parse_number_columns(std::string_view recipe_text) {
+  // The many document frequencies follow the columns.
+  const std::string_view head = recipe_text.substr(0, recipe_text.find("\ndf "));
+  std::vector<RecipeColumn> columns = parse_recipe(head, "recipe").value_or(Recipe()).columns;
+  std::erase_if(columns, [](const RecipeColumn& column) { return !column.is_number(); });
+  return columns;
 }
 
 std::vector<std::string> parse_class_names(std::string_view recipe_text) {

@@ -16,6 +16,7 @@
 #include "sgd/base/strings.hpp"
 #include "sgd/data/dataset/labels.hpp"
 #include "sgd/data/features/column_inference.hpp"
+#include "sgd/data/training/standardization.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -73,6 +74,36 @@ auto find_varying_parts(std::uint64_t calendar) {
     varies[part] = std::popcount(calendar >> first & ((std::uint64_t{1} << count) - 1)) > 1;
   }
   return varies;
+}
+
+/// Returns a copy of `recipe` that leaves all numbers unchanged, if the table may hold the weights
+/// of words. The learner then sees and judges the same values as in other formats.
+std::optional<Recipe> fit_term_matrix(const Recipe& recipe, const TableStats& stats) {
+  std::size_t features = 0;
+  double squared_norm = 0.0;
+  std::uint64_t frequent_entries = 0;
+  std::uint64_t rare_entries = 0;
+  for (const NumberStats& numbers : stats.numbers) {
+    const std::uint64_t entries = numbers.count - numbers.zeros;
+    if (entries == 0) continue;
+    // Missing values and large offsets need the mean to be subtracted.
+    if (numbers.count < stats.rows ||
+        choose_label_offset(numbers.range.min, numbers.range.max) != 0.0)
+      return std::nullopt;
+    ++features;
+    squared_norm += std::pow(numbers.mean, 2) + std::pow(numbers.deviation(), 2);
+    (entries > numbers.zeros ? frequent_entries : rare_entries) += entries;
+  }
+  constexpr double kMaxSquaredNorm = 1e18;  // Larger values may not be safe as floats.
+  if (frequent_entries > rare_entries || !(squared_norm < kMaxSquaredNorm) ||
+      !look_like_text(features, squared_norm))
+    return std::nullopt;
+  Recipe plain = recipe;
+  for (RecipeColumn& column : plain.columns) {
+    column.mean = 0.0;
+    column.deviation = column.is_number() ? 1.0 : 0.0;
+  }
+  return plain.is_plain_matrix() ? std::optional(std::move(plain)) : std::nullopt;
 }
 
 }  // namespace
@@ -386,6 +417,8 @@ bool RecipeFitter::reinfer_columns(const TableStats& stats) {
 // Sets the means, deviations and calendar parts if `is_first`, or if one of them is far off.
 // Returns true if it has set them.
 Result<bool> RecipeFitter::update_scales(const TableStats& stats, bool is_first) {
+  if (auto plain = fit_term_matrix(recipe_, stats))
+    return !std::exchange(recipe_, std::move(*plain)).is_plain_matrix();
   bool is_off = is_first;
   // Centring would fill a sparse column, and without an intercept it would change the model.
   const auto choose_centre = [this](const RecipeColumn& column, const NumberStats& numbers) {

@@ -412,6 +412,15 @@ class RowConverter::ChunkConversion {
     }
   }
 
+  /// Returns true if a missing value in `column` counts as a number outside of the training range,
+  /// and the model has no weight for its `indicator` that would make up for that.
+  [[nodiscard]] bool is_imputed_badly(const RecipeColumn& column, std::uint32_t indicator) const {
+    if (column.kind != ColumnKind::kNumeric || !column.range || !options_.model_features)
+      return false;
+    return (column.mean < column.range->min || column.mean > column.range->max) &&
+           !std::ranges::binary_search(*options_.model_features, indicator);
+  }
+
   void add_number(const BoundColumn& bound, std::string_view value) {
     const RecipeColumn& column = *bound.column;
     const FeatureLayout::ColumnFeatures features = layout_.columns[bound.index];
@@ -419,6 +428,8 @@ class RowConverter::ChunkConversion {
     factors_[bound.index].number = 0.0F;
     if (!number) {
       indicators_.push_back(features.missing);
+      if (is_imputed_badly(column, features.missing))
+        count(out_.stats.unexpected[bound.index].novel, bound.field);
       if (value.empty() || is_missing(value)) return;
       if (column.is_lenient || is_fitting()) return record_invalid(bound, value);
       return fail(bound.field, format_invalid_value(value, column));

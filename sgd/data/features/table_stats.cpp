@@ -110,10 +110,13 @@ std::vector<std::string> describe_novel_values(const Recipe& recipe, const Table
             ? fmt::format("are far outside the training range of {:.7g} to {:.7g}",
                           column.range->min, column.range->max)
             : "did not occur in training";
-    const std::string_view advice =
-        values.novel.value.empty()
-            ? R"(; a missing value is a category of its own, and differs from one such as "NA")"
-            : "";
+    std::string_view advice;
+    if (column.kind == ColumnKind::kNumeric) {
+      if (values.novel.value.empty() || is_missing(values.novel.value))
+        advice = "; a missing value counts as 0 here, so fill it in";
+    } else if (values.novel.value.empty()) {
+      advice = R"(; a missing value is a category of its own, and differs from one such as "NA")";
+    }
     notes.push_back(fmt::format(R"(column "{}": {} of {} values {}, {}{})", column.name,
                                 values.novel.count, stats.rows, problem,
                                 format_example(values.novel), advice));

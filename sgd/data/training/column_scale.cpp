@@ -38,6 +38,7 @@ struct RangeEnd {
   [[nodiscard]] bool is_isolated(const Moments& all) const {
     constexpr double kMinGapDeviations = 3.0;
     const double other_share = 1 - weight / all.weight();
+    if (value == 0.0 && other_share < 0.5) return false;  // The column is just sparse.
     const double variance = std::pow(all.deviation(), 2);
     const double caused = std::pow(value - all.mean(), 2) * (1 - other_share) / other_share;
     return caused > variance / 3 &&

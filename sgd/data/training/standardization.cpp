@@ -294,8 +294,14 @@ class StandardizationFitter {
     if (options_.numeric_ids) return true;
     // So few new rows say little about the scales with which the model was trained.
     if (options_.is_warm_start && shape_.rows < shape_.feature_ids.size()) return false;
-    return typical_.is_table ||
-           (!shape_.has_unit_rows && std::ranges::max(shape_.feature_ids) < kMaxSparseTableColumns);
+    if (typical_.is_table) return true;
+    const auto features = static_cast<std::uint32_t>(shape_.feature_ids.size());
+    double squares = 0.0;
+    if (shape_.has_unit_rows && features <= kMaxSparseTableColumns) {
+      for (const ColumnSums& column : statistics_.sum_columns(features).columns)
+        squares += column.squares;
+    }
+    return !look_like_text(features, squares / sums_.rows / (one_ * one_));
   }
 
   [[nodiscard]] std::uint64_t count_measured_rows() const {
@@ -343,12 +349,14 @@ class StandardizationFitter {
     const bool may_centre = has_outliers || (options_.has_intercept && !options_.is_warm_start &&
                                              (is_dense || means_.contains(j)));
     if (may_centre && !is_rare(j) && 2 * columns_[j].rows > sums_.rows) means_[j] = scale.centre;
-    if (!has_outliers && scale.gap == 0.0) return;
+    const bool is_blurred = scale.unit > 0.0 && scale.unit < 0x1p-21 * std::abs(scale.centre);
+    if (!has_outliers && scale.gap == 0.0 && !is_blurred) return;
     result_.outliers.push_back(
         {.index = j,
          .ratio = has_outliers ? static_cast<float>(scale.deviation / scale.unit) : 1.0F,
          .extreme = static_cast<float>(scale.extreme / one_),
-         .gap = static_cast<float>(scale.gap)});
+         .gap = static_cast<float>(scale.gap),
+         .is_blurred = is_blurred});
   }
 
   /// Returns the value of a numeric column that becomes 1.

@@ -11,15 +11,23 @@
 
 namespace hogwild::sgd {
 
-/// Sparse rows with more feature ids than this count as text.
+/// Sparse rows with more features than this count as text.
 inline constexpr std::uint32_t kMaxSparseTableColumns = 4096;
 
-/// A feature with outliers or with an isolated value; see ColumnScale.
+/// Returns true if sparse rows of numbers look like the weights of words, which need no scaling:
+/// they have very many `features`, or they are normalized. Empty rows lower the mean norm.
+[[nodiscard]] constexpr bool look_like_text(std::size_t features, double mean_squared_norm) {
+  return features > kMaxSparseTableColumns ||
+         (mean_squared_norm > 0.5 && mean_squared_norm < kUnitRowNorm * kUnitRowNorm);
+}
+
+/// A feature with outliers, an isolated value or too little precision; see ColumnScale.
 struct OutlierFeature {
   std::uint32_t index = 0;
   float ratio = 1.0F;    ///< The standard deviation divided by the unit.
   float extreme = 0.0F;  ///< In the unit of the input.
   float gap = 0.0F;
+  bool is_blurred = false;  ///< True if the spread is only a few steps of a float.
 
   friend bool operator==(const OutlierFeature&, const OutlierFeature&) = default;
 };

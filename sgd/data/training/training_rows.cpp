@@ -178,19 +178,6 @@ std::uint64_t TrainingRows::hash_features(std::uint64_t row) const {
   return mix64(sum);
 }
 
-bool TrainingRows::is_validation_row(std::uint64_t row, double share, std::size_t turn) const {
-  constexpr unsigned kValues = 255;
-  // Relaxed ordering suffices, because all threads store the same value, which publishes nothing.
-  std::atomic<std::uint8_t>& cached = short_hashes_.get()[row];
-  std::uint8_t hash = cached.load(std::memory_order_relaxed);
-  if (hash == 0) {
-    hash = static_cast<std::uint8_t>(1 + hash_features(row) % kValues);
-    cached.store(hash, std::memory_order_relaxed);
-  }
-  const double position = hash - 0.5 - static_cast<double>(turn) * share * kValues;
-  return position >= 0.0 && position < share * kValues;
-}
-
 TrainingRows::Location TrainingRows::find(std::uint64_t row) const {
   if (!lazy_) return {*this, row};
   auto& segment = lazy_->find(row);

@@ -171,10 +171,11 @@ class TrainingRows {
   /// Returns a hash of the nonzeros of `row`, which ignores their order and their last digits.
   /// REQUIRES: the rows are not lazy, and `row` is verified.
   [[nodiscard]] std::uint64_t hash_features(std::uint64_t row) const;
-  /// Returns true for about the fraction `share` of the rows, and for other rows in each `turn`.
-  /// Rows with equal features get the same answer, so a row is never validated on its own copy.
-  /// Only the first call reads the row. REQUIRES: as for hash_features().
-  [[nodiscard]] bool is_validation_row(std::uint64_t row, double share, std::size_t turn = 0) const;
+  /// Returns the byte in which ValidationRows keeps its hash of `row`. It starts as 0.
+  /// REQUIRES: the rows are not lazy.
+  [[nodiscard]] std::atomic<std::uint8_t>& cached_hash(std::uint64_t row) const {
+    return short_hashes_.get()[row];
+  }
   /// Returns the underlying matrix. For a cache, it first verifies all rows, which reads the whole
   /// file. REQUIRES: the rows are not lazy.
   [[nodiscard]] const RowMatrix& matrix() const {

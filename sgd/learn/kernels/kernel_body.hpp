@@ -150,8 +150,8 @@ void train_single_output(const TrainingRows& rows, RowRange range, const WindowP
       }
       loss[r] *= sample_weight;
     }
-    for (std::uint32_t r = 0; params.validation_share > 0.0 && r < size; ++r) {
-      if (rows.is_validation_row(first + r, params.validation_share)) slope[r] = 0.0F;
+    for (std::uint32_t r = 0; params.validation != nullptr && r < size; ++r) {
+      if (params.validation->contains(rows, first + r)) slope[r] = 0.0F;
     }
     float step[kGroup];
     float loss_sum = 0.0F;
@@ -228,8 +228,7 @@ inline void compute_row_steps(const TrainingRows& rows, const Groups& groups, st
   const double growth = params.lambda * params.lookahead;
   const auto inverse = static_cast<float>(1.0 / (params.denominator + growth * stats.weight));
   const std::size_t true_class = is_multiclass ? rows.positives(row)[0] : 0;
-  const bool is_skipped =
-      params.validation_share > 0.0 && rows.is_validation_row(row, params.validation_share);
+  const bool is_skipped = params.validation != nullptr && params.validation->contains(rows, row);
   const float step_weight =
       (is_skipped ? 0.0F : static_cast<float>(row_weight)) *
       limit_row_weight(kLoss, sample_weight, groups, row, params, true_class, 1.0F / inverse);

@@ -40,6 +40,7 @@
 #include "sgd/learn/rule/class_weight.hpp"
 #include "sgd/learn/rule/loss.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
+#include "sgd/learn/rule/validation_rows.hpp"
 
 namespace hogwild::sgd {
 
@@ -86,7 +87,7 @@ struct WindowParams {
   /// For regression, training uses the target (y − centre)·inverse_unit.
   float centre = 0.0F;
   float inverse_unit = 1.0F;
-  double validation_share = 0.0;  ///< See UpdateRule::validation_share.
+  const ValidationRows* validation = nullptr;  ///< See UpdateRule::validation.
 
   /// Creates default parameters for a model with `outputs` scores per row.
   explicit WindowParams(std::uint32_t outputs)

@@ -28,6 +28,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <vector>
 
 #include "sgd/learn/rule/class_weight.hpp"
@@ -35,6 +36,8 @@
 #include "sgd/learn/rule/target_scale.hpp"
 
 namespace hogwild::sgd {
+
+class ValidationRows;
 
 /// Fixed-point units of the integers that nodes exchange (docs/algorithm.md, "State").
 inline constexpr double kSumUnit = 1.0 / 64.0;                ///< Unit of a gradient sum.
@@ -85,8 +88,7 @@ struct UpdateRule {
   double initial_gradient_count = 0.0;
   /// The number of updates after which the run ends, or 0 to turn off the final decay.
   double total_updates = 0.0;
-  /// The share of the rows that get no step; see TrainingRows::is_validation_row().
-  double validation_share = 0.0;
+  std::shared_ptr<const ValidationRows> validation{};  ///< The rows that get no step, or null.
 
   [[nodiscard]] std::uint32_t feature_count() const {
     return static_cast<std::uint32_t>(preconditioner.size());

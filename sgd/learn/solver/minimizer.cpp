@@ -33,7 +33,9 @@ bool Minimizer::minimize(double min_gain, std::uint64_t max_passes) {
     const double unit = scale();
     const double relative_gap = gap() / unit;
     if (unit <= kNegligibleLoss || relative_gap <= max_gap) return true;
-    const QuadraticModel& model = update_model();
+    // An old preconditioner can tell that no step is needed, which saves the pass for a new one.
+    const bool is_stale = !size.is_small() && hessian_age_ && is_hessian_due();
+    const QuadraticModel& model = is_stale ? model_ : update_model();
     Eigen::VectorXd step = problem_.l1 > 0.0
                                ? model.find_sparse_step(point_.parameters, gradient(), problem_.l1)
                                : model.find_step(gradient());
@@ -45,6 +47,10 @@ bool Minimizer::minimize(double min_gain, std::uint64_t max_passes) {
                    gain > std::max(ProblemSize::kInvisibleGain, kMisleadingRatio * least_gain);
     if (gain <= choose_tolerance(min_gain, relative_gap)) return true;
     if (passes() >= last_pass) return gain <= ProblemSize::kInvisibleGain;
+    if (is_stale) {
+      hessian_age_.reset();
+      continue;
+    }
     if (!search_line(std::move(step), change)) return gain <= ProblemSize::kInvisibleGain;
   }
 }

@@ -159,12 +159,12 @@ class RowSummer {
   /// Sets marks[i] to 1 if row `first` + i is a validation row, and otherwise to 0.
   void mark_validation_rows(const LoadedRows& part, std::uint64_t first,
                             std::span<double> marks) const {
-    const double share = problem_.validation_share;
+    const double share = problem_.validation->share();
     const std::size_t turn = request_.progress.best_steps.size();
     part.rows.guard([&] {
       for (std::uint64_t row = first; double& mark : marks) {
         mark = request_.validation == Validation::kByContent
-                   ? part.rows.is_validation_row(row, share, turn)
+                   ? problem_.validation->contains(part.rows, row, turn)
                    : static_cast<double>(mix64(kMaxSearches * (part.offset + row) + turn)) <
                          share * 0x1p64;
         ++row;

@@ -32,7 +32,7 @@ enum class PassKind : std::uint8_t {
 /// Selects the validation rows, which only measure the model.
 enum class Validation : std::uint8_t {
   kNone,
-  kByContent,   ///< Those of TrainingRows::is_validation_row(), which SGD has skipped.
+  kByContent,   ///< Those of Problem::validation, which SGD has skipped.
   kByPosition,  ///< The same share of the rows, by a hash of their numbers.
 };
 
@@ -42,6 +42,7 @@ struct SolverProgress {
   double l2 = 0.0;           ///< The current value of Problem::l2.
   bool is_l2_final = false;
   bool is_l2_at_bound = false;
+  bool has_validated = false;         ///< True once any search has had validation rows.
   std::vector<LambdaTrial> trials{};  ///< The results of the current search on validation rows.
   /// The results of earlier searches. Their number selects the current validation rows.
   std::vector<double> best_steps{};

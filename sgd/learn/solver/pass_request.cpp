@@ -20,7 +20,8 @@ void code(Codec& codec, PassRequest& request) {
   codec.bounded(request.kind, PassKind::kCensus);
   codec.bounded(request.validation, Validation::kByPosition);
   codec.bounded(request.loss, kLossNames.size() - 1);
-  codec.flags(request.is_second_sample, progress.is_l2_final, progress.is_l2_at_bound);
+  codec.flags(request.is_second_sample, progress.is_l2_final, progress.is_l2_at_bound,
+              progress.has_validated);
   codec.fixed(request.width, progress.l2);
   codec.counter(progress.passes);
   codec.list(progress.trials, LambdaSearch::kMaxTrials);
@@ -38,6 +39,7 @@ bool is_valid(const PassRequest& request, const Problem& problem) {
   const bool has_targets = is_regression(problem.loss);
   if (request.loss != problem.loss && (has_targets || request.loss != Loss::kLogistic))
     return false;
+  if (request.validation != Validation::kNone && !problem.validation) return false;
   if (request.kind == PassKind::kResiduals && !has_targets) return false;
   const std::size_t directions = request.directions.size() / size.features;
   if (request.directions.size() != directions * size.features || directions > kMaxDirections ||

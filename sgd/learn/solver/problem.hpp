@@ -2,9 +2,11 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <vector>
 
 #include "sgd/learn/metrics/evaluate.hpp"
+#include "sgd/learn/rule/validation_rows.hpp"
 
 namespace hogwild::sgd {
 
@@ -76,8 +78,8 @@ struct Problem {
   double l1 = 0.0;
   /// If true, `l2` is only the start of a search. REQUIRES: a positive `l2`, and no `l1`.
   bool chooses_l2 = false;
-  /// The share of validation rows, on which a model that is not small chooses `l2`.
-  double validation_share = 0.0;
+  /// The rows on which a model that is not small chooses `l2`, or null.
+  std::shared_ptr<const ValidationRows> validation{};
 };
 
 }  // namespace hogwild::sgd

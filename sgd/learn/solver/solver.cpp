@@ -24,8 +24,11 @@ bool differs(double a, double b) {
   return a > kMinRevisionFactor * b || b > kMinRevisionFactor * a;
 }
 
-bool is_softmax(const Problem& problem) {
-  return problem.loss == Loss::kLogistic && problem.is_multiclass;
+/// Returns true if the loss depends only on the differences between the scores of the classes.
+bool ignores_shifts(const Problem& problem) {
+  return problem.is_multiclass &&
+         (problem.loss == Loss::kLogistic ||
+          one_vs_rest_weight(problem.size.features, problem.size.outputs) == 0.0F);
 }
 
 Eigen::VectorXd to_vector(const std::vector<double>& values) {
@@ -42,10 +45,21 @@ std::vector<double> to_parameters(const Weights& model, const Problem& problem) 
       Eigen::ArrayXXd::Map(parameters.data(), outputs, std::ssize(parameters) / outputs);
   by_feature /= problem.target.unit;
   if (!std::isfinite(by_feature.sum())) by_feature.setZero();
-  // A softmax ignores a common shift of the scores, so no step would remove one from the start.
-  const Eigen::Index shifted = !is_softmax(problem) ? 0 : problem.l1 > 0.0 ? 1 : by_feature.cols();
+  // No step would remove a common shift of the scores from the start.
+  const Eigen::Index shifted = !ignores_shifts(problem) ? 0
+                               : problem.l1 > 0.0       ? 1
+                                                        : by_feature.cols();
   for (Eigen::Index j = 0; j < shifted; ++j) by_feature.col(j) -= by_feature.col(j).mean();
   return parameters;
+}
+
+/// Returns the number of searches for λ. Few validation rows give a noisy λ. Their passes are
+/// cheap, so the search is then repeated on other rows, and the results are averaged.
+std::size_t count_searches(const Problem& problem) {
+  constexpr double kEnoughRows = 800;
+  if (problem.size.is_costly()) return 1;
+  const double rows = problem.validation->share() * static_cast<double>(problem.size.rows);
+  return std::min(kMaxSearches, static_cast<std::size_t>(std::ceil(kEnoughRows / rows)));
 }
 
 PassRequest make_first_request(const Problem& problem, const Weights& start) {
@@ -56,7 +70,12 @@ PassRequest make_first_request(const Problem& problem, const Weights& start) {
   // With a given λ, SGD is already closer to the minimum than a widely rounded hinge would get.
   if (!problem.chooses_l2 && !is_small) request.width = 0.25;
   if (problem.loss == Loss::kHuber) request.width = kHuberWidth;
-  if (problem.chooses_l2 && !is_small) request.validation = Validation::kByContent;
+  if (problem.chooses_l2 && !is_small) {
+    request.validation = Validation::kByContent;
+    // Close trials would let the timing of SGD decide. Repeated searches can afford to start
+    // afresh.
+    if (count_searches(problem) > 1) std::ranges::fill(request.parameters, 0.0);
+  }
   // A hinge has no likelihood, and so no evidence, but its best weights are of similar size.
   if (problem.chooses_l2 && is_small && !is_regression(problem.loss))
     request.loss = Loss::kLogistic;
@@ -143,7 +162,8 @@ class Solver {
       minimizer_.restart(point().parameters);
     if (std::exchange(request_.validation, Validation::kNone) != Validation::kNone) {
       // The prior stays the same, and more rows outweigh it more.
-      set_l2(progress_.l2 * (1.0 - problem_.validation_share));
+      set_l2(progress_.has_validated ? progress_.l2 * (1.0 - problem_.validation->share())
+                                     : problem_.l2);
       minimizer_.move_to(loss_.evaluate(point().parameters));
     }
   }
@@ -213,11 +233,7 @@ class Solver {
             .may_hide_signal = progress_.passes < last_pass && should_probe_smaller_l2()};
   }
 
-  /// Few validation rows give a noisy λ. Their passes are cheap, so the search is then repeated on
-  /// other rows, and the results are averaged.
   void search_on_validation_rows() {
-    constexpr double kEnoughRows = 800;
-    const double rows = problem_.validation_share * static_cast<double>(size_.rows);
     std::vector<double>& steps = progress_.best_steps;
     if (steps.empty() && progress_.trials.empty()) {
       validate_repeated_rows_by_position();
@@ -226,9 +242,7 @@ class Solver {
     while (true) {
       steps.push_back(search_once());
       progress_.trials.clear();
-      if (steps.size() >= kMaxSearches || static_cast<double>(steps.size()) * rows >= kEnoughRows ||
-          size_.is_costly())
-        break;
+      if (steps.size() >= count_searches(problem_)) break;
       minimizer_.restart(Eigen::VectorXd::Zero(point().parameters.size()));
     }
     set_l2(to_l2(std::reduce(steps.begin(), steps.end()) / static_cast<double>(steps.size())));
@@ -237,6 +251,7 @@ class Solver {
   /// Returns the best step on the current validation rows, and ends at the nearest model.
   double search_once() {
     if (!(point().validation_rows > 0.0)) return LambdaSearch::kFirstStep;
+    progress_.has_validated = true;
     std::vector<LambdaTrial>& trials = progress_.trials;
     const auto move_near = [&](double step) {
       if (best_trial_ && std::abs(step - best_trial_->step) < std::abs(step - trials.back().step))
@@ -289,14 +304,13 @@ class Solver {
 
   /// Rounds the corners of a hinge less and less, until they add too little to the loss to matter.
   void sharpen_hinge() {
-    // The validation rows have judged a rounded loss. A sharp one predicts no better.
-    const double min_width = problem_.chooses_l2 && !size_.is_small() ? 1.0 / 4 : 1.0 / 64;
+    constexpr double kMinWidth = 1.0 / 64;
     constexpr double kExcessPerGain = 20;  // Most of the excess does not move the minimum.
     // A row within a corner has the curvature 1/width, and on average width/24 too much loss.
     const auto excess = [&] {
       return point().mean_curvatures.sum() * request_.width * request_.width / 24.0;
     };
-    while (request_.width > min_width) {
+    while (request_.width > kMinWidth) {
       approach_minimum();
       if (excess() <= kExcessPerGain * choose_final_gain() * minimizer_.scale()) return;
       set_width(request_.width / 4.0);
@@ -306,7 +320,9 @@ class Solver {
   /// Takes the last steps. Returns false if the passes run out.
   bool converge() {
     if (!problem_.chooses_l2) settle_huber_width();
-    if (!minimizer_.is_smooth()) sharpen_hinge();
+    // Validation rows have judged a rounded hinge. A sharp one takes many passes, and predicts
+    // worse.
+    if (!minimizer_.is_smooth() && !progress_.has_validated) sharpen_hinge();
     return minimizer_.minimize(choose_final_gain(), kMaxFinalPasses);
   }
 
@@ -326,7 +342,7 @@ class Solver {
     Weights weights{.w = {scaled.begin() + outputs, scaled.end()},
                     .bias = {scaled.begin(), scaled.begin() + outputs},
                     .unit = problem_.target.unit};
-    const double shift = is_softmax(problem_) ? scaled.head(outputs).mean() : 0.0;
+    const double shift = ignores_shifts(problem_) ? scaled.head(outputs).mean() : 0.0;
     for (double& bias : weights.bias) bias += problem_.target.centre - shift;
     if (problem_.loss == Loss::kHuber) weights.unit *= request_.width / double{kHuberWidth};
     const Eigen::VectorXd& gradient = point().gradient;  // Empty if the first pass was cancelled.

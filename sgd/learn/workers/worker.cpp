@@ -58,7 +58,7 @@ Worker::Worker(const WorkerContext& context, std::uint32_t index)
   params_.inverse_unit = static_cast<float>(1.0 / rule.target.unit);
   params_.lambda = rule.lambda;
   params_.l1 = rule.l1;
-  params_.validation_share = rule.validation_share;
+  params_.validation = rule.validation.get();
   // Only the ratios of the sample weights matter, so they are normalized to a mean of 1.
   params_.inverse_mean_weight = static_cast<float>(1.0 / context.rows.labels().mean_weight());
   factors_.rho.resize(context.pending.layout().outputs());

@@ -92,3 +92,10 @@ def test_the_width_reaches_a_server_through_a_cache_and_a_binary_model(swarm):
     for body in "[[1, 2, 3]]", "[[1, 2, 3, 4, 5]]", '{"5": 1}':
         assert "is for an array of 4 columns" in node.text("/v1/predict?from=json", "POST", body, status=400)
     assert "is for an array of 4 columns" in node.text("/v1/predict", "POST", "1 5:1\n", status=400)
+
+
+def test_the_server_of_a_table_refuses_sparse_rows(swarm):
+    hogwild("train", "3.csv", "--model", "model.bin")
+    node = swarm.serve(swarm.directory / "model.bin")
+    for path in "/v1/predict", "/v1/predict?from=svmlight":
+        assert "found sparse rows, but the model is for a CSV table" in node.text(path, "POST", "1 1:1\n", status=400)

@@ -5,7 +5,7 @@ import random
 
 import pytest
 
-from support import trained
+from support import hogwild, trained
 
 TEST_ROWS = 3000
 
@@ -87,3 +87,10 @@ def test_a_signal_in_the_differences_of_many_columns_is_found(swarm, is_regressi
         rows.append((gain if is_regression else int(gain > 0), dict(enumerate(opening + closing))))
     # Without that signal, the losses are 11 and 0.69.
     assert measure_loss(write_rows(swarm, "prices.svm", rows), "10%") <= max_loss
+
+
+def test_a_run_without_validation_rows_says_that_lambda_is_a_default(swarm):
+    row = " ".join(f"{j}:1" for j in range(1, 601))
+    output = hogwild("train", swarm.write("equal.svm", [f"{i % 2} {row}\n" for i in range(10)])).stdout
+    assert "is a default" in output
+    assert "was chosen" not in output

@@ -1,6 +1,7 @@
 """A job means the same in every format, and to `train`, to nodes, to `local` and to Python."""
 
 import functools
+import itertools
 import json
 import math
 import random
@@ -103,6 +104,7 @@ class Problem:
     classes: int
     tolerance: float
     density: float = 1
+    has_unit_rows: bool = False
 
     def generate(self):
         """Returns (X, y) for training and for testing. The columns have very different units."""
@@ -112,6 +114,8 @@ class Problem:
         X = factors @ rng.normal(size=(3, self.columns)) + rng.normal(2, 1, shape)
         X = np.round(16 * X) / 16 * 4.0 ** rng.integers(-2, 5, self.columns)  # exact in single precision
         X[rng.random(shape) > self.density] = 0
+        if self.has_unit_rows:
+            X /= np.linalg.norm(X, axis=1, keepdims=True)
         scores = factors + rng.normal(0, 0.5, factors.shape)
         y = scores[:, : self.classes].argmax(axis=1) + 1 if self.classes else np.round(50 + 10 * scores[:, 0])
         return (X[TEST_ROWS:], y[TEST_ROWS:]), (X[:TEST_ROWS], y[:TEST_ROWS])
@@ -180,9 +184,10 @@ def fit_with_program(run, write, options, problem):
     with Swarm() as swarm:
         report, model = run(swarm, write, train, options)
         command = "predict", write(swarm.directory / "test", *test), "--model", model
-        if problem.classes:  # Each line is "LABEL LABEL:PROBABILITY ...".
-            lines = hogwild(*command, "--probabilities").stdout.splitlines()
-            predictions = [[pair.split(":")[1] for pair in sorted(line.split()[1:])] for line in lines]
+        if problem.classes:  # Each line is "LABEL LABEL:NUMBER ...", or "LABEL SCORE".
+            output = "--probabilities" if report["settings"]["loss"] == "logistic" else "--scores"
+            lines = hogwild(*command, output).stdout.splitlines()
+            predictions = [[pair.split(":")[-1] for pair in sorted(line.split()[1:])] for line in lines]
         else:
             predictions = hogwild(*command).stdout.split()
     assert report["result"]["outcome"] == "complete"
@@ -205,6 +210,7 @@ PROBLEMS = {
     "more_columns_than_rows": Problem(99, 100, classes=2, tolerance=0.01),
     "wide": Problem(200, 600, classes=2, tolerance=0.05),
     "wide_and_sparse": Problem(600, 600, classes=0, tolerance=0.05, density=0.05),
+    "like_text": Problem(400, 200, classes=2, tolerance=0.01, density=0.1, has_unit_rows=True),
 }
 # These settings describe the route itself. All others must be equal.
 ROUTE_SETTINGS = {"expect", "max-time", "recipe", "shard", "split"}
@@ -230,14 +236,37 @@ ROUTES = {
 }
 
 
-@pytest.mark.parametrize("route", ROUTES)
-@pytest.mark.parametrize("problem", PROBLEMS.values(), ids=PROBLEMS)
-def test_the_same_rows_give_the_same_model_on_every_route(problem, route):
-    expected, actual = ROUTES["train-csv"](problem), ROUTES[route](problem)
-    assert expected.settings["loss"] == ("logistic" if problem.classes else "squared")
-    assert expected.settings["finish"] == "exact-with-lambda"
-    # The routes centre and round the values differently, so a wide model may get other validation rows.
-    lambda_ = pytest.approx(expected.settings["lambda"], rel=0.3 if problem.columns > 512 else problem.tolerance)
+def assert_same_fit(actual, expected, problem):
+    lambda_ = pytest.approx(expected.settings["lambda"], rel=problem.tolerance)
     assert expected.settings | actual.settings == expected.settings | {"lambda": lambda_}
     error = np.sqrt(np.mean((actual.predictions - expected.predictions) ** 2))
     assert error < problem.tolerance * expected.predictions.std(axis=0).mean()
+
+
+@pytest.mark.parametrize("route", ROUTES)
+@pytest.mark.parametrize("problem", PROBLEMS.values(), ids=PROBLEMS)
+def test_the_same_rows_give_the_same_model_on_every_route(problem, route):
+    expected = ROUTES["train-csv"](problem)
+    assert expected.settings["loss"] == ("logistic" if problem.classes else "squared")
+    assert expected.settings["finish"] == "exact-with-lambda"
+    assert_same_fit(ROUTES[route](problem), expected, problem)
+
+
+@pytest.mark.parametrize("command", ["local", "split", "sorted_shards"])
+@pytest.mark.parametrize(
+    ("loss", "name"),
+    [
+        *itertools.product(["hinge", "squared-hinge"], ["two_classes", "three_classes"]),
+        ("squared-hinge", "wide"),
+        ("hinge --lambda 0.5", "wide"),
+        pytest.param(
+            "hinge", "wide", marks=pytest.mark.xfail(reason="nearly equal trials decide lambda", strict=False)
+        ),
+        *itertools.product(["huber"], ["scores", "wide_and_sparse"]),
+    ],
+)
+def test_the_other_losses_give_the_same_model_on_every_route(loss, name, command):
+    problem, (run, options) = PROBLEMS[name], COMMANDS[command]
+    settings = "--loss", *loss.split()
+    expected = fit_with_program(run_train, write_csv, settings, problem)
+    assert_same_fit(fit_with_program(run, write_svmlight, (*settings, *options), problem), expected, problem)

@@ -32,6 +32,11 @@ def rare_counts(rng):
     return X, (X[:, :20].sum(axis=1) + rng.normal(size=1000) > 1).astype(int)
 
 
+def word_counts(rng):
+    X = rng.integers(1, 4, (100, 5000)) * (rng.random((100, 5000)) < 0.03)
+    return X, (X[:, :30].sum(axis=1) > 1).astype(int)
+
+
 def scores(rng):
     X = rng.normal(size=(2000, 3))
     return X, np.clip(np.round(50 + 30 * X[:, 0] + rng.normal(size=2000)), 0, 100)
@@ -53,6 +58,7 @@ def train_objective(source, *options):
         (wide, "true", "logistic"),
         (wide, "false", "logistic"),
         (rare_counts, "true", "logistic"),
+        (word_counts, "true", "logistic"),
         (scores, "true", "squared"),
         (times, "true", "squared"),
     ],
@@ -79,6 +85,44 @@ def test_a_placeholder_and_counts_as_classes_are_reported_in_every_format(swarm)
         result = hogwild("train", *source)
         assert f"the value -999 of feature {name} lies far" in result.stderr
         assert "15 different numbers, each taken for a class; --loss squared" in result.stdout
+
+
+def test_the_ids_of_sparse_columns_do_not_change_their_scales(swarm):
+    X, y = rare_counts(np.random.default_rng(1))
+    objectives = []
+    for first_id in 1, 5000:
+        entries = (" ".join(f"{first_id + j}:{x[j]}" for j in np.flatnonzero(x)) for x in X)
+        source = swarm.write("rows.svm", (f"{label} {line}\n" for label, line in zip(y, entries)))
+        objectives.append(train_objective([source])[1])
+    assert objectives[1] == pytest.approx(objectives[0], rel=1e-3)
+
+
+@pytest.mark.parametrize(("zeros", "is_reported"), [(40, True), (360, False)])
+def test_zeros_among_years_are_a_placeholder_unless_the_column_is_sparse(swarm, zeros, is_reported):
+    X = np.random.default_rng(3).normal(2000, 10, (400, 2))
+    X[:zeros, 1] = 0
+    for source in write_formats(swarm, X, X[:, 0]):
+        assert ("the value 0 of feature" in hogwild("train", *source).stderr) == is_reported
+
+
+def test_a_column_that_floats_blur_is_reported(swarm):
+    seconds = np.random.default_rng(3).uniform(0, 300, 400)
+    sources = write_formats(swarm, 1.8e9 + seconds[:, None], seconds)
+    warnings = ["single precision blurs" in hogwild("train", *source).stderr for source in sources]
+    assert warnings == [False, True, True, True]  # A table subtracts the mean before it rounds.
+
+
+@pytest.mark.parametrize("bias", ["true", "false"])
+def test_a_missing_number_that_counts_as_an_unseen_zero_is_reported(swarm, bias):
+    X, model = np.random.default_rng(3).normal(100, 5, (100, 2)), swarm.directory / "model"
+    hogwild("train", *write_formats(swarm, X, X[:, 0])[0], f"--bias={bias}", "--model", model)
+    notes = hogwild("predict", model, swarm.write("new.csv", ["x0,x1\n,100\n"])).stderr
+    assert ("a missing value counts as 0" in notes) == (bias == "false")
+
+
+def test_data_info_tells_large_labels_apart(swarm):
+    source = swarm.write("rows.svm", [f"{1_800_000_000 + i} 1:1\n" for i in range(30)])
+    assert "\nlabels 30\n" in hogwild("data", "info", source).stdout
 
 
 def test_a_placeholder_among_dates_is_reported_as_a_date(swarm):

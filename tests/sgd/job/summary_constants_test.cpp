@@ -196,6 +196,8 @@ BOOST_AUTO_TEST_CASE(text_keeps_its_columns_and_gets_the_scale_of_the_median_row
     std::string line = row % 4 == 0 ? "1" : "-1";
     for (std::uint32_t word = 0; word < 10; ++word)
       line += " " + std::to_string(1 + 500 * word + engine() % 40) + (row < 100 ? ":4" : ":1");
+    for (const std::size_t rare : {5000 + row, 10'000 + row})
+      line += " " + std::to_string(rare) + ":1";
     text.lines.push_back(line);
   }
   const RunConstants merged = text.merge();
@@ -204,7 +206,7 @@ BOOST_AUTO_TEST_CASE(text_keeps_its_columns_and_gets_the_scale_of_the_median_row
   BOOST_TEST(merged.positive_shares == std::vector{0.25});
   BOOST_TEST(remap_shard(text.prepare(0, 100), merged).has_value());
 
-  text.lines.back() += " 5000:1e6";  // a rare feature with a huge value
+  text.lines.back() += " 20000:1e6";  // a rare feature with a huge value
   check_standardization(text.merge(), text.whole(), true);
 }
 

@@ -83,8 +83,11 @@ struct LocalProblem {
                 .class_weight = rule.class_weight,
                 .target = rule.target,
                 .l2 = rule.lambda,
-                .l1 = rule.l1,
-                .validation_share = 0.2} {}
+                .l1 = rule.l1} {
+    const auto validation = std::make_shared<ValidationRows>(0.2, rows.feature_count());
+    for (std::uint32_t id = 0; id < rows.feature_count(); ++id) validation->add_feature({id});
+    problem.validation = validation;
+  }
   LocalProblem(const LocalProblem&) = delete;
 
   /// Adds up the sums of the partitions, as a cluster does.

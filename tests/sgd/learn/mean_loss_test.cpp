@@ -81,23 +81,51 @@ BOOST_AUTO_TEST_CASE(the_loss_is_that_of_evaluate_apart_from_rounded_corners) {
 BOOST_AUTO_TEST_CASE(validation_rows_count_like_rows_of_weight_zero) {
   const TrainingRows rows =
       make_dense_rows(random_matrix(40, 4), Task::kBinary, /*is_weighted=*/true);
+  const UpdateRule rule{.loss = Loss::kLogistic, .has_bias = true, .preconditioner = {}};
+  LocalProblem local(rows, rule);
   RowLabels labels = rows.labels();
   std::vector weights(rows.weights().begin(), rows.weights().end());
   for (std::size_t i = 0; i < 40; ++i) {
-    if (rows.is_validation_row(i, 0.2)) weights[i] = 0.0F;
+    if (local.problem.validation->contains(rows, i)) weights[i] = 0.0F;
   }
   labels.set_weights(weights);
   TrainingRows masked = rows;
   masked.reshape(labels, 4);
-  const UpdateRule rule{.loss = Loss::kLogistic, .has_bias = true, .preconditioner = {}};
   const Eigen::VectorXd parameters = random_matrix(5, 1);
-  LocalProblem local(rows, rule);
   local.request.validation = Validation::kByContent;
   const LossPoint got = local.loss.evaluate(parameters);
   const LossPoint expected = LocalProblem(masked, rule).loss.evaluate(parameters);
   BOOST_TEST(got.validation_rows > 0.0);
   BOOST_TEST(got.loss == expected.loss);
   BOOST_CHECK(got.gradient == expected.gradient);
+}
+
+BOOST_AUTO_TEST_CASE(validation_rows_depend_only_on_the_input_values) {
+  static constexpr std::uint32_t kRows = 1'000;
+  static constexpr std::uint32_t kColumns = 600;
+  // Stores the columns of `input` rotated by `shift`, centred and scaled.
+  const auto select = [](const Eigen::MatrixXd& input, std::uint32_t shift, double offset,
+                         double scale) {
+    ValidationRows validation(0.2, kColumns);
+    Eigen::MatrixXd x(kRows, kColumns);
+    for (std::uint32_t j = 0; j < kColumns; ++j) {
+      const std::uint32_t id = (j + shift) % kColumns;
+      x.col(j) = (input.col(id).array() - offset) / scale;
+      validation.add_feature({id, scale, offset});
+    }
+    const TrainingRows rows = make_dense_rows(x, Task::kBinary);
+    Eigen::ArrayXi marks(kRows);
+    for (std::uint32_t i = 0; i < kRows; ++i) marks[i] = validation.contains(rows, i) ? 1 : 0;
+    return marks;
+  };
+  const Eigen::ArrayXXd x = random_matrix(kRows, kColumns);
+  for (const Eigen::MatrixXd& input : std::vector<Eigen::MatrixXd>{
+           x.matrix(), x.sign().matrix(), x.max(0.0).matrix(), (x + 3'000).matrix()}) {
+    const double offset = std::round(input.mean());
+    const Eigen::ArrayXi marks = select(input, 0, offset, 1.0);
+    BOOST_TEST(std::abs(marks.sum() - 200) < 50);
+    BOOST_TEST((marks != select(input, 7, offset + 0.3, 1.7)).count() < 10);
+  }
 }
 
 BOOST_AUTO_TEST_CASE(the_census_counts_observations_and_not_copies_or_units) {

@@ -1,0 +1,75 @@
+#include "sgd/learn/rule/validation_rows.hpp"
+
+#include <algorithm>
+#include <bit>
+#include <cmath>
+
+#include "sgd/base/mix64.hpp"
+#include "sgd/data/training/training_rows.hpp"
+
+namespace hogwild::sgd {
+
+// Few features need higher frequencies to spread the rows, and add up fewer rounding errors. With
+// 12 bits, doubling a value takes a row around the circle up to eight times.
+ValidationRows::ValidationRows(double share, std::size_t feature_count)
+    : share_(share),
+      frequency_bits_(std::max(12, 22 - static_cast<int>(std::bit_width(feature_count)))) {}
+
+inline std::uint32_t ValidationRows::hash_value(std::size_t index, float value) const {
+  constexpr float kRoundingError = 4e-6F;
+  const float input = offsets_[index] + scales_[index] * value;
+  const bool is_zero = std::abs(input) <= kRoundingError * std::abs(offsets_[index]);
+  // The bits of a float are nearly its logarithm. Those of a negative one are inverted.
+  const auto bits = std::bit_cast<std::int32_t>(input);
+  const auto logarithm = static_cast<std::uint32_t>(bits ^ (bits >> 31));
+  return (frequencies_[index] * logarithm) & (is_zero ? 0U : ~0U);
+}
+
+void ValidationRows::add_feature(const InputFeature& feature) {
+  // The logarithm of a column far from 0 hardly varies, so it needs a higher frequency. The steps
+  // are coarse, so that the routes agree on them.
+  constexpr int kBitsPerStep = 7;
+  int bits = frequency_bits_;
+  for (double reach = 180 * feature.spread; reach < std::abs(feature.offset) && bits < 32;
+       reach *= 1 << kBitsPerStep) {
+    bits += kBitsPerStep;
+  }
+  const std::uint64_t random = mix64(std::uint64_t{feature.id} + 1);
+  // A random factor gives equal values of different features unrelated logarithms.
+  const double factor = 0.5 + 0x1p-33 * static_cast<std::uint32_t>(random);
+  scales_.push_back(static_cast<float>(factor * feature.scale));
+  offsets_.push_back(static_cast<float>(factor * feature.offset));
+  frequencies_.push_back(static_cast<std::uint32_t>(random >> (64 - bits)) | 1U);
+  zero_hashes_.push_back(hash_value(scales_.size() - 1, 0.0F));
+  empty_row_hash_ += zero_hashes_.back();
+}
+
+std::uint32_t ValidationRows::hash_row(const RowMatrix& rows, std::uint64_t row) const {
+  const auto features = rows.features(row);
+  const auto values = rows.values(row);
+  std::uint32_t hash = empty_row_hash_;
+  const auto add = [&](std::size_t index, float value) {
+    hash += hash_value(index, value) - zero_hashes_[index];
+  };
+  if (rows.is_dense()) {
+    for (std::size_t i = 0; i < values.size(); ++i) add(i, values[i]);
+  } else {
+    for (std::size_t i = 0; i < values.size(); ++i) add(features[i], values[i]);
+  }
+  return hash;
+}
+
+bool ValidationRows::contains(const TrainingRows& rows, std::uint64_t row, std::size_t turn) const {
+  constexpr std::uint64_t kArcs = 255;
+  // Relaxed ordering suffices, because all threads store the same value, which publishes nothing.
+  std::atomic<std::uint8_t>& cached = rows.cached_hash(row);
+  std::uint8_t arc = cached.load(std::memory_order_relaxed);
+  if (arc == 0) {
+    arc = static_cast<std::uint8_t>(1 + (kArcs * hash_row(rows.unverified(), row) >> 32U));
+    cached.store(arc, std::memory_order_relaxed);
+  }
+  const double position = arc - 0.5 - static_cast<double>(turn) * share_ * kArcs;
+  return position >= 0.0 && position < share_ * kArcs;
+}
+
+}  // namespace hogwild::sgd
