@@ -87,18 +87,20 @@ class Swarm(list):
     """A list of `count` nodes that start one run together. As a context manager, it kills the nodes on exit.
 
     `make_host()` returns a context that yields the command prefix of one node, as `limit_memory` does.
+    `own_flags` has a list of further flags for each node.
     """
 
-    def __init__(self, hogwild, directory, count, *flags, make_host=lambda: contextlib.nullcontext(())):
+    def __init__(self, hogwild, directory, count, *flags, own_flags=None, make_host=lambda: contextlib.nullcontext(())):
         super().__init__()
         self.hogwild = hogwild
         self.hosts = contextlib.ExitStack()
         directory.mkdir(parents=True, exist_ok=True)
         try:
-            for number in range(1, count + 1):
+            for number, own in enumerate(own_flags or [()] * count, start=1):
                 join = ["--join", self[0].gossip] if self else []
                 host = self.hosts.enter_context(make_host())
-                self.append(Node(hogwild, directory, f"node-{number}", "--expect", count, *flags, *join, host=host))
+                arguments = "--expect", count, *flags, *own, *join
+                self.append(Node(hogwild, directory, f"node-{number}", *arguments, host=host))
         except BaseException:
             self.__exit__()
             raise
