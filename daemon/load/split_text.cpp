@@ -344,13 +344,14 @@ DataResult<TrainingData> list_text_segments(const LearnOptions& learn,
   return data;
 }
 
-DataResult<TrainingData> run_statistics_pass(TrainingData listed, sgd::StatsAssignment assignment,
+DataResult<TrainingData> run_statistics_pass(TrainingData listed,
+                                             std::vector<std::uint32_t> indexes,
                                              const LearnOptions& learn,
                                              sgd::LoadProgress* progress) {
   const auto source = SegmentSource::open(learn, listed.recipe);
   if (!source) return bad_data(source.error());
   std::vector<sgd::TextSegment> assigned;
-  for (std::size_t i = assignment.index; i < listed.segments.size(); i += assignment.count) {
+  for (const std::uint32_t i : indexes) {
     progress->total_bytes += assigned.emplace_back(listed.segments[i]).bytes;
   }
   // Each thread has fixed segments, so that floating-point sums are reproducible.
@@ -373,6 +374,7 @@ DataResult<TrainingData> run_statistics_pass(TrainingData listed, sgd::StatsAssi
   for (const auto& segment : found) {
     if (!segment) return bad_data(segment.error());
     segments.push_back(*segment);
+    segments.back().index = indexes[segments.size() - 1];
   }
   listed.notes.clear();  // They have been shown.
   if (const sgd::Recipe* recipe = source->recipe()) {
@@ -391,9 +393,8 @@ DataResult<TrainingData> run_statistics_pass(TrainingData listed, sgd::StatsAssi
   auto combined = combine_scanners(scanners);
   if (!combined) return bad_data(combined.error());
   sgd::DataSummary& summary = *combined;
-  summary.fingerprint = assignment.index;
+  summary.fingerprint = indexes.front();
   summary.test_fingerprint = listed.test_fingerprint;
-  summary.assignment = assignment;
   summary.segments = std::move(segments);
   if (summary.labels.size() > sgd::kMaxOutputs ||
       (!summary.is_multilabel && learn.schema.labels.empty() &&

@@ -47,13 +47,13 @@ namespace hogwild::daemon {
 
 /// Counts the rows, labels and features in this node's share of the training files before a --split
 /// run. `listed` holds all byte ranges (segments) of the files, from list_text_segments(), and
-/// `assignment` selects the ones to read. Returns `listed` with the counts in its `summary`. Needs
+/// `indexes` selects the ones to read. Returns `listed` with the counts in its `summary`. Needs
 /// about 50 bytes of memory per feature and thread.
 ///
 /// Fails with exit code 3 on a malformed line or label.
 /// REQUIRES: `progress` is not null.
 [[nodiscard]] DataResult<TrainingData> run_statistics_pass(TrainingData listed,
-                                                           sgd::StatsAssignment assignment,
+                                                           std::vector<std::uint32_t> indexes,
                                                            const LearnOptions& learn,
                                                            sgd::LoadProgress* progress);
 

@@ -93,7 +93,7 @@ void Node::on_refusal(const RefusalEvent& refusal) {
 // ── Commands ──
 
 void Node::handle(const sgd::command::ComputeStatistics& command) {
-  loader_.run_statistics_pass(command.share);
+  loader_.run_statistics_pass(command.segments);
 }
 void Node::handle(const sgd::command::IndexRows&) { loader_.index_rows(); }
 void Node::handle(const sgd::command::ObtainRows&) { loader_.obtain_rows(); }
@@ -115,17 +115,13 @@ void Node::handle(const sgd::command::Evaluate& command) {
   const sgd::RunContext& run = *context_.run().joined();
   sgd::FinishOptions resources = finish_resources();
   if (!command.request.is_final) resources.threads = 1;
-  const auto is_out_of_time =
-      make_time_check(run.spec().settings.max_time_s, run.elapsed_s(Clock::now()));
-  const auto evaluate = [command, resources, is_out_of_time, spec = run.shared_spec(),
-                         rule = run.rule(),
+  const auto evaluate = [command, resources, spec = run.shared_spec(), rule = run.rule(),
                          data = indexed_data()](const sgd::SumOverPartitions& sum) {
     if (!command.request.is_final) lower_thread_priority();
     return sgd::evaluate_state(command.request, *spec, *rule,
                                data ? to_job_rows(*data) : sgd::JobRows(),
                                {.resources = resources,
                                 .train_fold = data ? make_fold_trainer(*data, *spec) : nullptr,
-                                .is_out_of_time = is_out_of_time,
                                 .sum = sum,
                                 .resume = command.resume.get()});
   };
@@ -161,7 +157,8 @@ void Node::advance_evaluation(std::optional<sgd::SumAnswer> total) {
 
 void Node::handle(const sgd::command::ComputeSum& command) {
   const auto on_done = [report = command.on_done] { report(Clock::now()); };
-  context_.run_in_background(
+  context_.run_on(
+      context_.sum_thread,
       [compute = command.compute, data = indexed_data(), resources = finish_resources(), on_done] {
         compute(data ? to_job_rows(*data) : sgd::JobRows(), resources);
         return on_done;

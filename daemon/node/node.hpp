@@ -17,6 +17,7 @@
 //   workers     train on rows, and wake the network thread when they need more rows
 //   loader      reads a data set, one job at a time
 //   background  evaluates and writes models
+//   sum         computes this node's part of each sum over all partitions
 //   serving     computes predictions, and formats models for HTTP
 //   protocol    encodes and decodes large snapshots, and builds the state of a run
 //   disk        writes checkpoints and downloads

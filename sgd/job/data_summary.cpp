@@ -182,14 +182,11 @@ void code(Codec& codec, DataSummary& summary) {
   codec.raw(summary.entries, summary.features.size());
   codec.list(summary.sketches, summary.features.size());
   codec.list(summary.norms, 2 * kMaxScaleExponent);
-  codec.bounded(summary.assignment.index, kMaxTextSegments);
-  codec.bounded(summary.assignment.count, kMaxTextSegments);
   codec.list(summary.segments, kMaxTextSegments);
-  // A summary of text may have no rows, because there may be more members than segments.
-  const bool has_valid_rows =
-      summary.assignment.count == 0
-          ? summary.rows > 0 && !summary.features.empty() && summary.segments.empty()
-          : summary.rows == count_segment_rows(summary.segments);
+  // A summary of text may have no rows, because a segment may lie within one line.
+  const bool has_valid_rows = summary.segments.empty()
+                                  ? summary.rows > 0 && !summary.features.empty()
+                                  : summary.rows == count_segment_rows(summary.segments);
   codec.check([&] {
     return has_valid_rows && summary.mean_weight > 0 && is_valid_weight(summary.total_weight()) &&
            has_valid_labels(summary) && has_valid_features(summary);

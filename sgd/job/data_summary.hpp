@@ -27,15 +27,6 @@
 
 namespace hogwild::sgd {
 
-/// The segments of text that one member reads in the statistics pass before a --split run: segments
-/// `index`, `index + count`, `index + 2·count`, and so on.
-struct StatsAssignment {
-  std::uint32_t index = 0;
-  std::uint32_t count = 0;  ///< the number of members in the pass; 0 means no assignment
-
-  friend bool operator==(const StatsAssignment&, const StatsAssignment&) = default;
-};
-
 /// The statistics of one feature's values in the rows that have it, in the units of the input.
 struct EntryStats {
   float mean = 0.0F;
@@ -70,7 +61,7 @@ struct NormCount {
 /// RunConstants, so no row has to leave its node.
 struct DataSummary {
   std::uint64_t rows = 0;
-  /// A hash of the shard's rows, labels and weights. For text, the index of the assignment.
+  /// A hash of the shard's rows, labels and weights. For text, the index of the first segment.
   std::uint64_t fingerprint = 0;
   std::uint64_t test_fingerprint = 0;  ///< a hash of the shared test data, or 0 for none
   double mean_weight = 1.0;            ///< the mean sample weight of the rows
@@ -85,9 +76,7 @@ struct DataSummary {
   std::vector<ColumnSketch> sketches{};    ///< for the most frequent features, by ascending id
   std::vector<NormCount> norms{};          ///< by ascending exponent; zero rows are left out
   std::uint32_t array_columns = 0;         ///< the width of the input if it is an array, or 0
-  // The remaining fields are used only for text with --split.
-  StatsAssignment assignment{};
-  std::vector<SegmentSummary> segments{};  ///< one per assigned segment
+  std::vector<SegmentSummary> segments{};  ///< for text with --split, by ascending index
 
   [[nodiscard]] double total_weight() const { return mean_weight * static_cast<double>(rows); }
   /// Returns the sketch of the feature with the id `feature`, or null if it has none.
@@ -103,7 +92,7 @@ struct DataSummary {
 void code(Codec& codec, DataSummary& summary);
 
 /// Returns the statistics of the rows of all `parts` together. Their order affects only rounding.
-/// The fingerprints, the assignment and the segments of the result are not set.
+/// The fingerprints and the segments of the result are not set.
 [[nodiscard]] DataSummary combine_summaries(std::span<const DataSummary* const> parts);
 
 /// Computes the constants of a run with `settings` from the summaries of all members, in any order.

@@ -23,7 +23,7 @@ inline constexpr std::size_t kMaxHeldAnswers = 3;
 struct FinishOptions {
   unsigned threads = 1;
   InstructionSet instruction_set = best_instruction_set();
-  CancelCheck is_cancelled{};  ///< Called before each pass. May be empty.
+  CancelCheck is_cancelled{};  ///< Called on any thread, and stays true. May be empty.
 };
 
 /// Takes `start`, the result of SGD, to the minimum of the objective of `spec` on the training

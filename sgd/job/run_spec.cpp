@@ -42,7 +42,9 @@ std::vector<Partition> RunSpec::partitions() const {
   for (const ShardKey& shard : constants.shards) partitions.push_back({0, shard.rows, shard});
   if (partitions.empty()) {
     for (std::uint64_t first_row = 0; const std::uint64_t rows : segment_rows()) {
-      partitions.push_back({first_row, rows});
+      const std::uint64_t bytes =
+          constants.text_id != 0 ? constants.segments[partitions.size()].bytes : 0;
+      partitions.push_back({.first_row = first_row, .rows = rows, .bytes = bytes});
       first_row += rows;
     }
   }
@@ -208,7 +210,8 @@ void code(Codec& codec, TargetStats& stats) {
 
 void code(Codec& codec, SegmentSummary& segment) {
   codec.bounded(segment.rows, kMaxRunRows);
-  codec.counter(segment.nonzeros);
+  codec.bounded(segment.index, kMaxTextSegments);
+  codec.counter(segment.nonzeros, segment.bytes);
   codec.fixed(segment.fingerprint);
 }
 

@@ -46,6 +46,8 @@ struct SegmentSummary {
   std::uint64_t rows = 0;
   std::uint64_t nonzeros = 0;
   std::uint64_t fingerprint = 0;  ///< a hash of the rows, to detect a changed file
+  std::uint32_t index = 0;        ///< the position among all segments
+  std::uint64_t bytes = 0;        ///< see Partition::bytes; set only in RunConstants
 
   friend bool operator==(const SegmentSummary&, const SegmentSummary&) = default;
 };

@@ -247,9 +247,7 @@ std::expected<void, std::string> set_labels(const DataSummary& all, const RunSet
 std::vector<SegmentSummary> merge_segments(std::span<const DataSummary> summaries) {
   std::map<std::uint64_t, SegmentSummary> by_index;
   for (const DataSummary& summary : summaries) {
-    for (std::uint64_t i = 0; i < summary.segments.size(); ++i) {
-      by_index[summary.assignment.index + i * summary.assignment.count] = summary.segments[i];
-    }
+    for (const SegmentSummary& segment : summary.segments) by_index[segment.index] = segment;
   }
   std::vector<SegmentSummary> segments;
   for (const auto& [index, segment] : by_index) segments.push_back(segment);

@@ -1,6 +1,7 @@
 #include "sgd/run/run.hpp"
 
 #include <algorithm>
+#include <cassert>
 #include <utility>
 
 #include "sgd/run/steps/departure.hpp"
@@ -17,7 +18,6 @@ Bytes SharedSnapshot::encode() const { return encode_snapshot(*spec, state, *sum
 
 Run::Run(RunOptions options, PeerId self, std::uint64_t start_time, std::uint64_t seed, Instant now)
     : local_(std::move(options), self, start_time, seed, now),
-      bootstrap_(local_),
       last_tick_at_(now),
       next_cleanup_at_(now),
       fetcher_(local_.peers(), local_.random()),
@@ -26,13 +26,20 @@ Run::Run(RunOptions options, PeerId self, std::uint64_t start_time, std::uint64_
 void Run::start_input_job(std::size_t bytes, RunJob job, Instant now, RunOutbox& out) {
   if (bytes <= local_.options().max_inline_bytes) return job()(now, out);
   ++input_jobs_;
-  out.jobs.emplace_back([this, job = std::move(job)]() mutable -> JobCompletion {
+  auto counted_job = [this, job = std::move(job)]() mutable -> JobCompletion {
     return [this, complete = job()](Instant finished_at, RunOutbox& outbox) mutable {
       --input_jobs_;
-      local_.ticks().wake_at(finished_at);
       if (!has_left()) complete(finished_at, outbox);
     };
-  });
+  };
+  local_.start_job(std::move(counted_job), out);
+}
+
+void Run::check_invariants() const {
+  lifecycle().check_invariants();
+  assert((run_ != nullptr) == (phase() >= Phase::kTraining));
+  if (is_training()) assert(!run_->replica().is_frozen());
+  if (phase() >= Phase::kConfirmed) assert(run_->replica().is_frozen() && run_->has_final_state());
 }
 
 // ── Accessors ──
@@ -60,7 +67,8 @@ const Solution* Run::solution() const {
 double Run::cluster_rate() const {
   double sum = local_rate();
   for (const auto& [id, peer] : peers().in_run()) {
-    if (peer.heartbeat.phase == Phase::kTraining) sum += static_cast<double>(peer.heartbeat.rate);
+    if (peer.heartbeat.phase == Phase::kTraining)
+      sum += static_cast<double>(peer.heartbeat.running->rate);
   }
   return sum;
 }
@@ -113,7 +121,7 @@ std::optional<SharedSnapshot> Run::try_copy_checkpoint(Instant now) {
 void Run::on_checkpoint_written(std::uint64_t ballot, bool is_saved, Instant now) {
   if (run_->quorum().ballot() != ballot || !run_->quorum().is_ballot_pending()) return;
   run_->quorum().settle_ballot(is_saved);
-  local_.ticks().wake_at(now);
+  on_input(now);
 }
 
 // ── Members ──
@@ -140,7 +148,7 @@ void Run::set_members(const std::vector<MemberView>& members, Instant now, RunOu
     send_heartbeat_to(change.joined, now, out);
     heartbeats_.last_change = now;  // that heartbeat may be lost, so keep the period short
   }
-  local_.ticks().wake_at(now);
+  on_input(now);
 }
 
 void Run::drop_resigned_members() {
@@ -161,6 +169,8 @@ void Run::check_workers(const WorkerChannel& workers, Instant now, RunOutbox& ou
 
 Instant Run::drive_workers(WorkerChannel& workers, const LinkState& link, Instant now,
                            RunOutbox& out) {
+  assert(is_training());
+  check_invariants();
   check_workers(workers, now, out);
   return has_overflowed_ ? Instant::max() : run_->mode().drive(workers, link, now, out);
 }
@@ -177,15 +187,15 @@ void Run::on_workers_stopped(WorkerChannel& workers, Instant now, RunOutbox& out
 void Run::on_evaluated(const EvaluationReport& report, Instant now, RunOutbox& out) {
   auto outcome = run_ ? run_->evaluator().complete(report) : std::nullopt;
   if (!outcome) return;
-  local_.ticks().wake_at(now);
+  on_input(now);
   if (outcome->kind != EvaluationKind::kPeriodic)
     return run_->termination.on_evaluated(report, std::move(*outcome), now, out);
   run_->stop_rules.on_evaluated(std::move(*outcome), now, out);
 }
 
 void Run::start_sum(std::uint64_t evaluation, SumRequest request, Instant now) {
-  if (run_->evaluator().is_busy_with(evaluation))
-    run_->termination.sums().start(std::move(request), now);
+  if (run_->evaluator().is_busy_with(evaluation)) run_->final_sums.start(std::move(request), now);
+  on_input(now);
 }
 
 // ── Datagrams ──
@@ -229,14 +239,11 @@ void Run::on_delta(PeerId from, std::span<const std::byte> payload, Instant now,
 
 // ── Stopping and leaving ──
 
-bool Run::is_waiting_for_reader() const {
-  const bool awaits_sum = phase() == Phase::kStopped && run_->is_evaluating() && wait();
-  return !final_record() && (awaits_sum || run_->find_wait_for_partitions());
-}
-
 void Run::request_stop(std::string reason, Instant now, RunOutbox& out) {
+  on_input(now);
+  if (stop_order()) return run_->final_sums.cancel(now);
   if (!run_->find_missing_shards().empty()) reason = stop_reason::kDataMissing;
-  if (is_waiting_for_reader()) give_up_on_rows();
+  if (run_->find_wait_for_partitions()) give_up_on_rows();
   run_->request_stop(std::move(reason), now, out);
 }
 
@@ -260,54 +267,6 @@ void Run::complete_leave_if_due(Instant now, RunOutbox& out) {
     run_->quorum().give_up_vote();
     local_.lifecycle().complete_leave();
   }
-}
-
-// ── Timers ──
-
-std::optional<Wait> Run::tick_run(Instant now, RunOutbox& out) {
-  if (run_->quorum().try_gain_vote(peers())) local_.ticks().note_change();
-  if (run_->updates() == 0) run_->restart_clock(now);
-  run_->sum_server.on_tick(now, out);
-  run_->continue_evaluation(now, out);
-  run_->stop_rules.on_tick(now, out);
-  run_->mode().on_tick(now, out);
-  const bool is_fetching = input_jobs_ > 0 || fetcher_.is_fetching(TransferKind::kSnapshot);
-  auto wait = phase() == Phase::kTraining ? find_training_wait(now)
-                                          : run_->termination.on_tick(is_fetching, now, out);
-  run_->anti_entropy.send_nacks(now, out);
-  return wait;
-}
-
-void Run::on_tick(Instant now, RunOutbox& out) {
-  TickSchedule& ticks = local_.ticks();
-  ticks.clear_deadline();
-  is_paused_ = false;
-  auto wait = run_ ? std::nullopt : start_run_if_due(now, out);
-  complete_leave_if_due(now, out);
-  if (lifecycle().presence() == Lifecycle::Presence::kGone) return;
-  if (run_) wait = tick_run(now, out);
-  set_wait(std::move(wait), now, out);
-  request_missing_state(now, out);
-  continue_encodings(now, out);
-  if (now >= next_cleanup_at_) {
-    next_cleanup_at_ = now + timeouts().heartbeat_interval();
-    donor_.drop_idle_snapshots(now);
-    if (run_) {
-      const bool has_readers = donor_.has_readers(now) || !encodings_.empty();
-      run_->anti_entropy.collect_garbage(/*should_keep_deltas=*/has_readers, now);
-      run_->feeder.close_passed_epochs(now);
-    }
-  }
-  ticks.wake_at(send_heartbeats_if_due(now, out));
-  ticks.wake_at(fetcher_.next_deadline(now));
-  // Without a run, each message and each timer of Bootstrap schedules its own tick.
-  if (phase() == Phase::kNoRun && !ticks.has_change()) return;
-  const bool is_busy = is_training() || (phase() != Phase::kDone &&
-                                         (phase() >= Phase::kStopped || !lifecycle().is_staying()));
-  const auto tick = timeouts().tick_interval();
-  ticks.wake_at(now +
-                (is_busy ? tick : std::max<std::chrono::nanoseconds>(tick, kIdleTickInterval)));
-  if (run_) ticks.wake_at(run_->replica().next_repair_deadline());
 }
 
 }  // namespace hogwild::sgd

@@ -75,10 +75,11 @@ struct SharedSnapshot {
 /// model state, and agrees with the other members on the result. It does no I/O; the comment at the
 /// top of this file shows how to drive it.
 ///
-/// Run itself enters runs, sends heartbeats and fetches missing state. It passes all other inputs
-/// to the steps in sgd/run/steps/, in a fixed order.
+/// Run itself enters runs, sends heartbeats and fetches missing state. A tick follows each input
+/// other than the traffic of training. It calls the one function of the current state, which makes
+/// a transition or returns what this member waits for.
 ///
-/// Invariants:
+/// Invariants, which check_invariants() asserts before each send:
 /// * No delta is published from kStopped on.
 /// * kDone is reached only with the state that the final record names.
 ///
@@ -128,7 +129,7 @@ class Run {
   /// other messages and events that are due to `out`.
   void on_tick(Instant now, RunOutbox& out);
   /// Returns the time at which on_tick() must be called next. Any input may make it earlier.
-  [[nodiscard]] Instant next_deadline() const { return local_.ticks().deadline(); }
+  [[nodiscard]] Instant next_deadline() const;
   /// Gives the `workers` rows, and publishes their updates as far as `link` allows. Returns the
   /// time at which to call it again. Also call it after every input, and when the workers wake the
   /// caller. REQUIRES: is_training().
@@ -145,16 +146,14 @@ class Run {
   /// that is outdated. A ContinueEvaluation command brings the total.
   void start_sum(std::uint64_t evaluation, SumRequest request, Instant now);
   /// Orders all members to stop training and finish the run. `reason` is a short name for the
-  /// cause. If a partition has no reader, the run then ends as incomplete. REQUIRES: joined().
+  /// cause. If a partition has no reader, the run then ends as incomplete. If training has already
+  /// stopped, it cancels the exact finish instead. REQUIRES: joined().
   void request_stop(std::string reason, Instant now, RunOutbox& out);
-  /// Returns true if the run cannot go on, because a partition has no working reader.
-  /// REQUIRES: joined().
-  [[nodiscard]] bool is_waiting_for_reader() const;
   /// Makes the end of the run do without the rows that it would wait for. REQUIRES: joined().
-  void give_up_on_rows() { run_->termination.give_up_on_rows(); }
+  void give_up_on_rows() { run_->final_sums.stop_waiting(); }
   /// Reports that this node is getting on with a long task, such as loading or finishing. Call it
   /// about once per second then, so that the members that wait for it do not give up.
-  void note_progress(Instant now);
+  void note_progress(Instant now) { local_.note_progress(now); }
   /// Starts a graceful departure. This member stops training, and the run continues without it.
   /// Keep driving this object until has_left() is true and is_ending_alone() is false.
   void leave(Instant now, RunOutbox& out);
@@ -164,7 +163,7 @@ class Run {
   /// addresses belongs to a member, or if they resolve only to this member.
   void allow_start(Instant now) {
     bootstrap_.allow_start(now);
-    local_.ticks().wake_at(now);
+    on_input(now);
   }
 
   // ── Copies. For a large model, each call copies one slice; repeat it until it has a result. ──
@@ -186,11 +185,11 @@ class Run {
   [[nodiscard]] bool is_training() const { return lifecycle().has_workers(); }
   /// Returns true while other threads train, evaluate or prepare a state for this member.
   [[nodiscard]] bool has_background_work() const {
-    return (is_training() && !is_paused_) || input_jobs_ > 0 ||
-           (run_ && (run_->is_evaluating() || run_->sum_server.is_computing()));
+    return (is_training() && !is_paused_) || input_jobs_ > 0 || sum_server_.is_computing() ||
+           (run_ && run_->is_evaluating());
   }
   /// Returns true from the ComputeStatistics command until on_data_loaded().
-  [[nodiscard]] bool is_in_statistics_pass() const { return !run_ && awaits_rows_; }
+  [[nodiscard]] bool is_in_statistics_pass() const { return !run_ && local_.awaits_data(); }
   /// Returns true if the other members no longer need this member, after leave().
   [[nodiscard]] bool has_left() const { return lifecycle().has_left(); }
   /// Returns true if this member has left without a result or a ballot, so that it no longer counts
@@ -259,13 +258,14 @@ class Run {
  private:
   /// A RunContext together with the steps that work on it. It is created again for each run.
   struct ActiveRun : RunContext {
-    ActiveRun(LocalMember& local, PreparedRun& run, SnapshotSource source, Instant now);
+    ActiveRun(LocalMember& local, SumCollector& collector, PreparedRun& run, SnapshotSource source,
+              Instant now);
 
     RowFeeder feeder;
     StopRules stop_rules{*this};
     AntiEntropy anti_entropy{*this};
-    Termination termination{*this, feeder};
-    SumServer sum_server{*this};
+    FinalSums final_sums;
+    Termination termination{*this, feeder, final_sums};
     std::unique_ptr<TrainingMode> training_mode;
     /// True if a peer has history rows or a final record to fetch.
     bool needs_report = false;
@@ -291,20 +291,24 @@ class Run {
   /// Returns the bytes of an object for another member. Any thread may call it.
   using Encoder = std::move_only_function<Bytes()>;
 
+  /// Schedules the tick that follows an input.
+  void on_input(Instant now) { local_.ticks().wake_at(now); }
+  void check_invariants() const;
   /// Runs `job`, which processes about `bytes` bytes, at once if it is small. Otherwise adds it to
   /// `out`. No other run is considered and nothing else is fetched until it has completed.
   void start_input_job(std::size_t bytes, RunJob job, Instant now, RunOutbox& out);
 
-  // run.cpp: members, workers, datagrams and timers.
+  // run.cpp: members, workers and datagrams.
   void on_delta(PeerId from, std::span<const std::byte> payload, Instant now, RunOutbox& out);
   void drop_resigned_members();
-  [[nodiscard]] std::optional<Wait> tick_run(Instant now, RunOutbox& out);
   void check_workers(const WorkerChannel& workers, Instant now, RunOutbox& out);
   void complete_leave_if_due(Instant now, RunOutbox& out);
   [[nodiscard]] std::optional<SharedSnapshot> try_copy_run(Instant now);
 
   // run_heartbeat.cpp: heartbeats.
   void on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out);
+  [[nodiscard]] RowState row_state() const;
+  [[nodiscard]] RunningSection build_running_section() const;
   [[nodiscard]] Heartbeat build_heartbeat(Instant now) const;
   void send_heartbeat_to(std::span<const PeerId> to, Instant now, RunOutbox& out);
   [[nodiscard]] std::chrono::nanoseconds heartbeat_period(Instant now) const;
@@ -317,7 +321,6 @@ class Run {
   void consider_next_job(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out);
   void check_shard(PeerId from, const Peer& peer, Instant now, RunOutbox& out);
   void consider_run(PeerId from, const Peer& peer, Instant now, RunOutbox& out);
-  [[nodiscard]] std::optional<Wait> start_run_if_due(Instant now, RunOutbox& out);
   void resume_checkpoint(Instant now, RunOutbox& out);
   void create_run(const RunPlan& plan, Instant now, RunOutbox& out);
   /// Returns a function that prepares a snapshot for on_run_prepared(). Any thread may call it.
@@ -329,7 +332,16 @@ class Run {
   void request_rows(RunOutbox& out);
   void start_workers_if_ready(Instant now, RunOutbox& out);
 
-  // run_wait.cpp: waits.
+  // run_tick.cpp: the tick of each state, and its wait.
+  [[nodiscard]] std::optional<Wait> tick_state(Instant now, RunOutbox& out);
+  [[nodiscard]] std::optional<Wait> tick_waiting(Instant now, RunOutbox& out);
+  [[nodiscard]] std::optional<Wait> tick_joining() const;
+  [[nodiscard]] std::optional<Wait> tick_training(Instant now, RunOutbox& out);
+  [[nodiscard]] std::optional<Wait> tick_stopped(Instant now, RunOutbox& out);
+  [[nodiscard]] std::optional<Wait> tick_done(Instant now);
+  void maintain_run(Instant now, RunOutbox& out);
+  void collect_garbage(Instant now);
+  [[nodiscard]] Instant find_next_timer(Instant now) const;
   void note_progress_of(const Peer& peer, const Heartbeat& heartbeat, Instant now);
   [[nodiscard]] std::optional<Wait> find_training_wait(Instant now);
   /// Stores the `wait` of this tick, and leaves if it has shown no progress for --join-timeout.
@@ -339,7 +351,6 @@ class Run {
   [[nodiscard]] std::optional<FetchTarget> find_fetch_target() const;
   void request_missing_state(Instant now, RunOutbox& out);
   [[nodiscard]] RunJob make_snapshot_decoder(FetchResult fetched);
-  [[nodiscard]] RunJob make_summary_decoder(FetchResult fetched);
   [[nodiscard]] RunJob make_report_decoder(FetchResult fetched);
   void on_fetched(Snapshot snapshot, PeerId from, Instant now, RunOutbox& out);
   void on_fetched(RunReport report, PeerId from, Instant now, RunOutbox& out);
@@ -351,14 +362,14 @@ class Run {
   void continue_encodings(Instant now, RunOutbox& out);
 
   LocalMember local_;
-  Bootstrap bootstrap_;
+  SumServer sum_server_{local_};
+  SumCollector sum_collector_{local_, sum_server_};
+  Bootstrap bootstrap_{local_, sum_collector_};
   std::unique_ptr<ActiveRun> run_;
   /// A run that replaces `run_` as soon as the workers have stopped.
   std::optional<PreparedRun> next_run_;
-  std::size_t input_jobs_ = 0;  ///< The number of running jobs; see start_input_job().
-  bool awaits_rows_ = false;  ///< True from ComputeStatistics or IndexRows until on_data_loaded().
+  std::size_t input_jobs_ = 0;      ///< The number of running jobs; see start_input_job().
   bool has_overflowed_ = false;     ///< True if the workers have failed, so the model is worthless.
-  std::uint64_t progress_ = 0;      ///< See Heartbeat::progress.
   std::uint64_t last_updates_ = 0;  ///< The run's updates, which changed at `last_update_at_`.
   bool is_paused_ = false;          ///< True if training waited for a reader at the last tick.
   Instant last_update_at_{};

@@ -1,6 +1,7 @@
 // The heartbeats of Run: when they are sent, what they carry, and what their arrival causes.
 #include <algorithm>
 #include <array>
+#include <cassert>
 
 #include "sgd/run/run.hpp"
 
@@ -16,24 +17,70 @@ constexpr std::size_t kRetiredOriginsPerHeartbeat = 4;
 /// The number of history rows that each heartbeat carries.
 constexpr std::size_t kRecentRowsPerHeartbeat = 4;
 
-/// Appends the `turn`-th slice of `count` entries to `out`, skipping the entry of origin `except`.
-/// Successive turns cycle through all entries.
-void append_slice(const std::vector<VersionVectorEntry>& entries, std::size_t count,
-                  std::size_t turn, OriginId except, std::vector<VersionVectorEntry>& out) {
-  for (std::size_t i = 0; i < std::min(count, entries.size()); ++i) {
-    const VersionVectorEntry& entry = entries[(turn * count + i) % entries.size()];
-    if (entry.origin != except) out.push_back(entry);
+/// Chooses the entries of the version vector for the heartbeats of one sweep.
+///
+/// A full vector in every heartbeat would make each member's traffic quadratic in the cluster's
+/// size. The receiver needs only the entries of its own origin and the sender's origin promptly.
+/// The other entries rotate, because they only serve to find a source for retransmission and to
+/// trim the log.
+class VersionVectorRotation {
+ public:
+  using Entries = std::vector<VersionVectorEntry>;
+
+  VersionVectorRotation(Replica& replica, const Peers& peers, std::size_t first_turn)
+      : self_(replica.self()),
+        all_(replica.version_vector()),
+        retired_(replica.next_retired_entries(kRetiredOriginsPerHeartbeat)),
+        turn_(first_turn) {
+    for (const VersionVectorEntry& entry : all_) {
+      if (entry.origin != self_)
+        (peers.find_owner(entry.origin) != 0 ? live_ : ended_).push_back(entry);
+    }
   }
-}
+
+  /// Replaces `entries` by the entries for `receiver`.
+  void choose(const Peer& receiver, Entries& entries) {
+    if (!receiver.has_heartbeat || receiver.heartbeat.has_checkpoint()) {
+      entries = all_;  // See Bootstrap::is_checkpoint_ahead_of().
+      return;
+    }
+    entries = retired_;
+    const OriginId other = receiver.heartbeat.origin();
+    for (const OriginId origin : {self_, other}) {
+      const auto entry = std::ranges::lower_bound(all_, origin, {}, &VersionVectorEntry::origin);
+      if (entry != all_.end() && entry->origin == origin) entries.push_back(*entry);
+    }
+    append_slice(live_, kLiveOriginsPerHeartbeat, other, entries);
+    append_slice(ended_, kEndedOriginsPerHeartbeat, other, entries);
+    ++turn_;
+  }
+
+ private:
+  void append_slice(const Entries& source, std::size_t count, OriginId except, Entries& out) const {
+    for (std::size_t i = 0; i < std::min(count, source.size()); ++i) {
+      const VersionVectorEntry& entry = source[(turn_ * count + i) % source.size()];
+      if (entry.origin != except) out.push_back(entry);
+    }
+  }
+
+  OriginId self_;
+  Entries all_;
+  Entries live_;
+  Entries ended_;
+  Entries retired_;
+  std::size_t turn_;
+};
 
 /// Returns `heartbeat` for a member whose finished run `job` replaces. The job takes the room of
 /// the parts that concern only the sender's own run.
 Heartbeat to_job_offer(Heartbeat heartbeat, const JobStatement& job) {
   heartbeat.replaces_receivers_run = true;
   heartbeat.job = job;
-  heartbeat.stop.reset();
-  heartbeat.recent_rows.clear();
-  heartbeat.version_vector.clear();
+  if (heartbeat.ending) heartbeat.ending->stop = {};
+  if (heartbeat.running) {
+    heartbeat.running->recent_rows.clear();
+    heartbeat.running->version_vector.clear();
+  }
   return heartbeat;
 }
 
@@ -77,89 +124,77 @@ Instant Run::send_heartbeats_if_due(Instant now, RunOutbox& out) {
   return now + heartbeat_period(now);
 }
 
+RowState Run::row_state() const {
+  const auto& data = local_.data();
+  if (run_ && run_->will_train()) return run_->can_train() ? RowState::kReady : RowState::kIndexing;
+  if (!run_ && options().is_trainer && data && data->has_train) return RowState::kReady;
+  if (!options().brings_rows()) return RowState::kNone;
+  return data ? RowState::kEmpty : RowState::kLoading;
+}
+
+RunningSection Run::build_running_section() const {
+  const Replica& replica = run_->replica();
+  const auto recent_rows =
+      std::span(history()).last(std::min(history().size(), kRecentRowsPerHeartbeat));
+  return {.origin = replica.self(),
+          .has_workers = is_training(),
+          .has_vote = run_->quorum().has_vote(),
+          .updates = run_->updates(),
+          .last_seq = replica.last_seq(),
+          .rate = static_cast<std::uint64_t>(run_->feeder.rate()),
+          .rate_limit = run_->feeder.rate_limit(),
+          .first_epoch = run_->feeder.first_epoch(),
+          .applied_hash = replica.applied_hash(),
+          .digest = replica.digest(),
+          .history_size = history().size(),
+          .recent_rows = {recent_rows.begin(), recent_rows.end()}};
+}
+
 // Leaves out the fields that depend on the receiver; see send_heartbeat_to().
 Heartbeat Run::build_heartbeat(Instant now) const {
   const auto& data = local_.data();
-  Heartbeat heartbeat;
-  heartbeat.number = heartbeats_.number;
-  heartbeat.sent_us = to_timestamp(now);
-  heartbeat.phase = phase();
-  heartbeat.is_leaving = !lifecycle().is_staying();
-  heartbeat.has_checkpoint = bootstrap_.will_resume();
-  heartbeat.has_seeds = options().must_meet_peer;
-  heartbeat.names_training_data = options().brings_rows();
-  heartbeat.progress = progress_;
-  if (data) {
-    heartbeat.is_loaded = true;
-    heartbeat.has_train = options().is_trainer && data->has_train;
-    heartbeat.has_test = data->has_test;
-    heartbeat.shard = data->shard();
-    heartbeat.text_id = data->text_id;
-  }
+  Heartbeat heartbeat{.number = heartbeats_.number,
+                      .sent_us = to_timestamp(now),
+                      .progress = local_.progress(),
+                      .phase = phase(),
+                      .rows = row_state(),
+                      .shard = data ? data->shard() : std::nullopt,
+                      .has_test = run_ ? run_->can_evaluate() : data && data->has_test,
+                      .is_leaving = !lifecycle().is_staying()};
   if (!run_) {
-    if (data) heartbeat.summarized_share = data->summarized_share();
-    if (heartbeat.has_train) heartbeat.memory_bytes = data->memory_bytes;
     // This is sent before the snapshot request, so that the other members keep all later deltas.
     heartbeat.run = lifecycle().target_run();
-    heartbeat.has_leader_task = bootstrap_.has_leader_task();
     heartbeat.job_key = bootstrap_.accepted_job();
     if (options().states_job()) heartbeat.job = local_.job();
+    heartbeat.has_leader_task = bootstrap_.has_leader_task();
+    heartbeat.waiting = {.has_checkpoint = bootstrap_.will_resume(),
+                         .has_seeds = options().must_meet_peer,
+                         .memory_bytes = heartbeat.has_train() ? data->memory_bytes : std::nullopt};
     return heartbeat;
   }
-  const Replica& replica = run_->replica();
-  const Evaluator& evaluator = run_->evaluator();
   heartbeat.run = run_->spec().id;
   heartbeat.job_key = run_->job_key();
-  heartbeat.origin = replica.self();
-  heartbeat.has_train = run_->can_train();
-  heartbeat.has_test = run_->can_evaluate();
-  heartbeat.has_workers = is_training();
   heartbeat.has_leader_task = run_->is_evaluating() || (stop_order() && phase() != Phase::kDone);
-  heartbeat.is_barrier_complete = run_->termination.is_barrier_complete();
-  heartbeat.has_vote = run_->quorum().has_vote();
-  heartbeat.has_majority = run_->termination.has_majority();
-  heartbeat.stop = stop_order();
-  heartbeat.updates = replica.sums().updates();
-  heartbeat.last_seq = replica.last_seq();
-  heartbeat.rate = static_cast<std::uint64_t>(run_->feeder.rate());
-  heartbeat.rate_limit = run_->feeder.rate_limit();
-  heartbeat.first_epoch = run_->feeder.first_epoch();
-  heartbeat.applied_hash = replica.applied_hash();
-  heartbeat.digest = replica.digest();
-  heartbeat.final_record_id = final_record() ? final_record()->id() : 0;
-  heartbeat.finish_pass = run_->finish_pass();
-  const std::vector<HistoryPoint>& history = evaluator.history();
-  heartbeat.history_size = history.size();
-  heartbeat.first_recent_row = history.size() - std::min(history.size(), kRecentRowsPerHeartbeat);
-  heartbeat.recent_rows.assign(
-      history.begin() + static_cast<std::ptrdiff_t>(heartbeat.first_recent_row), history.end());
+  heartbeat.running = build_running_section();
+  if (stop_order()) {
+    heartbeat.ending = {.stop = *stop_order(),
+                        .is_barrier_complete = run_->termination.is_barrier_complete(),
+                        .is_finish_cancelled = run_->final_sums.is_cancelled(),
+                        .has_majority = run_->termination.has_majority(),
+                        .finish_pass = run_->finish_pass(),
+                        .final_record_id = final_record() ? final_record()->id() : 0};
+  }
   return heartbeat;
 }
 
-// A full version vector in every heartbeat would make each member's traffic quadratic in the
-// cluster's size. The receiver needs only the entries of its own origin and the sender's origin
-// promptly. The other entries rotate, because they only serve to find a source for retransmission
-// and to trim the log.
 void Run::send_heartbeat_to(std::span<const PeerId> to, Instant now, RunOutbox& out) {
   ++heartbeats_.number;
   if (to.empty()) return;
+  check_invariants();
   Heartbeat heartbeat = build_heartbeat(now);
-  const std::vector<VersionVectorEntry> all =
-      run_ ? run_->replica().version_vector() : std::vector<VersionVectorEntry>();
-  std::vector<VersionVectorEntry> live;
-  std::vector<VersionVectorEntry> ended;
-  for (const VersionVectorEntry& entry : all) {
-    if (entry.origin == heartbeat.origin) continue;
-    (peers().find_owner(entry.origin) != 0 ? live : ended).push_back(entry);
-  }
-  const auto append_entry = [&](OriginId origin) {
-    const auto entry = std::ranges::lower_bound(all, origin, {}, &VersionVectorEntry::origin);
-    if (entry != all.end() && entry->origin == origin) heartbeat.version_vector.push_back(*entry);
-  };
-  const std::vector<VersionVectorEntry> retired =
-      run_ ? run_->replica().next_retired_entries(kRetiredOriginsPerHeartbeat)
-           : std::vector<VersionVectorEntry>();
-  std::size_t turn = heartbeats_.sweeps;
+  assert(heartbeat.fits_phase());
+  std::optional<VersionVectorRotation> rotation;
+  if (run_) rotation.emplace(run_->replica(), peers(), heartbeats_.sweeps);
   for (const PeerId id : to) {
     const Peer& peer = *peers().find(id);
     const auto held =
@@ -169,24 +204,13 @@ void Run::send_heartbeat_to(std::span<const PeerId> to, Instant now, RunOutbox& 
             ? (peer.heartbeat.sent_us + static_cast<std::uint64_t>(held)) % ByteReader::kMaxCounter
             : 0;
     heartbeat.knows_receiver_leaves = peer.heartbeat.is_leaving;
-    heartbeat.counts_receiver = run_ && run_->quorum().contains(id, peer.name);
     if (replaces_run_of(peer)) {
       out.datagrams.push_back({id, encode(to_job_offer(heartbeat, local_.job()))});
       continue;
     }
-    if (!peer.has_heartbeat ||
-        (peer.heartbeat.has_checkpoint && peer.heartbeat.phase < Phase::kTraining)) {
-      heartbeat.version_vector = all;  // see Bootstrap::is_checkpoint_ahead_of()
-    } else {
-      heartbeat.version_vector.clear();
-      append_entry(heartbeat.origin);
-      append_entry(peer.heartbeat.origin);
-      append_slice(live, kLiveOriginsPerHeartbeat, turn, peer.heartbeat.origin,
-                   heartbeat.version_vector);
-      append_slice(ended, kEndedOriginsPerHeartbeat, turn, peer.heartbeat.origin,
-                   heartbeat.version_vector);
-      std::ranges::copy(retired, std::back_inserter(heartbeat.version_vector));
-      ++turn;
+    if (rotation) {
+      heartbeat.running->counts_receiver = run_->quorum().contains(id, peer.name);
+      rotation->choose(peer, heartbeat.running->version_vector);
     }
     for (Bytes& fragment : encode_heartbeat(heartbeat))
       out.datagrams.push_back({id, std::move(fragment)});
@@ -198,28 +222,29 @@ void Run::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, Run
   if (peer == nullptr) return;  // not a member yet; heartbeats are repeated
   const bool is_first = !peer->has_heartbeat;
   const bool begins_leave = heartbeat.is_leaving && !peer->heartbeat.is_leaving;
-  const bool is_another_origin = peer->heartbeat.origin != heartbeat.origin;
-  const bool has_news = is_first || heartbeat.job_key != peer->heartbeat.job_key;
+  const bool is_another_origin = peer->heartbeat.origin() != heartbeat.origin();
+  const bool has_news = is_first || heartbeat.job_key != peer->heartbeat.job_key ||
+                        heartbeat.phase != peer->heartbeat.phase;
+  // Most heartbeats only repeat the previous one, so many of them share a tick.
+  on_input(has_news ? now : now + kIdleTickInterval);
   note_progress_of(*peer, heartbeat, now);
   if (!local_.peers().record_heartbeat(from, heartbeat, now)) return;
   if (is_another_origin && run_) run_->mode().on_members_changed(now);
   check_shard(from, *peer, now, out);
   consider_next_job(from, heartbeat, now, out);
-  // The creation of a run may be waiting for this heartbeat.
-  if (!run_)
-    local_.ticks().wake_at(now + (has_news ? timeouts().tick_interval() : kIdleTickInterval));
   if (is_first || begins_leave) send_heartbeat_to(std::array{from}, now, out);
   if (heartbeat.run == 0) return;
   if (!run_ || run_->spec().id != heartbeat.run) return consider_run(from, *peer, now, out);
 
   run_->quorum().note_member(from, *peer);
-  run_->termination.on_heartbeat(heartbeat);
-  run_->anti_entropy.on_heartbeat(from, heartbeat, now, out);
-  if (!run_->stop_rules.on_heartbeat(from, heartbeat, now, out)) run_->needs_report = true;
-  if (heartbeat.stop) local_.lifecycle().adopt_stop(*heartbeat.stop, now, out);
-  const bool needs_report = run_->termination.needs_report_from(heartbeat);
-  run_->needs_report |= needs_report;
-  if (needs_report || phase() >= Phase::kStopped) local_.ticks().wake_at(now);
+  if (const auto& running = heartbeat.running) {
+    run_->anti_entropy.on_heartbeat(from, *running, now, out);
+    if (!run_->stop_rules.on_heartbeat(from, *running, now, out)) run_->needs_report = true;
+  }
+  if (heartbeat.ending) {
+    run_->termination.on_heartbeat(heartbeat, now, out);
+    run_->needs_report |= run_->termination.needs_report_from(heartbeat);
+  }
 }
 
 }  // namespace hogwild::sgd

@@ -26,10 +26,12 @@ std::size_t estimate_snapshot_bytes(const RunPlan& plan) {
 
 }  // namespace
 
-Run::ActiveRun::ActiveRun(LocalMember& local, PreparedRun& run, SnapshotSource source, Instant now)
+Run::ActiveRun::ActiveRun(LocalMember& local, SumCollector& collector, PreparedRun& run,
+                          SnapshotSource source, Instant now)
     : RunContext(local, run, source, now),
       feeder(*this, /*is_late_joiner=*/source == SnapshotSource::kDonor &&
-                        !std::ranges::binary_search(spec().initial_members, local.id())) {
+                        !std::ranges::binary_search(spec().initial_members, local.id())),
+      final_sums(*this, collector) {
   if (spec().settings.is_sync()) {
     training_mode = std::make_unique<SyncMode>(*this, feeder, stop_rules, anti_entropy, now);
   } else {
@@ -42,7 +44,6 @@ Run::ActiveRun::ActiveRun(LocalMember& local, PreparedRun& run, SnapshotSource s
 
 void Run::on_data_loaded(LocalData data, Instant now, RunOutbox& out) {
   local_.set_data(std::move(data));
-  awaits_rows_ = false;
   local_.ticks().announce_change(now);
   if (const auto valid = bootstrap_.validate_checkpoint(); !valid) {
     return refuse("cannot resume the checkpoint in --state: " + valid.error() +
@@ -64,17 +65,9 @@ void Run::share_constants() {
   local_.set_data(std::move(data));
 }
 
-// Asks the caller for the next conversion of its rows, one at a time.
 void Run::request_rows(RunOutbox& out) {
-  if (awaits_rows_ || !options().is_trainer || !lifecycle().is_staying()) return;
-  const StatsAssignment share = bootstrap_.assigned_share();
-  if (run_ && !run_->has_indexed_rows()) {
-    out.events.push_back(command::IndexRows{});
-    awaits_rows_ = true;
-  } else if (!run_ && share.count > 0 && share != local_.data()->summarized_share()) {
-    out.events.push_back(command::ComputeStatistics{share});
-    awaits_rows_ = true;
-  }
+  if (local_.awaits_data() || !options().is_trainer || !lifecycle().is_staying()) return;
+  if (run_ && !run_->has_indexed_rows()) local_.request_data(command::IndexRows{}, out);
 }
 
 void Run::start_workers_if_ready(Instant now, RunOutbox& out) {
@@ -109,8 +102,8 @@ void Run::check_shard(PeerId from, const Peer& peer, Instant now, RunOutbox& out
     return std::array{has_run, has_run || states_job, has_run || !has_seeds};
   };
   const auto own = rank_claim(run_ != nullptr, options().states_job(), options().must_meet_peer);
-  const auto other =
-      rank_claim(heartbeat.phase >= Phase::kTraining, !heartbeat.job.empty(), heartbeat.has_seeds);
+  const auto other = rank_claim(heartbeat.phase >= Phase::kTraining, !heartbeat.job.empty(),
+                                heartbeat.waiting && heartbeat.waiting->has_seeds);
   if (own > other || (own == other && !local_.is_younger_than(from, peer))) return;
   refuse("the node " + peer.name + " has the same shard, so its rows would count twice", now, out);
 }
@@ -136,7 +129,6 @@ void Run::consider_run(PeerId from, const Peer& peer, Instant now, RunOutbox& ou
   }
   local_.lifecycle().aim_at(heartbeat.run, now);
   fetcher_.wait_until(now + kSnapshotRequestDelay);
-  local_.ticks().wake_at(now);
 }
 
 bool Run::replaces_run_of(const Peer& peer) const {
@@ -156,23 +148,6 @@ void Run::consider_next_job(PeerId from, const Heartbeat& heartbeat, Instant now
   leave(now, out);
 }
 
-std::optional<Wait> Run::start_run_if_due(Instant now, RunOutbox& out) {
-  if (input_jobs_ > 0 || !lifecycle().is_staying()) return std::nullopt;
-  if (phase() == Phase::kJoining)
-    return peers().wait_for_transfer("the state of the run", find_fetch_target()->donors);
-  Bootstrap::Step step = bootstrap_.step(now);
-  request_rows(out);
-  if (auto* wait = std::get_if<Wait>(&step)) return std::move(*wait);
-  if (auto* refusal = std::get_if<Refusal>(&step)) {
-    refuse(std::move(refusal->reason), now, out);
-  } else if (const auto* plan = std::get_if<RunPlan>(&step)) {
-    create_run(*plan, now, out);
-  } else {
-    resume_checkpoint(now, out);
-  }
-  return std::nullopt;
-}
-
 void Run::resume_checkpoint(Instant now, RunOutbox& out) {
   Snapshot checkpoint = bootstrap_.take_checkpoint();
   local_.lifecycle().aim_at(checkpoint.spec.id, now);
@@ -187,8 +162,11 @@ void Run::create_run(const RunPlan& plan, Instant now, RunOutbox& out) {
   auto job = [this, prepare = make_preparer(SnapshotSource::kNewRun), plan]() -> JobCompletion {
     auto snapshot = build_first_snapshot(plan);
     if (snapshot) return prepare(std::move(*snapshot));
-    return [this, reason = snapshot.error()](Instant failed_at, RunOutbox& outbox) {
-      refuse(reason, failed_at, outbox);
+    return [this, reason = snapshot.error(), unfit = find_unfit_shards(plan)](Instant failed_at,
+                                                                              RunOutbox& outbox) {
+      if (unfit.empty()) return refuse(reason, failed_at, outbox);
+      bootstrap_.reject_shards(unfit);
+      local_.lifecycle().drop_target(failed_at);
     };
   };
   start_input_job(estimate_snapshot_bytes(plan), std::move(job), now, out);
@@ -236,7 +214,8 @@ void Run::enter_run(PreparedRun run, SnapshotSource source, Instant now, RunOutb
   fetcher_.clear();
   encodings_.clear();
   local_.lifecycle().enter_run(source, now, out);
-  run_ = std::make_unique<ActiveRun>(local_, run, source, now);
+  run_ = std::make_unique<ActiveRun>(local_, sum_collector_, run, source, now);
+  sum_server_.enter_run(*run_);
   for (const auto& [id, peer] : peers().in_run()) run_->quorum().note_member(id, peer);
   drop_resigned_members();
   share_constants();

@@ -1,4 +1,4 @@
-// The TCP transfers of Run, which fetch and serve snapshots, reports, data summaries and data sets.
+// The TCP transfers of Run, which fetch and serve snapshots, reports, sums and data sets.
 //
 // Large objects are encoded and decoded in a RunJob. Such a job must not touch the Run: it captures
 // `this` only to pass it on to its completion.
@@ -14,12 +14,12 @@ namespace hogwild::sgd {
 
 void Run::fetch_data(DataSplit split, std::uint64_t id, std::uint64_t stored_bytes, Instant now) {
   fetcher_.start({to_transfer_kind(split), run_->spec().id, id, stored_bytes});
-  local_.ticks().wake_at(now);
+  on_input(now);
 }
 
 void Run::on_chunk_stored(DataSplit split, std::uint64_t bytes, Instant now) {
   fetcher_.on_chunk_stored(to_transfer_kind(split), bytes);
-  local_.ticks().wake_at(now);
+  on_input(now);
 }
 
 // Returns the most urgent object to fetch. Apart from data sets, only one is fetched at a time.
@@ -31,18 +31,16 @@ std::optional<FetchTarget> Run::find_fetch_target() const {
                                 peer.heartbeat.phase >= Phase::kTraining;
                        })};
   }
-  if (!run_) {
-    const PeerId source = bootstrap_.summary_source();
-    if (source == 0) return std::nullopt;
-    return FetchTarget{TransferKind::kDataSummary, 0, {source}};
-  }
+  if (!run_) return std::nullopt;
   const RunId run = run_->spec().id;
   if (auto donors = run_->anti_entropy.donors(); !donors.empty()) {
     return FetchTarget{TransferKind::kSnapshot, run, std::move(donors)};
   }
   if (run_->needs_report && phase() != Phase::kDone) {
     auto donors = peers().filter_in_run([&](const Peer& peer) {
-      return peer.heartbeat.final_record_id != 0 || peer.heartbeat.history_size > history().size();
+      const auto& running = peer.heartbeat.running;
+      return peer.heartbeat.final_record_id() != 0 ||
+             (running && running->history_size > history().size());
     });
     if (!donors.empty()) return FetchTarget{TransferKind::kReport, run, std::move(donors)};
   }
@@ -53,7 +51,7 @@ void Run::request_missing_state(Instant now, RunOutbox& out) {
   for (const TransferKind kind : {TransferKind::kTrain, TransferKind::kTest}) {
     if (!fetcher_.is_fetching(kind)) continue;
     const auto has_split = [kind](const Peer& peer) {
-      return kind == TransferKind::kTrain ? peer.heartbeat.has_train : peer.heartbeat.has_test;
+      return kind == TransferKind::kTrain ? peer.heartbeat.has_train() : peer.heartbeat.has_test;
     };
     fetcher_.request_chunks(kind, peers().filter_in_run(has_split), now, out);
   }
@@ -64,11 +62,10 @@ void Run::request_missing_state(Instant now, RunOutbox& out) {
 void Run::on_response(std::uint64_t token, std::optional<std::span<const std::byte>> response,
                       Instant now, RunOutbox& out) {
   if (has_left()) return;
-  local_.ticks().wake_at(now);
-  if (run_ && (run_->termination.sums().on_response(token, response, now) ||
-               run_->sum_server.on_response(token, response, now))) {
+  on_input(now);
+  if (sum_collector_.on_response(token, response, now) ||
+      sum_server_.on_response(token, response, now))
     return;
-  }
   auto result = fetcher_.on_response(token, response, now);
   // A whole object is progress only if it can be used, which ends the wait anyway.
   const bool is_served = response && !std::ranges::equal(*response, Donor::absent_response());
@@ -81,8 +78,6 @@ void Run::on_response(std::uint64_t token, std::optional<std::span<const std::by
       return out.chunks.push_back(std::move(*result));
     case TransferKind::kSnapshot:
       return start_input_job(bytes, make_snapshot_decoder(std::move(*result)), now, out);
-    case TransferKind::kDataSummary:
-      return start_input_job(bytes, make_summary_decoder(std::move(*result)), now, out);
     case TransferKind::kReport:
       return start_input_job(bytes, make_report_decoder(std::move(*result)), now, out);
     case TransferKind::kSumTask:
@@ -120,33 +115,6 @@ RunJob Run::make_snapshot_decoder(FetchResult fetched) {
       ++snapshots_.received_total;
       snapshots_.bytes_total += size;
       use(now, out);
-    };
-  };
-}
-
-RunJob Run::make_summary_decoder(FetchResult fetched) {
-  return [this, fetched = std::move(fetched), data = local_.data(),
-          settings = local_.settings()]() mutable -> JobCompletion {
-    const PeerId from = fetched.from;
-    const bool has_arrived = fetched.size() > 0;
-    auto summary = decode<DataSummary>(concatenate(std::move(fetched.parts)));
-    if (!summary || !data->summary) {
-      return [this, from, is_invalid = has_arrived && !summary](Instant now, RunOutbox& out) {
-        if (is_invalid) out.events.push_back(notice::InvalidObject{from, "data summary"});
-        local_.peers().record_response(from, false, now);
-      };
-    }
-    const bool is_text = data->text_id != 0;  // Bootstrap validates its share.
-    const bool is_usable =
-        is_text || (summary->assignment.count == 0 &&
-                    merge_summaries(std::array{*data->summary, *summary}, settings, data->recipe));
-    return [this, from,
-            usable = is_usable ? std::make_shared<const DataSummary>(std::move(*summary))
-                               : nullptr](Instant now, RunOutbox&) {
-      note_progress(now);
-      if (!usable) local_.peers().record_rejection(from, Rejection::kBadSnapshot);
-      if (!run_) bootstrap_.store_summary(from, usable);
-      fetcher_.skip_wait();
     };
   };
 }
@@ -191,6 +159,8 @@ void Run::offer_data(DataSplit split, OfferedData data) {
 Bytes Run::on_request(PeerId from, std::span<const std::byte> request, Instant now) {
   const auto chunk_request = decode<ChunkRequest>(request);
   if (!chunk_request || has_left()) return Donor::absent_response();
+  on_input(now);
+  check_invariants();
   if (const Peer* peer = peers().find(from);
       peer && run_ && chunk_request->run == run_->spec().id) {
     // The heartbeats of a joiner may be lost, but no member may enter the run unnoticed.
@@ -198,10 +168,9 @@ Bytes Run::on_request(PeerId from, std::span<const std::byte> request, Instant n
     if (phase() == Phase::kDone) local_.waits().note_progress(now);
   }
   if (const auto [kind, run, id, offset] = *chunk_request; is_part_of_sum(kind)) {
-    if (!run_ || run != run_->spec().id) return Donor::absent_response();
-    const auto object = kind == TransferKind::kSumTask
-                            ? run_->termination.sums().find_task(from, id, now)
-                            : run_->sum_server.find_answer(from, id, now);
+    if (run != (run_ ? run_->spec().id : 0)) return Donor::absent_response();
+    const auto object = kind == TransferKind::kSumTask ? sum_collector_.find_task(from, id, now)
+                                                       : sum_server_.find_answer(from, id, now);
     return donor_.serve(object, offset, now);
   }
   Donor::Serializer serializer;
@@ -210,7 +179,6 @@ Bytes Run::on_request(PeerId from, std::span<const std::byte> request, Instant n
 }
 
 bool Run::can_serve(TransferKind kind) const {
-  if (kind == TransferKind::kDataSummary) return local_.data() && local_.data()->summary;
   if (!run_ || next_run_) return false;
   // A member that is about to leave this run, or is missing the final state, has no snapshot.
   return kind == TransferKind::kReport ||
@@ -219,8 +187,6 @@ bool Run::can_serve(TransferKind kind) const {
 
 // REQUIRES: can_serve(kind).
 std::size_t Run::estimate_bytes(TransferKind kind) const {
-  if (kind == TransferKind::kDataSummary)
-    return sizeof(double) * local_.data()->summary->features.size();
   const auto& record = final_record();
   const bool has_model = kind == TransferKind::kSnapshot ||
                          (kind == TransferKind::kReport && record && record->result.solution);
@@ -229,8 +195,6 @@ std::size_t Run::estimate_bytes(TransferKind kind) const {
 
 // Returns null while the sums are still being copied. REQUIRES: can_serve(kind).
 Run::Encoder Run::try_make_encoder(TransferKind kind, Instant now) {
-  if (kind == TransferKind::kDataSummary)
-    return [summary = local_.data()->summary] { return encode(*summary); };
   if (kind == TransferKind::kReport) {
     return [report = RunReport{history(), final_record()}, spec = run_->shared_spec()] {
       return encode(report, *spec);
@@ -250,15 +214,12 @@ Run::Encoder Run::try_make_encoder(TransferKind kind, Instant now) {
 
 std::expected<Bytes, Unavailable> Run::serialize(const ChunkRequest& request, Instant now) {
   const TransferKind kind = request.kind;
-  if (!can_serve(kind) || (kind != TransferKind::kDataSummary && request.run != run_->spec().id))
+  if (!can_serve(kind) || request.run != run_->spec().id)
     return std::unexpected(Unavailable::kAbsent);
   Bytes bytes;
   if (estimate_bytes(kind) <= options().max_inline_bytes) bytes = try_make_encoder(kind, now)();
   if (bytes.empty()) {  // A job encodes a large object, and reports an invalid one.
-    if (!encodings_[kind].bytes) {
-      local_.ticks().wake_at(now);
-      return std::unexpected(Unavailable::kBusy);
-    }
+    if (!encodings_[kind].bytes) return std::unexpected(Unavailable::kBusy);
     bytes = std::move(*encodings_.extract(kind).mapped().bytes);
     if (bytes.empty()) return std::unexpected(Unavailable::kAbsent);
   }
@@ -283,14 +244,13 @@ void Run::continue_encodings(Instant now, RunOutbox& out) {
       continue;
     }
     encoding.has_started = true;
-    const RunId run = run_ ? run_->spec().id : 0;
+    const RunId run = run_->spec().id;
     out.jobs.emplace_back([this, kind = kind, run, encoder = std::move(encoder)]() mutable {
       return JobCompletion(
           [this, kind, run, bytes = encoder()](Instant at, RunOutbox& later) mutable {
             if (bytes.empty())
               later.events.push_back(notice::InvalidObject{local_.id(), "transfer"});
-            if (run == (run_ ? run_->spec().id : 0))
-              encodings_[kind] = {true, std::move(bytes), at};
+            if (run == run_->spec().id) encodings_[kind] = {true, std::move(bytes), at};
           });
     });
   }

@@ -32,6 +32,10 @@ struct Partition {
   std::optional<ShardKey> shard{};
   /// The number of further rows, right after the others, that only calibrate the probabilities.
   std::uint64_t reserved_rows = 0;
+  std::uint64_t bytes =
+      0;  ///< The size of a segment of text, which is known before its rows; else 0.
+
+  friend bool operator==(const Partition&, const Partition&) = default;
 };
 
 }  // namespace hogwild::sgd

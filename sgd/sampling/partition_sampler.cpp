@@ -23,7 +23,8 @@ std::uint64_t count_partition_rows(std::span<const Partition> partitions) {
 PartitionSampler::PartitionSampler(std::span<const Partition> partitions,
                                    std::optional<ShardKey> shard, bool is_shuffled,
                                    std::uint64_t seed, std::uint64_t self)
-    : rows_(count_partition_rows(partitions)),
+    : partitions_(partitions.begin(), partitions.end()),
+      rows_(count_partition_rows(partitions)),
       is_shuffled_(is_shuffled),
       seed_(seed),
       self_key_(self),
@@ -83,24 +84,27 @@ bool PartitionSampler::has_due_block() const {
          static_cast<double>(progress_->blocks) + *max_lead_blocks_;
 }
 
-std::vector<std::uint64_t> PartitionSampler::assign_owners(
-    const std::set<std::uint64_t>& members) const {
-  std::vector<std::size_t> largest_first(slots_.size());
+std::vector<std::uint64_t> assign_owners(std::span<const Partition> partitions,
+                                         const std::set<std::uint64_t>& members) {
+  std::vector<std::uint64_t> sizes;
+  for (const Partition& partition : partitions)
+    sizes.push_back(partition.bytes > 0 ? partition.bytes : partition.rows);
+  std::vector<std::size_t> largest_first(sizes.size());
   std::iota(largest_first.begin(), largest_first.end(), std::size_t{0});
   std::ranges::sort(largest_first, std::ranges::greater{},
-                    [&](std::size_t i) { return std::pair(slots_[i].rows, mix64(i)); });
-  const std::uint64_t fair_load = rows_ / members.size();
+                    [&](std::size_t i) { return std::pair(sizes[i], mix64(i)); });
+  const std::uint64_t fair_load = std::reduce(sizes.begin(), sizes.end()) / members.size();
   std::map<std::uint64_t, std::uint64_t> loads;
   for (const std::uint64_t member : members) loads[member] = 0;
-  std::vector<std::uint64_t> found(slots_.size());
+  std::vector<std::uint64_t> found(sizes.size());
   for (const std::size_t i : largest_first) {
     // The hash decides among the members that stay within the fair load. If there is no such
     // member, the least loaded member wins.
     const auto owner = std::ranges::min_element(loads, {}, [&](const auto& entry) {
       const auto& [member, load] = entry;
-      return std::pair(std::max(fair_load, load + slots_[i].rows), mix64(member ^ mix64(i)));
+      return std::pair(std::max(fair_load, load + sizes[i]), mix64(member ^ mix64(i)));
     });
-    owner->second += slots_[i].rows;
+    owner->second += sizes[i];
     found[i] = owner->first;
   }
   return found;
@@ -128,7 +132,7 @@ bool PartitionSampler::update(std::set<std::uint64_t> others, const BlockCounts&
 // starts at a different partition. Text may be sorted, so its partitions are put into random
 // groups, and the blocks within a group are interleaved.
 void PartitionSampler::schedule_blocks(const std::set<std::uint64_t>& members) {
-  const std::vector<std::uint64_t> owner = assign_owners(members);
+  const std::vector<std::uint64_t> owner = assign_owners(partitions_, members);
   const std::uint64_t order = members.size() == 1 ? 0 : self_key_;  // as in BlockSampler
   const std::uint64_t random = order ^ mix64(seed_ ^ mix64(progress_->epoch));
   std::map<std::uint64_t, const Slot*> owned;  // keyed by position in this epoch

@@ -16,6 +16,15 @@
 
 namespace hogwild::sgd {
 
+/// Returns the key of the owner of each of the `partitions`, which all `members` can read. All
+/// members get about the same number of bytes of text, or else of rows, and most partitions keep
+/// their owner when a member joins or leaves. The statistics, SGD and the finish all use this
+/// assignment, so a member reads only one share. Source: rendezvous hashing (Thaler and
+/// Ravishankar, 1998) with bounded loads (Mirrokni, Thorup and Zadimoghaddam, 2018). REQUIRES:
+/// `members` is not empty.
+[[nodiscard]] std::vector<std::uint64_t> assign_owners(std::span<const Partition> partitions,
+                                                       const std::set<std::uint64_t>& members);
+
 /// Chooses the rows that this member trains on if the rows are divided (--split or --shard), where
 /// it replaces BlockSampler.
 ///
@@ -48,14 +57,6 @@ class PartitionSampler {
   /// Keeps this member from getting further through its own rows than the cluster will be through
   /// the epoch after `rows` more rows. REQUIRES: this member can read only one partition.
   void limit_lead(double rows);
-
-  /// Returns the key of the owner of each partition. All members get about the same number of rows,
-  /// and most partitions keep their owner when a member joins or leaves.
-  /// Source: rendezvous hashing (Thaler and Ravishankar, 1998) with bounded loads (Mirrokni, Thorup
-  /// and Zadimoghaddam, 2018).
-  /// REQUIRES: `members` is not empty.
-  [[nodiscard]] std::vector<std::uint64_t> assign_owners(
-      const std::set<std::uint64_t>& members) const;
 
   /// Reassigns the partitions to members if the members changed, a new epoch began
   /// or training has stalled. `others` are the keys of the other readers of these rows, and
@@ -102,6 +103,7 @@ class PartitionSampler {
   void schedule_blocks(const std::set<std::uint64_t>& members);
 
   // Fixed after construction.
+  std::vector<Partition> partitions_;
   std::uint64_t rows_;
   bool is_shuffled_;
   std::uint64_t seed_;

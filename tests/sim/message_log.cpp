@@ -33,8 +33,8 @@ std::string describe_heartbeat(const sgd::Heartbeat& heartbeat) {
   std::string text = kPhases.at(static_cast<std::size_t>(heartbeat.phase));
   if (!heartbeat.job.empty()) text += ", states a job";
   if (heartbeat.run == 0 && heartbeat.job_key != 0) text += ", accepts the job";
-  if (heartbeat.stop) text += ", stop order";
-  if (heartbeat.final_record_id != 0) text += ", final record";
+  if (heartbeat.ending) text += ", stop order";
+  if (heartbeat.final_record_id() != 0) text += ", final record";
   if (heartbeat.is_leaving) text += ", leaving";
   return text;
 }
@@ -109,9 +109,8 @@ void MessageLog::add_datagram(sgd::Instant now, std::size_t from, std::size_t to
 
 void MessageLog::add_request(sgd::Instant now, std::size_t from, std::size_t to,
                              std::span<const std::byte> request) {
-  constexpr std::array kObjects = {"the snapshot",      "the report",          "the data summary",
-                                   "the task of a sum", "the answer to a sum", "the training rows",
-                                   "the test rows"};
+  constexpr std::array kObjects = {"the snapshot",        "the report",        "the task of a sum",
+                                   "the answer to a sum", "the training rows", "the test rows"};
   const auto payload = find_run_payload(request, /*is_datagram=*/false);
   if (payload.empty()) return;
   const sgd::TransferKind kind = sgd::decode<sgd::ChunkRequest>(payload).value().kind;

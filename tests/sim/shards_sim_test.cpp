@@ -191,6 +191,18 @@ BOOST_AUTO_TEST_CASE(every_seed_accounts_for_every_shard) {
   }
 }
 
+BOOST_AUTO_TEST_CASE(a_shard_that_is_loading_is_awaited_although_expect_is_met) {
+  SimCluster cluster({.rows = 1'000, .is_sharded = true});
+  for (const std::size_t node : {0U, 1U}) {
+    SimProcess process = make_process(
+        cluster.options(), node, /*seeds=*/std::vector<std::size_t>(node, 0), /*has_data=*/true);
+    process.load_time = node == 0 ? 1s : 20s;
+    cluster.start_process(std::move(process), std::nullopt);
+  }
+  require_consistent_result(cluster, 30s);
+  BOOST_TEST(cluster.run(0).spec()->constants.rows == 2'000U);
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace hogwild::sim

@@ -65,6 +65,12 @@ sgd::Dataset read_rows(const SimFile& file, std::uint64_t first, std::uint64_t c
   return data;
 }
 
+sgd::RowSpan locate_segment(const SimFiles& files, std::uint64_t index) {
+  const std::uint64_t count = files.text_segments;
+  const auto first_row = [&](std::uint64_t i) { return files.train->rows * i * i / count / count; };
+  return {first_row(index), first_row(index + 1)};
+}
+
 /// Returns the prepared rows of `file`. They are cached, because most simulations share their
 /// files.
 const sgd::TrainingSet& load_file(const SimFile& file) {
@@ -88,6 +94,9 @@ SimData::SimData(const SimFiles& files, const sgd::RunSettings& settings) : file
     description_.test_fingerprint = load_file(*files.test).fingerprint;
   if (files.text_segments > 0) {
     description_.text_id = train.fingerprint % sgd::ByteReader::kMaxCounter + 1;
+    // As in real text, the bytes are only roughly proportional to the rows.
+    for (std::uint32_t i = 0; i < files.text_segments; ++i)
+      description_.segment_bytes.push_back(1 + locate_segment(files, i).count() * (100 + i % 5));
     return;
   }
   description_.nonzeros = train.rows.nonzero_count();
@@ -101,22 +110,20 @@ SimData::SimData(const SimFiles& files, const sgd::RunSettings& settings) : file
   }
 }
 
-void SimData::summarize(sgd::StatsAssignment share) {
+void SimData::summarize(const std::vector<std::uint32_t>& indices) {
   const SimFile& file = files_.train.value();
-  const std::uint64_t count = files_.text_segments;
-  const auto first_row = [&](std::uint64_t i) { return file.rows * i * i / count / count; };
   sgd::SummaryCollector collector(is_regression(file.task), /*max_sample_entries=*/10'000);
   std::vector<sgd::SegmentSummary> segments;
-  for (std::uint64_t i = share.index; i < count; i += share.count) {
-    const sgd::Dataset segment = read_rows(file, first_row(i), first_row(i + 1) - first_row(i));
+  for (const std::uint32_t i : indices) {
+    const sgd::RowSpan rows = locate_segment(files_, i);
+    const sgd::Dataset segment = read_rows(file, rows.first, rows.count());
     collector.add(segment);
-    segments.push_back(
-        {segment.row_count(), segment.rows.nonzero_count(), sgd::partial_fingerprint(segment, 0)});
+    segments.push_back({segment.row_count(), segment.rows.nonzero_count(),
+                        sgd::partial_fingerprint(segment, 0), i});
   }
   sgd::DataSummary summary = std::move(collector).finish();
-  summary.fingerprint = share.index;
+  summary.fingerprint = indices.front();
   summary.test_fingerprint = description_.test_fingerprint;
-  summary.assignment = share;
   summary.segments = std::move(segments);
   description_.summary = std::make_shared<const sgd::DataSummary>(std::move(summary));
 }

@@ -58,8 +58,9 @@ class SimData {
   /// Loads `files` for a process with `settings`.
   SimData(const SimFiles& files, const sgd::RunSettings& settings);
 
-  /// Computes the statistics of `share` of the text. Segments grow in size; the first may be empty.
-  void summarize(sgd::StatsAssignment share);
+  /// Computes the statistics of the segments `indices`. Segments grow in size; the first may be
+  /// empty.
+  void summarize(const std::vector<std::uint32_t>& indices);
   /// Converts the rows to the feature order of the run `spec`.
   void index(const sgd::RunSpec& spec);
 

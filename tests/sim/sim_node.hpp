@@ -165,6 +165,7 @@ class SimNode {
   Instant stalled_until{};
   bool is_disk_full = false;   ///< True if downloads cannot be stored.
   bool hangs_in_sums = false;  ///< True if the node responds, but never completes a sum.
+  Duration sum_delay{0};       ///< Is added to SimOptions::sum_time.
 
   // Observations, for tests to check.
   std::uint64_t trained_updates = 0;  ///< The rows that the worker trained on, published or not.

@@ -40,6 +40,44 @@ BOOST_AUTO_TEST_CASE(each_node_reads_its_share_and_each_row_counts_once_per_epoc
   });
 }
 
+BOOST_AUTO_TEST_CASE(a_member_summarizes_trains_on_and_sums_the_same_segments) {
+  const SimOptions options{
+      .expect = 5, .is_split = true, .text_segments = 60, .layout_time = 300ms};
+  in_both_modes(options, [&](SimCluster& cluster) {
+    require_consistent_result(cluster, 20s);
+    BOOST_TEST(cluster.events<command::ComputeStatistics>().size() == cluster.size());
+    const sgd::RunContext& run = *cluster.run(0).joined();
+    sgd::SumOwners owners(run.local(), run.spec());
+    owners.set_readers(run.find_readers());
+    for (const std::size_t node : cluster.up_nodes()) {
+      std::vector<std::uint32_t> visits(options.rows);
+      for (const auto& segment : cluster.node(node).data.description().summary->segments) {
+        BOOST_TEST(owners.owner(segment.index) == cluster.peer_id(node));
+        std::fill_n(&visits[run.partitions()[segment.index].first_row], segment.rows, 2U);
+      }
+      BOOST_CHECK(cluster.node(node).row_counts == visits);
+    }
+  });
+}
+
+BOOST_AUTO_TEST_CASE(only_the_segments_of_a_dead_member_are_summarized_again) {
+  StartedCluster cluster({.expect = 4, .is_split = true, .text_segments = 100});
+  require_within(cluster, 10s,
+                 [&] { return cluster.events<command::ComputeStatistics>().size() == 4; });
+  const std::size_t victim = *cluster.find([&](std::size_t node) {
+    return cluster.peer_id(node) > cluster.run(node).peers().begin()->first;
+  });
+  const std::size_t lost = cluster.node(victim).data.description().summary->segments.size();
+  cluster.crash(victim);  // The member with the lowest id creates the run, and survives.
+  cluster.start(cluster.up_nodes());
+  require_consistent_result(cluster, 60s);
+  std::size_t summarized = 0;
+  for (const auto& request : cluster.events<command::ComputeStatistics>())
+    summarized += request.segments.size();
+  BOOST_TEST(summarized == 100 + lost);
+  BOOST_TEST(cluster.run(cluster.size() - 1).spec()->constants.rows == 20'000U);
+}
+
 BOOST_AUTO_TEST_CASE(survivors_keep_their_shares_and_divide_that_of_a_dead_node) {
   in_each_mode_and_format({.epochs = 3, .updates_per_second = 10'000}, [](SimCluster& cluster) {
     require_within(cluster, 10s, [&] { return cluster.trained_updates(0) > 7'000U; });

@@ -63,7 +63,6 @@ void check_crash(const SimOptions& options, const sgd::RunResult& expected, std:
     StartedCluster cluster(options);
     await_sum(cluster, number);
     cluster.run_for(delay);
-    const bool is_leader = cluster.leader() == victim;
     cluster.crash(victim);
     if (options.is_sharded) {
       cluster.options().shard = victim;
@@ -73,9 +72,7 @@ void check_crash(const SimOptions& options, const sgd::RunResult& expected, std:
     check_same_quality(require_finish(cluster), expected, is_small ? 1e-3 : 2e-2);
     // The last sum has the metrics.
     const std::size_t undisturbed_sums = expected.solution->passes + 1;
-    // The steps that L-BFGS remembers die with the leader, so a wide model may take another path.
-    const std::size_t extra_sums = is_leader && !is_small ? 10 : 5;
-    BOOST_TEST(cluster.started_sums() <= undisturbed_sums + extra_sums);
+    BOOST_TEST(cluster.started_sums() <= undisturbed_sums + 5);
   }
 }
 
@@ -107,7 +104,7 @@ BOOST_AUTO_TEST_CASE(the_death_of_any_node_in_any_sum_costs_at_most_five_sums) {
 }
 
 BOOST_AUTO_TEST_CASE(every_seed_survives_a_death_in_a_sum) {
-  for (const std::uint64_t seed : seeds_to_run(12)) {
+  for (const std::uint64_t seed : seeds_to_run(12, {740, 857})) {
     BOOST_TEST_CONTEXT("HOGWILD_SIM_SEED=" << seed) {
       std::mt19937_64 random(seed);
       SimOptions options = make_finished_job(static_cast<Division>(seed % 3));
@@ -138,6 +135,79 @@ BOOST_AUTO_TEST_CASE(other_readers_replace_a_member_that_hangs_is_unreachable_or
   }
 }
 
+BOOST_AUTO_TEST_CASE(other_readers_sum_the_rows_of_a_leader_whose_own_sums_hang) {
+  StartedCluster cluster(make_finished_job(Division::kSplit));
+  await_sum(cluster, 2);
+  cluster.node(*cluster.leader()).hangs_in_sums = true;
+  require_finish(cluster);
+  BOOST_TEST(cluster.events<notice::LeaderBypassed>().empty());
+}
+
+BOOST_AUTO_TEST_CASE(a_joiner_takes_its_share_of_the_finish_once_it_is_fast_enough) {
+  SimOptions options = make_finished_job(Division::kSplit);
+  options.features = 2'000;
+  options.chunk_bytes = sgd::kMaxChunkBytes;
+  options.sum_time = 1s;
+  StartedCluster cluster(options);
+  await_sum(cluster, 2);
+  SimNode& joiner = cluster.node(cluster.start({0}));
+  joiner.sum_delay = 10s;  // It parses its share.
+  await_sum(cluster, 3);
+  require_within(cluster, 9s, [&] { return cluster.started_sums() == 6; });
+  joiner.sum_delay = 1s;
+  await_sum(cluster, 14);
+  cluster.run_for(2s);
+  BOOST_TEST(cluster.started_sums() == 14U);  // This sum waits for the joiner.
+  check_same_quality(require_finish(cluster), finish_undisturbed(options), 1e-6);
+}
+
+BOOST_AUTO_TEST_CASE(a_slow_member_does_not_hold_up_the_sums_of_rows_that_all_have) {
+  for (const std::size_t slow : {0U, 1U}) {
+    StartedCluster cluster(make_finished_job(Division::kReplicated, 2));
+    cluster.node(slow).sum_delay = 20s;
+    require_consistent_result(cluster, 10s);
+    require_finish(cluster);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_stop_on_any_node_or_a_signal_to_all_interrupts_a_sum) {
+  for (const bool is_signal : {false, true}) {
+    StartedCluster cluster(make_finished_job(Division::kSplit));
+    await_sum(cluster, 4);
+    cluster.options().sum_time = 1h;
+    cluster.run_for(1s);
+    const std::size_t leader = *cluster.leader();
+    for (const std::size_t node : cluster.up_nodes()) {
+      if (is_signal) cluster.leave(node);
+    }
+    if (!is_signal) cluster.request_stop((leader + 1) % cluster.size());
+    require_within(cluster, (is_signal ? 1 : 2) * sgd::kInterruptedSumTimeout + 1s,
+                   [&] { return cluster.node(leader).model.has_value(); });
+    BOOST_TEST(cluster.run(leader).outcome()->is_incomplete());
+    BOOST_TEST(cluster.node(leader).model->solution != nullptr);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(the_time_limit_interrupts_a_pass_and_the_wait_for_a_shard) {
+  SimOptions options = make_finished_job(Division::kShards);
+  options.epochs = 1;
+  options.sum_time = 4s;
+  options.configure = [configure = options.configure](sgd::RunSettings& settings) {
+    configure(settings);
+    settings.max_time_s = 6;
+  };
+  for (const bool loses_shard : {false, true}) {
+    StartedCluster cluster(options);
+    await_sum(cluster, 2);
+    const std::size_t leader = *cluster.leader();
+    if (loses_shard) cluster.crash((leader + 1) % cluster.size());
+    require_within(cluster, 3s, [&] { return cluster.started_sums() == 3; });
+    require_consistent_result(cluster, sgd::kStallDelay + 15s);
+    BOOST_TEST(cluster.run(leader).final_record()->stop.reason == "max_time");
+    BOOST_TEST(cluster.run(leader).outcome()->is_incomplete() == loses_shard);
+  }
+}
+
 BOOST_AUTO_TEST_CASE(a_shard_that_does_not_answer_is_awaited_and_leaves_the_result_incomplete,
                      *expensive()) {
   for (const bool is_dead : {false, true}) {
@@ -156,11 +226,13 @@ BOOST_AUTO_TEST_CASE(a_shard_that_does_not_answer_is_awaited_and_leaves_the_resu
   }
 }
 
-BOOST_AUTO_TEST_CASE(a_hundred_shards_finish, *expensive()) {
-  SimOptions options = make_finished_job(Division::kShards, 100);
-  options.rows = 100;
-  options.chunk_bytes = 4'096;
-  BOOST_TEST(finish_undisturbed(options).train_accuracy > 0.9);
+BOOST_AUTO_TEST_CASE(a_hundred_members_finish, *expensive()) {
+  for (const Division division : {Division::kReplicated, Division::kSplit, Division::kShards}) {
+    SimOptions options = make_finished_job(division, 100);
+    options.rows = division == Division::kShards ? 100 : 10'000;
+    options.chunk_bytes = 4'096;
+    BOOST_TEST(finish_undisturbed(options).train_accuracy > 0.9);
+  }
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -274,7 +274,7 @@ http::ApiResult<void> NodeBackend::request_stop(std::string_view reason) {
     return api_error(ApiError::kConflict, "no run is under way");
   }
   const bool awaits_file = loader_.read_monitor().unreadable_file().has_value();
-  if (run.stop_order() && !awaits_file && !run.is_waiting_for_reader()) {
+  if (run.final_record()) {
     return api_error(ApiError::kConflict,
                      "the run is over; hogwild leave HOST:PORT ends a node that serves its result");
   }

@@ -61,8 +61,9 @@ std::optional<http::FinishingInfo> describe_finishing(const sgd::Run& run) {
     if (pass > 0) info.working_nodes.push_back(name);
   };
   add_member(run.options().name, run.joined()->finish_pass());
-  for (const auto& [id, peer] : run.peers().in_run())
-    add_member(peer.name, peer.heartbeat.finish_pass);
+  for (const auto& [id, peer] : run.peers().in_run()) {
+    if (const auto& ending = peer.heartbeat.ending) add_member(peer.name, ending->finish_pass);
+  }
   if (info.pass == 0 || run.final_record()) return std::nullopt;
   std::ranges::sort(info.working_nodes, node_name_less);
   return info;
@@ -323,8 +324,8 @@ http::MemberStatus NodeBackend::to_member_status(const membership::Member& membe
   if (run.phase() != sgd::Phase::kTraining || context_.lacks_coordinator()) return row;
   if (member.is_self) {
     row.updates_per_second = run.local_rate();
-  } else if (const sgd::Heartbeat* heartbeat = run.peers().find_heartbeat(id)) {
-    row.updates_per_second = static_cast<double>(heartbeat->rate);
+  } else if (const sgd::RunningSection* running = run.peers().find_running(id)) {
+    row.updates_per_second = static_cast<double>(running->rate);
   }
   return row;
 }
@@ -371,7 +372,7 @@ http::Deltas NodeBackend::deltas() const {
         label_by_reason<sgd::Rejection>(run.peers().rejections_from(sgd::PeerId(id)));
     std::erase_if(peer.rejected_total, [](const auto& entry) { return entry.second == 0; });
     if (const sgd::Heartbeat* heartbeat = run.peers().find_heartbeat(sgd::PeerId(id)))
-      origins_[id] = heartbeat->origin;
+      origins_[id] = heartbeat->origin();
     if (const auto origin = origins_.find(id); origin != origins_.end() && run.replica()) {
       const sgd::ReplicaCounters counters = run.replica()->origin_counters(origin->second);
       peer.lost_total = counters.lost_total;

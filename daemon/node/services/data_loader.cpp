@@ -91,6 +91,8 @@ sgd::LocalData describe_data(const TrainingData& loaded, sgd::RunId indexed_for_
                       .test_source = loaded.test_source,
                       .recipe = loaded.recipe,
                       .loss = loaded.loss};
+  for (const sgd::TextSegment& segment : loaded.segments)
+    data.segment_bytes.push_back(segment.bytes);
   if (loaded.train && indexed_for_run == 0) {
     const TrainingData& trained = loaded.standardized ? *loaded.standardized : loaded;
     data.constants = std::make_shared<const sgd::RunConstants>(compute_run_constants(loaded));
@@ -231,12 +233,12 @@ void DataLoader::on_loaded(std::expected<TrainingData, DataFailure> loaded,
   offer_data();
 }
 
-void DataLoader::run_statistics_pass(sgd::StatsAssignment share) {
+void DataLoader::run_statistics_pass(const std::vector<std::uint32_t>& segments) {
   context_.log.event(LogLevel::kMembership, "statistics_pass_started",
-                     {{"share", share.index + 1}, {"of", share.count}});
+                     {{"segments", segments.size()}, {"of", data_->segments.size()}});
   start_loading(
-      [listed = data_, share, learn = context_.options.learn](sgd::LoadProgress* progress) {
-        return daemon::run_statistics_pass(*listed, share, learn, progress);
+      [listed = data_, segments, learn = context_.options.learn](sgd::LoadProgress* progress) {
+        return daemon::run_statistics_pass(*listed, segments, learn, progress);
       });
 }
 

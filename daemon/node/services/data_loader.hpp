@@ -31,9 +31,9 @@ class DataLoader {
   /// Starts to load --train and --test, and notifies the run when they are ready. If the data are
   /// invalid, the node leaves. `settings` are the settings of a run that this node would create.
   void load(const sgd::RunSettings& settings);
-  /// Starts the statistics pass over `share` of the text files under --split, which counts their
+  /// Starts the statistics pass over `segments` of the text files under --split, which counts their
   /// rows and features.
-  void run_statistics_pass(sgd::StatsAssignment share);
+  void run_statistics_pass(const std::vector<std::uint32_t>& segments);
   /// Starts to renumber the local rows to the run's feature order (--shard, or --split on text).
   void index_rows();
   /// Starts to generate or download the run's rows, for a node without --train.

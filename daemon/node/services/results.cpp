@@ -185,7 +185,7 @@ void RunResults::export_model() {
   // An idle member writes no files, unless no member that trains is left to write them.
   const auto writes_model = [](const sgd::Peer& peer) {
     const sgd::Heartbeat& heartbeat = peer.heartbeat;
-    return heartbeat.has_train && (!heartbeat.is_leaving || heartbeat.phase == sgd::Phase::kDone);
+    return heartbeat.has_train() && (!heartbeat.is_leaving || heartbeat.phase == sgd::Phase::kDone);
   };
   if (!out_ && !run.peers().any_in_run(writes_model)) {
     if (const auto locked = lock_directory()) {

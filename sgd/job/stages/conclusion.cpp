@@ -38,6 +38,38 @@ LabeledScores score_folds(const RunSpec& spec, const TrainingRows& rows,
   return {};  // The reader has reported the error.
 }
 
+/// Returns how many bytes of SumRequest::earlier_totals the successor of a leader may hold.
+std::uint64_t choose_replay_bytes(const RunSpec& spec) {
+  constexpr std::uint64_t kMaxReplayBytes = std::uint64_t{1} << 30U;
+  // Newton's method remembers no steps, so the last request is enough to resume it.
+  if (spec.initial_members.size() < 2 || measure_problem(spec).is_small()) return 0;
+  const std::uint64_t spare =
+      spec.memory_bytes - std::min(spec.memory_bytes, estimate_finish_bytes(spec));
+  return std::min(kMaxReplayBytes, spare / 4);
+}
+
+/// Continues the finish whose `last` request came from another leader. A replay of the earlier
+/// totals restores the steps that L-BFGS remembers. If that does not lead to `last`, because totals
+/// are missing or that leader had another `start`, the solver resumes without them.
+Solution resume_finish(const Problem& problem, const Weights& start, const SumFunction& sum,
+                       const SumRequest& last) {
+  bool has_caught_up = false;
+  auto next = last.earlier_totals.begin();
+  const auto replay = [&](const PassRequest& pass) -> SumFunction::result_type {
+    if (next != last.earlier_totals.end()) {
+      const std::vector<double>& total = **next++;
+      return total.size() == count_sums(pass, problem) ? std::optional(total) : std::nullopt;
+    }
+    has_caught_up = has_caught_up || pass.parameters == last.pass->parameters;
+    return has_caught_up ? sum(pass) : std::nullopt;
+  };
+  if (last.earlier_totals.size() + 1 == last.passes()) {
+    Solution solution = solve(problem, start, replay);
+    if (has_caught_up) return solution;
+  }
+  return solve(problem, start, sum, last.pass.get());
+}
+
 /// The steps of a final evaluation. Each step adds its results to the report.
 class Conclusion {
  public:
@@ -82,22 +114,28 @@ class Conclusion {
       if (!model_->is_cancelled) return;
     }
     bool has_total = false;
+    const std::uint64_t max_replay_bytes = resume == nullptr ? choose_replay_bytes(spec_) : 0;
+    std::uint64_t total_bytes = 0;
+    SumRequest next;
     const auto sum_pass = [&](const PassRequest& pass) -> SumFunction::result_type {
-      // The weights of an earlier leader are lost unless one pass has measured them.
-      const bool must_resume = resume != nullptr && resume->kind == SumKind::kPass && !has_total;
-      report_.is_out_of_time = !must_resume && options_.is_out_of_time && options_.is_out_of_time();
+      report_.is_out_of_time = options_.is_out_of_time && options_.is_out_of_time();
       if (report_.is_out_of_time) return std::nullopt;
       if (options_.on_pass) options_.on_pass(pass.progress.passes);
       // Only a sum on the network may outlive this call, and so needs a copy of the weights.
       const std::shared_ptr<const PassRequest> borrowed(std::shared_ptr<void>(), &pass);
-      auto total =
-          sum({.pass = options_.sum ? std::make_shared<const PassRequest>(pass) : borrowed});
+      next.pass = options_.sum ? std::make_shared<const PassRequest>(pass) : borrowed;
+      auto total = sum(std::exchange(next, {}));
       if (!total) return std::nullopt;
       has_total = true;
+      total_bytes += std::span(total->pass).size_bytes();
+      if (total_bytes <= max_replay_bytes)
+        next.earlier_totals = {std::make_shared<const std::vector<double>>(total->pass)};
       return std::move(total->pass);
     };
-    Solution solution = solve(make_problem(spec_, rule_), model_->weights, sum_pass,
-                              resume != nullptr ? resume->pass.get() : nullptr);
+    const Problem problem = make_problem(spec_, rule_);
+    Solution solution = resume != nullptr && resume->pass
+                            ? resume_finish(problem, model_->weights, sum_pass, *resume)
+                            : solve(problem, model_->weights, sum_pass);
     if (has_total)
       report_.solution = model_ = std::make_shared<const Solution>(std::move(solution));
   }

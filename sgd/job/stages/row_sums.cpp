@@ -12,12 +12,15 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Calls `visit` with each loaded segment of `rows` that overlaps `span`, and with the overlap.
+/// Calls `visit` with each loaded segment of `rows` that overlaps `span`, and with the overlap. A
+/// long overlap comes in parts, between which a sum can end.
 void for_each_loaded_part(const TrainingRows& rows, RowSpan span,
                           const std::function<void(const TrainingRows&, RowSpan)>& visit) {
+  constexpr std::uint64_t kMaxPartRows = 1U << 20U;
   while (span.count() > 0) {
     const auto [segment, first] = rows.load(span.first, {}).value();
-    const std::uint64_t count = std::min(span.count(), segment->row_count() - first);
+    const std::uint64_t count =
+        std::min({span.count(), segment->row_count() - first, kMaxPartRows});
     visit(*segment, {first, first + count});
     span.first += count;
   }
@@ -50,11 +53,12 @@ bool load_spans(const TrainingRows& rows, std::vector<RowSpan> spans,
 
 TrainingSums sum_training_metrics(const Weights& weights, const UpdateRule& rule,
                                   const TrainingRows& rows, std::span<const RowSpan> spans,
-                                  unsigned threads) {
+                                  unsigned threads, const CancelCheck& is_abandoned) {
   UpdateRule zero_rule = rule;
   zero_rule.target.unit = weights.unit;  // The exact finish changes the Huber width.
   TrainingSums sums;
   const auto add_part = [&](const TrainingRows& segment, RowSpan span) {
+    if (is_abandoned && is_abandoned()) return;
     const Evaluation part = evaluate(weights, segment, span, rule.loss, threads, rule.class_weight);
     sums.weight += part.weight;
     sums.loss += part.weight * part.mean_loss;
@@ -82,24 +86,32 @@ void SumAnswer::add(SumAnswer other) {
   training.correct += other.training.correct;
   training.squared_error += other.training.squared_error;
   std::ranges::move(other.private_tests, std::back_inserter(private_tests));
+  std::ranges::move(other.summaries, std::back_inserter(summaries));
 }
 
 std::optional<SumAnswer> answer_sum(const SumRequest& request, const RunSpec& spec,
                                     const UpdateRule& rule, const JobRows& rows,
                                     std::span<const Partition> partitions,
-                                    const FinishOptions& resources) try {
-  const bool is_cancelled = resources.is_cancelled && resources.is_cancelled();
-  if (rows.train == nullptr || (is_cancelled && request.kind == SumKind::kPass))
-    return std::nullopt;
+                                    const FinishOptions& resources,
+                                    const CancelCheck& is_abandoned) try {
+  const auto is_set = [](const CancelCheck& check) { return check && check(); };
+  const CancelCheck is_cancelled = [&] {
+    return is_set(resources.is_cancelled) || is_set(is_abandoned);
+  };
+  const CancelCheck& must_end = request.kind == SumKind::kPass ? is_cancelled : is_abandoned;
+  if (rows.train == nullptr || is_set(must_end)) return std::nullopt;
   const TrainingRows& train = *rows.train;
   const std::vector<RowSpan> spans = to_shuffled_spans(partitions, spec);
   train.verify_unchanged();
-  if (!load_spans(train, spans, resources)) return std::nullopt;
+  if (!load_spans(train, spans, {.threads = resources.threads, .is_cancelled = is_cancelled}))
+    return std::nullopt;
   SumAnswer answer;
   switch (request.kind) {
+    case SumKind::kStatistics:
+      return std::nullopt;
     case SumKind::kPass:
       answer.pass = sum_rows(*request.pass, make_problem(spec, rule), train, spans,
-                             {resources.threads, resources.instruction_set});
+                             {resources.threads, resources.instruction_set, is_cancelled});
       break;
     case SumKind::kScores:
       for (const Partition& partition : partitions) {
@@ -109,8 +121,8 @@ std::optional<SumAnswer> answer_sum(const SumRequest& request, const RunSpec& sp
       }
       break;
     case SumKind::kMetrics:
-      answer.training =
-          sum_training_metrics(request.model->weights, rule, train, spans, resources.threads);
+      answer.training = sum_training_metrics(request.model->weights, rule, train, spans,
+                                             resources.threads, is_abandoned);
       if (spec.settings.has_private_test && rows.test != nullptr) {
         answer.private_tests.push_back({.sigmoids = request.sigmoids});
         measure_test_rows(request.model->weights, rule, *rows.test, /*is_final=*/true,
@@ -121,6 +133,7 @@ std::optional<SumAnswer> answer_sum(const SumRequest& request, const RunSpec& sp
       break;
   }
   train.verify_unchanged();
+  if (is_set(must_end)) return std::nullopt;  // The answer may lack rows.
   return answer;
 } catch (const UnreadableRows&) {
   return std::nullopt;  // The reader has reported the error.

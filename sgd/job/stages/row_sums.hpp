@@ -11,6 +11,7 @@
 #include <span>
 #include <vector>
 
+#include "sgd/job/data_summary.hpp"
 #include "sgd/job/exact_finish.hpp"
 #include "sgd/job/stages/job_rows.hpp"
 #include "sgd/learn/metrics/evaluation_report.hpp"
@@ -19,9 +20,10 @@ namespace hogwild::sgd {
 
 /// Selects what a SumRequest asks for.
 enum class SumKind : std::uint8_t {
-  kPass,     ///< One pass of the exact finish.
-  kScores,   ///< The scores of the rows that are reserved for calibration.
-  kMetrics,  ///< The TrainingSums, and the results on private test rows.
+  kStatistics,  ///< The DataSummary, from which the job is planned. The loader computes it.
+  kPass,        ///< One pass of the exact finish.
+  kScores,      ///< The scores of the rows that are reserved for calibration.
+  kMetrics,     ///< The TrainingSums, and the results on private test rows.
 };
 
 /// A request for one sum. It also holds all that another leader needs to resume from it.
@@ -31,6 +33,9 @@ struct SumRequest {
   /// The model that the other kinds measure. It has no passes unless it comes from the finish.
   std::shared_ptr<const Solution> model{};
   Sigmoids sigmoids{};  ///< The calibration of `model`, if it has one.
+  /// The totals of the passes just before this one, oldest first. A leader passes each total on to
+  /// its successor. With all of them, the successor can repeat the solver's steps without any sum.
+  std::vector<std::shared_ptr<const std::vector<double>>> earlier_totals{};
 
   /// Returns the number of passes that the finish has requested so far.
   [[nodiscard]] std::uint64_t passes() const {
@@ -56,6 +61,7 @@ struct SumAnswer {
   LabeledScores scores{};
   TrainingSums training{};
   std::vector<EvaluationReport> private_tests{};  ///< One for each shard that has test rows.
+  std::vector<std::shared_ptr<const DataSummary>> summaries{};  ///< One for each answer.
 
   /// Adds `other`, which answers the same request for other partitions.
   void add(SumAnswer other);
@@ -66,12 +72,14 @@ using SumOverPartitions = std::function<std::optional<SumAnswer>(SumRequest)>;
 
 /// Answers `request` for `partitions` of the job `spec`, whose update rule is `rule`. Returns
 /// nullopt if the rows are missing or unreadable. Once `resources` cancel, it makes no pass of the
-/// finish and loads no more rows. The result does not depend on the threads.
-/// REQUIRES: `partitions` are in ascending order, and this process is one of their readers.
+/// finish and loads no more rows. Once `is_abandoned` returns true, it ends any kind of sum. The
+/// result does not depend on the threads. REQUIRES: `partitions` are in ascending order, and this
+/// process is one of their readers.
 [[nodiscard]] std::optional<SumAnswer> answer_sum(const SumRequest& request, const RunSpec& spec,
                                                   const UpdateRule& rule, const JobRows& rows,
                                                   std::span<const Partition> partitions,
-                                                  const FinishOptions& resources);
+                                                  const FinishOptions& resources,
+                                                  const CancelCheck& is_abandoned = {});
 
 /// Returns the scores of `weights` for the training `rows` in `span`, with their labels.
 [[nodiscard]] LabeledScores score_rows(const Weights& weights, const TrainingRows& rows,

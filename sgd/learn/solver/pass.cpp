@@ -70,12 +70,13 @@ void add_entry_pairs(std::span<HeadEntry> entries, std::span<const double> by_sc
 /// Adds the terms of one request to an array of sums. Thread safety: not thread-safe.
 class RowSummer {
  public:
-  RowSummer(const PassRequest& request, const Problem& problem, InstructionSet instruction_set,
+  RowSummer(const PassRequest& request, const Problem& problem, const PassResources& resources,
             double* sums)
       : request_(request),
         problem_(problem),
         size_(problem.size),
-        products_{instruction_set, size_.uses_floats()},
+        is_cancelled_(resources.is_cancelled),
+        products_{resources.instruction_set, size_.uses_floats()},
         scorer_(std::span(request.parameters).subspan(size_.outputs),
                 std::span(request.parameters).first(size_.outputs), products_),
         constant_(problem.has_bias ? 1.0 : 0.0),
@@ -184,6 +185,7 @@ class RowSummer {
     RowDerivatives derivatives(scores.size());
     for (std::uint64_t first = part.span.first; first < part.span.last; first += block) {
       const std::size_t count = std::min<std::uint64_t>(block, part.span.last - first);
+      if (is_cancelled_ && is_cancelled_()) return;
       scorer_.score(part.rows, first, count, block_scores.data());
       if (request_.validation != Validation::kNone)
         mark_validation_rows(part, first, std::span(marks).first(count));
@@ -295,6 +297,7 @@ class RowSummer {
   const PassRequest& request_;
   const Problem& problem_;
   const ProblemSize& size_;
+  const CancelCheck& is_cancelled_;
   ProductOptions products_;
   RowScorer scorer_;
   double constant_;  ///< The value of the feature whose weight is the intercept: 1, or 0 if none.
@@ -370,7 +373,7 @@ struct ParallelPass {
   [[nodiscard]] std::vector<double> sum_range(const Sweep& sweep, std::span<const RowSpan> sample,
                                               RowSpan range) const {
     std::vector<double> sums(sweep.sum_count);
-    RowSummer summer(request, problem, resources.instruction_set, sums.data());
+    RowSummer summer(request, problem, resources, sums.data());
     for (const RowSpan span : sample) {
       const RowSpan within{std::min(range.first, span.count()), std::min(range.last, span.count())};
       range = {range.first - within.first, range.last - within.last};

@@ -78,6 +78,7 @@ void code(Codec& codec, PassRequest& request);
 struct PassResources {
   unsigned threads = 1;  ///< The result does not depend on it.
   InstructionSet instruction_set = best_instruction_set();
+  CancelCheck is_cancelled{};  ///< May be empty. Once it returns true, the sums lack rows.
 };
 
 /// Returns the count_sums() sums of `request` over the `spans` of `rows`. They are not finite if

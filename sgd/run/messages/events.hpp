@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 #include <variant>
+#include <vector>
 
 #include "sgd/base/ids.hpp"
 #include "sgd/job/data_summary.hpp"
@@ -33,9 +34,10 @@ enum class SnapshotSource : std::uint8_t {
 
 namespace command {
 
-/// Compute the statistics of `share` of the text, then call Run::on_data_loaded().
+/// Compute the DataSummary of exactly these `segments` of the text, then call
+/// Run::on_data_loaded().
 struct ComputeStatistics {
-  StatsAssignment share;
+  std::vector<std::uint32_t> segments;  ///< Ascending positions in LocalData::segment_bytes.
 };
 /// Convert the local rows to the run's feature order, then call Run::on_data_loaded().
 struct IndexRows {};

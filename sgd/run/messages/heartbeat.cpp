@@ -1,5 +1,6 @@
 #include "sgd/run/messages/heartbeat.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "sgd/learn/rule/update_rule.hpp"
@@ -51,42 +52,58 @@ void code(Codec& codec, StopOrder& stop) {
   codec.array(stop.reason, StopOrder::kMaxReasonBytes);
 }
 
+static void code(Codec& codec, WaitingSection& waiting) {
+  codec.flags(waiting.has_checkpoint, waiting.has_seeds, waiting.memory_bytes);
+  if (waiting.memory_bytes) codec.fixed(*waiting.memory_bytes);
+}
+
+static void code(Codec& codec, RunningSection& running) {
+  codec.fixed(running.origin, running.applied_hash, running.digest);
+  codec.flags(running.has_workers, running.has_vote, running.counts_receiver, running.rate_limit);
+  if (running.rate_limit) codec.fixed(*running.rate_limit);
+  codec.counter(running.updates, running.last_seq, running.rate, running.first_epoch,
+                running.history_size);
+  codec.list(running.recent_rows, std::min<std::uint64_t>(kMaxRecentRows, running.history_size));
+  codec.list(running.version_vector, ByteReader::kMaxCounter, kMaxRangesPerOrigin);
+  codec.check([&] { return running.origin != 0 && running.rate_limit.value_or(1) > 0; });
+}
+
+static void code(Codec& codec, EndingSection& ending) {
+  code(codec, ending.stop);
+  codec.flags(ending.is_barrier_complete, ending.is_finish_cancelled, ending.has_majority);
+  codec.counter(ending.finish_pass);
+  codec.fixed(ending.final_record_id);
+}
+
+bool Heartbeat::fits_phase() const {
+  if ((run == 0) != (phase == Phase::kNoRun)) return false;
+  if (phase < Phase::kTraining) return waiting && !running && !ending;
+  return !waiting && running && (ending || phase == Phase::kTraining);
+}
+
 void code(Codec& codec, Heartbeat& heartbeat) {
   codec.tag(MessageType::kHeartbeat);
-  codec.fixed(heartbeat.run, heartbeat.origin);
-  codec.counter(heartbeat.number, heartbeat.sent_us, heartbeat.echo_us);
+  codec.counter(heartbeat.number, heartbeat.sent_us, heartbeat.echo_us, heartbeat.progress);
   codec.bounded(heartbeat.phase, Phase::kDone);
-  codec.check([&] { return (heartbeat.run == 0) == (heartbeat.phase == Phase::kNoRun); });
-  codec.check([&] { return heartbeat.origin != 0 || heartbeat.phase < Phase::kTraining; });
-  codec.flags(heartbeat.has_train, heartbeat.has_test, heartbeat.is_loaded, heartbeat.stop,
-              heartbeat.names_training_data, heartbeat.is_barrier_complete,
-              heartbeat.has_checkpoint);
-  codec.flags(heartbeat.has_leader_task, heartbeat.has_workers, heartbeat.is_leaving,
-              heartbeat.knows_receiver_leaves, heartbeat.has_seeds, heartbeat.shard,
-              heartbeat.memory_bytes, heartbeat.rate_limit);
-  codec.flags(heartbeat.has_vote, heartbeat.counts_receiver, heartbeat.has_majority,
-              heartbeat.replaces_receivers_run);
-  if (heartbeat.shard) code(codec, *heartbeat.shard);
-  if (heartbeat.memory_bytes) codec.fixed(*heartbeat.memory_bytes);
-  if (heartbeat.rate_limit) codec.fixed(*heartbeat.rate_limit);
-  codec.check([&] { return !heartbeat.rate_limit || *heartbeat.rate_limit > 0; });
-  codec.counter(heartbeat.updates, heartbeat.last_seq, heartbeat.rate, heartbeat.first_epoch,
-                heartbeat.text_id, heartbeat.progress, heartbeat.finish_pass);
-  codec.bounded(heartbeat.summarized_share.index, kMaxTextSegments);
-  codec.bounded(heartbeat.summarized_share.count, kMaxTextSegments);
-  codec.fixed(heartbeat.job_key);
+  codec.bounded(heartbeat.rows, RowState::kReady);
+  codec.fixed(heartbeat.run, heartbeat.job_key);
   code_job(codec, heartbeat.job);
-  codec.fixed(heartbeat.applied_hash, heartbeat.digest, heartbeat.final_record_id);
-  if (heartbeat.stop) code(codec, *heartbeat.stop);
-  codec.counter(heartbeat.history_size, heartbeat.first_recent_row);
-  codec.list(heartbeat.recent_rows, kMaxRecentRows);
-  codec.list(heartbeat.version_vector, ByteReader::kMaxCounter, kMaxRangesPerOrigin);
+  codec.flags(heartbeat.replaces_receivers_run, heartbeat.has_test, heartbeat.has_leader_task,
+              heartbeat.is_leaving, heartbeat.knows_receiver_leaves);
+  codec.flags(heartbeat.shard, heartbeat.waiting, heartbeat.running, heartbeat.ending);
+  if (heartbeat.shard) code(codec, *heartbeat.shard);
+  if (heartbeat.waiting) code(codec, *heartbeat.waiting);
+  if (heartbeat.running) code(codec, *heartbeat.running);
+  if (heartbeat.ending) code(codec, *heartbeat.ending);
+  codec.check([&] { return heartbeat.fits_phase(); });
 }
 
 std::vector<Bytes> encode_heartbeat(const Heartbeat& complete) {
-  if (Bytes bytes = encode(complete); bytes.size() <= kMaxPayloadBytes) return {std::move(bytes)};
+  if (Bytes bytes = encode(complete); bytes.size() <= kMaxPayloadBytes || !complete.running)
+    return {std::move(bytes)};
   Heartbeat heartbeat = complete;
-  std::vector<VersionVectorEntry> version_vector = std::exchange(heartbeat.version_vector, {});
+  std::vector<VersionVectorEntry> version_vector =
+      std::exchange(heartbeat.running->version_vector, {});
   const std::size_t header_bytes =
       encode(heartbeat).size() + 1;  // the count may take a second byte
   std::vector<Bytes> fragments;
@@ -95,10 +112,10 @@ std::vector<Bytes> encode_heartbeat(const Heartbeat& complete) {
     const std::size_t entry_bytes = encode(entry, kMaxRangesPerOrigin).size();
     if (size > header_bytes && size + entry_bytes > kMaxPayloadBytes) {
       fragments.push_back(encode(heartbeat));
-      heartbeat.version_vector.clear();
+      heartbeat.running->version_vector.clear();
       size = header_bytes;
     }
-    heartbeat.version_vector.push_back(std::move(entry));
+    heartbeat.running->version_vector.push_back(std::move(entry));
     size += entry_bytes;
   }
   fragments.push_back(encode(heartbeat));

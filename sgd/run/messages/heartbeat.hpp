@@ -26,7 +26,6 @@
 #include <vector>
 
 #include "sgd/base/ids.hpp"
-#include "sgd/job/data_summary.hpp"
 #include "sgd/job/run_spec.hpp"
 #include "sgd/job/stages/stop_rule.hpp"
 #include "sgd/learn/metrics/history.hpp"
@@ -68,12 +67,59 @@ struct StopOrder {
   friend bool operator==(const StopOrder&, const StopOrder&) = default;
 };
 
+/// Says how far a member is from training on rows.
+enum class RowState : std::uint8_t {
+  kNone,      ///< Has no training rows, and its user has named none.
+  kLoading,   ///< Loads the training data that its user has named.
+  kEmpty,     ///< Has loaded these data, but has no rows for the job.
+  kIndexing,  ///< Converts its rows to the feature order of its run.
+  kReady,     ///< Has rows, and is willing to train on them.
+};
+
+/// The section of a Heartbeat from a member that holds no run yet.
+struct WaitingSection {
+  bool has_checkpoint = false;  ///< True if the sender is about to resume a checkpoint.
+  bool has_seeds = false;       ///< True if the sender has --join.
+  std::optional<std::uint64_t> memory_bytes{};  ///< See LocalData::memory_bytes.
+};
+
+/// The section of a Heartbeat from a member that holds the state of a run.
+struct RunningSection {
+  OriginId origin = 0;       ///< The id under which the sender publishes deltas. Never 0.
+  bool has_workers = false;  ///< True if the sender's workers run, so that more deltas may follow.
+  bool has_vote = false;     ///< See Quorum.
+  bool counts_receiver = false;        ///< True if the sender's Quorum has the receiver.
+  std::uint64_t updates = 0;           ///< The updates of all members in the sender's replica.
+  std::uint64_t last_seq = 0;          ///< The sequence number of the sender's last delta.
+  std::uint64_t rate = 0;              ///< The sender's recent updates per second; 0 if unknown.
+  std::optional<double> rate_limit{};  ///< See RowFeeder::rate_limit().
+  std::uint64_t first_epoch = 0;       ///< The first epoch in which the sender owns rows.
+  std::uint64_t applied_hash = 0;      ///< See Replica::applied_hash().
+  std::uint64_t digest = 0;            ///< See Replica::digest().
+  std::uint64_t history_size = 0;      ///< The number of rows in the evaluation history.
+  std::vector<HistoryPoint> recent_rows{};  ///< The last few of these rows.
+  /// The deltas that the sender has received, for a subset of the origins; see
+  /// Run::send_heartbeat_to().
+  std::vector<VersionVectorEntry> version_vector{};
+};
+
+/// The section of a Heartbeat from a member that knows of an order to stop its run.
+struct EndingSection {
+  StopOrder stop{};  ///< The earliest order that the sender knows.
+  /// In kStopped, true if the sender knows that all live members have stopped with the same deltas.
+  /// In kDone, true if all live members have confirmed the final state. Receivers trust this flag,
+  /// so a broken link between two members does not delay the end of the run.
+  bool is_barrier_complete = false;
+  bool is_finish_cancelled = false;  ///< See FinalSums::cancel().
+  bool has_majority = false;      ///< True if a majority has confirmed the sender's final record.
+  std::uint64_t finish_pass = 0;  ///< See RunContext::finish_pass().
+  std::uint64_t final_record_id = 0;  ///< FinalRecord::id(), or 0 without a final record.
+};
+
 /// The UDP message in which a member periodically sends its protocol state to every other member.
-/// It carries state and no events, so the next heartbeat makes up for a lost heartbeat.
-/// Timeouts::heartbeat_interval() gives the period.
+/// It is a header, and the sections that its phase allows. It carries state and no events, so the
+/// next heartbeat makes up for a lost heartbeat. Timeouts::heartbeat_interval() gives the period.
 struct Heartbeat {
-  RunId run = 0;        ///< The run that the sender is in or is joining; 0 if there is none.
-  OriginId origin = 0;  ///< The id under which the sender publishes deltas; 0 before kTraining.
   /// Increases with each heartbeat. Fragments of one heartbeat share it.
   std::uint64_t number = 0;
   std::uint64_t sent_us = 0;  ///< The sender's clock, as returned by to_timestamp().
@@ -81,69 +127,44 @@ struct Heartbeat {
   /// receiver subtracts this value from its clock to get the round-trip time. 0 if the sender has
   /// had no heartbeat from the receiver.
   std::uint64_t echo_us = 0;
+  std::uint64_t progress = 0;  ///< See LocalMember::progress().
   Phase phase = Phase::kNoRun;
-  bool has_train = false;  ///< True if the sender has training rows and is willing to train.
-  bool has_test = false;   ///< True if the sender has test rows to evaluate the model on.
-  /// True if the sender's user named training data, which may be empty or still loading.
-  bool names_training_data = false;
-  bool is_loaded = false;       ///< True if the sender has loaded its data, or has no data to load.
-  bool has_checkpoint = false;  ///< True if the sender is about to resume a checkpoint.
-  bool has_seeds = false;       ///< True if the sender has --join.
-  /// In kStopped, true if the sender knows that all live members have stopped with the same deltas.
-  /// In kDone, true if all live members have confirmed the final state. Receivers trust this flag,
-  /// so a broken link between two members does not delay the end of the run.
-  bool is_barrier_complete = false;
+  RunId run = 0;  ///< The run that the sender is in or is joining; 0 in kNoRun.
+  /// RunContext::job_key(), or before kTraining the hash of the job that the sender accepts, or 0.
+  std::uint64_t job_key = 0;
+  /// The job that the sender states, if any. In a run, only with `replaces_receivers_run`.
+  JobStatement job{};
+  /// True if the sender has an unfinished `job` that differs from the receiver's finished run.
+  bool replaces_receivers_run = false;
+  RowState rows = RowState::kNone;
+  std::optional<ShardKey> shard{};  ///< The partition that only the sender can read, if any.
+  bool has_test = false;            ///< True if the sender has test rows to evaluate the model on.
   /// True if the sender is creating, evaluating or finishing the run, or is waiting to take over
   /// the finishing. Members behind it in the ranking then do not take over
   /// (sgd/run/state/leader.hpp).
   bool has_leader_task = false;
-  bool has_workers = false;  ///< True if the sender's workers run, so that more deltas may follow.
-  bool is_leaving = false;   ///< True if the sender is about to leave the cluster.
+  bool is_leaving = false;             ///< True if the sender is about to leave the cluster.
   bool knows_receiver_leaves = false;  ///< True if the sender has seen the receiver's `is_leaving`.
-  bool has_vote = false;               ///< See Quorum.
-  bool counts_receiver = false;        ///< True if the sender's Quorum has the receiver.
-  bool has_majority = false;  ///< True if a majority has confirmed the sender's final record.
-  /// True if the sender has an unfinished `job` that differs from the receiver's finished run.
-  bool replaces_receivers_run = false;
-  std::uint64_t progress = 0;     ///< The number of the sender's calls to Run::note_progress().
-  std::optional<StopOrder> stop;  ///< The earliest stop order that the sender knows.
-  std::uint64_t updates = 0;      ///< The updates of all members in the sender's replica.
-  /// The sequence number of the last delta that the sender published.
-  std::uint64_t last_seq = 0;
-  /// The sender's updates per second over the last second; 0 if unknown.
-  std::uint64_t rate = 0;
-  std::optional<double> rate_limit;  ///< See RowFeeder::rate_limit().
-  /// The first epoch in which the sender owns a partition of the rows.
-  std::uint64_t first_epoch = 0;
-  std::optional<ShardKey> shard;  ///< The sender's private shard (--shard), if it has rows.
-  /// RunContext::job_key(), or before kTraining the hash of the job that the sender accepts, or 0.
-  std::uint64_t job_key = 0;
-  /// The last pass of the exact finish that the sender has worked on, or 0.
-  std::uint64_t finish_pass = 0;
-  std::optional<std::uint64_t> memory_bytes;  ///< Before a run, LocalData::memory_bytes.
-  /// Identifies the sender's text files with --split, by a hash of their segment sizes; else 0.
-  std::uint64_t text_id = 0;
-  /// Before a run, the share of the text that the sender has computed statistics for.
-  StatsAssignment summarized_share;
-  /// The job that the sender states, if any. In a run, only with `replaces_receivers_run`.
-  JobStatement job;
-  /// A hash of the set of applied deltas; see Replica::applied_hash().
-  std::uint64_t applied_hash = 0;
-  std::uint64_t digest = 0;  ///< A checksum of the sender's sums; see Replica::digest().
-  /// FinalRecord::id() of the sender's final record; 0 if it has none.
-  std::uint64_t final_record_id = 0;
-  /// The number of rows in the sender's evaluation history.
-  std::uint64_t history_size = 0;
-  std::uint64_t first_recent_row = 0;     ///< The index in the history of recent_rows[0].
-  std::vector<HistoryPoint> recent_rows;  ///< The last few rows of the evaluation history.
-  /// The deltas that the sender has received, for a subset of the origins; see
-  /// Run::send_heartbeat_to().
-  std::vector<VersionVectorEntry> version_vector;
 
+  std::optional<WaitingSection> waiting{};  ///< Present exactly before kTraining.
+  std::optional<RunningSection> running{};  ///< Present exactly from kTraining on.
+  /// Present from kStopped on, and in kTraining while the workers obey a stop order.
+  std::optional<EndingSection> ending{};
+
+  /// Returns true if the run and the sections are those that the phase requires.
+  [[nodiscard]] bool fits_phase() const;
+  [[nodiscard]] bool has_train() const { return rows == RowState::kReady; }
+  [[nodiscard]] bool has_checkpoint() const { return waiting && waiting->has_checkpoint; }
+  /// Returns the id under which the sender publishes deltas, or 0 if it holds no run.
+  [[nodiscard]] OriginId origin() const { return running ? running->origin : 0; }
+  /// Returns the FinalRecord::id() of the sender's final record, or 0 if it has none.
+  [[nodiscard]] std::uint64_t final_record_id() const {
+    return ending ? ending->final_record_id : 0;
+  }
   /// Returns true if the sender has confirmed that it holds the run's final state, as named by the
   /// FinalRecord whose id() is `record_id`.
   [[nodiscard]] bool has_confirmed(std::uint64_t record_id) const {
-    return phase >= Phase::kConfirmed && final_record_id == record_id;
+    return phase >= Phase::kConfirmed && final_record_id() == record_id;
   }
 };
 

@@ -33,13 +33,12 @@ struct PeerRequest {
 
 /// The kinds of objects that one member can fetch from another over TCP.
 enum class TransferKind : std::uint8_t {
-  kSnapshot,     ///< A Snapshot, for a member that joins or has fallen behind.
-  kReport,       ///< A RunReport, with the history and the final record.
-  kDataSummary,  ///< The DataSummary of a member's rows, for the member that creates the run.
-  kSumTask,      ///< A SumTask, from the leader.
-  kSumAnswer,    ///< The SumAnswer to that task, for the leader.
-  kTrain,        ///< The run's training rows, in the cache file format.
-  kTest,         ///< The run's test rows, in the cache file format.
+  kSnapshot,   ///< A Snapshot, for a member that joins or has fallen behind.
+  kReport,     ///< A RunReport, with the history and the final record.
+  kSumTask,    ///< A SumTask, from the leader.
+  kSumAnswer,  ///< The SumAnswer to that task, for the leader.
+  kTrain,      ///< The run's training rows, in the cache file format.
+  kTest,       ///< The run's test rows, in the cache file format.
 };
 
 /// Returns true for the training and test rows, which are passed on chunk by chunk instead of being

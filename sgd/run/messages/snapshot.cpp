@@ -187,21 +187,35 @@ void code(Codec& codec, PartitionSet& partitions) {
   });
 }
 
-void code(Codec& codec, SumRequest& request, const RunSpec& spec, const Problem& problem) {
+void code(Codec& codec, SumRequest& request, const SumFormat& format) {
   codec.bounded(request.kind, SumKind::kMetrics);
+  codec.check([&] { return (request.kind == SumKind::kStatistics) == (format.spec == nullptr); });
+  if (format.spec == nullptr) return;
+  const RunSpec& spec = *format.spec;
   if (request.kind == SumKind::kPass) {
     code(codec, request.pass);
-    codec.check(
-        [&] { return spec.settings.finish != Finish::kNone && is_valid(*request.pass, problem); });
+    codec.check([&] {
+      return spec.settings.finish != Finish::kNone &&
+             is_valid(*request.pass, make_problem(spec, *format.rule));
+    });
   } else {
     code(codec, request.model, spec);
     code(codec, request.sigmoids, spec);
   }
 }
 
-void code(Codec& codec, SumTask& task, const RunSpec& spec, const Problem& problem) {
+void code(Codec& codec, SumTask& task, const SumFormat& format) {
   code(codec, task.partitions);
-  code(codec, task.request, spec, problem);
+  std::uint64_t total_size = task.previous_total.size();
+  codec.counter(total_size);
+  code(codec, task.request, format);
+  codec.raw(task.previous_total, total_size);
+}
+
+Bytes encode_task_head(const PartitionSet& partitions, std::uint64_t total_size) {
+  Bytes head = encode(partitions);
+  ByteWriter(head).varint(total_size);
+  return head;
 }
 
 static void code(Codec& codec, LabeledScores& rows, const RunSpec& spec) {
@@ -214,17 +228,21 @@ static void code(Codec& codec, LabeledScores& rows, const RunSpec& spec) {
   });
 }
 
-void code(Codec& codec, SumAnswer& answer, const SumRequest& request, const RunSpec& spec,
-          const Problem& problem) {
+void code(Codec& codec, SumAnswer& answer, const SumRequest& request, const SumFormat& format) {
   switch (request.kind) {
+    case SumKind::kStatistics:
+      if (codec.is_reading()) answer.summaries.emplace_back();
+      return code(codec, answer.summaries.front());
     case SumKind::kPass:
-      return codec.raw(answer.pass, count_sums(*request.pass, problem));
+      return codec.raw(answer.pass,
+                       count_sums(*request.pass, make_problem(*format.spec, *format.rule)));
     case SumKind::kScores:
-      return code(codec, answer.scores, spec);
+      return code(codec, answer.scores, *format.spec);
     case SumKind::kMetrics:
       TrainingSums& sums = answer.training;
       codec.fixed(sums.weight, sums.loss, sums.zero_loss, sums.correct, sums.squared_error);
-      return codec.list(answer.private_tests, spec.settings.has_private_test ? 1 : 0, spec);
+      return codec.list(answer.private_tests, format.spec->settings.has_private_test ? 1 : 0,
+                        *format.spec);
   }
 }
 

@@ -57,16 +57,27 @@ struct FinalRecord {
   }
 };
 
-/// Some of the partitions of a run.
+/// Some of the partitions of a job.
 struct PartitionSet {
-  std::vector<std::uint32_t> indices;  ///< Positions in RunSpec::partitions(), in ascending order.
+  std::vector<std::uint32_t> indices;  ///< Positions in the list of all partitions, ascending.
 };
 
-/// One member's part of a sum. Its encoding is that of its two fields, one after the other, so the
-/// leader encodes the request only once for all members.
+/// The run whose model a sum concerns, which determines the shape of requests and answers. Both
+/// fields are null before a run, when the only kind of sum is SumKind::kStatistics.
+struct SumFormat {
+  std::shared_ptr<const RunSpec> spec{};
+  std::shared_ptr<const UpdateRule> rule{};
+
+  [[nodiscard]] RunId run() const { return spec ? spec->id : 0; }
+};
+
+/// One member's part of a sum. Its encoding is encode_task_head() and then the other two fields, so
+/// the leader encodes these only once for all members.
 struct SumTask {
   PartitionSet partitions;
-  SumRequest request;
+  SumRequest request;  ///< Its earlier totals are not encoded.
+  /// For the leader's successor, the last of these totals. It follows as plain bytes.
+  std::vector<double> previous_total{};
 };
 
 /// A name that has entered a run, and the last known state of its process; see Quorum.
@@ -126,12 +137,13 @@ void code(Codec& codec, RunReport& report, const RunSpec& spec);
 void code(Codec& codec, EvaluationReport& result, const RunSpec& spec);
 /// Encodes or decodes `partitions`. The receiver must check that it reads them.
 void code(Codec& codec, PartitionSet& partitions);
-/// Encodes or decodes `request`, which must suit the run `spec` and its `problem`.
-void code(Codec& codec, SumRequest& request, const RunSpec& spec, const Problem& problem);
-/// Encodes or decodes both fields of `task`.
-void code(Codec& codec, SumTask& task, const RunSpec& spec, const Problem& problem);
+/// Encodes or decodes `request`, which must suit `format`.
+void code(Codec& codec, SumRequest& request, const SumFormat& format);
+/// Returns the start of a SumTask for `partitions`, whose previous total has `total_size` numbers.
+[[nodiscard]] Bytes encode_task_head(const PartitionSet& partitions, std::uint64_t total_size);
+/// Encodes or decodes `task`.
+void code(Codec& codec, SumTask& task, const SumFormat& format);
 /// Encodes or decodes one member's `answer`, which must have the shape that `request` asks for.
-void code(Codec& codec, SumAnswer& answer, const SumRequest& request, const RunSpec& spec,
-          const Problem& problem);
+void code(Codec& codec, SumAnswer& answer, const SumRequest& request, const SumFormat& format);
 
 }  // namespace hogwild::sgd

@@ -9,6 +9,35 @@ void Lifecycle::become(State next, Instant now) {
   state_ = next;
   state_since_ = now;
   ticks_.announce_change(now);
+  check_invariants();
+}
+
+void Lifecycle::check_invariants() const {
+  switch (state_) {
+    case State::kWaiting:
+      assert(target_run_ == 0 && !stop_order_);
+      break;
+    case State::kJoining:
+      assert(target_run_ != 0 && !stop_order_ && is_staying());
+      break;
+    case State::kFollowing:
+      assert(!stop_order_);
+      break;
+    case State::kTraining:
+      assert(!stop_order_ && is_staying());
+      break;
+    case State::kDraining:
+      assert(!has_left());
+      break;
+    case State::kStopped:
+      assert(stop_order_);
+      break;
+    case State::kConfirmed:
+    case State::kDone:
+      assert(final_record_ && target_run_ == 0);
+      break;
+  }
+  assert(stop_order_ || !final_record_);
 }
 
 Phase Lifecycle::phase() const {
@@ -122,11 +151,13 @@ void Lifecycle::begin_leave(Instant now, RunOutbox& out) {
   ticks_.announce_change(now);
   drop_target(now);
   if (state_ == State::kTraining) stop_workers(now, out);
+  check_invariants();
 }
 
 void Lifecycle::complete_leave() {
   assert(presence_ == Presence::kLeaving && !has_workers());
   presence_ = Presence::kGone;
+  check_invariants();
 }
 
 void Lifecycle::leave_as_last(const StopOrder& interruption, Instant now, RunOutbox& out) {
@@ -136,7 +167,8 @@ void Lifecycle::leave_as_last(const StopOrder& interruption, Instant now, RunOut
   is_interrupted_ = state_ != State::kConfirmed;
   if (!stop_order_) adopt_stop(interruption, now, out);
   if (state_ == State::kStopped && final_record_) abandon_record(now);
-  ticks_.wake_at(now);
+  ticks_.announce_change(now);
+  check_invariants();
 }
 
 }  // namespace hogwild::sgd

@@ -68,8 +68,8 @@ class TickSchedule {
 
 /// The state machine of one member. It holds the state, and the facts on which transitions depend:
 /// the run to join, the stop order and the final record. The steps of the protocol decide when a
-/// transition is due. Each transition asserts the state that it starts from, and adds the commands
-/// and notices that it implies to `out`.
+/// transition is due. Each transition asserts the state that it starts from and the invariants of
+/// the next state, and adds the commands and notices that it implies to `out`.
 ///
 /// Thread safety: network thread only.
 class Lifecycle {
@@ -130,6 +130,9 @@ class Lifecycle {
   void complete_leave();
   /// kLeaving → kLastOut. Stops the run with the order `interruption`, unless it has stopped.
   void leave_as_last(const StopOrder& interruption, Instant now, RunOutbox& out);
+
+  /// Asserts that the target, the stop order, the final record and the presence suit the state.
+  void check_invariants() const;
 
   // ── Accessors ──
   [[nodiscard]] State state() const { return state_; }

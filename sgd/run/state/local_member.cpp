@@ -1,5 +1,7 @@
 #include "sgd/run/state/local_member.hpp"
 
+#include <cassert>
+
 #include "sgd/data/features/recipe.hpp"
 
 namespace hogwild::sgd {
@@ -19,6 +21,30 @@ void LocalMember::set_data(LocalData data) {
                     .test_fingerprint = data.has_test ? data.test_fingerprint : 0});
   }
   data_ = std::make_shared<const LocalData>(std::move(data));
+  awaits_data_ = false;
+}
+
+void LocalMember::request_data(RunEvent command, RunOutbox& out) {
+  assert(!awaits_data_);
+  awaits_data_ = true;
+  out.events.push_back(std::move(command));
+}
+
+void LocalMember::start_job(RunJob job, RunOutbox& out) {
+  out.jobs.emplace_back([this, job = std::move(job)]() mutable -> JobCompletion {
+    return [this, complete = job()](Instant now, RunOutbox& later) mutable {
+      ticks_.wake_at(now);
+      complete(now, later);
+    };
+  });
+}
+
+void LocalMember::note_progress(Instant now) {
+  if (lifecycle_.phase() == Phase::kDone) return;
+  ++progress_;
+  waits_.note_progress(now);
+  if (lifecycle_.phase() < Phase::kTraining)
+    ticks_.announce_change(now);  // Heartbeats may be rare.
 }
 
 void LocalMember::set_job(const std::optional<JobData>& data) {

@@ -71,7 +71,9 @@ struct LocalData {
   std::uint64_t nonzeros = 0;
   /// Identifies text input with --split, which has no `constants`, by a hash of its segment sizes.
   std::uint64_t text_id = 0;
-  /// The statistics of this node's shard (--shard) or of its share of the text (--split), or null.
+  std::vector<std::uint64_t> segment_bytes{};  ///< The size of each segment of that text.
+  /// The statistics of this node's shard (--shard) or of the last ComputeStatistics command, or
+  /// null.
   std::shared_ptr<const DataSummary> summary{};
   /// The run whose feature order the rows were converted to; 0 if they have their own order.
   RunId indexed_for_run = 0;
@@ -87,10 +89,6 @@ struct LocalData {
   /// The memory that was free when the rows had been loaded, if it is known.
   std::optional<std::uint64_t> memory_bytes{};
 
-  /// Returns the part of the --split files that the field `summary` describes, or 0 of 0 parts.
-  [[nodiscard]] StatsAssignment summarized_share() const {
-    return summary ? summary->assignment : StatsAssignment{};
-  }
   /// Returns the identity of this node's private shard (--shard), if it has one with rows.
   [[nodiscard]] std::optional<ShardKey> shard() const {
     if (!summary || text_id != 0) return std::nullopt;
@@ -130,6 +128,22 @@ class LocalMember {
   [[nodiscard]] const std::shared_ptr<const LocalData>& data() const { return data_; }
   /// Replaces that description. The first one completes settings() and job().
   void set_data(LocalData data);
+  /// Adds `command`, which the caller of Run answers with new data, to `out`.
+  /// REQUIRES: !awaits_data().
+  void request_data(RunEvent command, RunOutbox& out);
+  /// Returns true from request_data() until set_data().
+  [[nodiscard]] bool awaits_data() const { return awaits_data_; }
+  /// Adds `job` to `out`. Its completion is an input, so a tick follows it.
+  void start_job(RunJob job, RunOutbox& out);
+  /// Records that a long task is getting on, so that no member gives up its wait for that task.
+  void note_progress(Instant now);
+  /// Returns the number of calls to note_progress().
+  [[nodiscard]] std::uint64_t progress() const { return progress_; }
+  /// Returns the shard of the member `id`, if any. REQUIRES: it is a live peer, or this member with
+  /// data.
+  [[nodiscard]] std::optional<ShardKey> find_shard(PeerId id) const {
+    return id == id_ ? data_->shard() : peers_.find(id)->heartbeat.shard;
+  }
   /// Returns the settings of a run that this member creates, before apply_defaults().
   [[nodiscard]] const RunSettings& settings() const { return settings_; }
   /// Returns the job that this member states. For a joiner, returns what it requires of a job.
@@ -158,6 +172,8 @@ class LocalMember {
   RunSettings settings_ = options_.settings;
   JobStatement job_;
   std::shared_ptr<const LocalData> data_;
+  bool awaits_data_ = false;
+  std::uint64_t progress_ = 0;
   Peers peers_;
   std::mt19937_64 random_;
   TickSchedule ticks_;

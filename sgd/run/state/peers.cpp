@@ -97,27 +97,28 @@ bool Peers::record_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant no
   if (peer.has_heartbeat && heartbeat.number < peer.heartbeat.number && is_fresh(peer, now))
     return false;
   measure_round_trip(peer, heartbeat, now);
-  if (peer.heartbeat.origin != heartbeat.origin) {
-    const auto old = owners_.find(peer.heartbeat.origin);
+  if (peer.heartbeat.origin() != heartbeat.origin()) {
+    const auto old = owners_.find(peer.heartbeat.origin());
     if (old != owners_.end() && old->second == from) owners_.erase(old);
     peer.requested_ack = 0;
   }
-  if (heartbeat.origin != 0) owners_.try_emplace(heartbeat.origin, from);
+  if (heartbeat.origin() != 0) owners_.try_emplace(heartbeat.origin(), from);
   peer.unanswered_requests = 0;
   if (peer.heartbeat.run != heartbeat.run) peer.version_vector.clear();
   if (heartbeat.run != 0 && !peer.first_seen_in_run_at) peer.first_seen_in_run_at = now;
-  for (const VersionVectorEntry& entry : heartbeat.version_vector) {
-    const OriginId origin = entry.origin;
-    if (peer.version_vector.size() < Replica::kMaxOrigins || peer.version_vector.contains(origin)) {
-      peer.version_vector.insert_or_assign(origin, entry);
-    }
-  }
   peer.has_heartbeat = true;
   peer.last_heartbeat_at = now;
   if (heartbeat.has_leader_task) peer.last_active_at = now;
   peer.heartbeat = heartbeat;
-  peer.heartbeat.version_vector.clear();
-  peer.heartbeat.recent_rows.clear();
+  if (auto& running = peer.heartbeat.running) {
+    for (VersionVectorEntry& entry : running->version_vector) {
+      const OriginId origin = entry.origin;
+      if (peer.version_vector.size() < Replica::kMaxOrigins || peer.version_vector.contains(origin))
+        peer.version_vector.insert_or_assign(origin, std::move(entry));
+    }
+    running->version_vector.clear();
+    running->recent_rows.clear();
+  }
   if (heartbeat.shard && shard_holders_.size() < kMaxRunMembers)
     shard_holders_[*heartbeat.shard] = peer.name;
   return true;
@@ -146,6 +147,11 @@ Peer* Peers::find(PeerId id) { return const_cast<Peer*>(std::as_const(*this).fin
 const Heartbeat* Peers::find_heartbeat(PeerId id) const {
   const Peer* peer = find(id);
   return peer == nullptr || !is_in_run(*peer) ? nullptr : &peer->heartbeat;
+}
+
+const RunningSection* Peers::find_running(PeerId id) const {
+  const Heartbeat* heartbeat = find_heartbeat(id);
+  return heartbeat != nullptr && heartbeat->running ? &*heartbeat->running : nullptr;
 }
 
 bool Peers::is_missing_initial_member(PeerId id, const Peer& peer) const {

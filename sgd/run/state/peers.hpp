@@ -43,7 +43,8 @@ struct Peer {
   std::string name;
   Instant joined_at{};  ///< The time at which this member learned of the peer.
   bool has_heartbeat = false;
-  /// The newest heartbeat, without its history rows and version vector.
+  /// The newest heartbeat, without its history rows and version vector. It has no sections until
+  /// `has_heartbeat` is true.
   Heartbeat heartbeat;
   /// The deltas that the peer is known to have, collected from heartbeats and acks.
   std::map<OriginId, VersionVectorEntry> version_vector;
@@ -132,6 +133,9 @@ class Peers {
   }
   /// Returns the newest heartbeat of member `id`, or null unless it is alive and in this run.
   [[nodiscard]] const Heartbeat* find_heartbeat(PeerId id) const;
+  /// Returns the running section of that heartbeat, or null unless `id` holds the state of this
+  /// run.
+  [[nodiscard]] const RunningSection* find_running(PeerId id) const;
   /// Returns true if member `id` is one of the run's initial members but has not yet reported that
   /// it holds the run's state.
   [[nodiscard]] bool is_missing_initial_member(PeerId id, const Peer& peer) const;

@@ -21,9 +21,9 @@ void Quorum::note_member(PeerId id, const Peer& peer) {
   }
   // A process that may yet be refused must not take, and then resign, the name of an earlier one.
   const Heartbeat& heartbeat = peer.heartbeat;
-  if (heartbeat.phase < Phase::kTraining) return;
-  others_[peer.name] = {id, peer.name, heartbeat.has_vote,
-                        heartbeat.phase >= Phase::kConfirmed ? heartbeat.final_record_id : 0};
+  if (!heartbeat.running) return;
+  others_[peer.name] = {id, peer.name, heartbeat.running->has_vote,
+                        heartbeat.phase >= Phase::kConfirmed ? heartbeat.final_record_id() : 0};
 }
 
 void Quorum::remove(PeerId id) {
@@ -37,10 +37,10 @@ bool Quorum::try_gain_vote(const Peers& peers) {
   std::size_t votes = 0;
   std::size_t unaware = 0;
   for (const auto& [name, member] : others_) {
-    const Heartbeat* heartbeat = peers.find_heartbeat(member.id);
-    if (heartbeat == nullptr || !heartbeat->counts_receiver) {
+    const RunningSection* running = peers.find_running(member.id);
+    if (running == nullptr || !running->counts_receiver) {
       ++unaware;
-    } else if (heartbeat->has_vote) {
+    } else if (running->has_vote) {
       ++votes;
     }
   }

@@ -20,7 +20,7 @@ std::uint64_t compute_job_key(const RunSpec& spec) {
 }
 
 bool is_reader(const Heartbeat& heartbeat) {
-  return heartbeat.phase >= Phase::kTraining && heartbeat.has_train;
+  return heartbeat.phase >= Phase::kTraining && heartbeat.has_train();
 }
 
 bool enters_with_vote(PeerId id, const StateSnapshot& state) {
@@ -68,15 +68,9 @@ RunContext::RunContext(LocalMember& local, PreparedRun& run, SnapshotSource sour
 
 // ── Partitions ──
 
-bool RunContext::can_read(const Partition& partition) const {
-  return can_train() && local_.data()->shard() == partition.shard;
-}
-
-std::vector<PeerId> RunContext::find_readers(const Partition& partition) const {
-  std::vector<PeerId> readers = peers().filter_in_run([&](const Peer& peer) {
-    return is_reader(peer.heartbeat) && peer.heartbeat.shard == partition.shard;
-  });
-  if (can_read(partition)) readers.push_back(local_.id());
+std::vector<PeerId> RunContext::find_readers() const {
+  auto readers = peers().filter_in_run([](const Peer& peer) { return is_reader(peer.heartbeat); });
+  if (can_train()) readers.push_back(local_.id());
   return readers;
 }
 
@@ -140,8 +134,10 @@ std::vector<ShardResult> RunContext::list_shards(bool has_given_up) const {
 
 LeaderRanking RunContext::ranking(Instant seen_since) const {
   std::uint64_t max_seen = updates();
-  for (const auto& [id, peer] : peers().in_run())
-    max_seen = std::max(max_seen, peer.heartbeat.updates);
+  for (const auto& [id, peer] : peers().in_run()) {
+    if (const auto& running = peer.heartbeat.running)
+      max_seen = std::max(max_seen, running->updates);
+  }
   const std::optional<PeerId> coordinator = mode_->coordinator();
   const std::optional<FinalRecord>& record = final_record();
   const bool has_stopped = phase() >= Phase::kStopped;
@@ -160,9 +156,9 @@ LeaderRanking RunContext::ranking(Instant seen_since) const {
       compute_rank(local_.id(), local_.start_time(), updates(), can_evaluate(), can_train()));
   for (const auto& [id, peer] : peers().in_run()) {
     const Heartbeat& heartbeat = peer.heartbeat;
-    if (heartbeat.phase < Phase::kTraining || peer.last_heartbeat_at < seen_since) continue;
-    ranking.add(compute_rank(id, peer.start_time, heartbeat.updates, heartbeat.has_test,
-                             heartbeat.has_train),
+    if (!heartbeat.running || peer.last_heartbeat_at < seen_since) continue;
+    ranking.add(compute_rank(id, peer.start_time, heartbeat.running->updates, heartbeat.has_test,
+                             heartbeat.has_train()),
                 peer.last_active_at);
   }
   return ranking;
@@ -262,12 +258,11 @@ bool RunContext::will_train() const {
 }
 
 std::optional<Wait> RunContext::find_wait_for_rows() const {
-  const auto has_train = [](const Peer& peer) { return peer.heartbeat.has_train; };
+  const auto has_train = [](const Peer& peer) { return peer.heartbeat.has_train(); };
   if (will_train() || peers().any_in_run(has_train)) return std::nullopt;
   const auto loading = peers().filter([this](const Peer& peer) {
-    const Heartbeat& heartbeat = peer.heartbeat;
-    const bool is_indexing = peers().is_in_run(peer) && (heartbeat.shard || heartbeat.text_id != 0);
-    return is_indexing || (heartbeat.names_training_data && !heartbeat.is_loaded);
+    const RowState rows = peer.heartbeat.rows;
+    return rows == RowState::kLoading || (rows == RowState::kIndexing && peers().is_in_run(peer));
   });
   if (loading.empty())
     return Wait{Wait::Reason::kTrainingRows, "a node with training data, see --train"};
@@ -291,7 +286,7 @@ bool RunContext::is_waiting_for_initial_members(Instant now) const {
 
 bool RunContext::is_trainer(PeerId id, const Peer& peer, Instant now) const {
   if (peers().is_in_run(peer) && peer.heartbeat.phase == Phase::kTraining) {
-    return peer.heartbeat.has_train;
+    return peer.heartbeat.has_train();
   }
   return is_waiting_for_initial_members(now) && peers().is_missing_initial_member(id, peer);
 }

@@ -91,11 +91,9 @@ class RunContext {
   // ── Partitions ──
   /// Returns the fixed list of the run's partitions. Messages name a partition by its index here.
   [[nodiscard]] const std::vector<Partition>& partitions() const { return partitions_; }
-  /// Returns true if this member can read the rows of `partition` now.
-  [[nodiscard]] bool can_read(const Partition& partition) const;
-  /// Returns the live members of the run that can read `partition` now, including this member if it
-  /// can. Partitions with the same Partition::shard have the same readers.
-  [[nodiscard]] std::vector<PeerId> find_readers(const Partition& partition) const;
+  /// Returns the live members that can read partitions of the run now, including this member if it
+  /// can.
+  [[nodiscard]] std::vector<PeerId> find_readers() const;
   /// Returns the shards of the run that have no reader.
   [[nodiscard]] std::vector<ShardKey> find_missing_shards() const;
   /// Returns the number of rows in those shards, or nothing if the run has no shards.

@@ -32,6 +32,9 @@ inline constexpr std::chrono::milliseconds kMinSweepInterval{5};
 inline constexpr std::chrono::seconds kHeartbeatFreshness{2};
 /// The time between ticks of a member without workers, which only has long timers to check.
 inline constexpr std::chrono::milliseconds kIdleTickInterval{100};
+/// The minimum time between two ticks, per other member. A tick looks at all members, so a tick for
+/// each of their messages would have quadratic cost.
+inline constexpr std::chrono::microseconds kMinTickIntervalPerMember{20};
 /// The minimum time before a small request is repeated, which covers a scheduling delay.
 inline constexpr std::chrono::milliseconds kMinRetryInterval{20};
 /// Longer round trips are clamped, so that a faulty member cannot stall the timers.
@@ -130,6 +133,12 @@ inline constexpr std::chrono::seconds kMaxBallotWait{10};
 /// The bounds of the time between two questions for the answer to a sum, which grows with the wait.
 inline constexpr std::chrono::milliseconds kMinSumPollInterval{1};
 inline constexpr std::chrono::milliseconds kMaxSumPollInterval{500};
+/// The minimum wait for a slow member's part of a sum before others do it. It outlasts a busy
+/// host's scheduling pauses.
+inline constexpr std::chrono::seconds kMinSumStragglerWait{1};
+/// The time that a sum gets to measure the model after a user has interrupted the finish. With
+/// kLeaveTimeout, it fits into the 10 s that `docker stop` allows.
+inline constexpr std::chrono::seconds kInterruptedSumTimeout{3};
 /// The wait for the others to confirm the final state, which may take a snapshot. Extended.
 inline constexpr std::chrono::seconds kMaxConfirmationWait{15};
 /// A confirmed member's wait for a member without a run to join. A short run may end before that

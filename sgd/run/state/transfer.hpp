@@ -168,8 +168,6 @@ class Fetcher {
   [[nodiscard]] bool fetch(const std::optional<FetchTarget>& target, Instant now, RunOutbox& out);
   /// Prevents fetch() from starting a new download before `time`.
   void wait_until(Instant time) { next_start_at_ = std::max(next_start_at_, time); }
-  /// Lets fetch() start the next download at once, because the last one has succeeded.
-  void skip_wait() { next_start_at_ = {}; }
   /// Returns the time at which request_chunks() or fetch() must be called next.
   [[nodiscard]] Instant next_deadline(Instant now) const;
 

@@ -31,6 +31,8 @@ struct Wait {
   std::string text;
   /// True if the member goes on by itself in the end, so that it need not give up.
   bool ends_by_itself = false;
+  /// The time at which the wait may end without any input. Members in a run tick regularly instead.
+  Instant until = Instant::max();
 };
 
 /// Holds a member's current Wait, and measures for how long there has been no progress.

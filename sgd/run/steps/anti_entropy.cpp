@@ -21,7 +21,7 @@ constexpr std::size_t kMaxStaleEntries = 64;
 
 }  // namespace
 
-void AntiEntropy::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now,
+void AntiEntropy::on_heartbeat(PeerId from, const RunningSection& heartbeat, Instant now,
                                RunOutbox& out) {
   Replica& replica = run_.replica();
   replica.revive(heartbeat.origin);  // its owner may have been unreachable for a long time
@@ -37,9 +37,8 @@ void AntiEntropy::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant 
     if (!is_secondhand) replica.note_published(entry.origin, highest, now);
   }
   replica.note_published(heartbeat.origin, heartbeat.last_seq, now);
-  const bool has_state = heartbeat.phase >= Phase::kTraining;
-  if (has_state && heartbeat.applied_hash == replica.applied_hash() &&
-      heartbeat.digest != replica.digest() && !std::exchange(has_mismatch_, true)) {
+  if (heartbeat.applied_hash == replica.applied_hash() && heartbeat.digest != replica.digest() &&
+      !std::exchange(has_mismatch_, true)) {
     out.events.push_back(notice::DigestMismatch{from});
   }
 }
@@ -69,7 +68,7 @@ void AntiEntropy::on_ack(PeerId from, const Ack& ack, Instant now, RunOutbox& ou
     if (ack.origin != replica.self() || ack.seq > replica.last_seq()) return;
     return peer->acknowledge(ack.origin, ack.seq);
   }
-  if (ack.origin != peer->heartbeat.origin) return;
+  if (ack.origin != peer->heartbeat.origin()) return;
   peer->requested_ack = ack.seq;
   replica.note_published(ack.origin, ack.seq, now);
   if (replica.cumulative_ack(ack.origin) < ack.seq)

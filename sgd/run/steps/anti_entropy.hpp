@@ -23,7 +23,7 @@ class AntiEntropy {
   /// Learns from a heartbeat which deltas (datagrams of model changes) exist, so that missing ones
   /// can be requested. Adds a DigestMismatch notice to `out`, once, if the sender has the same
   /// deltas but a different state.
-  void on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out);
+  void on_heartbeat(PeerId from, const RunningSection& heartbeat, Instant now, RunOutbox& out);
   /// Adds the deltas that `nack` requests to `out`, addressed to `from`, if they are still in the
   /// log and within the rate limit for that member.
   void on_nack(PeerId from, const Nack& nack, Instant now, RunOutbox& out);

@@ -14,11 +14,17 @@ namespace {
 /// Decides between two runs of one job. A run that is clearly ahead in updates wins, then a
 /// finished run, then the run with the lower id.
 struct RunPriority {
+  /// REQUIRES: `heartbeat` has a running section.
+  explicit RunPriority(const Heartbeat& heartbeat)
+      : run(heartbeat.run), phase(heartbeat.phase), updates(heartbeat.running->updates) {}
+  explicit RunPriority(const RunContext& own)
+      : run(own.spec().id), phase(own.phase()), updates(own.updates()) {}
+
   RunId run;
   Phase phase;
   std::uint64_t updates;
 
-  [[nodiscard]] bool wins_over(const Heartbeat& other) const {
+  [[nodiscard]] bool wins_over(const RunPriority& other) const {
     if (is_clearly_ahead(updates, other.updates)) return true;
     if (is_clearly_ahead(other.updates, updates)) return false;
     const bool is_over = phase >= Phase::kConfirmed;
@@ -39,6 +45,12 @@ Wait wait_for_own_data() { return {Wait::Reason::kOwnData, "its data", /*ends_by
 
 Wait wait_for_cluster() { return {Wait::Reason::kCluster, "a cluster to join"}; }
 
+/// Returns `wait` for a timer that the next idle tick must check.
+Wait with_timer(Wait wait, Instant now) {
+  wait.until = now + kIdleTickInterval;
+  return wait;
+}
+
 /// Returns the wait for the live members that have sent no heartbeat, if there are any.
 std::optional<Wait> find_wait_for_heartbeats(const Peers& peers) {
   const auto silent = peers.filter([](const Peer& peer) { return !peer.has_heartbeat; });
@@ -49,7 +61,8 @@ std::optional<Wait> find_wait_for_heartbeats(const Peers& peers) {
 
 }  // namespace
 
-Bootstrap::Bootstrap(LocalMember& local) : local_(local) {
+Bootstrap::Bootstrap(LocalMember& local, SumCollector& collector)
+    : local_(local), collector_(collector) {
   if (const RunId run = local.options().replaced_run; run != 0)
     reject_run(run, "another job has replaced the run");
 }
@@ -59,13 +72,11 @@ void Bootstrap::allow_start(Instant now) {
 }
 
 void Bootstrap::on_run_entered() {
-  summaries_.clear();
-  is_collecting_ = false;
-  assigned_share_ = {};
+  statistics_.reset();
   checkpoint_.reset();
 }
 
-Bootstrap::Step Bootstrap::step(Instant now) {
+Bootstrap::Step Bootstrap::step(Instant now, RunOutbox& out) {
   is_collecting_ = false;
   drop_checkpoint_of_other_shards();
   if (auto refusal = find_refusal()) return std::move(*refusal);
@@ -91,7 +102,7 @@ Bootstrap::Step Bootstrap::step(Instant now) {
     return std::move(*refusal);
   }
   if (!local_.data()) return wait_for_own_data();
-  if (job != nullptr) return plan_run(*job, now);
+  if (job != nullptr) return plan_run(*job, now, out);
   Wait wait = find_wait_for_heartbeats(local_.peers()).value_or(std::get<Wait>(choice));
   const auto finished =
       local_.peers().filter([this](const Peer& peer) { return has_rejected(peer.heartbeat.run); });
@@ -138,7 +149,7 @@ std::optional<Wait> Bootstrap::find_wait_for_run() const {
   });
   if (!donors.empty()) return peers.wait_for_transfer("the state of the run", donors);
   const auto starting = peers.filter(
-      [&](const Peer& peer) { return is_open(peer.heartbeat) || peer.heartbeat.has_checkpoint; });
+      [&](const Peer& peer) { return is_open(peer.heartbeat) || peer.heartbeat.has_checkpoint(); });
   if (starting.empty()) return std::nullopt;
   return Wait{Wait::Reason::kPeers, peers.format_names(starting) + " to start or resume the run"};
 }
@@ -152,8 +163,7 @@ bool Bootstrap::has_newcomers(Instant now) const {
 
 std::optional<Wait> Bootstrap::find_wait_for_newcomers(Instant now) const {
   if (!has_newcomers(now) || now >= local_.waits().deadline()) return std::nullopt;
-  local_.ticks().wake_at(now + kIdleTickInterval);
-  return find_wait_for_heartbeats(local_.peers());
+  return with_timer(*find_wait_for_heartbeats(local_.peers()), now);
 }
 
 // ── Creating a run ──
@@ -174,7 +184,7 @@ std::expected<std::vector<PeerId>, Wait> Bootstrap::count_members(
   std::vector<PeerId> candidates = peers.filter([&](const Peer& peer) {
     const Heartbeat& heartbeat = peer.heartbeat;
     return peer.has_heartbeat && !heartbeat.is_leaving && !has_rejected(heartbeat.run) &&
-           (!counts_parts || heartbeat.names_training_data);
+           (!counts_parts || heartbeat.rows != RowState::kNone);
   });
   // Of two members with the same shard, the younger counts. If the older is alive, it refuses the
   // younger; otherwise the younger is its successor.
@@ -190,11 +200,11 @@ std::expected<std::vector<PeerId>, Wait> Bootstrap::count_members(
   for (const PeerId id : candidates) {
     const Heartbeat& heartbeat = peers.find(id)->heartbeat;
     const char* task = nullptr;
-    if (!heartbeat.is_loaded) {
+    if (heartbeat.rows == RowState::kLoading) {
       task = " to load its data";
     } else if (job_key && heartbeat.job_key != *job_key) {
       task = " to accept the job";
-    } else if (summaries_.contains(id) && summaries_.at(id) == nullptr) {
+    } else if (heartbeat.shard && unfit_shards_.contains(*heartbeat.shard)) {
       task = " to bring a shard whose labels and features fit the others";
     } else if (!heartbeat.shard || shards.insert(*heartbeat.shard).second) {
       ready.push_back(id);
@@ -203,7 +213,8 @@ std::expected<std::vector<PeerId>, Wait> Bootstrap::count_members(
     unready[task].push_back(id);
     ++unready_count;
   }
-  if (ready.size() >= settings.expect) return ready;
+  // A run takes no shard later, so it waits for each known one, even beyond --expect.
+  if (ready.size() >= settings.expect && (shards.empty() || unready.empty())) return ready;
 
   const std::size_t present = ready.size() + unready_count;
   if (present >= settings.expect) {
@@ -216,14 +227,11 @@ std::expected<std::vector<PeerId>, Wait> Bootstrap::count_members(
                                             missing == 1 ? "" : "s", present, settings.expect)}));
 }
 
-Bootstrap::Step Bootstrap::plan_run(const JobStatement& job, Instant now) {
+Bootstrap::Step Bootstrap::plan_run(const JobStatement& job, Instant now, RunOutbox& out) {
   const LocalData& data = *local_.data();
   const RunSettings settings = adopt_settings(local_.settings(), job);
   const auto members = count_members(settings, accepted_job_);
-  if (!members) {
-    take_over_failed_share();
-    return members.error();
-  }
+  if (!members) return check_text_after_failure(members.error(), now, out);
   if (auto wait = find_wait_for_newcomers(now)) return std::move(*wait);
 
   RunPlan plan{.settings = settings,
@@ -236,109 +244,94 @@ Bootstrap::Step Bootstrap::plan_run(const JobStatement& job, Instant now) {
     const Peer* peer = local_.peers().find(id);
     plan.members.push_back(
         {id, peer != nullptr ? peer->name : local_.options().name, /*has_vote=*/true});
-    if (peer != nullptr ? peer->heartbeat.has_train : data.has_train)
+    if (peer != nullptr ? peer->heartbeat.has_train() : data.has_train)
       plan.initial_members.push_back(id);
-    if (const auto bytes = peer != nullptr ? peer->heartbeat.memory_bytes : data.memory_bytes)
+    if (peer != nullptr && !peer->heartbeat.waiting) continue;
+    if (const auto bytes =
+            peer != nullptr ? peer->heartbeat.waiting->memory_bytes : data.memory_bytes)
       plan.memory_bytes = std::min(plan.memory_bytes, *bytes);
   }
   std::ranges::sort(plan.initial_members);
-  std::vector<PeerId> readers = plan.initial_members;
-  std::ranges::sort(readers, {}, [this](PeerId id) { return compute_rank(id); });
-  if (data.text_id != 0) {  // members beyond --expect must not change the shares
-    readers.resize(std::min<std::size_t>(settings.expect, readers.size()));
-    if (auto wait = assign_shares(readers)) return std::move(*wait);
-  }
-  if (auto wait = await_creator(readers, now)) return std::move(*wait);
-  if (auto wait = collect_summaries(readers)) return std::move(*wait);
-
+  if (auto wait = await_statistics(plan.initial_members, now, out)) return std::move(*wait);
   plan.id = RunId(local_.generate_id());
-  if (data.summary) plan.summaries.push_back(data.summary);
-  for (const auto& [id, summary] : summaries_) {
-    if (summary) plan.summaries.push_back(summary);
-  }
+  if (statistics_) plan.summaries = statistics_->summaries;
   return plan;
 }
 
 // A member that states the job soon takes over from an inactive one, which may be unable to reach a
-// member that it waits for. REQUIRES: `trainers` is sorted by rank.
-std::optional<Wait> Bootstrap::await_creator(const std::vector<PeerId>& trainers, Instant now) {
+// member that it waits for.
+std::optional<Wait> Bootstrap::await_creator(const std::vector<PeerId>& readers, Instant now) {
   const Peers& peers = local_.peers();
-  const bool may_create =
-      local_.options().states_job() && std::ranges::count(trainers, local_.id()) > 0;
   LeaderRanking ranking(compute_rank(local_.id()));
-  std::vector<PeerId> creator;
-  for (const PeerId id : trainers) {
-    if (id == local_.id()) continue;
-    ranking.add(compute_rank(id), peers.find(id)->last_active_at);
-    if (creator.empty()) creator.push_back(id);
+  std::vector<PeerId> others = readers;
+  const bool may_create = std::erase(others, local_.id()) > 0 && local_.options().states_job();
+  for (const PeerId id : others) ranking.add(compute_rank(id), peers.find(id)->last_active_at);
+  // The statistics may take any time, as long as the members get on with them.
+  takeover_timer_.restart(std::min(ranking.last_active_at(), local_.waits().progress_at()));
+  if (may_create && takeover_timer_.try_take_task(ranking, /*is_capable=*/true,
+                                                  local_.timeouts().leader_timeout(), now)) {
+    return std::nullopt;
   }
-  if (may_create) {
-    local_.ticks().wake_at(now + kIdleTickInterval);
-    if (takeover_timer_.try_take_task(ranking, /*is_capable=*/true,
-                                      local_.timeouts().leader_timeout(), now)) {
-      return std::nullopt;
-    }
-  }
-  return Wait{Wait::Reason::kPeers, peers.format_names(creator) + " to create the run"};
+  if (!others.empty())
+    others = {std::ranges::min(others, {}, [this](PeerId id) { return compute_rank(id); })};
+  const Wait wait = local_.awaits_data() ? wait_for_own_data()
+                                         : Wait{Wait::Reason::kPeers,
+                                                peers.format_names(others) + " to create the run"};
+  return may_create ? with_timer(wait, now) : wait;
 }
 
-// Assigns one share of the text to each of `readers` for the statistics pass, and waits for them.
-std::optional<Wait> Bootstrap::assign_shares(const std::vector<PeerId>& readers) {
-  const auto count = static_cast<std::uint32_t>(readers.size());
-  assigned_share_ = {};
-  std::vector<PeerId> reading;
-  for (std::uint32_t index = 0; index < count; ++index) {
-    const PeerId id = readers[index];
-    const StatsAssignment share{index, count};
-    if (const auto stored = summaries_.find(id); stored != summaries_.end()) {
-      if (!stored->second || stored->second->assignment != share) summaries_.erase(stored);
-    }
-    if (id == local_.id()) {
-      assigned_share_ = share;
-    } else if (local_.peers().find(id)->heartbeat.summarized_share != share) {
-      reading.push_back(id);
-    }
+// Returns no partitions if this member has read all rows, and so has their statistics.
+std::vector<Partition> Bootstrap::list_partitions(const std::vector<PeerId>& readers) const {
+  std::vector<Partition> partitions;
+  for (const std::uint64_t bytes : local_.data()->segment_bytes)
+    partitions.push_back({.bytes = bytes});
+  if (!local_.data()->shard()) return partitions;
+  for (const PeerId id : readers) {
+    if (const auto shard = local_.find_shard(id))
+      partitions.push_back({.rows = shard->rows, .shard = shard});
   }
-  if (assigned_share_.count > 0 && assigned_share_ != local_.data()->summarized_share())
-    return wait_for_own_data();
-  if (reading.empty()) return std::nullopt;
-  return Wait{Wait::Reason::kPeers, local_.peers().format_names(reading) + " to load its data"};
+  return partitions;
 }
 
-// The share of a failed member passes to the other readers, although they are too few for the run.
-// If the fault is in the files that all of them share, each finds it in turn and reports it.
-void Bootstrap::take_over_failed_share() {
+std::optional<Wait> Bootstrap::await_statistics(const std::vector<PeerId>& readers, Instant now,
+                                                RunOutbox& out) {
+  if (auto wait = await_creator(readers, now)) return wait;
+  std::vector<Partition> partitions = list_partitions(readers);
+  if (partitions.empty()) return std::nullopt;
+  if (partitions != collector_.partitions()) {
+    statistics_.reset();
+    collector_.reset(SumFormat(), SumOwners(local_, std::move(partitions)));
+    collector_.start(std::make_shared<const SumRequest>(SumRequest{SumKind::kStatistics}));
+    local_.ticks().note_change();
+  }
+  if (!statistics_) statistics_ = collector_.on_tick(readers, now, out);
+  if (statistics_) return std::nullopt;
+
   const Peers& peers = local_.peers();
-  const std::uint64_t text_id = local_.data()->text_id;
-  if (text_id == 0 || std::ranges::none_of(peers.gone(), &MemberView::has_failed_share)) return;
-  std::vector<PeerId> readers =
-      peers.filter([&](const Peer& peer) { return peer.heartbeat.text_id == text_id; });
-  readers.push_back(local_.id());
-  std::ranges::sort(readers);
-  static_cast<void>(assign_shares(readers));
+  std::vector<PeerId> awaited = collector_.list_failing_members();
+  is_collecting_ = awaited.empty();
+  if (is_collecting_) awaited = collector_.list_awaited_members();
+  std::erase_if(awaited, [&](PeerId id) { return !peers.contains(id); });
+  if (local_.awaits_data() || awaited.empty()) return with_timer(wait_for_own_data(), now);
+  Wait wait = peers.wait_for_transfer("the statistics of the rows", awaited);
+  wait.reason = Wait::Reason::kPeers;  // Their progress in reading the rows counts.
+  return with_timer(std::move(wait), now);
 }
 
-// Chooses the next member whose summary must be fetched, and waits while any summary is missing.
-std::optional<Wait> Bootstrap::collect_summaries(const std::vector<PeerId>& members) {
-  if (!local_.data()->summary) return std::nullopt;
-  std::erase_if(summaries_, [&](const auto& entry) {
-    return entry.second && std::ranges::find(members, entry.first) == members.end();
+// After a member has failed on its segments, the statistics go on although the members are too few
+// for the run. If the fault is in files that all of them share, each finds it in turn and reports
+// it.
+Wait Bootstrap::check_text_after_failure(Wait wait, Instant now, RunOutbox& out) {
+  const Peers& peers = local_.peers();
+  if (local_.data()->segment_bytes.empty() || statistics_ ||
+      std::ranges::none_of(peers.gone(), &MemberView::has_failed_share))
+    return wait;
+  std::vector<PeerId> readers = peers.filter([this](const Peer& peer) {
+    return peer.heartbeat.has_train() && peer.heartbeat.job_key == accepted_job_;
   });
-  std::vector<PeerId> missing;
-  for (const PeerId member : members) {
-    if (member != local_.id() && !summaries_.contains(member)) missing.push_back(member);
-  }
-  if (missing.empty()) return std::nullopt;
-  is_collecting_ = true;
-  if (!has_leader_task() || std::ranges::find(missing, summary_source_) == missing.end()) {
-    summary_source_ = local_.peers().choose_source(missing, local_.random());
-    if (has_leader_task()) local_.ticks().note_change();
-  }
-  return local_.peers().wait_for_transfer("the statistics of the rows", missing);
-}
-
-void Bootstrap::store_summary(PeerId member, std::shared_ptr<const DataSummary> summary) {
-  summaries_.insert_or_assign(member, std::move(summary));
+  readers.push_back(local_.id());
+  if (const auto pending = await_statistics(readers, now, out)) wait.until = pending->until;
+  return wait;
 }
 
 // ── Joining the run of another member ──
@@ -346,24 +339,22 @@ void Bootstrap::store_summary(PeerId member, std::shared_ptr<const DataSummary> 
 bool Bootstrap::should_join(const Peer& peer, const RunContext* current, Instant now) const {
   const Heartbeat& heartbeat = peer.heartbeat;
   const Lifecycle& lifecycle = local_.lifecycle();
-  if (heartbeat.phase < Phase::kTraining || heartbeat.run == lifecycle.target_run()) return false;
+  if (!heartbeat.running || heartbeat.run == lifecycle.target_run()) return false;
   if (!local_.data() || lifecycle.phase() >= Phase::kConfirmed || now < peer.retry_at ||
       !is_open(heartbeat) || is_checkpoint_ahead_of(peer)) {
     return false;
   }
   if (heartbeat.phase == Phase::kDone && has_newcomers(now)) return false;  // One may state a job.
-  if (current != nullptr &&
-      (heartbeat.job_key != current->job_key() ||
-       RunPriority{current->spec().id, current->phase(), current->updates()}.wins_over(
-           heartbeat))) {
+  if (current != nullptr && (heartbeat.job_key != current->job_key() ||
+                             RunPriority(*current).wins_over(RunPriority(heartbeat)))) {
     return false;
   }
   // Keep the target if it wins. Otherwise the heartbeats of two runs would alternately replace the
   // target, and no snapshot would ever be fetched.
   return std::ranges::none_of(local_.peers(), [&](const auto& entry) {
     const Heartbeat& other = entry.second.heartbeat;
-    return other.run == lifecycle.target_run() && other.phase >= Phase::kTraining &&
-           RunPriority{other.run, other.phase, other.updates}.wins_over(heartbeat);
+    return other.run == lifecycle.target_run() && other.running &&
+           RunPriority(other).wins_over(RunPriority(heartbeat));
   });
 }
 
@@ -400,7 +391,7 @@ std::expected<void, std::string> Bootstrap::validate_checkpoint() {
 void Bootstrap::drop_checkpoint_of_other_shards() {
   if (!checkpoint_ || !local_.data() || local_.options().keeps_serving) return;
   const auto& [spec, state] = *checkpoint_;
-  if (!state.final_record || !spec.settings.is_sharded) return;
+  if (!state.final_record || spec.constants.shards.empty()) return;
   std::set<ShardKey> shards;
   if (const auto shard = local_.data()->shard()) shards.insert(*shard);
   for (const auto& [id, peer] : local_.peers()) {
@@ -428,12 +419,13 @@ bool Bootstrap::will_resume() const {
 }
 
 bool Bootstrap::is_checkpoint_ahead_of(const Peer& peer) const {
-  if (!checkpoint_ || peer.heartbeat.run != checkpoint_->spec.id) return false;
+  if (!checkpoint_ || !peer.heartbeat.running || peer.heartbeat.run != checkpoint_->spec.id)
+    return false;
   if (checkpoint_->state.final_record) return true;
   const ReplicaSnapshot& saved = checkpoint_->state.replica;
   // A peer that has trained further may omit an origin because it has retired that origin.
   const bool may_have_retired = peer.version_vector.size() >= local_.options().max_ended_origins &&
-                                peer.heartbeat.updates >= saved.sums.updates();
+                                peer.heartbeat.running->updates >= saved.sums.updates();
   return std::ranges::any_of(saved.version_vector, [&](const VersionVectorEntry& entry) {
     if (may_have_retired && !peer.version_vector.contains(entry.origin)) return false;
     return entry.cumulative_ack > peer.cumulative_ack(entry.origin);
@@ -444,7 +436,7 @@ std::optional<Wait> Bootstrap::find_wait_to_resume(Instant now) const {
   if (!local_.data()) return wait_for_own_data();
   const Peers& peers = local_.peers();
   const auto& [spec, state] = *checkpoint_;
-  if (state.final_record && (local_.options().keeps_serving || !spec.settings.is_sharded))
+  if (state.final_record && (local_.options().keeps_serving || spec.constants.shards.empty()))
     return std::nullopt;
   if (needs_seed_) return wait_for_cluster();
 
@@ -452,7 +444,7 @@ std::optional<Wait> Bootstrap::find_wait_to_resume(Instant now) const {
     return peer.heartbeat.phase >= Phase::kTraining && !has_rejected(peer.heartbeat.run);
   };
   // The first shard must not end the run alone, or return a result if another shard has changed.
-  if (spec.settings.is_sharded && state.stop && peers.filter(has_run).empty()) {
+  if (!spec.constants.shards.empty() && state.stop && peers.filter(has_run).empty()) {
     if (auto members = count_members(spec.settings, std::nullopt); !members)
       return std::move(members.error());
   }
@@ -463,8 +455,7 @@ std::optional<Wait> Bootstrap::find_wait_to_resume(Instant now) const {
                              now - *peer.first_seen_in_run_at < kHeartbeatFragmentWait);
   });
   if (donors.empty()) return find_wait_for_newcomers(now);
-  local_.ticks().wake_at(now + kIdleTickInterval);
-  return peers.wait_for_transfer("the state of the run", donors);
+  return with_timer(peers.wait_for_transfer("the state of the run", donors), now);
 }
 
 Snapshot Bootstrap::take_checkpoint() { return *std::exchange(checkpoint_, std::nullopt); }

@@ -1,7 +1,7 @@
 #pragma once
 
 // sgd/run/steps/ has one class or function for each concern in the life of a run. Run
-// (sgd/run/run.hpp) owns them and passes messages and ticks to them in a fixed order. They work on
+// (sgd/run/run.hpp) owns them, and calls them from the tick of its state. They work on
 // LocalMember and RunContext (sgd/run/state/), ask Lifecycle for transitions, append their output
 // to a RunOutbox, and do no I/O.
 //
@@ -18,10 +18,12 @@
 //
 // At the end:
 // * Termination agrees on the final state, and decides when this member may exit.
-// * SumCollector and SumServer compute the sums over all partitions with which a run concludes.
+// * FinalSums decides how long the sums of the final evaluation may take.
 // * decide_departure() decides when a leaving member may go, and whether it is the last one.
 //
-// Bootstrap lives as long as the process. The other steps are created again for each run.
+// SumCollector, SumOwners and SumServer compute the sums over all partitions, both for Bootstrap
+// and for FinalSums. They and Bootstrap outlive a run. The other steps are created again for each
+// run.
 
 #include <cstdint>
 #include <expected>
@@ -35,6 +37,7 @@
 #include "sgd/run/state/run_context.hpp"
 #include "sgd/run/steps/first_snapshot.hpp"
 #include "sgd/run/steps/job_choice.hpp"
+#include "sgd/run/steps/sum_collector.hpp"
 
 namespace hogwild::sgd {
 
@@ -47,8 +50,8 @@ namespace hogwild::sgd {
 /// Thread safety: network thread only.
 class Bootstrap {
  public:
-  /// `local` must outlive this object.
-  explicit Bootstrap(LocalMember& local);
+  /// Both arguments must outlive this object.
+  Bootstrap(LocalMember& local, SumCollector& collector);
 
   /// Tells the caller of step() to resume the run of take_checkpoint().
   struct Resume {};
@@ -56,31 +59,23 @@ class Bootstrap {
   using Step = std::variant<Wait, Refusal, Resume, RunPlan>;
 
   /// Returns what this member must do or wait for. Call it on every tick in kWaiting.
-  [[nodiscard]] Step step(Instant now);
+  [[nodiscard]] Step step(Instant now, RunOutbox& out);
   /// Allows this member to start a run, because it has met a seed or there is none to meet.
   void allow_start(Instant now);
   [[nodiscard]] bool needs_seed() const { return needs_seed_; }
-  /// Clears the summaries and the checkpoint, because this member has entered a run.
+  /// Clears the statistics and the checkpoint, because this member has entered a run.
   void on_run_entered();
 
   // ── Creating a run ──
 
   /// Returns the hash of the job that this member accepts, or 0.
   [[nodiscard]] std::uint64_t accepted_job() const { return accepted_job_; }
-  /// Returns true if this member is creating a run and is fetching data summaries for it from a
-  /// responsive peer.
-  [[nodiscard]] bool has_leader_task() const {
-    const Peer* source = local_.peers().find(summary_source());
-    return source != nullptr && !source->failing_since;
+  /// Returns true if this member collects the statistics for a new run from responsive members.
+  [[nodiscard]] bool has_leader_task() const { return is_collecting_; }
+  /// Records that `shards` cannot be combined with the local shard, so their members do not count.
+  void reject_shards(const std::vector<ShardKey>& shards) {
+    unfit_shards_.insert(shards.begin(), shards.end());
   }
-  /// Returns the share of the text (--split) that this member must compute statistics for before a
-  /// run can be created. Its count is 0 if there is none.
-  [[nodiscard]] StatsAssignment assigned_share() const { return assigned_share_; }
-  /// Returns the member whose DataSummary must be fetched next to create the run, or 0.
-  [[nodiscard]] PeerId summary_source() const { return is_collecting_ ? summary_source_ : 0; }
-  /// Stores the DataSummary of the peer `member` for the run that the local node creates. A null
-  /// `summary` means that the shard of the peer does not fit, so the peer does not count.
-  void store_summary(PeerId member, std::shared_ptr<const DataSummary> summary);
 
   // ── Joining the run of another member ──
   /// Returns true if this member should aim at the run that `peer` announces. That run must take
@@ -125,24 +120,25 @@ class Bootstrap {
       const RunSettings& settings, std::optional<std::uint64_t> job_key) const;
   /// Returns the position of the member `id` in the order in which members create the run.
   [[nodiscard]] LeaderRank compute_rank(PeerId id) const;
-  [[nodiscard]] Step plan_run(const JobStatement& job, Instant now);
-  [[nodiscard]] std::optional<Wait> await_creator(const std::vector<PeerId>& trainers, Instant now);
-  [[nodiscard]] std::optional<Wait> assign_shares(const std::vector<PeerId>& readers);
-  [[nodiscard]] std::optional<Wait> collect_summaries(const std::vector<PeerId>& members);
-  void take_over_failed_share();
+  [[nodiscard]] Step plan_run(const JobStatement& job, Instant now, RunOutbox& out);
+  [[nodiscard]] std::optional<Wait> await_creator(const std::vector<PeerId>& readers, Instant now);
+  [[nodiscard]] std::vector<Partition> list_partitions(const std::vector<PeerId>& readers) const;
+  /// Returns nothing once this member must create the run, and has the statistics for it.
+  [[nodiscard]] std::optional<Wait> await_statistics(const std::vector<PeerId>& readers,
+                                                     Instant now, RunOutbox& out);
+  [[nodiscard]] Wait check_text_after_failure(Wait wait, Instant now, RunOutbox& out);
   void drop_checkpoint_of_other_shards();
   [[nodiscard]] std::optional<Wait> find_wait_to_resume(Instant now) const;
 
   LocalMember& local_;
+  SumCollector& collector_;
   bool needs_seed_ = local_.options().must_meet_peer;
   std::uint64_t accepted_job_ = 0;
   std::map<RunId, std::string> rejected_runs_;
   TakeoverTimer takeover_timer_;
-  /// The summaries of other members. Null if a shard cannot be combined with the local shard.
-  std::map<PeerId, std::shared_ptr<const DataSummary>> summaries_;
-  bool is_collecting_ = false;  ///< True if the last step() waited for summaries.
-  PeerId summary_source_ = 0;
-  StatsAssignment assigned_share_;
+  std::optional<SumAnswer> statistics_;  ///< The total over the partitions of `collector_`.
+  std::set<ShardKey> unfit_shards_;
+  bool is_collecting_ = false;  ///< See has_leader_task().
   std::optional<Snapshot> checkpoint_;
 };
 

@@ -54,7 +54,7 @@ std::expected<void, std::string> validate_compatibility(const LocalMember& local
                          ? local.job()
                          : to_requirements(local.job(), local.options().explicit_settings);
   // --expect only says when a run starts, but the shards of a finished run are part of its job.
-  const bool has_final_shards = state.final_record && spec.settings.is_sharded;
+  const bool has_final_shards = state.final_record && !spec.constants.shards.empty();
   if (state.final_record && !has_final_shards) job.erase("expect");
   if (const auto conflict = find_conflict(job, spec.job))
     return std::unexpected(conflict->describe("in the run"));

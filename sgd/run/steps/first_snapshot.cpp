@@ -10,7 +10,7 @@ namespace {
 
 std::expected<JobStatistics, std::string> gather_statistics(const RunPlan& plan) {
   const LocalData& data = *plan.data;
-  if (!data.summary)
+  if (plan.summaries.empty())
     return JobStatistics{data.standardized ? *data.standardized : *data.constants, data.nonzeros};
   std::vector<DataSummary> summaries;
   std::uint64_t nonzeros = 0;
@@ -21,10 +21,25 @@ std::expected<JobStatistics, std::string> gather_statistics(const RunPlan& plan)
   auto constants = merge_summaries(summaries, plan.settings, data.recipe);
   if (!constants) return std::unexpected(constants.error());
   constants->text_id = data.text_id;
+  for (SegmentSummary& segment : constants->segments)
+    segment.bytes = data.segment_bytes.at(segment.index);
   return JobStatistics{std::move(*constants), nonzeros};
 }
 
 }  // namespace
+
+std::vector<ShardKey> find_unfit_shards(RunPlan plan) {
+  const auto& own = plan.data->summary;
+  const auto all = std::exchange(plan.summaries, {own});
+  if (!plan.data->shard() || !gather_statistics(plan)) return {};
+  std::vector<ShardKey> unfit;
+  for (const auto& other : all) {
+    plan.summaries = {own, other};
+    if (other != own && !gather_statistics(plan))
+      unfit.push_back({other->fingerprint, other->rows});
+  }
+  return unfit;
+}
 
 std::expected<Snapshot, std::string> build_first_snapshot(const RunPlan& plan) {
   auto statistics = gather_statistics(plan);

@@ -29,4 +29,8 @@ struct RunPlan {
 /// the settings make a run impossible. Takes O(cells) time; any thread may call it.
 [[nodiscard]] std::expected<Snapshot, std::string> build_first_snapshot(const RunPlan& plan);
 
+/// Returns the shards in `plan` that cannot be combined with the local shard, unless that is
+/// unusable itself. Any thread may call it.
+[[nodiscard]] std::vector<ShardKey> find_unfit_shards(RunPlan plan);
+
 }  // namespace hogwild::sgd

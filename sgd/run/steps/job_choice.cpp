@@ -22,9 +22,9 @@ std::vector<StatedJob> list_stated_jobs(const LocalMember& local) {
     stated.push_back({options.name, &local.job(), options.must_meet_peer, local.data() != nullptr});
   for (const auto& [id, peer] : local.peers()) {
     const Heartbeat& heartbeat = peer.heartbeat;
-    if (heartbeat.phase >= Phase::kTraining || heartbeat.is_leaving || heartbeat.job.empty())
-      continue;
-    stated.push_back({peer.name, &heartbeat.job, heartbeat.has_seeds, heartbeat.is_loaded});
+    if (!heartbeat.waiting || heartbeat.is_leaving || heartbeat.job.empty()) continue;
+    stated.push_back({peer.name, &heartbeat.job, heartbeat.waiting->has_seeds,
+                      heartbeat.rows != RowState::kLoading});
   }
   std::ranges::sort(stated, {}, &StatedJob::member);
   return stated;
@@ -56,7 +56,7 @@ JobChoice find_common_job(const std::vector<StatedJob>& stated, const LocalMembe
 }
 
 Wait wait_for_statement(const LocalMember& local) {
-  const auto names_data = [](const Peer& peer) { return peer.heartbeat.names_training_data; };
+  const auto names_data = [](const Peer& peer) { return peer.heartbeat.rows != RowState::kNone; };
   if (!local.options().brings_rows() && local.peers().filter(names_data).empty())
     return {Wait::Reason::kTrainingRows, "a node with training data, see --train"};
   return {Wait::Reason::kJob,

@@ -113,7 +113,8 @@ std::set<std::uint64_t> RowFeeder::other_readers(Instant now) const {
   std::set<std::uint64_t> keys;
   for (const auto& [id, peer] : run_.peers()) {
     if (peer.heartbeat.shard != shard) continue;
-    const bool has_text = run_.peers().is_in_run(peer) && peer.heartbeat.text_id != 0 &&
+    const bool has_text = run_.peers().is_in_run(peer) && run_.spec().is_built_from_summaries() &&
+                          peer.heartbeat.rows >= RowState::kIndexing &&
                           (peer.heartbeat.phase == Phase::kTraining ||
                            run_.peers().is_missing_initial_member(id, peer));
     if (has_text || run_.is_trainer(id, peer, now)) keys.insert(peer.name_key);
@@ -145,10 +146,10 @@ BlockSampler::Participants RowFeeder::participants(Instant now) const {
   BlockSampler::Participants participants;
   for (const PeerId id : other_trainers(now)) {
     BlockSampler::Participant participant;
-    if (const Heartbeat* heartbeat = run_.peers().find_heartbeat(id)) {
-      participant.first_epoch = heartbeat->first_epoch;
+    if (const RunningSection* running = run_.peers().find_running(id)) {
+      participant.first_epoch = running->first_epoch;
       participant.epoch =
-          std::max(heartbeat->first_epoch, run_.replica().origin_epoch(heartbeat->origin));
+          std::max(running->first_epoch, run_.replica().origin_epoch(running->origin));
     }
     participants.emplace(sampling_key(id), participant);
   }
@@ -163,7 +164,7 @@ BlockSampler::WorkShare RowFeeder::compute_share(std::uint64_t epoch) const {
   share.total = share.count;
   for (const auto& [id, peer] : run_.peers().in_run()) {
     const std::uint64_t blocks =
-        run_.replica().assigned_blocks_trained(peer.heartbeat.origin, epoch);
+        run_.replica().assigned_blocks_trained(peer.heartbeat.origin(), epoch);
     share.first += id < run_.local().id() ? blocks : 0;
     share.total += blocks;
   }
@@ -217,9 +218,9 @@ std::optional<double> RowFeeder::highest_peer_limit() const {
   std::optional<double> highest;
   for (const auto& [id, peer] : run_.local().peers()) {
     const Heartbeat& heartbeat = peer.heartbeat;
-    if (heartbeat.run != run_.spec().id || heartbeat.phase < Phase::kTraining) continue;
-    if (!heartbeat.has_train && !heartbeat.rate_limit) continue;
-    highest = std::max(highest.value_or(0), heartbeat.rate_limit.value_or(kNoRateLimit));
+    if (heartbeat.run != run_.spec().id || !heartbeat.running) continue;
+    if (!heartbeat.has_train() && !heartbeat.running->rate_limit) continue;
+    highest = std::max(highest.value_or(0), heartbeat.running->rate_limit.value_or(kNoRateLimit));
   }
   return highest;
 }
@@ -245,7 +246,8 @@ void RowFeeder::refill_tokens(std::uint64_t max_rows, Instant now) {
 bool RowFeeder::must_catch_up(std::uint64_t max_in_flight) {
   const std::uint64_t max_lag = is_catching_up_ ? 0 : max_in_flight;
   is_catching_up_ = run_.peers().any_in_run([&](const Peer& peer) {
-    return peer.heartbeat.has_workers && peer.heartbeat.updates > run_.updates() + max_lag;
+    const auto& running = peer.heartbeat.running;
+    return running && running->has_workers && running->updates > run_.updates() + max_lag;
   });
   return is_catching_up_;
 }
@@ -268,9 +270,9 @@ double RowFeeder::lookahead(Instant now) const {
   double trainers = 1;
   for (const PeerId id : other_trainers(now)) {
     ++trainers;
-    const Heartbeat* heartbeat = run_.peers().find_heartbeat(id);
-    if (heartbeat != nullptr && heartbeat->rate > 0)
-      known.push_back(static_cast<double>(heartbeat->rate));
+    const RunningSection* running = run_.peers().find_running(id);
+    if (running != nullptr && running->rate > 0)
+      known.push_back(static_cast<double>(running->rate));
   }
   if (const auto share = fixed_share()) return std::min(1 / *share, 4 * trainers);
   const double local_rate = rate();

@@ -7,8 +7,7 @@
 namespace hogwild::sgd {
 
 void StopRules::on_tick(Instant now, RunOutbox& out) {
-  if (run_.phase() != Phase::kTraining || !run_.lifecycle().is_staying() || run_.stop_order())
-    return;
+  if (!run_.lifecycle().is_staying() || run_.stop_order()) return;
   // The history is too long to read on every tick, so on_evaluated() checks it.
   if (const auto reason = find_stop_reason(run_.spec(), run_.progress(now), /*history=*/{}))
     return run_.request_stop(std::string(*reason), now, out);
@@ -31,15 +30,17 @@ void StopRules::on_evaluated(Evaluator::Outcome outcome, Instant now, RunOutbox&
     run_.request_stop(std::string(*reason), now, out);
 }
 
-bool StopRules::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out) {
+bool StopRules::on_heartbeat(PeerId from, const RunningSection& heartbeat, Instant now,
+                             RunOutbox& out) {
   const std::size_t known = run_.evaluator().history().size();
   if (run_.final_record() || heartbeat.history_size <= known) return true;
-  if (heartbeat.first_recent_row > known) {
+  const std::uint64_t first_recent_row = heartbeat.history_size - heartbeat.recent_rows.size();
+  if (first_recent_row > known) {
     // The missing rows may include the evaluation that is due, so do not take over.
     run_.peers().find(from)->last_active_at = now;
     return false;
   }
-  copy_rows(heartbeat.first_recent_row, heartbeat.recent_rows, now, out);
+  copy_rows(first_recent_row, heartbeat.recent_rows, now, out);
   return true;
 }
 

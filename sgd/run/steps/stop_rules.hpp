@@ -31,7 +31,7 @@ class StopRules {
   /// `out`. Returns false if earlier rows are missing, in which case the caller must fetch a
   /// RunReport.
   /// REQUIRES: `from` is a live member.
-  [[nodiscard]] bool on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now,
+  [[nodiscard]] bool on_heartbeat(PeerId from, const RunningSection& heartbeat, Instant now,
                                   RunOutbox& out);
   /// Appends the entries of another member's `rows` that the local evaluation history does not have
   /// yet, and adds HistoryChanged notices to `out`. `first` is the index of rows[0] in the history.

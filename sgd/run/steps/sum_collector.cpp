@@ -2,307 +2,305 @@
 
 #include <algorithm>
 #include <cassert>
-#include <cmath>
-#include <map>
-#include <tuple>
+#include <numeric>
+#include <set>
 #include <utility>
 
-#include "sgd/sampling/partition_sampler.hpp"
-
 namespace hogwild::sgd {
-namespace {
-
-/// Returns how many members should share a pass over rows that all of them have. With k members, a
-/// pass takes computing/k + k·sending, because all messages go through the leader.
-std::size_t count_useful_members(const ProblemSize& size) {
-  // The costs are in multiplications, each of which takes about a nanosecond.
-  constexpr double kCostOfTask = 2e6;
-  constexpr double kCostOfParameter = 40;  // 16 bytes to copy, encrypt and send
-  ProblemSize rows_only = size;
-  rows_only.features = 0;
-  const double sending = kCostOfTask + kCostOfParameter * static_cast<double>(size.parameters());
-  return 1 + static_cast<std::size_t>(std::sqrt(rows_only.pass_cost() / sending));
-}
-
-}  // namespace
 
 struct SumCollector::Task {
-  enum class State : std::uint8_t { kComputing, kFetching, kAnswered, kAdding, kAdded, kFailed };
+  enum class State : std::uint8_t { kPending, kAnswered, kAdding, kAdded, kFailed };
+
+  /// Returns true if the answer has begun to arrive.
+  [[nodiscard]] bool is_computed() const {
+    if (state != State::kPending) return state != State::kFailed;
+    return fetcher && fetcher->has_chunks(TransferKind::kSumAnswer);
+  }
+
+  /// Returns true if `summary` describes exactly the partitions of this task.
+  [[nodiscard]] bool is_covered_by(const DataSummary& summary) const {
+    if (shard)
+      return summary.segments.empty() && shard == ShardKey{summary.fingerprint, summary.rows};
+    return std::ranges::equal(summary.segments, partitions.indices, {}, &SegmentSummary::index);
+  }
+
+  void decode_answer(const SumRequest& request, const SumFormat& format) {
+    answer = decode<SumAnswer>(concatenate(std::move(parts)), request, format);
+    if (answer && !answer->summaries.empty() && !is_covered_by(*answer->summaries.front()))
+      answer.reset();
+  }
 
   PeerId member;
   PartitionSet partitions;
-  Fetcher fetcher;
-  Instant active_at;  ///< The last sign that the member works on the task.
-  State state = State::kFetching;
+  std::optional<ShardKey> shard;
+  std::weak_ptr<Sum> sum;
+  Instant started_at;
+  Instant active_at = started_at;           ///< The last sign that the member works on the task.
+  std::optional<std::uint64_t> progress{};  ///< The member's progress counter at `active_at`.
+  State state = State::kPending;
+  bool is_trial = false;
+  // These four fields are not used for this member's own task.
   std::uint64_t id = 0;
-  std::uint64_t progress = 0;  ///< The member's Heartbeat::progress at `active_at`.
-  Bytes encoded_partitions{};
-  // In kComputing and kAdding, the remaining fields belong to another thread.
+  std::optional<Fetcher> fetcher{};
+  Bytes head{};
+  bool is_for_successor = false;
+  // In kAdding, the remaining fields belong to another thread.
   std::vector<Bytes> parts{};
   std::optional<SumAnswer> answer{};
 };
 
 struct SumCollector::Sum {
+  [[nodiscard]] std::span<const double> previous_total() const {
+    if (request->earlier_totals.empty()) return {};
+    return *request->earlier_totals.back();
+  }
+
   std::shared_ptr<const SumRequest> request;
-  bool has_begun_alone = false;  ///< True if this member had already left the others.
-  std::vector<std::uint32_t> unassigned{};
+  std::vector<std::uint32_t> unassigned;
   Instant next_assignment_at{};
-  std::vector<std::shared_ptr<Task>> tasks{};
+  std::vector<std::shared_ptr<Task>> tasks{};  ///< Without the trials and the added tasks.
+  std::size_t started_tasks = 0;
+  /// The time in which half of the tasks were computed.
+  std::optional<std::chrono::nanoseconds> median_time{};
+  Instant next_bypass_at{};
   std::map<PeerId, Instant> first_failure_at{};
-  /// The longest time for which one member has kept failing, whatever progress it showed meanwhile.
   std::chrono::nanoseconds failing_time{};
   bool is_encoding_started = false;
-  std::optional<Bytes> encoded_request{};
+  std::optional<Bytes> encoded_request{};  ///< Ends with the previous total.
   SumAnswer total{};  ///< Belongs to another thread while a task is in kAdding.
 };
 
-void SumCollector::start(SumRequest request, Instant now) {
-  assert(!sum_);
-  run_.set_last_sum(std::make_shared<const SumRequest>(std::move(request)));
-  sum_ = std::make_shared<Sum>(Sum{run_.last_sum(), run_.lifecycle().has_left()});
-  for (std::uint32_t i = 0; i < owners_.size(); ++i) {
-    const Partition& partition = run_.partitions()[i];
-    if (partition.rows + partition.reserved_rows > 0) sum_->unassigned.push_back(i);
-  }
-  run_.local().ticks().wake_at(now);
+void SumCollector::reset(SumFormat format, SumOwners owners) {
+  cancel();
+  format_ = std::move(format);
+  owners_ = std::move(owners);
 }
 
-std::optional<Wait> SumCollector::on_tick(Instant now, RunOutbox& out) {
-  if (!sum_) return std::nullopt;
-  // The last one out measures the model so far if it can, but does not improve it.
-  const bool has_left = run_.lifecycle().has_left();
-  const bool is_interrupted =
-      has_left && (!sum_->has_begun_alone || sum_->request->kind == SumKind::kPass);
-  if (is_interrupted || run_.final_record()) {
-    end_sum(std::nullopt, out);
-    return std::nullopt;
-  }
+void SumCollector::start(std::shared_ptr<const SumRequest> request) {
+  assert(!sum_);
+  std::vector<std::uint32_t> all(partitions().size());
+  std::iota(all.begin(), all.end(), 0U);
+  sum_ = std::make_shared<Sum>(Sum{std::move(request), std::move(all)});
+}
+
+void SumCollector::cancel() {
+  sum_.reset();
+  pending_.clear();
+  server_.drop(local_.id());
+}
+
+std::optional<SumAnswer> SumCollector::on_tick(const std::vector<PeerId>& readers, Instant now,
+                                               RunOutbox& out) {
+  owners_.set_readers(readers);
+  review_pending_tasks(now);
+  // The total of a reproducible run must not depend on the speed of the members.
+  if (format_.spec && !format_.spec->settings.is_reproducible()) bypass_stragglers(now);
   retire_tasks(now);
-  if (sum_->tasks.empty() && sum_->unassigned.empty()) {
-    end_sum(std::move(sum_->total), out);
-    return std::nullopt;
-  }
-  std::optional<Wait> wait = find_wait();
-  const WaitTimer& waits = run_.local().waits();
-  const auto timeout = run_.local().options().join_timeout.value_or(kDefaultJoinTimeout);
-  const bool has_timed_out =
-      sum_->failing_time >= timeout || (waits.current() && now - waits.progress_at() >= timeout);
-  if (wait && (!may_wait_ || has_left || has_timed_out)) {
-    stop_waiting();
-    end_sum(std::nullopt, out);
-    return std::nullopt;
-  }
+  if (sum_->tasks.empty() && sum_->unassigned.empty())
+    return std::move(std::exchange(sum_, nullptr)->total);
   assign_partitions(now, out);
   fetch_answers(now, out);
   add_answers(out);
-  return wait;
+  return std::nullopt;
 }
 
-void SumCollector::end_sum(std::optional<SumAnswer> total, RunOutbox& out) {
-  out.events.push_back(
-      command::ContinueEvaluation{std::make_shared<std::optional<SumAnswer>>(std::move(total))});
-  sum_.reset();
+bool SumCollector::lacks_reader() const {
+  return std::ranges::any_of(sum_->unassigned,
+                             [this](std::uint32_t index) { return owners_.owner(index) == 0; });
 }
 
-std::optional<Wait> SumCollector::find_wait() const {
-  std::set<PeerId> awaited;
-  for (const auto& task : sum_->tasks) awaited.insert(task->member);
-  for (const std::uint32_t index : sum_->unassigned) {
-    const Partition& partition = run_.partitions()[index];
-    const std::vector<PeerId> readers = choose_readers(partition);
-    if (readers.empty()) {
-      Wait wait =
-          run_.find_wait_for_partitions().value_or(Wait{Wait::Reason::kOwnData, "its data"});
-      wait.ends_by_itself = true;
-      return wait;
-    }
-    awaited.insert(readers.front());
-    if (!partition.shard) break;  // The other partitions have the same readers.
+std::vector<PeerId> SumCollector::list_awaited_members() const {
+  std::set<PeerId> members;
+  for (const auto& task : sum_->tasks) {
+    if (task->state == Task::State::kPending || sum_->first_failure_at.contains(task->member))
+      members.insert(task->member);
   }
-  std::vector<PeerId> failing;
-  std::ranges::set_intersection(awaited, suspects_, std::back_inserter(failing));
-  if (failing.empty()) return std::nullopt;
-  std::erase_if(failing, [this](PeerId id) { return !run_.peers().contains(id); });
-  Wait wait = failing.empty() ? Wait{Wait::Reason::kOwnData, "its data"}
-                              : run_.peers().wait_for_transfer("the sums of the rows", failing);
-  wait.ends_by_itself = true;
-  return wait;
+  for (const std::uint32_t index : sum_->unassigned) members.insert(owners_.owner(index));
+  members.erase(0);
+  return {members.begin(), members.end()};
 }
+
+std::vector<PeerId> SumCollector::list_failing_members() const {
+  std::vector<PeerId> members = list_awaited_members();
+  std::erase_if(members, [this](PeerId id) { return !owners_.is_suspect(id); });
+  return members;
+}
+
+std::chrono::nanoseconds SumCollector::failing_time() const { return sum_->failing_time; }
 
 // ── Assigning partitions ──
-
-std::vector<PeerId> SumCollector::choose_readers(const Partition& partition) const {
-  const std::vector<PeerId> readers = run_.find_readers(partition);
-  std::vector<PeerId> trusted = readers;
-  std::erase_if(trusted, [this](PeerId id) { return suspects_.contains(id); });
-  return trusted.empty() ? readers : trusted;
-}
-
-// Returns an owner for each partition. REQUIRES: each of `readers` can read all partitions.
-std::vector<PeerId> SumCollector::divide_among(std::vector<PeerId> readers) const {
-  std::vector<PeerId> owners;
-  if (run_.spec().settings.is_split) {  // The owners of the first stage have read the rows.
-    std::map<std::uint64_t, PeerId> by_key;
-    std::set<std::uint64_t> keys;
-    for (const PeerId id : readers) {
-      const Peer* peer = run_.peers().find(id);
-      const std::uint64_t key = peer != nullptr ? peer->name_key : run_.local().options().name_key;
-      keys.insert(key);
-      by_key[key] = id;
-    }
-    const PartitionSampler sampler(run_.partitions(), /*shard=*/{}, /*is_shuffled=*/true, 0, 0);
-    for (const std::uint64_t key : sampler.assign_owners(keys)) owners.push_back(by_key[key]);
-    return owners;
-  }
-  // This member and its successors come first, because only a member with a task can resume.
-  std::ranges::sort(readers, {}, [this](PeerId id) {
-    const Peer* peer = run_.peers().find(id);
-    if (peer == nullptr) return LeaderRank{};
-    return LeaderRank{
-        .is_missing_test = !peer->heartbeat.has_test, .start_time = peer->start_time, .id = id};
-  });
-  const std::size_t count =
-      std::min(readers.size(), count_useful_members(measure_problem(run_.spec())));
-  for (std::size_t i = 0; i < owners_.size(); ++i)
-    owners.push_back(readers[i * count / owners_.size()]);
-  return owners;
-}
 
 void SumCollector::assign_partitions(Instant now, RunOutbox& out) {
   if (sum_->unassigned.empty() || now < sum_->next_assignment_at) return;
   sum_->next_assignment_at = now + kMinFetchInterval;
-  std::set<PeerId> busy;  // A member keeps only one task, until its answer has been fetched.
-  for (const auto& task : sum_->tasks) {
-    if (task->state == Task::State::kFetching) busy.insert(task->member);
+  if (sum_->started_tasks == 0) {
+    for (auto& [member, share] : owners_.find_lost_shares()) {
+      if (!pending_.contains(member))
+        start_task(member, std::move(share), now, out)->is_trial = true;
+    }
   }
-  std::vector<PeerId> readers;
-  std::vector<PeerId> new_owners;
   std::map<PeerId, PartitionSet> shares;
   std::vector<PeerId> members;  // In the order of their first partitions.
   std::ranges::sort(sum_->unassigned);
   for (const std::uint32_t index : std::exchange(sum_->unassigned, {})) {
-    const Partition& partition = run_.partitions()[index];
-    if (partition.shard || readers.empty()) readers = choose_readers(partition);
-    PeerId& owner = owners_[index];
-    if (!readers.empty() && std::ranges::find(readers, owner) == readers.end()) {
-      if (!partition.shard && new_owners.empty()) new_owners = divide_among(readers);
-      owner = partition.shard ? readers.front() : new_owners[index];
-    }
-    if (readers.empty() || busy.contains(owner)) {
+    const PeerId owner = owners_.owner(index);
+    if (owner == 0 || (pending_.contains(owner) && !pending_[owner]->is_trial)) {
       sum_->unassigned.push_back(index);
       continue;
     }
     if (!shares.contains(owner)) members.push_back(owner);
     shares[owner].indices.push_back(index);
   }
-  for (const PeerId member : members) start_task(member, std::move(shares[member]), now, out);
+  for (const PeerId member : members)
+    sum_->tasks.push_back(start_task(member, std::move(shares[member]), now, out));
+  sum_->started_tasks += members.size();
 }
 
-void SumCollector::start_task(PeerId member, PartitionSet partitions, Instant now, RunOutbox& out) {
-  const auto task = std::make_shared<Task>(
-      Task{member, std::move(partitions), Fetcher(run_.peers(), run_.local().random()), now});
-  sum_->tasks.push_back(task);
-  if (member == run_.local().id()) return compute_locally(task, out);
-  task->id = run_.local().generate_id();
-  task->progress = run_.peers().find(member)->heartbeat.progress;
-  task->encoded_partitions = encode(task->partitions);
-  task->fetcher.start_from(member, {TransferKind::kSumAnswer, run_.spec().id, task->id});
-  if (!std::exchange(sum_->is_encoding_started, true)) encode_request(out);
-}
-
-void SumCollector::compute_locally(const std::shared_ptr<Task>& task, RunOutbox& out) {
-  task->state = Task::State::kComputing;
-  std::vector<Partition> partitions;
-  for (const std::uint32_t index : task->partitions.indices)
-    partitions.push_back(run_.partitions()[index]);
-  const auto answer = [task, partitions, request = sum_->request, spec = run_.shared_spec(),
-                       rule = run_.rule()](const JobRows& rows, const FinishOptions& resources) {
-    task->answer = answer_sum(*request, *spec, *rule, rows, partitions, resources);
-  };
-  const auto on_done = [task, &ticks = run_.local().ticks()](Instant now) {
-    task->state = task->answer ? Task::State::kAnswered : Task::State::kFailed;
-    ticks.wake_at(now);
-  };
-  out.events.push_back(command::ComputeSum{answer, on_done});
-}
-
-void SumCollector::encode_request(RunOutbox& out) {
-  out.jobs.emplace_back([sum = sum_, spec = run_.shared_spec(), rule = run_.rule(),
-                         &ticks = run_.local().ticks()]() -> JobCompletion {
-    Bytes bytes = encode(*sum->request, *spec, make_problem(*spec, *rule));
-    return [sum, &ticks, encoded = std::move(bytes)](Instant now, RunOutbox&) mutable {
-      sum->encoded_request = std::move(encoded);
-      ticks.wake_at(now);
+std::shared_ptr<SumCollector::Task> SumCollector::start_task(PeerId member, PartitionSet partitions,
+                                                             Instant now, RunOutbox& out) {
+  const auto shard = owners_.partitions()[partitions.indices.front()].shard;
+  const auto task = pending_[member] =
+      std::make_shared<Task>(Task{member, std::move(partitions), shard, sum_, now});
+  if (member == local_.id()) {
+    server_.start_own_task(task->partitions, sum_->request);
+    return task;
+  }
+  task->id = local_.generate_id();
+  task->is_for_successor = member == owners_.successor();
+  task->head = encode_task_head(task->partitions,
+                                task->is_for_successor ? sum_->previous_total().size() : 0);
+  task->fetcher.emplace(local_.peers(), local_.random());
+  task->fetcher->start_from(member, {TransferKind::kSumAnswer, format_.run(), task->id});
+  const auto encode_request = [sum = sum_, format = format_]() -> JobCompletion {
+    Bytes encoded = encode(*sum->request, format);
+    ByteWriter(encoded).raw(sum->previous_total());
+    return [sum, bytes = std::move(encoded)](Instant, RunOutbox&) mutable {
+      sum->encoded_request = std::move(bytes);
     };
-  });
+  };
+  if (!std::exchange(sum_->is_encoding_started, true)) local_.start_job(encode_request, out);
+  return task;
 }
 
 std::expected<OfferedData, Unavailable> SumCollector::find_task(PeerId member, std::uint64_t id,
                                                                 Instant now) {
-  if (!sum_ || !sum_->encoded_request) return std::unexpected(Unavailable::kAbsent);
-  for (const auto& task : sum_->tasks) {
-    if (task->member != member || task->id != id) continue;
-    task->active_at = now;
-    return view_as_offer(id, task->encoded_partitions, *sum_->encoded_request);
-  }
-  return std::unexpected(Unavailable::kAbsent);
+  const auto entry = pending_.find(member);
+  if (!sum_ || !sum_->encoded_request || entry == pending_.end())
+    return std::unexpected(Unavailable::kAbsent);
+  Task& task = *entry->second;
+  if (task.id != id || task.sum.lock() != sum_) return std::unexpected(Unavailable::kAbsent);
+  task.active_at = now;
+  const std::span<const std::byte> tail = *sum_->encoded_request;
+  const std::size_t omitted = task.is_for_successor ? 0 : sum_->previous_total().size_bytes();
+  return view_as_offer(id, task.head, tail.first(tail.size() - omitted));
 }
 
-// ── Collecting answers ──
+// ── Watching the members ──
 
-// Fails a task whose member is gone, or has stalled and can be replaced.
-void SumCollector::check_member(Task& task, Instant now) {
-  const Heartbeat* heartbeat = run_.peers().find_heartbeat(task.member);
-  if (heartbeat == nullptr) {
+// Takes this member's own answer, fails the task of a member that is gone, and notices a stall.
+void SumCollector::poll(Task& task, Instant now) {
+  const Peer* peer = local_.peers().find(task.member);
+  if (!task.fetcher) {
+    if (auto answer = server_.take_own_answer()) {
+      task.answer = std::move(*answer);
+      task.state = Task::State::kAnswered;
+    } else if (answer.error() == Unavailable::kAbsent) {
+      task.state = Task::State::kFailed;
+    }
+  } else if (peer == nullptr) {
     task.state = Task::State::kFailed;
-  } else if (std::exchange(task.progress, heartbeat->progress) != heartbeat->progress ||
-             task.fetcher.has_chunks(TransferKind::kSumAnswer)) {
-    task.active_at = now;
-    suspects_.erase(task.member);
-  } else if (now - task.active_at > run_.timeouts().extended(kStallDelay)) {
-    suspects_.insert(task.member);
-    const auto readers = choose_readers(run_.partitions()[task.partitions.indices.front()]);
-    if (std::ranges::find(readers, task.member) == readers.end()) task.state = Task::State::kFailed;
   }
+  if (task.state != Task::State::kPending || task.is_trial) return;
+  const std::uint64_t progress = peer != nullptr ? peer->heartbeat.progress : local_.progress();
+  if (std::exchange(task.progress, progress).value_or(progress) != progress || task.is_computed()) {
+    task.active_at = now;
+    owners_.set_suspect(task.member, false);
+  } else if (now - task.active_at > local_.timeouts().extended(kStallDelay)) {
+    owners_.set_suspect(task.member, true);
+  }
+}
+
+void SumCollector::review_pending_tasks(Instant now) {
+  for (auto entry = pending_.begin(); entry != pending_.end();) {
+    Task& task = *entry->second;
+    if (task.state == Task::State::kPending) poll(task, now);
+    const bool has_passed_trial = task.is_trial && task.is_computed();
+    if (has_passed_trial) owners_.set_suspect(task.member, false);
+    const bool has_ended = has_passed_trial || task.state != Task::State::kPending;
+    entry = has_ended ? pending_.erase(entry) : std::next(entry);
+  }
+}
+
+// Source: the backup tasks of MapReduce (Dean and Ghemawat, 2004, section 3.6).
+void SumCollector::bypass_stragglers(Instant now) {
+  // Half of the members can do the work of all in twice the time.
+  constexpr int kMaxSlowdown = 3;
+  std::vector<const Task*> computing;
+  for (const auto& task : sum_->tasks) {
+    if (!task->is_computed()) computing.push_back(task.get());
+  }
+  if (computing.empty() || 2 * computing.size() > sum_->started_tasks) return;
+  if (!sum_->median_time) sum_->median_time = now - computing.front()->started_at;
+  const auto limit =
+      std::max(local_.timeouts().extended(kMinSumStragglerWait), kMaxSlowdown * *sum_->median_time);
+  std::set<PeerId> slow;
+  for (const Task* task : computing) {
+    if (now - task->started_at > limit) slow.insert(task->member);
+  }
+  if (slow.empty() || now < sum_->next_bypass_at) return;
+  sum_->next_bypass_at = now + limit;
+  owners_.bypass_if_loaded(slow);
 }
 
 void SumCollector::retire_tasks(Instant now) {
   for (auto& task : std::exchange(sum_->tasks, {})) {
-    if (task->state == Task::State::kFetching) check_member(*task, now);
+    const PeerId member = task->member;
     if (task->state == Task::State::kAdded) {
-      suspects_.erase(task->member);
-    } else if (task->state == Task::State::kFailed) {
+      owners_.set_suspect(member, false);
+      owners_.note_loaded(member, task->partitions);
+      local_.note_progress(now);
+      continue;
+    }
+    if (task->state == Task::State::kFailed) {
       // One failure may be a lost connection, which is no reason to read the rows elsewhere.
-      const auto [first, is_first] = sum_->first_failure_at.try_emplace(task->member, now);
-      if (!is_first) suspects_.insert(task->member);
+      const auto [first, is_first] = sum_->first_failure_at.try_emplace(member, now);
+      if (!is_first) owners_.set_suspect(member, true);
       sum_->failing_time = std::max(sum_->failing_time, now - first->second);
-      std::ranges::copy(task->partitions.indices, std::back_inserter(sum_->unassigned));
+    } else if (!task->is_computed() && owners_.is_suspect(member) &&
+               !owners_.is_suspect(owners_.owner(task->partitions.indices.front()))) {
+      task->is_trial = true;
     } else {
       sum_->tasks.push_back(std::move(task));
+      continue;
     }
+    std::ranges::copy(task->partitions.indices, std::back_inserter(sum_->unassigned));
   }
 }
 
+// ── Collecting answers ──
+
 // Only the answers that are next to be added get beyond their first chunk, which limits the memory.
+// The statistics are all kept anyway.
 void SumCollector::fetch_answers(Instant now, RunOutbox& out) {
-  if (!sum_->encoded_request) return;
-  for (std::size_t i = 0; i < sum_->tasks.size(); ++i) {
-    Task& task = *sum_->tasks[i];
-    if (task.state != Task::State::kFetching) continue;
-    if (i >= kMaxHeldAnswers && task.fetcher.has_chunks(TransferKind::kSumAnswer)) continue;
-    task.fetcher.request_chunks(TransferKind::kSumAnswer, {task.member}, now, out);
-    run_.local().ticks().wake_at(task.fetcher.next_deadline(now));
+  if (sum_->is_encoding_started && !sum_->encoded_request) return;
+  const auto next = std::span(sum_->tasks).first(std::min(sum_->tasks.size(), kMaxHeldAnswers));
+  for (const auto& [member, task] : pending_) {
+    const bool is_held = format_.spec && task->is_computed() && std::ranges::count(next, task) == 0;
+    if (!task->fetcher || is_held) continue;
+    task->fetcher->request_chunks(TransferKind::kSumAnswer, {member}, now, out);
+    local_.ticks().wake_at(task->fetcher->next_deadline(now));
   }
 }
 
 bool SumCollector::on_response(std::uint64_t token,
                                std::optional<std::span<const std::byte>> response, Instant now) {
-  if (!sum_) return false;
-  for (const auto& task : sum_->tasks) {
-    if (!task->fetcher.awaits(token)) continue;
-    if (auto fetched = task->fetcher.on_response(token, response, now)) {
+  for (const auto& [member, task] : pending_) {
+    if (!task->fetcher || !task->fetcher->awaits(token)) continue;
+    if (auto fetched = task->fetcher->on_response(token, response, now)) {
       task->parts = std::move(fetched->parts);
       task->state = task->parts.empty() ? Task::State::kFailed : Task::State::kAnswered;
+    } else if (task->is_computed() && sum_ && !sum_->first_failure_at.contains(member)) {
+      local_.waits().note_progress(now);
     }
     return true;
   }
@@ -317,23 +315,19 @@ void SumCollector::add_answers(RunOutbox& out) {
     tasks.push_back(task);
   }
   if (tasks.empty()) return;
-  out.jobs.emplace_back([tasks, sum = sum_, spec = run_.shared_spec(), rule = run_.rule(),
-                         &ticks = run_.local().ticks()]() -> JobCompletion {
-    const Problem problem = make_problem(*spec, *rule);
+  const auto add = [tasks, sum = sum_, format = format_]() -> JobCompletion {
     for (const auto& task : tasks) {
-      if (!task->answer)
-        task->answer =
-            decode<SumAnswer>(concatenate(std::move(task->parts)), *sum->request, *spec, problem);
+      if (!task->answer) task->decode_answer(*sum->request, format);
       if (task->answer) sum->total.add(std::move(*task->answer));
     }
-    return [tasks, &ticks](Instant now, RunOutbox& later) {
+    return [tasks](Instant, RunOutbox& later) {
       for (const auto& task : tasks) {
         task->state = task->answer ? Task::State::kAdded : Task::State::kFailed;
         if (!task->answer) later.events.push_back(notice::InvalidObject{task->member, "sum"});
       }
-      ticks.wake_at(now);
     };
-  });
+  };
+  local_.start_job(add, out);
 }
 
 }  // namespace hogwild::sgd

@@ -15,70 +15,88 @@
 // The first question is thus the order, and its repetition finds a member that has failed. Only the
 // leader knows which partitions are missing. An all-reduce would spare its link, but every member
 // would then have state to recover.
+//
+// A member that fails or is slow loses its partitions to other readers. It still gets its task, but
+// as a *trial*, for which no sum waits. Once it answers a trial, it has its partitions back. So a
+// joiner parses its share while the previous owners go on summing it.
 
+#include <chrono>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <vector>
 
-#include "sgd/run/state/run_context.hpp"
-#include "sgd/run/state/transfer.hpp"
+#include "sgd/run/steps/sum_owners.hpp"
+#include "sgd/run/steps/sum_server.hpp"
 
 namespace hogwild::sgd {
 
-/// Collects one sum at a time for the final evaluation of this member.
+/// Collects one sum at a time for this member: the statistics for a new run, or a sum of its final
+/// evaluation. It never gives up; its caller decides how long to wait.
 ///
 /// Invariants:
-/// * Each partition with rows is unassigned, in one task, or in the total. The total is passed on
-///   only when it has all of them.
+/// * Each partition is unassigned, in one task that is no trial, or in the total. The total is
+///   returned only when it has all of them.
 /// * Answers are added in the order of their tasks, so equal assignments give equal bits.
 ///
 /// Thread safety: network thread only.
 class SumCollector {
  public:
-  /// `run` must outlive this object.
-  explicit SumCollector(RunContext& run) : run_(run), owners_(run.partitions().size()) {}
+  /// Both arguments must outlive this object. `server` computes the tasks of this member.
+  SumCollector(LocalMember& local, SumServer& server)
+      : local_(local), server_(server), owners_(local, std::vector<Partition>()) {}
 
-  /// Starts a sum, which ends with a ContinueEvaluation command. REQUIRES: no sum is under way.
-  void start(SumRequest request, Instant now);
-  /// Assigns the missing partitions, and fetches and adds the answers. Returns a wait if some
-  /// partition has no working reader. After --join-timeout, the sum then ends without a total.
-  [[nodiscard]] std::optional<Wait> on_tick(Instant now, RunOutbox& out);
+  /// Cancels the current sum, and sets the format and the partitions of the next ones.
+  void reset(SumFormat format, SumOwners owners);
+  /// Starts a sum. REQUIRES: no sum is under way.
+  void start(std::shared_ptr<const SumRequest> request);
+  /// Ends the current sum, if there is one, without a total.
+  void cancel();
+  /// Assigns the missing partitions to the live `readers`, and fetches and adds their answers.
+  /// Returns the total once it is complete. REQUIRES: a sum is under way.
+  [[nodiscard]] std::optional<SumAnswer> on_tick(const std::vector<PeerId>& readers, Instant now,
+                                                 RunOutbox& out);
   /// Returns the encoded SumTask with `id`, which `member` has asked for.
   [[nodiscard]] std::expected<OfferedData, Unavailable> find_task(PeerId member, std::uint64_t id,
                                                                   Instant now);
   /// Handles the response to the TCP request `token`. Returns false if that was not its request.
   bool on_response(std::uint64_t token, std::optional<std::span<const std::byte>> response,
                    Instant now);
-  /// Makes each sum from now on end without a total where it would otherwise wait.
-  void stop_waiting() { may_wait_ = false; }
-  [[nodiscard]] bool may_wait() const { return may_wait_; }
+
+  [[nodiscard]] const std::vector<Partition>& partitions() const { return owners_.partitions(); }
+
+  // ── The state of the sum after on_tick(). REQUIRES: a sum is under way. ──
+  /// Returns true if a missing partition has no reader.
+  [[nodiscard]] bool lacks_reader() const;
+  /// Returns the members whose answers are missing, which may include this member.
+  [[nodiscard]] std::vector<PeerId> list_awaited_members() const;
+  /// Returns the awaited members that fail or stall, and that no other reader can replace.
+  [[nodiscard]] std::vector<PeerId> list_failing_members() const;
+  /// Returns the longest time for which one member has kept failing, whatever progress it showed.
+  [[nodiscard]] std::chrono::nanoseconds failing_time() const;
 
  private:
   struct Task;
   struct Sum;
 
-  [[nodiscard]] std::vector<PeerId> choose_readers(const Partition& partition) const;
-  [[nodiscard]] std::vector<PeerId> divide_among(std::vector<PeerId> readers) const;
   void assign_partitions(Instant now, RunOutbox& out);
-  void start_task(PeerId member, PartitionSet partitions, Instant now, RunOutbox& out);
-  void compute_locally(const std::shared_ptr<Task>& task, RunOutbox& out);
-  void encode_request(RunOutbox& out);
-  void check_member(Task& task, Instant now);
+  std::shared_ptr<Task> start_task(PeerId member, PartitionSet partitions, Instant now,
+                                   RunOutbox& out);
+  void poll(Task& task, Instant now);
+  void review_pending_tasks(Instant now);
+  void bypass_stragglers(Instant now);
   void retire_tasks(Instant now);
   void fetch_answers(Instant now, RunOutbox& out);
   void add_answers(RunOutbox& out);
-  [[nodiscard]] std::optional<Wait> find_wait() const;
-  void end_sum(std::optional<SumAnswer> total, RunOutbox& out);
 
-  RunContext& run_;
+  LocalMember& local_;
+  SumServer& server_;
+  SumFormat format_;
+  SumOwners owners_;
   std::shared_ptr<Sum> sum_;  ///< Shared with the jobs that work on it. Null between two sums.
-  /// The member that last got each partition, or 0. It keeps it, because it has parsed the rows.
-  std::vector<PeerId> owners_;
-  /// The members that stalled, or failed twice in a sum. They get only partitions of their own.
-  std::set<PeerId> suspects_;
-  bool may_wait_ = true;
+  /// The unanswered task of each member, which keeps only one. A trial may outlast its sum.
+  std::map<PeerId, std::shared_ptr<Task>> pending_;
 };
 
 }  // namespace hogwild::sgd

@@ -1,46 +1,140 @@
 #include "sgd/run/steps/sum_server.hpp"
 
+#include <algorithm>
+#include <atomic>
 #include <utility>
 #include <vector>
 
 namespace hogwild::sgd {
+namespace {
+
+/// Each task may be as large as the model. Further leaders wait for the result of the first ones.
+constexpr std::size_t kMaxServedLeaders = 3;
+
+/// Returns `request` with the totals of the `last` request before its own, if none is missing.
+std::shared_ptr<const SumRequest> with_earlier_totals(SumRequest request, const SumRequest* last) {
+  auto& totals = request.earlier_totals;
+  const std::uint64_t needed =
+      request.passes() - 2;  // The request brings one total, and asks for one.
+  if (last != nullptr && !totals.empty() && last->earlier_totals.size() >= needed) {
+    const auto earlier = std::span(last->earlier_totals).first(needed);
+    totals.insert(totals.begin(), earlier.begin(), earlier.end());
+  }
+  return std::make_shared<const SumRequest>(std::move(request));
+}
+
+}  // namespace
 
 struct SumServer::Task {
-  enum class State : std::uint8_t { kDownloading, kDownloaded, kComputing, kDone };
+  enum class State : std::uint8_t { kDownloading, kReady, kComputing, kDone };
 
-  std::uint64_t id;
-  Fetcher fetcher;
-  State state = State::kDownloading;
+  /// Decodes the download, if there is one. Returns false if the task is invalid.
+  bool decode_request(const SumFormat& format) {
+    if (request) return true;
+    auto decoded = decode<SumTask>(concatenate(std::move(parts)), format);
+    if (!decoded) return false;
+    partitions = std::move(decoded->partitions);
+    if (auto& total = decoded->previous_total; !total.empty())
+      decoded->request.earlier_totals = {std::make_shared<std::vector<double>>(std::move(total))};
+    request = std::make_shared<const SumRequest>(std::move(decoded->request));
+    return true;
+  }
+
+  void set_answer(SumAnswer answer, const SumFormat& format) {
+    if (fetcher) {
+      encoded_answer = encode(answer, *request, format);
+    } else {
+      own_answer = std::move(answer);
+    }
+  }
+
+  std::uint64_t id = 0;
+  std::optional<Fetcher> fetcher;  ///< Absent for this member's own task.
+  State state = State::kReady;
   Instant asked_at{};
+  std::atomic<bool> is_dropped = false;
   // In kComputing, the remaining fields belong to another thread.
-  std::vector<Bytes> parts{};
-  std::shared_ptr<const SumRequest> request{};
-  Bytes answer{};  ///< Stays empty if the task fails.
+  std::vector<Bytes> parts;
+  PartitionSet partitions;
+  std::shared_ptr<const SumRequest> request;
+  // Both stay empty if the task fails.
+  std::optional<SumAnswer> own_answer;
+  Bytes encoded_answer;
 };
+
+void SumServer::enter_run(RunContext& run) {
+  drop_all();
+  computing_.reset();
+  run_ = &run;
+  format_ = {run.shared_spec(), run.rule()};
+}
+
+bool SumServer::has_rows() const {
+  if (run_ != nullptr) return run_->can_train();
+  return local_.options().is_trainer && local_.data() && local_.data()->has_train;
+}
 
 std::expected<OfferedData, Unavailable> SumServer::find_answer(PeerId leader, std::uint64_t id,
                                                                Instant now) {
-  if (!run_.can_train() || !run_.peers().contains(leader))
-    return std::unexpected(Unavailable::kAbsent);
+  if (!has_rows() || !local_.peers().contains(leader)) return std::unexpected(Unavailable::kAbsent);
+  if (!tasks_.contains(leader) && tasks_.size() >= kMaxServedLeaders)
+    return std::unexpected(Unavailable::kBusy);
+  if (tasks_.contains(leader) && tasks_[leader]->id != id) drop(leader);
   std::shared_ptr<Task>& task = tasks_[leader];
-  if (!task || task->id != id) {
-    task = std::make_shared<Task>(Task{id, Fetcher(run_.peers(), run_.local().random())});
-    task->fetcher.start_from(leader, {TransferKind::kSumTask, run_.spec().id, id});
-    run_.local().ticks().wake_at(now);
+  if (!task) {
+    task = std::make_shared<Task>();
+    task->id = id;
+    task->state = Task::State::kDownloading;
+    task->fetcher.emplace(local_.peers(), local_.random());
+    task->fetcher->start_from(leader, {TransferKind::kSumTask, format_.run(), id});
   }
   task->asked_at = now;
   if (task->state != Task::State::kDone) return std::unexpected(Unavailable::kBusy);
-  if (task->answer.empty()) return std::unexpected(Unavailable::kAbsent);
-  return view_as_offer(id, task->answer);
+  if (task->encoded_answer.empty()) return std::unexpected(Unavailable::kAbsent);
+  return view_as_offer(id, task->encoded_answer);
+}
+
+void SumServer::start_own_task(PartitionSet partitions, std::shared_ptr<const SumRequest> request) {
+  drop(local_.id());
+  const auto& task = tasks_[local_.id()] = std::make_shared<Task>();
+  task->partitions = std::move(partitions);
+  task->request = std::move(request);
+}
+
+std::expected<SumAnswer, Unavailable> SumServer::take_own_answer() {
+  const auto entry = tasks_.find(local_.id());
+  if (entry == tasks_.end()) return std::unexpected(Unavailable::kAbsent);
+  if (entry->second->state != Task::State::kDone) return std::unexpected(Unavailable::kBusy);
+  const std::shared_ptr<Task> task = tasks_.extract(entry).mapped();
+  if (!task->own_answer) return std::unexpected(Unavailable::kAbsent);
+  return std::move(*task->own_answer);
+}
+
+void SumServer::drop(PeerId leader) {
+  if (const auto entry = tasks_.extract(leader)) entry.mapped()->is_dropped = true;
+}
+
+void SumServer::drop_all() {
+  while (!tasks_.empty()) drop(tasks_.begin()->first);
+}
+
+// A leader may leave a large answer unread for long, so idle tasks stay while there is room.
+void SumServer::drop_idle_tasks(Instant now) {
+  const bool needs_room = tasks_.size() >= kMaxServedLeaders || local_.lifecycle().final_record();
+  for (auto next = tasks_.begin(); next != tasks_.end();) {
+    const auto& [leader, task] = *next++;
+    const bool is_idle = needs_room && now - task->asked_at > kReaderIdleTimeout;
+    if (task->fetcher && (is_idle || !local_.peers().contains(leader))) drop(leader);
+  }
 }
 
 bool SumServer::on_response(std::uint64_t token, std::optional<std::span<const std::byte>> response,
                             Instant now) {
   for (const auto& [leader, task] : tasks_) {
-    if (!task->fetcher.awaits(token)) continue;
-    if (auto fetched = task->fetcher.on_response(token, response, now)) {
+    if (!task->fetcher || !task->fetcher->awaits(token)) continue;
+    if (auto fetched = task->fetcher->on_response(token, response, now)) {
       task->parts = std::move(fetched->parts);
-      task->state = task->parts.empty() ? Task::State::kDone : Task::State::kDownloaded;
+      task->state = task->parts.empty() ? Task::State::kDone : Task::State::kReady;
     }
     return true;
   }
@@ -49,49 +143,66 @@ bool SumServer::on_response(std::uint64_t token, std::optional<std::span<const s
 
 void SumServer::on_tick(Instant now, RunOutbox& out) {
   if (computing_ && computing_->state == Task::State::kDone) {
-    if (computing_->request) run_.set_last_sum(std::move(computing_->request));
+    if (run_ != nullptr && computing_->fetcher && computing_->request)
+      run_->set_last_sum(with_earlier_totals(*std::exchange(computing_->request, nullptr),
+                                             run_->last_sum().get()));
     computing_.reset();
   }
-  if (run_.phase() == Phase::kDone) run_.set_last_sum(nullptr);
-  std::erase_if(tasks_, [&](const auto& entry) {
-    const auto& [leader, task] = entry;
-    return !run_.peers().contains(leader) ||
-           (run_.final_record() && now - task->asked_at > kReaderIdleTimeout);
-  });
+  drop_idle_tasks(now);
   for (const auto& [leader, task] : tasks_) {
     if (task->state == Task::State::kDownloading) {
-      task->fetcher.request_chunks(TransferKind::kSumTask, {leader}, now, out);
-      run_.local().ticks().wake_at(task->fetcher.next_deadline(now));
-    } else if (task->state == Task::State::kDownloaded && !computing_) {
-      compute(task, out);
+      task->fetcher->request_chunks(TransferKind::kSumTask, {leader}, now, out);
+      local_.ticks().wake_at(task->fetcher->next_deadline(now));
+    } else if (task->state == Task::State::kReady && !computing_) {
+      computing_ = task;
     }
   }
+  if (!computing_ || computing_->state != Task::State::kReady) return;
+  run_ != nullptr ? compute_sum(computing_, out) : compute_statistics(computing_, out);
 }
 
-void SumServer::compute(const std::shared_ptr<Task>& task, RunOutbox& out) {
-  computing_ = task;
+void SumServer::compute_sum(const std::shared_ptr<Task>& task, RunOutbox& out) {
   task->state = Task::State::kComputing;
-  const auto answer = [task, spec = run_.shared_spec(), rule = run_.rule(),
-                       shard = run_.local().data()->shard()](const JobRows& rows,
-                                                             const FinishOptions& resources) {
-    const Problem problem = make_problem(*spec, *rule);
-    auto decoded = decode<SumTask>(concatenate(std::move(task->parts)), *spec, problem);
-    if (!decoded) return;
-    const std::vector<Partition> all = spec->partitions();
+  const auto compute = [task, format = format_, shard = local_.data()->shard()](
+                           const JobRows& rows, const FinishOptions& resources) {
+    if (!task->decode_request(format)) return;
+    const std::vector<Partition> all = format.spec->partitions();
     std::vector<Partition> partitions;
-    for (const std::uint32_t index : decoded->partitions.indices) {
+    for (const std::uint32_t index : task->partitions.indices) {
       if (index >= all.size() || all[index].shard != shard) return;
       partitions.push_back(all[index]);
     }
-    task->request = std::make_shared<const SumRequest>(std::move(decoded->request));
-    if (const auto sum = answer_sum(*task->request, *spec, *rule, rows, partitions, resources))
-      task->answer = encode(*sum, *task->request, *spec, problem);
+    auto answer = answer_sum(*task->request, *format.spec, *format.rule, rows, partitions,
+                             resources, [&] { return task->is_dropped.load(); });
+    if (answer) task->set_answer(std::move(*answer), format);
   };
-  const auto on_done = [task, &ticks = run_.local().ticks()](Instant now) {
+  const auto on_done = [task, &ticks = local_.ticks()](Instant now) {
     task->state = Task::State::kDone;
     ticks.wake_at(now);
   };
-  out.events.push_back(command::ComputeSum{answer, on_done});
+  out.events.push_back(command::ComputeSum{compute, on_done});
+}
+
+// The task stays ready until the loader has the right summary. A shard has it from the start.
+void SumServer::compute_statistics(const std::shared_ptr<Task>& task, RunOutbox& out) {
+  if (local_.awaits_data()) return;
+  const LocalData& data = *local_.data();
+  const std::vector<std::uint32_t>& indices = task->partitions.indices;
+  if (!task->decode_request(format_) ||
+      (!data.shard() && indices.back() >= data.segment_bytes.size())) {
+    task->state = Task::State::kDone;
+    return;
+  }
+  if (!data.shard() && !(data.summary && std::ranges::equal(data.summary->segments, indices, {},
+                                                            &SegmentSummary::index))) {
+    return local_.request_data(command::ComputeStatistics{indices}, out);
+  }
+  task->state = Task::State::kComputing;
+  const auto answer = [task, summary = data.summary]() -> JobCompletion {
+    task->set_answer({.summaries = {summary}}, SumFormat());
+    return [task](Instant, RunOutbox&) { task->state = Task::State::kDone; };
+  };
+  local_.start_job(answer, out);
 }
 
 }  // namespace hogwild::sgd

@@ -13,21 +13,32 @@ namespace hogwild::sgd {
 /// Computes this member's part of the sums that a leader collects; see sum_collector.hpp.
 ///
 /// It keeps one task for each member that asks, so two members that both lead do not starve each
-/// other. It may forget any task, because the next request for the answer starts it again.
+/// other. It may drop any task, because the next request for the answer starts it again. Dropping a
+/// task also interrupts its computation.
 ///
 /// Thread safety: network thread only.
 class SumServer {
  public:
-  /// `run` must outlive this object.
-  explicit SumServer(RunContext& run) : run_(run) {}
+  /// Creates a server for the statistics before a run. `local` must outlive it.
+  explicit SumServer(LocalMember& local) : local_(local) {}
+  /// Drops all tasks, and serves the sums of `run`, which must live until the next call.
+  void enter_run(RunContext& run);
 
   /// Returns the encoded answer to the task `id` of `leader`. Starts that task if it is new.
   [[nodiscard]] std::expected<OfferedData, Unavailable> find_answer(PeerId leader, std::uint64_t id,
                                                                     Instant now);
+  /// Starts a task of this member's own sum, for which nothing is encoded.
+  void start_own_task(PartitionSet partitions, std::shared_ptr<const SumRequest> request);
+  /// Moves the answer to that task out of this object.
+  [[nodiscard]] std::expected<SumAnswer, Unavailable> take_own_answer();
+  /// Drops the task of `leader`, if it has one.
+  void drop(PeerId leader);
+  void drop_all();
+
   /// Handles the response to the TCP request `token`. Returns false if that was not its request.
   bool on_response(std::uint64_t token, std::optional<std::span<const std::byte>> response,
                    Instant now);
-  /// Downloads the tasks, and adds a ComputeSum command to `out` for one of them at a time.
+  /// Downloads the tasks, and adds the command that computes one of them at a time to `out`.
   void on_tick(Instant now, RunOutbox& out);
 
   [[nodiscard]] bool is_computing() const { return computing_ != nullptr; }
@@ -35,11 +46,16 @@ class SumServer {
  private:
   struct Task;
 
-  void compute(const std::shared_ptr<Task>& task, RunOutbox& out);
+  [[nodiscard]] bool has_rows() const;
+  void drop_idle_tasks(Instant now);
+  void compute_sum(const std::shared_ptr<Task>& task, RunOutbox& out);
+  void compute_statistics(const std::shared_ptr<Task>& task, RunOutbox& out);
 
-  RunContext& run_;
+  LocalMember& local_;
+  RunContext* run_ = nullptr;
+  SumFormat format_;
   std::map<PeerId, std::shared_ptr<Task>> tasks_;  ///< By leader.
-  std::shared_ptr<Task> computing_;                ///< Its leader may have replaced it since.
+  std::shared_ptr<Task> computing_;                ///< It may have been dropped since.
 };
 
 }  // namespace hogwild::sgd

@@ -8,22 +8,12 @@
 
 namespace hogwild::sgd {
 
-std::optional<Wait> Termination::on_tick(bool is_fetching, Instant now, RunOutbox& out) {
-  if (run_.phase() < Phase::kStopped) return std::nullopt;
-  run_.note_stopped(run_.lifecycle().state_since());
-  if (run_.stop_order()->reason == stop_reason::kDataMissing) sums_.stop_waiting();
-  confirm_if_equal(now, out);
-  if (auto wait = sums_.on_tick(now, out)) return wait;
-  if (!run_.final_record()) return evaluate_if_due(now, out);
-  if (run_.phase() == Phase::kStopped) return await_final_state(is_fetching, now);
-  if (run_.phase() == Phase::kConfirmed) return finish_if_confirmed(now, out);
-  return run_.local().options().keeps_serving ? std::nullopt : find_wait_to_exit(now);
-}
-
-void Termination::on_heartbeat(const Heartbeat& heartbeat) {
+void Termination::on_heartbeat(const Heartbeat& heartbeat, Instant now, RunOutbox& out) {
+  run_.lifecycle().adopt_stop(heartbeat.ending->stop, now, out);
+  if (heartbeat.ending->is_finish_cancelled) sums_.cancel(now);
   if (heartbeat.phase == Phase::kDone && done_origins_.size() < kMaxRunMembers)
-    done_origins_.insert(heartbeat.origin);
-  if (heartbeat.has_majority) note_majority(heartbeat.final_record_id);
+    done_origins_.insert(heartbeat.origin());
+  if (heartbeat.ending->has_majority) note_majority(heartbeat.final_record_id());
 }
 
 void Termination::end_alone(Instant now, RunOutbox& out) {
@@ -43,10 +33,10 @@ bool Termination::is_barrier_complete() const {
 bool Termination::has_stopped(const Peer& peer) const {
   const Heartbeat& heartbeat = peer.heartbeat;
   if (!peer.has_heartbeat) return false;  // the member may be in the run
-  if (!run_.peers().is_in_run(peer) || heartbeat.phase < Phase::kTraining) return true;
+  if (!run_.peers().is_in_run(peer) || !heartbeat.running) return true;
   return heartbeat.phase >= Phase::kStopped && !needs_report_from(heartbeat) &&
-         run_.mode().has_applied(heartbeat.origin, heartbeat.last_seq) &&
-         heartbeat.applied_hash == run_.replica().applied_hash();
+         run_.mode().has_applied(heartbeat.origin(), heartbeat.running->last_seq) &&
+         heartbeat.running->applied_hash == run_.replica().applied_hash();
 }
 
 // Returns true if all members have stopped and have applied the same set of deltas. Equal sets
@@ -62,8 +52,8 @@ bool Termination::have_all_stopped() const {
 bool Termination::is_barrier_passed() const {
   return have_all_stopped() || run_.peers().any_in_run([&](const Peer& peer) {
     const Heartbeat& heartbeat = peer.heartbeat;
-    return heartbeat.phase == Phase::kStopped && heartbeat.is_barrier_complete &&
-           heartbeat.applied_hash == run_.replica().applied_hash();
+    return heartbeat.phase == Phase::kStopped && heartbeat.ending->is_barrier_complete &&
+           heartbeat.running->applied_hash == run_.replica().applied_hash();
   });
 }
 
@@ -98,12 +88,9 @@ std::optional<Wait> Termination::await_leader(Instant now, RunOutbox& out) {
     const auto& waits = run_.local().waits();
     const auto stagger =
         std::max(0, run_.ranking().members_ahead() - 1) * run_.timeouts().leader_timeout();
-    // The leader itself limits the wait for a reader, and another leader would wait again. But it
-    // does not hear of a `hogwild stop` after the stop order.
+    // The leader itself limits the wait for a reader, and another leader would wait again.
     const bool is_overdue =
-        wait_for_reader
-            ? !sums_.may_wait() && run_.stop_order()->reason != stop_reason::kDataMissing
-            : now - stagger >= waits.deadline() && waits.current()->ends_by_itself;
+        !wait_for_reader && now - stagger >= waits.deadline() && waits.current()->ends_by_itself;
     if (run_.try_take_task(now, out) || is_overdue) return std::nullopt;
   }
   if (wait_for_reader) {
@@ -123,8 +110,9 @@ std::optional<Wait> Termination::await_leader(Instant now, RunOutbox& out) {
   return wait;
 }
 
-std::optional<Wait> Termination::evaluate_if_due(Instant now, RunOutbox& out) {
-  if (run_.is_evaluating()) return std::nullopt;
+std::optional<Wait> Termination::await_record(Instant now, RunOutbox& out) {
+  if (run_.stop_order()->reason == stop_reason::kDataMissing) sums_.stop_waiting();
+  if (run_.is_evaluating()) return sums_.on_tick(now, out);
   if (!run_.lifecycle().has_left()) {
     if (auto wait = find_wait_for_barrier(now)) {
       run_.local().waits().note_progress(now);  // The patience with the leader starts afterwards.
@@ -159,7 +147,7 @@ void Termination::on_evaluated(const EvaluationReport& report, Evaluator::Outcom
                      .history = evaluator.history(),
                      .closed_epochs = replica.block_counts().closed_epochs()};
   record.shards = run_.list_shards(/*has_given_up=*/!sums_.may_wait());
-  if (report.is_out_of_time && record.stop.reason != stop_reason::kDataMissing &&
+  if (sums_.has_run_out_of_time() && record.stop.reason != stop_reason::kDataMissing &&
       record.stop.reason != stop_reason::kOverflow)
     record.stop.reason = stop_reason::kMaxTime;
   if (run_.lifecycle().is_interrupted()) record.stop.reason = StopOrder::kInterrupted;
@@ -208,20 +196,22 @@ bool Termination::try_vote(Instant now) {
 
 bool Termination::needs_report_from(const Heartbeat& heartbeat) const {
   if (run_.phase() == Phase::kDone) return false;
-  if (heartbeat.final_record_id == 0 || heartbeat.final_record_id == abandoned_record_id_)
+  if (heartbeat.final_record_id() == 0 || heartbeat.final_record_id() == abandoned_record_id_)
     return false;
   // A member that has confirmed a record has as many updates as the record.
-  return !run_.final_record() ||
-         (heartbeat.phase >= Phase::kConfirmed &&
-          run_.final_record()->is_superseded_by(heartbeat.updates, heartbeat.final_record_id));
+  return !run_.final_record() || (heartbeat.phase >= Phase::kConfirmed &&
+                                  run_.final_record()->is_superseded_by(
+                                      heartbeat.running->updates, heartbeat.final_record_id()));
 }
 
 // Drops the final record if no live member has held its state for some time. That happens if the
 // leader dies before any other member has the state. The remaining members then create a new
 // record.
-Wait Termination::await_final_state(bool is_fetching, Instant now) {
+std::optional<Wait> Termination::await_final_state(bool is_fetching, Instant now, RunOutbox& out) {
+  confirm_if_equal(now, out);
+  if (run_.phase() == Phase::kConfirmed) return std::nullopt;
   if (run_.has_final_state())
-    return {Wait::Reason::kOwnData, "its checkpoint to be written", /*ends_by_itself=*/true};
+    return Wait{Wait::Reason::kOwnData, "its checkpoint to be written", /*ends_by_itself=*/true};
   const std::uint64_t id = run_.final_record()->id();
   const auto donors = run_.peers().filter_in_run(
       [id](const Peer& peer) { return peer.heartbeat.has_confirmed(id); });
@@ -248,15 +238,14 @@ bool Termination::has_majority() const {
   return record == majority_record_ || run_.quorum().has_majority(record);
 }
 
-// Enters kDone when all live members have confirmed the final state, or when that wait times out.
-std::optional<Wait> Termination::finish_if_confirmed(Instant now, RunOutbox& out) {
+std::optional<Wait> Termination::await_confirmations(Instant now, RunOutbox& out) {
   const Peers& peers = run_.peers();
   const std::uint64_t record = run_.final_record()->id();
   const auto waited = now - run_.lifecycle().state_since();
   const auto late = peers.filter([&](const Peer& peer) {
     const Heartbeat& heartbeat = peer.heartbeat;
     if (!peer.has_heartbeat || peers.is_in_run(peer)) return !heartbeat.has_confirmed(record);
-    return heartbeat.run == 0 && heartbeat.is_loaded &&
+    return heartbeat.run == 0 && heartbeat.rows != RowState::kLoading &&
            waited < run_.timeouts().extended(kMaxJoinWait);
   });
   // Another member's word is enough, so that a broken link between two members causes no delay.
@@ -265,7 +254,7 @@ std::optional<Wait> Termination::finish_if_confirmed(Instant now, RunOutbox& out
   };
   const bool is_complete = has_majority();
   has_reached_all_ = late.empty() || peers.any_in_run([&](const Peer& peer) {
-    return is_done(peer) && peer.heartbeat.is_barrier_complete;
+    return is_done(peer) && peer.heartbeat.ending->is_barrier_complete;
   });
   if (!late.empty() && !(is_complete && peers.any_in_run(is_done)) &&
       waited <= run_.timeouts().extended(kMaxConfirmationWait)) {

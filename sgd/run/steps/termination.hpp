@@ -5,8 +5,8 @@
 #include <set>
 #include <vector>
 
+#include "sgd/run/steps/final_sums.hpp"
 #include "sgd/run/steps/row_feeder.hpp"
-#include "sgd/run/steps/sum_collector.hpp"
 
 namespace hogwild::sgd {
 
@@ -33,19 +33,25 @@ struct Confirmation {
 class Termination {
  public:
   /// All arguments must outlive this object.
-  Termination(RunContext& run, RowFeeder& feeder) : run_(run), feeder_(feeder) {}
+  Termination(RunContext& run, RowFeeder& feeder, FinalSums& sums)
+      : run_(run), feeder_(feeder), sums_(sums) {}
 
-  /// Advances a stopped member through the final evaluation and the confirmation.
-  /// `is_fetching` is true while a snapshot is being downloaded. Adds the events of these stages
-  /// (such as Evaluate and ExportModel) to `out`.
-  /// Returns what this member waits for, if anything.
-  std::optional<Wait> on_tick(bool is_fetching, Instant now, RunOutbox& out);
-  /// Notes the result and the majority that `heartbeat`, from this run, reports.
-  void on_heartbeat(const Heartbeat& heartbeat);
+  // ── The ticks. Each returns what this member waits for, if anything. ──
+  /// Leads the final evaluation, or waits for its leader. REQUIRES: kStopped, without a record.
+  std::optional<Wait> await_record(Instant now, RunOutbox& out);
+  /// Confirms the final record once this member has its state. `is_fetching` is true while a
+  /// snapshot is being downloaded. REQUIRES: kStopped, with a record.
+  std::optional<Wait> await_final_state(bool is_fetching, Instant now, RunOutbox& out);
+  /// Enters kDone when all live members have confirmed, or that wait times out. REQUIRES:
+  /// kConfirmed.
+  std::optional<Wait> await_confirmations(Instant now, RunOutbox& out);
+  /// Returns the wait for the members that still need the result. REQUIRES: kDone.
+  [[nodiscard]] std::optional<Wait> find_wait_to_exit(Instant now) const;
+
+  /// Adopts the ending section of `heartbeat`, which is from this run. REQUIRES: it has one.
+  void on_heartbeat(const Heartbeat& heartbeat, Instant now, RunOutbox& out);
   /// Notes that a majority has confirmed the final record with the id `record`.
   void note_majority(std::uint64_t record) { majority_record_ = record; }
-  /// Lets this member create the final record even if training rows are missing.
-  void give_up_on_rows() { sums_.stop_waiting(); }
   /// Handles the result of the final evaluation. `report` has the metrics that the caller
   /// computed, and `outcome` has the evaluated state and its history row. Creates the final
   /// record, adopts it, and adds the resulting events to `out`.
@@ -71,8 +77,6 @@ class Termination {
   [[nodiscard]] bool needs_report_from(const Heartbeat& heartbeat) const;
   /// Returns which members hold the result. It is empty before kDone.
   [[nodiscard]] const Confirmation& confirmation() const { return confirmation_; }
-  /// Returns the collector of the sums that the final evaluation needs.
-  [[nodiscard]] SumCollector& sums() { return sums_; }
   /// Returns true if the run is done and this process may exit, because no other member needs
   /// anything from it or the wait has timed out.
   [[nodiscard]] bool can_exit(Instant now) const;
@@ -83,15 +87,11 @@ class Termination {
   [[nodiscard]] bool is_barrier_passed() const;
   [[nodiscard]] std::optional<Wait> find_wait_for_barrier(Instant now) const;
   [[nodiscard]] std::optional<Wait> await_leader(Instant now, RunOutbox& out);
-  [[nodiscard]] std::optional<Wait> evaluate_if_due(Instant now, RunOutbox& out);
   [[nodiscard]] bool try_vote(Instant now);
-  [[nodiscard]] Wait await_final_state(bool is_fetching, Instant now);
-  [[nodiscard]] std::optional<Wait> finish_if_confirmed(Instant now, RunOutbox& out);
-  [[nodiscard]] std::optional<Wait> find_wait_to_exit(Instant now) const;
 
   RunContext& run_;
   RowFeeder& feeder_;
-  SumCollector sums_{run_};
+  FinalSums& sums_;
   Confirmation confirmation_;
   Instant voted_at_{};
   std::set<OriginId> done_origins_;  ///< The processes that have been seen with a result.

@@ -245,7 +245,7 @@ void SyncMode::apply_all_deltas() {
 void SyncMode::on_members_changed(Instant now) {
   std::map<PeerId, OriginId> live;
   for (const auto& [id, peer] : run_.peers()) {
-    live.emplace(id, run_.peers().is_in_run(peer) ? peer.heartbeat.origin : 0);
+    live.emplace(id, run_.peers().is_in_run(peer) ? peer.heartbeat.origin() : 0);
   }
   rounds_.set_live_members(std::move(live), now);
 }

@@ -89,8 +89,9 @@ def test_a_bad_line_in_the_copy_of_one_node_ends_only_that_node(swarm):
             break
         swarm.kill_nodes()
     victim.assert_ends(3, "2.svm.gz:2401:5")
+    shares = "event=statistics_pass_started segments=([0-9]+)"
+    wait_until(lambda: sum(int(n) for node in nodes for n in re.findall(shares, node.log)) >= 3, "all files are read")
     for node in nodes:
-        node.await_log("event=statistics_pass_started .*of=2")
         node.await_status(lambda s: s["node"]["wait_reason"] == "more_nodes", "the node still waits")
 
 

@@ -172,7 +172,7 @@ def test_a_node_without_split_is_refused_before_the_statistics_pass_and_test_dat
     other = swarm.launch("other", "--train", text, "--join", first.gossip)
     other.assert_ends(4, "expected the same --split")
     swarm.assert_same_result([first, swarm.start("second", "--split", "--train", text, "--join", first.gossip)])
-    assert re.findall("event=statistics_pass_started (.*)", first.log) == ["share=1 of=2"]
+    assert first.log.count("event=statistics_pass_started") == 1
     assert "seconds=-" not in first.log
     assert "split_unbalanced" not in first.log
 

@@ -179,8 +179,7 @@ BOOST_AUTO_TEST_CASE(text_summaries_with_impossible_totals_are_rejected) {
                            .features = {0},
                            .frequency = {1},
                            .entries = {{.mean = 1, .extreme = 1}},
-                           .assignment = {index, 2},
-                           .segments = {{.rows = rows}}});
+                           .segments = {{.rows = rows, .index = index}}});
       BOOST_TEST(decode<DataSummary>(encode(summaries.back())).has_value() == (rows > 0));
     }
     return merge_summaries(summaries).has_value();

@@ -140,6 +140,16 @@ BOOST_AUTO_TEST_CASE(a_cancelled_finish_is_not_done) {
       skips_a_step(conclude({&set.rows}, {.resources = {.is_cancelled = [] { return true; }}})));
 }
 
+BOOST_AUTO_TEST_CASE(a_sum_that_is_abandoned_after_its_start_has_no_answer) {
+  const auto sum = [&](const SumRequest& request) {
+    int checks = 0;
+    BOOST_TEST(!answer_sum(request, spec, spec.rule(), {&set.rows}, spec.partitions(), {},
+                           [&] { return ++checks > 1; }));
+    return answer_sum(request, spec, spec.rule(), {&set.rows}, spec.partitions(), {});
+  };
+  BOOST_TEST(conclude({&set.rows}, {.sum = sum}).is_checked);
+}
+
 BOOST_AUTO_TEST_CASE(the_time_limit_ends_the_finish_with_a_complete_result_and_advice) {
   for (const int checks_in_time : {0, 1}) {
     int checks = 0;

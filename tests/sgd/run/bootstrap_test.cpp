@@ -24,8 +24,8 @@ constexpr PeerId kLater = 12;
 
 Heartbeat in_run(RunId run, std::uint64_t updates, Phase phase = Phase::kTraining) {
   Heartbeat heartbeat = make_heartbeat(run);
-  heartbeat.updates = updates;
-  heartbeat.phase = phase;
+  heartbeat.running->updates = updates;
+  set_phase(heartbeat, phase);
   return heartbeat;
 }
 
@@ -45,14 +45,14 @@ struct NewMember {
   }
   [[nodiscard]] std::string awaited() {
     receive_heartbeats();
-    return std::get<Wait>(bootstrap.step(now)).text;
+    return std::get<Wait>(bootstrap.step(now, out)).text;
   }
   /// Advances time until this member creates a run, for at most an hour. Returns the elapsed time.
   std::chrono::nanoseconds create() {
     const Instant begin = now;
     for (; now - begin < 1h; now += 250ms) {
       receive_heartbeats();
-      const Bootstrap::Step step = bootstrap.step(now);
+      const Bootstrap::Step step = bootstrap.step(now, out);
       if (const auto* plan = std::get_if<RunPlan>(&step)) {
         created = build_first_snapshot(*plan).value().spec;
         break;
@@ -72,7 +72,10 @@ struct NewMember {
 
   Instant now{1h};
   LocalMember local;
-  Bootstrap bootstrap{local};
+  SumServer sum_server{local};
+  SumCollector collector{local, sum_server};
+  Bootstrap bootstrap{local, collector};
+  RunOutbox out;
   std::map<PeerId, std::optional<Heartbeat>> heartbeats;  ///< A peer without a value is silent.
   std::optional<RunSpec> created;
 };
@@ -109,7 +112,7 @@ BOOST_AUTO_TEST_CASE(only_members_that_have_accepted_the_job_count_for_expect) {
   BOOST_TEST(member.awaited() == "1 more node (2 of 3, see --expect)");
   member.heartbeats[kLater] = std::nullopt;
   BOOST_TEST(member.awaited().starts_with("a heartbeat from peer"));
-  member.heartbeats[kLater] = Heartbeat();
+  member.heartbeats[kLater] = make_loading_heartbeat();
   BOOST_TEST(member.awaited() == "peer to load its data");
   member.heartbeats[kLater] = make_heartbeat(0);
   BOOST_CHECK(member.create() == 1h);
@@ -125,8 +128,8 @@ BOOST_AUTO_TEST_CASE(with_shards_only_members_that_name_distinct_training_data_a
         {.settings = {.expect = 9, .is_sharded = is_sharded}, .explicit_settings = {}});
     for (const std::uint64_t id : {12U, 13U, 14U, 15U})
       member.heartbeats[PeerId(id)] = member.accepting();
-    member.heartbeats[12]->has_train = false;  // its files are empty
-    member.heartbeats[13]->has_train = member.heartbeats[13]->names_training_data = false;
+    member.heartbeats[12]->rows = RowState::kEmpty;  // its files are empty
+    member.heartbeats[13]->rows = RowState::kNone;
     if (is_sharded) member.heartbeats[14]->shard = member.heartbeats[15]->shard = ShardKey{4, 10};
     BOOST_TEST(member.awaited().contains(is_sharded ? "3 of 9" : "5 of 9"));
   }
@@ -147,8 +150,7 @@ BOOST_AUTO_TEST_CASE(no_run_is_created_beside_a_member_that_has_one_or_is_about_
   BOOST_CHECK(time_to_create_with(kLater, std::nullopt) == kMaxSilenceWait);
   BOOST_CHECK(time_to_create_with(kLater, in_run(99, 5)) == 1h);
   BOOST_CHECK(time_to_create_with(kLater, in_run(99, 0, Phase::kJoining)) == 1h);
-  Heartbeat with_checkpoint;
-  with_checkpoint.has_checkpoint = true;
+  const Heartbeat with_checkpoint{.waiting = WaitingSection{.has_checkpoint = true}};
   BOOST_CHECK(time_to_create_with(kLater, with_checkpoint) == 1h);
 }
 
@@ -185,7 +187,7 @@ BOOST_FIXTURE_TEST_CASE(
   Heartbeat rival = in_run(8, 0);
   rival.job_key = joined.run.job_key();
   BOOST_TEST(!is_targeted(rival, &joined.run));
-  rival.updates = 90'000;
+  rival.running->updates = 90'000;
   BOOST_TEST(is_targeted(rival, &joined.run));
   rival.job_key += 1;
   BOOST_TEST(!is_targeted(rival, &joined.run));
@@ -202,7 +204,7 @@ BOOST_AUTO_TEST_CASE(a_checkpoint_with_more_deltas_is_resumed_and_only_expect_ma
   member.bootstrap.set_checkpoint(saved);
   for (const std::uint64_t has : {4U, 5U}) {
     member.heartbeats[kLater] = in_run(7, 100);
-    member.heartbeats[kLater]->version_vector = {{20, has, {}}};
+    member.heartbeats[kLater]->running->version_vector = {{20, has, {}}};
     member.receive_heartbeats();
     BOOST_TEST(member.bootstrap.is_checkpoint_ahead_of(*member.local.peers().find(kLater)) ==
                (has < 5));

@@ -144,8 +144,11 @@ struct SingleNode {
         }
         if (response == Response::kObject) {
           Donor donor(1, 0);
-          const Bytes chunk = donor.on_request(
-              kSelf, *decode<ChunkRequest>(request.bytes), [this] { return object; }, now);
+          const ChunkRequest asked = decode<ChunkRequest>(request.bytes).value();
+          const Bytes chunk = is_part_of_sum(asked.kind)
+                                  ? donor.serve(view_as_offer(asked.id, object), asked.offset, now)
+                                  : donor.on_request(
+                                        kSelf, asked, [this] { return object; }, now);
           run.on_response(request.token, chunk, now, out);
         }
         if (response == Response::kTimeout) pending_timeout = {request.token, now + 10s};
@@ -283,9 +286,8 @@ BOOST_AUTO_TEST_CASE(the_next_member_stops_and_finishes_a_run_whose_leader_is_in
   node.publish(1, 600);
   // History rows do not count as activity on the termination.
   const auto add_row_until_done = [&] {
-    node.repeated_heartbeat->recent_rows.resize(1);
-    node.repeated_heartbeat->first_recent_row = node.run.history().size();
-    node.repeated_heartbeat->history_size = node.repeated_heartbeat->first_recent_row + 1;
+    node.repeated_heartbeat->running->recent_rows.resize(1);
+    node.repeated_heartbeat->running->history_size = node.run.history().size() + 1;
     return node.run.phase() == Phase::kDone;
   };
   BOOST_TEST((node.until(add_row_until_done) < 40s));
@@ -307,7 +309,7 @@ BOOST_FIXTURE_TEST_CASE(a_member_with_a_checkpoint_does_not_join_an_unrelated_ru
 
 BOOST_AUTO_TEST_CASE(the_join_timeout_counts_from_the_last_progress_of_a_loading_member) {
   SingleNode node({.settings = {.expect = 2}, .explicit_settings = {}, .join_timeout = 5s});
-  node.repeated_heartbeat = Heartbeat();
+  node.repeated_heartbeat = make_loading_heartbeat();
   node.load();
   for (int second = 0; second < 60; ++second) {
     ++node.repeated_heartbeat->progress;
@@ -335,10 +337,10 @@ BOOST_FIXTURE_TEST_CASE(a_run_of_another_job_is_reported_once_and_has_no_effect,
   repeated_heartbeat = in_run();
   repeated_heartbeat->run = 99;
   repeated_heartbeat->job_key += 1;
-  repeated_heartbeat->updates = 1'000'000;
-  repeated_heartbeat->phase = Phase::kDone;
-  repeated_heartbeat->stop = StopOrder{1'000'000, kFaulty, "epochs"};
-  repeated_heartbeat->final_record_id = 9;
+  repeated_heartbeat->running->updates = 1'000'000;
+  set_phase(*repeated_heartbeat, Phase::kDone);
+  repeated_heartbeat->ending->stop = StopOrder{1'000'000, kFaulty, "epochs"};
+  repeated_heartbeat->ending->final_record_id = 9;
   step(10s);
   BOOST_TEST(count_events<notice::RunIgnored>(events) == 1U);
   BOOST_TEST(requests == 0U);
@@ -407,8 +409,8 @@ BOOST_AUTO_TEST_CASE(a_silent_member_that_claims_to_train_does_not_block_the_fee
   Creator node({.updates = 20'000});
   Heartbeat forged = node.in_run();
   forged.has_test = false;
-  forged.rate = std::uint64_t{1} << 47U;
-  forged.last_seq = std::uint64_t{1} << 40U;
+  forged.running->rate = std::uint64_t{1} << 47U;
+  forged.running->last_seq = std::uint64_t{1} << 40U;
   node.send_heartbeat(forged);
   RowQueue& queue = node.workers->queue;
   PendingDelta& pending = node.workers->pending;
@@ -431,22 +433,22 @@ BOOST_FIXTURE_TEST_CASE(a_forged_heartbeat_number_hides_the_real_member_only_bri
   send_heartbeat(in_run());
   Heartbeat forged = in_run();
   forged.number = ByteReader::kMaxCounter;
-  forged.rate = 1;
+  forged.running->rate = 1;
   receive(encode_heartbeat(forged)[0]);
   BOOST_TEST_REQUIRE(run.peers().find_heartbeat(kFaulty) != nullptr);
-  BOOST_TEST(run.peers().find_heartbeat(kFaulty)->rate == 1U);
+  BOOST_TEST(run.peers().find_heartbeat(kFaulty)->running->rate == 1U);
   send_heartbeat(in_run());  // looks like a reordered heartbeat
-  BOOST_TEST(run.peers().find_heartbeat(kFaulty)->rate == 1U);
+  BOOST_TEST(run.peers().find_heartbeat(kFaulty)->running->rate == 1U);
   repeated_heartbeat = in_run();
   step(3s);
-  BOOST_TEST(run.peers().find_heartbeat(kFaulty)->rate == 0U);
+  BOOST_TEST(run.peers().find_heartbeat(kFaulty)->running->rate == 0U);
 }
 
 BOOST_FIXTURE_TEST_CASE(origins_that_exist_only_in_a_forged_heartbeat_are_forgotten, Creator) {
   publish(1, 1);
   Heartbeat heartbeat = in_run();
   for (OriginId origin = 1'000; origin < 9'000; ++origin.bits)
-    heartbeat.version_vector.push_back({origin, 1, {}});
+    heartbeat.running->version_vector.push_back({origin, 1, {}});
   send_heartbeat(heartbeat);
   BOOST_TEST(origins() == Replica::kMaxOrigins);
   run.set_members({}, now, out);
@@ -457,8 +459,9 @@ BOOST_FIXTURE_TEST_CASE(origins_that_exist_only_in_a_forged_heartbeat_are_forgot
 BOOST_FIXTURE_TEST_CASE(deltas_that_never_arrive_cause_few_snapshot_requests, Creator) {
   publish(1, 1);
   repeated_heartbeat = in_run();
-  repeated_heartbeat->last_seq = std::uint64_t{1} << 47U;
-  repeated_heartbeat->version_vector = {{kFaultyOrigin, repeated_heartbeat->last_seq, {}}};
+  repeated_heartbeat->running->last_seq = std::uint64_t{1} << 47U;
+  repeated_heartbeat->running->version_vector = {
+      {kFaultyOrigin, repeated_heartbeat->running->last_seq, {}}};
   response = Response::kForward;
   step(120s);
   BOOST_TEST(requests > 0U);
@@ -471,7 +474,7 @@ BOOST_FIXTURE_TEST_CASE(
   const Bytes request = encode(ChunkRequest{TransferKind::kSnapshot, run.spec()->id, 0, 0});
   repeated_heartbeat = in_run();
   repeated_heartbeat->run = 99;
-  repeated_heartbeat->updates = 1'000'000;
+  repeated_heartbeat->running->updates = 1'000'000;
   response = Response::kTimeout;
   int served = 0;
   for (int second = 0; second < 300; ++second) {
@@ -485,15 +488,14 @@ BOOST_FIXTURE_TEST_CASE(
 // A request that failed 20 minutes ago must not lengthen the backoff for a new failure.
 BOOST_FIXTURE_TEST_CASE(old_request_failures_are_forgotten, Creator) {
   repeated_heartbeat = in_run();
-  repeated_heartbeat->history_size = 10;
-  repeated_heartbeat->first_recent_row = 9;
-  repeated_heartbeat->recent_rows.resize(1);
+  repeated_heartbeat->running->history_size = 10;
+  repeated_heartbeat->running->recent_rows.resize(1);
   until([&] { return requests == 1; });
   repeated_heartbeat = in_run();
   step(20min);
   requests = 0;
   repeated_heartbeat->run = 99;  // the peer now comes from another partition with a larger run
-  repeated_heartbeat->updates = 1'000'000;
+  repeated_heartbeat->running->updates = 1'000'000;
   step(60s);
   BOOST_TEST(requests > 5U);
 }
@@ -503,11 +505,11 @@ BOOST_AUTO_TEST_CASE(claims_about_an_origin_are_ignored_while_its_owner_sends_he
   node.run.set_members({{kFaulty, 5, 0, false}, {3, 6, 0, false}}, node.now, node.out);
   node.begin();
   Heartbeat honest = node.in_run();
-  honest.origin = 33;
+  honest.running->origin = 33;
   honest.number = 1;
   node.receive(encode_heartbeat(honest)[0], 3);
   Heartbeat forged = node.in_run();
-  forged.version_vector = {{33, std::uint64_t{1} << 47U, {}}};
+  forged.running->version_vector = {{33, std::uint64_t{1} << 47U, {}}};
   node.send_heartbeat(forged);
   BOOST_TEST(node.run.replica()->highest_known(33) == 0U);
   node.now += 3s;  // the owner is silent now, so other members are believed

@@ -133,21 +133,26 @@ BOOST_AUTO_TEST_CASE(the_messages_of_a_sum_must_fit_the_run_and_the_request) {
   RunSpec spec = full_snapshot().spec;
   spec.settings.finish = Finish::kExact;
   const Problem problem = make_problem(spec, spec.rule());
+  const SumFormat format{std::make_shared<RunSpec>(spec),
+                         std::make_shared<UpdateRule>(spec.rule())};
   const PassRequest pass{.loss = problem.loss,
                          .parameters = std::vector(problem.size.parameters(), 0.5),
                          .progress = {.l2 = problem.l2, .is_l2_final = true}};
   const SumRequest request{.pass = std::make_shared<PassRequest>(pass)};
-  const Bytes task = encode(SumTask{{{0, 2}}, request}, spec, problem);
-  BOOST_TEST(checked_decode<SumTask>(task, spec, problem).request.pass->parameters ==
-             pass.parameters);
-  BOOST_TEST(encode(SumTask{{{2, 2}}, request}, spec, problem).empty());
+  const Bytes task = encode(SumTask{{{0, 2}}, request}, format);
+  BOOST_TEST(checked_decode<SumTask>(task, format).request.pass->parameters == pass.parameters);
+  BOOST_TEST(encode(SumTask{{{2, 2}}, request}, format).empty());
   const SumAnswer sent{.pass = std::vector(count_sums(pass, problem), 0.25)};
-  const Bytes answer = encode(sent, request, spec, problem);
-  BOOST_TEST(checked_decode<SumAnswer>(answer, request, spec, problem).pass == sent.pass);
-  Problem wider = problem;
-  ++wider.size.features;
-  BOOST_TEST(!decode<SumTask>(task, spec, wider));
-  BOOST_TEST(!decode<SumAnswer>(answer, request, spec, wider));
+  const Bytes answer = encode(sent, request, format);
+  BOOST_TEST(checked_decode<SumAnswer>(answer, request, format).pass == sent.pass);
+  BOOST_TEST(!decode<SumTask>(task, SumFormat()));
+  const Bytes statistics = encode(SumTask{{{0}}, {SumKind::kStatistics}}, SumFormat());
+  BOOST_TEST((decode<SumTask>(statistics, SumFormat()) && !decode<SumTask>(statistics, format)));
+  spec.constants.feature_ids.push_back(99);
+  spec.constants.preconditioner.push_back(1);
+  const SumFormat wider{std::make_shared<RunSpec>(spec), format.rule};
+  BOOST_TEST(!decode<SumTask>(task, wider));
+  BOOST_TEST(!decode<SumAnswer>(answer, request, wider));
 }
 
 BOOST_AUTO_TEST_CASE(an_evaluation_report_keeps_what_is_needed_to_merge_it) {

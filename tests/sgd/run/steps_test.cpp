@@ -107,14 +107,14 @@ BOOST_FIXTURE_TEST_CASE(the_leader_is_the_oldest_member_with_data_and_state, Clu
   BOOST_TEST(run.ranking().members_ahead() == 2);
   send_heartbeat(3, [](Heartbeat& heartbeat) { heartbeat.has_test = false; });
   BOOST_TEST(run.ranking().leader() == 7);
-  send_heartbeat(7, [](Heartbeat& heartbeat) { heartbeat.phase = Phase::kJoining; });
+  send_heartbeat(7, [](Heartbeat& heartbeat) { set_phase(heartbeat, Phase::kJoining); });
   BOOST_TEST(run.ranking().leader() == kSelf);
   BOOST_TEST(run.ranking().members_ahead() == 0);
 }
 
 BOOST_FIXTURE_TEST_CASE(a_member_that_is_far_behind_does_not_lead_the_termination, Cluster) {
   add_members({3, 12});
-  send_heartbeat(12, [](Heartbeat& heartbeat) { heartbeat.updates = 100'000; });
+  send_heartbeat(12, [](Heartbeat& heartbeat) { heartbeat.running->updates = 100'000; });
   BOOST_TEST(run.ranking().leader() == 3);
   run.request_stop("user", now, out);
   BOOST_TEST(run.ranking().leader() == 12);
@@ -131,10 +131,7 @@ BOOST_FIXTURE_TEST_CASE(a_member_evaluates_only_if_the_leader_does_not, Cluster)
   };
   BOOST_CHECK(time_until<command::Evaluate>(while_leader_is_active) == 1min);
   const auto while_rows_are_missing = [&] {
-    Heartbeat heartbeat;
-    heartbeat.history_size = 9;
-    heartbeat.first_recent_row = 5;
-    BOOST_TEST(!stop_rules.on_heartbeat(3, heartbeat, now, out));
+    BOOST_TEST(!stop_rules.on_heartbeat(3, {.history_size = 9}, now, out));
     tick();
   };
   BOOST_CHECK(time_until<command::Evaluate>(while_rows_are_missing) == 1min);
@@ -218,9 +215,10 @@ BOOST_FIXTURE_TEST_CASE(termination_waits_for_training_members_and_lists_unreach
                         Cluster) {
   add_members({12, 17});
   run.request_stop("user", now, out);
-  const auto stop = [](Heartbeat& heartbeat) { heartbeat.phase = Phase::kStopped; };
+  run.note_stopped(now);
+  const auto stop = [](Heartbeat& heartbeat) { set_phase(heartbeat, Phase::kStopped); };
   const auto is_evaluating = [&] {
-    termination.on_tick(false, now, out);
+    termination.await_record(now, out);
     return run.evaluator().is_busy();
   };
   send_heartbeat(12, stop);
@@ -233,12 +231,12 @@ BOOST_FIXTURE_TEST_CASE(termination_waits_for_training_members_and_lists_unreach
   termination.on_evaluated({}, *run.evaluator().complete({.number = evaluation_number()}), now,
                            out);
   send_heartbeat(12, [&](Heartbeat& heartbeat) {
-    heartbeat.phase = Phase::kConfirmed;
-    heartbeat.final_record_id = run.final_record().value().id();
+    set_phase(heartbeat, Phase::kConfirmed);
+    heartbeat.ending->final_record_id = run.final_record().value().id();
   });
-  termination.on_tick(false, now + 10s, out);
+  termination.await_confirmations(now + 10s, out);
   BOOST_CHECK(run.phase() == Phase::kConfirmed);
-  termination.on_tick(false, now + 16s, out);
+  termination.await_confirmations(now + 16s, out);
   BOOST_CHECK(run.phase() == Phase::kDone);
   BOOST_TEST(termination.confirmation().unreached == std::vector<std::string>{"node17"});
 }
@@ -247,11 +245,12 @@ BOOST_FIXTURE_TEST_CASE(a_member_with_different_deltas_delays_termination_for_te
                         Cluster) {
   add_members({12});
   run.request_stop("user", now, out);
+  run.note_stopped(now);
   send_heartbeat(12, [](Heartbeat& heartbeat) {
-    heartbeat.phase = Phase::kStopped;
-    heartbeat.applied_hash = 1;
+    set_phase(heartbeat, Phase::kStopped);
+    heartbeat.running->applied_hash = 1;
   });
-  BOOST_CHECK(time_until<command::Evaluate>([&] { termination.on_tick(false, now, out); }) ==
+  BOOST_CHECK(time_until<command::Evaluate>([&] { termination.await_record(now, out); }) ==
               10'100ms);
 }
 
@@ -266,8 +265,9 @@ BOOST_FIXTURE_TEST_CASE(a_final_record_with_far_fewer_updates_is_rejected, Clust
   FinalRecord record{.run = kRun, .leader = 3, .updates = 50'000, .stop = {}, .result = {}};
   termination.adopt(record, now, out);
   BOOST_TEST(!run.final_record());
-  Heartbeat heartbeat;
-  heartbeat.final_record_id = record.id();
+  Heartbeat heartbeat = make_heartbeat(kRun);
+  set_phase(heartbeat, Phase::kStopped);
+  heartbeat.ending->final_record_id = record.id();
   BOOST_TEST(!termination.needs_report_from(heartbeat));
   record.updates = 90'000;
   record.digest = 1;
@@ -285,11 +285,11 @@ BOOST_FIXTURE_TEST_CASE(the_lookahead_weights_other_members_by_their_rates, Clus
     mode->publish_rest(work, now + i * 100ms, out);
   }
   BOOST_TEST(feeder.rate() == 1'000.0);
-  send_heartbeat(3, [](Heartbeat& heartbeat) { heartbeat.rate = 500; });
-  send_heartbeat(7, [](Heartbeat& heartbeat) { heartbeat.rate = 2'000; });
+  send_heartbeat(3, [](Heartbeat& heartbeat) { heartbeat.running->rate = 500; });
+  send_heartbeat(7, [](Heartbeat& heartbeat) { heartbeat.running->rate = 2'000; });
   // The third peer has no rate yet, and counts as the upper median of the known rates.
   BOOST_TEST(feeder.lookahead(now) == 1 + 0.5 + 2 + 2);
-  send_heartbeat(12, [](Heartbeat& heartbeat) { heartbeat.has_train = false; });
+  send_heartbeat(12, [](Heartbeat& heartbeat) { heartbeat.rows = RowState::kNone; });
   BOOST_TEST(feeder.lookahead(now) == 1 + 0.5 + 2);
 }
 
@@ -351,11 +351,11 @@ BOOST_AUTO_TEST_CASE(the_rate_limit_releases_rows_in_proportion_to_time) {
 
 BOOST_FIXTURE_TEST_CASE(a_late_joiner_is_limited_only_while_all_other_trainers_are, Cluster) {
   add_members({7, 8, 9});
-  send_heartbeat(7, [](Heartbeat& heartbeat) { heartbeat.rate_limit = 100; });
-  send_heartbeat(8, [](Heartbeat& heartbeat) { heartbeat.rate_limit = 300; });
+  send_heartbeat(7, [](Heartbeat& heartbeat) { heartbeat.running->rate_limit = 100; });
+  send_heartbeat(8, [](Heartbeat& heartbeat) { heartbeat.running->rate_limit = 300; });
   BOOST_CHECK(!RowFeeder(run, /*is_late_joiner=*/true).rate_limit());
 
-  send_heartbeat(9, [](Heartbeat& heartbeat) { heartbeat.has_train = false; });
+  send_heartbeat(9, [](Heartbeat& heartbeat) { heartbeat.rows = RowState::kNone; });
   BOOST_CHECK(!RowFeeder(run, /*is_late_joiner=*/false).rate_limit());
   RowFeeder joiner(run, /*is_late_joiner=*/true);
   joiner.start(now);

@@ -58,7 +58,6 @@ inline Snapshot make_toy_snapshot(RunId id, const RunSettings& settings = {},
 /// Returns the heartbeat of a member without a run that states and accepts the job of `local`.
 inline Heartbeat make_stating_heartbeat(const LocalMember& local) {
   Heartbeat heartbeat = make_heartbeat(0);
-  heartbeat.names_training_data = true;
   heartbeat.job = local.job();
   heartbeat.job_key = hash_job(local.job());
   return heartbeat;
@@ -95,7 +94,10 @@ struct ToyMember {
   RowFeeder feeder{run, /*is_late_joiner=*/false};
   StopRules stop_rules{run};
   AntiEntropy anti_entropy{run};
-  Termination termination{run, feeder};
+  SumServer sum_server{local};
+  SumCollector collector{local, sum_server};
+  FinalSums sums{run, collector};
+  Termination termination{run, feeder, sums};
   std::unique_ptr<TrainingMode> mode;
   RunOutbox out;
 };

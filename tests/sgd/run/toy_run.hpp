@@ -20,15 +20,30 @@ inline RunConstants toy_constants() {
   return constants;
 }
 
+/// Sets the `phase` of `heartbeat`, and adds and removes sections as that requires.
+inline void set_phase(Heartbeat& heartbeat, Phase phase) {
+  const auto require_if = [](bool is_required, auto& section) {
+    if (!is_required) section.reset();
+    if (is_required && !section) section.emplace();
+  };
+  heartbeat.phase = phase;
+  require_if(phase < Phase::kTraining, heartbeat.waiting);
+  require_if(phase >= Phase::kTraining, heartbeat.running);
+  require_if(phase >= Phase::kStopped, heartbeat.ending);
+}
+
 /// Returns the heartbeat of a member that has all data and trains in `run`, or in no run if it is
 /// 0.
 inline Heartbeat make_heartbeat(RunId run, OriginId origin = 0) {
-  Heartbeat heartbeat;
-  heartbeat.run = run;
-  heartbeat.origin = origin;
-  heartbeat.phase = run == 0 ? Phase::kNoRun : Phase::kTraining;
-  heartbeat.has_train = heartbeat.has_test = heartbeat.is_loaded = true;
+  Heartbeat heartbeat{.run = run, .rows = RowState::kReady, .has_test = true};
+  set_phase(heartbeat, run == 0 ? Phase::kNoRun : Phase::kTraining);
+  if (heartbeat.running) heartbeat.running->origin = origin;
   return heartbeat;
+}
+
+/// Returns the heartbeat of a member that loads its training data.
+inline Heartbeat make_loading_heartbeat() {
+  return {.rows = RowState::kLoading, .waiting = WaitingSection()};
 }
 
 /// Returns an encoded delta that only adds `updates` to the update counter.

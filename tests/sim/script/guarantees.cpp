@@ -115,7 +115,7 @@ void check_waits(SimCluster& cluster) {
                                     node.started_at + node.process.load_time});
     const bool follows_trainers =
         run.phase() == sgd::Phase::kTraining &&
-        run.peers().any_in_run([](const sgd::Peer& peer) { return peer.heartbeat.has_train; });
+        run.peers().any_in_run([](const sgd::Peer& peer) { return peer.heartbeat.has_train(); });
     const bool is_busy =
         run.is_training() || follows_trainers || (run.joined() && run.joined()->is_evaluating());
     guarantee(is_busy || run.phase() == sgd::Phase::kDone ||

@@ -1,0 +1,91 @@
+#include "sgd/run/steps/final_sums.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace hogwild::sgd {
+
+FinalSums::FinalSums(RunContext& run, SumCollector& collector) : run_(run), collector_(collector) {
+  collector.reset({run.shared_spec(), run.rule()}, SumOwners(run.local(), run.spec()));
+}
+
+void FinalSums::start(SumRequest request, Instant now) {
+  const bool is_first = !std::exchange(has_started_, true);
+  sum_ = {.is_pass = request.kind == SumKind::kPass,
+          .is_resumed = is_first && run_.last_sum() && run_.last_sum()->kind == SumKind::kPass,
+          .started_at = now};
+  run_.set_last_sum(std::make_shared<const SumRequest>(std::move(request)));
+  collector_.start(run_.last_sum());
+}
+
+void FinalSums::cancel(Instant now) {
+  if (cancelled_at_) return;
+  cancelled_at_ = now;
+  run_.local().ticks().note_change();
+  stop_waiting();
+}
+
+std::optional<Wait> FinalSums::on_tick(Instant now, RunOutbox& out) {
+  if (!sum_) return std::nullopt;
+  if (should_interrupt(now)) {
+    abandon(out);
+  } else if (auto total = collector_.on_tick(run_.find_readers(), now, out)) {
+    end_sum(std::move(total), out);
+  } else if (auto wait = find_wait()) {
+    wait->ends_by_itself = true;
+    if (!should_give_up(now)) return wait;
+    stop_waiting();
+    abandon(out);
+  }
+  return std::nullopt;
+}
+
+void FinalSums::abandon(RunOutbox& out) {
+  collector_.cancel();
+  if (sum_) end_sum(std::nullopt, out);
+}
+
+void FinalSums::end_sum(std::optional<SumAnswer> total, RunOutbox& out) {
+  sum_.reset();
+  out.events.push_back(
+      command::ContinueEvaluation{std::make_shared<std::optional<SumAnswer>>(std::move(total))});
+}
+
+// The clock of the member that has stopped the run may be a little ahead.
+bool FinalSums::is_out_of_time(Instant now) const {
+  const double limit = run_.spec().settings.max_time_s;
+  return run_.stop_order()->reason == stop_reason::kMaxTime ||
+         (limit > 0 && run_.elapsed_s(now) >= limit);
+}
+
+bool FinalSums::should_interrupt(Instant now) {
+  if (sum_->is_pass && !sum_->is_resumed && is_out_of_time(now)) {
+    has_run_out_of_time_ = true;
+    return true;
+  }
+  const bool is_stopped = cancelled_at_ && now - *cancelled_at_ >= kInterruptedSumTimeout;
+  if (!is_stopped && !run_.lifecycle().has_left()) return false;
+  return sum_->is_pass || now - sum_->started_at >= kInterruptedSumTimeout;
+}
+
+bool FinalSums::should_give_up(Instant now) const {
+  if (!may_wait_ || run_.lifecycle().has_left()) return true;
+  auto timeout = run_.local().options().join_timeout.value_or(kDefaultJoinTimeout);
+  // A reader that is already on its way back, as after a restart of all members, shows progress.
+  if (is_out_of_time(now)) timeout = std::min<std::chrono::nanoseconds>(timeout, kStallDelay);
+  const WaitTimer& waits = run_.local().waits();
+  return collector_.failing_time() >= timeout ||
+         (waits.current() && now - waits.progress_at() >= timeout);
+}
+
+std::optional<Wait> FinalSums::find_wait() const {
+  const Wait own_data{Wait::Reason::kOwnData, "its data"};
+  if (collector_.lacks_reader()) return run_.find_wait_for_partitions().value_or(own_data);
+  std::vector<PeerId> failing = collector_.list_failing_members();
+  if (failing.empty()) return std::nullopt;
+  std::erase_if(failing, [this](PeerId id) { return !run_.peers().contains(id); });
+  return failing.empty() ? own_data
+                         : run_.peers().wait_for_transfer("the sums of the rows", failing);
+}
+
+}  // namespace hogwild::sgd
