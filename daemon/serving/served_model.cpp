@@ -28,7 +28,8 @@ std::vector<http::InputColumn> list_input_columns(const sgd::Recipe& recipe) {
       continue;
     const bool is_numeric = column.kind == sgd::ColumnKind::kNumeric;
     columns.push_back({column.name, sgd::enum_name(sgd::kColumnKindNames, column.kind),
-                       is_numeric ? std::optional(column.mean) : std::nullopt});
+                       is_numeric ? std::optional(column.mean) : std::nullopt,
+                       sgd::format_example_time(column)});
   }
   return columns;
 }

@@ -11,8 +11,8 @@ namespace hogwild::http {
 namespace {
 
 std::string format_example_value(const InputColumn& column) {
+  if (!column.example.empty()) return format_json(column.example);
   if (column.mean) return fmt::format("{:.7g}", *column.mean);
-  if (column.kind == "date") return R"("2026-01-31")";
   return column.kind == "text" ? R"("some text")" : R"("...")";
 }
 

@@ -447,6 +447,7 @@ struct InputColumn {
   std::string name;
   std::string kind;            ///< "numeric", "categorical", "text" or "date".
   std::optional<double> mean;  ///< The mean of a numeric column in the training data.
+  std::string example{};       ///< A valid time or duration for the server's greeting; not in JSON.
 };
 BOOST_DESCRIBE_STRUCT(InputColumn, (), (name, kind, mean))
 

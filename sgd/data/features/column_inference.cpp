@@ -30,11 +30,14 @@ struct Reading {
   std::size_t invalid = 0;
   const SampledValue* first_invalid = nullptr;
 
-  /// Parses `values` as `column` would. Gives up early if hardly any of them parse.
+  /// Parses `values` as `column` would, but dates of any type. Gives up if hardly any parse.
   Reading(std::span<const SampledValue> values, const RecipeColumn& column) {
     constexpr std::size_t kMinInvalidToGiveUp = 200;
     for (const SampledValue& value : values) {
-      if (const auto number = column.parse_value(value.text, value.decimal_separator)) {
+      const auto number = column.kind == ColumnKind::kDate
+                              ? parse_date(value.text, column.date_order)
+                              : column.parse_value(value.text, value.decimal_separator);
+      if (number) {
         parsed.push_back(*number);
         continue;
       }
@@ -108,6 +111,11 @@ class ColumnInference {
 
   InferredColumn run(const std::optional<DeclaredColumn>& declared) && {
     if (declared && declared->kind == ColumnKind::kDate) return finish_dates(*declared);
+    if ((!declared || declared->kind == ColumnKind::kNumeric) && has_durations()) {
+      column_.type.is_duration = true;
+      column_.unit.clear();
+      return finish(ColumnKind::kNumeric, {});
+    }
     if (declared) return finish(declared->kind, {});
     if (values_.empty()) {
       column_.is_empty = true;
@@ -197,6 +205,42 @@ class ColumnInference {
            (10 * reading.invalid <= values_.size() && are_values_rare());
   }
 
+  /// Returns true if the values are durations, and not just numbers with the unit "days".
+  bool has_durations() {
+    if (numbers_.invalid == 0) return false;
+    const Reading durations(values_, {.kind = ColumnKind::kNumeric, .type = {.is_duration = true}});
+    return durations.invalid < numbers_.invalid && is_mostly_valid(durations);
+  }
+
+  /// Sets the type that most of the dates have. Returns a note if their zone is a guess.
+  std::string infer_time_type() {
+    constexpr int kSummerTimeMinutes = 60;
+    std::size_t times = 0;
+    std::size_t dated = 0;
+    std::vector<int> offsets;
+    TextSet names;
+    for (const SampledValue& value : values_) {
+      const auto time = parse_time(value.text, column_.date_order);
+      if (!time) continue;
+      ++times;
+      dated += time->has_date ? 1U : 0U;
+      if (!time->offset_minutes) continue;
+      offsets.push_back(*time->offset_minutes);
+      names.insert(time->zone_name);
+    }
+    column_.type.is_time_of_day = 2 * dated < times;
+    if (2 * offsets.size() <= times) return {};
+    const auto [min, max] = std::ranges::minmax(offsets);
+    const std::string name(*names.begin());
+    if (names.size() == 1 && (!name.empty() || max - min <= kSummerTimeMinutes)) {
+      column_.type.zone = TimeZone{min, max, name};
+      return {};
+    }
+    column_.type.zone.emplace();
+    return "has several time zones, so its hours and weekdays are those of UTC; for local hours, "
+           "remove the zones";
+  }
+
   /// Returns true if all values have the same number of digits, and some have a leading zero. Two
   /// digits do not count, since they are usually months or hours.
   [[nodiscard]] bool has_codes() const {
@@ -283,8 +327,9 @@ class ColumnInference {
     }
     column_.first_year = declared.first_year.value_or(
         short_years.empty() ? kDefaultFirstYear : infer_first_year(short_years));
-    InferredColumn inferred = finish(ColumnKind::kDate, {});
-    if (!declared.first_year) inferred.note = describe_date_guess(column_, example);
+    InferredColumn inferred = finish(ColumnKind::kDate, infer_time_type());
+    const std::string guess = declared.first_year ? "" : describe_date_guess(column_, example);
+    inferred.note += (inferred.note.empty() || guess.empty() ? "" : "; ") + guess;
     return inferred;
   }
 

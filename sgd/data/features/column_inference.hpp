@@ -24,8 +24,8 @@ struct InferredColumn {
 };
 
 /// Infers how to read the column `name` from a sample of its `values`, in input order. If the user
-/// has declared its kind, only the unit and the date format are inferred. The first rule that
-/// applies decides:
+/// has declared its kind, only the type, the unit and the date format are inferred. The first
+/// rule that applies decides:
 ///
 ///   ignored      it has no values, or numbers the rows
 ///   categorical  it has codes of equal length with leading zeros, such as 02134, or repeating

@@ -1,4 +1,4 @@
-// Parses dates and times; see parse_date().
+// Parses dates, times and durations; see parse_time() and parse_seconds().
 #include <algorithm>
 #include <array>
 #include <chrono>
@@ -144,8 +144,8 @@ std::optional<double> take_clock(std::string_view& text) {
   return hours;
 }
 
-/// Parses all of `text` as a time, and returns it in days. Converts to UTC if a zone is given.
-std::optional<double> parse_time_of_day(std::string_view text) {
+/// Parses all of `text` as a time of day, with an optional zone.
+std::optional<WrittenTime> parse_time_of_day(std::string_view text) {
   auto hours = take_clock(text);
   if (!hours) return std::nullopt;
   take(text, " ");
@@ -156,29 +156,98 @@ std::optional<double> parse_time_of_day(std::string_view text) {
     text = {};
   }
   if (*hours >= 24.0) return std::nullopt;
-  if (text == "Z" || text == "UTC" || text == "GMT") text = {};
-  if (text.empty()) return *hours / 24.0;
-  const double sign = text.front() == '-' ? 1.0 : -1.0;
+  WrittenTime time{.days = *hours / 24.0};
+  if (text.empty()) return time;
+  if (const std::size_t open = text.find('['); open != text.npos && text.ends_with(']')) {
+    time.zone_name = text.substr(open + 1, text.size() - open - 2);
+    text = text.substr(0, open);
+  }
+  if (text == "Z" || text == "UTC" || text == "GMT") {
+    return WrittenTime{.days = time.days, .offset_minutes = 0};  // Even a name leaves it in UTC.
+  }
+  const int sign = text.starts_with('-') ? -1 : 1;
   if (!take(text, "+-")) return std::nullopt;
   const auto zone_hour = take_number(text, 2);
   take(text, ":");
   const auto zone_minute = take_number(text, 2);
   if (!zone_hour || !text.empty()) return std::nullopt;
-  return (*hours + sign * (zone_hour->value + zone_minute.value_or(DateField{}).value / 60.0)) /
-         24.0;
+  time.offset_minutes = sign * (60 * zone_hour->value + zone_minute.value_or(DateField{}).value);
+  return time;
+}
+
+/// Consumes a number and the `unit` after it. Returns 0, and consumes nothing, if either is absent.
+double take_amount(std::string_view& text, std::string_view unit) {
+  const std::size_t end = text.find(unit);
+  const auto amount = end == text.npos ? std::nullopt : parse_number<double>(text.substr(0, end));
+  if (amount) text.remove_prefix(end + unit.size());
+  return amount.value_or(0.0);
 }
 
 }  // namespace
 
-std::optional<double> parse_date(std::string_view text, DateOrder order, unsigned first_year) {
+std::optional<WrittenTime> parse_time(std::string_view text, DateOrder order, unsigned first_year) {
   text = trim(text);
   if (text.empty()) return std::nullopt;
   if (text.find(':') <= 2) return parse_time_of_day(text);
   const auto days = take_date(text, order, static_cast<int>(first_year));
-  if (!days || text.empty()) return days;
-  if (!take(text, " T")) return std::nullopt;
-  const auto time = parse_time_of_day(text);
-  return time ? std::optional(*days + *time) : std::nullopt;
+  if (!days || !(text.empty() || take(text, " T"))) return std::nullopt;
+  auto time = text.empty() ? WrittenTime() : parse_time_of_day(text);
+  if (!time) return std::nullopt;
+  time->days += *days;
+  time->has_date = true;
+  return time;
+}
+
+std::optional<double> parse_date(std::string_view text, DateOrder order, unsigned first_year) {
+  const auto time = parse_time(text, order, first_year);
+  return time ? std::optional(time->to_offset(0)) : std::nullopt;
+}
+
+std::optional<double> parse_seconds(std::string_view text) {
+  constexpr double kHour = 3600.0;
+  const bool is_negated = text.starts_with("-P") && take(text, "-");
+  double seconds = 0.0;
+  if (text.size() > 2 && take(text, "P")) {
+    seconds = 24 * kHour * take_amount(text, "D");
+    if (take(text, "T")) {
+      seconds += kHour * take_amount(text, "H");
+      seconds += 60 * take_amount(text, "M");
+      seconds += take_amount(text, "S");
+    }
+  } else {
+    if (!text.contains(" day")) return std::nullopt;
+    seconds = 24 * kHour * take_amount(text, text.contains(" days") ? " days" : " day");
+    if (take(text, " ")) {
+      take(text, "+");
+      seconds += kHour * take_clock(text).value_or(std::nan(""));
+    }
+  }
+  if (!text.empty() || !std::isfinite(seconds)) return std::nullopt;
+  return is_negated ? -seconds : seconds;
+}
+
+double WrittenTime::to_offset(int minutes) const {
+  const double shifted = days + (minutes - offset_minutes.value_or(minutes)) / (24.0 * 60.0);
+  return has_date ? shifted : shifted - std::floor(shifted);
+}
+
+ValueType ValueType::from_time(const WrittenTime& time) {
+  ValueType type{.is_time_of_day = !time.has_date};
+  if (const auto offset = time.offset_minutes)
+    type.zone = TimeZone{*offset, *offset, std::string(time.zone_name)};
+  return type;
+}
+
+std::optional<double> ValueType::convert(const WrittenTime& time) const {
+  if (time.has_date == is_time_of_day || time.offset_minutes.has_value() != zone.has_value())
+    return std::nullopt;
+  if (!zone) return time.days;
+  const auto& [min_offset, max_offset, name] = *zone;
+  if (name.empty() && min_offset == max_offset) return time.to_offset(min_offset);
+  const bool is_local = name.empty() || time.zone_name.empty()
+                            ? time.offset_minutes >= min_offset && time.offset_minutes <= max_offset
+                            : time.zone_name == name;
+  return is_local ? std::optional(time.days) : std::nullopt;
 }
 
 std::array<unsigned, kCalendarParts.size()> find_calendar_values(double days) {

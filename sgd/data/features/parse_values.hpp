@@ -47,17 +47,61 @@ inline constexpr unsigned kDefaultFirstYear = 1969;
 /// The latest start of 100 years that all have four digits.
 inline constexpr unsigned kMaxFirstYear = 9900;
 
-/// Parses a date and returns the days since 1970-01-01, with the time of day as a fraction. Returns
-/// nullopt if `text` is not a valid date. These formats are accepted:
+/// A date, a time of day, or both, as it is written.
+struct WrittenTime {
+  double days = 0.0;  ///< Since 1970-01-01 on the local clock, with the time of day as a fraction.
+  bool has_date = false;
+  std::optional<int> offset_minutes{};  ///< How far the local clock is ahead of UTC.
+  std::string_view zone_name{};         ///< Such as America/Denver. It is a view of the text.
+
+  /// Returns `days` on a clock that is `minutes` ahead of UTC. A time without a zone stays as it
+  /// is.
+  [[nodiscard]] double to_offset(int minutes) const;
+};
+
+/// Parses a date or a time, or returns nullopt. These formats are accepted:
 ///
 ///   2026-08-21   2026/8/21     2026-08       21.8.2026   8/21/2026   21-8-26
 ///   21 Aug 2026  Aug 21, 2026  August 2026   21-Aug-26
 ///
 /// A time (14:30, 2:30 PM, 14:30:15.250+02:00) may follow a space or a T, or stand alone. A missing
 /// day means the first of the month. Two digits stand for one of the 100 years from `first_year`
-/// on. `order` decides what a month's name or a year of four digits leaves open.
+/// on. `order` decides what a month's name or a year of four digits leaves open. The name of a zone
+/// may follow its offset, as in 14:30+02:00[Europe/Rome] (RFC 9557).
+[[nodiscard]] std::optional<WrittenTime> parse_time(std::string_view text, DateOrder order,
+                                                    unsigned first_year = kDefaultFirstYear);
+/// Returns the result of parse_time() as days since 1970-01-01, in UTC if it has a zone.
 [[nodiscard]] std::optional<double> parse_date(std::string_view text, DateOrder order,
                                                unsigned first_year = kDefaultFirstYear);
+
+/// Parses a duration as ISO 8601 (P2DT1H30M, PT0.5S) or pandas (2 days 01:30:00) writes it, and
+/// returns its seconds, or nullopt. Months and years have no fixed length, and are invalid.
+[[nodiscard]] std::optional<double> parse_seconds(std::string_view text);
+
+/// The time zone of a column, as far as its values show it. The program has no database of zones,
+/// because a model must predict the same on every machine.
+struct TimeZone {
+  int min_offset_minutes = 0;
+  int max_offset_minutes = 0;  ///< Above the minimum if the zone has summer time.
+  std::string name{};          ///< Empty unless the values name their zone.
+
+  friend bool operator==(const TimeZone&, const TimeZone&) = default;
+};
+
+/// What the values of a numeric or date column mean. The default is a plain number or date.
+struct ValueType {
+  bool is_duration = false;
+  bool is_time_of_day = false;
+  std::optional<TimeZone> zone{};
+
+  /// Returns the type of the single value `time`.
+  [[nodiscard]] static ValueType from_time(const WrittenTime& time);
+  /// Returns `time` in days on the clock of `zone`. Returns nullopt if it has another type, or if
+  /// its conversion would need the rules of the zone's summer time.
+  [[nodiscard]] std::optional<double> convert(const WrittenTime& time) const;
+
+  friend bool operator==(const ValueType&, const ValueType&) = default;
+};
 
 /// A run of calendar values, of which each date has exactly one.
 struct CalendarPart {

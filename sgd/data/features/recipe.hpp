@@ -84,6 +84,9 @@ struct RecipeColumn {
   bool is_date_order_guessed = false;  ///< True if all dates so far fit day/month and month/day.
   /// For each entry of kCalendarParts, true if that part of the dates varies, and gives features.
   std::array<bool, kCalendarParts.size()> calendar_parts{};
+  ValueType type{};
+  /// True if training had values of other types too. Otherwise such a value is an error.
+  bool has_mixed_types = false;
   // What training has seen. Further training widens it; see strip_observations().
   std::optional<NumberRange> range{};  ///< Unset if no process has seen all training rows.
   std::uint64_t calendar = 0;          ///< Bit i is set if a date had the calendar value i.
@@ -92,11 +95,15 @@ struct RecipeColumn {
   [[nodiscard]] bool is_number() const {
     return kind == ColumnKind::kNumeric || kind == ColumnKind::kDate;
   }
-  /// Parses `value` as a number or a boolean, or for a date column as days since 1970. Returns
-  /// nullopt if it is missing or invalid. `decimal_separator` is '.' or ','.
+  /// Parses `value` as a number, a boolean or seconds, or for a date column as days since 1970.
+  /// Returns nullopt if it is missing, invalid or not of `type`. `decimal_separator` is '.' or ','.
   [[nodiscard]] std::optional<double> parse_value(std::string_view value,
                                                   char decimal_separator) const {
-    if (kind == ColumnKind::kDate) return parse_date(value, date_order, first_year);
+    if (kind == ColumnKind::kDate) {
+      const auto time = parse_time(value, date_order, first_year);
+      return time ? type.convert(*time) : std::nullopt;
+    }
+    if (type.is_duration) return parse_seconds(value);
     const auto number =
         parse_formatted_number(unit.empty() ? value : strip_unit(value, unit), decimal_separator);
     return number ? number : parse_boolean(value);

@@ -139,6 +139,16 @@ class RecipeReader {
         column.calendar_parts[static_cast<std::size_t>(part - kCalendarPartNames.begin())] = true;
       } else if (note == "lenient") {
         column.is_lenient = true;
+      } else if (note == "mixed") {
+        column.has_mixed_types = true;
+      } else if (note == "duration") {
+        column.type.is_duration = true;
+      } else if (note == "time-of-day") {
+        column.type.is_time_of_day = true;
+      } else if (note == "offsets") {
+        if (!take_offsets(column.type.zone.emplace())) return false;
+      } else if (note == "zone") {
+        if (!column.type.zone || !take_name(column.type.zone->name)) return false;
       } else if (note == "order") {
         if (!choose(kDateOrderNames, column.date_order)) return false;
       } else if (note == "first-year") {
@@ -153,6 +163,12 @@ class RecipeReader {
       }
     }
     return names_.insert(column.name).second;
+  }
+
+  bool take_offsets(TimeZone& zone) {
+    constexpr int kMaxMinutes = 101 * 60;  // beyond +99:99
+    auto& [min, max, name] = zone;
+    return take(min) && take(max) && -kMaxMinutes < min && min <= max && max < kMaxMinutes;
   }
 
   /// Reads the index of an earlier column, and returns that column, or null.
@@ -240,6 +256,13 @@ std::string format_recipe(const Recipe& recipe) {
       if (column.calendar_parts[part]) (text += ' ') += kCalendarPartNames[part];
     }
     if (column.is_lenient) text += " lenient";
+    if (column.has_mixed_types) text += " mixed";
+    if (column.type.is_duration) text += " duration";
+    if (column.type.is_time_of_day) text += " time-of-day";
+    if (const auto& zone = column.type.zone) {
+      text += fmt::format(" offsets {} {}", zone->min_offset_minutes, zone->max_offset_minutes);
+      if (!zone->name.empty()) text += " zone " + escape_name(zone->name);
+    }
     if (column.date_order != DateOrder::kBySeparator)
       text += " order " + enum_name(kDateOrderNames, column.date_order);
     if (column.first_year != kDefaultFirstYear)

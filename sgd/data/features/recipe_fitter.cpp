@@ -393,10 +393,18 @@ bool RecipeFitter::reinfer_columns(const TableStats& stats) {
       has_changed = true;
       continue;
     }
-    if (find_declaration(column.name) || !is_kind_contradicted(recipe_, stats, index)) continue;
     std::vector<SampledValue> values;
     for (const std::string& text : unexpected.examples)
       values.push_back({text, recipe_.decimal_separator});
+    if (const auto declared = find_declaration(column.name)) {
+      // The sample may have missed all values of a sparse column, and with them their type.
+      if (unexpected.other_type.count < stats.numbers[index].count || column.type != ValueType())
+        continue;
+      column.type = infer_column(column.name, values, declared).column.type;
+      has_changed |= column.type != ValueType();
+      continue;
+    }
+    if (!is_kind_contradicted(recipe_, stats, index)) continue;
     InferredColumn inferred = infer_column(column.name, values);
     if (!column.is_empty) {
       const bool is_text = inferred.column.kind == ColumnKind::kText;
@@ -532,11 +540,6 @@ Result<bool> RecipeFitter::update_labels(const TableStats& stats, bool is_comple
 
 Result<bool> RecipeFitter::confirm(const TableStats& stats) {
   stats_ = stats;
-  for (const auto& [index, unexpected] : stats.unexpected) {
-    const RecipeColumn& column = recipe_.columns[index];
-    if (!column.is_lenient || stats.numbers[index].count > 0) continue;
-    return unexpected.invalid.error(format_invalid_value(unexpected.invalid.value, column));
-  }
   const auto has_new_scales = update_scales(stats, /*is_first=*/false);
   if (!has_new_scales) return has_new_scales;
   const auto has_new_labels = update_labels(stats, /*is_complete=*/true);
@@ -544,6 +547,12 @@ Result<bool> RecipeFitter::confirm(const TableStats& stats) {
   const bool has_new_kinds = reinfer_columns(stats);
   if (auto found = find_crosses(); !found) return std::unexpected(found.error());
   if (has_new_kinds || *has_new_scales || *has_new_labels) return false;
+  for (const auto& [index, unexpected] : stats.unexpected) {
+    RecipeColumn& column = recipe_.columns[index];
+    column.has_mixed_types = unexpected.other_type.count > 0;
+    if (!column.is_lenient || stats.numbers[index].count > 0) continue;
+    return unexpected.invalid.error(format_invalid_value(unexpected.invalid.value, column));
+  }
   for (std::size_t i = 0; i < stats.numbers.size(); ++i) {
     RecipeColumn& column = recipe_.columns[i];
     if (!column.is_number()) continue;
@@ -556,6 +565,8 @@ Result<bool> RecipeFitter::confirm(const TableStats& stats) {
 
 Recipe RecipeFitter::make_provisional_recipe() const {
   Recipe recipe = recipe_;
+  for (const auto& [index, unexpected] : stats_.unexpected)
+    recipe.columns[index].has_mixed_types = unexpected.other_type.count > 0;
   for (std::size_t i = 0; i < stats_.numbers.size(); ++i) {
     RecipeColumn& column = recipe.columns[i];
     if (!column.is_number()) continue;

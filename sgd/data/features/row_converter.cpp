@@ -404,12 +404,38 @@ class RowConverter::ChunkConversion {
     values_.push_back(value);
   }
 
-  void record_invalid(const BoundColumn& bound, std::string_view value) {
+  void record_unexpected(const BoundColumn& bound, std::string_view value,
+                         Occurrences UnexpectedValues::*counter) {
     UnexpectedValues& unexpected = out_.stats.unexpected[bound.index];
-    count(unexpected.invalid, bound.field);
+    count(unexpected.*counter, bound.field);
     if (is_fitting() && unexpected.examples.size() < UnexpectedValues::kMaxExamples) {
       unexpected.examples.emplace_back(value);
     }
+  }
+  void record_invalid(const BoundColumn& bound, std::string_view value) {
+    record_unexpected(bound, value, &UnexpectedValues::invalid);
+  }
+
+  /// Records or rejects a `value` that its column cannot parse. Returns the number to use, if any.
+  [[gnu::cold]] std::optional<double> handle_unparsed(const BoundColumn& bound,
+                                                      std::string_view value) {
+    const RecipeColumn& column = *bound.column;
+    const bool is_lenient = column.is_lenient || is_fitting();
+    if (auto contrast = contrast_types(value, column)) {
+      // A share's recipe has seen only a sample, and a column without spread gives no feature.
+      const bool may_mix = is_fitting() || column.has_mixed_types ||
+                           options_.use == TableUse::kTrainShare || column.deviation == 0.0;
+      if (!is_lenient || !may_mix) fail(bound.field, std::move(*contrast));
+      const auto time = parse_time(value, column.date_order, column.first_year);
+      if (time && column.kind == ColumnKind::kDate) {
+        record_unexpected(bound, value, &UnexpectedValues::other_type);
+        return time->days;
+      }
+      count(out_.stats.unexpected[bound.index].other_type, bound.field);
+    }
+    if (!is_lenient) fail(bound.field, format_invalid_value(value, column));
+    record_invalid(bound, value);
+    return std::nullopt;
   }
 
   /// Returns true if a missing value in `column` counts as a number outside of the training range,
@@ -426,13 +452,11 @@ class RowConverter::ChunkConversion {
     const FeatureLayout::ColumnFeatures features = layout_.columns[bound.index];
     auto number = value.empty() ? std::nullopt : column.parse_value(value, file_.decimal_separator);
     factors_[bound.index].number = 0.0F;
+    if (!number && !value.empty() && !is_missing(value)) number = handle_unparsed(bound, value);
     if (!number) {
-      indicators_.push_back(features.missing);
       if (is_imputed_badly(column, features.missing))
         count(out_.stats.unexpected[bound.index].novel, bound.field);
-      if (value.empty() || is_missing(value)) return;
-      if (column.is_lenient || is_fitting()) return record_invalid(bound, value);
-      return fail(bound.field, format_invalid_value(value, column));
+      return indicators_.push_back(features.missing);
     }
     if (is_training() && !(has_weight_ && out_.rows.weight.back() == 0.0F))
       out_.stats.numbers[bound.index].add(*number);

@@ -25,6 +25,7 @@ namespace hogwild::sgd {
 ///   kPredict     is classes.size() + 1     is an error (1)       is clamped
 ///
 /// (1) In a column with RecipeColumn::is_lenient, it counts as missing and is recorded.
+///     A value of another ValueType also needs RecipeColumn::has_mixed_types, except in a share.
 enum class TableUse : std::uint8_t {
   kFit,         ///< Training rows on which the recipe is being fitted.
   kTrain,       ///< All training rows, for a given recipe whose ranges are then widened.

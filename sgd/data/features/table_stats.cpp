@@ -18,6 +18,21 @@ std::string format_example(const Occurrences& values) {
   return fmt::format("such as {} in {}", quote_value(values.value), values.format_place());
 }
 
+std::string format_utc_offset(int minutes) {
+  return fmt::format("{}{:02}:{:02}", minutes < 0 ? '-' : '+', std::abs(minutes) / 60,
+                     std::abs(minutes) % 60);
+}
+
+std::string describe_type(ColumnKind kind, const ValueType& type) {
+  if (kind != ColumnKind::kDate) return type.is_duration ? "a duration" : "a number";
+  const std::string noun = type.is_time_of_day ? "a time of day" : "a date";
+  if (!type.zone) return noun + " without a time zone";
+  const auto& [min, max, name] = *type.zone;
+  return fmt::format("{} in the time zone {}{}{}", noun, format_utc_offset(min),
+                     min == max ? "" : " or " + format_utc_offset(max),
+                     name.empty() ? "" : '[' + name + ']');
+}
+
 }  // namespace
 
 void Occurrences::add(const TableChunk& chunk, const RecordCursor& records, std::size_t field) {
@@ -58,6 +73,7 @@ void TableStats::merge(TableStats later) {
   for (auto& [column, values] : later.unexpected) {
     UnexpectedValues& all = unexpected[column];
     all.invalid.merge(values.invalid);
+    all.other_type.merge(values.other_type);
     all.novel.merge(values.novel);
     for (std::string& example : values.examples) {
       if (all.examples.size() < UnexpectedValues::kMaxExamples) {
@@ -83,6 +99,13 @@ std::vector<std::string> describe_invalid_values(const Recipe& recipe, const Tab
   for (const auto& [index, values] : stats.unexpected) {
     const RecipeColumn& column = recipe.columns[index];
     const Occurrences& invalid = values.invalid;
+    if (const Occurrences& other = values.other_type;
+        column.kind == ColumnKind::kDate && parse_time(other.value, column.date_order)) {
+      notes.push_back(fmt::format(
+          R"(column "{}": {} of {} values are not {}, and count as they are written, {})",
+          column.name, other.count, stats.rows, describe_type(column.kind, column.type),
+          format_example(other)));
+    }
     if (invalid.count == 0) continue;
     const std::string problem =
         column.is_empty ? "are ignored, because the column was empty in the training data"
@@ -130,11 +153,34 @@ std::vector<std::string> describe_novel_values(const Recipe& recipe, const Table
   return notes;
 }
 
+std::string format_example_time(const RecipeColumn& column) {
+  const ValueType& type = column.type;
+  if (column.kind != ColumnKind::kDate) return type.is_duration ? "PT90S" : "";
+  const std::string clock =
+      "14:30" + (type.zone ? format_utc_offset(type.zone->max_offset_minutes) : "");
+  return type.is_time_of_day ? clock : "2026-08-21" + (type.zone ? 'T' + clock : "");
+}
+
 std::string format_invalid_value(std::string_view value, const RecipeColumn& column) {
-  const bool is_date = column.kind == ColumnKind::kDate;
+  const std::string example = format_example_time(column);
+  const std::string_view noun = column.type.is_duration ? "duration" : "date";
   return fmt::format(R"(found {} in the {} column "{}"; expected a {} or an empty field)",
-                     quote_value(value), is_date ? "date" : "numeric", column.name,
-                     is_date ? "date such as 2026-08-21," : "number");
+                     quote_value(value), enum_name(kColumnKindNames, column.kind), column.name,
+                     example.empty() ? "number" : fmt::format("{} such as {},", noun, example));
+}
+
+std::optional<std::string> contrast_types(std::string_view value, const RecipeColumn& column) {
+  std::string found;
+  if (const auto time = parse_time(value, column.date_order, column.first_year)) {
+    found = describe_type(ColumnKind::kDate, ValueType::from_time(*time));
+  } else if (parse_seconds(value) || parse_formatted_number(value)) {
+    found = describe_type(ColumnKind::kNumeric, {.is_duration = parse_seconds(value).has_value()});
+  }
+  const std::string expected = describe_type(column.kind, column.type);
+  if (found.empty() || found == expected) return std::nullopt;
+  return fmt::format(R"(found {} in the column "{}", which is {}; expected {}, as in training)",
+                     quote_value(value, /*escape_non_ascii=*/false, /*max_length=*/80), column.name,
+                     found, expected);
 }
 
 std::string format_name_list(std::span<const std::string> names) {

@@ -67,7 +67,9 @@ struct UnexpectedValues {
 
   /// Values that do not parse as the column's kind, and any values of a column that was empty.
   Occurrences invalid{};
-  std::vector<std::string> examples{};  ///< The first of these, from which to infer a new kind.
+  /// Values of another ValueType. Times count as they are written; all others are also `invalid`.
+  Occurrences other_type{};
+  std::vector<std::string> examples{};  ///< The first of both, from which to infer a new kind.
   /// In prediction: numbers far outside the training range, and categories that training lacked.
   Occurrences novel{};
 };
@@ -101,6 +103,14 @@ struct TableStats {
 
 /// Returns the error message for a `value` in `column` that is not a valid number or date.
 [[nodiscard]] std::string format_invalid_value(std::string_view value, const RecipeColumn& column);
+
+/// Returns a text that names both types if `value`, which `column` cannot parse, is a number, a
+/// duration or a time of another type. Otherwise returns nullopt.
+[[nodiscard]] std::optional<std::string> contrast_types(std::string_view value,
+                                                        const RecipeColumn& column);
+
+/// Returns a valid value for a `column` of times or durations, and "" for any other column.
+[[nodiscard]] std::string format_example_time(const RecipeColumn& column);
 
 /// Returns "a, b, c", abbreviated after 20 names.
 [[nodiscard]] std::string format_name_list(std::span<const std::string> names);

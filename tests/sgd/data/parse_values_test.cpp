@@ -137,6 +137,22 @@ BOOST_AUTO_TEST_CASE(times_are_fractions_of_a_day) {
   }
 }
 
+BOOST_AUTO_TEST_CASE(durations_are_seconds) {
+  const std::pair<std::string_view, double> durations[] = {{"PT0.5S", 0.5},
+                                                           {"P1DT1H1M1S", 90'061},
+                                                           {"-PT2M", -120},
+                                                           {"PT-1e3S", -1000},
+                                                           {"P-1DT23H0M0S", -3600},
+                                                           {"1 day", 86'400},
+                                                           {"2 days 01:30:00", 178'200},
+                                                           {"-1 days +23:00:00", -3600}};
+  for (const auto& [text, seconds] : durations)
+    BOOST_TEST(parse_seconds(text).value_or(0) == seconds, text);
+  for (const std::string& text :
+       split_words("|5|P|PT|P1M|PT5|PTS|PTinfS|a day|2 days ago|01:30", '|'))
+    BOOST_TEST(!parse_seconds(text).has_value(), text);
+}
+
 BOOST_AUTO_TEST_CASE(ambiguous_text_is_not_a_date) {
   for (const std::string& text : split_words(
            "|2024|20240821|30.2.2024|31.12|12/24|2024-13-01|2024-00-10|10.0.0.1|1.2.24|078-05-1120|"
