@@ -1,4 +1,5 @@
-# The package has no extension modules: it runs the program, which the wheel installs beside the interpreter.
-python = import('python').find_installation(pure: true)
-install_subdir('hogwild', install_dir: python.get_install_dir(), exclude_directories: '__pycache__',
+# The package has no extension modules. It contains the program, so that it finds it wherever pip puts the package.
+python = import('python').find_installation(pure: false)
+install_subdir('hogwild', install_dir: python.get_install_dir(), exclude_directories: ['__pycache__', '_cluster/__pycache__'],
   install_tag: 'python-runtime')
+program_directory = python.get_install_dir() / 'hogwild' / 'bin'

@@ -73,6 +73,7 @@ sgd_control_sources = files(
   'job/repeated_work.cpp', 'job/run_spec.cpp', 'job/settings.cpp', 'job/statement.cpp',
   'job/summary_constants.cpp',
   'job/stages/advice.cpp', 'job/stages/conclusion.cpp', 'job/stages/divergence.cpp', 'job/stages/plan.cpp',
+  'job/stages/leak_warning.cpp',
   'job/stages/row_sums.cpp', 'job/stages/stepwise_evaluation.cpp', 'job/stages/stop_rule.cpp',
   'learn/metrics/evaluation_report.cpp', 'learn/metrics/history.cpp',
   'learn/rule/class_weight.cpp', 'learn/rule/update_rule.cpp',

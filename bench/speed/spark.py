@@ -75,7 +75,9 @@ def make_hogwild() -> Estimator:
     """Return hogwild's estimator, which takes the columns as they are."""
     from hogwild.spark import SparkHogwildClassifier  # use_python_package() has set the path
 
-    return SparkHogwildClassifier(alpha=PENALTY, solver="sgd", max_iter=EPOCHS, hash_bits=HASH_BITS)
+    return SparkHogwildClassifier(
+        featuresCols=COUNTS + CATEGORIES, alpha=PENALTY, solver="sgd", max_iter=EPOCHS, hash_bits=HASH_BITS
+    )
 
 
 def make_mllib(iterations: int) -> Estimator:

@@ -56,7 +56,8 @@ void report_classification_metrics(sgd::PredictionStats&& stats, const sgd::Pred
                            stats.unknown_labels);
   }
   const std::vector<float> labels = predictor.ascending_labels();
-  print_prose(stderr, summary + '\n' + format_metrics(metrics, labels, classes));
+  if (!use_json_errors)
+    print_prose(stderr, summary + '\n' + format_metrics(metrics, labels, classes));
   report["labelled_rows"] = rows;
   report["accuracy"] = accuracy;
   report["measures"] = http::to_json(make_metrics_report(metrics, labels));
@@ -66,7 +67,7 @@ void report_classification_metrics(sgd::PredictionStats&& stats, const sgd::Pred
 void report_regression_metrics(const sgd::RegressionAccumulator& stats,
                                boost::json::object& report) {
   const sgd::Metrics metrics{.rows = stats.rows(), .regression = stats.scores()};
-  print_prose(stderr, format_metrics(metrics, {}));
+  if (!use_json_errors) print_prose(stderr, format_metrics(metrics, {}));
   report["labelled_rows"] = metrics.rows;
   report["measures"] = http::to_json(make_metrics_report(metrics, {}));
 }
@@ -96,7 +97,7 @@ PredictionResult predict_rows(const sgd::DataSource& source, const sgd::Predicto
   const auto print_assumption = [&](const sgd::InputSchema& given) {
     display.finish();
     const auto note = sgd::describe_input_assumption(predictor.model().input(), given);
-    if (note) print_prose(stderr, source.name() + ": " + *note);
+    if (note) report_data_warning(source.name() + ": " + *note);
   };
   if (source.kind == sgd::DataSource::Kind::kSvmlight) {
     if (const auto valid = validate({}); !valid) return to_prediction_failure(valid.error());
@@ -147,7 +148,7 @@ PredictionResult predict_records(const Options& options, const sgd::DataSource& 
                                    write);
   display.finish();
   if (!result) return std::unexpected(result.error());
-  for (const std::string& warning : result->warnings) print_prose(stderr, warning);
+  for (const std::string& warning : result->warnings) report_data_warning(warning);
   if (result->unknown_labels.size() == 1) classes.push_back(result->unknown_labels.front());
   return std::move(result->stats);
 }
@@ -249,7 +250,7 @@ int run_predict(const Options& options) {
     report_classification_metrics(std::move(*stats), predictor, classes, summary);
   }
   if (!label.empty() && summary["labelled_rows"].to_number<std::uint64_t>() == 0) {
-    print_prose(stderr, fmt::format("--label: no row has a value in a column \"{}\"", label));
+    report_data_warning(fmt::format("--label: no row has a value in a column \"{}\"", label));
   }
   if (*report == nullptr) return kDone;
   const auto reported = (*report)->commit(http::format_json_value(summary) + "\n");

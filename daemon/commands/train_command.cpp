@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
+#include <cmath>
 #include <csignal>
 #include <expected>
 #include <functional>
@@ -35,6 +36,7 @@
 #include "sgd/job/export_model.hpp"
 #include "sgd/job/stages/advice.hpp"
 #include "sgd/job/stages/conclusion.hpp"
+#include "sgd/job/stages/leak_warning.hpp"
 #include "sgd/job/stages/plan.hpp"
 #include "sgd/job/stages/stop_rule.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
@@ -147,7 +149,7 @@ StageResult load_data(TrainJob& job) {
 StageResult prepare_run(TrainJob& job) {
   TrainingData& data = job.data;
   sgd::TrainingSet& train = *data.train;
-  if (!data.feature_warning.text.empty()) {
+  if (!data.feature_warning.text.empty() && !use_json_errors) {
     print_prose(stderr,
                 fmt::format("hogwild train: {}: {}", job.learn.train, data.feature_warning.text));
   }
@@ -316,6 +318,26 @@ DataResult<TrainingOutcome> train(const TrainJob& job) {
 
 // ── After training ──
 
+/// Returns the final evaluation. If it has skipped the training metrics, estimates them.
+sgd::EvaluationReport estimate_train_metrics(const TrainJob& job, const TrainingOutcome& trained) {
+  constexpr std::uint64_t kMaxRows = 10'000;
+  sgd::EvaluationReport report = trained.evaluation;
+  if (!std::isnan(report.train_loss) || Interruption::is_requested()) return report;
+  const sgd::UpdateRule rule = job.spec.rule();
+  const auto model = report.solution ? report.solution
+                                     : std::make_shared<const sgd::Solution>(sgd::Solution{
+                                           sgd::compute_weights(*trained.sums, rule)});
+  const sgd::Partition sample{.rows = std::min(kMaxRows, job.spec.trained_rows())};
+  if (const auto sums =
+          sgd::answer_sum({.kind = sgd::SumKind::kMetrics, .model = model}, job.spec, rule,
+                          to_job_rows(job.data), {&sample, 1}, {job.learn.threads})) {
+    const auto rows = static_cast<double>(sample.rows);
+    report.train_accuracy = sums->training.correct / rows;
+    report.train_rmse = std::sqrt(sums->training.squared_error / rows);
+  }
+  return report;
+}
+
 TrainResult make_result(const TrainJob& job, const TrainingOutcome& trained) {
   const sgd::ModelState state{trained.sums, trained.evaluation.solution,
                               trained.evaluation.sigmoids};
@@ -325,6 +347,8 @@ TrainResult make_result(const TrainJob& job, const TrainingOutcome& trained) {
   if (job.initial && result.model.recipe.empty())
     result.model.class_names = job.initial->model.class_names;
   result.feature_info = sgd::make_feature_info(result.model, job.spec);
+  result.leak_warning = sgd::describe_leak(job.spec, result.model, result.feature_info,
+                                           [&] { return estimate_train_metrics(job, trained); });
   result.outcome =
       sgd::derive_outcome(job.spec, trained.evaluation,
                           {.is_interrupted = trained.stop_reason == sgd::stop_reason::kInterrupted,
@@ -424,6 +448,7 @@ int run_train(const Options& options) {
   const auto trained = train(job);
   if (!trained) return fail(trained.error());
   const TrainResult result = make_result(job, *trained);
+  if (use_json_errors) print_json_warnings(job, *trained, result);
   print_result(job, *trained, result);
   return save(job, *trained, result);
 }

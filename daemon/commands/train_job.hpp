@@ -54,6 +54,7 @@ struct TrainResult {
   sgd::LinearModel model;
   sgd::FeatureInfo feature_info;
   sgd::Outcome outcome;
+  std::optional<std::string> leak_warning;
 };
 
 /// Prints a summary of the data and settings before training, if the progress format is text.
@@ -64,6 +65,9 @@ void print_evaluation(const TrainJob& job, const TrainingOutcome& trained,
                       const LocalProgress& before);
 /// Prints the final summary of `hogwild train` on standard output, in the job's progress format.
 void print_result(const TrainJob& job, const TrainingOutcome& trained, const TrainResult& result);
+/// Prints the warnings and the advice as JSON events on standard error, as a node logs them.
+void print_json_warnings(const TrainJob& job, const TrainingOutcome& trained,
+                         const TrainResult& result);
 /// Renders the page that `hogwild train --report FILE.html` writes. It quotes names from the data.
 [[nodiscard]] std::string make_html_report(const TrainJob& job, const TrainingOutcome& trained,
                                            const TrainResult& result);

@@ -44,16 +44,18 @@ std::string describe_objective(const TrainJob& job) {
   return text;
 }
 
-/// Returns the warnings about the training and test data, for the report.
-boost::json::array list_data_warnings(const TrainingData& data) {
+/// Returns the warnings about the training and test data.
+boost::json::array list_data_warnings(const TrainingData& data, const TrainResult& result) {
   boost::json::array warnings;
   for (const SensitiveText& warning : data.warnings) warnings.emplace_back(warning.text);
   if (!data.feature_warning.text.empty()) warnings.emplace_back(data.feature_warning.text);
+  if (result.leak_warning) warnings.emplace_back(*result.leak_warning);
   return warnings;
 }
 
 /// Returns NodeReport::train.
-boost::json::object describe_command(const TrainJob& job, const TrainingOutcome& trained) {
+boost::json::object describe_command(const TrainJob& job, const TrainingOutcome& trained,
+                                     const TrainResult& result) {
   const LearnOptions& learn = job.learn;
   return {{"data", learn.train},
           {"test", learn.test},
@@ -63,7 +65,7 @@ boost::json::object describe_command(const TrainJob& job, const TrainingOutcome&
           {"load_seconds", job.data.load_s},
           {"nonzeros", trained.progress.nonzeros},
           {"unknown_test_labels", job.data.unknown_test_labels},
-          {"data_warnings", list_data_warnings(job.data)},
+          {"data_warnings", list_data_warnings(job.data, result)},
           {"search", job.search}};
 }
 
@@ -188,16 +190,27 @@ void print_result(const TrainJob& job, const TrainingOutcome& trained, const Tra
   const auto& labels = job.data.train->labels.labels;
   if (has_test)
     print_prose(stdout, format_metrics(evaluation.metrics, labels, result.feature_info.classes));
-  print_prose(stdout, sgd::format_feature_importance(
-                          sgd::rank_features(result.model, result.feature_info),
-                          evaluation.metrics.relative_error(), result.model.is_regression()));
+  print_prose(stdout,
+              sgd::format_feature_importance(sgd::rank_features(result.model, result.feature_info),
+                                             result.model.is_regression()));
+  if (result.leak_warning) print_prose(stdout, *result.leak_warning);
+}
+
+void print_json_warnings(const TrainJob& job, const TrainingOutcome& trained,
+                         const TrainResult& result) {
+  for (const boost::json::value& warning : list_data_warnings(job.data, result))
+    report_data_warning(warning.get_string());
+  const auto advice =
+      sgd::advise(job.spec, trained.evaluation, trained.history, trained.stop_reason);
+  if (advice && !trained.evaluation.has_diverged)
+    print_json_event(stderr, LogLevel::kMinimal, "advice", {{"hint", *advice}});
 }
 
 NodeReport make_report(const TrainJob& job, const TrainingOutcome& trained,
                        const TrainResult& result) {
   NodeReport report = make_job_report(job.spec, trained.progress.updates, trained.evaluation);
   report.node.state = trained.stop_reason == sgd::stop_reason::kInterrupted ? "left" : "finished";
-  report.train = describe_command(job, trained);
+  report.train = describe_command(job, trained, result);
   ReportedResult& reported = report.result;
   reported.outcome = result.outcome.name();
   reported.outcome_reason = result.outcome.reason();

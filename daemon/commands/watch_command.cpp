@@ -119,16 +119,10 @@ void print_run_result(const HostPort& from, const http::FinishedEvent& end,
 /// Prints the features that matter most to the final model.
 void print_effects(const http::FinishedEvent& end) {
   const auto& [status, report] = end;
-  const http::TrainingInfo& training = status.training;
-  const auto result = status.result.value_or(http::ResultInfo());
   std::vector<sgd::FeatureImportance> effects;
   for (const auto& [name, label, effect] : report.effects) effects.push_back({name, label, effect});
-  const double errors_left = result.r2 ? 1 - *result.r2
-                             : training.test_accuracy && result.majority_accuracy
-                                 ? (1 - *training.test_accuracy) / (1 - *result.majority_accuracy)
-                                 : 1;
   const bool is_regression = http::primary_metric_name(to_display(status.run.loss)) == "RMSE";
-  print_prose(stdout, sgd::format_feature_importance(effects, errors_left, is_regression));
+  print_prose(stdout, sgd::format_feature_importance(effects, is_regression));
 }
 
 /// Prints the links to the uploaded files. If the upload failed, prints why, then `statistics`.

@@ -22,6 +22,11 @@ const char* describe_exception(const std::exception& error) {
   return dynamic_cast<const std::bad_alloc*>(&error) != nullptr ? "out of memory" : error.what();
 }
 
+void report_data_warning(std::string_view message) {
+  if (!use_json_errors) return print_prose(stderr, message);
+  print_json_event(stderr, LogLevel::kMinimal, "data_warning", {{"reason", message}});
+}
+
 int report_error(std::string_view command, std::string_view message, int exit_code) {
   if (use_json_errors) {
     print_json_event(stderr, LogLevel::kMinimal, "error",

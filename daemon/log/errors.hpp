@@ -23,4 +23,7 @@ inline bool use_json_errors = false;
 /// with the event `error`. Returns `exit_code`.
 int report_error(std::string_view command, std::string_view message, int exit_code);
 
+/// Prints a warning about the data on standard error, as text or as the JSON event `data_warning`.
+void report_data_warning(std::string_view message);
+
 }  // namespace hogwild::daemon

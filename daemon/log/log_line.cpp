@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "daemon/log/message_parts.hpp"
 #include "http/util/json.hpp"
 
 namespace hogwild::daemon {
@@ -46,6 +47,10 @@ std::string format_json_line(const LogRecord& record) {
   for (const auto& field : record.fields) {
     line += fmt::format(R"(,"{}":)", field.key);
     append_value(line, field.value, /*is_json=*/true);
+    const auto* const text = std::get_if<std::string_view>(&field.value.variant());
+    if (text == nullptr || (field.key != "reason" && field.key != "hint")) continue;
+    if (const auto parts = format_message_parts(*text))
+      line += fmt::format(R"(,"{}_parts":{})", field.key, *parts);
   }
   return line + '}';
 }

@@ -19,18 +19,22 @@
 namespace hogwild::daemon {
 namespace {
 
-/// Appends `text` to the values. For a repeatable option, splits it at commas first.
+/// Appends `text` to the values. For a repeatable option, splits it at commas first, except at
+/// `\,`.
 void add_value(std::string_view text, RawOption& raw) {
   const OptionTarget& target = raw.option->target;
-  do {
-    std::size_t end = target.repeatable ? text.find(',') : std::string_view::npos;
-    while (end != std::string_view::npos && target.is_whole_value != nullptr &&
-           !target.is_whole_value(text.substr(0, end))) {
-      end = text.find(',', end + 1);
+  std::string value;
+  for (const char c : text) {
+    const bool is_comma = c == ',' && target.repeatable;
+    if (is_comma && value.ends_with('\\')) {
+      value.back() = c;
+    } else if (is_comma && (target.is_whole_value == nullptr || target.is_whole_value(value))) {
+      raw.values.push_back(std::exchange(value, {}));
+    } else {
+      value += c;
     }
-    raw.values.emplace_back(text.substr(0, end));
-    text.remove_prefix(end == std::string_view::npos ? text.size() : end + 1);
-  } while (!text.empty());
+  }
+  if (!value.empty() || text.empty()) raw.values.push_back(std::move(value));
 }
 
 /// Converts a TOML value to its command-line form. Returns nullopt for values that have none, such

@@ -353,7 +353,7 @@ constexpr OptionSpec kOptions[] = {
      "and joins and deaths on the oldest node. 2: also all membership changes and elections. "
      "3: also rounds, and every send and receive.",
      member_target<&Options::log, &LogOptions::level>(), ValueRange{0, 3}},
-    {"log-format", "FORMAT", kNodeCommand | kTrainCommand | kServeCommand, "text", {},
+    {"log-format", "FORMAT", kNodeCommand | kTrainCommand | kPredictCommand | kServeCommand | kExportCommand, "text", {},
      "Log format. json prints each event and error as one object per line.",
      member_target<&Options::log, &LogOptions::format>()},
     {"log-file", kOutputFileValue, kNodeCommand | kServeCommand, {}, "standard error",

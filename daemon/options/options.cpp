@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <array>
 
+#include "daemon/log/errors.hpp"
 #include "daemon/options/help_text.hpp"
 #include "daemon/options/option_sources.hpp"
 #include "daemon/options/option_table.hpp"
@@ -38,6 +39,7 @@ const CommandSpec* take_command(std::span<const std::string>& arguments) {
 
 std::unexpected<std::string> usage_error(std::span<const std::string> errors,
                                          std::string_view command) {
+  if (use_json_errors) return std::unexpected(fmt::format("{}", fmt::join(errors, "\n")));
   return std::unexpected(fmt::format("hogwild: {}\nsee hogwild {}{}--help\n",
                                      fmt::join(errors, "\nhogwild: "), command,
                                      command.empty() ? "" : " "));
@@ -166,14 +168,16 @@ void validate_files(const std::vector<RawOption>& raw_options, Command command,
     const FileArgument file{source, option->name, values[0], is_written};
     const std::string extension = sgd::to_lower(file.path.extension().string());
     const bool is_foreign_table = is_in(extension, {".xlsx", ".xls", ".ods", ".parquet"});
-    if (is_written && (option->name == "model" || command == kExportCommand)) {
+    const bool is_export = command == kExportCommand;
+    if (is_written && (option->name == "model" || is_export)) {
       const bool is_foreign_model =
           is_in(extension, {".onnx", ".json", ".pkl", ".pickle", ".joblib", ".pmml", ".npy", ".npz",
                             ".pt", ".h5", ".safetensors", ".csv"});
       errors.add_if(is_foreign_table || is_foreign_model,
-                    "{} '{}': cannot write this format; use .model for LIBLINEAR's text format, "
-                    ".bin for hogwild's binary format, or --weights-csv for a table of the weights",
-                    source, sanitize_for_message(values[0]));
+                    "{}'{}': cannot write this format; use .model for LIBLINEAR's text format, "
+                    ".bin for hogwild's binary format{}",
+                    is_export ? "" : fmt::format("{} ", source), sanitize_for_message(values[0]),
+                    is_export ? "" : ", or --weights-csv for a table of the weights");
     } else {
       errors.add_if(is_written && is_foreign_table,
                     "{} '{}': cannot write this format; for a table, use .csv", source,

@@ -59,12 +59,12 @@ CONTAINERS_STORAGE_CONF="$work/storage.conf" buildah build --quiet --format dock
   --build-context "files=$work/files" --file "$repository/manifests/Containerfile" \
   --tag "docker-archive:$release/hogwild-$version-image-$(uname -m).tar:hogwild:$version" "$work/files/empty" >/dev/null
 
-# The wheel gets the licence notices, and the tags of a static program: it runs with any C library.
+# The wheel gets the licence notices, and the tags of a static program: it runs with any Python and C library.
 "$python" -m wheel unpack --dest "$work/wheel" "$work"/*.whl >/dev/null
 metadata=$(echo "$work"/wheel/*/*.dist-info)
 cp "$work/copyright" "$metadata/licenses/"
 sed -i '/^License-File: LICENSE$/a License-File: copyright' "$metadata/METADATA"
-sed -i 's/^Tag: py3-none-linux_\(.*\)/Tag: py3-none-manylinux_2_17_\1\nTag: py3-none-musllinux_1_1_\1/' "$metadata/WHEEL"
+sed -i 's/^Tag: .*-linux_\(.*\)/Tag: py3-none-manylinux_2_17_\1\nTag: py3-none-musllinux_1_1_\1/' "$metadata/WHEEL"
 "$python" -m wheel pack --dest-dir "$release" "${metadata%/*}" >/dev/null
 
 cd "$release"

@@ -8,6 +8,7 @@ import os
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, replace
+from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
 
 import numpy as np
@@ -33,13 +34,14 @@ else:
     # Generates __init__ from the annotated attributes. repr() and comparison remain those of BaseEstimator.
     generate_init = dataclass(repr=False, eq=False)
 
+_HAS_PYARROW = find_spec("pyarrow") is not None
 _Estimator = TypeVar("_Estimator", bound="SingleAlphaModel")
 
 
 def warn_if_unconverged(result: TrainingResult) -> None:
-    """Issue a ConvergenceWarning if the report says that the exact passes did not converge."""
-    if result.report["result"]["far_from_optimum"]:
-        warn("the exact passes ended before the optimum; set alpha, or increase it", ConvergenceWarning)
+    """Issue the program's advice on the final model, if any, as a ConvergenceWarning."""
+    if result.advice:
+        warn(result.advice, ConvergenceWarning)
 
 
 @generate_init
@@ -65,6 +67,7 @@ class LinearModel(BaseEstimator):
     def __sklearn_tags__(self) -> Any:
         tags = super().__sklearn_tags__()
         tags.input_tags.sparse = True
+        tags.input_tags.allow_nan = _HAS_PYARROW  # a matrix with missing values is trained as a table
         return tags
 
     def __sklearn_is_fitted__(self) -> bool:
@@ -99,12 +102,11 @@ class LinearModel(BaseEstimator):
             initial_model = self._adapt_to_table(initial_model, has_weights=rows.weights is not None)
         elif rows.is_table:
             options += _options.make_recipe_options(self)
-            if not self.fit_intercept:
-                warn("the numbers of a table are centred, so fit_intercept=False gives the score 0 at their means")
         recipe = initial_model.recipe if initial_model else None
         rows = rows if keeps_rows else canonicalize_rows(rows)
+        columns = list(getattr(self, "feature_names_in_", ()))
         with open_rows([rows], recipe, _options.resolve_column_kinds(self), threads) as data:
-            result = train(data, options, initial_model, self.join, self.key_file, bool(self.verbose))
+            result = train(data, options, initial_model, self.join, self.key_file, bool(self.verbose), columns)
         if not rows.is_table:
             self.n_features_in_ = rows.X.shape[1]  # a loaded model of sparse rows did not know it
         known_names = self._feature_names if initial_model else {}
@@ -114,7 +116,7 @@ class LinearModel(BaseEstimator):
     def _adapt_to_table(self, model: Model, has_weights: bool = False) -> Model:
         """Return `model` with a recipe that reads the columns of X, and sample weights if `has_weights`."""
         if model.recipe is None and self._number_columns is not None:
-            model = model.with_columns(*self._number_columns)
+            model = model.with_columns(self._number_columns.means, self._number_columns.label_name or "label")
         recipe = model.recipe
         if recipe is None or recipe.is_for_text or recipe.weight_column or not has_weights:
             return model
@@ -192,12 +194,21 @@ class LinearModel(BaseEstimator):
         ValueError
             If the name has the ending of another format, such as ``.onnx``, or if a class is the empty string.
         """
-        model, names = self._adapt_to_table(self._get_model()), self._get_label_names()
+        model, names = self._get_model(), self._get_label_names()
+        if self._list_used_columns() is not None:
+            model = self._adapt_to_table(model)
         if "" in names:
             raise ValueError("a model file cannot store the class ''; rename that class, or use pickle")
         save_model(model.with_label_names(names), path)
 
     # ── Prediction ──
+
+    def _list_used_columns(self) -> list[str] | None:
+        """Return the names of the columns that prediction reads from a table, or None if it goes by position."""
+        recipe, numbers = self._model.recipe, self._number_columns
+        if recipe and not recipe.is_for_text:
+            return [column.name for column in recipe.input_columns if column.kind != "ignored"]
+        return list(numbers.means) if numbers and numbers.label_name else None
 
     def _compute_scores(self, X: Features) -> np.ndarray:
         """Return the linear scores of X, with shape (n_samples, n_outputs) and the outputs in the order of `coef_`."""
@@ -209,7 +220,10 @@ class LinearModel(BaseEstimator):
         coef = np.atleast_2d(self.coef_)
         # A loaded model has no weights beyond the last feature seen in training.
         matrix = rows.X[:, : coef.shape[1]] if rows.X.shape[1] > coef.shape[1] else rows.X
-        return score_matrix(matrix, coef) + self.intercept_
+        means = self._number_columns.means.values() if self._number_columns else None
+        if self._model.intercept is None:
+            means = [0.0]  # as in Model.with_columns()
+        return score_matrix(matrix, coef, means) + self.intercept_
 
     def _order_outputs(self, scores: np.ndarray) -> np.ndarray:
         """Rearrange `scores`, which have a column per output of the model, to match the rows of `coef_`."""

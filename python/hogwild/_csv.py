@@ -1,11 +1,13 @@
 """Writes Arrow tables as CSV for the program, and derives the kinds of their columns from their types.
 
-CSV has no types, so they travel separately: as ``--columns`` when a recipe is fitted, and in the recipe afterwards.
+Kinds travel as ``--columns`` when a recipe is fitted, and in the recipe afterwards. Time zones and durations are written
+with each value, so that the program checks them as it does in any other file.
 This module needs pyarrow; call _frames.import_pyarrow() before you import it.
 """
 
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from typing import BinaryIO
 
 import pyarrow as pa
@@ -81,6 +83,8 @@ def _convert_column(name: str, column: pa.Array, kind: str | None, has_decimal_c
     if types.is_dictionary(column.type):
         values = _convert_column(name, column.dictionary, kind, has_decimal_comma)
         return values.take(column.indices)
+    if types.is_timestamp(column.type) and column.type.tz and kind != "categorical":
+        return _format_zoned_times(column)
     column = _simplify_type(column)
     if types.is_boolean(column.type):
         return column.cast(pa.int8()) if kind == "numeric" else pc.if_else(column, "True", "False")
@@ -95,17 +99,43 @@ def _convert_column(name: str, column: pa.Array, kind: str | None, has_decimal_c
 
 
 def _simplify_type(column: pa.Array) -> pa.Array:
-    """Convert strings to one type, times to UTC, durations to seconds, and decimals to floats."""
+    """Convert strings to one type, times to UTC, durations to ISO 8601, and decimals to floats."""
     type_ = column.type
     if _is_string(type_):
         return column if types.is_string(type_) else column.cast(pa.large_string())
     if types.is_timestamp(type_):
         return column.cast(pa.timestamp(type_.unit))
     if types.is_duration(type_):
-        return pc.divide(column.cast(pa.int64()).cast(pa.float64(), safe=False), _UNITS_PER_SECOND[type_.unit])
+        seconds = pc.divide(column.cast(pa.int64()).cast(pa.float64(), safe=False), _UNITS_PER_SECOND[type_.unit])
+        with suppress(pa.ArrowInvalid):  # integers are faster to format
+            seconds = seconds.cast(pa.int64())
+        return pc.binary_join_element_wise("PT", seconds.cast(pa.string()), "S", "")
     if types.is_decimal(type_) or types.is_float16(type_):
         return column.cast(pa.float64())
     return column
+
+
+def convert_zone(column: pa.ChunkedArray, zone: str | None) -> pa.ChunkedArray:
+    """Convert times that have a zone to `zone`, whose rules the program does not know. Keep any other column."""
+    type_ = column.type
+    return column.cast(pa.timestamp(type_.unit, zone)) if zone and getattr(type_, "tz", None) else column
+
+
+def _format_zoned_times(column: pa.Array) -> pa.Array:
+    """Format times as in ``2026-08-21 14:30:00+02:00[Europe/Rome]``. Arrow's strftime() is many times slower."""
+    zone = column.type.tz
+    with suppress(pa.ArrowInvalid):  # whole seconds are shorter
+        column = column.cast(pa.timestamp("s", zone))
+    utc = column.cast(pa.timestamp(column.type.unit))
+    if zone in ("UTC", "Etc/UTC"):
+        return pc.binary_join_element_wise(utc.cast(pa.string()), "Z", "")
+    local, name = pc.local_timestamp(column), "" if zone[0] in "+-" else f"[{zone}]"
+    offsets = pc.minutes_between(utc, local).dictionary_encode()
+    suffixes = [
+        f"{'-' if minutes < 0 else '+'}{abs(minutes) // 60:02}:{abs(minutes) % 60:02}{name}"
+        for minutes in offsets.dictionary.to_pylist()
+    ]
+    return pc.binary_join_element_wise(local.cast(pa.string()), pa.array(suffixes, "string").take(offsets.indices), "")
 
 
 def _format_float_categories(column: pa.Array) -> pa.Array:

@@ -15,7 +15,7 @@ import numpy as np
 from scipy import sparse
 from sklearn.utils import assert_all_finite
 
-from ._frames import import_pyarrow, make_unique_name, select_columns
+from ._frames import escape_commas, import_pyarrow, make_unique_name, select_columns
 from ._npy import stream_npy, write_npy
 from ._program import create_memory_file, get_path
 from ._recipe import Recipe
@@ -226,6 +226,7 @@ class _Layout(NamedTuple):
     label: str
     has_decimal_comma: bool
     options: list[str]
+    zones: dict[str, str | None]  # by column
 
 
 def _import_csv() -> Any:
@@ -241,8 +242,8 @@ def _plan_recipe(rows: Rows, column_kinds: Mapping[str, str]) -> _Layout:
     label = make_unique_name(rows.label_name, list(kinds))
     weight = None if rows.weights is None else make_unique_name("sample_weight", [*kinds, label])
     declared = kinds | ({weight: "weight"} if weight else {})
-    options = [f"--label={label}", *(f"--columns={name}={kind}" for name, kind in declared.items() if kind)]
-    return _Layout(kinds, weight, label, False, options)
+    options = [f"--columns={escape_commas(name)}={kind}" for name, kind in declared.items() if kind]
+    return _Layout(kinds, weight, label, False, [f"--label={label}", *options], {})
 
 
 def _follow_recipe(rows: Rows, recipe: Recipe) -> _Layout:
@@ -251,7 +252,7 @@ def _follow_recipe(rows: Rows, recipe: Recipe) -> _Layout:
     kinds: dict[str, str | None] = {c.name: c.kind for c in recipe.input_columns if c.kind != "ignored"}
     weight = None if rows.weights is None else recipe.weight_column
     label = recipe.label or make_unique_name("label", [column.name for column in recipe.columns])
-    return _Layout(kinds, weight, label, recipe.has_decimal_comma, [])
+    return _Layout(kinds, weight, label, recipe.has_decimal_comma, [], {c.name: c.zone for c in recipe.columns})
 
 
 def _write_tables(file: BinaryIO, parts: Iterable[Rows], layout: _Layout, threads: int) -> list[str]:
@@ -263,6 +264,7 @@ def _write_tables(file: BinaryIO, parts: Iterable[Rows], layout: _Layout, thread
     csv.write_header(file, list(kinds))
     for rows in parts:
         columns = select_columns(rows.X, list(layout.kinds)).columns
+        columns = [csv.convert_zone(column, layout.zones.get(name)) for name, column in zip(layout.kinds, columns)]
         if layout.weight:
             columns.append(pyarrow.array(rows.weights))
         columns.append(pyarrow.nulls(len(rows.X)) if rows.labels is None else pyarrow.array(rows.labels))

@@ -21,6 +21,7 @@ Frame: TypeAlias = Any
 # The characters that the program trims from each field of a table.
 _PADDING = " \t\u00a0\u202f"
 _MAX_SAMPLE_ROWS = 10_000
+_MAX_DENSIFIED_VALUES = 10**8
 # The largest acceptable error of rounding a column to float32, relative to its standard deviation.
 _MAX_ROUNDING_ERROR = 1e-4
 _ID_NAME_PATTERN = re.compile(r"(^|[-_. ])(?i:id)$|[a-z]I[dD]$")
@@ -30,7 +31,7 @@ MIN_ROWS_FOR_ADVICE = 100
 
 def import_pyarrow() -> Any:
     """Import pyarrow, or raise an ImportError that names the extra."""
-    return import_optional("pyarrow", "dataframe", "reading this table")
+    return import_optional("pyarrow", "dataframe", "an X with missing values or more than numbers")
 
 
 def _is_pandas(X: object) -> bool:
@@ -57,6 +58,11 @@ def get_labels(frame: Frame) -> list:
 def to_name(label: object) -> str:
     """Return the name under which the program knows the column `label`."""
     return str(label).strip(_PADDING) or "(unnamed)"
+
+
+def escape_commas(value: str) -> str:
+    """Escape the value of a flag that takes a list."""
+    return value.replace(",", "\\,")
 
 
 def get_names(frame: Frame) -> list[str]:
@@ -94,11 +100,31 @@ def select_columns(frame: Frame, names: Sequence[str]) -> Frame:
     return frame.iloc[:, selected] if _is_pandas(frame) else frame.select(selected)
 
 
+def _choose_sample(n_rows: int) -> np.ndarray:
+    return np.sort(np.random.default_rng(0).choice(n_rows, _MAX_SAMPLE_ROWS, replace=False))
+
+
 def sample_rows(frame: Frame) -> Frame:
     """Return up to 10,000 rows from all over `frame`, always the same ones."""
-    if len(frame) <= _MAX_SAMPLE_ROWS:
-        return frame
-    return frame.take(np.sort(np.random.default_rng(0).choice(len(frame), _MAX_SAMPLE_ROWS, replace=False)))
+    return frame if len(frame) <= _MAX_SAMPLE_ROWS else frame.take(_choose_sample(len(frame)))
+
+
+def estimate_means(X: np.ndarray) -> np.ndarray:
+    """Return the mean of each column over the rows of sample_rows(). It copies only a few rows at a time."""
+    blocks = [slice(None)] if len(X) <= _MAX_SAMPLE_ROWS else np.split(_choose_sample(len(X)), 20)
+    with np.errstate(over="ignore", invalid="ignore"):  # the program reports infinity
+        return np.mean([X[rows].mean(axis=0, dtype=np.float64) for rows in blocks], axis=0)
+
+
+def name_positions(n_columns: int) -> list[str]:
+    """Return the names of the columns of a matrix."""
+    return [f"x{position}" for position in range(n_columns)]
+
+
+def has_missing_values(X: Any) -> bool:
+    """Return True if the array or sparse matrix X has a NaN. Only a table can take it to the program."""
+    values = X.data if sparse.issparse(X) else X
+    return values.dtype.kind == "f" and bool(np.isnan(values.min(initial=0)))
 
 
 def to_matrix(frame: Frame, dtype: type = np.float32) -> Any:
@@ -153,6 +179,10 @@ def to_arrow(table: Any) -> Any:
 
 def array_to_arrow(X: Any, names: Sequence[str]) -> Any:
     """Convert a matrix, or a list of rows, to a ``pyarrow.Table`` with the columns `names`."""
+    if sparse.issparse(X) and X.shape[0] * X.shape[1] > _MAX_DENSIFIED_VALUES:
+        raise ValueError(
+            f"a sparse X of the shape {X.shape} is too large for a model with missing values; fill them in"
+        )
     values = X.toarray() if sparse.issparse(X) else np.asarray(X, dtype=None if hasattr(X, "dtype") else object)
     if values.ndim != 2 or values.shape[1] != len(names):
         raise ValueError(f"X has the shape {values.shape}, but the model was trained on {len(names)} columns")

@@ -1,28 +1,14 @@
-"""Rewords the program's messages for Python users, and issues them as warnings."""
+"""Builds messages for Python users from the events of the program (docs/operations.md), and issues warnings."""
 
 import contextlib
 import os
-import re
 import sys
 import warnings
-from collections.abc import Callable
+from collections.abc import Iterator, Sequence
+from contextvars import ContextVar
 from types import FrameType
 
-# Each pattern of the command line, with its counterpart in Python.
-_REPLACEMENTS: tuple[tuple[str, str | Callable[[re.Match], str]], ...] = (
-    (r"(?m)^hogwild[a-z ]*: |^see hogwild .*--help$", ""),
-    (r"(?:,/dev/fd/\d+)+", ""),  # the labels and the weights of an array
-    (r"(?m)^/dev/fd/\d+[:\d]*: ", ""),
-    (r"/dev/fd/\d+(:\d+)*", "X"),
-    (r" in line \d+", ""),  # lines are not rows, because a value may contain line breaks
-    (r"\bof feature (\d+)", lambda match: f"of the column with index {int(match[1]) - 1}"),
-    (r"--columns '(.*?)=([\w:]+)'", r'column_kinds={"\1": "\2"}'),
-    (r"--loss logistic\b", 'loss="log_loss"'),
-    (r"--loss squared(?![\w-])", "HogwildRegressor"),
-    (r"--join-timeout", "the timeout"),
-    (r", or use --forget", ""),
-    (r"the model of --init|the --init model|--init(?: /\S+(?=:))?", "the previous model"),
-)
+# The counterparts of the program's options.
 _PARAMETERS = {
     "bias": "fit_intercept",
     "class-weight": "class_weight",
@@ -30,8 +16,11 @@ _PARAMETERS = {
     "cross": "crosses",
     "cv": "cv",
     "epochs": "max_iter",
+    "forget": "fit",
     "hash": "hash_bits",
+    "init": "partial_fit or warm_start",
     "join": "join",
+    "join-timeout": "the timeout",
     "key-file": "key_file",
     "l1": "alpha",
     "labels": "classes",
@@ -42,21 +31,61 @@ _PARAMETERS = {
     "solver": "solver",
     "threads": "n_jobs",
 }
+_LOSSES = {"logistic": 'loss="log_loss"', "squared": "HogwildRegressor", "huber": 'HogwildRegressor("huber")'}
+
+_collected_warnings: ContextVar[list[str] | None] = ContextVar("collected_warnings", default=None)
 
 
 class HogwildWarning(UserWarning):
     """A warning about the data or the cluster, such as a category that did not occur in training."""
 
 
-def reword(message: str) -> str:
-    """Replace the flags and the file names in a message of the program by the names of the estimators' parameters."""
-    for pattern, replacement in _REPLACEMENTS:
-        message = re.sub(pattern, replacement, message)
-    return re.sub(r"(?<![\w\"-])--([a-z][a-z\d-]*)", lambda flag: _PARAMETERS.get(flag[1], flag[0]), message).strip()
+def describe_event(event: dict, columns: Sequence[str]) -> str:
+    """Return the reason and the hint of an event in Python's terms. `columns` names those of a matrix, or is empty."""
+    fields = [event.get(f"{key}_parts", [{"text": event[key]}]) for key in ("reason", "hint") if key in event]
+    return "; ".join(_join_parts(parts, columns) for parts in fields)
+
+
+def _join_parts(parts: list[dict], columns: Sequence[str]) -> str:
+    message = ""
+    for part, following in zip(parts, [*parts[1:], {"text": ""}]):
+        match part:
+            case {"option": "columns", "value": value}:
+                name, _, kind = value.rpartition("=")
+                message += f'column_kinds={{"{name}": "{kind}"}}'
+            case {"option": "loss", "value": loss} if loss in _LOSSES:
+                message += _LOSSES[loss]
+            case {"option": option} if option in _PARAMETERS:
+                message += _PARAMETERS[option] + (f"={part['value']!r}" if "value" in part else "")
+            case {"feature": id_}:
+                is_named = 0 < id_ <= len(columns)
+                message += f'column "{columns[id_ - 1]}"' if is_named else f"the column with index {id_ - 1}"
+            # Places in the files that this package writes mean nothing to its caller.
+            case {"file": path} if path.startswith("/dev/fd/"):
+                message = message.rstrip() if following["text"].startswith(":") else message + "X"
+            case {"line": _}:
+                message = message.removesuffix(" in ") if message.endswith(" in ") else message + "a row"
+            case _:
+                message += part["text"]
+    return message.removeprefix(": ")
+
+
+@contextlib.contextmanager
+def collect_warnings() -> Iterator[list[str]]:
+    """Yield a list that receives this thread's warnings, which are then not issued."""
+    messages: list[str] = []
+    token = _collected_warnings.set(messages)
+    try:
+        yield messages
+    finally:
+        _collected_warnings.reset(token)
 
 
 def warn(message: str, category: type[Warning] = HogwildWarning) -> None:
     """Issue a warning that points at the first caller outside this package."""
+    if (messages := _collected_warnings.get()) is not None:
+        messages.append(message)
+        return
     frame: FrameType | None = sys._getframe()
     level = 1
     internal = (os.path.dirname(__file__) + os.sep, contextlib.__file__)  # the package uses context managers

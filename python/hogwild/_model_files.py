@@ -5,7 +5,7 @@ import tempfile
 from pathlib import Path
 
 from ._model import Model, parse_model
-from ._program import run_program
+from ._program import create_memory_file, get_path, run_program
 
 
 def load_model(path: str | os.PathLike) -> Model:
@@ -19,10 +19,8 @@ def load_model(path: str | os.PathLike) -> Model:
 
 def save_model(model: Model, path: str | os.PathLike) -> None:
     """Replace the file `path` by `model`, in the format that its name selects. Raise OSError if that fails."""
-    with tempfile.TemporaryDirectory(prefix="hogwild-") as directory:
-        binary = Path(directory, "model.bin")
-        binary.write_bytes(model.content)
+    with create_memory_file(model.content) as binary:
         try:
-            run_program(["export", str(binary), os.path.abspath(path)])
+            run_program(["export", get_path(binary), os.path.abspath(path)], [binary.fileno()])
         except RuntimeError as error:
             raise OSError(str(error)) from None

@@ -1,6 +1,7 @@
 """Turns the parameters of an estimator into flags of the program. Nothing here runs the program."""
 
-from collections.abc import Mapping, Sequence
+import os
+from collections.abc import Iterable, Mapping, Sequence
 from numbers import Integral, Real
 from typing import Any
 
@@ -9,7 +10,7 @@ from joblib import effective_n_jobs
 from sklearn.utils import check_random_state
 
 from ._classes import ClassEncoding
-from ._frames import to_name
+from ._frames import escape_commas, to_name
 from ._model import Model
 
 # The maximum number of epochs that the program chooses by itself.
@@ -33,6 +34,10 @@ def _is_word(value: Any, word: str) -> bool:
 
 def _is_list(value: Any) -> bool:
     return isinstance(value, Sequence | np.ndarray) and not isinstance(value, str)
+
+
+def _is_splitter(value: Any) -> bool:
+    return (hasattr(value, "split") or isinstance(value, Iterable)) and not isinstance(value, str)
 
 
 def _are_class_weights(value: Any) -> bool:
@@ -69,16 +74,27 @@ _CONSTRAINTS = {
         "None or a list of pairs of columns",
     ),
     "cv": (
-        lambda value: not isinstance(value, Real) or _is_number(value, 2, 1000, Integral),
+        lambda value: value is None or _is_number(value, 2, 1000, Integral) or _is_splitter(value),
         "an integer from 2 to 1000, or a splitter",
     ),
+    "fit_intercept": (lambda value: isinstance(value, bool | np.bool_), "True or False"),
     "hash_bits": (lambda value: _is_number(value, 1, 24, Integral), "an integer from 1 to 24"),
+    "join": (lambda value: isinstance(value, str | None), "None or 'HOST:PORT'"),
+    "key_file": (lambda value: isinstance(value, str | os.PathLike | None), "None or a path"),
     "l1_ratio": (lambda value: _is_number(value, 0, 1), "a number from 0 to 1"),
     "max_iter": (lambda value: value is None or _is_number(value, 1e-6, 1e6), "None or a positive number up to 1e6"),
+    "n_jobs": (lambda value: isinstance(value, Integral | None) and value != 0, "None or an integer other than 0"),
     "ngrams": (lambda value: _is_number(value, 1, 5, Integral), "an integer from 1 to 5"),
     "penalty": (lambda value: value in _PENALTIES, _list_choices(_PENALTIES)),
+    "random_state": (
+        lambda value: isinstance(value, np.random.RandomState | None) or _is_number(value, 0, 2**32 - 1, Integral),
+        "None, a RandomState or an integer from 0 to 2**32 - 1",
+    ),
     "solver": (lambda value: value in _SOLVERS, _list_choices(_SOLVERS)),
     "timeout": (lambda value: _is_number(value, 1, 1e7), "a number of seconds from 1 to 1e7"),
+    "tol": (lambda value: value is None or _is_number(value, 0, np.inf), "None or a number of at least 0"),
+    "verbose": (lambda value: _is_number(value, 0, np.inf, Integral), "an integer of at least 0"),
+    "warm_start": (lambda value: isinstance(value, bool | np.bool_), "True or False"),
 }
 
 
@@ -156,7 +172,7 @@ def resolve_column_kinds(estimator: Any) -> dict[str, str]:
 
 def make_recipe_options(estimator: Any) -> list[str]:
     """Return the flags for fitting a new recipe on a table."""
-    cross_options = [f"--cross={to_name(first)}:{to_name(second)}" for first, second in estimator.crosses or ()]
+    cross_options = ["--cross=" + escape_commas(":".join(map(to_name, pair))) for pair in estimator.crosses or ()]
     return [f"--hash={estimator.hash_bits}", f"--ngrams={estimator.ngrams}", *cross_options]
 
 

@@ -1,6 +1,6 @@
 """Computes the scores of a table with ``hogwild predict``, because only the program builds features."""
 
-import tempfile
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
@@ -10,16 +10,16 @@ from sklearn.utils import assert_all_finite
 
 from ._data import Rows, open_rows
 from ._frames import import_pyarrow
-from ._messages import reword, warn
 from ._model import Model
 from ._npy import iterate_blocks
-from ._program import run_program
+from ._program import create_memory_file, get_path, run_program
 
 
-def score_matrix(X: Any, coef: np.ndarray) -> np.ndarray:
+def score_matrix(X: Any, coef: np.ndarray, means: Iterable[float] | None) -> np.ndarray:
     """Return ``X @ coef.T`` for the values of X as float32, as the program reads them.
 
-    An array is converted and checked block by block. Raises ValueError if it has a value that is not finite.
+    An array is converted and checked block by block. A missing value counts as its element of `means`. Raises
+    ValueError for infinity, and for a missing value without `means`.
     """
     if sparse.issparse(X):
         return X @ coef.T
@@ -27,7 +27,9 @@ def score_matrix(X: Any, coef: np.ndarray) -> np.ndarray:
     for block in iterate_blocks(X):
         with np.errstate(over="ignore"):
             rounded = block.astype(np.float32, copy=False)
-        assert_all_finite(rounded, input_name="X")
+        if not np.isfinite(rounded).all():
+            assert_all_finite(rounded, allow_nan=means is not None, input_name="X")
+            rounded = np.where(np.isnan(rounded), list(means or ()), rounded)
         scores.append(rounded @ coef.T)
     return np.concatenate(scores)
 
@@ -40,16 +42,14 @@ def score_table(model: Model, table: Any, threads: int = 1) -> np.ndarray:
     if len(table) == 0:
         return np.zeros((0, model.weights.shape[1]))
     with (
-        tempfile.TemporaryDirectory(prefix="hogwild-") as directory,
+        create_memory_file(model.content) as model_file,
+        create_memory_file() as output,
         open_rows([Rows(table)], model.recipe, threads=threads) as data,
     ):
-        model_path, output_path = Path(directory, "model.bin"), Path(directory, "scores")
-        model_path.write_bytes(model.content)
-        command = ["predict", f"--model={model_path}", f"--output={output_path}", "--scores", f"--threads={threads}"]
-        messages = run_program([*command, f"--data={data.path}", *data.options], data.fds)
-        scores = _parse_scores(output_path.read_bytes(), model)
-    for message in messages.splitlines():
-        warn(reword(message))
+        command = ["predict", f"--model={get_path(model_file)}", f"--output={get_path(output)}", "--scores"]
+        command += [f"--threads={threads}", f"--data={data.path}", *data.options]
+        run_program(command, [model_file.fileno(), output.fileno(), *data.fds])
+        scores = _parse_scores(Path(get_path(output)).read_bytes(), model)
     if len(scores) != len(table):
         raise RuntimeError(f"the program returned {len(scores)} predictions for {len(table)} rows")
     return scores

@@ -1,41 +1,41 @@
 """Runs the ``hogwild`` program as a subprocess."""
 
+import json
 import os
 import shutil
-import sysconfig
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from functools import cache
 from subprocess import DEVNULL, PIPE, STDOUT, Popen
 from typing import BinaryIO
 
-from ._messages import reword
+from .__main__ import PROGRAM
+from ._messages import describe_event, warn
 
 # The program reads options from HOGWILD_* variables, which could change a model unnoticed. Only these two are forwarded:
 # they are needed to reach a cluster, and do not affect the model.
 _FORWARDED_VARIABLES = ("HOGWILD_CLUSTER", "HOGWILD_ADVERTISE")
 _INVALID_INPUT_CODES = (2, 3)
-
-
-@cache
-def _find_scripts() -> str:
-    return sysconfig.get_path("scripts")
+# The events that warn of the data or the model, and not of the cluster.
+_WARNING_EVENTS = ("data_warning", "features_badly_scaled", "result_partial")
+_FAILURE_EVENTS = ("error", "failed", "data_unusable", "diverged", "result_incomplete")
 
 
 def find_program() -> str:
-    """Return the path of the program in this Python environment, or else on PATH."""
-    program = shutil.which("hogwild", path=_find_scripts()) or shutil.which("hogwild")
+    """Return the path of the program in this package. A checkout has none, and uses the one on PATH."""
+    program = PROGRAM if os.path.exists(PROGRAM) else shutil.which("hogwild")
     if not program:
         raise FileNotFoundError(
-            "the program hogwild is neither in this Python environment nor on PATH; "
-            "run `pip install .` in a checkout of hogwild"
+            f"the program is neither at {PROGRAM} nor on PATH; run `pip install .` in a checkout of hogwild"
         )
     return program
 
 
-def create_memory_file() -> BinaryIO:
+def create_memory_file(content: bytes = b"") -> BinaryIO:
     """Create a file in memory that ends with its last descriptor. A subprocess can inherit it; see get_path()."""
-    return open(os.memfd_create("hogwild"), "w+b")
+    file = open(os.memfd_create("hogwild"), "w+b")  # noqa: SIM115
+    file.write(content)
+    file.flush()
+    return file
 
 
 def get_path(file: BinaryIO) -> str:
@@ -47,11 +47,11 @@ def get_path(file: BinaryIO) -> str:
 def start_program(arguments: Sequence[str], fds: Sequence[int] = ()) -> Iterator[Popen]:
     """Start the program, and end it when the block is left, also by a KeyboardInterrupt.
 
-    The program inherits the descriptors `fds`. The process's `stdout` yields the lines of both its output streams.
+    The program inherits the descriptors `fds`. `ProgramLog` reads its output.
     """
     environment = {k: v for k, v in os.environ.items() if k in _FORWARDED_VARIABLES or not k.startswith("HOGWILD_")}
     with Popen(
-        [find_program(), *arguments],
+        [find_program(), *arguments, "--log-format=json"],
         env=environment,
         pass_fds=fds,
         stdin=DEVNULL,
@@ -66,25 +66,57 @@ def start_program(arguments: Sequence[str], fds: Sequence[int] = ()) -> Iterator
             process.terminate()
 
 
-def make_error(exit_code: int, message: str) -> Exception:
-    """Return the exception for a failed run: ValueError for invalid options or data, and RuntimeError otherwise."""
-    ending = f"was ended by signal {-exit_code}" if exit_code < 0 else f"exited with code {exit_code}"
-    return (ValueError if exit_code in _INVALID_INPUT_CODES else RuntimeError)(reword(message) or f"hogwild {ending}")
+class ProgramLog:
+    """Follows the events of one process, and issues its warnings. Subclasses override the methods that start with on_.
 
-
-def run_program(
-    arguments: Sequence[str], fds: Sequence[int] = (), on_line: Callable[[str], str | None] | None = None
-) -> str:
-    """Run the program until it exits, and return its output.
-
-    `on_line` is called with each line as it appears, and returns the text that stands for it in the output, if any.
-    If the program fails, the output becomes the message of an exception; see make_error().
+    `columns` has the names of the columns of a matrix, if they have any.
     """
-    lines = []
-    with start_program(arguments, fds) as process:
+
+    def __init__(self, columns: Sequence[str] = (), on_progress: Callable[[str], None] | None = None) -> None:
+        self.advice: str | None = None  # on how the final model could be better
+        self._columns, self._on_progress = columns, on_progress
+        self._problems: list[str] = []
+        self._has_failed = False
+
+    def follow(self, process: Popen) -> None:
+        """Wait for `process`. If it fails, raise ValueError for invalid options or data, and else RuntimeError."""
         for line in process.stdout or ():
-            lines.append((on_line(line) or "") if on_line else line)
-        process.wait()
-    if process.returncode != 0:
-        raise make_error(process.returncode, "".join(lines))
-    return "".join(lines)
+            try:
+                event = json.loads(line)
+            except ValueError:  # the message of a crash
+                self._problems.append(line.strip())
+            else:
+                self.on_event(event, describe_event(event, self._columns))
+        if code := process.wait():
+            ending = f"was ended by signal {-code}" if code < 0 else f"exited with code {code}"
+            message = "\n".join(dict.fromkeys(self._problems)) or f"hogwild {ending}"
+            raise (ValueError if code in _INVALID_INPUT_CODES else RuntimeError)(message)
+
+    def on_event(self, event: dict, message: str) -> None:
+        """Handle any event. `message` is empty unless it has a reason or a hint."""
+        name = event["event"]
+        if name == "evaluation" and self._on_progress:
+            self._on_progress(f"epoch {event['epoch']:.2f}, training loss {event['train_loss']}")
+        elif name in _WARNING_EVENTS:
+            self.on_warning(message)
+        elif name == "advice" and event["level"] == 0:
+            self.advice = message
+        elif message and event["level"] == 0 and not self._has_failed:  # later errors follow from the first
+            self._problems.append(message)
+            self._has_failed = name == "error"
+            if name not in _FAILURE_EVENTS:
+                self.on_problem(message)
+
+    def on_warning(self, message: str) -> None:
+        """Handle a warning about the data or the model."""
+        warn(message)
+
+    def on_problem(self, message: str) -> None:
+        """Handle a problem that a node may overcome."""
+        warn(message)
+
+
+def run_program(arguments: Sequence[str], fds: Sequence[int] = (), log: ProgramLog | None = None) -> None:
+    """Run the program until it exits; see `ProgramLog.follow`."""
+    with start_program(arguments, fds) as process:
+        (log or ProgramLog()).follow(process)

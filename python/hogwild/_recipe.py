@@ -25,6 +25,11 @@ class Column(NamedTuple):
     kind: str
     mean: float = 0.0
     deviation: float = 0.0
+    zone: str | None = None  # the name of the time zone of a date
+
+
+def _find_zone(flags: list[str]) -> str | None:
+    return unquote(flags[flags.index("zone") + 1]) if "zone" in flags else None
 
 
 @dataclass(frozen=True)
@@ -64,7 +69,7 @@ class Recipe:
     def columns(self) -> list[Column]:
         """All columns except the label."""
         return [
-            Column(unquote(words[2]), kind, float(words[0]), float(words[1]))
+            Column(unquote(words[2]), kind, float(words[0]), float(words[1]), _find_zone(words[3:]))
             if kind in NUMBER_KINDS
             else Column(unquote(words[0]), kind)
             for kind, *words in self._find("column")

@@ -7,13 +7,14 @@ import re
 import tempfile
 from collections.abc import Sequence
 from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from ._data import ProgramInput
-from ._messages import reword, warn
+from ._messages import warn
 from ._model import Model, parse_model
-from ._program import create_memory_file, get_path, run_program
+from ._program import ProgramLog, create_memory_file, get_path, run_program
 
 JOIN_TIMEOUT_S = 30
 
@@ -24,14 +25,15 @@ class TrainingResult(NamedTuple):
     model: Model
     report: dict[str, Any]  # report.json
     feature_names: dict[int, str]  # by zero-based feature; empty for a matrix
+    advice: str | None = None
 
     @classmethod
-    def read(cls, directory: str | os.PathLike) -> "TrainingResult":
+    def read(cls, directory: str | os.PathLike, advice: str | None) -> "TrainingResult":
         """Read the files that a node writes to its ``--out`` directory."""
         model = parse_model(Path(directory, "model.bin").read_bytes())
         weights = Path(directory, "weights.csv")
         names = read_feature_names(weights) if model.recipe and weights.exists() else {}
-        return cls(model, json.loads(Path(directory, "report.json").read_bytes()), names)
+        return cls(model, json.loads(Path(directory, "report.json").read_bytes()), names, advice)
 
     @property
     def epochs(self) -> float:
@@ -56,6 +58,7 @@ def train(
     join: str | None = None,
     key_file: str | os.PathLike | None = None,
     verbose: bool = False,
+    columns: Sequence[str] = (),
 ) -> TrainingResult:
     """Train a model, and issue the program's warnings.
 
@@ -72,7 +75,9 @@ def train(
     key_file : str or path-like, default=None
         Key file of that cluster. Without a key, the node listens on loopback only.
     verbose : bool, default=False
-        Whether to print the program's output while it runs.
+        Whether to print the progress.
+    columns : sequence of str, default=()
+        Names of the columns of a matrix, for messages.
 
     Raises
     ------
@@ -81,96 +86,45 @@ def train(
     RuntimeError
         If the result is incomplete, or training fails for another reason.
     """
+    log = _TrainingLog(columns, partial(print, flush=True) if verbose else None)
     with tempfile.TemporaryDirectory(prefix="hogwild-") as directory, ExitStack() as files:
-        options = [*options, f"--train={data.path}", *data.options, "--exit-with-parent"]
+        fds = [*data.fds]
+
+        def share_file(content: bytes = b"") -> str:
+            file = files.enter_context(create_memory_file(content))
+            fds.append(file.fileno())
+            return get_path(file)
+
+        if join is None:
+            command = ["train", "--train-metrics=false", f"--log-level={int(verbose)}"]
+            weights = {"weights-csv": "weights.csv"} if data.is_table else {}
+            for option, name in {"model": "model.bin", "report": "report.json", **weights}.items():
+                # The program would wait until a regular file is on the disk, which takes longer than a small fit.
+                os.symlink(share_file(), f"{directory}/{name}")
+                command.append(f"--{option}={directory}/{name}")
+        else:
+            command = ["node", f"--join={join}", "--expect=1", f"--join-timeout={JOIN_TIMEOUT_S}s"]
+            command += [f"--out={directory}", "--http=127.0.0.1:0", "--log-level=2"]
+            command += [f"--key-file={key_file}", "--gossip=0.0.0.0:0"] if key_file else ["--gossip=127.0.0.1:0"]
         if initial_model is not None:
-            Path(directory, "start.bin").write_bytes(initial_model.content)
-            options.append(f"--init={directory}/start.bin")
-        try:
-            if join is None:
-                _train_alone(options, data, directory, files, verbose)
-            else:
-                _train_in_cluster(options, data, directory, join, key_file, verbose)
-        except RuntimeError:
-            raise_if_diverged(directory)
-            raise
-        result = TrainingResult.read(directory)
-    if join is None:  # a node logs these warnings instead
-        for message in result.report["train"]["data_warnings"]:
-            warn(reword(message))
-    return result
+            command.append(f"--init={share_file(initial_model.content)}")
+        run_program([*command, *options, f"--train={data.path}", *data.options, "--exit-with-parent"], fds, log)
+        return TrainingResult.read(directory, log.advice)
 
 
-def _print_line(line: str) -> str:
-    print(line, end="", flush=True)
-    return line
+class _TrainingLog(ProgramLog):
+    """Also explains why a node cannot join its cluster, and warns of long waits."""
 
+    _awaited: str | None = None
 
-def _train_alone(options: list[str], data: ProgramInput, directory: str, files: ExitStack, verbose: bool) -> None:
-    """Run ``hogwild train``. Its outputs appear in `directory`, and can be read until `files` is closed."""
-    outputs = {"model": "model.bin", "report": "report.json"} | (
-        {"weights-csv": "weights.csv"} if data.is_table else {}
-    )
-    command, fds = ["train", "--train-metrics=false", f"--log-level={int(verbose)}"], [*data.fds]
-    for option, name in outputs.items():
-        # The program would wait until a regular file is on the disk, which takes longer than a small fit.
-        file = files.enter_context(create_memory_file())
-        os.symlink(get_path(file), f"{directory}/{name}")
-        command.append(f"--{option}={directory}/{name}")
-        fds.append(file.fileno())
-    run_program([*command, *options], fds, _print_line if verbose else None)
-
-
-def _train_in_cluster(
-    options: list[str], data: ProgramInput, directory: str, join: str, key_file: Any, verbose: bool
-) -> None:
-    command = ["node", f"--join={join}", "--expect=1", f"--join-timeout={JOIN_TIMEOUT_S}s", f"--out={directory}"]
-    command += ["--http=127.0.0.1:0", "--log-format=json", "--log-level=2"]
-    command += [f"--key-file={key_file}", "--gossip=0.0.0.0:0"] if key_file else ["--gossip=127.0.0.1:0"]
-    run_program([*command, *options], data.fds, _NodeLog(join, verbose).handle_line)
-
-
-class _NodeLog:
-    """Follows the JSON log of a node, and warns at once of problems and of long waits."""
-
-    def __init__(self, join: str, verbose: bool) -> None:
-        self._join, self._verbose = join, verbose
-        self._awaited: str | None = None
-
-    def handle_line(self, line: str) -> str | None:
-        """Return the text that `line` adds to the message of a failure, if any."""
-        if not line.startswith("{"):
-            return line
-        event = json.loads(line)
-        if self._verbose and event["level"] <= 1:
-            print(*(f"{key}={value}" for key, value in event.items() if key != "level"), flush=True)
-        if event["event"] in ("error", "result_incomplete"):
-            return event["reason"] + "\n"
-        problem = self._describe_problem(event)
-        if problem is None:
-            return None
-        warn(reword(problem))
-        return problem + "\n"
-
-    def _describe_problem(self, event: dict[str, Any]) -> str | None:
+    def on_event(self, event: dict, message: str) -> None:
         if event["event"] == "join_fails":
-            return (
-                f"cannot join {self._join}: {event['reason']}; `join` needs nodes that wait for a run, "
+            message = (
+                f"cannot join {event['seed']}: {message}; `join` needs nodes that wait for a run, "
                 f"so start them again for each fit (the timeout is {JOIN_TIMEOUT_S} s)"
             )
-        if event["event"] == "waiting":  # a node repeats this event while a wait lasts
-            is_repeated, self._awaited = self._awaited == event["for"], event["for"]
-            return f"the run at {self._join} is still waiting for {self._awaited}" if is_repeated else None
-        is_warning = event["event"] == "data_warning" or (event["level"] == 0 and event["event"] != "result")
-        return event.get("reason", event.get("hint")) if is_warning else None
-
-
-def raise_if_diverged(directory: str | os.PathLike) -> None:
-    """Raise RuntimeError if `directory` has a report.json that marks the model as diverged."""
-    path = Path(directory, "report.json")
-    report = json.loads(path.read_bytes()) if path.exists() and path.stat().st_size else {}
-    if report and report["result"]["diverged"]:
-        raise RuntimeError(
-            "training diverged: the model fits X and y far worse than no model; "
-            "try a larger max_iter, or clip extreme values in X"
-        ) from None
+        elif event["event"] == "waiting":  # a node repeats this event while a wait lasts
+            if self._awaited == event["for"]:
+                warn(f"the run is still waiting for {self._awaited}")
+            self._awaited = event["for"]
+        super().on_event(event, message)

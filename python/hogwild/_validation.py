@@ -2,7 +2,7 @@
 
 A table of finite numbers is a matrix with named columns, as in scikit-learn, and takes the faster way of a matrix. Its
 names and means are kept (NumberColumns), so that the model can still get a recipe: for a model file, and for a later
-table with missing values.
+table with missing values. In turn, a matrix with missing values is a table whose columns are named x0, x1, ….
 """
 
 from collections.abc import Sequence
@@ -30,10 +30,15 @@ Features: TypeAlias = Any
 
 
 class NumberColumns(NamedTuple):
-    """The columns of a table that was trained on as a matrix."""
+    """The columns of a table that was trained on as a matrix, or of an array."""
 
     means: dict[str, float]  # by name, in the order of the columns
-    label_name: str
+    label_name: str | None = None  # None for an array
+
+    @classmethod
+    def for_array(cls, means: Sequence[float]) -> "NumberColumns":
+        """Name the columns by their positions."""
+        return cls(dict(zip(_frames.name_positions(len(means)), means)))
 
 
 def record_columns(estimator: Any, labels: Sequence) -> None:
@@ -53,6 +58,8 @@ def validate_rows(
     targets, label_name = validate_targets(y, is_regressor(estimator)), get_label_name(y)
     if not reset:
         X = validate_features(estimator, X)
+        if estimator._number_columns and isinstance(X, np.ndarray) and _frames.has_missing_values(X):
+            X = _frames.array_to_arrow(X, list(estimator._number_columns.means))
     elif _frames.is_table(X):
         X = _validate_new_table(estimator, _frames.as_frame(X), label_name)
     else:
@@ -70,12 +77,16 @@ def validate_rows(
 def _validate_matrix(estimator: Any, X: Features, reset: bool) -> Any:
     """Return X as a float32 CSR matrix, or as an array of numbers.
 
-    A NumPy array is not copied. Nor is it checked for NaN, which its reader can do without a pass of its own.
+    A NumPy array is not copied. Nor is it checked for infinity, which its reader can do without a pass of its own.
     """
-    if not isinstance(X, np.ndarray) or X.dtype.kind not in "biuf":
-        return validate_data(estimator, X, accept_sparse="csr", dtype=np.float32, reset=reset)
+    if np.ma.is_masked(X):
+        X = X.astype(np.float64).filled(np.nan)
+    dtype = None if isinstance(X, np.ndarray) and X.dtype.kind in "biuf" else np.float32
     with config_context(assume_finite=True):
-        return validate_data(estimator, X, dtype=None, reset=reset)
+        X = validate_data(estimator, X, accept_sparse="csr", dtype=dtype, reset=reset)
+    if sparse.issparse(X):
+        assert_all_finite(X, allow_nan=reset, input_name="X")
+    return X
 
 
 def make_rows(X: Any, y: np.ndarray, weights: np.ndarray | None, label_name: str) -> tuple[Rows, np.ndarray]:
@@ -134,17 +145,22 @@ def validate_column_parameters(estimator: Any, names: Sequence[str]) -> None:
 
 
 def _validate_new_matrix(estimator: Any, X: Features) -> Any:
-    """Record the number of columns of X, and return it as an array or a CSR matrix."""
+    """Record the columns of X, and return it as an array, a CSR matrix or a ``pyarrow.Table``."""
     if estimator.column_kinds or estimator.crosses:
         raise ValueError("column_kinds and crosses need a table as X, such as a pandas DataFrame")
     if hasattr(X, "collect"):
         raise TypeError(f"X is a {type(X).__name__}, whose rows are not in memory; expected a DataFrame or a matrix")
     try:
-        return _validate_matrix(estimator, X, reset=True)
+        X = _validate_matrix(estimator, X, reset=True)
     except ValueError as error:
         if getattr(getattr(X, "dtype", None), "kind", "f") not in "OUS":
             raise
-        raise ValueError(f"{error}; for categories, text or missing values, pass X as a DataFrame") from None
+        raise ValueError(f"{error}; for categories or text, pass X as a DataFrame") from None
+    if _frames.has_missing_values(X):
+        return _frames.array_to_arrow(X, _frames.name_positions(X.shape[1]))
+    if not sparse.issparse(X):
+        estimator._number_columns = NumberColumns.for_array(_frames.estimate_means(X).tolist())
+    return X
 
 
 def _validate_new_table(estimator: Any, frame: _frames.Frame, label_name: str) -> Any:
@@ -171,12 +187,12 @@ def _validate_new_table(estimator: Any, frame: _frames.Frame, label_name: str) -
 def validate_features(estimator: Any, X: Features) -> Any:
     """Check X against the columns of a fitted estimator, and return it as a matrix or as a ``pyarrow.Table``."""
     model = estimator._model
+    if _frames.is_table(X) and (names := estimator._list_used_columns()) is not None:
+        frame = _frames.select_columns(_frames.as_frame(X), names)
+        matrix = None if model.recipe else _frames.to_matrix(frame)
+        return _frames.to_arrow(frame) if matrix is None else matrix
     if model.recipe:
         return _to_table(estimator, X, model.recipe)
-    if estimator._number_columns and _frames.is_table(X):
-        frame = _frames.select_columns(_frames.as_frame(X), list(estimator._number_columns.means))
-        matrix = _frames.to_matrix(frame)
-        return _frames.to_arrow(frame) if matrix is None else matrix
     X = _validate_matrix(estimator, X, reset=False)
     if X.shape[1] < model.n_features:  # a loaded model of sparse rows has no n_features_in_
         raise ValueError(f"X has {X.shape[1]} features, but the model has {model.n_features}")
@@ -184,12 +200,9 @@ def validate_features(estimator: Any, X: Features) -> Any:
 
 
 def _to_table(estimator: Any, X: Features, recipe: Recipe) -> Any:
-    """Convert X to a ``pyarrow.Table`` with the columns that `recipe` uses."""
+    """Convert texts, or rows without column names, to a ``pyarrow.Table`` for `recipe`."""
     if recipe.is_for_text:
         return _frames.array_to_arrow(np.array(X, dtype=object).reshape(len(X), -1), ["text"])
-    if _frames.is_table(X):
-        names = [column.name for column in recipe.input_columns if column.kind != "ignored"]
-        return _frames.to_arrow(_frames.select_columns(_frames.as_frame(X), names))
     table = _frames.array_to_arrow(X, [column.name for column in recipe.input_columns])
     if hasattr(estimator, "feature_names_in_"):
         warn(

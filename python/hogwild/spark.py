@@ -43,9 +43,9 @@ from scipy.special import expit, softmax
 
 from ._classes import ClassEncoding
 from ._classifier import HogwildClassifier
-from ._cluster import spark_engine
-from ._cluster.driver import set_fitted_state
+from ._cluster import driver, spark_engine
 from ._cluster.spark_engine import FeatureColumns
+from ._frames import to_name
 from ._model import parse_model
 from ._regressor import HogwildRegressor
 from ._training import TrainingResult
@@ -191,13 +191,17 @@ class _HogwildModel(Model, _HogwildParams, MLReadable, MLWritable):
         for field in outputs.values():
             if field.name in dataset.columns:
                 raise ValueError(f"the DataFrame already has a column {field.name!r}; drop or rename it")
-        features = self._features if self._features.is_table else FeatureColumns((self.getFeaturesCol(),), False)
+        features = FeatureColumns((self.getFeaturesCol(),), is_table=False)
+        if self._features.is_table:
+            used = set(self._estimator._list_used_columns())
+            features = FeatureColumns(tuple(name for name in self._features.names if to_name(name) in used), True)
         compute = partial(_compute_outputs, self._estimator, list(outputs))
-        dataset = spark_engine.append_columns(dataset, features, list(outputs.values()), compute)
+        prediction = spark_engine.make_prediction(dataset, features, list(outputs.values()), compute)
+        columns = []
         for field in outputs.values():
-            if field.dataType == _SCORES_TYPE:
-                dataset = dataset.withColumn(field.name, array_to_vector(spark_engine.get_column(field.name)))
-        return dataset
+            column = prediction[field.name]
+            columns.append((array_to_vector(column) if field.dataType == _SCORES_TYPE else column).alias(field.name))
+        return dataset.select("*", *columns)
 
 
 def _compute_outputs(estimator: Any, methods: list[str], X: Any) -> list[pa.Array]:
@@ -262,6 +266,7 @@ class _ModelWriter(MLWriter):
             "is_table": features.is_table,
             "n_features": estimator.n_features_in_,
             "classes": estimator.classes_.tolist() if hasattr(estimator, "classes_") else None,
+            "means": estimator._number_columns and list(estimator._number_columns.means.values()),
             "epochs": estimator.n_iter_,
             "feature_names": list(estimator._feature_names.items()),
         }
@@ -292,7 +297,8 @@ class _ModelReader(MLReader):
             encoding = ClassEncoding.from_classes(np.array(classes, object if isinstance(classes[0], str) else None))
         model._estimator = model._make_sklearn_estimator()
         model._features = FeatureColumns(tuple(state["columns"]), state["is_table"])
-        set_fitted_state(model._estimator, result, encoding, state["columns" if state["is_table"] else "n_features"])
+        columns = state["columns" if state["is_table"] else "n_features"]
+        driver.set_fitted_state(model._estimator, result, encoding, columns, state["means"])
         return model
 
 
@@ -316,7 +322,10 @@ class _HogwildEstimator(Estimator, _HogwildParams, DefaultParamsReadable, Defaul
         elif self.isSet(self.featuresCol) or self.getFeaturesCol() in dataset.columns:
             return FeatureColumns((self.getFeaturesCol(),), is_table=False)
         else:
-            names = [name for name in dataset.columns if name not in targets]
+            raise ValueError(
+                "the DataFrame has no column 'features', so name the features, without any that the label was made "
+                f"from: featuresCols={[name for name in dataset.columns if name not in targets]}"
+            )
         if not names or self.getLabelCol() in names:
             raise ValueError(f"the features are {names}; expected at least one column, and not the label")
         return FeatureColumns(tuple(names), is_table=True)
@@ -330,7 +339,7 @@ class _HogwildEstimator(Estimator, _HogwildParams, DefaultParamsReadable, Defaul
             raise TypeError(f"labelCol={label!r} has the type {label_type.simpleString()}; expected numbers or strings")
         weight = (self.isSet(self.weightCol) and self.getWeightCol()) or None
         estimator, features = self._make_sklearn_estimator(), self._find_features(dataset, [label, weight])
-        spark_engine.fit(estimator, dataset, features, label, weight, num_workers)
+        driver.fit(estimator, partial(spark_engine.run_tasks, estimator, dataset, features, label, weight, num_workers))
         model = self._model_class(estimator, features)
         model._resetUid(self.uid)  # as in MLlib, so that a parameter map for the estimator applies to the model too
         return self._copyValues(model)
@@ -344,8 +353,7 @@ class SparkHogwildClassifier(_HogwildEstimator, _ClassifierParams):
     featuresCols : list of str, optional
         Columns of numbers, booleans, strings and dates. They need no indexing, hashing or scaling.
     featuresCol : str, default="features"
-        One column of vectors, or of arrays of numbers. If neither parameter is set and there is no column
-        ``features``, the features are all columns except the label and the weight.
+        One column of vectors, or of arrays of numbers. It is used unless `featuresCols` is set.
     labelCol : str, default="label"
         Column of the classes: numbers, strings or booleans.
     weightCol : str, optional
@@ -362,7 +370,7 @@ class SparkHogwildClassifier(_HogwildEstimator, _ClassifierParams):
 
     Examples
     --------
-    >>> model = SparkHogwildClassifier(labelCol="clicked").fit(clicks)  # doctest: +SKIP
+    >>> model = SparkHogwildClassifier(featuresCols=["site"], labelCol="clicked").fit(clicks)  # doctest: +SKIP
     >>> model.transform(clicks).select("prediction", "probability").show()  # doctest: +SKIP
     """
 
@@ -385,7 +393,7 @@ class SparkHogwildRegressor(_HogwildEstimator, _RegressorParams):
 
     Examples
     --------
-    >>> model = SparkHogwildRegressor(labelCol="price", alpha=1e-4).fit(sales)  # doctest: +SKIP
+    >>> model = SparkHogwildRegressor(featuresCols=["area"], labelCol="price").fit(sales)  # doctest: +SKIP
     >>> model.to_sklearn().get_weights()  # doctest: +SKIP
     """
 

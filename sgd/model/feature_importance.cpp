@@ -221,7 +221,7 @@ std::vector<FeatureImportance> rank_features(const LinearModel& model, const Fea
 }
 
 std::string format_feature_importance(std::span<const FeatureImportance> effects,
-                                      double relative_error, bool is_regression) {
+                                      bool is_regression) {
   const auto is_large = [](const FeatureImportance& effect) { return effect.effect >= 1000.0; };
   const int decimals = std::ranges::any_of(effects, is_large) ? 0 : 4;
   std::string text;
@@ -238,22 +238,7 @@ std::string format_feature_importance(std::span<const FeatureImportance> effects
     text += label->empty() ? fmt::format("{:7.0f} %  {}\n", 100.0 * effect.effect, effect.name)
                            : fmt::format("{:9.{}f}  {}\n", effect.effect, decimals, effect.name);
   }
-  constexpr double kLeakageMaxError = 0.02;
-  constexpr double kLeakageMinShare = 0.8;
-  if (!(relative_error < kLeakageMaxError) || effects.empty() || !effects.front().label.empty() ||
-      effects.front().effect < kLeakageMinShare) {
-    return text;
-  }
-  const std::string& name = effects.front().name;
-  // A text column is expected to determine the label, so it gets no warning.
-  const auto is_word = [&](const FeatureImportance& effect) {
-    return effect.name.starts_with(name + ':');
-  };
-  if (std::ranges::any_of(effects, is_word)) return text;
-  return text + fmt::format(
-                    "column \"{0}\" alone predicts nearly every label; if it is not available at "
-                    "prediction time, leave it out with --columns '{0}=ignored'\n",
-                    name);
+  return text;
 }
 
 }  // namespace hogwild::sgd

@@ -50,11 +50,7 @@ struct FeatureImportance {
 [[nodiscard]] std::vector<FeatureImportance> rank_features(const LinearModel& model,
                                                            const FeatureInfo& info);
 /// Formats the result of rank_features() as a human-readable table, or returns "" if it is empty.
-///
-/// `relative_error` is Metrics::relative_error() on the test rows. If it is close to 0 and one
-/// column dominates, the text ends with a warning that this column may leak the label.
 [[nodiscard]] std::string format_feature_importance(std::span<const FeatureImportance> effects,
-                                                    double relative_error = 1.0,
                                                     bool is_regression = false);
 
 }  // namespace hogwild::sgd

@@ -2,20 +2,23 @@
 
 import hashlib
 import json
+import os
 import platform
 import re
 import shutil
+import sys
 import zipfile
 
 import pytest
 from release_support import assert_trains, check_output, create_venv
 
 from support import REPOSITORY
+from support.markdown import parse_sections
 
 BUNDLED_PACKAGES = ["libc6-dev", "libssl-dev", "libeigen3-dev", "liblzma-dev", "libutf8proc-dev", "libjs-chart.js"]
 
 
-@pytest.fixture
+@pytest.fixture(scope="module")
 def wheel(release):
     (path,) = release.glob("*.whl")
     return path
@@ -51,7 +54,7 @@ def test_the_wheel_holds_the_same_program_and_its_licence_notices(wheel, program
     assert wheel.name.endswith(f"-py3-none-manylinux_2_17_{machine}.musllinux_1_1_{machine}.whl")
     name = "-".join(wheel.name.split("-")[:2])
     with zipfile.ZipFile(wheel) as archive:
-        is_same_program = archive.read(f"{name}.data/scripts/hogwild") == program.read_bytes()
+        is_same_program = archive.read("hogwild/bin/hogwild") == program.read_bytes()
         notices = archive.read(f"{name}.dist-info/licenses/copyright").decode()
         metadata = archive.read(f"{name}.dist-info/METADATA").decode()
     assert is_same_program
@@ -59,13 +62,59 @@ def test_the_wheel_holds_the_same_program_and_its_licence_notices(wheel, program
     assert "\nLicense-File: copyright\n" in metadata
 
 
-def test_the_wheel_trains_on_a_dataframe_and_passes_the_checks_of_a_recent_scikit_learn(wheel, tmp_path):
-    scripts = create_venv(tmp_path)
+@pytest.fixture(scope="module")
+def scripts(wheel, tmp_path_factory):
+    """The bin directory of a virtual environment with the wheel, which works before it gets its extras."""
+    scripts = create_venv(tmp_path_factory.mktemp("venv"))
     check_output(scripts / "pip", "install", "--no-index", wheel)
     assert_trains(scripts / "hogwild")
     check_output(scripts / "python", "-I", "-c", "import hogwild")
 
     check_output(scripts / "pip", "install", "--no-compile", f"{wheel}[dataframe]", "scikit-learn==1.9.*", "pandas")
+    return scripts
+
+
+@pytest.mark.parametrize("scheme", ["user", "target"])
+def test_the_package_finds_its_program_wherever_pip_puts_it(wheel, scripts, tmp_path, scheme):
+    python = os.path.realpath(sys.executable)  # a virtual environment has no user directory
+    (libraries,) = scripts.parent.glob("lib/*/site-packages")
+    variables = {"PYTHONUSERBASE": str(tmp_path), "PIP_BREAK_SYSTEM_PACKAGES": "1", "PATH": ""}
+    option = "--user" if scheme == "user" else f"--target={tmp_path}"
+    check_output(scripts / "pip", "--python", python, "install", "--no-index", option, wheel, **variables)
+    search_path = [] if scheme == "user" else [str(tmp_path)]
+    code = f"""
+import sys
+sys.path[:0] = {search_path}
+import hogwild
+sys.path.insert(0, "{libraries}")
+print(hogwild.__file__, hogwild.HogwildClassifier().fit([[0], [1], [8], [9]], [0, 0, 1, 1]).predict([[9]]))
+"""
+    assert re.fullmatch(rf"{tmp_path}/\S+ \[1\]\n", check_output(python, "-W", "ignore", "-c", code, **variables))
+    assert_trains(shutil.which("env"), f"PYTHONPATH={':'.join(search_path)}", tmp_path / "bin/hogwild", **variables)
+
+
+def test_the_examples_of_the_guides_run_from_the_wheel(wheel, scripts, tmp_path, monkeypatch):
+    check_output(scripts / "pip", "install", "--no-compile", f"{wheel}[dask,spark]")
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "docs").symlink_to(REPOSITORY / "docs")
+    (tmp_path / "clicks").mkdir()
+    code = """
+import subprocess, pandas
+rows = [(20 + i % 50, "abc"[i % 3], f"0{i % 7}", i % 3 + i % 7 > 4) for i in range(999)]
+pandas.DataFrame(rows, columns=["age", "plan", "zip", "clicked"]).to_parquet("clicks/0.parquet")
+"""
+    for guide in "README.md", "python/README.md", "docs/python.md", "docs/clusters.md":
+        for heading, blocks in parse_sections(guide).items():
+            for language, text in blocks:
+                if language == "python":
+                    code += text
+                elif heading == "Model files":
+                    code += f"subprocess.run(['sh', '-ec', {text!r}], check=True)\n"
+    variables = {"PATH": f"{scripts}:/usr/bin:/bin", "SPARK_LOCAL_IP": "127.0.0.1"}
+    assert "|prediction|" in check_output(scripts / "python", "-I", "-c", code, **variables)
+
+
+def test_the_wheel_trains_on_a_dataframe_and_passes_the_checks_of_a_recent_scikit_learn(scripts):
     checks = """
 from hogwild import HogwildClassifier, HogwildClassifierCV, HogwildRegressor
 from sklearn.utils.estimator_checks import check_estimator

@@ -20,6 +20,7 @@
 #include "http/util/strings.hpp"
 #include "sgd/job/export_model.hpp"
 #include "sgd/job/stages/advice.hpp"
+#include "sgd/job/stages/leak_warning.hpp"
 #include "sgd/model/binary_model.hpp"
 
 namespace hogwild::daemon {
@@ -206,10 +207,13 @@ void RunResults::write_model(sgd::ModelState state) {
   context_.run_in_background(
       [state = std::move(state), spec = run.shared_spec(), history = context_.run().history(),
        rule = run.rule(), outcome = *context_.run().outcome(), options = context_.options,
-       began_unix_ms, has_files = out_.has_value(), &log = context_.log,
-       &is_leaving = context_.is_leaving]() mutable {
+       result = context_.run().final_record()->result, began_unix_ms, has_files = out_.has_value(),
+       &log = context_.log, &is_leaving = context_.is_leaving]() mutable {
         const sgd::LinearModel model = sgd::to_linear_model(std::move(state), *spec, *rule);
         const sgd::FeatureInfo feature_info = sgd::make_feature_info(model, *spec);
+        const auto leak = sgd::describe_leak(*spec, model, feature_info, [&] { return result; });
+        if (leak && options.log.prints_notes)
+          log.log_sensitive(LogLevel::kMinimal, "data_warning", "reason", *leak);
         ModelWriter::Failures failures;
         if (has_files) {
           for (std::filesystem::path* path : {&options.model, &options.weights}) {

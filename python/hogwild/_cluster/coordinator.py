@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from . import messages
-from .messages import Command, Exited, Report
+from .messages import Command, Report
 
 if TYPE_CHECKING:
     from .plan import Plan
@@ -28,7 +28,6 @@ _MODEL_SENDERS = 2
 class _Node:
     """The state of one node in the current run."""
 
-    is_late: bool  # it replaces a lost node
     address: str | None = None
     has_entered_run: bool = False
     has_model: bool = False
@@ -40,11 +39,16 @@ class _Task:
     """The latest task of a shard."""
 
     id: str
+    worker: str
     last_seen: float
     summary: ShardSummary | None = None
     is_ready: bool = False
     is_reported_missing: bool = False
     node: _Node | None = None
+
+    def locate(self, error: Exception) -> Exception:
+        """Return `error` with the name of the worker."""
+        return type(error)(f"{error} (on the worker {self.worker})")
 
 
 class Coordinator:
@@ -94,6 +98,7 @@ class Coordinator:
         self._run = 0
         self._failed_runs = 0
         self._has_run_begun = False
+        self._has_run_lost_task = False
 
     def handle(self, report: Report, now: float) -> None:
         """Process a task's report, and send the commands that follow from it.
@@ -112,9 +117,9 @@ class Coordinator:
             self._first_report_at = now
         task = self._tasks.get(report.shard)
         if task is None or task.id != report.task:
-            task = self._add_task(report.shard, report.task, now)
+            task = self._add_task(report, now)
         task.last_seen, task.is_reported_missing = now, False
-        self._handle_event(report.shard, task, report.event)
+        self._handle_event(task, report.event)
         self._advance()
 
     def check_timeout(self, now: float) -> None:
@@ -124,8 +129,8 @@ class Coordinator:
         for shard, task in self._tasks.items():
             if now - task.last_seen > self._timeout:
                 raise TimeoutError(
-                    f"the worker with shard {shard + 1} of {self._shard_count} is lost, and its task has not started "
-                    f"again within {self._timeout:g} s; replace the worker, or increase timeout"
+                    f"the worker {task.worker} with shard {shard + 1} of {self._shard_count} is lost, and its task has "
+                    f"not started again within {self._timeout:g} s; replace the worker, or increase timeout"
                 )
             if now - task.last_seen > _NOTICE_AFTER_S and not task.is_reported_missing:
                 task.is_reported_missing = True
@@ -145,36 +150,38 @@ class Coordinator:
     def _have_all_started(self) -> bool:
         return len(self._tasks) + len(self._empty_shards) == self._shard_count
 
-    def _dismiss(self, task_id: str) -> None:
+    def _dismiss(self, task_id: str, is_replaced: bool = False) -> None:
         self._dismissed_ids.add(task_id)
-        self._send(task_id, messages.Close())
+        self._send(task_id, messages.Close(is_replaced))
 
-    def _add_task(self, shard: int, task_id: str, now: float) -> _Task:
+    def _add_task(self, report: Report, now: float) -> _Task:
         """Register the first task of a shard, or the replacement of a lost task."""
-        previous = self._tasks.get(shard)
-        self._tasks[shard] = task = _Task(task_id, now)
+        previous = self._tasks.get(report.shard)
+        self._tasks[report.shard] = task = _Task(report.task, report.worker, now)
         if previous is not None:
-            logger.warning("the worker with shard %d was lost, and its task has started again", shard + 1)
-            self._dismiss(previous.id)
+            loss = f"shard {report.shard + 1} on the worker {previous.worker} was lost"
+            logger.warning("%s, and its task has started again", loss)
+            self._dismiss(previous.id, is_replaced=True)
+            self._has_run_lost_task = True
             if self._has_run_begun and not self._can_run_continue():
-                self._abandon_run(f"the worker with shard {shard + 1} was lost")
+                self._abandon_run(loss)
         return task
 
     def _can_run_continue(self) -> bool:
         """Return True if a node still holds the state of the run, which pauses until all shards are back."""
         return any(node.has_model or node.has_entered_run for node in self._list_nodes())
 
-    def _handle_event(self, shard: int, task: _Task, event: messages.Event) -> None:
+    def _handle_event(self, task: _Task, event: messages.Event) -> None:
         match event:
             case messages.Failed(error):
-                raise error
+                raise task.locate(error)
             case messages.Summary(summary):
                 task.summary = summary
                 if self.plan is not None:
                     self._send(task.id, messages.Prepare(self.plan))
             case messages.Ready():
                 task.is_ready = True
-            case messages.Heartbeat() | messages.Progress() | messages.Closed():
+            case messages.Heartbeat() | messages.Progress() | messages.Notice() | messages.Closed():
                 pass
             case _ if task.node is None or event.run != self._run:
                 pass  # from an abandoned run
@@ -182,29 +189,21 @@ class Coordinator:
                 task.node.address = address
             case messages.Training():
                 task.node.has_entered_run = True
-            case messages.Exited():
-                self._handle_exit(shard, task.node, event)
+            case messages.Exited(error=None):
+                task.node.has_model = True
+            case messages.Exited() if not any(node.has_model for node in self._list_nodes()):
+                self._fail_run(task.locate(event.error), event.was_killed)
             case messages.Model():
                 self.model = event
-
-    def _handle_exit(self, shard: int, node: _Node, exited: Exited) -> None:
-        if exited.error is None:
-            node.has_model = True
-        elif any(other.has_model for other in self._list_nodes()):
-            pass
-        elif exited.was_killed:
-            self._fail_run(f"the node of shard {shard + 1} was killed, possibly for lack of memory")
-        elif exited.has_timed_out:  # its task may still be computing its rows
-            self._fail_run("a shard did not return in time")
-        elif node.is_late:  # the engine may have computed other rows this time
-            self._fail_run(f"shard {shard + 1} could not join the run again")
-        else:
-            raise exited.error
 
     def _list_nodes(self) -> list[_Node]:
         return [task.node for task in self._tasks.values() if task.node is not None]
 
-    def _fail_run(self, reason: str) -> None:
+    def _fail_run(self, error: Exception, was_killed: bool) -> None:
+        """Raise a node's `error`, unless a lost process may be its cause: a repeated task can bring other rows."""
+        if not (was_killed or self._has_run_lost_task):
+            raise error
+        reason = f"a node was killed, possibly for lack of memory: {error}" if was_killed else str(error)
         self._failed_runs += 1
         if self._failed_runs == MAX_FAILED_RUNS:
             raise RuntimeError(f"training has failed {MAX_FAILED_RUNS} times; the last time, {reason}")
@@ -229,7 +228,7 @@ class Coordinator:
         elif not self._has_run_begun:
             if all(task.is_ready for task in tasks):
                 self._run += 1
-                self._has_run_begun = True
+                self._has_run_begun, self._has_run_lost_task = True, False
                 self._start_node(tasks[0], seeds=())
         elif finished := [task for task in tasks if task.node is not None and task.node.has_model]:
             self._request_model(finished)
@@ -248,7 +247,7 @@ class Coordinator:
             self._send(task.id, messages.Prepare(self.plan))
 
     def _start_node(self, task: _Task, seeds: tuple[str, ...]) -> None:
-        task.node = _Node(is_late=any(node.has_entered_run for node in self._list_nodes()))
+        task.node = _Node()
         self._send(task.id, messages.Start(self._run, seeds))
 
     def _request_model(self, finished: list[_Task]) -> None:

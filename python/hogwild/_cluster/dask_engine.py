@@ -8,7 +8,9 @@ import pickle
 import time
 import uuid
 from collections import defaultdict
-from contextlib import closing, suppress
+from collections.abc import Collection, Iterator
+from contextlib import closing, contextmanager, suppress
+from functools import partial
 from typing import Any
 
 import dask
@@ -22,7 +24,8 @@ from dask.task_spec import Alias
 from sklearn.base import is_classifier
 from sklearn.utils.validation import check_is_fitted
 
-from .. import _validation
+from .. import _frames, _options, _validation
+from .._messages import HogwildWarning, collect_warnings
 from . import driver
 from .messages import Close, Command, Report
 from .summary import Partition
@@ -36,10 +39,10 @@ _CONNECTION_ERRORS = (OSError, RuntimeError, distributed.CancelledError)
 # ── Partitions ──
 
 
-def _validate_features(X: Any) -> Any:
-    """Return X as a DataFrame, or as an array whose blocks have whole rows."""
+def _validate_features(X: Any, names: Collection[str] | None) -> Any:
+    """Return X as an array whose blocks have whole rows, or as a DataFrame with only the columns `names`, if given."""
     if isinstance(X, dd.DataFrame):
-        return X
+        return X if names is None else X[list(_frames.select_columns(X._meta, list(names)).columns)]
     if not isinstance(X, da.Array) or X.ndim != 2:
         raise ValueError("X must be a Dask DataFrame, or a Dask array with two dimensions")
     return X.rechunk({1: -1})
@@ -51,8 +54,8 @@ def _list_blocks(collection: Any) -> list:
     return blocks if isinstance(blocks, list) else blocks.ravel().tolist()
 
 
-def _align_column(X: Any, column: Any, name: str) -> list:
-    """Return one block of `column` for each partition of X."""
+def _align_column(X: Any, column: Any, name: str) -> Any:
+    """Return `column` with one block for each partition of X."""
     sizes = X.chunks[0] if isinstance(X, da.Array) and not np.isnan(X.shape[0]) else None
     if not dask.is_dask_collection(column):
         if sizes is None:
@@ -62,12 +65,28 @@ def _align_column(X: Any, column: Any, name: str) -> list:
         if column.shape[0] != X.shape[0]:
             raise ValueError(f"X has {X.shape[0]} rows, but {name} has {column.shape[0]}")
         column = column.rechunk({0: sizes})
-    blocks = _list_blocks(column)
-    if len(blocks) != X.npartitions:
+    if getattr(X, "known_divisions", False) and getattr(column, "known_divisions", False):
+        if column.divisions != X.divisions:
+            column = column.loc[X.divisions[0] : X.divisions[-1]].repartition(divisions=X.divisions, force=True)
+    if column.npartitions != X.npartitions:
         raise ValueError(
-            f"X has {X.npartitions} partitions, but {name} has {len(blocks)}; partition them in the same way"
+            f"X has {X.npartitions} partitions, but {name} has {column.npartitions}; partition them in the same way"
         )
-    return blocks
+    return column
+
+
+def _align_rows(X: Any, column: Any, name: str) -> Any:
+    """Return a block of a column in the order of the rows of X. Unless both have an index, positions count."""
+    if not (isinstance(X, pd.DataFrame) and isinstance(column, pd.Series | pd.DataFrame)) or X.index.equals(
+        column.index
+    ):
+        return column
+    if not (X.index.is_unique and column.index.is_unique and X.index.isin(column.index).all()):
+        raise ValueError(
+            f"a partition of X has {len(X)} rows, but that of {name} has {len(column)} whose index does not match; "
+            f"take X and {name} from one DataFrame"
+        )
+    return column.reindex(X.index)
 
 
 def _to_scipy(block: Any) -> Any:
@@ -75,18 +94,23 @@ def _to_scipy(block: Any) -> Any:
     return block.tocsr() if hasattr(block, "to_scipy_sparse") else block
 
 
-def _make_partition(X: Any, y: Any, weights: Any = None) -> Partition:
-    return Partition(_to_scipy(X), y, weights)
+def _make_partition(X: Any, y: Any, weights: Any = None, *, labels: pd.Index | None) -> Partition:
+    X = _to_scipy(X) if labels is None else X.reindex(columns=labels)
+    return Partition(X, _align_rows(X, y, "y"), _align_rows(X, weights, "sample_weight"))
 
 
-def _list_partitions(X: Any, y: Any, sample_weight: Any) -> list:
-    """Return a delayed `Partition` for each partition of X."""
+def _list_partitions(X: Any, y: Any, sample_weight: Any, labels: pd.Index | None = None) -> list:
+    """Return a delayed `Partition` for each partition of X. It has the columns `labels`, empty if X lacks them."""
     if y is None or isinstance(y, str):
         raise ValueError(f"y={y!r}; expected the values of the target, such as a column of the DataFrame")
-    columns = [_list_blocks(X), _align_column(X, y, "y")]
+    columns, make = [X, _align_column(X, y, "y")], partial(_make_partition, labels=labels)
     if sample_weight is not None:
         columns.append(_align_column(X, sample_weight, "sample_weight"))
-    return [dask.delayed(_make_partition)(*blocks) for blocks in zip(*columns)]
+    if any(isinstance(column, da.Array) for column in columns):
+        return [dask.delayed(make)(*blocks) for blocks in zip(*map(_list_blocks, columns))]
+    # Optimized as one expression, X and y share their tasks, and Dask drops the columns that neither uses.
+    joined = dd.map_partitions(make, *columns, meta=(None, object), enforce_metadata=False, align_dataframes=False)
+    return joined.to_delayed()
 
 
 # ── Training ──
@@ -164,7 +188,7 @@ def _train_shard(partitions: list[Partition], shard: int, settings: TaskSettings
     # This task mostly waits. Its thread must be free to recompute the partitions of a lost worker, and to run its task.
     distributed.secede()
     with closing(_TaskLink(link_name)) as link:
-        place = Worker(worker.ip, worker.state.nthreads, worker.local_directory)
+        place = Worker(worker.address, worker.ip, worker.state.nthreads, worker.local_directory)
         ShardTask(shard, settings, place, link).run(lambda: partitions)
     if link.is_broken:
         raise distributed.Reschedule
@@ -202,24 +226,28 @@ def _group_by_worker(client: distributed.Client, futures: list[distributed.Futur
 
 def fit(estimator: Any, X: Any, y: Any, sample_weight: Any) -> Any:
     """Fit `estimator` with one node on each worker that holds partitions of X, and return it."""
-    X, client = _validate_features(X), _get_client()
-    driver.begin_fit(estimator)
-    partitions, tasks = client.compute(_list_partitions(X, y, sample_weight)), []
+    return driver.fit(estimator, partial(_run_tasks, estimator, X, y, sample_weight))
+
+
+def _run_tasks(estimator: Any, X: Any, y: Any, sample_weight: Any, has_missing_values: bool) -> None:
+    labels, used, kinds = None, None, _options.resolve_column_kinds(estimator)
+    if isinstance(X, dd.DataFrame):
+        labels, used = X.columns, [name for name in _frames.get_names(X._meta) if kinds.get(name) != "ignored"]
+    X, client = _validate_features(X, used), _get_client()
+    partitions, tasks = client.compute(_list_partitions(X, y, sample_weight, labels)), []
     try:
         shards = _group_by_worker(client, partitions)
-        settings = driver.make_task_settings(estimator, len(shards))
+        settings = driver.make_task_settings(estimator, len(shards), has_missing_values)
         with closing(_DriverLink(client)) as link:
             for shard, (worker, futures) in enumerate(shards.items()):
                 placement = {"workers": [worker], "allow_other_workers": True} if worker else {}
                 key = f"hogwild-shard-{uuid.uuid4().hex}"
                 tasks.append(client.submit(_train_shard, futures, shard, settings, link.name, key=key, **placement))
-            columns = list(X.columns) if isinstance(X, dd.DataFrame) else None
             label_name = _validation.get_label_name(y if isinstance(y, dd.Series) else None)
-            driver.fit_shards(estimator, len(shards), columns, label_name, link, lambda: _raise_if_failed(tasks))
+            driver.fit_shards(estimator, len(shards), labels, label_name, link, lambda: _raise_if_failed(tasks))
     finally:
         for future in [*tasks, *partitions]:  # a traceback would keep them alive
             future.release()
-    return estimator
 
 
 # ── Prediction ──
@@ -242,6 +270,18 @@ def _make_empty_output(estimator: Any, method: str) -> np.ndarray:
     return np.zeros(0 if has_one_score else (0, len(estimator.classes_)))
 
 
+@contextmanager
+def _forward_warnings() -> Iterator[None]:
+    """Issue the warnings of a task on the client too."""
+    with collect_warnings() as messages:
+        yield
+    for message in messages:
+        with suppress(ValueError):  # Dask's local schedulers have no workers
+            message += f" (on the worker {distributed.get_worker().address})"
+        distributed.warn(message, HogwildWarning)
+
+
+@_forward_warnings()
 def _predict_block(block: Any, estimator: Any, method: str) -> np.ndarray:
     empty = _make_empty_output(estimator, method)
     return getattr(estimator, method)(_to_scipy(block)).astype(empty.dtype, copy=False) if block.shape[0] else empty
@@ -286,7 +326,7 @@ def predict(estimator: Any, method: str, X: Any) -> Any:
 
     One value per row of a DataFrame gives a Series with its index. All other results are arrays.
     """
-    X, frozen = _validate_features(X), _freeze(estimator)
+    frozen, X = _freeze(estimator), _validate_features(X, estimator._list_used_columns())
     empty = _make_empty_output(estimator, method)
     if isinstance(X, dd.DataFrame):
         meta = _predict_frame(X._meta, estimator, method)
@@ -296,6 +336,7 @@ def predict(estimator: Any, method: str, X: Any) -> Any:
     return _repair_graph(X, {}).map_blocks(_predict_block, frozen, method, meta=empty, dtype=empty.dtype, **shape)
 
 
+@_forward_warnings()
 def _measure_partition(partition: Partition, estimator: Any) -> tuple[float, float, float, float]:
     """Return the total weight and the weighted error, and for regression the mean and the variance of y."""
     X, y, weights = partition
@@ -313,7 +354,8 @@ def _measure_partition(partition: Partition, estimator: Any) -> tuple[float, flo
 
 def score(estimator: Any, X: Any, y: Any, sample_weight: Any) -> float:
     """Return the accuracy or R². Only sums leave the workers."""
-    frozen, partitions = _freeze(estimator), _list_partitions(_validate_features(X), y, sample_weight)
+    frozen, X = _freeze(estimator), _validate_features(X, estimator._list_used_columns())
+    partitions = _list_partitions(X, y, sample_weight)
     measures = dask.compute(*(dask.delayed(_measure_partition)(partition, frozen) for partition in partitions))
     weights, errors, means, variances = np.array(measures).T
     if not weights.any():

@@ -8,12 +8,14 @@ from typing import Any
 from sklearn.base import is_regressor
 
 from .. import _options, _validation
+from .._base import warn_if_unconverged
 from .._classes import ClassEncoding
 from .._messages import warn
 from .._training import TrainingResult
 from . import messages
-from .coordinator import Coordinator
+from .coordinator import Coordinator, logger
 from .plan import make_plan
+from .summary import MissingValuesError
 from .task import TaskSettings
 
 # How long `fit` waits for a task to stop its node, and the silence after which a task is not worth waiting for.
@@ -21,19 +23,26 @@ _CLOSE_TIMEOUT_S = 10
 _MAX_SILENCE_S = 3
 
 
-def begin_fit(estimator: Any) -> None:
-    """Validate the parameters of `estimator` for a distributed fit, and drop its earlier model."""
+def fit(estimator: Any, run_tasks: Callable[..., None]) -> Any:
+    """Validate `estimator`, fit it and return it. `run_tasks` starts the engine's tasks, and calls fit_shards()."""
     _options.validate_parameters(estimator)
     if estimator.join is not None:
         raise ValueError("join does not work with distributed data, whose workers are the cluster; use join=None")
     if getattr(estimator, "warm_start", False) and estimator.__sklearn_is_fitted__():
         raise ValueError("warm_start cannot continue a model on distributed data; use warm_start=False")
     vars(estimator).pop("_model", None)
+    try:
+        run_tasks(has_missing_values=False)
+    except MissingValuesError:
+        run_tasks(has_missing_values=True)
+    return estimator
 
 
-def make_task_settings(estimator: Any, shard_count: int) -> TaskSettings:
+def make_task_settings(estimator: Any, shard_count: int, has_missing_values: bool) -> TaskSettings:
     """Return the settings for the tasks of a fit."""
-    return TaskSettings(shard_count, is_regressor(estimator), estimator.n_jobs, bool(estimator.verbose))
+    return TaskSettings(
+        shard_count, is_regressor(estimator), estimator.n_jobs, bool(estimator.verbose), has_missing_values
+    )
 
 
 def fit_shards(
@@ -52,7 +61,7 @@ def fit_shards(
     Parameters
     ----------
     estimator : HogwildClassifier or HogwildRegressor
-        Estimator that `begin_fit` has accepted.
+        Estimator that `fit` has accepted.
     shard_count : int
         Number of tasks.
     columns : sequence or None
@@ -66,14 +75,20 @@ def fit_shards(
     """
     coordinator = Coordinator(shard_count, partial(make_plan, estimator, label_name), link.send, estimator.timeout)
     last_seen: dict[str, float] = {}  # of the tasks that have not closed
+    workers_by_warning: dict[str, set[str]] = {}
     try:
         while coordinator.model is None:
             check_engine()
             # Making the plan takes a while. Reports that arrive meanwhile must be read before silence counts.
             checked_at = time.monotonic()
             for report in _receive(link, last_seen):
-                if isinstance(report.event, messages.Progress):
-                    print(report.event.line, flush=True)
+                match report.event:
+                    case messages.Progress(line):
+                        print(line, flush=True)
+                    case messages.Notice(message, is_about_data=True):
+                        workers_by_warning.setdefault(message, set()).add(report.worker)
+                    case messages.Notice(message):
+                        logger.warning("%s (on the worker %s)", message, report.worker)
                 if coordinator.model is None:
                     coordinator.handle(report, time.monotonic())
             if coordinator.model is None:
@@ -82,16 +97,17 @@ def fit_shards(
         _close_tasks(link, last_seen)
     plan, model = coordinator.plan, coordinator.model
     result = model.result._replace(feature_names=plan.feature_names)
-    set_fitted_state(estimator, result, plan.encoding, plan.n_features if columns is None else columns)
-    for message in model.warnings:
-        warn(message)
+    set_fitted_state(estimator, result, plan.encoding, plan.n_features if columns is None else columns, plan.means)
+    for message, workers in workers_by_warning.items():
+        warn(f"{message} (on the worker {' and '.join(sorted(workers))})")
+    warn_if_unconverged(result)
 
 
 def set_fitted_state(
-    estimator: Any, result: TrainingResult, encoding: ClassEncoding | None, columns: Sequence | int
+    estimator: Any, result: TrainingResult, encoding: ClassEncoding | None, columns: Sequence | int, means: list | None
 ) -> None:
     """Make `estimator` fitted. `columns` has the column labels of a table, or is the width of a matrix."""
-    estimator._number_columns = None
+    estimator._number_columns = means and _validation.NumberColumns.for_array(means)
     _validation.record_columns(estimator, range(columns) if isinstance(columns, int) else columns)
     if encoding is not None:
         estimator._set_classes(encoding)

@@ -53,22 +53,28 @@ class Progress:
 
 
 @dataclass(frozen=True)
+class Notice:
+    """A warning of the task's node."""
+
+    message: str
+    is_about_data: bool  # or else about the cluster
+
+
+@dataclass(frozen=True)
 class Exited:
     """The task's node has ended."""
 
     run: int
     error: Exception | None = None
     was_killed: bool = False  # by a signal
-    has_timed_out: bool = False  # the run has waited too long for a shard
 
 
 @dataclass(frozen=True)
 class Model:
-    """The result of the task's node, and its warnings."""
+    """The result of the task's node."""
 
     run: int
     result: TrainingResult
-    warnings: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -83,7 +89,9 @@ class Closed:
     """The task has stopped its node and removed its files."""
 
 
-Event: TypeAlias = Heartbeat | Summary | Ready | Listening | Training | Progress | Exited | Model | Failed | Closed
+Event: TypeAlias = (
+    Heartbeat | Summary | Ready | Listening | Training | Progress | Notice | Exited | Model | Failed | Closed
+)
 
 
 @dataclass(frozen=True)
@@ -93,6 +101,7 @@ class Report:
     task: str
     shard: int
     event: Event
+    worker: str = ""  # its name for the user
 
 
 @dataclass(frozen=True)
@@ -123,6 +132,8 @@ class SendModel:
 @dataclass(frozen=True)
 class Close:
     """Stop the node, and end the task."""
+
+    is_replaced: bool = False  # the shard is still needed, and another task has it now
 
 
 Command: TypeAlias = Prepare | Start | Abort | SendModel | Close

@@ -1,6 +1,5 @@
 """Runs the node of one shard, and turns its log into events for the driver."""
 
-import json
 import secrets
 import tempfile
 import threading
@@ -9,18 +8,16 @@ from contextlib import ExitStack
 from pathlib import Path
 
 from .._data import ProgramInput
-from .._messages import reword
-from .._program import make_error, start_program
-from .._training import TrainingResult, raise_if_diverged
+from .._program import ProgramLog, start_program
+from .._training import TrainingResult
 from . import messages
 from .plan import Plan
 
 _SIGNAL_EXIT_CODES = (130, 143)
 _REFUSED_EXIT_CODE = 4
-_INCOMPLETE_EXIT_CODE = 5
 
 
-class Node:
+class Node(ProgramLog):
     """A running ``hogwild node --shard``. `close` kills it and removes its files.
 
     Parameters
@@ -51,9 +48,8 @@ class Node:
         is_verbose: bool,
         emit: Callable[[messages.Event], None],
     ) -> None:
-        self._run, self._emit, self._is_verbose = start.run, emit, is_verbose
-        self._problems: list[str] = []
-        self._warnings: list[str] = []
+        super().__init__(on_progress=(lambda line: emit(messages.Progress(line))) if is_verbose else None)
+        self._run, self._emit = start.run, emit
         self._is_closing = False
         with ExitStack() as stack:
             self._directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="hogwild-", dir=directory)))
@@ -66,7 +62,6 @@ class Node:
                 f"--http-token-file={self._write_private('token', secrets.token_hex().encode())}",
                 f"--out={self._directory}",
                 "--pin=off",  # the engine's other tasks use the same CPUs
-                "--log-format=json",
                 "--log-level=2",
                 "--exit-with-parent",
             ]
@@ -79,7 +74,7 @@ class Node:
 
     def read_model(self) -> messages.Model:
         """Return the result of a node that has finished its run."""
-        return messages.Model(self._run, TrainingResult.read(self._directory), tuple(self._warnings))
+        return messages.Model(self._run, TrainingResult.read(self._directory, self.advice))
 
     def close(self) -> None:
         self._is_closing = True
@@ -94,46 +89,26 @@ class Node:
         return path
 
     def _follow_log(self) -> None:
-        for line in self._process.stdout:
-            try:
-                event = json.loads(line)
-            except ValueError:  # the message of a crash
-                self._problems.append(line.strip())
-            else:
-                self._handle_event(event)
-        exit_code = self._process.wait()
-        if not self._is_closing:
-            self._emit(self._describe_exit(exit_code))
-
-    def _handle_event(self, event: dict) -> None:
-        match event["event"]:
-            case "started":
-                self._emit(messages.Listening(self._run, event["gossip"]))
-            case "run_joined":
-                self._emit(messages.Training(self._run))
-            case "evaluation" if self._is_verbose:
-                self._emit(messages.Progress(f"epoch {event['epoch']:.2f}, training loss {event['train_loss']}"))
-            case "features_badly_scaled" | "data_warning" | "result_partial":
-                self._warnings.append(reword(event["reason"]))
-            case _ if event["level"] == 0 and event.get("reason") and event["reason"] not in self._problems:
-                self._problems.append(event["reason"])
-
-    def _describe_exit(self, exit_code: int) -> messages.Exited:
-        return messages.Exited(
-            self._run,
-            error=self._make_error(exit_code),
-            was_killed=exit_code < 0 or exit_code in _SIGNAL_EXIT_CODES,
-            has_timed_out=exit_code == _INCOMPLETE_EXIT_CODE,
-        )
-
-    def _make_error(self, exit_code: int) -> Exception | None:
-        if exit_code == 0:
-            return None
+        error = None
         try:
-            raise_if_diverged(self._directory)
-        except RuntimeError as error:
-            return error
-        message = "\n".join(self._problems)
-        if exit_code == _REFUSED_EXIT_CODE:
-            message = f"the nodes did not meet; the workers must reach each other on all TCP and UDP ports\n{message}"
-        return make_error(exit_code, message)
+            self.follow(self._process)
+        except (ValueError, RuntimeError) as failure:
+            error = failure
+        code = self._process.wait()
+        if code == _REFUSED_EXIT_CODE:
+            error = RuntimeError(f"the workers must reach each other on all TCP and UDP ports: {error}")
+        if not self._is_closing:
+            self._emit(messages.Exited(self._run, error, was_killed=code < 0 or code in _SIGNAL_EXIT_CODES))
+
+    def on_event(self, event: dict, message: str) -> None:
+        if event["event"] == "started":
+            self._emit(messages.Listening(self._run, event["gossip"]))
+        elif event["event"] == "run_joined":
+            self._emit(messages.Training(self._run))
+        super().on_event(event, message)
+
+    def on_warning(self, message: str) -> None:
+        self._emit(messages.Notice(message, is_about_data=True))
+
+    def on_problem(self, message: str) -> None:
+        self._emit(messages.Notice(message, is_about_data=False))

@@ -3,6 +3,7 @@
 import base64
 import math
 import secrets
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -12,13 +13,15 @@ from sklearn.base import is_regressor
 from .. import _options, _validation
 from .._classes import ClassEncoding, find_classes
 from .._data import Rows, open_rows
-from .._messages import warn
+from .._messages import collect_warnings
 from .._recipe import Recipe
 from .._training import TrainingResult, train
 from .summary import ShardSummary, concatenate_samples
 
 # The driver reports a missing shard first, because it knows the reason.
 _NODE_TIMEOUT_MARGIN_S = 5
+# Enough for a model to find a column that leaks the label.
+_TRIAL_UPDATES = 30_000
 
 
 @dataclass(frozen=True)
@@ -39,6 +42,8 @@ class Plan:
         Names of the features that occur in the sample. Nodes with --shard keep no names.
     n_features : int
         Number of columns of X.
+    means : list of float or None
+        Means of the columns of a dense array.
     """
 
     options: list[str]
@@ -47,6 +52,7 @@ class Plan:
     recipe: Recipe | None
     feature_names: dict[int, str] = field(repr=False)
     n_features: int
+    means: list[float] | None = field(repr=False)
 
 
 def make_plan(estimator: Any, label_name: str, summaries: list[ShardSummary]) -> Plan:
@@ -81,7 +87,11 @@ def make_plan(estimator: Any, label_name: str, summaries: list[ShardSummary]) ->
         f"--join-timeout={math.ceil(estimator.timeout) + _NODE_TIMEOUT_MARGIN_S}s",
     ]
     key = base64.b64encode(secrets.token_bytes(32)) + b"\n"
-    return Plan(options, key, encoding, recipe, feature_names, widths[0])
+    dense = [part for summary in summaries for part in summary.means]
+    n_rows = sum(summary.n_rows for summary in summaries)
+    is_dense = sum(count for _, count in dense) == n_rows
+    means = (sum(mean * count for mean, count in dense) / n_rows).tolist() if is_dense else None
+    return Plan(options, key, encoding, recipe, feature_names, widths[0], means)
 
 
 def _pool_samples(summaries: list[ShardSummary], encoding: ClassEncoding | None, label_name: str) -> Rows:
@@ -96,17 +106,15 @@ def _pool_samples(summaries: list[ShardSummary], encoding: ClassEncoding | None,
 
 
 def _train_on_sample(estimator: Any, sample: Rows, encoding: ClassEncoding | None) -> TrainingResult:
-    """Train briefly on `sample`, for the recipe and the names of the features.
-
-    Unlike `data convert`, training also respects `fit_intercept`, and reports its warnings. It names the
-    features that have a weight. The strong penalty gives all of them one, and rules out divergence.
-    """
+    """Train briefly on `sample`, for the recipe, the names of the features, and the warnings that need these names."""
     _validation.validate_column_parameters(estimator, sample.X.column_names)
-    if not estimator.fit_intercept:
-        warn("the numbers of a table are centred, so fit_intercept=False gives the score 0 at their means")
-    options = [f"--loss={estimator._losses[estimator.loss]}", "--lambda=1000", "--epochs=1", "--threads=1", "--seed=1"]
-    options += ["--solver=sgd", *_options.make_recipe_options(estimator)]
+    options = [f"--loss={estimator._losses[estimator.loss]}", "--solver=sgd", "--threads=1", "--seed=1"]
+    options += [f"--bias={int(estimator.fit_intercept)}", *_options.make_recipe_options(estimator)]
     if encoding:
         options.append(_options.make_labels_option(encoding))
     with open_rows([sample], column_kinds=_options.resolve_column_kinds(estimator)) as data:
-        return train(data, options)
+        with suppress(RuntimeError):  # SGD alone may diverge
+            train(data, [*options, f"--updates={_TRIAL_UPDATES}"])
+        # Only features with a weight get a name. The strong penalty gives all of them one, and rules out divergence.
+        with collect_warnings():
+            return train(data, [*options, "--lambda=1000", "--epochs=1"])

@@ -4,12 +4,13 @@ The rows reach Python as Arrow batches, in which the columns have positions inst
 """
 
 import os
+import socket
 import tempfile
 import threading
 import uuid
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import closing
-from dataclasses import dataclass
+from contextlib import closing, contextmanager
+from dataclasses import dataclass, replace
 from functools import partial
 from types import SimpleNamespace
 from typing import Any, BinaryIO
@@ -23,6 +24,7 @@ from pyspark.sql import Column, DataFrame, functions, types
 from scipy import sparse
 
 from .. import _validation
+from .._csv import convert_zone
 from . import driver
 from .socket_link import Endpoint, SocketDriverLink, SocketTaskLink
 from .summary import Partition
@@ -56,6 +58,7 @@ class FeatureColumns:
 
     names: tuple[str, ...]
     is_table: bool
+    zone: str | None = None  # in which Spark shows timestamps
 
     def select(self, frame: DataFrame) -> list[Column]:
         """Return the expressions whose values `convert` expects. Raise an error if `frame` does not fit."""
@@ -77,7 +80,9 @@ class FeatureColumns:
 
     def convert(self, columns: list[pa.ChunkedArray]) -> Any:
         """Return X for the values of the selected expressions, which have at least one row."""
-        return pa.table(columns, names=self.names) if self.is_table else _to_matrix(columns[0], self.names[0])
+        if self.is_table:
+            return pa.table([convert_zone(column, self.zone) for column in columns], names=self.names)
+        return _to_matrix(columns[0], self.names[0])
 
 
 def _to_matrix(column: pa.ChunkedArray, name: str) -> np.ndarray | sparse.csr_matrix:
@@ -117,9 +122,9 @@ def _join_batches(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.Table]:
         yield pa.Table.from_batches(group)
 
 
-def _number_columns(frame: DataFrame) -> DataFrame:
-    """Rename the columns to their positions, because mapInArrow() stumbles over dots and repeated names."""
-    return frame.toDF(*(f"c{position}" for position in range(len(frame.columns))))
+def _number_columns(columns: list[Column]) -> list[Column]:
+    """Name the columns by their positions, because Arrow functions stumble over dots and repeated names."""
+    return [column.alias(f"c{position}") for position, column in enumerate(columns)]
 
 
 # ── Training ──
@@ -156,8 +161,11 @@ def _train_shard(
     context = TaskContext.get()
     directory = os.environ.get("SPARK_LOCAL_DIRS", "").split(",")[0] or None
     with closing(SocketTaskLink(endpoint)) as link, tempfile.TemporaryFile(dir=directory) as file:
-        task = ShardTask(context.partitionId(), settings, Worker(link.host, context.cpus(), directory), link)
+        worker = Worker(socket.gethostname(), link.host, context.cpus(), directory)
+        task = ShardTask(context.partitionId(), settings, worker, link)
         task.run(partial(_Spool(file, features).fill, iter(batches)))
+    if task.is_replaced:  # after a success, Spark would not repeat this partition if its new task is lost too
+        raise RuntimeError("a later attempt of this task has taken over its shard")
     yield from ()
 
 
@@ -219,12 +227,50 @@ def _check_local_slots(context: SparkContext, shard_count: int) -> None:
         )
 
 
-def fit(
-    estimator: Any, frame: DataFrame, features: FeatureColumns, label: str, weight: str | None, num_workers: int | None
+class _Slots:
+    """Lets a fit wait until the other fits of this process leave it enough slots.
+
+    Otherwise each of two fits could hold some slots, and wait for those of the other.
+    """
+
+    def __init__(self) -> None:
+        self._reserved = 0
+        self._changed = threading.Condition()
+
+    @contextmanager
+    def reserve(self, context: SparkContext, count: int) -> Iterator[None]:
+        with self._changed:
+            self._changed.wait_for(lambda: self._reserved == 0 or self._reserved + count <= _count_slots(context))
+            self._reserved += count
+        try:
+            yield
+        finally:
+            with self._changed:
+                self._reserved -= count
+                self._changed.notify_all()
+
+
+_slots = _Slots()
+
+
+def _get_time_zone(frame: DataFrame) -> str:
+    """Return the time zone of the session as Arrow spells it. Java also accepts names such as GMT+8 and PST."""
+    zones = _get_context(frame)._jvm.java.time.ZoneId
+    name = zones.of(frame.sparkSession.conf.get("spark.sql.session.timeZone"), zones.SHORT_IDS).normalized().getId()
+    return "UTC" if name == "Z" else name
+
+
+def run_tasks(
+    estimator: Any,
+    frame: DataFrame,
+    features: FeatureColumns,
+    label: str,
+    weight: str | None,
+    num_workers: int | None,
+    has_missing_values: bool,
 ) -> None:
-    """Fit the scikit-learn `estimator` with up to `num_workers` tasks, each on some partitions of `frame`."""
-    context = _get_context(frame)
-    driver.begin_fit(estimator)
+    """Run up to `num_workers` tasks for driver.fit(), each on some partitions of `frame`."""
+    context, features = _get_context(frame), replace(features, zone=_get_time_zone(frame))
     columns = features.select(frame)
     for name in [label] if weight is None else [label, weight]:
         is_number = isinstance(get_type(frame, name), types.NumericType)
@@ -233,15 +279,15 @@ def fit(
 
     host = context.getConf().get("spark.driver.host")
     with closing(SocketDriverLink(host, context.getConf().get("spark.driver.bindAddress", host))) as link:
-        settings = driver.make_task_settings(estimator, num_workers)
+        settings = driver.make_task_settings(estimator, num_workers, has_missing_values)
         train = partial(_train_shard, features=features, settings=settings, endpoint=link.endpoint)
         # coalesce() groups the partitions by their location, and moves no rows if it can.
-        tasks = _number_columns(frame.select(columns)).coalesce(num_workers).mapInArrow(train, "unused int").rdd
+        tasks = frame.select(_number_columns(columns)).coalesce(num_workers).mapInArrow(train, "unused int").rdd
         shard_count = tasks.getNumPartitions()
         if shard_count == 0:
             raise ValueError("X has no rows")
         _check_local_slots(context, shard_count)
-        with closing(_Job(context, tasks.collect)) as job:
+        with _slots.reserve(context, shard_count), closing(_Job(context, tasks.collect)) as job:
             names = features.names if features.is_table else None
             label_name = _validation.get_label_name(SimpleNamespace(name=label))
             driver.fit_shards(estimator, shard_count, names, label_name, link, job.raise_if_failed)
@@ -251,24 +297,17 @@ def fit(
 # ── Prediction ──
 
 
-def append_columns(
+def make_prediction(
     frame: DataFrame,
     features: FeatureColumns,
     fields: list[types.StructField],
     compute: Callable[[Any], list[pa.Array]],
-) -> DataFrame:
-    """Return `frame` with the columns `fields`. On the executors, `compute` returns their values for a part of X."""
-    count = len(frame.columns)
-    selected = _number_columns(frame.select("*", *features.select(frame)))
+) -> Column:
+    """Return an expression for a struct of `fields`. On the executors, `compute` returns them for a part of X."""
 
-    def transform(batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
-        for table in _join_batches(batches):
-            outputs = compute(features.convert(table.columns[count:]))
-            table = table.select(range(count))
-            for values in outputs:
-                table = table.append_column(f"c{table.num_columns}", values)
-            yield from table.to_batches()
+    def predict(structs: Iterator[pa.Array]) -> Iterator[pa.Array]:
+        for table in _join_batches(map(pa.RecordBatch.from_struct_array, structs)):
+            yield pa.StructArray.from_arrays(compute(features.convert(table.columns)), [field.name for field in fields])
 
-    added = [types.StructField(f"c{count + index}", field.dataType) for index, field in enumerate(fields)]
-    output = selected.mapInArrow(transform, types.StructType([*selected.schema.fields[:count], *added]))
-    return output.toDF(*frame.columns, *(field.name for field in fields))
+    inputs = functions.struct(_number_columns(features.select(frame)))
+    return functions.arrow_udf(predict, types.StructType(fields))(inputs)

@@ -6,7 +6,8 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 import numpy as np
-from sklearn.utils import check_array
+from sklearn import config_context
+from sklearn.utils import assert_all_finite, check_array
 
 from .. import _frames, _validation
 from .._classes import ClassEncoding, find_classes
@@ -25,7 +26,24 @@ class Partition(NamedTuple):
     weights: Any = None
 
 
-def validate_partitions(partitions: Iterable[Partition], is_regression: bool) -> Iterator[tuple[Rows, np.ndarray]]:
+class MissingValuesError(ValueError):
+    """A partition of a matrix has missing values, so the fit must start again, and read all partitions as tables."""
+
+
+def _validate_matrix(X: Any, as_table: bool) -> Any:
+    with config_context(assume_finite=True):
+        X = check_array(X, "csr", dtype=np.float64 if as_table else np.float32, input_name="X")
+    assert_all_finite(X, allow_nan=True, input_name="X")
+    if as_table:
+        return _frames.array_to_arrow(X, _frames.name_positions(X.shape[1]))
+    if _frames.has_missing_values(X):
+        raise MissingValuesError
+    return X
+
+
+def validate_partitions(
+    partitions: Iterable[Partition], is_regression: bool, as_table: bool
+) -> Iterator[tuple[Rows, np.ndarray]]:
     """Yield the rows whose weight is not 0, without labels, and their y. Partitions without such rows are skipped."""
     for X, y, weights in partitions:
         if X.shape[0] != len(y):
@@ -35,7 +53,7 @@ def validate_partitions(partitions: Iterable[Partition], is_regression: bool) ->
         if len(y) == 0:
             continue
         # A table stays a table even if it has only numbers, because another partition may have missing values.
-        X = _frames.to_arrow(X) if _frames.is_table(X) else check_array(X, "csr", dtype=np.float32, input_name="X")
+        X = _frames.to_arrow(X) if _frames.is_table(X) else _validate_matrix(X, as_table)
         targets = _validation.validate_targets(y, is_regression)
         rows, targets = _validation.make_rows(X, targets, _validation.validate_weights(weights, len(y)), "label")
         if len(targets) > 0:
@@ -153,6 +171,8 @@ class ShardSummary:
         Random rows of a table, in random order.
     witnesses : list of Sample
         Rows of a table that show which columns vary.
+    means : list of tuple
+        Column means and number of rows of each partition of an array.
     """
 
     n_rows: int = 0
@@ -162,13 +182,16 @@ class ShardSummary:
     class_totals: Counter = field(default_factory=Counter)
     sample: Sample | None = None
     witnesses: list[Sample] = field(default_factory=list)
+    means: list[tuple[np.ndarray, int]] = field(default_factory=list)
 
 
-def summarize_shard(partitions: Iterable[Partition], is_regression: bool, shard: int, shard_count: int) -> ShardSummary:
-    """Read the partitions of one of `shard_count` shards. Raise ValueError if their rows are invalid."""
+def summarize_shard(
+    parts: Iterable[tuple[Rows, np.ndarray]], is_regression: bool, shard: int, shard_count: int
+) -> ShardSummary:
+    """Summarize the result of validate_partitions() for one of `shard_count` shards."""
     summary, witnesses = ShardSummary(), _Witnesses()
     sampler = _Sampler(max(_MIN_SHARD_SAMPLE_ROWS, _SAMPLE_ROWS // shard_count), seed=shard)
-    for rows, y in validate_partitions(partitions, is_regression):
+    for rows, y in parts:
         summary.n_rows += len(y)
         summary.widths.add(rows.X.shape[1])
         summary.has_weights |= rows.weights is not None
@@ -181,6 +204,8 @@ def summarize_shard(partitions: Iterable[Partition], is_regression: bool, shard:
             table = Sample(rows.X, y, np.ones(len(y), np.float32) if rows.weights is None else rows.weights)
             sampler.add(table)
             witnesses.add(table)
+        elif isinstance(rows.X, np.ndarray):
+            summary.means.append((_frames.estimate_means(rows.X), len(y)))
     if sample := sampler.sample:
         fitting_rows = len(sample.y) * _SAMPLE_BYTES // (shard_count * max(1, sample.table.nbytes))
         summary.sample = sample.take(np.arange(min(len(sample.y), max(_MIN_SHARD_SAMPLE_ROWS, fitting_rows))))

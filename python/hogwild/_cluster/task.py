@@ -11,6 +11,7 @@ from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from functools import partial
 
+import numpy as np
 from joblib import effective_n_jobs
 
 from .._data import ProgramInput, Rows, open_rows
@@ -28,12 +29,14 @@ class TaskSettings:
     is_regression: bool
     n_jobs: int | None
     is_verbose: bool
+    has_missing_values: bool  # if so, a matrix is read as a table
 
 
 @dataclass(frozen=True)
 class Worker:
     """The place where a task runs."""
 
+    name: str
     host: str  # the address by which the other workers reach it
     threads: int  # the CPUs that the engine grants
     directory: str | None  # for temporary files; the engine cleans it up after a crash
@@ -50,6 +53,7 @@ class ShardTask:
     """
 
     def __init__(self, shard: int, settings: TaskSettings, worker: Worker, link: messages.TaskLink) -> None:
+        self.is_replaced = False  # set if the driver has closed this task in favour of another
         self._id = uuid.uuid4().hex
         self._shard, self._settings, self._worker, self._link = shard, settings, worker, link
         self._threads = worker.threads if settings.n_jobs is None else effective_n_jobs(settings.n_jobs)
@@ -80,7 +84,7 @@ class ShardTask:
             listener.join()
 
     def _emit(self, event: messages.Event) -> None:
-        self._link.send(messages.Report(self._id, self._shard, event))
+        self._link.send(messages.Report(self._id, self._shard, event, self._worker.name))
 
     def _listen(self) -> None:
         next_heartbeat = time.monotonic() + messages.HEARTBEAT_INTERVAL_S
@@ -88,6 +92,7 @@ class ShardTask:
             while not self._is_closed.is_set():
                 for command in self._link.receive():
                     if isinstance(command, messages.Close):
+                        self.is_replaced = command.is_replaced
                         return
                     self._commands.put(command)
                 if time.monotonic() >= next_heartbeat:
@@ -99,9 +104,7 @@ class ShardTask:
 
     def _serve(self, partitions: Iterable[Partition]) -> None:
         settings = self._settings
-        summary = summarize_shard(
-            self._until_closed(partitions), settings.is_regression, self._shard, settings.shard_count
-        )
+        summary = summarize_shard(self._read(partitions), settings.is_regression, self._shard, settings.shard_count)
         self._emit(messages.Summary(summary))
         prepare = self._commands.get()
         if not isinstance(prepare, messages.Prepare):
@@ -126,14 +129,14 @@ class ShardTask:
                 case messages.Close():
                     return
 
-    def _until_closed(self, partitions: Iterable[Partition]) -> Iterator[Partition]:
-        for partition in partitions:
+    def _read(self, partitions: Iterable[Partition]) -> Iterator[tuple[Rows, np.ndarray]]:
+        for part in validate_partitions(partitions, self._settings.is_regression, self._settings.has_missing_values):
             if self._is_closed.is_set():
                 raise _Cancelled
-            yield partition
+            yield part
 
     def _label_rows(self, partitions: Iterable[Partition], plan: Plan) -> Iterator[Rows]:
-        for rows, y in validate_partitions(self._until_closed(partitions), self._settings.is_regression):
+        for rows, y in self._read(partitions):
             yield replace(rows, labels=plan.encoding.encode(y) if plan.encoding else y)
 
     def _start_node(self, start: messages.Start, plan: Plan, data: ProgramInput) -> None:
@@ -155,8 +158,8 @@ class ShardTask:
 
 
 def _make_portable(error: Exception) -> Exception:
-    """Return `error`, or a RuntimeError with its text if it does not survive pickling."""
+    """Return an error with the text of `error` that survives pickling, and has its type if possible."""
     try:
-        return pickle.loads(pickle.dumps(error))
+        return pickle.loads(pickle.dumps(type(error)(str(error))))
     except Exception:
         return RuntimeError(f"{type(error).__name__}: {error}")

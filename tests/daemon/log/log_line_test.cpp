@@ -46,6 +46,17 @@ BOOST_AUTO_TEST_CASE(a_text_line_is_time_event_and_fields) {
       R"({"time":"2026-11-23T04:13:00.123Z","level":2,"event":"member_suspect","name":"b","incarnation":3})");
 }
 
+BOOST_AUTO_TEST_CASE(a_json_reason_lists_its_references_but_not_those_in_quoted_data) {
+  const std::array fields{LogField{
+      "reason", R"(/a:2:1: "x --l1" of feature 4 in line 2; use --columns 'it's=text' or --l1)"}};
+  BOOST_TEST(boost::json::parse(format_json_line({kTime, {}, "e", fields})).at("reason_parts") ==
+             boost::json::parse(R"([
+      {"text": "/a:2:1", "file": "/a"}, {"text": ": \"x --l1\" of "},
+      {"text": "feature 4", "feature": 4}, {"text": " in "}, {"text": "line 2", "line": 2},
+      {"text": "; use "}, {"text": "--columns 'it's=text'", "option": "columns", "value": "it's=text"},
+      {"text": " or "}, {"text": "--l1", "option": "l1"}])"));
+}
+
 BOOST_AUTO_TEST_CASE(values_keep_their_type) {
   BOOST_TEST(as_text(-3) == "-3");
   BOOST_TEST(as_text(18446744073709551615U) == "18446744073709551615");

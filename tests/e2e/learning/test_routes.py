@@ -1,4 +1,4 @@
-"""A job means the same in every format, and to `train`, to nodes, to `local` and to Python."""
+"""A job means the same in every format, and to `train`, to nodes, to `local`, to Python, to Dask and to Spark."""
 
 import functools
 import itertools
@@ -11,6 +11,7 @@ from typing import NamedTuple
 import pytest
 
 from support import REPOSITORY, Swarm, clean_environment, hogwild, trained
+from support.spark import start_spark
 
 np = pytest.importorskip("numpy")
 pd = pytest.importorskip("pandas")
@@ -89,6 +90,16 @@ def test_a_time_limit_that_is_reached_gives_the_model_so_far_and_says_so(swarm):
         assert "--max-time cut training short" in result["advice"]
 
 
+@pytest.mark.parametrize(("prefix", "is_leak"), [("", True), ("a text that ends in ", False)])
+def test_train_and_nodes_warn_of_a_column_that_leaks_the_label(swarm, prefix, is_leak):
+    rows = (f"{i % 7},{prefix}{'won' if i % 3 else 'lost'},{i % 3 > 0}\n" for i in range(300))
+    path = swarm.write("deals.csv", ["x,status,label\n", *rows])
+    node = swarm.launch("alone", "--train", path)
+    node.assert_ends()
+    for warnings in node.log, " ".join(trained(path)["train"]["data_warnings"]):
+        assert ("leave it out with --columns 'status=ignored'" in warnings) == is_leak
+
+
 # ── The data decide the model ──
 
 TEST_ROWS = 100
@@ -162,10 +173,14 @@ def run_local(swarm, write, rows, options):
     return json.loads((out / "node-1/report.json").read_text()), out / "node-1/model.bin"
 
 
+def split_by_label(y):
+    """Returns the indices of two parts of unequal size, which are sorted by label."""
+    return np.split(y.argsort(kind="stable"), [2 * len(y) // 5])
+
+
 def run_shards(swarm, write, rows, options):
-    """Trains on two shards of unequal size, which are sorted by label."""
     X, y = rows
-    shards = np.split(y.argsort(kind="stable"), [2 * len(y) // 5])
+    shards = split_by_label(y)
     paths = [write(swarm.directory / f"shard{i}", X[shard], y[shard]) for i, shard in enumerate(shards)]
     if write is write_csv:
         recipe = swarm.directory / "recipe"
@@ -195,10 +210,10 @@ def fit_with_program(run, write, options, problem):
     return Fit(settings, np.array(predictions, float))
 
 
-def fit_in_python(container, parameters, problem):
+def fit_in_python(container, parameters, problem, fit=lambda estimator, X, y: estimator.fit(X, y)):
     (X, y), (test_X, _) = problem.generate()
     estimator = package.HogwildClassifier if problem.classes else package.HogwildRegressor
-    model = estimator(random_state=1, **parameters).fit(container(X), y)
+    model = fit(estimator(random_state=1, **parameters), container(X), y)
     predict = model.predict_proba if problem.classes else model.predict
     return Fit({"lambda": model.alpha_, "epochs": model.n_iter_}, predict(container(test_X)))
 
@@ -270,3 +285,45 @@ def test_the_other_losses_give_the_same_model_on_every_route(loss, name, command
     settings = "--loss", *loss.split()
     expected = fit_with_program(run_train, write_csv, settings, problem)
     assert_same_fit(fit_with_program(run, write_svmlight, (*settings, *options), problem), expected, problem)
+
+
+@pytest.fixture(scope="module")
+def fit_on_dask():
+    dd, distributed = pytest.importorskip("dask.dataframe"), pytest.importorskip("distributed")
+
+    def fit(estimator, X, y):
+        frame = pd.DataFrame(X).rename(columns=str).assign(label=y)
+        placed = zip(split_by_label(y), client.nthreads(), strict=True)
+        parts = [client.scatter(frame.iloc[rows], workers=[worker], hash=False) for rows, worker in placed]
+        table = dd.from_delayed(parts, meta=frame[:0])
+        features = table.drop(columns="label")
+        return estimator.fit(features.to_dask_array() if isinstance(X, np.ndarray) else features, table["label"])
+
+    options = {"processes": False, "protocol": "tcp", "host": "127.0.0.1", "dashboard_address": None}
+    with distributed.Client(n_workers=2, threads_per_worker=1, **options) as client:
+        yield fit
+
+
+@pytest.fixture(scope="module")
+def fit_on_spark(tmp_path_factory):
+    def fit(estimator, X, y):
+        is_array, directory = isinstance(X, np.ndarray), tmp_path_factory.mktemp("table")
+        frame = (pd.DataFrame({"features": list(X)}) if is_array else X).assign(label=y)
+        for index, rows in enumerate(split_by_label(y)):
+            frame.iloc[rows].to_parquet(directory / f"{index}.parquet", index=False)
+        table = spark.read.parquet(str(directory))
+        assert table.rdd.getNumPartitions() == 2
+        counterpart = getattr(pytest.importorskip("hogwild.spark"), f"Spark{type(estimator).__name__}")
+        return counterpart(featuresCols=None if is_array else list(X), random_state=1).fit(table).to_sklearn()
+
+    with start_spark(tmp_path_factory.mktemp("spark"), {"spark.master": "local[2]"}) as spark:
+        yield fit
+
+
+@pytest.mark.engines
+@pytest.mark.parametrize("container", ["array", "frame"])
+@pytest.mark.parametrize("problem", PROBLEMS.values(), ids=PROBLEMS)
+@pytest.mark.parametrize("engine", ["dask", "spark"])
+def test_sorted_and_unequal_partitions_give_the_same_model_on_every_engine(request, engine, problem, container):
+    fit = request.getfixturevalue(f"fit_on_{engine}")
+    assert_same_fit(fit_in_python(CONTAINERS[container], {}, problem, fit), ROUTES["train-csv"](problem), problem)

@@ -40,7 +40,7 @@ def run_guide(heading):
 def write_clicks(directory):
     """Writes the Parquet files that the guide reads."""
     (directory / "clicks").mkdir()
-    table = X[["age", "plan", "zip"]].assign(clicked=(X["plan"] == "plus").astype(int))
+    table = X[["age", "plan", "zip"]].assign(clicked=((X["plan"] == "plus") | (X["zip"] < "01008")).astype(int))
     for part in range(2):
         table[part:2000:2].to_parquet(directory / "clicks" / f"part-{part}.parquet", index=False)
 
@@ -128,3 +128,10 @@ def interrupt(_pids=()):
 
 def kill(pid):
     os.kill(pid, signal.SIGKILL)
+
+
+def kill_executor(pid):
+    """Kills the Spark executor that runs the node `pid`."""
+    while not any(argument.endswith("ExecutorBackend") for argument in read_arguments(pid)):
+        pid = get_parent(pid)
+    kill(pid)

@@ -56,9 +56,9 @@ def test_neither_fit_nor_predict_copies_the_array(dtype):
     assert peak < X.nbytes / 3
 
 
-@pytest.mark.parametrize(("value", "message"), [(np.nan, "X contains NaN"), (np.inf, "infinity"), (1e300, "too large")])
+@pytest.mark.parametrize(("value", "message"), [(np.inf, "infinity"), (1e300, "too large")])
 @pytest.mark.parametrize("row", [0, -1])
-def test_a_value_that_is_not_finite_is_an_error_and_leaves_no_thread(model, value, message, row):
+def test_a_value_that_is_infinite_is_an_error_and_leaves_no_thread(model, value, message, row):
     features = X.astype(np.float64)
     features[row, 5] = value
     threads = threading.active_count()
@@ -67,3 +67,25 @@ def test_a_value_that_is_not_finite_is_an_error_and_leaves_no_thread(model, valu
     with pytest.raises(ValueError, match=message):
         model.predict(features)
     assert threading.active_count() == threads
+
+
+@pytest.mark.parametrize("convert", [np.asarray, np.ndarray.tolist, np.ma.masked_invalid, sparse.csr_matrix])
+def test_missing_values_give_the_model_of_a_table(convert):
+    pandas = pytest.importorskip("pandas")
+    gaps = np.where(X[:500, 3:6] == 0, np.nan, X[:500, :3])
+    scores = [
+        hogwild.HogwildClassifier(random_state=0).fit(rows, Y[:500]).decision_function(rows)
+        for rows in (convert(gaps), pandas.DataFrame(gaps))
+    ]
+    np.testing.assert_array_equal(*scores)
+
+
+@pytest.mark.parametrize("fit_intercept", [True, False])
+def test_a_later_missing_value_counts_as_in_a_table(fit_intercept):
+    pandas = pytest.importorskip("pandas")
+    gaps, scores = np.where(X[:500, 3:6] == 0, np.nan, X[:500, :3]), []
+    for convert in np.asarray, pandas.DataFrame:
+        model = hogwild.HogwildClassifier(random_state=0, fit_intercept=fit_intercept).fit(convert(X[:, :3]), Y)
+        before = model.decision_function(convert(gaps))
+        scores.append([before, model.partial_fit(convert(gaps), Y[:500]).decision_function(convert(gaps))])
+    np.testing.assert_allclose(*scores, atol=1e-4)

@@ -21,7 +21,7 @@ class Fit:
     def report(self, tasks, event, now=0):
         """Lets each of `tasks` report an event, and returns the commands that follow."""
         for task in tasks.split():
-            self.coordinator.handle(m.Report(task, int(task[0]), event), now)
+            self.coordinator.handle(m.Report(task, int(task[0]), event, f"w{task}"), now)
         sent, self._sent = self._sent, []
         return sent
 
@@ -65,7 +65,7 @@ def test_a_task_without_rows_ends_and_is_not_missed():
 def test_a_replacement_joins_the_run_and_the_lost_task_is_ignored():
     fit = Fit().start_training()
     assert fit.prepare("0b") == [
-        ("0a", m.Close()),
+        ("0a", m.Close(is_replaced=True)),
         ("0b", m.Prepare(fit.plan)),
         ("0b", m.Start(1, ("host-1a", "host-2a"))),
     ]
@@ -76,7 +76,7 @@ def test_a_run_starts_again_if_a_task_is_lost_before_training():
     fit = Fit()
     fit.prepare("0a 1a 2a")
     fit.start_nodes()
-    assert fit.report("1b", m.Heartbeat()) == [("1a", m.Close()), *send_all("0a 2a", m.Abort())]
+    assert fit.report("1b", m.Heartbeat()) == [("1a", m.Close(is_replaced=True)), *send_all("0a 2a", m.Abort())]
     assert fit.prepare("1b")[-1] == ("0a", m.Start(2, ()))
 
 
@@ -89,22 +89,22 @@ def test_a_run_starts_again_if_all_its_nodes_are_lost():
 def test_a_run_starts_again_if_a_replacement_is_not_ready_in_time():
     fit = Fit().start_training()
     fit.report("2b", m.Heartbeat())
-    assert fit.report("0a", m.Exited(1, RuntimeError(), has_timed_out=True)) == send_all("0a 1a", m.Abort())
+    assert fit.report("0a", m.Exited(1, RuntimeError())) == send_all("0a 1a", m.Abort())
     assert fit.prepare("2b")[-1] == ("0a", m.Start(2, ()))
 
 
 def test_another_task_sends_the_model_if_a_sender_is_lost():
     fit = Fit().start_training()
     fit.report("0a 1a 2a", m.Exited(1))
-    assert fit.report("0b", m.Heartbeat()) == [("0a", m.Close()), ("2a", m.SendModel())]
+    assert fit.report("0b", m.Heartbeat()) == [("0a", m.Close(is_replaced=True)), ("2a", m.SendModel())]
 
 
-def test_the_error_of_a_node_ends_the_fit_unless_it_is_a_replacement():
+def test_the_error_of_a_node_ends_the_fit_unless_its_run_has_lost_a_task():
     error = ValueError("invalid rows")
     fit = Fit().start_training()
     fit.prepare("0b")
     assert fit.report("0b", m.Exited(1, error))[-1] == ("0b", m.Start(2, ()))
-    with pytest.raises(ValueError, match="invalid rows"):
+    with pytest.raises(ValueError, match=r"invalid rows \(on the worker w0b\)"):
         fit.report("0b", m.Exited(2, error))
 
 
@@ -139,5 +139,5 @@ def test_a_silent_task_is_reported_once_and_then_ends_the_fit(caplog):
     fit.coordinator.check_timeout(TIMEOUT - 1)
     fit.coordinator.check_timeout(TIMEOUT)
     assert caplog.messages == ["shard 2 is missing; waiting up to 60 s for it"]
-    with pytest.raises(TimeoutError, match="shard 2 of 3 is lost"):
+    with pytest.raises(TimeoutError, match="w1a with shard 2 of 3 is lost"):
         fit.coordinator.check_timeout(TIMEOUT + 1)

@@ -225,8 +225,55 @@ def test_lazy_probabilities_outlive_a_frame_of_futures(client, nodes, distribute
 
 
 @engines
-def test_the_rows_of_x_and_y_stay_together_after_a_shuffle(nodes, table):
-    assert_as_good_as_one_machine(fit(table.shuffle("zip")))
+@pytest.mark.parametrize("ignore_index", [False, True])
+def test_the_rows_of_x_and_y_stay_together_after_a_shuffle(nodes, table, ignore_index):
+    assert_as_good_as_one_machine(fit(table.shuffle("zip", ignore_index=ignore_index)))
+
+
+@engines
+def test_y_and_the_weights_are_aligned_by_their_index_or_refused(nodes, dd):
+    weights = pd.Series(np.where(Y == "leaves", 3, 0.5))
+    features, y = dd.from_pandas(X, npartitions=4), dd.from_pandas(Y, npartitions=4).sample(frac=1, random_state=0)
+    model = HogwildClassifier(**SETTINGS).fit(features, y, dd.from_pandas(weights, npartitions=3))
+    assert_as_good_as_one_machine(model, weights=weights)
+    assert model.score(features, y) == pytest.approx(model.score(X, Y))
+    repeated = dd.from_pandas(X.assign(status=Y).set_index(X.index // 2), npartitions=4)
+    assert model.score(repeated, repeated["status"]) == pytest.approx(model.score(X, Y))
+    with pytest.raises(ValueError, match="index does not match"):
+        model.score(repeated, repeated["status"].sample(frac=1, random_state=0))
+
+
+@engines
+def test_only_the_columns_in_use_are_read(nodes, dd):
+    frame = X[["age", "plan", "member"]].assign(status=Y, photo=0)
+
+    def read(part, columns=None):
+        assert "photo" not in columns
+        return frame[part::2][columns]
+
+    table = dd.from_map(read, [0, 1], meta=frame[:0])
+    model = fit(table, column_kinds={"photo": "ignored"})
+    assert model.predict(table).compute().sort_index().tolist() == model.predict(frame).tolist()
+    assert model.predict_proba(table).compute().shape == (len(X), 2)
+    assert model.score(table, table["status"]) == pytest.approx(model.score(frame, Y))
+
+
+@engines
+def test_warnings_reach_the_client(nodes, table, recwarn):
+    with pytest.warns(HogwildWarning, match='column "outcome" alone predicts'):
+        model = fit(table.assign(outcome=table["status"]))
+    model.predict(table.partitions[0].assign(outcome="new")).compute()
+    expected = 'such as "new" (on the worker tcp:'
+    wait_until(lambda: any(expected in str(each.message) for each in recwarn), "the warning has arrived")
+
+
+@engines
+def test_an_array_may_have_missing_values_in_one_block_or_only_later(nodes, da):
+    matrix = X[["age", "member"]].to_numpy(float)
+    filled = np.nan_to_num(matrix, nan=40)
+    for rows in np.vstack([filled[:8000], matrix[8000:]]), filled:
+        model = HogwildClassifier(**SETTINGS).fit(da.from_array(rows, chunks=4000), (SCORE > 0).to_numpy())
+        assert_as_good_as_one_machine(model, rows, SCORE > 0, matrix, SCORE > 0)
 
 
 @engines

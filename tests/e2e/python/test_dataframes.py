@@ -125,9 +125,75 @@ def test_nan_is_missing_in_polars_too():
     np.testing.assert_allclose(predicted, [0, 10, -20, -20], atol=0.01)
 
 
-def test_an_instant_is_the_same_in_each_time_zone(model):
-    local = NEW_X.assign(joined=NEW_X.joined.dt.tz_localize("UTC").dt.tz_convert("Asia/Kolkata"))
-    np.testing.assert_array_equal(model.decision_function(local), model.decision_function(NEW_X))
+CALLED = pd.Series(pd.date_range("2024-01-01", periods=8000, freq="67min", tz="America/Denver"), name="t")
+WAITED = pd.Series(pd.to_timedelta(np.arange(8000) % 60 - 5, unit="h"), name="t")
+
+
+@pytest.mark.parametrize("zone", ["America/Denver", "Europe/London", "UTC", "-03:30"])
+def test_hours_are_local_and_an_instant_is_the_same_in_each_time_zone(zone):
+    called = CALLED.dt.tz_convert(zone)
+    is_open = called.dt.hour.between(9, 16)
+    model = HogwildClassifier().fit(called[:1000].to_frame(), is_open[:1000])  # before summer time
+    assert model.score(called.to_frame(), is_open) == 1
+    elsewhere = pl.from_pandas(called.dt.tz_convert("Asia/Kolkata").to_frame())
+    np.testing.assert_allclose(model.decision_function(elsewhere), model.decision_function(called.to_frame()), 1e-6)
+
+
+@pytest.mark.parametrize("column", [CALLED, WAITED], ids=["zone", "duration"])
+def test_times_mean_the_same_in_a_frame_and_in_its_csv_file(column, tmp_path):
+    table = column.to_frame().assign(label=CALLED.dt.hour + WAITED.dt.total_seconds() / 3600)
+    table.to_csv(tmp_path / "t.csv", index=False)
+    trained(tmp_path / "t.csv", "--loss", "squared", "--lambda", 0.01, "--model", tmp_path / "t.bin")
+    model = HogwildRegressor(alpha=0.01).fit(table[["t"]], table["label"])
+    np.testing.assert_allclose(
+        HogwildRegressor.load(tmp_path / "t.bin").predict(table), model.predict(table), atol=0.01
+    )
+    np.testing.assert_array_equal(model.predict(pd.read_csv(tmp_path / "t.csv")), model.predict(table))
+
+
+TIME_TYPES = {
+    "a date in the time zone": CALLED,
+    "a date without a time zone": CALLED.dt.tz_localize(None),
+    "a time of day": CALLED.dt.time,
+    "a duration": WAITED,
+    "a number": WAITED.dt.days,
+}
+
+
+@pytest.mark.parametrize("expected", TIME_TYPES)
+def test_a_column_of_another_type_is_refused_with_both_types(expected):
+    model = HogwildRegressor(alpha=1).fit(TIME_TYPES[expected].to_frame(), CALLED.index)
+    for found in TIME_TYPES.keys() - {expected}:
+        for method in model.score, model.partial_fit:
+            with pytest.raises(ValueError, match=f'column "t", which is {found}.*; expected {expected}'):
+                method(TIME_TYPES[found].to_frame(), CALLED.index)
+
+
+@pytest.mark.parametrize("column", [CALLED, WAITED], ids=["zone", "duration"])
+def test_a_column_keeps_its_type_although_the_sample_misses_its_values(column):
+    table = column[:2].set_axis([77_777, 77_778]).reindex(range(200_000)).to_frame()
+    model = HogwildRegressor(alpha=1, max_iter=1).fit(table, table.index % 2)
+    with pytest.raises(ValueError, match="expected a (duration|date in the time zone)"):
+        model.predict(pd.DataFrame({"t": [1]}))
+
+
+@pytest.mark.parametrize(
+    ("estimator", "table", "y"),
+    [
+        (HogwildClassifier(), X.assign(copy=Y), Y),
+        (HogwildClassifier(), X[["member"]].assign(copy=SCORE > 0), Y),
+        (HogwildRegressor(), X.assign(copy=SCORE), SCORE),
+    ],
+)
+def test_fit_warns_of_a_column_that_leaks_the_label(estimator, table, y):
+    with pytest.warns(HogwildWarning, match='^column "copy" alone predicts nearly every label'):
+        estimator.fit(table, y)
+
+
+def test_crossed_columns_may_have_any_names():
+    names = ["a=numeric,c", "b\\,:d"]
+    model = HogwildClassifier(crosses=[names]).fit(X[["age", "member"]].set_axis(names, axis=1), Y)
+    assert "*".join(names) in model.coef_names_
 
 
 def test_ids_stay_the_same_categories_when_pandas_turns_them_into_floats():
@@ -239,6 +305,10 @@ def test_searches_and_pickles_take_tables(model):
     ("changes", "expected"),
     [
         ({"plan": "gold"}, 'column "plan": 500 of 500 values did not occur in training, such as "gold"'),
+        (
+            {"plan": "a --l1 in line 3"},
+            'column "plan": 500 of 500 values did not occur in training, such as "a --l1 in line 3"',
+        ),
         ({"age": "old"}, 'column "age": 500 of 500 values are not numbers and count as missing, such as "old"'),
     ],
 )

@@ -426,6 +426,22 @@ def test_an_invalid_parameter_raises_with_the_reason():
         HogwildClassifier("log").fit(ROWS, LABELS)
 
 
+@pytest.mark.parametrize("estimator_type", [HogwildClassifier, HogwildClassifierCV, HogwildRegressor])
+def test_every_parameter_is_validated(estimator_type):
+    for name in estimator_type().get_params():
+        for value in [object(), -1.5] + ([] if name in ("join", "key_file") else ["no"]):
+            with pytest.raises(ValueError, match=f"^{name}=.*; expected"):
+                estimator_type(**{name: value}).fit(ROWS, ROWS[:, 0] > 0)
+
+
+def test_progress_and_advice_use_the_names_of_python(capsys):
+    from sklearn.exceptions import ConvergenceWarning
+
+    with pytest.warns(ConvergenceWarning, match="more max_iter may give"):
+        HogwildClassifier(solver="sgd", max_iter=2, random_state=0, verbose=1).fit(ROWS, LABELS)
+    assert "epoch 2.00, training loss " in capsys.readouterr().out
+
+
 def test_divergence_raises_an_exception():
     rng = np.random.default_rng(0)
     X, y = rng.normal(size=(3000, 10)), rng.normal(size=3000)

@@ -140,7 +140,8 @@ def test_a_model_of_a_matrix_keeps_its_classes(classes):
 
 
 def test_the_program_keeps_the_class_names_when_it_continues_a_model():
-    HogwildClassifier().fit(MATRIX, np.where(MATRIX[:, 0] > 0, "spam", "ham")).save("m.bin")
+    with pytest.warns(UserWarning, match="index 0 alone predicts"):
+        HogwildClassifier().fit(MATRIX, np.where(MATRIX[:, 0] > 0, "spam", "ham")).save("m.bin")
     write_svmlight(1 + (MATRIX[:, 0] > 0))
     hogwild("train", "rows.svm", "--init=m.bin", "--model=m.bin")
     assert HogwildClassifier.load("m.bin").predict([[3, 0, 0, 0], [-3, 0, 0, 0]]).tolist() == ["spam", "ham"]
@@ -192,7 +193,8 @@ def test_changed_coefficients_are_used_and_saved(rows):
 
 
 def test_files_that_do_not_fit_are_refused():
-    regressor = HogwildRegressor().fit(MATRIX, MATRIX[:, 0])
+    with pytest.warns(UserWarning, match="index 0 alone predicts"):
+        regressor = HogwildRegressor().fit(MATRIX, MATRIX[:, 0])
     regressor.save("m.bin")
     with pytest.raises(ValueError, match="the model predicts numbers; use HogwildRegressor.load"):
         HogwildClassifier.load("m.bin")
@@ -200,7 +202,7 @@ def test_files_that_do_not_fit_are_refused():
         HogwildRegressor.load("other.bin")
     with pytest.raises(OSError, match="nowhere/m.bin"):
         regressor.save("nowhere/m.bin")
-    with pytest.raises(ValueError, match="cannot write this format"):
+    with pytest.raises(ValueError, match="^'.*: cannot write this format; .* binary format$"):
         regressor.save("m.onnx")
     with pytest.raises(ValueError, match="X has 2 features, but HogwildRegressor is expecting 4"):
         HogwildRegressor.load("m.bin").predict(MATRIX[:, :2])

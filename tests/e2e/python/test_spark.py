@@ -1,9 +1,5 @@
 """The Spark estimators on a cluster with two executor processes."""
 
-import os
-import shutil
-import sys
-
 import pytest
 from customers import np
 from engines import (
@@ -15,16 +11,15 @@ from engines import (
     X,
     Y,
     assert_as_good_as_one_machine,
-    get_parent,
     interrupt,
-    kill,
-    read_arguments,
+    kill_executor,
     run_guide,
     write_clicks,
 )
 
 from hogwild import HogwildRegressor
 from support import wait_until
+from support.spark import start_spark
 
 pytestmark = [
     pytest.mark.engines,
@@ -33,37 +28,15 @@ pytestmark = [
 ]
 
 EXECUTORS = 2
-# These tests are short, so the optimizing compiler and a parallel garbage collector would only cost time.
-JVM_OPTIONS = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
 
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
     """All tiers collect this file, so PySpark is imported only when a test runs."""
-    sql = pytest.importorskip("pyspark.sql")
-    if shutil.which("java") is None:
-        pytest.skip("java is not installed")
     nodes = Nodes(tmp_path_factory.mktemp("spark"))
-    settings = {
-        "spark.master": f"local-cluster[{EXECUTORS},1,1024]",
-        "spark.driver.extraJavaOptions": JVM_OPTIONS,
-        "spark.executor.extraJavaOptions": JVM_OPTIONS,
-        "spark.scheduler.minRegisteredResourcesRatio": 1,
-        "spark.scheduler.maxRegisteredResourcesWaitingTime": "300s",
-        "spark.cores.max": EXECUTORS,
-        "spark.local.dir": nodes.directory,
-        "spark.sql.session.timeZone": "UTC",
-        "spark.sql.shuffle.partitions": EXECUTORS,
-        "spark.ui.enabled": False,
-        "spark.ui.showConsoleProgress": False,
-    }
-    with pytest.MonkeyPatch.context() as patch:
-        patch.chdir(nodes.directory)
-        patch.setenv("PATH", f"{nodes.directory}:{os.environ['PATH']}")
-        patch.setenv("PYSPARK_PYTHON", sys.executable)
-        patch.setenv("SPARK_LOCAL_IP", "127.0.0.1")
-        with sql.SparkSession.builder.config(map=settings).getOrCreate() as session:
-            yield session, nodes
+    settings = {"spark.master": f"local-cluster[{EXECUTORS},1,1024]", "spark.cores.max": EXECUTORS}
+    with start_spark(nodes.directory, settings) as session:
+        yield session, nodes
 
 
 @pytest.fixture
@@ -106,7 +79,7 @@ def table(distribute):
 
 
 def fit(api, table, **parameters):
-    return api.SparkHogwildClassifier(labelCol="status", **SETTINGS | parameters).fit(table)
+    return api.SparkHogwildClassifier(featuresCols=list(X), labelCol="status", **SETTINGS | parameters).fit(table)
 
 
 def test_a_mixed_table_sorted_by_label_trains_and_predicts_on_the_executors(api, nodes, distribute):
@@ -160,11 +133,48 @@ def test_the_regressor_takes_weights_and_an_empty_partition(api, nodes, distribu
     assert row.prediction == pytest.approx(model.to_sklearn().predict(NEW_X[:1])[0])
 
 
+@pytest.fixture(scope="module")
+def calls(cluster):
+    """Returns a DataFrame whose label tells office hours, and its model."""
+    frame = cluster[0].range(6000).selectExpr("id as call", "timestamp_seconds(1.6e9 + 4020 * id) as called")
+    frame = frame.selectExpr("*", "hour(called) between 9 and 16 as label")
+    return frame, pytest.importorskip("hogwild.spark").SparkHogwildClassifier(featuresCols=["called"]).fit(frame)
+
+
+def test_timestamps_have_the_hours_of_the_session(calls):
+    frame, model = calls
+    rows = model.transform(frame).select("called", "label", "prediction").toArrow()
+    assert rows["prediction"].to_pylist() == rows["label"].to_pylist() == model.to_sklearn().predict(rows).tolist()
+    with pytest.raises(ValueError, match="without a time zone; expected .*America/Denver"):
+        model.to_sklearn().predict(frame.toPandas())
+
+
+def test_transform_leaves_the_other_columns_alone(spark, calls, capsys):
+    (frame, model), keys = calls, spark.range(5)
+    assert len(model.transform(frame).join(keys, frame.call == keys.id).collect()) == 5
+    unknown_to_arrow = frame.selectExpr("*", "make_ym_interval(1, 2)", "named_struct('a', 1, 'a', 2)")
+    model.transform(unknown_to_arrow).write.format("noop").mode("append").save()
+    unread = frame.selectExpr("*", "string(raise_error('it was computed'))")
+    assert len(model.transform(unread).select("prediction").collect()) == 6000
+    model.transform(frame).explain()
+    assert capsys.readouterr().out.count("predict(") == 1
+
+
+def test_transform_takes_a_stream(spark, calls, tmp_path):
+    frame, model = calls
+    frame.write.parquet(str(tmp_path / "calls"))
+    stream = model.transform(spark.readStream.schema(frame.schema).parquet(str(tmp_path / "calls")))
+    stream.writeStream.format("memory").queryName("scored").trigger(availableNow=True).start().awaitTermination()
+    assert spark.table("scored").where("prediction = label").count() == 6000
+
+
 def test_invalid_input_raises_plain_errors(api, nodes, table):
-    with pytest.raises(ValueError, match="y has missing values"):
+    with pytest.raises(ValueError, match="y has missing values.*on the worker "):
         fit(api, table.replace("stays", None, "status"))
     with pytest.raises(ValueError, match="has no column 'label'"):
         api.SparkHogwildClassifier().fit(table)
+    with pytest.raises(ValueError, match=r"featuresCols=\['age', .* 'member'\]$"):
+        api.SparkHogwildClassifier(labelCol="status").fit(table)
     with pytest.raises(TypeError, match="no parameter 'regParam'"):
         api.SparkHogwildClassifier(regParam=1)
     with pytest.raises(TypeError, match="use the estimators in hogwild.spark"):
@@ -188,13 +198,7 @@ def test_an_interrupt_stops_all_nodes(api, nodes, table):
 
 
 def test_a_killed_executor_does_not_harm_the_model(api, nodes, table, caplog):
-    def kill_executor(pids):
-        pid = pids[0]
-        while not any(argument.endswith("ExecutorBackend") for argument in read_arguments(pid)):
-            pid = get_parent(pid)
-        kill(pid)
-
-    with nodes.while_training(EXECUTORS, kill_executor, rate=10_000):
+    with nodes.while_training(EXECUTORS, lambda pids: kill_executor(pids[0]), rate=10_000):
         model = fit(api, table)
     assert "was lost, and its task has started again" in caplog.text
     assert_as_good_as_one_machine(model.to_sklearn())

@@ -71,16 +71,6 @@ BOOST_AUTO_TEST_CASE(frequent_words_do_not_head_the_list) {
   BOOST_TEST((effects[2] == FeatureImportance{"the", "1", 0.25}));
 }
 
-BOOST_AUTO_TEST_CASE(a_column_that_leaks_the_label_is_reported) {
-  const std::vector<FeatureImportance> effects{{"end date", "", 0.95},
-                                               {"end date=(empty)", "stays", 2.0}};
-  BOOST_TEST(format_feature_importance(effects, 0.001).ends_with("--columns 'end date=ignored'\n"));
-  BOOST_TEST(format_feature_importance(effects, 0.1).ends_with("end date=(empty)\n"));
-  const std::vector<FeatureImportance> words{{"review", "", 0.95},
-                                             {"review:good", "positive", 2.0}};
-  BOOST_TEST(format_feature_importance(words, 0.001).ends_with("review:good\n"));
-}
-
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace

@@ -1,0 +1,79 @@
+#include "daemon/log/message_parts.hpp"
+
+#include <algorithm>
+#include <boost/json.hpp>
+#include <cstdint>
+
+#include "http/util/json.hpp"
+#include "sgd/base/decimal.hpp"
+
+namespace hogwild::daemon {
+namespace {
+
+/// Returns the name or the number that starts at text[start].
+std::string_view read_word_at(std::string_view text, std::size_t start) {
+  text.remove_prefix(start);
+  return text.substr(0, text.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-"));
+}
+
+boost::json::object read_option_part(std::string_view text) {
+  const std::string_view name = read_word_at(text, 2);
+  const std::size_t end = 2 + name.size();
+  const std::string_view rest = text.substr(end);
+  // The name of a column may contain apostrophes, but its kind does not.
+  const std::size_t close = rest.find('\'', name == "columns" ? rest.find('=') : 2);
+  if (rest.starts_with(" '") && close != rest.npos) {
+    return {{"text", text.substr(0, end + close + 1)},
+            {"option", name},
+            {"value", rest.substr(2, close - 2)}};
+  }
+  const std::string_view loss = name == "loss" && !rest.empty() ? read_word_at(rest, 1) : "";
+  if (loss == "logistic" || loss == "squared" || loss == "huber") {
+    return {{"text", text.substr(0, end + 1 + loss.size())}, {"option", name}, {"value", loss}};
+  }
+  return {{"text", text.substr(0, end)}, {"option", name}};
+}
+
+/// Returns the part for the reference that `text` starts with, or an empty object.
+boost::json::object read_reference(std::string_view text) {
+  if (text.starts_with("--")) return read_option_part(text);
+  if (text.starts_with('/')) {
+    std::string_view place = text.substr(0, text.find_first_of(" ;\n"));
+    place = place.substr(0, place.find_last_not_of(":,") + 1);
+    return {{"text", place}, {"file", place.substr(0, place.find(':'))}};
+  }
+  const std::string_view noun = read_word_at(text, 0);
+  if ((noun != "line" && noun != "feature") || noun == text) return {};
+  const std::string_view digits = read_word_at(text, noun.size() + 1);
+  const auto number = sgd::parse_number<std::uint64_t>(digits);
+  if (!number) return {};
+  return {{"text", text.substr(0, noun.size() + 1 + digits.size())}, {noun, *number}};
+}
+
+}  // namespace
+
+std::optional<std::string> format_message_parts(std::string_view message) {
+  boost::json::array parts;
+  std::size_t prose_start = 0;
+  const auto add_prose = [&](std::size_t end) {
+    if (end == prose_start) return;
+    parts.push_back(boost::json::object{{"text", message.substr(prose_start, end - prose_start)}});
+  };
+  // Each step starts at a word.
+  for (std::size_t at = 0; at < message.size(); ++at) {
+    if (message[at] == '"') {
+      at = message.find('"', at + 1);
+    } else if (boost::json::object part = read_reference(message.substr(at)); !part.empty()) {
+      add_prose(at);
+      at += part["text"].get_string().size();
+      prose_start = at;
+      parts.push_back(std::move(part));
+    }
+    at = std::min(message.find_first_of(" (\n", at), message.size());
+  }
+  if (parts.empty()) return std::nullopt;
+  add_prose(message.size());
+  return http::format_json_value(parts);
+}
+
+}  // namespace hogwild::daemon

@@ -1,0 +1,22 @@
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+
+#include "sgd/job/run_spec.hpp"
+#include "sgd/learn/metrics/evaluation_report.hpp"
+#include "sgd/model/feature_importance.hpp"
+
+namespace hogwild::sgd {
+
+/// Returns a warning if one of several columns of a table or an array decides the scores of
+/// `model`, and these are nearly always right. Such a column is often derived from the label.
+///
+/// `evaluate` returns the metrics on the test rows, or else on training rows. It is called only if
+/// one column decides. The warning quotes the name of that column.
+[[nodiscard]] std::optional<std::string> describe_leak(
+    const RunSpec& spec, const LinearModel& model, const FeatureInfo& info,
+    const std::function<EvaluationReport()>& evaluate);
+
+}  // namespace hogwild::sgd
