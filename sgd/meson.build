@@ -18,8 +18,8 @@ sgd_rows_sources = files(
   'data/formats/synthetic.cpp',
   'data/training/column_scale.cpp', 'data/training/feature_index.cpp', 'data/training/row_buckets.cpp',
   'data/training/standardization.cpp', 'data/training/training_rows.cpp', 'data/training/training_set_builder.cpp',
-  'data/training/value_sketch.cpp',
-  'job/export_model.cpp', 'job/summary_collector.cpp',
+  'data/training/column_summary.cpp', 'data/training/value_sketch.cpp',
+  'job/export_model.cpp', 'job/summary_collector.cpp', 'job/summary_constants.cpp',
   'model/predictor.cpp',
   'replica/delta.cpp', 'replica/delta_log.cpp', 'replica/replica.cpp', 'replica/seq_window.cpp',
   'sampling/block_counts.cpp')
@@ -71,7 +71,6 @@ sgd_control_sources = files(
   'job/data_summary.cpp', 'job/defaults.cpp', 'job/exact_finish.cpp', 'job/hyperparameters.cpp',
   'job/stages/outcome.cpp', 'job/outlier_warning.cpp',
   'job/repeated_work.cpp', 'job/run_spec.cpp', 'job/settings.cpp', 'job/statement.cpp',
-  'job/summary_constants.cpp',
   'job/stages/advice.cpp', 'job/stages/conclusion.cpp', 'job/stages/divergence.cpp', 'job/stages/plan.cpp',
   'job/stages/leak_warning.cpp',
   'job/stages/row_sums.cpp', 'job/stages/stepwise_evaluation.cpp', 'job/stages/stop_rule.cpp',

@@ -37,9 +37,11 @@ int measure(const char* source, unsigned max_threads, unsigned epochs, unsigned 
   LearnOptions learn;
   learn.train = source;
   learn.threads = max_threads;
-  const auto data = load_training_data(learn, nullptr);
+  auto data = load_training_data(learn, nullptr);
   if (!data) return fmt::print(stderr, "epoch_bench: {}\n", data.error().message.text), 3;
-  info.constants = compute_run_constants(*data);
+  derive_constants(info.settings, *data);
+  standardize_rows(*data->constants, 1, *data);
+  info.constants = *data->constants;
   const sgd::TrainingRows& rows = data->train->rows;
   fmt::print("{}: {} rows, {} nonzeros, {} features; {}\n", source, rows.row_count(),
              rows.nonzero_count(), rows.feature_count(), to_string(kernels.instruction_set));

@@ -141,7 +141,8 @@ StageResult load_data(TrainJob& job) {
   if (!data) return std::unexpected(data.error());
   job.data = std::move(*data);
   job.spec.settings.loss = *job.data.loss;
-  standardize_in_place(settings, learn.threads, job.data);
+  derive_constants(settings, job.data);
+  standardize_rows(*job.data.constants, learn.threads, job.data);
   return job.initial ? prepare_warm_start(*job.initial, settings, job.data) : StageResult();
 }
 
@@ -164,7 +165,7 @@ StageResult prepare_run(TrainJob& job) {
       !valid) {
     return data_failure(kBadData, job.learn.train + ": " + valid.error());
   }
-  sgd::JobStatistics statistics{compute_run_constants(data),
+  sgd::JobStatistics statistics{*std::exchange(data.constants, nullptr),
                                 std::max<std::uint64_t>(1, train.rows.nonzero_count())};
   train.mean_square = std::vector<double>();  // Free this memory for training.
   job.spec.recipe = std::move(data.recipe);

@@ -19,14 +19,12 @@
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
 #include "sgd/data/data_source.hpp"
-#include "sgd/data/dataset/dataset_builder.hpp"
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/data/features/recipe_fitter.hpp"
 #include "sgd/data/formats/cache_file.hpp"
 #include "sgd/data/load.hpp"
 #include "sgd/job/defaults.hpp"
 #include "sgd/job/outlier_warning.hpp"
-#include "sgd/job/stages/plan.hpp"
 #include "sgd/job/summary_collector.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
 
@@ -133,39 +131,9 @@ void adjust_label_offset(const LearnOptions& learn, sgd::TrainingSet& train) {
   if (offset != train.labels.offset) train.relabel(sgd::LabelEncoding::regression(offset));
 }
 
-/// Converts the `test` rows to the feature order, scale and labels of `reference`, and stores them
-/// in `data`.
-DataResult<void> add_test(DataResult<sgd::Dataset> test, const sgd::TrainingSet& reference,
-                          unsigned threads, TrainingData& data) {
-  if (!test) return std::unexpected(test.error());
-  data.test_fingerprint = test->fingerprint;
-  data.test_source = test->shared_source;
-  const std::uint64_t entries = test->rows.nonzero_count();
-  auto rows = sgd::prepare_scoring(std::move(*test), reference, threads, make_spill_policy());
-  if (!rows) return bad_data(rows.error());
-  data.unknown_test_entries = entries - rows->nonzero_count();
-  data.unknown_test_labels = rows->labels().unseen_count();
-  data.test = std::move(*rows);
-  return {};
-}
-
-/// Reads the test data named in `learn`, if any, and converts them to match data.train.
-DataResult<void> load_and_add_test(const LearnOptions& learn, sgd::LoadProgress* progress,
-                                   TrainingData& data) {
-  if (learn.test.empty()) return {};
-  return add_test(read_test_data(learn, describe_input(*data.train), progress), *data.train,
-                  learn.threads, data);
-}
-
 std::unexpected<DataFailure> mismatched_data(std::string_view what) {
   return data_failure(
       kBadData, fmt::format("the {} downloaded from other members do not match the run", what));
-}
-
-sgd::SpillPolicy standardization_spill_policy(const ReadHandlers& handlers) {
-  sgd::SpillPolicy spill = with_read_handlers(make_spill_policy(), handlers);
-  spill.memory_bytes = available_memory_bytes() / 2;
-  return spill;
 }
 
 /// Returns true if test data with the labels `test` can belong to a run with the labels `run`. The
@@ -195,14 +163,15 @@ DataResult<void> add_fetched_test(const std::string& path, const sgd::RunConstan
   return {};
 }
 
-/// Returns the standardization to apply to `data`, and sets data.feature_warning if needed.
-sgd::Standardization plan_standardization(const sgd::RunSettings& settings, TrainingData& data) {
-  auto standardization = sgd::fit_standardization(
-      *data.train, sgd::make_standardization_options(settings, data.recipe));
-  if (data.feature_warning.text.empty())
-    data.feature_warning = sgd::describe_outliers(
-        standardization.outliers, data.train->feature_index.features(), data.recipe);
-  return standardization;
+DataResult<void> validate_classes(const LearnOptions& learn, const TrainingData& data) {
+  const sgd::LabelEncoding& labels = data.train->labels;
+  auto valid =
+      sgd::validate_class_weights(learn.class_weight, labels, sgd::parse_class_names(data.recipe));
+  if (!valid) return data_failure(kUsage, valid.error());
+  if (labels.is_multilabel || !learn.schema.labels.empty()) return {};
+  valid = sgd::validate_class_count(labels.labels.size(), data.train->rows.row_count());
+  if (!valid) return bad_data({.file = learn.train, .reason = valid.error()});
+  return {};
 }
 
 /// Keeps the hash of a shard's `test` rows in `data`, or the rows themselves if they are private.
@@ -213,43 +182,6 @@ void keep_shard_test(sgd::Dataset test, const LearnOptions& learn, TrainingData&
   } else if (test.row_count() > 0) {
     data.held_out = std::make_shared<const sgd::Dataset>(std::move(test));
   }
-}
-
-/// Converts a copy of data.held_out to match data.train, and stores it as data.test.
-DataResult<void> add_held_out(unsigned threads, TrainingData& data) {
-  sgd::DatasetBuilder copy(make_spill_policy());
-  sgd::feed_dataset(*data.held_out, threads, copy);
-  const auto done =
-      add_test(std::move(copy).finish(data.held_out->name, threads), *data.train, threads, data);
-  data.test_fingerprint = 0;  // Private rows are not compared.
-  return done;
-}
-
-/// Returns a copy of a shard's `data` with the columns standardized as in the run with `constants`.
-TrainingData standardize_shard(TrainingData data, const sgd::RunConstants& constants,
-                               unsigned threads) {
-  data.standardization = make_standardization(constants);
-  if (data.test)
-    sgd::standardize(*data.test, data.standardization, threads,
-                     standardization_spill_policy(data.read_handlers));
-  sgd::TrainingRows& rows = data.train->rows;
-  sgd::RowLabels labels = rows.labels();  // A copy of the rows would get their own mean weight.
-  sgd::standardize(rows, data.standardization, threads,
-                   standardization_spill_policy(data.read_handlers));
-  rows.reshape(std::move(labels), rows.feature_count());
-  return data;
-}
-
-void apply_standardization(sgd::Standardization standardization, const sgd::RunSettings& settings,
-                           unsigned threads, TrainingData& data) {
-  if (data.test) {
-    sgd::standardize(*data.test, standardization, threads,
-                     standardization_spill_policy(data.read_handlers));
-  }
-  sgd::SpillPolicy spill = standardization_spill_policy(data.read_handlers);
-  if (settings.is_split) spill.memory_bytes = 0;  // Only this node's segments will be read.
-  sgd::standardize(*data.train, standardization, threads, spill);
-  data.standardization = std::move(standardization);
 }
 
 }  // namespace
@@ -285,10 +217,16 @@ DataResult<void> check_memory(const std::string& data_name, const sgd::TrainingS
   return data_failure(kFailed, valid.error() + "; use fewer threads or features");
 }
 
-void choose_loss(const LearnOptions& learn, const sgd::LabelEncoding& labels, TrainingData& data) {
-  data.loss = learn.loss.value_or(sgd::default_loss(labels.is_regression()));
-  const bool has_numbered_classes = labels.output_count() > 1 && !labels.is_multilabel &&
-                                    sgd::parse_class_names(data.recipe).empty();
+std::optional<sgd::Loss> find_stated_loss(const LearnOptions& learn, std::string_view recipe) {
+  if (learn.label_kind() == sgd::LabelKind::kGuess && sgd::parse_class_names(recipe).empty())
+    return std::nullopt;
+  return learn.loss.value_or(sgd::default_loss(/*is_regression=*/false));
+}
+
+void note_task(const LearnOptions& learn, const sgd::LabelEncoding& labels, std::string_view recipe,
+               TrainingData& data) {
+  const bool has_numbered_classes =
+      labels.output_count() > 1 && !labels.is_multilabel && sgd::parse_class_names(recipe).empty();
   const auto has_fraction = [](float label) { return label != std::nearbyint(label); };
   if (has_numbered_classes && (!learn.loss || std::ranges::any_of(labels.labels, has_fraction))) {
     data.notes.push_back(
@@ -309,21 +247,6 @@ sgd::TrainingSet make_empty_set(const sgd::RunConstants& constants) {
           .labels = constants.labels,
           .scale = {.factor = std::ldexp(1.0F, constants.scale_exponent)},
           .array_columns = constants.array_columns};
-}
-
-sgd::Standardization make_standardization(const sgd::RunConstants& constants) {
-  sgd::Standardization standardization{.mean = constants.feature_mean,
-                                       .factor = constants.feature_scale};
-  for (float& mean : standardization.mean) mean = std::ldexp(mean, constants.scale_exponent);
-  return standardization;
-}
-
-std::unexpected<DataFailure> too_many_classes(const std::string& data, std::uint64_t labels,
-                                              std::uint64_t rows) {
-  return bad_data({.file = data,
-                   .reason = fmt::format("{} different labels in {} rows; expected --loss squared "
-                                         "to predict numbers, or a few classes",
-                                         labels, rows)});
 }
 
 DataResult<sgd::Dataset> read_test_data(const LearnOptions& learn, const sgd::InputSchema& trained,
@@ -383,22 +306,19 @@ DataResult<TrainingData> load_training_data(const LearnOptions& learn,
   if (auto added = sgd::add_features(learn.extra_features, train); !added) {
     return data_failure(kBadData, learn.train + " and the model of --init have " + added.error());
   }
-  // A shard may lack some classes. The run checks the weights against the classes of all shards.
-  const auto valid = sgd::validate_class_weights(learn.class_weight, train.labels,
-                                                 sgd::parse_class_names(data.recipe));
-  if (!valid && !learn.is_shard) return data_failure(kUsage, valid.error());
-  const std::size_t labels = train.labels.labels.size();
-  if (!train.labels.is_multilabel && learn.schema.labels.empty() &&
-      sgd::has_too_many_classes(labels, train.rows.row_count())) {
-    return too_many_classes(learn.train, labels, train.rows.row_count());
+  // A shard may lack some classes, so the run checks the labels of all shards together.
+  if (!learn.is_shard) {
+    if (const auto valid = validate_classes(learn, data); !valid)
+      return std::unexpected(valid.error());
+    data.loss = learn.loss.value_or(sgd::default_loss(train.labels.is_regression()));
+    note_task(learn, train.labels, data.recipe, data);
   }
-  choose_loss(learn, train.labels, data);
   if (train.labels.is_regression()) adjust_label_offset(learn, train);
   auto done = check_memory(learn.train, train, learn);
   if (input->test && learn.is_shard) {
     keep_shard_test(std::move(*input->test), learn, data);
   } else if (done && input->test) {
-    done = add_test(std::move(*input->test), train, learn.threads, data);
+    done = add_test_rows(std::move(*input->test), train, learn.threads, data);
   }
   return finish_load(std::move(data), done, start);
 }
@@ -417,19 +337,25 @@ DataResult<TrainingData> load_full_training_data(const LearnOptions& learn,
                   sgd::format_label(labels.front(), sgd::parse_class_names(data->recipe))));
 }
 
-DataResult<TrainingData> load_test_data(const LearnOptions& learn,
-                                        const sgd::RunConstants& constants,
-                                        sgd::LoadProgress* progress) {
-  const Clock::time_point start = Clock::now();
-  TrainingData data;
-  const sgd::TrainingSet reference = make_empty_set(constants);
-  const auto done = add_test(read_test_data(learn, describe_input(reference), progress), reference,
-                             learn.threads, data);
-  if (done && constants.is_standardized()) {
-    sgd::standardize(*data.test, make_standardization(constants), learn.threads,
-                     standardization_spill_policy(learn.read_handlers));
-  }
-  return finish_load(std::move(data), done, start);
+DataResult<void> add_test_rows(sgd::Dataset test, const sgd::TrainingSet& reference,
+                               unsigned threads, TrainingData& data) {
+  data.test_fingerprint = test.fingerprint;
+  data.test_source = test.shared_source;
+  const std::uint64_t entries = test.rows.nonzero_count();
+  auto rows = sgd::prepare_scoring(std::move(test), reference, threads, make_spill_policy());
+  if (!rows) return bad_data(rows.error());
+  data.unknown_test_entries = entries - rows->nonzero_count();
+  data.unknown_test_labels = rows->labels().unseen_count();
+  data.test = std::move(*rows);
+  return {};
+}
+
+DataResult<void> load_test_rows(const LearnOptions& learn, const sgd::TrainingSet& reference,
+                                sgd::LoadProgress* progress, TrainingData& data) {
+  if (learn.test.empty()) return {};
+  auto test = read_test_data(learn, describe_input(reference), progress);
+  if (!test) return std::unexpected(test.error());
+  return add_test_rows(std::move(*test), reference, learn.threads, data);
 }
 
 DataResult<TrainingData> load_fetched_data(const FetchedData& fetched, const LearnOptions& learn,
@@ -453,75 +379,52 @@ DataResult<TrainingData> load_fetched_data(const FetchedData& fetched, const Lea
     if (!fits) return std::unexpected(fits.error());
   }
   auto done = fetched.test_cache.empty()
-                  ? load_and_add_test(learn, progress, data)
+                  ? load_test_rows(learn, *data.train, progress, data)
                   : add_fetched_test(fetched.test_cache, constants, learn.threads, progress, data);
-  if (done && constants.is_standardized()) {
-    data.recipe = spec.recipe;
-    auto standardized = standardize_copy(data, spec.settings, learn.threads);
-    if (standardized)
-      data.standardized = std::make_shared<const TrainingData>(std::move(*standardized));
-    data.feature_warning = {};  // The members that loaded the files have logged it.
-  }
-  if (done && !fetched.train_cache.empty()) {
-    sgd::RunConstants local = compute_run_constants(data.standardized ? *data.standardized : data);
+  if (!done) return std::unexpected(done.error());
+  data.recipe = spec.recipe;
+  derive_constants(spec.settings, data);
+  data.feature_warning = {};  // The members that loaded the files have logged it.
+  if (!fetched.train_cache.empty()) {
+    sgd::RunConstants local = *data.constants;
     local.test_fingerprint = constants.test_fingerprint;
     local.array_columns = constants.array_columns;  // The donor may have read another format.
-    if (local != constants) done = mismatched_data("training data");
+    if (local != constants) return mismatched_data("training data");
   }
+  add_standardized_copy(*data.constants, learn.threads, data, /*is_lazy=*/spec.settings.is_split);
   return finish_load(std::move(data), done, start);
 }
 
-DataResult<TrainingData> load_shard(LearnOptions learn, sgd::LoadProgress* progress) {
-  learn.is_shard = true;
-  auto data = load_training_data(learn, progress);
-  if (!data && data.error().cause && data.error().cause->cause == sgd::DataError::Cause::kNoRows) {
-    return TrainingData{.notes = {learn.train + " has no rows, so this node does not train"}};
-  }
-  if (!data) return data;
-  auto summary = sgd::summarize_shard(*data->train, data->test_fingerprint, data->held_out.get());
-  summary.fingerprint += learn.shard_id.value_or(0);
-  data->summary = std::make_shared<const sgd::DataSummary>(std::move(summary));
-  return data;
-}
-
-DataResult<TrainingData> prepare_shard(const TrainingData& local, const LearnOptions& learn,
-                                       const sgd::RunConstants& constants,
-                                       sgd::LoadProgress* progress) {
-  const Clock::time_point start = Clock::now();
-  auto shard = sgd::remap_shard(*local.train, constants, learn.threads, make_spill_policy());
-  if (!shard) return data_failure(kBadData, learn.train + ": " + shard.error());
-  TrainingData data{
-      .train = std::move(*shard), .summary = local.summary, .held_out = local.held_out};
-  data.read_handlers = learn.read_handlers;
+void derive_constants(const sgd::RunSettings& settings, TrainingData& data) {
+  const sgd::DataSummary summary = sgd::summarize_rows(*data.train, data.test_fingerprint);
+  data.constants = std::make_shared<const sgd::RunConstants>(
+      sgd::derive_constants(summary, data.train->labels, settings, data.recipe));
   data.feature_warning =
-      sgd::describe_outliers(constants.outliers, constants.feature_ids, learn.recipe_text);
-  auto done = check_memory(learn.train, *data.train, learn);
-  if (done && data.held_out) done = add_held_out(learn.threads, data);
-  if (done && !learn.holdout_fraction()) done = load_and_add_test(learn, progress, data);
-  if (done && constants.is_standardized()) {
-    data.standardized =
-        std::make_shared<const TrainingData>(standardize_shard(data, constants, learn.threads));
-  }
-  return finish_load(std::move(data), done, start);
+      sgd::describe_outliers(data.constants->outliers, data.constants->feature_ids, data.recipe);
 }
 
-void standardize_in_place(const sgd::RunSettings& settings, unsigned threads, TrainingData& data) {
-  sgd::Standardization standardization = plan_standardization(settings, data);
-  if (standardization.changes_rows())
-    apply_standardization(std::move(standardization), settings, threads, data);
+void standardize_rows(const sgd::RunConstants& constants, unsigned threads, TrainingData& data,
+                      bool is_lazy) {
+  if (!constants.is_standardized()) return;
+  const float run_scale = std::ldexp(1.0F, constants.scale_exponent);
+  const sgd::Standardization standardization = sgd::make_standardization(
+      constants, data.train ? std::exchange(data.train->scale.factor, run_scale) : run_scale);
+  const auto standardize = [&](sgd::TrainingRows& rows, bool may_use_memory) {
+    sgd::SpillPolicy spill = with_read_handlers(make_spill_policy(), data.read_handlers);
+    spill.memory_bytes = may_use_memory ? available_memory_bytes() / 2 : 0;
+    sgd::standardize(rows, standardization, threads, spill);
+  };
+  if (data.test) standardize(*data.test, true);
+  if (data.train) standardize(data.train->rows, !is_lazy);
 }
 
-std::optional<TrainingData> standardize_copy(TrainingData& data, const sgd::RunSettings& settings,
-                                             unsigned threads) {
-  sgd::Standardization standardization = plan_standardization(settings, data);
-  if (!standardization.changes_rows()) return std::nullopt;
-  TrainingData standardized = data;
-  apply_standardization(std::move(standardization), settings, threads, standardized);
-  return standardized;
-}
-
-sgd::RunConstants compute_run_constants(const TrainingData& data) {
-  return sgd::compute_run_constants(*data.train, data.standardization, data.test_fingerprint);
+void add_standardized_copy(const sgd::RunConstants& constants, unsigned threads, TrainingData& data,
+                           bool is_lazy) {
+  if (!constants.is_standardized()) return;
+  const auto copy = std::make_shared<TrainingData>(data);
+  standardize_rows(constants, threads, *copy, is_lazy);
+  copy->constants = nullptr;
+  data.standardized = copy;
 }
 
 std::expected<void, std::string> validate_calibration_rows(const LearnOptions& learn,

@@ -8,18 +8,12 @@
 //
 //   1. load_warm_start_model()  reads the --init model, if any (warm_start.hpp)
 //   2. load_training_data()     reads and validates the training and test data
-//   3. standardize_in_place()   centres and scales features that need it; or standardize_copy()
-//   4. prepare_warm_start()     converts the --init model to the feature order of these rows
-//   5. compute_run_constants()  derives the sgd::RunConstants with which a run is created
+//   3. derive_constants()       summarizes the rows, and derives the sgd::RunConstants of a run
+//   4. standardize_rows()       centres and scales the features by these constants
+//   5. prepare_warm_start()     converts the --init model to the feature order of these rows
 //
 // make_run_settings() (run_settings.hpp) converts the same options to the settings of that run.
-//
-// A node that joins an existing run must convert its rows to that run's constants instead:
-//
-//   load_fetched_data()  for data that were downloaded from other members
-//   load_test_data()     for a node that has only test data
-//   prepare_shard()      for a private shard (--shard), which load_shard() has read
-//   split_text.hpp       for text that is read segment by segment (--split)
+// partitions.hpp has these steps for a node, which may hold only a part of the rows.
 
 #include <cstdint>
 #include <expected>
@@ -34,7 +28,6 @@
 #include "daemon/os/exit_code.hpp"
 #include "sgd/base/error.hpp"
 #include "sgd/data/dataset/dataset.hpp"
-#include "sgd/data/formats/svmlight_files.hpp"
 #include "sgd/data/training/standardization.hpp"
 #include "sgd/data/training/training_rows.hpp"
 #include "sgd/job/data_summary.hpp"
@@ -43,6 +36,8 @@
 #include "sgd/learn/metrics/evaluate.hpp"
 
 namespace hogwild::daemon {
+
+class SegmentSource;
 
 /// An error from loading data: the message for the user, and the exit code for the process.
 struct DataFailure {
@@ -60,12 +55,6 @@ using DataResult = std::expected<T, DataFailure>;
 [[nodiscard]] std::unexpected<DataFailure> data_failure(int exit_code, std::string message);
 /// Converts `error` to a DataFailure with exit code 3 (bad data).
 [[nodiscard]] std::unexpected<DataFailure> bad_data(const sgd::DataError& error);
-/// Returns the failure (exit code 3) for a data set named `data` that has too many distinct labels
-/// (`labels`) for its number of `rows` to be a classification problem. The message suggests
-/// regression.
-[[nodiscard]] std::unexpected<DataFailure> too_many_classes(const std::string& data,
-                                                            std::uint64_t labels,
-                                                            std::uint64_t rows);
 /// Prints `error` and exits the process immediately with code 3. This is the error handler for rows
 /// that are read lazily during training, except in a node.
 void exit_on_read_error(const sgd::DataError& error);
@@ -110,8 +99,8 @@ struct InputData {
 struct TrainingData {
   std::optional<sgd::TrainingSet> train{};
   std::optional<sgd::TrainingRows> test{};
-  /// The centring and scaling of features that has been applied to `train` and `test`, if any.
-  sgd::Standardization standardization{};
+  /// The constants of a run on these rows. Null if they are only a part of the data.
+  std::shared_ptr<const sgd::RunConstants> constants{};
   /// A copy of these data with centred and scaled features, for runs that need one. Null if no
   /// feature needs it.
   std::shared_ptr<const TrainingData> standardized{};
@@ -128,12 +117,12 @@ struct TrainingData {
   /// Lines for the user that explain how CSV or text input was converted to features.
   std::vector<SensitiveText> notes{};
   std::vector<SensitiveText> warnings{};  ///< The notes that point to a possible mistake.
-  /// With --split, the byte ranges of the text files, which are read one by one.
-  std::vector<sgd::TextSegment> segments{};
+  /// With --split, the segments of the files, which are read one by one; else null.
+  std::shared_ptr<SegmentSource> segments{};
   /// The counts of rows, labels and features in this node's share of the data (--shard or --split).
   /// Null if it has all the data.
   std::shared_ptr<const sgd::DataSummary> summary{};
-  /// The loss that the training rows were loaded for: as given, or chosen from them.
+  /// The loss, as given or chosen from the labels. Empty if the labels of other nodes have a say.
   std::optional<sgd::Loss> loss{};
   /// The private test rows of a shard (--shard --test N%) with their original feature ids, or null.
   std::shared_ptr<const sgd::Dataset> held_out{};
@@ -141,9 +130,13 @@ struct TrainingData {
   ReadHandlers read_handlers{};
 };
 
-/// Sets data.loss to the loss in `learn`, or else to the default for `labels`. A note names the
-/// guess, and the option that reverses it.
-void choose_loss(const LearnOptions& learn, const sgd::LabelEncoding& labels, TrainingData& data);
+/// Returns the loss if `learn` or the class names in the serialized `recipe` determine it.
+[[nodiscard]] std::optional<sgd::Loss> find_stated_loss(const LearnOptions& learn,
+                                                        std::string_view recipe);
+
+/// Adds a note that names the guess behind `labels`, if any, and the option that reverses it.
+void note_task(const LearnOptions& learn, const sgd::LabelEncoding& labels, std::string_view recipe,
+               TrainingData& data);
 
 /// Loads and validates the training and test data named in `learn`, and converts the test rows to
 /// the feature order of the training rows. Blocks until it is done. `progress` may be null.
@@ -159,31 +152,33 @@ void choose_loss(const LearnOptions& learn, const sgd::LabelEncoding& labels, Tr
 [[nodiscard]] DataResult<TrainingData> load_full_training_data(const LearnOptions& learn,
                                                                sgd::LoadProgress* progress);
 
-/// Returns a copy of `data` whose features are centred and scaled; see sgd::Standardization.
-/// Returns nullopt if no feature needs it. May set data.feature_warning.
-///
-/// The transformation depends only on the rows and settings, so all members compute the same one.
-/// to_linear_model() undoes it, so the saved model applies to the original data.
-[[nodiscard]] std::optional<TrainingData> standardize_copy(TrainingData& data,
-                                                           const sgd::RunSettings& settings,
-                                                           unsigned threads);
+/// Sets data.constants, and data.feature_warning if needed. They depend only on the rows and the
+/// `settings`, so all members get the same. REQUIRES: data.train has all rows, not yet
+/// standardized.
+void derive_constants(const sgd::RunSettings& settings, TrainingData& data);
 
-/// Centres and scales, in place, the features of `data` that would train slowly: those far from
-/// zero, or much larger or smaller than the rest. May set data.feature_warning.
-void standardize_in_place(const sgd::RunSettings& settings, unsigned threads, TrainingData& data);
+/// Centres and scales the training and test rows of `data` if `constants` asks for it, in place if
+/// no copy shares them. If `is_lazy`, training rows that need a copy get it on first use.
+/// to_linear_model() undoes the change. REQUIRES: the rows have the feature order of `constants`.
+void standardize_rows(const sgd::RunConstants& constants, unsigned threads, TrainingData& data,
+                      bool is_lazy = false);
+
+/// Sets data.standardized to the result of standardize_rows(), unless that changes nothing.
+void add_standardized_copy(const sgd::RunConstants& constants, unsigned threads, TrainingData& data,
+                           bool is_lazy = false);
 
 /// Returns a training set without rows that has the feature order, labels and scale of a run. It
 /// serves as the template to which other rows are converted.
 [[nodiscard]] sgd::TrainingSet make_empty_set(const sgd::RunConstants& constants);
-/// Returns the centring and scaling of a run's features, in the form that applies to rows that have
-/// already been multiplied by the run's global scale, 2^constants.scale_exponent.
-[[nodiscard]] sgd::Standardization make_standardization(const sgd::RunConstants& constants);
 
-/// Loads only the test data named in `learn`, and converts them to a run's feature order and
-/// scaling, which `constants` gives. It is for nodes that do not hold the run's full training data.
-[[nodiscard]] DataResult<TrainingData> load_test_data(const LearnOptions& learn,
-                                                      const sgd::RunConstants& constants,
-                                                      sgd::LoadProgress* progress);
+/// Converts the `test` rows to the feature order, scale and labels of `reference`, and stores them
+/// in `data`. Fails with exit code 3 if their labels do not fit.
+[[nodiscard]] DataResult<void> add_test_rows(sgd::Dataset test, const sgd::TrainingSet& reference,
+                                             unsigned threads, TrainingData& data);
+/// Calls add_test_rows() with the test data named in `learn`, if any. Fails like read_test_data().
+[[nodiscard]] DataResult<void> load_test_rows(const LearnOptions& learn,
+                                              const sgd::TrainingSet& reference,
+                                              sgd::LoadProgress* progress, TrainingData& data);
 
 /// The paths of the cache files that a node downloaded from other members of a run.
 struct FetchedData {
@@ -198,27 +193,6 @@ struct FetchedData {
                                                          const LearnOptions& learn,
                                                          const sgd::RunSpec& spec,
                                                          sgd::LoadProgress* progress);
-
-/// Loads and summarizes the training data named in `learn` as this node's private shard. The test
-/// rows are not converted yet, because they may have features and classes of other shards. A shard
-/// without rows is valid: the result then has neither `train` nor `summary`. Fails like
-/// load_training_data().
-[[nodiscard]] DataResult<TrainingData> load_shard(LearnOptions learn, sgd::LoadProgress* progress);
-
-/// Converts this node's private shard `local` and its test rows to the feature order, scaling and
-/// label encoding of a run. A test file is read again. If the run standardizes its columns, the
-/// rows to use are in `standardized` of the result. The result can be converted for another run.
-///
-/// Fails with exit code 3 if the shard has features or labels that the run does not have. Otherwise
-/// fails like load_training_data().
-[[nodiscard]] DataResult<TrainingData> prepare_shard(const TrainingData& local,
-                                                     const LearnOptions& learn,
-                                                     const sgd::RunConstants& constants,
-                                                     sgd::LoadProgress* progress);
-
-/// Returns the properties that a new run derives from `data` and shares with all members: the size,
-/// the labels, and the order and scaling of the features. REQUIRES: data.train is set.
-[[nodiscard]] sgd::RunConstants compute_run_constants(const TrainingData& data);
 
 /// Returns a view of the rows in `data`, which must outlive it.
 [[nodiscard]] inline sgd::JobRows to_job_rows(const TrainingData& data) {

@@ -214,7 +214,7 @@ DataResult<void> prepare_warm_start(const WarmStartModel& initial, const sgd::Ru
   const sgd::LinearModel& model = initial.model;
   sgd::RunSpec spec;
   spec.settings = settings;
-  spec.constants = compute_run_constants(data);
+  spec.constants = *data.constants;
   spec.recipe = data.recipe;
   if (settings.lambda == sgd::kAutomaticLambda) spec.settings.lambda = sgd::default_lambda(spec);
   const sgd::RunConstants& constants = spec.constants;

@@ -5,8 +5,6 @@
 #include <iterator>
 #include <limits>
 #include <map>
-#include <queue>
-#include <set>
 #include <utility>
 
 #include "sgd/data/training/declared_schema.hpp"
@@ -33,94 +31,51 @@ bool is_valid_sketch(const ValueSketch& sketch) {
   });
 }
 
-bool has_valid_labels(const DataSummary& summary) {
-  return std::ranges::all_of(summary.labels, [](float label) { return std::isfinite(label); }) &&
-         std::ranges::all_of(summary.label_weights, is_valid_weight) &&
-         is_valid_sketch(summary.targets) && summary.residual_spread >= 0 &&
-         std::isfinite(summary.residual_spread);
+bool are_valid_classes(const std::vector<ClassCount>& classes) {
+  return std::ranges::all_of(classes, [](const ClassCount& count) {
+    return std::abs(count.label) <= kMaxClassLabel && count.rows <= kMaxRunRows &&
+           is_valid_weight(count.weight);
+  });
 }
 
-bool has_valid_features(const DataSummary& summary) {
-  const auto is_valid_frequency = [&](std::uint32_t rows) {
-    return rows > 0 && rows <= summary.rows;
+bool has_valid_features(const ColumnSummary& columns) {
+  const auto is_valid_size = [](FeatureSize size) {
+    return size.id < DeclaredSchema::kMaxFeatures && size.root_mean_square >= 0 &&
+           std::isfinite(size.root_mean_square) && std::isfinite(size.extreme);
   };
   const auto is_valid_entry = [](EntryStats stats) {
-    return std::isfinite(stats.mean) && std::isfinite(stats.deviation) && stats.deviation >= 0 &&
-           std::isfinite(stats.extreme);
+    return stats.share >= 0 && stats.share <= 1 && std::isfinite(stats.mean) &&
+           std::isfinite(stats.deviation) && stats.deviation >= 0;
   };
-  return is_strictly_ascending(summary.features, std::identity{}) &&
-         (summary.features.empty() || summary.features.back() < DeclaredSchema::kMaxFeatures) &&
-         std::ranges::all_of(summary.frequency, is_valid_frequency) &&
-         std::ranges::all_of(summary.entries, is_valid_entry) &&
-         is_strictly_ascending(summary.sketches, &ColumnSketch::feature);
+  return std::ranges::all_of(columns.features, is_valid_size) &&
+         std::ranges::all_of(columns.entries, is_valid_entry) &&
+         is_strictly_ascending(columns.sketches, &ColumnSketch::index);
 }
 
-/// Sets the features, frequencies and entry statistics of `all`, by a k-way merge of the `parts`.
-void combine_features(Summaries parts, DataSummary& all) {
-  using Head = std::pair<std::uint32_t, std::size_t>;  // a part's next feature, and the part
-  std::priority_queue<Head, std::vector<Head>, std::greater<>> heads;
-  std::vector<std::size_t> next(parts.size());
-  const auto push_head = [&](std::size_t part) {
-    if (next[part] < parts[part]->features.size())
-      heads.emplace(parts[part]->features[next[part]], part);
-  };
-  for (std::size_t part = 0; part < parts.size(); ++part) push_head(part);
-  while (!heads.empty()) {
-    const std::uint32_t feature = heads.top().first;
-    Moments values;
-    float extreme = 0.0F;
-    while (!heads.empty() && heads.top().first == feature) {
-      const std::size_t part = heads.top().second;
-      heads.pop();
-      const EntryStats& stats = parts[part]->entries[next[part]];
-      values.add_group(static_cast<double>(stats.mean), static_cast<double>(stats.deviation),
-                       parts[part]->frequency[next[part]]);
-      if (std::abs(stats.extreme) > std::abs(extreme)) extreme = stats.extreme;
-      ++next[part];
-      push_head(part);
-    }
-    constexpr double kMaxFrequency = std::numeric_limits<std::uint32_t>::max();
-    all.features.push_back(feature);
-    all.frequency.push_back(static_cast<std::uint32_t>(std::min(values.weight(), kMaxFrequency)));
-    all.entries.push_back(
-        {static_cast<float>(values.mean()), static_cast<float>(values.deviation()), extreme});
-  }
-}
-
-/// Returns a sketch over all `parts` for each feature that has a sketch in any of them.
-std::vector<ColumnSketch> combine_sketches(Summaries parts) {
-  std::set<std::uint32_t> features;
-  for (const DataSummary* part : parts) {
-    for (const ColumnSketch& sketch : part->sketches) features.insert(sketch.feature);
-  }
-  std::vector<ColumnSketch> sketches;
-  for (const std::uint32_t feature : features) {
-    ValueSketch values;
-    for (const DataSummary* part : parts)
-      std::ranges::copy(part->describe_column(feature), std::back_inserter(values));
-    sketches.push_back({feature, compress_values(std::move(values), kColumnResolution)});
-  }
-  return sketches;
-}
-
-/// Sets the classes of `all` and their weights, or its targets and the spread of its residuals.
-void combine_labels(Summaries parts, DataSummary& all) {
-  std::map<float, double> label_weights;
+LabelSummary combine_labels(Summaries parts) {
+  LabelSummary all;
+  std::map<double, ClassCount> classes;
   ValueSketch spreads;
   for (const DataSummary* part : parts) {
-    all.is_multilabel |= part->is_multilabel;
-    for (std::size_t i = 0; i < part->labels.size(); ++i)
-      label_weights[part->labels[i]] += part->label_weights[i];
-    std::ranges::copy(part->targets, std::back_inserter(all.targets));
-    if (part->residual_spread > 0)
-      spreads.push_back({part->residual_spread, static_cast<double>(part->rows)});
+    const LabelSummary& labels = part->labels;
+    all.may_be_classes &= labels.may_be_classes;
+    all.may_be_targets &= labels.may_be_targets;
+    all.is_multilabel |= labels.is_multilabel;
+    for (const auto& [label, rows, weight] : labels.classes) {
+      ClassCount& count = classes[label];
+      count = {label, count.rows + rows, count.weight + weight};
+    }
+    std::ranges::copy(labels.targets, std::back_inserter(all.targets));
+    if (labels.residual_spread > 0)
+      spreads.push_back({labels.residual_spread, static_cast<double>(part->rows())});
   }
-  for (const auto& [label, weight] : label_weights) {
-    all.labels.push_back(label);
-    all.label_weights.push_back(weight);
+  all.may_be_classes &= classes.size() <= kMaxOutputs;
+  if (all.may_be_classes) {
+    for (const auto& [label, count] : classes) all.classes.push_back(count);
   }
   all.targets = compress_values(std::move(all.targets), kTargetResolution);
   if (!spreads.empty()) all.residual_spread = find_weighted_median(spreads);
+  return all;
 }
 
 /// Returns the mapping whose "features" are the indices of `from`, and whose indices are those of
@@ -137,87 +92,67 @@ FeatureIndex map_indices(const FeatureIndex& from, const FeatureIndex& to) {
 
 }  // namespace
 
-const ValueSketch* DataSummary::find_sketch(std::uint32_t feature) const {
-  const auto at = std::ranges::lower_bound(sketches, feature, {}, &ColumnSketch::feature);
-  return at != sketches.end() && at->feature == feature ? &at->values : nullptr;
-}
-
-ValueSketch DataSummary::describe_column(std::uint32_t feature) const {
-  if (const ValueSketch* const sketch = find_sketch(feature)) return *sketch;
-  const auto at = std::ranges::lower_bound(features, feature);
-  if (at == features.end() || *at != feature) return {{0.0, total_weight()}};
-  const auto i = static_cast<std::size_t>(at - features.begin());
-  const auto mean = static_cast<double>(entries[i].mean);
-  const auto deviation = static_cast<double>(entries[i].deviation);
-  const double weight = mean_weight * frequency[i];
-  ValueSketch values{{mean - deviation, weight / 2}, {mean + deviation, weight / 2}};
-  if (frequency[i] < rows) values.push_back({0.0, total_weight() - weight});
-  return values;
-}
-
 // These functions are static, because Codec would not find them in an unnamed namespace.
 
 static void code(Codec& codec, ColumnSketch& sketch) {
-  codec.fixed(sketch.feature);
+  codec.fixed(sketch.index);
   codec.array(sketch.values, kMaxSketchValues);
   codec.check([&] { return !sketch.values.empty() && is_valid_sketch(sketch.values); });
 }
 
-static void code(Codec& codec, NormCount& count) {
-  codec.zigzag(count.exponent, kMaxScaleExponent - 1);
-  codec.bounded(count.rows, kMaxRunRows);
+static void code(Codec& codec, ColumnSummary& columns) {
+  codec.bounded(columns.rows, kMaxRunRows - 1);
+  codec.bounded(columns.sampled_rows, columns.rows);
+  codec.counter(columns.nonzeros);
+  codec.fixed(columns.mean_weight, columns.max_norm);
+  codec.zigzag(columns.scale_exponent, kMaxScaleExponent);
+  codec.array(columns.features, DeclaredSchema::kMaxFeatures);
+  codec.array(columns.entries, columns.features.size());
+  codec.list(columns.sketches, columns.entries.size());
+  codec.check([&] {
+    return columns.mean_weight > 0 && is_valid_weight(columns.total_weight()) &&
+           has_valid_features(columns);
+  });
+}
+
+static void code(Codec& codec, LabelSummary& labels) {
+  codec.flags(labels.may_be_classes, labels.may_be_targets, labels.is_multilabel);
+  codec.array(labels.classes, kMaxOutputs);
+  codec.array(labels.targets, kMaxSketchValues);
+  codec.fixed(labels.residual_spread);
+  codec.check([&] {
+    return are_valid_classes(labels.classes) && is_valid_sketch(labels.targets) &&
+           labels.residual_spread >= 0 && std::isfinite(labels.residual_spread);
+  });
 }
 
 void code(Codec& codec, DataSummary& summary) {
-  codec.bounded(summary.rows, kMaxRunRows - 1);
-  codec.fixed(summary.fingerprint, summary.test_fingerprint, summary.mean_weight);
-  codec.flags(summary.is_multilabel);
+  code(codec, summary.columns);
+  code(codec, summary.labels);
   codec.bounded(summary.array_columns, DeclaredSchema::kMaxFeatures);
-  codec.array(summary.labels, kMaxOutputs);
-  codec.raw(summary.label_weights, summary.labels.size());
-  codec.array(summary.targets, kMaxSketchValues);
-  codec.fixed(summary.residual_spread);
-  codec.array(summary.features, DeclaredSchema::kMaxFeatures);
-  codec.raw(summary.frequency, summary.features.size());
-  codec.raw(summary.entries, summary.features.size());
-  codec.list(summary.sketches, summary.features.size());
-  codec.list(summary.norms, 2 * kMaxScaleExponent);
+  codec.fixed(summary.fingerprint, summary.test_fingerprint);
   codec.list(summary.segments, kMaxTextSegments);
-  // A summary of text may have no rows, because a segment may lie within one line.
-  const bool has_valid_rows = summary.segments.empty()
-                                  ? summary.rows > 0 && !summary.features.empty()
-                                  : summary.rows == count_segment_rows(summary.segments);
+  // Unlike a shard, a segment may have no rows.
   codec.check([&] {
-    return has_valid_rows && summary.mean_weight > 0 && is_valid_weight(summary.total_weight()) &&
-           has_valid_labels(summary) && has_valid_features(summary);
+    return summary.segments.empty() ? summary.rows() > 0 && !summary.columns.features.empty()
+                                    : summary.rows() == count_segment_rows(summary.segments);
   });
 }
 
 DataSummary combine_summaries(std::span<const DataSummary* const> parts) {
-  DataSummary all;
-  double weight = 0.0;
-  std::map<std::int32_t, std::uint64_t> norms;
+  DataSummary all{.labels = combine_labels(parts)};
+  std::vector<const ColumnSummary*> columns;
   for (const DataSummary* part : parts) {
-    all.rows += part->rows;
-    weight += part->total_weight();
-    for (const auto [exponent, rows] : part->norms) norms[exponent] += rows;
+    all.array_columns = std::max(all.array_columns, part->array_columns);
+    if (part->rows() > 0) columns.push_back(&part->columns);
   }
-  if (all.rows > 0) all.mean_weight = weight / static_cast<double>(all.rows);
-  for (const auto& [exponent, rows] : norms) all.norms.push_back({exponent, rows});
-  combine_labels(parts, all);
-  combine_features(parts, all);
-  all.sketches = combine_sketches(parts);
+  all.columns = combine_columns(columns);
   return all;
 }
 
 std::expected<TrainingSet, std::string> remap_shard(const TrainingSet& shard,
                                                     const RunConstants& run, unsigned threads,
                                                     const SpillPolicy& spill) {
-  if (shard.labels.is_regression() != run.labels.is_regression()) {
-    return std::unexpected(std::string("the run predicts ") +
-                           (run.labels.is_regression() ? "numbers" : "classes") +
-                           "; start this node with the run's --loss");
-  }
   const std::string remedy = " did not occur in any shard when the run began";
   TrainingSet set{.feature_index = FeatureIndex::from_features(run.feature_ids),
                   .labels = run.labels,
@@ -227,7 +162,7 @@ std::expected<TrainingSet, std::string> remap_shard(const TrainingSet& shard,
                   .array_columns = run.array_columns};
   const std::int32_t shift = run.scale_exponent - std::ilogb(shard.scale.factor);
   for (const float label : find_present_labels(shard)) {
-    if (run.labels.find_output(label) == LabelEncoding::kNoOutput) {
+    if (!run.labels.is_regression() && run.labels.find_output(label) == LabelEncoding::kNoOutput) {
       return std::unexpected("label " + format_label(label) + remedy);
     }
   }

@@ -1,16 +1,15 @@
 #pragma once
 
-// With --shard, and with --split on text, no node reads all rows. The constants of the run are then
-// derived from statistics that can be merged:
+// Every route derives the constants of a run from the same statistics, by the same rules:
 //
-//   SummaryCollector     reads one part of the rows and returns its DataSummary
-//   combine_summaries()  adds up the summaries of several parts
-//   merge_summaries()    derives the RunConstants from them, by the rules that apply to whole data
+//   summarize_rows()     returns the DataSummary of loaded rows, and SummaryCollector that of
+//                        segments (summary_collector.hpp)
+//   derive_constants()   derives the RunConstants from the summary of all rows
+//   merge_summaries()    does so from the summaries of several parts
 //   remap_shard()        converts a member's rows to these constants
 //
-// Counts, means and variances merge exactly. Medians and outliers do not, so the frequent columns
-// and the regression targets also have a ValueSketch. The alternative, a second round in which the
-// members measure their rows around the merged means, would need another state in every member.
+// Counts, means and variances can be added up. Medians and outliers cannot, so the frequent columns
+// and the regression targets also have a ValueSketch.
 
 #include <cstdint>
 #include <expected>
@@ -21,69 +20,52 @@
 
 #include "sgd/base/codec.hpp"
 #include "sgd/data/dataset/spill.hpp"
-#include "sgd/data/training/training_rows.hpp"
-#include "sgd/data/training/value_sketch.hpp"
+#include "sgd/data/training/column_summary.hpp"
 #include "sgd/job/run_spec.hpp"
 
 namespace hogwild::sgd {
 
-/// The statistics of one feature's values in the rows that have it, in the units of the input.
-struct EntryStats {
-  float mean = 0.0F;
-  float deviation = 0.0F;
-  float extreme = 0.0F;  ///< the value with the largest magnitude
-
-  friend bool operator==(const EntryStats&, const EntryStats&) = default;
-};
-
-/// The distribution of one feature over all rows, by sample weight. A missing entry counts as 0.
-struct ColumnSketch {
-  std::uint32_t feature = 0;  ///< the 0-based feature id in the input data
-  ValueSketch values{};
-
-  friend bool operator==(const ColumnSketch&, const ColumnSketch&) = default;
-};
-
-/// The resolutions of the sketches; see compress_values(). Targets need a precise median.
-inline constexpr int kColumnResolution = 1;
+/// The resolution of the sketch of the targets, which need a precise median; see SketchBuilder.
 inline constexpr int kTargetResolution = 16;
 
-/// The number of rows whose norm lies in [2^exponent, 2^(exponent + 1)) times kUnitRowNorm.
-struct NormCount {
-  std::int32_t exponent = 0;
+/// The rows that have one label.
+struct ClassCount {
+  double label = 0.0;
   std::uint64_t rows = 0;
+  double weight = 0.0;  ///< Their total sample weight.
 
-  friend bool operator==(const NormCount&, const NormCount&) = default;
+  friend bool operator==(const ClassCount&, const ClassCount&) = default;
 };
 
-/// The statistics of one part of the training rows: a member's shard with `--shard`, or its
-/// assigned segments of text with `--split`. The summaries of all members are enough to compute the
-/// RunConstants, so no row has to leave its node.
-struct DataSummary {
-  std::uint64_t rows = 0;
-  /// A hash of the shard's rows, labels and weights. For text, the index of the first segment.
-  std::uint64_t fingerprint = 0;
-  std::uint64_t test_fingerprint = 0;  ///< a hash of the shared test data, or 0 for none
-  double mean_weight = 1.0;            ///< the mean sample weight of the rows
+/// The labels of some rows. While the task is open, they count both as classes and as targets.
+struct LabelSummary {
+  bool may_be_classes = true;
+  bool may_be_targets = true;
   bool is_multilabel = false;
-  std::vector<float> labels{};             ///< the classes, ascending; empty for regression
-  std::vector<double> label_weights{};     ///< for each of `labels`, the total weight of its rows
-  ValueSketch targets{};                   ///< the regression targets; each row has the weight 1
-  double residual_spread = 0.0;            ///< see estimate_residual_spread(); 0 if it is unknown
-  std::vector<std::uint32_t> features{};   ///< the ids of the features that occur, ascending
-  std::vector<std::uint32_t> frequency{};  ///< for each of `features`, the rows that have it
-  std::vector<EntryStats> entries{};       ///< for each of `features`
-  std::vector<ColumnSketch> sketches{};    ///< for the most frequent features, by ascending id
-  std::vector<NormCount> norms{};          ///< by ascending exponent; zero rows are left out
-  std::uint32_t array_columns = 0;         ///< the width of the input if it is an array, or 0
-  std::vector<SegmentSummary> segments{};  ///< for text with --split, by ascending index
+  std::vector<ClassCount> classes{};  ///< By ascending label; valid if `may_be_classes`.
+  ValueSketch targets{};              ///< Each row has the weight 1; valid if `may_be_targets`.
+  double residual_spread = 0.0;       ///< See estimate_residual_spread(); 0 if it is unknown.
 
-  [[nodiscard]] double total_weight() const { return mean_weight * static_cast<double>(rows); }
-  /// Returns the sketch of the feature with the id `feature`, or null if it has none.
-  [[nodiscard]] const ValueSketch* find_sketch(std::uint32_t feature) const;
-  /// Returns the distribution of the feature with the id `feature` over all rows. If the feature
-  /// has no sketch, the result only has the right mean and variance.
-  [[nodiscard]] ValueSketch describe_column(std::uint32_t feature) const;
+  void set_multilabel() {
+    is_multilabel = true;
+    may_be_targets = false;
+  }
+
+  friend bool operator==(const LabelSummary&, const LabelSummary&) = default;
+};
+
+/// The statistics of the training rows, or of some partitions of them. The summaries of all
+/// partitions are enough to compute the RunConstants, so no row has to leave its node.
+struct DataSummary {
+  ColumnSummary columns{};
+  LabelSummary labels{};
+  std::uint32_t array_columns = 0;  ///< The width of the input if it is an array, or 0.
+  /// A hash of the rows, labels and weights. For segments, the index of the first.
+  std::uint64_t fingerprint = 0;
+  std::uint64_t test_fingerprint = 0;      ///< A hash of the shared test data, or 0 for none.
+  std::vector<SegmentSummary> segments{};  ///< The segments that the rows are from, if any.
+
+  [[nodiscard]] std::uint64_t rows() const { return columns.rows; }
 
   friend bool operator==(const DataSummary&, const DataSummary&) = default;
 };
@@ -95,21 +77,30 @@ void code(Codec& codec, DataSummary& summary);
 /// The fingerprints and the segments of the result are not set.
 [[nodiscard]] DataSummary combine_summaries(std::span<const DataSummary* const> parts);
 
-/// Computes the constants of a run with `settings` from the summaries of all members, in any order.
-/// `recipe` is RunSpec::recipe. The objective is that of the rows as one data set, except that
-/// medians and the scales of columns with outliers are estimates. The result includes the features
-/// and labels that the settings declare.
+/// Returns the constants of a run with `settings` on the rows that `all` describes, in its feature
+/// order. `recipe` is RunSpec::recipe. REQUIRES: `all` describes the labels as `encoding` needs.
+[[nodiscard]] RunConstants derive_constants(const DataSummary& all, const LabelEncoding& encoding,
+                                            const RunSettings& settings = {},
+                                            std::string_view recipe = {});
+
+/// Returns how labels are read for `loss`, or before it is known.
+[[nodiscard]] inline LabelKind to_label_kind(std::optional<Loss> loss) {
+  if (!loss) return LabelKind::kGuess;
+  return is_regression(*loss) ? LabelKind::kRegression : LabelKind::kClasses;
+}
+
+/// Returns derive_constants() for the rows of all `summaries`, which may have any order, and with
+/// the features and labels that the settings declare. `kind` says how to read the labels.
 ///
 /// Returns an error if the summaries are incompatible, or have undeclared features or labels.
-/// REQUIRES: the summaries are all of shards, or cover each segment of a text exactly once.
+/// REQUIRES: the summaries cover each partition exactly once.
 [[nodiscard]] std::expected<RunConstants, std::string> merge_summaries(
     std::span<const DataSummary> summaries, const RunSettings& settings = {},
-    std::string_view recipe = {});
+    std::string_view recipe = {}, LabelKind kind = LabelKind::kGuess);
 
-/// Returns what fit_standardization() needs to know about a run with `settings`, whose features are
-/// produced by the serialized `recipe`, if that is not empty.
-[[nodiscard]] StandardizationOptions make_standardization_options(const RunSettings& settings,
-                                                                  std::string_view recipe);
+/// Returns the centring and scaling of a run's features, for rows that have its feature order and
+/// are multiplied by the power of two `row_scale`.
+[[nodiscard]] Standardization make_standardization(const RunConstants& constants, float row_scale);
 
 /// Returns a copy of `shard`, one member's private rows, converted to the feature order, global
 /// scale, label encoding and mean weight that all members share in `run`. Its columns are not yet

@@ -49,8 +49,8 @@ JobStatement state_job(const RunSettings& settings, const SettingValues& explici
   if (settings.is_sync() && !explicit_settings.contains("broadcast-interval"))
     statement["broadcast-interval"] = "";  // apply_defaults() chooses the length of a round
   if (!data) return statement;
-  statement["loss"] = to_string(data->loss);
-  statement["task"] = is_regression(data->loss) ? "numbers" : "classes";
+  statement["loss"] = data->loss ? to_string(*data->loss) : "";
+  if (data->loss) statement["task"] = is_regression(*data->loss) ? "numbers" : "classes";
   statement["text"] = format_fingerprint(data->text_id);
   statement["train"] = format_fingerprint(data->train_fingerprint);
   statement["recipe"] = data->recipe;

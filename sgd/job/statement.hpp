@@ -20,7 +20,8 @@ using JobStatement = SettingValues;
 
 /// The properties of a node's rows that belong to its job.
 struct JobData {
-  Loss loss = Loss::kHinge;             ///< The given loss, or the default for these rows.
+  /// The given loss, or the default for these rows. Empty if the rows of other nodes have a say.
+  std::optional<Loss> loss = Loss::kHinge;
   std::string recipe{};                 ///< See RunSettings::recipe.
   std::uint64_t train_fingerprint = 0;  ///< 0 for a shard, and for text with --split.
   std::uint64_t text_id = 0;            ///< See RunConstants::text_id.

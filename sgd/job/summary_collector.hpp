@@ -2,97 +2,65 @@
 
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <cstdint>
-#include <limits>
-#include <map>
-#include <span>
-#include <vector>
 
 #include "sgd/data/dataset/dataset.hpp"
-#include "sgd/data/training/training_rows.hpp"
+#include "sgd/data/training/training_set_builder.hpp"
 #include "sgd/job/data_summary.hpp"
 
 namespace hogwild::sgd {
 
-/// Computes the DataSummary of some rows in one pass.
-///
-/// Counts, means and variances cover all rows. The sketches of the columns and the spread of the
-/// residuals come from a random sample, which is all that the collector keeps of the rows. Besides
-/// the sample, it needs about 50 bytes per feature.
+/// Computes the LabelSummary of a stream of rows. The labels are not validated.
+class LabelCollector {
+ public:
+  /// With LabelKind::kGuess, it describes the labels in both ways for as long as both are possible.
+  explicit LabelCollector(LabelKind kind);
+
+  void add(const Dataset& rows);
+  void add(const RowLabels& rows, const LabelEncoding& encoding);
+  /// Lists the labels of `rows` as classes, without counting the rows.
+  void declare_classes(const Dataset& rows);
+  [[nodiscard]] LabelSummary finish() &&;
+
+ private:
+  void add(double label, double weight);
+  void add_class(ClassCount added);
+
+  LabelSummary summary_;
+  boost::unordered_flat_map<double, ClassCount> classes_;
+  bool has_fraction_ = false;
+};
+
+/// Computes the DataSummary of unweighted rows that arrive in segments. It keeps only a sample of
+/// them, and 16 bytes per feature.
 ///
 /// Thread safety: none. Give each thread its own collector, and call combine_summaries().
 class SummaryCollector {
  public:
-  /// Creates a collector whose sample has at most about `max_sample_entries` entries.
-  SummaryCollector(bool is_regression, std::uint64_t max_sample_entries)
-      : is_regression_(is_regression), max_sample_entries_(max_sample_entries) {}
+  explicit SummaryCollector(LabelKind kind);
 
-  /// Adds the rows of `batch`. Their labels are not validated.
-  void add(const Dataset& batch);
-  /// Adds the rows of `set`, with the feature ids and values that they had in the input.
-  void add(const TrainingSet& set);
-  /// Returns the statistics of the added rows, without fingerprints, assignment and segments.
+  /// Adds the rows of `segment`, which is about the fraction `share` of the run's data.
+  /// REQUIRES: all segments have the same layout, and their labels suit the kind.
+  void add(const Dataset& segment, double share);
+  /// Returns the statistics of the added rows, without fingerprints and segments.
   [[nodiscard]] DataSummary finish() &&;
 
  private:
-  /// The sums over one feature's entries, relative to its first value to avoid cancellation.
-  struct FeatureSums {
-    std::uint32_t feature = 0;
-    float origin = 0.0F;
-    float extreme = 0.0F;
-    std::uint32_t rows = 0;     ///< Entries beyond the range of this counter are ignored.
-    std::uint32_t skipped = 0;  ///< How many of these rows have the weight 0.
-    double sum = 0.0;
-    double squares = 0.0;
-
-    void add(float value);
-    /// Counts an entry in a row of weight 0, whose value has no effect.
-    void skip();
-    [[nodiscard]] EntryStats stats() const;
-  };
-  struct Entry {
-    std::uint32_t slot = 0;  ///< The index of the feature in features_.
-    float value = 0.0F;
-  };
-  struct SampledRow {
-    std::uint64_t key = 0;
-    double label = 0.0;
-    float weight = 1.0F;
-    std::vector<Entry> entries{};
-  };
-
-  std::uint32_t find_slot(std::uint32_t feature);
-  /// Adds a row with the given `entries`, and the labels and weight of `row` in `metadata`.
-  void add_row(std::span<const Entry> entries, const Dataset& metadata, std::size_t row);
-  void add_to_sample(SampledRow row);
-  /// Returns the slots of the features that occur, by descending frequency. Only the first `count`
-  /// are returned.
-  [[nodiscard]] std::vector<std::uint32_t> find_frequent_slots(std::size_t count) const;
-  [[nodiscard]] std::vector<ColumnSketch> sketch_columns() const;
-  [[nodiscard]] double measure_residuals(double median) const;
-
-  // Fixed after construction.
   bool is_regression_;
-  std::uint64_t max_sample_entries_;
-  // Totals over all rows.
   std::uint64_t rows_ = 0;
   std::uint64_t nonzeros_ = 0;
-  double weight_ = 0.0;
-  bool is_multilabel_ = false;
-  std::map<float, double> label_weights_;
-  ValueSketch targets_;
-  std::map<std::int32_t, std::uint64_t> norms_;  ///< See NormCount.
-  std::vector<FeatureSums> features_;
-  boost::unordered_flat_map<std::uint32_t, std::uint32_t> slots_;  ///< By feature id.
-  // The sample holds the rows whose key is at most max_key_.
-  std::vector<SampledRow> sample_;
-  std::uint64_t sample_entries_ = 0;
-  std::uint64_t max_key_ = std::numeric_limits<std::uint64_t>::max();
+  std::uint32_t array_columns_ = 0;
+  LabelCollector labels_;
+  FeatureTotals totals_;
+  TrainingSetBuilder sample_;
+  std::uint64_t sampled_rows_ = 0;
 };
 
-/// Returns the summary of a member's private `shard`. `test_fingerprint` is the hash of the test
-/// data that the members share, or 0. `held_out` holds the member's private test rows, if any. The
-/// summary lists their classes, too, because the model needs an output for each.
-[[nodiscard]] DataSummary summarize_shard(const TrainingSet& shard, std::uint64_t test_fingerprint,
-                                          const Dataset* held_out = nullptr);
+/// Returns the statistics of `set`, in its feature order. Its labels are described as it has
+/// encoded them, or in both ways if `guesses_task`. `test_fingerprint` is the hash of the shared
+/// test data, or 0. The classes of the private test rows `held_out` are listed too, because the
+/// model needs an output for each.
+[[nodiscard]] DataSummary summarize_rows(const TrainingSet& set, std::uint64_t test_fingerprint = 0,
+                                         const Dataset* held_out = nullptr,
+                                         bool guesses_task = false);
 
 }  // namespace hogwild::sgd

@@ -20,7 +20,8 @@ std::size_t estimate_snapshot_bytes(const RunPlan& plan) {
   std::size_t cells = plan.settings.schema.features;
   if (constants) cells = constants->feature_ids.size() * constants->labels.output_count();
   for (const auto& summary : plan.summaries)
-    cells += summary->features.size() * std::max<std::size_t>(1, summary->labels.size());
+    cells +=
+        summary->columns.features.size() * std::max<std::size_t>(1, summary->labels.classes.size());
   return kBytesPerCell * cells;
 }
 
@@ -60,7 +61,6 @@ void Run::share_constants() {
   if (!run_ || run_->spec().is_built_from_summaries() || !run_->will_train()) return;
   LocalData data = *local_.data();
   data.constants = {run_->shared_spec(), &run_->spec().constants};
-  if (data.constants->is_standardized()) data.standardized = data.constants;
   data.initial_model = nullptr;
   local_.set_data(std::move(data));
 }

@@ -99,25 +99,26 @@ SimData::SimData(const SimFiles& files, const sgd::RunSettings& settings) : file
       description_.segment_bytes.push_back(1 + locate_segment(files, i).count() * (100 + i % 5));
     return;
   }
-  description_.nonzeros = train.rows.nonzero_count();
-  description_.constants = std::make_shared<const sgd::RunConstants>(
-      sgd::compute_run_constants(train, {}, description_.test_fingerprint));
+  sgd::DataSummary summary = sgd::summarize_rows(train, description_.test_fingerprint);
   if (settings.is_sharded) {
-    description_.summary = std::make_shared<const sgd::DataSummary>(
-        sgd::summarize_shard(train, description_.test_fingerprint));
+    description_.summary = std::make_shared<const sgd::DataSummary>(std::move(summary));
   } else {
+    description_.nonzeros = train.rows.nonzero_count();
+    description_.constants =
+        std::make_shared<const sgd::RunConstants>(sgd::derive_constants(summary, train.labels));
     use_rows(train);
   }
 }
 
 void SimData::summarize(const std::vector<std::uint32_t>& indices) {
   const SimFile& file = files_.train.value();
-  sgd::SummaryCollector collector(is_regression(file.task), /*max_sample_entries=*/10'000);
+  sgd::SummaryCollector collector(is_regression(file.task) ? sgd::LabelKind::kRegression
+                                                           : sgd::LabelKind::kClasses);
   std::vector<sgd::SegmentSummary> segments;
   for (const std::uint32_t i : indices) {
     const sgd::RowSpan rows = locate_segment(files_, i);
     const sgd::Dataset segment = read_rows(file, rows.first, rows.count());
-    collector.add(segment);
+    collector.add(segment, /*share=*/1e-3);
     segments.push_back({segment.row_count(), segment.rows.nonzero_count(),
                         sgd::partial_fingerprint(segment, 0), i});
   }

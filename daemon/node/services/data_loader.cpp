@@ -6,7 +6,8 @@
 #include <algorithm>
 #include <filesystem>
 
-#include "daemon/load/split_text.hpp"
+#include "daemon/load/partitions.hpp"
+#include "daemon/load/segments.hpp"
 #include "daemon/log/console.hpp"
 #include "daemon/log/load_display.hpp"
 #include "daemon/os/exit_code.hpp"
@@ -29,18 +30,6 @@ constexpr std::array kSplits = {sgd::DataSplit::kTrain, sgd::DataSplit::kTest};
 
 std::string_view split_name(sgd::DataSplit split) {
   return split == sgd::DataSplit::kTrain ? "train" : "test";
-}
-
-/// Adds a note that explains why this node had to read all rows despite --split.
-void note_split_fallback(const LearnOptions& learn, const std::string& reason, TrainingData& data) {
-  if (learn.holdout_fraction()) {
-    data.notes.emplace_back(
-        "--split: each node reads all rows to hold out a test set; name a file in --test to avoid "
-        "this");
-  } else if (!sgd::is_cache_file(learn.train)) {
-    data.notes.push_back("--split: each node reads all rows, because " + reason +
-                         "; train on a cache to avoid this, see hogwild data convert");
-  }
 }
 
 /// Wraps the test rows in a TrainingSet, with one output for each label that they have, so that
@@ -78,30 +67,26 @@ std::optional<sgd::OfferedData> make_data_offer(std::shared_ptr<const TrainingDa
                           }};
 }
 
-/// Describes the `loaded` data to the run, in O(features) time. They have the feature order of the
+/// Describes the `loaded` data to the run. They have the feature order of the
 /// run `indexed_for_run`, or their own order if it is 0.
-sgd::LocalData describe_data(const TrainingData& loaded, sgd::RunId indexed_for_run,
-                             bool is_shard) {
-  sgd::LocalData data{.has_train = loaded.train || !loaded.segments.empty(),
+sgd::LocalData describe_data(const TrainingData& loaded, sgd::RunId indexed_for_run) {
+  sgd::LocalData data{.has_train = loaded.train || loaded.segments,
                       .has_test = loaded.test_fingerprint != 0 || loaded.held_out,
                       .test_fingerprint = loaded.test_fingerprint,
-                      .text_id = compute_text_id(loaded.segments),
+                      .text_id = loaded.segments ? loaded.segments->id() : 0,
                       .summary = loaded.summary,
                       .indexed_for_run = indexed_for_run,
                       .test_source = loaded.test_source,
                       .recipe = loaded.recipe,
                       .loss = loaded.loss};
-  for (const sgd::TextSegment& segment : loaded.segments)
-    data.segment_bytes.push_back(segment.bytes);
-  if (loaded.train && indexed_for_run == 0) {
+  if (loaded.segments) data.segment_bytes = loaded.segments->sizes();
+  data.guesses_task = !loaded.constants && !loaded.loss;
+  if (loaded.constants) {
     const TrainingData& trained = loaded.standardized ? *loaded.standardized : loaded;
-    data.constants = std::make_shared<const sgd::RunConstants>(compute_run_constants(loaded));
-    if (loaded.standardized)
-      data.standardized =
-          std::make_shared<const sgd::RunConstants>(compute_run_constants(*loaded.standardized));
+    data.constants = loaded.constants;
     data.nonzeros = std::max<std::uint64_t>(1, trained.train->rows.nonzero_count());
     data.train_source = loaded.train->shared_source;
-    if (!is_shard) data.names = loaded.train->names;
+    data.names = loaded.train->names;
     data.initial_model = trained.initial;
   }
   return data;
@@ -115,47 +100,30 @@ void DataLoader::load(const sgd::RunSettings& settings) {
     // Test data without training data are loaded later, once the run's feature order is known.
     return context_.call_run(&sgd::Run::on_data_loaded, sgd::LocalData{});
   }
-  start_loading([learn = std::move(learn), initial_model = initial_model_, settings](
-                    sgd::LoadProgress* progress) -> std::expected<TrainingData, DataFailure> {
-    if (settings.is_sharded) return load_shard(learn, progress);
-    const auto splittable =
-        settings.is_split ? validate_split(learn, settings) : std::expected<void, std::string>();
-    if (settings.is_split && splittable) return list_text_segments(learn, progress);
-    auto data = load_full_training_data(learn, progress);
-    if (!data) return data;
-    if (settings.is_split) note_split_fallback(learn, splittable.error(), *data);
-    auto changed = standardize_copy(*data, settings, learn.threads);
-    if (initial_model != nullptr) {
-      TrainingData& trained = changed ? *changed : *data;
-      const auto added = prepare_warm_start(*initial_model, settings, trained);
-      if (!added) return std::unexpected(added.error());
-      if (!trained.feature_warning.text.empty()) data->feature_warning = trained.feature_warning;
-    }
-    if (changed) data->standardized = std::make_shared<const TrainingData>(std::move(*changed));
-    return data;
+  start_loading([learn = std::move(learn), initial_model = initial_model_,
+                 settings](sgd::LoadProgress* progress) {
+    return open_partitions(learn, settings, initial_model.get(), progress);
   });
 }
 
 void DataLoader::start_loading(LoadJob job) {
   loading_since_ = NodeContext::Clock::now();
   log_progress(*loading_since_);
-  load_thread_ = std::jthread(
-      [this, job = std::move(job), run = laid_out_for_run_, is_shard = context_.options.shard] {
-        const auto load = [&] {
-          DataResult<TrainingData> loaded;
-          try {
-            loaded = job(&progress_);
-          } catch (const sgd::UnreadableRows& error) {
-            loaded = data_failure(kBadData, error.what());
-          }
-          sgd::LocalData description =
-              loaded ? describe_data(*loaded, run, is_shard) : sgd::LocalData();
-          return std::pair(std::move(loaded), std::move(description));
-        };
-        context_.run_and_post_result(load, [this](auto result) {
-          on_loaded(std::move(result.first), std::move(result.second));
-        });
-      });
+  load_thread_ = std::jthread([this, job = std::move(job), run = laid_out_for_run_] {
+    const auto load = [&] {
+      DataResult<TrainingData> loaded;
+      try {
+        loaded = job(&progress_);
+      } catch (const sgd::UnreadableRows& error) {
+        loaded = data_failure(kBadData, error.what());
+      }
+      sgd::LocalData description = loaded ? describe_data(*loaded, run) : sgd::LocalData();
+      return std::pair(std::move(loaded), std::move(description));
+    };
+    context_.run_and_post_result(load, [this](auto result) {
+      on_loaded(std::move(result.first), std::move(result.second));
+    });
+  });
 }
 
 // Logs the progress periodically, until the load that began at `start` has ended.
@@ -227,6 +195,7 @@ void DataLoader::on_loaded(std::expected<TrainingData, DataFailure> loaded,
     context_.log.event(LogLevel::kMembership, "test_entries_unknown",
                        {{"count", loaded->unknown_test_entries}});
   }
+  loaded->constants = nullptr;  // The description keeps them for as long as they are needed.
   data_ = std::make_shared<const TrainingData>(std::move(*loaded));
   description.memory_bytes = available_memory_bytes();
   context_.call_run(&sgd::Run::on_data_loaded, std::move(description));
@@ -235,10 +204,10 @@ void DataLoader::on_loaded(std::expected<TrainingData, DataFailure> loaded,
 
 void DataLoader::run_statistics_pass(const std::vector<std::uint32_t>& segments) {
   context_.log.event(LogLevel::kMembership, "statistics_pass_started",
-                     {{"segments", segments.size()}, {"of", data_->segments.size()}});
+                     {{"segments", segments.size()}, {"of", data_->segments->sizes().size()}});
   start_loading(
       [listed = data_, segments, learn = context_.options.learn](sgd::LoadProgress* progress) {
-        return daemon::run_statistics_pass(*listed, segments, learn, progress);
+        return summarize_segments(*listed, segments, learn, progress);
       });
 }
 
@@ -280,7 +249,7 @@ void DataLoader::index_rows() {
   const auto shared_spec = context_.run().joined()->shared_spec();
   const sgd::RunSpec& spec = *shared_spec;
   laid_out_for_run_ = spec.id;
-  if (data_ && !data_->segments.empty()) {
+  if (data_ && data_->segments) {
     const auto members =
         std::max<std::size_t>(context_.run().peers().size() + 1, spec.settings.expect);
     if (sgd::has_too_few_segments(spec.constants.segments, members)) {
@@ -288,17 +257,14 @@ void DataLoader::index_rows() {
                            {{"reason", "there are too few files to give all nodes equal shares"},
                             {"hint", "train on a cache, see hogwild data convert"}});
     }
-    return start_loading([listed = data_, learn = merged_learn_options(spec),
-                          shared_spec](sgd::LoadProgress* progress) {
-      return open_text_segments(*listed, learn, shared_spec->constants, progress);
-    });
   }
-  start_loading([shard = data_, learn = merged_learn_options(spec),
-                 shared_spec](sgd::LoadProgress* progress) -> DataResult<TrainingData> {
-    if (shard && shard->train)
-      return prepare_shard(*shard, learn, shared_spec->constants, progress);
-    if (learn.test.empty() || learn.holdout_fraction()) return TrainingData{};
-    return load_test_data(learn, shared_spec->constants, progress);
+  start_loading([opened = data_ ? data_ : std::make_shared<const TrainingData>(),
+                 stated = context_.options.learn, learn = merged_learn_options(spec),
+                 shared_spec](sgd::LoadProgress* progress) {
+    auto data = convert_partitions(*opened, learn, shared_spec->constants, progress);
+    if (data && data->train && !shared_spec->job.contains("task"))
+      note_task(stated, shared_spec->constants.labels, shared_spec->recipe, *data);
+    return data;
   });
 }
 

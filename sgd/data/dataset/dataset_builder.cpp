@@ -11,10 +11,6 @@
 #include "sgd/base/parallel.hpp"
 
 namespace hogwild::sgd {
-namespace {
-
-/// Returns a batch with the rows in [first, last) that satisfy `is_wanted`. The other rows count as
-/// skipped lines, so that line numbers stay correct.
 Dataset select_rows(const Dataset& dataset, std::size_t first, std::size_t last,
                     const std::function<bool(std::size_t)>& is_wanted) {
   std::vector<std::size_t> rows;
@@ -44,8 +40,6 @@ Dataset select_rows(const Dataset& dataset, std::size_t first, std::size_t last,
   skip_to(last);
   return batch;
 }
-
-}  // namespace
 
 void MetadataCollector::add(const Dataset& batch, std::uint64_t first_row) {
   const std::uint64_t terms = hashes_rows_ ? partial_fingerprint(batch, first_row) : 0;
@@ -85,10 +79,7 @@ void DatasetBuilder::take(Dataset batch, std::uint64_t first_row) {
   RowMatrix rows = keeps_entries_ ? std::move(batch.rows) : batch.rows.without_entries();
   if (const TempFileFactory create_file =
           spill_.factory_if_too_large(taken_bytes_ += rows.byte_count())) {
-    RowMatrix spilled =
-        allocate_rows(RowShape::like(rows, rows.row_count(), rows.nonzero_count()), create_file);
-    spilled.copy_rows(rows, 0, rows.row_count(), 0, 0);
-    rows = std::move(spilled);
+    rows = copy_rows(rows, create_file);
   }
   const std::lock_guard lock(mutex_);
   batches_.emplace(first_row, std::move(rows));

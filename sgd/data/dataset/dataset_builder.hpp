@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <mutex>
 #include <string>
@@ -105,6 +106,11 @@ class TrainTestSplitter : public RowSink {
   std::uint64_t train_rows_ = 0;
   std::uint64_t test_rows_ = 0;
 };
+
+/// Returns a batch with the rows in [first, last) that satisfy `is_wanted`. The other rows count as
+/// skipped lines, so that line numbers stay correct.
+[[nodiscard]] Dataset select_rows(const Dataset& dataset, std::size_t first, std::size_t last,
+                                  const std::function<bool(std::size_t)>& is_wanted);
 
 /// Copies the rows of `dataset` into `sink` in batches, on up to `threads` threads.
 void feed_dataset(const Dataset& dataset, unsigned threads, RowSink& sink);

@@ -333,6 +333,14 @@ bool look_like_targets(const std::map<double, std::uint64_t>& counts) {
   return !is_rough && (rarest == 1 || commonest > kMaxImbalance * rarest);
 }
 
+std::expected<void, std::string> validate_class_count(std::uint64_t labels, std::uint64_t rows) {
+  if (!has_too_many_classes(labels, rows)) return {};
+  return std::unexpected(
+      fmt::format("{} different labels in {} rows; expected --loss squared to predict numbers, or "
+                  "a few classes",
+                  labels, rows));
+}
+
 double choose_label_offset(double min, double max) {
   // Up to this ratio, a float resolves 2^-16 of the range.
   constexpr double kMaxOffsetInRanges = 256;

@@ -182,8 +182,7 @@ class RowLabels {
 
 /// Re-encodes the labels in `rows`, which were encoded for the list of classes `from`, for the list
 /// of classes `to`. Labels that `to` lacks are kept as RowLabels::unseen().
-/// REQUIRES: if `to` is binary, it has every label that occurs; `to` is multilabel if `from` is;
-/// `to` is regression if `from` is.
+/// REQUIRES: if `to` is binary, it has every label that occurs; `to` is multilabel if `from` is.
 [[nodiscard]] RowLabels remap_labels(const RowLabels& rows, const LabelEncoding& from,
                                      const LabelEncoding& to);
 
@@ -195,6 +194,9 @@ inline constexpr std::uint64_t kManyClasses = 20;
 [[nodiscard]] constexpr bool has_too_many_classes(std::uint64_t labels, std::uint64_t rows) {
   return labels > kManyClasses && labels > rows / 2;
 }
+/// Returns a message that suggests a regression if has_too_many_classes().
+[[nodiscard]] std::expected<void, std::string> validate_class_count(std::uint64_t labels,
+                                                                    std::uint64_t rows);
 
 /// Returns true if numeric labels are more likely numbers to predict than classes. `counts` has the
 /// number of rows with each label. See docs/algorithm.md, "Defaults".

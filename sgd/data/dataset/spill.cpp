@@ -71,6 +71,13 @@ RowMatrix allocate_rows(const RowShape& shape, const TempFileFactory& create_fil
   return allocate_rows_in_file(file.descriptor, shape);
 }
 
+RowMatrix copy_rows(const RowMatrix& rows, const TempFileFactory& create_file) {
+  RowMatrix copy =
+      allocate_rows(RowShape::like(rows, rows.row_count(), rows.nonzero_count()), create_file);
+  copy.copy_rows(rows, 0, rows.row_count(), 0, 0);
+  return copy;
+}
+
 void SpillBuffer::grow(std::size_t bytes) {
   constexpr std::size_t kMinCapacity = std::size_t{1} << 20U;
   constexpr std::size_t kMaxStep = std::size_t{1} << 16U;  // a multiple of any page size

@@ -63,6 +63,8 @@ inline constexpr std::size_t kCachePadding = 64;
 /// Allocates an uninitialized RowMatrix: on the heap if `create_file` is empty, and otherwise in a
 /// new memory-mapped temporary file. Throws std::bad_alloc or std::system_error.
 [[nodiscard]] RowMatrix allocate_rows(const RowShape& shape, const TempFileFactory& create_file);
+/// Returns a copy of `rows`, which is allocated as by allocate_rows().
+[[nodiscard]] RowMatrix copy_rows(const RowMatrix& rows, const TempFileFactory& create_file);
 
 /// An append-only byte buffer that grows without copying and can spill to a temporary file.
 ///

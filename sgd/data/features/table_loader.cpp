@@ -212,18 +212,4 @@ Result<TableStats> TableSegmentReader::feed(const TextSegment& segment, RowSink&
   return stats;
 }
 
-Result<Dataset> TableSegmentReader::convert_sample() const {
-  const auto sample = sample_table(input_, hints_);
-  if (!sample) return std::unexpected(sample.error());
-  DatasetBuilder builder;
-  std::uint64_t rows = 0;
-  for (const TableChunk& chunk : sample->chunks) {
-    auto converted = converter_.convert(chunk);
-    if (!converted && chunk.has_true_lines) return std::unexpected(converted.error());
-    if (!converted) continue;  // Reading the segment reports the error, with its true line.
-    builder.take(std::move(converted->rows), std::exchange(rows, rows + converted->stats.rows));
-  }
-  return std::move(builder).finish(input_.name, 1);
-}
-
 }  // namespace hogwild::sgd

@@ -77,8 +77,6 @@ class TableSegmentReader {
   /// RowConverter::convert(); line numbers then refer to the file.
   [[nodiscard]] Result<TableStats> feed(const TextSegment& segment, RowSink& sink,
                                         const CancelCheck& is_cancelled = {}) const;
-  /// Converts the result of sample_table(). The rows' line numbers are meaningless.
-  [[nodiscard]] Result<Dataset> convert_sample() const;
 
   [[nodiscard]] const Recipe& recipe() const { return recipe_; }
 

@@ -114,11 +114,13 @@ Result<void> NpyArray::read_exactly(std::span<char> buffer) {
 
 Result<void> NpyArray::read_header() {
   constexpr std::uint32_t kMaxHeaderBytes = 1U << 16U;
-  if (!looks_like_npy(input_.peek(kNpyMagic.size()))) {
-    input_.fail("is not a NumPy array; expected a file that numpy.save() wrote");
-  }
   std::array<char, kNpyMagic.size() + 2> start{};  // the magic number and the version
-  if (const auto done = read_exactly(start); !done) return done;
+  // Peeking would read far beyond the header, which is a waste for a short range of rows.
+  if (!input_.status()) return input_.status();
+  const auto has_start = read_exactly(start);
+  if (!looks_like_npy({start.data(), start.size()}))
+    return file_error(name(), "is not a NumPy array; expected a file that numpy.save() wrote");
+  if (!has_start) return has_start;
   const int version = start[kNpyMagic.size()];
   if (version < 1 || version > 3) {
     return file_error(name(), fmt::format("has the format version {}; expected 1 to 3", version));
@@ -177,6 +179,11 @@ Result<void> NpyArray::locate_elements() {
   if ((*mapped)->size() != file_bytes) return file_error(name(), "changed while it was read");
   mapped_ = std::move(*mapped);
   return {};
+}
+
+void NpyArray::skip_rows(std::uint64_t rows) {
+  next_row_ += rows;
+  if (rows > 0 && !mapped_) input_.seek(input_.offset() + rows * column_count() * element_bytes_);
 }
 
 template <class Number>

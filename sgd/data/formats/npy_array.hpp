@@ -41,6 +41,8 @@ class NpyArray {
   /// REQUIRES: the array has one or two dimensions, and at least `rows` rows are left.
   template <class Number = float>
   [[nodiscard]] Result<Array<Number>> read_rows(std::uint64_t rows);
+  /// Leaves out the next `rows` rows. REQUIRES: as for read_rows(); a regular file, unless it is 0.
+  void skip_rows(std::uint64_t rows);
 
  private:
   [[nodiscard]] Result<void> parse_dictionary(std::string_view text);

@@ -1,8 +1,10 @@
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "sgd/base/error.hpp"
 #include "sgd/data/dataset/dataset.hpp"
@@ -31,5 +33,20 @@ struct NpyPaths {
 /// is not finite. Source: the format is described in NumPy's documentation of `numpy.lib.format`.
 [[nodiscard]] Result<void> feed_npy_files(const NpyPaths& paths, unsigned threads,
                                           LoadProgress* progress, RowSink& sink);
+
+/// A range of rows in one set of NumPy files, which can be read independently.
+struct NpySegment {
+  NpyPaths files;  ///< These are no patterns.
+  std::uint64_t first_row = 0;
+  std::uint64_t rows = UINT64_MAX;  ///< The range ends with the array at the latest.
+  std::uint64_t columns = 0;
+};
+
+/// Splits the arrays in `paths` into segments; see choose_segment_bytes(). It reads only their
+/// headers, and fails if those are invalid. REQUIRES: `paths` names regular files.
+[[nodiscard]] Result<std::vector<NpySegment>> split_npy_files(const NpyPaths& paths);
+
+/// Passes the rows of one segment, numbered from 0, to `sink`. Fails like feed_npy_files().
+[[nodiscard]] Result<void> feed_segment(const NpySegment& segment, RowSink& sink);
 
 }  // namespace hogwild::sgd

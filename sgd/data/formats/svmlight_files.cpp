@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <bit>
 #include <cstddef>
 #include <expected>
 #include <mutex>
@@ -14,7 +13,6 @@
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/parallel.hpp"
 #include "sgd/base/strings.hpp"
-#include "sgd/data/dataset/dataset_builder.hpp"
 #include "sgd/data/formats/svmlight.hpp"
 #include "sgd/data/io/input_file.hpp"
 #include "sgd/data/io/line_reader.hpp"
@@ -161,10 +159,7 @@ Result<std::vector<SourceFile>> feed_text_files(const std::string& path, unsigne
 }
 
 std::vector<TextSegment> split_text_files(const std::vector<std::string>& files) {
-  std::uint64_t total = 0;
-  for (const std::string& file : files) total += regular_file_size(file);
-  const std::uint64_t max_bytes = std::max(
-      std::clamp<std::uint64_t>(std::bit_floor(total / 256), 1U << 16U, 1U << 26U), total / 16'384);
+  const std::uint64_t max_bytes = choose_segment_bytes(files);
   std::vector<TextSegment> segments;
   for (const std::string& file : files) {
     const std::uint64_t size = regular_file_size(file);
@@ -186,25 +181,6 @@ Result<void> feed_segment(const TextSegment& segment, RowSink& sink,
   const auto fed = feed_chunks(reader, parse, 1, nullptr, sink);
   if (!fed) return std::unexpected(locate_error(segment, fed.error()));
   return {};
-}
-
-Result<Dataset> sample_segments(const std::vector<TextSegment>& segments) {
-  std::uint64_t total = 0;
-  for (const TextSegment& segment : segments) total += segment.bytes;
-  const std::uint64_t bytes = std::clamp<std::uint64_t>(total / 64, 1U << 20U, 1U << 23U);
-  const std::size_t count = std::min<std::size_t>(segments.size(), 32);
-  DatasetBuilder sample;
-  std::uint64_t rows = 0;
-  for (std::size_t i = 0; i < count; ++i) {
-    const TextSegment& segment = segments[i * segments.size() / count];
-    LineReader reader(segment, bytes / count);
-    auto batch = parse_svmlight_lines(reader.next().value_or(TextBuffer()), segment.file);
-    if (!reader.status()) return std::unexpected(reader.status().error());
-    if (!batch) return std::unexpected(locate_error(segment, batch.error()));
-    const std::uint64_t first_row = std::exchange(rows, rows + batch->row_count());
-    sample.take(std::move(*batch), first_row);
-  }
-  return std::move(sample).finish({}, 1);
 }
 
 }  // namespace hogwild::sgd

@@ -45,17 +45,13 @@ struct TextExtent {
                                                               RowSink& sink);
 
 /// Splits regular files into segments that can be read independently. A compressed file is one
-/// segment. Uncompressed text gives a few hundred segments of 64 KiB to 64 MiB, more of them above
-/// 16 GiB, and larger ones above 1 TiB. The result depends only on file sizes and magic numbers.
+/// segment. For others, see choose_segment_bytes(). The result depends only on file sizes and magic
+/// numbers.
 [[nodiscard]] std::vector<TextSegment> split_text_files(const std::vector<std::string>& files);
 
 /// Parses one segment on the calling thread and passes its rows, numbered from 0, to `sink`. There
 /// may be no rows. Fails if it is cancelled or the text is invalid; line numbers refer to the file.
 [[nodiscard]] Result<void> feed_segment(const TextSegment& segment, RowSink& sink,
                                         const CancelCheck& is_cancelled = {});
-
-/// Returns a sample of rows: the first rows of up to 32 evenly spaced segments, from 1 to 8 MiB of
-/// text in total. The sample's line numbers are meaningless. Fails if the sampled text is invalid.
-[[nodiscard]] Result<Dataset> sample_segments(const std::vector<TextSegment>& segments);
 
 }  // namespace hogwild::sgd

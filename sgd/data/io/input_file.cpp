@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <bit>
 #include <cassert>
 #include <cerrno>
 #include <cstring>
@@ -66,6 +67,13 @@ std::uint64_t regular_file_size(const std::string& file) {
   std::error_code error;
   const auto size = std::filesystem::file_size(file, error);
   return error ? 0 : size;
+}
+
+std::uint64_t choose_segment_bytes(const std::vector<std::string>& files) {
+  std::uint64_t total = 0;
+  for (const std::string& file : files) total += regular_file_size(file);
+  return std::max(std::clamp<std::uint64_t>(std::bit_floor(total / 256), 1U << 16U, 1U << 26U),
+                  total / 16'384);
 }
 
 std::string read_file_prefix(const std::string& path, std::size_t size) {
@@ -160,6 +168,13 @@ std::string_view InputFile::peek(std::size_t min_bytes) {
 void InputFile::consume(std::size_t count) {
   assert(count <= unread_.size());
   unread_.remove_prefix(count);
+}
+
+void InputFile::seek(std::uint64_t position) {
+  unread_ = {};
+  read_bytes_ = position;
+  if (lseek(descriptor_, static_cast<off_t>(position), SEEK_SET) < 0)
+    fail(describe_read_error(), kUnreadable);
 }
 
 std::size_t InputFile::read(std::span<char> buffer) {

@@ -45,6 +45,9 @@ inline constexpr std::string_view kWeightSuffix = ".weight";
 [[nodiscard]] bool has_weight_file(const std::string& file);
 /// Returns the size of `file` in bytes, or 0 if it is missing or not a regular file.
 [[nodiscard]] std::uint64_t regular_file_size(const std::string& file);
+/// Returns the size of the segments into which `files` are divided among nodes: a few hundred of
+/// 64 KiB to 64 MiB, more of them above 16 GiB, and larger ones above 1 TiB.
+[[nodiscard]] std::uint64_t choose_segment_bytes(const std::vector<std::string>& files);
 
 /// A read-only memory mapping of a file, which is unmapped when the last copy of the pointer is
 /// destroyed. Access raises SIGBUS if another process truncates the file; see memory_fault.hpp.
@@ -82,6 +85,8 @@ class InputFile {
   [[nodiscard]] std::string_view peek(std::size_t min_bytes);
   /// Advances past the first `count` bytes that peek() returned.
   void consume(std::size_t count);
+  /// Continues reading at the byte `position`. REQUIRES: the input is a regular file.
+  void seek(std::uint64_t position);
   /// Reads up to buffer.size() bytes and returns their number. Returns 0 only at the end or on
   /// error.
   [[nodiscard]] std::size_t read(std::span<char> buffer);

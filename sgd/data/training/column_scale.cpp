@@ -7,8 +7,6 @@
 namespace hogwild::sgd {
 namespace {
 
-/// A column is nearly constant if a smaller share of the rows differs from its usual value.
-constexpr double kMinVaryingShare = 0.05;
 /// A value is an outlier if it lies this many standard deviations from the mean.
 constexpr double kOutlierDeviations = 5.0;
 /// Outliers may make the unit this many times the standard deviation of the other values. Skewed
@@ -118,41 +116,6 @@ class ColumnSurvey {
 };
 
 }  // namespace
-
-std::vector<ColumnScale> measure_column_scales(const TrainingRows& rows, std::uint64_t sample,
-                                               std::span<const std::uint32_t> columns) {
-  if (columns.empty()) return {};
-  std::vector<std::uint32_t> positions(columns.back() + 1, FeatureIndex::kNoIndex);
-  for (std::uint32_t j = 0; j < columns.size(); ++j) positions[columns[j]] = j;
-  std::vector<ColumnSurvey> surveys(columns.size());
-  const auto make_pass = [&](const auto& add) {
-    double total = 0.0;
-    std::vector<double> present(columns.size());
-    for (std::uint64_t row = 0; row < sample; ++row) {
-      const double weight = rows.weights().empty() ? 1.0 : static_cast<double>(rows.weights()[row]);
-      if (weight == 0.0) continue;
-      total += weight;
-      rows.for_each_nonzero(row, [&](std::uint32_t index, float value) {
-        if (index >= positions.size() || positions[index] == FeatureIndex::kNoIndex) return;
-        const std::uint32_t j = positions[index];
-        present[j] += weight;
-        add(surveys[j], static_cast<double>(value), weight);
-      });
-    }
-    for (std::uint32_t j = 0; j < columns.size(); ++j) {
-      if (total == 0.0 || present[j] < total)
-        add(surveys[j], 0.0, total == 0.0 ? 1.0 : total - present[j]);
-    }
-  };
-  make_pass(
-      [](ColumnSurvey& survey, double x, double weight) { survey.add_to_first_pass(x, weight); });
-  for (ColumnSurvey& survey : surveys) survey.start_second_pass();
-  make_pass(
-      [](ColumnSurvey& survey, double x, double weight) { survey.add_to_second_pass(x, weight); });
-  std::vector<ColumnScale> scales;
-  for (const ColumnSurvey& survey : surveys) scales.push_back(survey.scale());
-  return scales;
-}
 
 ColumnScale measure_column_scale(std::span<const WeightedValue> values) {
   ColumnSurvey survey;

@@ -1,13 +1,13 @@
 #pragma once
 
-#include <cstdint>
 #include <span>
-#include <vector>
 
-#include "sgd/data/training/training_rows.hpp"
 #include "sgd/data/training/value_sketch.hpp"
 
 namespace hogwild::sgd {
+
+/// A column is nearly constant if a smaller share of the rows differs from its usual value.
+inline constexpr double kMinVaryingShare = 0.05;
 
 /// The location and the spread of one numeric column. Rows without an entry have the value 0.
 struct ColumnScale {
@@ -27,10 +27,6 @@ struct ColumnScale {
   double gap = 0.0;
 };
 
-/// Measures the ascending feature indices `columns` on the first `sample` rows, in two passes over
-/// them.
-[[nodiscard]] std::vector<ColumnScale> measure_column_scales(
-    const TrainingRows& rows, std::uint64_t sample, std::span<const std::uint32_t> columns);
 /// Measures a column whose rows have the given `values`. REQUIRES: their total weight is positive.
 [[nodiscard]] ColumnScale measure_column_scale(std::span<const WeightedValue> values);
 

@@ -10,7 +10,8 @@
 #include <utility>
 
 #include "sgd/base/parallel.hpp"
-#include "sgd/data/training/column_statistics.hpp"
+#include "sgd/data/training/column_scale.hpp"
+#include "sgd/data/training/column_summary.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -26,17 +27,11 @@ constexpr double kRareFraction = 0.01;
 constexpr double kMinCentredFraction = 0.999;
 /// Row norms up to this value (about √2) count as unit norm.
 constexpr double kMaxUnitNorm = 1.42;
-/// With a sample of this many rows, a mean's standard error is about σ/90.
-constexpr std::uint64_t kSampleRows = 8192;
-/// Long rows get a smaller sample, but with this many rows the error is still only σ/32.
-constexpr std::uint64_t kMinSampleRows = 1024;
 constexpr std::size_t kRowsPerTask = 2048;
-/// Sets of up to this many rows are cheap enough to scan in full for huge values.
-constexpr std::uint64_t kMaxFullScanRows = 1'000'000;
 
 /// The location and size of one column, over a sample of the rows.
 struct FeatureMoments {
-  double rows = 0.0;       ///< the number of rows that have the column
+  double share = 0.0;      ///< the fraction of the rows that have the column
   double mean = 0.0;       ///< mean over all sampled rows if it will be centred, else 0
   double magnitude = 0.0;  ///< root mean square of the entries, after centring
 };
@@ -47,84 +42,31 @@ double nearest_power_of_two(double value) {
   return std::exp2(std::min(100.0, std::nearbyint(std::log2(value))));
 }
 
-/// Returns the number of rows that hold about `values` values, within the given limits.
-std::uint64_t count_sample_rows(std::uint64_t rows, std::uint64_t nonzeros, std::uint64_t values,
-                                std::uint64_t max_rows) {
-  return std::min(rows, std::clamp(values / (nonzeros / std::max<std::uint64_t>(rows, 1) + 1),
-                                   kMinSampleRows, max_rows));
-}
-
-std::uint64_t sample_size(const TrainingRows& rows) {
-  constexpr std::uint64_t kMaxSampleValues = 2'000'000;
-  return count_sample_rows(rows.row_count(), rows.nonzero_count(), kMaxSampleValues, kSampleRows);
-}
-
-bool has_weight(const TrainingRows& rows, std::uint64_t row) {
-  return rows.weights().empty() || rows.weights()[row] > 0.0F;
-}
-
-/// Calls visit(feature, value) for each nonzero of the first `sample` rows, unless its row has the
-/// weight 0.
-template <class Visit>
-void for_each_value(const TrainingRows& rows, std::uint64_t sample, const Visit& visit) {
-  for (std::uint64_t row = 0; row < sample; ++row) {
-    if (!has_weight(rows, row)) continue;
-    rows.for_each_nonzero(row, [&](std::uint32_t j, float x) { visit(j, static_cast<double>(x)); });
-  }
-}
-
-/// Returns the number of leading columns, up to the last that can be frequent. Feature indices are
-/// ordered by frequency, so all later features are rare.
-std::uint32_t count_frequent_columns(std::uint64_t rows, std::uint64_t nonzeros,
-                                     std::size_t features) {
-  const double per_row = static_cast<double>(nonzeros) / static_cast<double>(rows);
-  return static_cast<std::uint32_t>(
-      std::min(static_cast<double>(features), per_row / kRareFraction + 1.0));
-}
-
-/// Returns the sums of the first `count` columns over a sample of `rows`.
-SampleSums sum_sample(const TrainingRows& rows, std::uint32_t count) {
-  const auto weighted_rows =
-      std::ranges::count_if(std::views::iota(std::uint64_t{0}, sample_size(rows)),
-                            [&](std::uint64_t row) { return has_weight(rows, row); });
-  SampleSums sums{.rows = std::max(1.0, static_cast<double>(weighted_rows))};
-  sums.columns.resize(count + 1);  // the last element pools all other features
-  for_each_value(rows, sample_size(rows), [&](std::uint32_t feature, double value) {
-    ColumnSums& column = sums.columns[std::min(feature, count)];
-    column.rows += 1.0;
-    column.sum += value;
-    column.squares += value * value;
-  });
-  for (const ColumnSums& column : sums.columns) sums.entries += column.rows;
-  sums.columns.pop_back();
-  return sums;
-}
-
-/// Decides which columns to centre, and returns their magnitudes after that.
-std::vector<FeatureMoments> compute_moments(const SampleSums& sums,
+/// Decides which columns to centre, and returns their magnitudes after that. The result ends with
+/// the last column that can be frequent.
+std::vector<FeatureMoments> compute_moments(const ColumnSummary& summary,
                                             const StandardizationOptions& options) {
-  const double all = sums.rows;
-  double dense_entries = 0.0;  // entries of columns that more than half of the rows have
-  for (const ColumnSums& column : sums.columns) {
-    if (column.rows > all / 2.0) dense_entries += column.rows;
+  const double row_length =
+      static_cast<double>(summary.nonzeros) / static_cast<double>(summary.rows);
+  const auto count = static_cast<std::size_t>(
+      std::min(static_cast<double>(summary.entries.size()), row_length / kRareFraction + 1.0));
+  double dense_length = 0.0;  // a row's entries in columns that more than half of the rows have
+  for (const EntryStats& column : summary.entries) {
+    if (column.share > 0.5F) dense_length += column.share;
   }
-  const double needed = dense_entries > sums.entries / 2.0 ? all / 2.0 : all * kMinCentredFraction;
+  const double needed = dense_length > row_length / 2.0 ? 0.5 : kMinCentredFraction;
   std::vector<FeatureMoments> columns;
-  for (const ColumnSums& column : sums.columns) {
-    FeatureMoments& moments = columns.emplace_back();
-    if (column.rows == 0.0) continue;
-    const double mean = column.sum / all;
-    const double variance = std::max(0.0, column.squares / all - mean * mean);
+  for (const EntryStats& column : std::span(summary.entries).first(count)) {
+    const double mean = column.share * column.mean;
+    const double variance = column.mean_square(mean);
     // A constant column has only rounding noise left after centring, so it keeps its magnitude.
     const bool is_constant = variance < 1e-12 * mean * mean;
     // Centre a frequent column if its mean exceeds its standard deviation.
-    if (options.has_intercept && column.rows > needed && mean * mean > variance &&
+    if (options.has_intercept && column.share > needed && mean * mean > variance &&
         !(is_constant && options.is_warm_start)) {
-      moments = {.rows = all,
-                 .mean = static_cast<double>(static_cast<float>(mean)),
-                 .magnitude = is_constant ? std::abs(mean) : std::sqrt(variance)};
+      columns.push_back({1.0, mean, is_constant ? std::abs(mean) : std::sqrt(variance)});
     } else {
-      moments = {.rows = column.rows, .magnitude = std::sqrt(column.squares / column.rows)};
+      columns.push_back({column.share, 0.0, std::hypot(double{column.mean}, column.deviation)});
     }
   }
   return columns;
@@ -137,15 +79,15 @@ struct TypicalScale {
   bool is_table = false;   ///< most entries are in columns that over half of the rows have
 };
 
-TypicalScale compute_typical_scale(const std::vector<FeatureMoments>& columns, double sample) {
+TypicalScale compute_typical_scale(const std::vector<FeatureMoments>& columns) {
   double entries = 0.0;
   double dense_entries = 0.0;
   double not_centred = 0.0;
   for (const FeatureMoments& column : columns) {
     if (column.magnitude == 0.0) continue;
-    entries += column.rows;
-    if (column.mean == 0.0) not_centred += column.rows;
-    if (column.rows > sample / 2.0) dense_entries += column.rows;
+    entries += column.share;
+    if (column.mean == 0.0) not_centred += column.share;
+    if (column.share > 0.5) dense_entries += column.share;
   }
   // In text, words that occur in every row are nearly constant. Their magnitude after centring says
   // nothing about the scale of the informative words, so use their uncentred magnitude.
@@ -154,15 +96,15 @@ TypicalScale compute_typical_scale(const std::vector<FeatureMoments>& columns, d
   for (const FeatureMoments& column : columns) {
     if (column.magnitude == 0.0) continue;
     sizes.emplace_back(is_text_like ? std::hypot(column.magnitude, column.mean) : column.magnitude,
-                       column.rows);
+                       column.share);
   }
   std::sort(sizes.begin(), sizes.end());
   double passed = 0.0;
-  for (const auto& [magnitude, rows] : sizes) {
-    passed += rows;
+  for (const auto& [magnitude, share] : sizes) {
+    passed += share;
     if (passed >= entries / 2.0) {
       return {.magnitude = magnitude,
-              .norm = magnitude * std::sqrt(std::max(1.0, entries / sample)),
+              .norm = magnitude * std::sqrt(std::max(1.0, entries)),
               .is_table = dense_entries > entries / 2.0};
     }
   }
@@ -175,94 +117,35 @@ std::vector<std::size_t> make_index_range(std::size_t first, std::size_t count) 
   return indices;
 }
 
-/// Returns a standardized copy of the sampled rows.
-TrainingRows standardize_sample(const TrainingRows& rows, const Standardization& standardization) {
-  return copy_standardized(rows, make_index_range(0, sample_size(rows)), standardization, 1);
+/// Returns `rows` values that are distributed like `sketch`, in an order that `seed` picks.
+/// REQUIRES: `sketch` is not empty.
+std::vector<double> simulate_column(const ValueSketch& sketch, std::size_t rows,
+                                    std::uint64_t seed) {
+  const double weight_per_row = measure_moments(sketch).weight() / static_cast<double>(rows);
+  std::vector<double> values(rows);
+  std::size_t next = 0;
+  double passed = sketch.front().weight;
+  for (std::size_t row = 0; row < rows; ++row) {
+    const double quantile = (static_cast<double>(row) + 0.5) * weight_per_row;
+    while (passed < quantile && next + 1 < sketch.size()) passed += sketch[++next].weight;
+    values[row] = sketch[next].value;
+    // std::shuffle differs between libraries, but all members must get the same result.
+    std::swap(values[row], values[mix64(seed * rows + row) % (row + 1)]);
+  }
+  return values;
 }
-
-/// Measures the rows of a TrainingSet, which must outlive this object. Large sets are sampled.
-class RowStatistics final : public ColumnStatistics {
- public:
-  explicit RowStatistics(const TrainingSet& set) : set_(set), rows_(set.rows) {}
-
-  [[nodiscard]] DataShape shape() const override {
-    return {.rows = rows_.row_count(),
-            .nonzeros = rows_.nonzero_count(),
-            .feature_ids = set_.feature_index.features(),
-            .one = static_cast<double>(set_.scale.factor),
-            .has_unit_rows = std::ilogb(set_.scale.max_norm / kUnitRowNorm) == -1};
-  }
-
-  [[nodiscard]] SampleSums sum_columns(std::uint32_t count) const override {
-    return sum_sample(rows_, count);
-  }
-
-  [[nodiscard]] std::vector<ColumnScale> measure_scales(std::span<const std::uint32_t> columns,
-                                                        std::uint64_t max_rows) const override {
-    std::vector<ColumnScale> scales = measure_column_scales(rows_, max_rows, columns);
-    if (max_rows == rows_.row_count()) return scales;
-    // A column that the sample lacks has few values. Its norm bounds them, and takes no pass.
-    for (std::size_t i = 0; i < columns.size(); ++i) {
-      if (scales[i].unit != 0.0 || scales[i].centre != 0.0) continue;
-      scales[i].unit =
-          std::sqrt(set_.mean_square[columns[i]] * static_cast<double>(rows_.row_count()));
-    }
-    return scales;
-  }
-
-  // A rare feature with huge values may be missing from the sample, but it shows in the maximum
-  // norm.
-  [[nodiscard]] std::map<std::uint32_t, double> find_huge_values(
-      double limit, const ColumnFilter& is_rare) const override {
-    if (std::ranges::none_of(std::views::iota(0U, rows_.feature_count()), is_rare)) return {};
-    // Scan a very large set only if the feature also stands out by its mean square.
-    const double norm = limit / kMaxScaleRatio;
-    const auto stands_out = [&](std::uint32_t j) {
-      return set_.mean_square[j] > kRareFraction * norm * norm && is_rare(j);
-    };
-    const bool reads_all =
-        set_.scale.max_norm * static_cast<double>(set_.scale.factor) > limit &&
-        (rows_.row_count() <= kMaxFullScanRows ||
-         std::ranges::any_of(std::views::iota(0U, rows_.feature_count()), stands_out));
-    std::map<std::uint32_t, double> largest;
-    for_each_value(rows_, reads_all ? rows_.row_count() : sample_size(rows_),
-                   [&](std::uint32_t j, double value) {
-                     if (std::abs(value) <= limit || !is_rare(j)) return;
-                     largest[j] = std::max(largest[j], std::abs(value));
-                   });
-    return largest;
-  }
-
-  // Returns the median norm.
-  [[nodiscard]] double measure_typical_norm(const Standardization& standardization) const override {
-    const TrainingRows sample = standardize_sample(rows_, standardization);
-    std::vector<double> norms;
-    for (std::uint64_t row = 0; row < sample.row_count(); ++row) {
-      if (!has_weight(sample, row)) continue;
-      if (const double norm = l2_norm(sample.values(row)); norm > 0.0) norms.push_back(norm);
-    }
-    if (norms.empty()) return 0.0;
-    const auto median = norms.begin() + std::ssize(norms) / 2;
-    std::ranges::nth_element(norms, median);
-    return *median;
-  }
-
- private:
-  const TrainingSet& set_;
-  const TrainingRows& rows_;
-};
 
 /// Chooses the offset and the factor of each feature.
 class StandardizationFitter {
  public:
-  StandardizationFitter(const ColumnStatistics& statistics, const StandardizationOptions& options)
-      : statistics_(statistics), options_(options) {}
+  StandardizationFitter(const ColumnSummary& summary, const StandardizationOptions& options)
+      : summary_(summary), options_(options) {}
 
   Standardization fit() && {
     for (std::uint32_t j = 0; j < columns_.size(); ++j) {
       if (!is_rare(j) && columns_[j].mean != 0.0) means_[j] = columns_[j].mean;
     }
-    const std::size_t features = shape_.feature_ids.size();
+    const std::size_t features = summary_.features.size();
     if (has_numeric_columns()) {
       scale_numeric_columns();
     } else {
@@ -276,7 +159,7 @@ class StandardizationFitter {
     for (const auto& [j, mean] : means_) result_.mean[j] = static_cast<float>(mean);
     for (const auto& [j, factor] : factors_) result_.factor[j] = static_cast<float>(factor);
     // The common factor is the power of two that brings the typical norm close to 1.
-    if (const double norm = statistics_.measure_typical_norm(result_); norm > 0.0)
+    if (const double norm = estimate_typical_norm(); norm > 0.0)
       result_.common_factor = std::ldexp(0.5F, -std::ilogb(norm / kMaxUnitNorm));
     for (float& factor : result_.factor) factor *= result_.common_factor;
     return std::move(result_);
@@ -284,52 +167,79 @@ class StandardizationFitter {
 
  private:
   [[nodiscard]] bool is_rare(std::uint32_t j) const {
-    return j >= columns_.size() || columns_[j].rows < kRareFraction * sums_.rows;
+    return j >= columns_.size() || columns_[j].share < kRareFraction;
   }
   [[nodiscard]] bool is_numeric(std::uint32_t j) const {
-    return !options_.numeric_ids || shape_.feature_ids[j] < *options_.numeric_ids;
+    return !options_.numeric_ids || summary_.features[j].id < *options_.numeric_ids;
   }
 
   [[nodiscard]] bool has_numeric_columns() const {
     if (options_.numeric_ids) return true;
     // So few new rows say little about the scales with which the model was trained.
-    if (options_.is_warm_start && shape_.rows < shape_.feature_ids.size()) return false;
-    if (typical_.is_table) return true;
-    const auto features = static_cast<std::uint32_t>(shape_.feature_ids.size());
+    if (options_.is_warm_start && summary_.rows < summary_.features.size()) return false;
+    const bool has_unit_rows = std::ilogb(summary_.max_norm / kUnitRowNorm) == -1;
     double squares = 0.0;
-    if (shape_.has_unit_rows && features <= kMaxSparseTableColumns) {
-      for (const ColumnSums& column : statistics_.sum_columns(features).columns)
-        squares += column.squares;
-    }
-    return !look_like_text(features, squares / sums_.rows / (one_ * one_));
+    for (const EntryStats& column : summary_.entries) squares += column.mean_square();
+    return typical_.is_table ||
+           !look_like_text(summary_.features.size(), has_unit_rows ? squares : 0.0);
   }
 
-  [[nodiscard]] std::uint64_t count_measured_rows() const {
-    constexpr std::uint64_t kMaxMeasuredValues = 4'000'000;
-    const std::size_t features = shape_.feature_ids.size();
-    const bool is_dense = is_dense_enough(shape_.nonzeros, shape_.rows, features);
-    const std::uint64_t values = is_dense ? shape_.rows * features : shape_.nonzeros;
-    // Training on that many dense values takes less time than measuring them.
-    const std::uint64_t budget =
-        kMaxMeasuredValues / (is_dense && values > kMaxMeasuredValues ? 3 : 1);
-    return count_sample_rows(shape_.rows, values, budget, budget);
+  [[nodiscard]] ColumnScale measure_scale(std::uint32_t j) const {
+    if (summary_.entry_stats(j).share > 0.0F) return measure_column_scale(summary_.describe(j));
+    // A column that the sample lacks has few values, and its norm bounds them.
+    const FeatureSize size = summary_.features[j];
+    return {.unit = size.extreme != 0.0F
+                        ? std::abs(size.extreme)
+                        : size.root_mean_square * std::sqrt(static_cast<double>(summary_.rows))};
+  }
+
+  /// Returns the median norm of the standardized rows, or 0 if they are all zero.
+  ///
+  /// It simulates rows with independent numeric columns. Further columns, categories and words add
+  /// nearly the same amount to every row, so their mean stands for them. The root mean square would
+  /// be simpler, but it exceeds the median of skewed columns, and would often halve the steps.
+  [[nodiscard]] double estimate_typical_norm() const {
+    constexpr std::size_t kSimulatedRows = 1024;
+    constexpr std::size_t kMaxSimulatedColumns = 32;
+    std::vector<double> squared_norms(kSimulatedRows);
+    double common_part = 0.0;
+    std::size_t simulated = 0;
+    for (std::uint32_t j = 0; j < summary_.entries.size(); ++j) {
+      const double centre = result_.mean[j];
+      const double factor = result_.factor[j];
+      if (is_numeric(j) && simulated < kMaxSimulatedColumns) {
+        const auto values = simulate_column(summary_.describe(j), kSimulatedRows, ++simulated);
+        for (std::size_t row = 0; row < kSimulatedRows; ++row)
+          squared_norms[row] += std::pow(factor * (values[row] - centre), 2);
+      } else if (is_rare(j)) {
+        common_part += factor * factor * summary_.entries[j].mean_square();
+      } else {
+        const ColumnScale scale = measure_scale(j);
+        common_part +=
+            std::pow(factor * std::hypot(scale.inlier_deviation, scale.centre - centre), 2);
+      }
+    }
+    // Rows without entries do not count. Only a forged summary leads to NaN.
+    std::erase_if(squared_norms, [&](double square) { return !(square + common_part > 0.0); });
+    if (squared_norms.empty()) return 0.0;
+    const auto median = squared_norms.begin() + std::ssize(squared_norms) / 2;
+    std::ranges::nth_element(squared_norms, median);
+    return std::sqrt(*median + common_part);
   }
 
   void scale_numeric_columns() {
-    std::vector<std::uint32_t> numeric;
-    for (std::uint32_t j = 0; j < shape_.feature_ids.size(); ++j) {
-      if (is_numeric(j)) numeric.push_back(j);
+    for (std::uint32_t j = 0; j < summary_.features.size(); ++j) {
+      if (is_numeric(j)) scale_column(j, measure_scale(j));
     }
-    const std::uint64_t sample = count_measured_rows();
-    const std::vector<ColumnScale> scales = statistics_.measure_scales(numeric, sample);
-    for (std::size_t i = 0; i < numeric.size(); ++i) scale_column(numeric[i], scales[i]);
+    const std::uint64_t sample = summary_.sampled_rows;
     // Changes that are all within the error of the measurement are not worth a copy of the rows.
-    const double error = sample < shape_.rows ? 4 / std::sqrt(static_cast<double>(sample)) : 0.001;
+    const double error =
+        sample < summary_.rows ? 4 / std::sqrt(static_cast<double>(sample)) : 0.001;
     const auto is_negligible = [error](const auto& entry) {
       return std::abs(entry.second - 1) < error;
     };
     const auto is_centred = [&](const auto& entry) {
-      return sample < shape_.rows && std::abs(entry.second) < 2 * error * one_;
+      return sample < summary_.rows && std::abs(entry.second) < 2 * error;
     };
     if (std::ranges::all_of(means_, is_centred) && std::ranges::all_of(factors_, is_negligible)) {
       means_.clear();
@@ -339,22 +249,23 @@ class StandardizationFitter {
 
   void scale_column(std::uint32_t j, const ColumnScale& scale) {
     constexpr double kWarmStartTolerance = 3;
-    const double factor = std::clamp(one_ / find_unit(scale), 0x1p-100, 0x1p100);
+    const double factor = std::clamp(1.0 / find_unit(scale), 0x1p-100, 0x1p100);
     if (!options_.is_warm_start || std::max(factor, 1 / factor) > kWarmStartTolerance)
       factors_[j] = factor;
     const bool has_outliers = options_.has_intercept && scale.deviation > scale.unit;
     // A recipe centres the same columns, so all formats give the same rows. Sparse rows would have
     // to be copied, which is only worth it for the columns far from 0 that are already in `means_`.
-    const bool is_dense = is_dense_enough(shape_.nonzeros, shape_.rows, shape_.feature_ids.size());
+    const bool is_dense =
+        is_dense_enough(summary_.nonzeros, summary_.rows, summary_.features.size());
     const bool may_centre = has_outliers || (options_.has_intercept && !options_.is_warm_start &&
                                              (is_dense || means_.contains(j)));
-    if (may_centre && !is_rare(j) && 2 * columns_[j].rows > sums_.rows) means_[j] = scale.centre;
+    if (may_centre && !is_rare(j) && columns_[j].share > 0.5) means_[j] = scale.centre;
     const bool is_blurred = scale.unit > 0.0 && scale.unit < 0x1p-21 * std::abs(scale.centre);
     if (!has_outliers && scale.gap == 0.0 && !is_blurred) return;
     result_.outliers.push_back(
         {.index = j,
          .ratio = has_outliers ? static_cast<float>(scale.deviation / scale.unit) : 1.0F,
-         .extreme = static_cast<float>(scale.extreme / one_),
+         .extreme = static_cast<float>(scale.extreme),
          .gap = static_cast<float>(scale.gap),
          .is_blurred = is_blurred});
   }
@@ -363,7 +274,7 @@ class StandardizationFitter {
   [[nodiscard]] double find_unit(const ColumnScale& scale) const {
     const double offset = std::abs(scale.centre);
     if (scale.unit == 0.0)
-      return options_.is_warm_start || offset == 0.0 ? std::max(one_, offset) : offset;
+      return options_.is_warm_start || offset == 0.0 ? std::max(1.0, offset) : offset;
     // Without an intercept, the offset stays in the values.
     return options_.has_intercept ? scale.unit
                                   : std::max(scale.unit, std::hypot(scale.deviation, offset));
@@ -380,22 +291,19 @@ class StandardizationFitter {
   }
 
   void scale_rare_huge_features() {
-    const auto huge = statistics_.find_huge_values(kMaxScaleRatio * typical_.norm,
-                                                   [this](std::uint32_t j) { return is_rare(j); });
-    for (const auto& [j, value] : huge)
-      factors_.try_emplace(j, nearest_power_of_two(typical_.norm / value));
+    for (std::uint32_t j = 0; j < summary_.features.size(); ++j) {
+      const double value = std::abs(summary_.features[j].extreme);
+      if (value > kMaxScaleRatio * typical_.norm && is_rare(j))
+        factors_.try_emplace(j, nearest_power_of_two(typical_.norm / value));
+    }
   }
 
   // Fixed after construction.
-  const ColumnStatistics& statistics_;
+  const ColumnSummary& summary_;
   const StandardizationOptions& options_;
-  DataShape shape_ = statistics_.shape();
-  double one_ = shape_.one;
-  SampleSums sums_ = statistics_.sum_columns(
-      count_frequent_columns(shape_.rows, shape_.nonzeros, shape_.feature_ids.size()));
-  std::vector<FeatureMoments> columns_ = compute_moments(sums_, options_);
+  std::vector<FeatureMoments> columns_ = compute_moments(summary_, options_);
   // The choices so far.
-  TypicalScale typical_ = compute_typical_scale(columns_, sums_.rows);
+  TypicalScale typical_ = compute_typical_scale(columns_);
   std::map<std::uint32_t, double> factors_;  ///< The other features have the factor 1.
   std::map<std::uint32_t, double> means_;    ///< Only means other than 0.
   Standardization result_;
@@ -543,13 +451,16 @@ RowMatrix copy_standardized_sparse(const TrainingRows& source,
 
 }  // namespace
 
-Standardization fit_standardization(const TrainingSet& set, const StandardizationOptions& options) {
-  return fit_standardization(RowStatistics(set), options);
+Standardization Standardization::for_scaled_rows(float scale) && {
+  for (float& each : mean) each *= scale;
+  for (float& each : factor) each /= scale;
+  common_factor /= scale;
+  return std::move(*this);
 }
 
-Standardization fit_standardization(const ColumnStatistics& statistics,
+Standardization fit_standardization(const ColumnSummary& columns,
                                     const StandardizationOptions& options) {
-  return StandardizationFitter(statistics, options).fit();
+  return StandardizationFitter(columns, options).fit();
 }
 
 TrainingRows copy_standardized(const TrainingRows& rows, std::span<const std::size_t> selected,
@@ -567,7 +478,9 @@ TrainingRows copy_standardized(const TrainingRows& rows, std::span<const std::si
     changed = copy_standardized_sparse(rows, selected, transform_value, threads, create_file);
   }
   rows.verify_unchanged();
-  return {std::move(changed), rows.labels().select_rows(selected), rows.feature_count()};
+  RowLabels labels = rows.labels().select_rows(selected);
+  labels.set_mean_weight(rows.labels().mean_weight());
+  return {std::move(changed), std::move(labels), rows.feature_count()};
 }
 
 void standardize(TrainingRows& rows, const Standardization& standardization, unsigned threads,
@@ -587,26 +500,6 @@ void standardize(TrainingRows& rows, const Standardization& standardization, uns
     });
   };
   rows = {rows, segments, rows.nonzero_count(), make, spill.on_corruption};
-}
-
-void standardize(TrainingSet& set, const Standardization& standardization, unsigned threads,
-                 const SpillPolicy& spill) {
-  const TrainingRows sample = standardize_sample(set.rows, standardization);
-  const SampleSums changed = sum_sample(
-      sample,
-      count_frequent_columns(sample.row_count(), sample.nonzero_count(), sample.feature_count()));
-  // The mean squares of the builder include rows of weight 0, whose values may be anything.
-  const bool has_unused_rows = std::ranges::count(set.rows.weights(), 0.0F) > 0;
-  for (std::size_t j = 0; j < set.mean_square.size(); ++j) {
-    const auto factor = static_cast<double>(standardization.factor[j]);
-    const bool is_stale =
-        j < changed.columns.size() &&
-        (standardization.mean[j] != 0.0F || (has_unused_rows && changed.columns[j].rows > 0));
-    set.mean_square[j] = is_stale ? changed.columns[j].squares / changed.rows
-                                  : set.mean_square[j] * (factor * factor);
-  }
-  set.scale.factor *= standardization.common_factor;
-  standardize(set.rows, standardization, threads, spill);
 }
 
 }  // namespace hogwild::sgd

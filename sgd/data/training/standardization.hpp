@@ -11,6 +11,8 @@
 
 namespace hogwild::sgd {
 
+struct ColumnSummary;
+
 /// Sparse rows with more features than this count as text.
 inline constexpr std::uint32_t kMaxSparseTableColumns = 4096;
 
@@ -49,6 +51,9 @@ struct Standardization {
 
   /// Returns false if this is the identity transform.
   [[nodiscard]] bool changes_rows() const { return !factor.empty(); }
+  /// Returns the transform that gives the same result for rows that are already multiplied by the
+  /// power of two `scale`.
+  [[nodiscard]] Standardization for_scaled_rows(float scale) &&;
 };
 
 /// What fit_standardization() needs to know besides the rows.
@@ -63,10 +68,9 @@ struct StandardizationOptions {
   std::optional<std::uint32_t> numeric_ids{};
 };
 
-/// Chooses the columns of `set` to centre or rescale. It reads all rows of a table of up to four
-/// million values, and a random sample of larger data. If some row is much longer than usual, it
-/// may scan all rows for rare features with huge values.
-[[nodiscard]] Standardization fit_standardization(const TrainingSet& set,
+/// Chooses the `columns` to centre or rescale. The result applies to rows in the units of the
+/// input.
+[[nodiscard]] Standardization fit_standardization(const ColumnSummary& columns,
                                                   const StandardizationOptions& options);
 
 /// Returns a centred and rescaled copy of those `rows` whose indices are in `selected`, in the
@@ -84,10 +88,6 @@ struct StandardizationOptions {
 /// the rows are instead converted on first access.
 /// REQUIRES: standardization.changes_rows(), and it covers all features of `rows`.
 void standardize(TrainingRows& rows, const Standardization& standardization, unsigned threads,
-                 const SpillPolicy& spill = {});
-/// Applies `standardization` to the rows of `set`, and updates its scale and mean squares to match.
-/// REQUIRES: standardization.changes_rows(), and it covers all features of `set`.
-void standardize(TrainingSet& set, const Standardization& standardization, unsigned threads,
                  const SpillPolicy& spill = {});
 
 }  // namespace hogwild::sgd

@@ -47,6 +47,31 @@ void renumber_sparse_rows(RowMatrix& rows, const FeatureIndex& index, float fact
   if (has_unknown) drop_unknown(rows);
 }
 
+/// Does the work of copy_renumbered() for dense rows that stay dense.
+RowMatrix copy_dense_columns(const RowMatrix& source, const FeatureIndex& index, float factor,
+                             unsigned threads, const SpillPolicy& spill) {
+  constexpr std::size_t kStep = 1024;
+  std::vector<std::pair<std::uint32_t, std::uint32_t>> moves;  // from a column to an index
+  for (std::uint32_t column = 0; column < source.dense_columns(); ++column) {
+    const std::uint32_t j = index.to_index(source.all_features()[column]);
+    if (j != FeatureIndex::kNoIndex) moves.emplace_back(column, j);
+  }
+  const Array<std::uint32_t> features = make_consecutive_features(index.size());
+  const RowShape shape{source.row_count(), source.row_count() * moves.size(), features.span()};
+  RowMatrix copy = allocate_rows(shape, spill.factory_if_too_large(shape.byte_count()));
+  parallel_for_ranges(shape.rows, kStep, threads, [&](std::size_t first, std::size_t last) {
+    for (std::size_t row = first; row < last; ++row) {
+      const std::span<const float> from = source.values(row);
+      const std::span<float> to = copy.mutable_values(row);
+      if (moves.size() < to.size()) std::ranges::fill(to, 0.0F);
+      for (const auto& [column, j] : moves) to[j] = from[column] * factor;
+    }
+  });
+  if (source.nonzero_count() < source.entry_count())
+    copy.set_nonzero_count(count_nonzeros(copy.all_values()));
+  return copy;
+}
+
 /// Returns a Dataset with the decoded `labels` and the metadata of `set`, but no rows.
 Dataset make_label_dataset(const TrainingSet& set, const RowLabels& labels) {
   Dataset dataset = decode_labels(labels, set.labels);
@@ -278,6 +303,8 @@ RowMatrix copy_renumbered(const RowMatrix& source, const FeatureIndex& index, fl
         visit(j, value * factor);
     });
   };
+  if (source.is_dense() && is_dense_enough(source.nonzero_count(), rows, index.size()))
+    return copy_dense_columns(source, index, factor, threads, spill);
   std::vector<std::uint64_t> starts(rows + 1);
   for_each_row([&](std::size_t row) {
     for_each_kept(row, [&](std::uint32_t, float) { ++starts[row + 1]; });

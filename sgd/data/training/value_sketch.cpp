@@ -1,23 +1,12 @@
 #include "sgd/data/training/value_sketch.hpp"
 
 #include <algorithm>
+#include <bit>
 #include <cmath>
-#include <limits>
-#include <map>
-#include <optional>
 #include <utility>
 
 namespace hogwild::sgd {
 namespace {
-
-/// Returns the median distance from `centre` of the `values` that differ from it, if any does.
-std::optional<double> find_typical_distance(const ValueSketch& values, double centre) {
-  ValueSketch distances;
-  for (const auto [value, weight] : values) {
-    if (value != centre) distances.push_back({std::abs(value - centre), weight});
-  }
-  return distances.empty() ? std::nullopt : std::optional(find_weighted_median(distances));
-}
 
 /// Returns about `count` of the `values`, each with the weight of those that it replaces.
 ValueSketch thin_out(const ValueSketch& values, std::size_t count) {
@@ -31,45 +20,85 @@ ValueSketch thin_out(const ValueSketch& values, std::size_t count) {
   return kept;
 }
 
-/// Appends one or two values with the weight, mean and variance of `bin` to `sketch`.
-void append_bin(const Moments& bin, ValueSketch& sketch) {
-  constexpr double kMaxValue = std::numeric_limits<float>::max();
-  if (bin.weight() == 0.0) return;
-  if (bin.deviation() == 0.0) return sketch.push_back({bin.mean(), bin.weight()});
-  for (const double value : {bin.mean() - bin.deviation(), bin.mean() + bin.deviation()}) {
-    sketch.push_back({std::clamp(value, -kMaxValue, kMaxValue), bin.weight() / 2});
-  }
-}
-
 }  // namespace
 
 double Moments::deviation() const {
   return std::sqrt(std::max(0.0, squares_ / weight_ - (sum_ / weight_) * (sum_ / weight_)));
 }
 
-ValueSketch compress_values(ValueSketch values, int resolution) {
-  std::erase_if(values, [](WeightedValue each) { return each.weight <= 0.0; });
-  if (values.empty()) return {};
-  // The bins need only a rough median, and sorting all values would take most of the time.
-  constexpr std::size_t kPilotValuesPerBin = 256;
-  ValueSketch pilot = thin_out(values, kPilotValuesPerBin * static_cast<std::size_t>(resolution));
-  const double median = find_weighted_median(pilot);
-  const double typical_distance =
-      find_typical_distance(pilot, median)
-          .or_else([&] { return find_typical_distance(values, median); })
-          .value_or(1.0);
-  Moments zeros;
-  std::map<int, Moments> bins;  // Negative keys lie below the median, and 0 is the median.
-  for (const auto [value, weight] : values) {
-    const double doublings = std::log2(1.0 + std::abs(value - median) / typical_distance);
-    const int bin =
-        value == median ? 0 : 1 + static_cast<int>(std::min(doublings, 512.0) * resolution);
-    (value == 0.0 ? zeros : bins[value < median ? -bin : bin]).add(value, weight);
+SketchBuilder::SketchBuilder(ValueSketch pilot, int resolution)
+    : resolution_(static_cast<std::uint64_t>(resolution)) {
+  if (pilot.empty()) return;
+  median_ = find_weighted_median(pilot);
+  std::erase_if(pilot, [this](WeightedValue each) { return each.value == median_; });
+  for (WeightedValue& each : pilot) each.value = std::abs(each.value - median_);
+  if (!pilot.empty()) inverse_distance_ = 1.0 / find_weighted_median(pilot);
+}
+
+void SketchBuilder::add_inner(WeightedValue each) {
+  const double distance = std::abs(each.value - median_);
+  if (inverse_distance_ == 0.0 && distance > 0.0) inverse_distance_ = 1.0 / distance;
+  // The bits of a float are a piecewise linear logarithm, with 23 binary places.
+  const auto ratio = static_cast<float>(std::min(0x1p100, 1.0 + distance * inverse_distance_));
+  const std::uint64_t doublings =
+      std::bit_cast<std::uint32_t>(ratio) - std::bit_cast<std::uint32_t>(1.0F);
+  std::size_t index = 2 + 2 * (doublings * resolution_ >> 23U) + (each.value < median_ ? 1 : 0);
+  if (distance == 0.0) index = 1;
+  if (each.value == 0.0) index = 0;
+  if (index >= bins_.size()) bins_.resize(index + 1);
+  Bin& bin = bins_[index];
+  if (bin.weight == 0.0) bin.origin = each.value;
+  const double offset = each.value - bin.origin;
+  bin.weight += each.weight;
+  bin.sum += each.weight * offset;
+  bin.squares += each.weight * offset * offset;
+  bin.cubes += each.weight * offset * offset * offset;
+}
+
+// While all values are equal, they are in `low_`. An end that is displaced becomes an inner value.
+void SketchBuilder::add_end(WeightedValue each) {
+  if (each.value == low_.value || each.value == high_.value) {
+    (each.value == low_.value ? low_ : high_).weight += each.weight;
+    return;
   }
+  if (each.value < low_.value) std::swap(each, low_);
+  if (each.weight > 0.0 && each.value > high_.value) std::swap(each, high_);
+  if (each.weight > 0.0) add_inner(each);
+}
+
+void SketchBuilder::append_bin(const Bin& bin, ValueSketch& sketch) const {
+  const auto append = [&](double offset, double share) {
+    sketch.push_back(
+        {std::clamp(bin.origin + offset, low_.value, high_.value), share * bin.weight});
+  };
+  const double mean = bin.sum / bin.weight;
+  const double variance = bin.squares / bin.weight - mean * mean;
+  const double third = bin.cubes / bin.weight - mean * (3 * variance + mean * mean);
+  const double shift = third / variance / 2;
+  const double reach = std::sqrt(variance + shift * shift);
+  if (!(reach > std::abs(shift))) return append(mean, 1.0);  // The bin has no measurable spread.
+  append(mean + shift - reach, (reach + shift) / (2 * reach));
+  append(mean + shift + reach, (reach - shift) / (2 * reach));
+}
+
+ValueSketch SketchBuilder::finish() const {
   ValueSketch sketch;
-  append_bin(zeros, sketch);
-  for (const auto& [key, bin] : bins) append_bin(bin, sketch);
+  for (const WeightedValue end : {low_, high_}) {
+    if (end.weight > 0.0) sketch.push_back(end);
+  }
+  for (const Bin& bin : bins_) {
+    if (bin.weight > 0.0) append_bin(bin, sketch);
+  }
   return sketch;
+}
+
+ValueSketch compress_values(ValueSketch values, int resolution) {
+  std::erase_if(values, [](WeightedValue each) { return !(each.weight > 0.0); });
+  // The bins need only a rough median, and sorting all values would take most of the time.
+  constexpr std::size_t kPilotValues = 1024;
+  SketchBuilder builder(thin_out(values, kPilotValues), resolution);
+  for (const auto [value, weight] : values) builder.add(value, weight);
+  return builder.finish();
 }
 
 double find_weighted_median(std::span<WeightedValue> values) {

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <cstdint>
+#include <limits>
 #include <span>
 #include <vector>
 
@@ -44,12 +46,49 @@ struct WeightedValue {
 /// A few weighted values that stand in for many. Sketches are merged by concatenating them.
 using ValueSketch = std::vector<WeightedValue>;
 
-/// Compresses `values` to a sketch with the same weight, mean and variance, and similar tails.
+/// Compresses a stream of values to a sketch with the same weight, mean, variance and range, and
+/// similar tails.
 ///
-/// The values are put into bins by the logarithm of their distance from the median, with
-/// `resolution` bins for each doubling. A bin becomes the two values mean ± deviation. The median
-/// and 0 have bins of their own, so an indicator or a nearly constant column loses nothing. A
-/// normal distribution takes about 12 values at resolution 1. Values without weight are dropped.
+/// The values are put into bins by the logarithm of their distance from a rough median. Each bin
+/// becomes the two values that keep its first three moments, as in Gaussian quadrature. The median,
+/// 0 and both ends of the range are kept exactly, so an indicator, a nearly constant column and a
+/// placeholder lose nothing. A normal distribution takes about 12 values per unit of resolution.
+class SketchBuilder {
+ public:
+  /// Places `resolution` bins in each doubling of the distance. `pilot` has some typical values, or
+  /// none; they are not added.
+  SketchBuilder(ValueSketch pilot, int resolution);
+
+  /// REQUIRES: `value` is finite, and `weight` is positive.
+  void add(double value, double weight) {
+    if (value > low_.value && value < high_.value) return add_inner({value, weight});
+    add_end({value, weight});
+  }
+  [[nodiscard]] ValueSketch finish() const;
+
+ private:
+  /// The sums of the powers of the values in a bin, relative to the first value.
+  struct Bin {
+    double origin = 0.0;
+    double weight = 0.0;
+    double sum = 0.0;
+    double squares = 0.0;
+    double cubes = 0.0;
+  };
+
+  void add_inner(WeightedValue each);
+  void add_end(WeightedValue each);
+  void append_bin(const Bin& bin, ValueSketch& sketch) const;
+
+  std::uint64_t resolution_;
+  double median_ = 0.0;
+  double inverse_distance_ = 0.0;  ///< 1 over the typical distance from the median; 0 if unknown.
+  WeightedValue low_{std::numeric_limits<double>::infinity()};
+  WeightedValue high_{-std::numeric_limits<double>::infinity()};
+  std::vector<Bin> bins_;  ///< 0, the median, and then bins above and below the median in turn.
+};
+
+/// Returns the result of a SketchBuilder for those `values` that have a positive weight.
 [[nodiscard]] ValueSketch compress_values(ValueSketch values, int resolution);
 
 /// Returns the upper weighted median of `values`, and sorts them. REQUIRES: `values` is not empty.

@@ -23,12 +23,6 @@
 
 namespace hogwild::sgd {
 
-/// Returns the constants of a run on all rows of `train`, to which `standardization` has been
-/// applied. `test_fingerprint` is 0 without test rows.
-[[nodiscard]] RunConstants compute_run_constants(const TrainingSet& train,
-                                                 const Standardization& standardization = {},
-                                                 std::uint64_t test_fingerprint = 0);
-
 /// The facts about all training rows of a job from which it is planned.
 struct JobStatistics {
   RunConstants constants;

@@ -137,21 +137,4 @@ std::vector<ClassWeight> compute_class_weights(const ClassWeightSetting& setting
   return weights;
 }
 
-std::vector<double> compute_positive_shares(const RowLabels& labels) {
-  std::vector<double> shares(labels.output_count());
-  double total = 0.0;
-  for (std::size_t row = 0; row < labels.row_count(); ++row) {
-    const double weight =
-        labels.weights().empty() ? 1.0 : static_cast<double>(labels.weights()[row]);
-    total += weight;
-    if (shares.size() == 1) {
-      shares[0] += labels.target(row) > 0 ? weight : 0.0;
-    } else {
-      for (const std::uint32_t output : labels.positives(row)) shares[output] += weight;
-    }
-  }
-  for (double& share : shares) share = total > 0.0 ? share / total : 0.0;
-  return shares;
-}
-
 }  // namespace hogwild::sgd

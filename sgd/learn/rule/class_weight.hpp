@@ -68,8 +68,4 @@ struct ClassWeightSetting {
     std::span<const double> positive_shares, std::uint64_t rows,
     std::span<const std::string> names = {});
 
-/// Returns, for each output (score) of the model, the share of the total sample weight that its
-/// positive rows have.
-[[nodiscard]] std::vector<double> compute_positive_shares(const RowLabels& labels);
-
 }  // namespace hogwild::sgd

@@ -49,32 +49,14 @@ double fit_residual_spread(const Eigen::MatrixXd& x, const Eigen::VectorXd& y) {
 
 }  // namespace
 
-TargetStats compute_target_stats(std::span<const float> values) {
-  if (values.empty()) return {};
-  TargetStats stats;
-  const auto count = static_cast<double>(values.size());
-  for (const float value : values) stats.mean += static_cast<double>(value) / count;
-  double variance = 0.0;
-  for (const float value : values) {
-    const double gap = static_cast<double>(value) - stats.mean;
-    variance += gap * gap / count;
-  }
-  stats.stddev = std::sqrt(variance);
-  std::vector<float> copy(values.begin(), values.end());
-  stats.median = select_median(copy);
-  for (float& value : copy) value = std::abs(value - static_cast<float>(stats.median));
-  stats.median_abs_deviation = select_median(copy);
-  return stats;
-}
-
-TargetStats compute_target_stats(const TrainingRows& rows) {
-  std::vector<float> weighted;
-  for (std::size_t row = 0; row < rows.weights().size(); ++row) {
-    if (rows.weights()[row] > 0.0F) weighted.push_back(rows.target(row));
-  }
-  TargetStats stats = compute_target_stats(weighted.empty() ? rows.targets() : weighted);
-  if (const auto spread = estimate_residual_spread(rows, stats.median))
-    stats.huber_halvings = count_huber_halvings(stats, *spread);
+TargetStats compute_target_stats(ValueSketch targets) {
+  if (targets.empty()) return {};
+  const Moments moments = measure_moments(targets);
+  TargetStats stats{.mean = moments.mean(),
+                    .stddev = moments.deviation(),
+                    .median = find_weighted_median(targets)};
+  for (WeightedValue& target : targets) target.value = std::abs(target.value - stats.median);
+  stats.median_abs_deviation = find_weighted_median(targets);
   return stats;
 }
 
@@ -98,6 +80,8 @@ std::optional<double> estimate_residual_spread(const TrainingRows& rows, double 
     x(i, features) = 1;
     y[i] = static_cast<double>(rows.target(row)) - median;
   }
+  // A column far from 0, such as a time, would be lost beside the intercept.
+  for (Eigen::Index j = 0; j < features; ++j) x.col(j).array() -= x.col(j).mean();
   return fit_residual_spread(x, y);
 }
 

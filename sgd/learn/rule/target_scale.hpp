@@ -2,9 +2,9 @@
 
 #include <cstdint>
 #include <optional>
-#include <span>
 
 #include "sgd/data/training/training_rows.hpp"
+#include "sgd/data/training/value_sketch.hpp"
 #include "sgd/learn/rule/loss.hpp"
 
 namespace hogwild::sgd {
@@ -30,11 +30,8 @@ struct TargetStats {
 /// The maximum of TargetStats::huber_halvings.
 inline constexpr std::uint32_t kMaxHuberHalvings = 5;
 
-/// Returns the mean, median and deviations of `values`, with `huber_halvings` left at 0. The result
-/// is reproducible bit for bit. Makes a temporary copy of the values.
-[[nodiscard]] TargetStats compute_target_stats(std::span<const float> values);
-/// Returns the statistics of the regression targets of `rows`, including `huber_halvings`.
-[[nodiscard]] TargetStats compute_target_stats(const TrainingRows& rows);
+/// Returns the mean, median and deviations of `targets`, with `huber_halvings` left at 0.
+[[nodiscard]] TargetStats compute_target_stats(ValueSketch targets);
 
 /// The maximum numbers of leading rows and features that estimate_residual_spread() reads.
 inline constexpr std::uint32_t kResidualFitRows = 1024;

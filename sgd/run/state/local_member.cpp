@@ -14,7 +14,7 @@ void LocalMember::set_data(LocalData data) {
     settings_.train_source = data.summary ? "" : data.train_source;
     settings_.test_source = data.test_source;
     const bool has_all_rows = data.constants && !data.summary;
-    set_job(JobData{.loss = settings_.loss,
+    set_job(JobData{.loss = data.guesses_task ? std::nullopt : std::optional(settings_.loss),
                     .recipe = settings_.recipe,
                     .train_fingerprint = has_all_rows ? data.constants->train_fingerprint : 0,
                     .text_id = data.text_id,

@@ -63,10 +63,8 @@ struct LocalData {
   bool has_train = false;
   bool has_test = false;
   std::uint64_t test_fingerprint = 0;  ///< A hash of the test rows.
-  /// The size, labels and feature statistics of the training rows, or null.
+  /// The constants of a run on the training rows. Null unless this node has read all of them.
   std::shared_ptr<const RunConstants> constants{};
-  /// The constants after centring and scaling, if any feature needs that. A new run uses them.
-  std::shared_ptr<const RunConstants> standardized{};
   /// The number of nonzero values in the training rows, as a new run would train on them.
   std::uint64_t nonzeros = 0;
   /// Identifies text input with --split, which has no `constants`, by a hash of its segment sizes.
@@ -86,13 +84,15 @@ struct LocalData {
   std::string names{};   ///< RunSpec::feature_names for a run that this member creates.
   /// The loss that suits the training rows, if the user has not given one.
   std::optional<Loss> loss{};
+  /// True if the labels of all partitions together decide between classes and numbers.
+  bool guesses_task = false;
   /// The memory that was free when the rows had been loaded, if it is known.
   std::optional<std::uint64_t> memory_bytes{};
 
   /// Returns the identity of this node's private shard (--shard), if it has one with rows.
   [[nodiscard]] std::optional<ShardKey> shard() const {
     if (!summary || text_id != 0) return std::nullopt;
-    return ShardKey{summary->fingerprint, summary->rows};
+    return ShardKey{summary->fingerprint, summary->rows()};
   }
 };
 

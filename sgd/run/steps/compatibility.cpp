@@ -34,9 +34,8 @@ std::expected<void, std::string> validate_training_data(const LocalMember& local
       data.constants->feature_ids != constants.feature_ids) {
     return other_rows;
   }
-  const bool has_columns = data.standardized &&
-                           data.standardized->feature_scale == constants.feature_scale &&
-                           data.standardized->feature_mean == constants.feature_mean;
+  const bool has_columns = data.constants->feature_scale == constants.feature_scale &&
+                           data.constants->feature_mean == constants.feature_mean;
   if (!constants.is_standardized() || has_columns) return {};
   return std::unexpected("the run's columns are scaled for its --bias=" +
                          std::string(spec.settings.bias ? "true" : "false") +
@@ -56,6 +55,8 @@ std::expected<void, std::string> validate_compatibility(const LocalMember& local
   // --expect only says when a run starts, but the shards of a finished run are part of its job.
   const bool has_final_shards = state.final_record && !spec.constants.shards.empty();
   if (state.final_record && !has_final_shards) job.erase("expect");
+  // A node may name the loss that the run has chosen from its labels.
+  if (job.contains("loss") && job["loss"] == to_string(spec.settings.loss)) job.erase("loss");
   if (const auto conflict = find_conflict(job, spec.job))
     return std::unexpected(conflict->describe("in the run"));
   const auto shard = local.data()->shard();

@@ -1,8 +1,8 @@
 #include "sgd/run/steps/first_snapshot.hpp"
 
-#include <numeric>
 #include <utility>
 
+#include "sgd/job/defaults.hpp"
 #include "sgd/job/stages/plan.hpp"
 
 namespace hogwild::sgd {
@@ -10,15 +10,15 @@ namespace {
 
 std::expected<JobStatistics, std::string> gather_statistics(const RunPlan& plan) {
   const LocalData& data = *plan.data;
-  if (plan.summaries.empty())
-    return JobStatistics{data.standardized ? *data.standardized : *data.constants, data.nonzeros};
+  if (plan.summaries.empty()) return JobStatistics{*data.constants, data.nonzeros};
   std::vector<DataSummary> summaries;
   std::uint64_t nonzeros = 0;
   for (const auto& summary : plan.summaries) {
     summaries.push_back(*summary);
-    nonzeros = std::accumulate(summary->frequency.begin(), summary->frequency.end(), nonzeros);
+    nonzeros += summary->columns.nonzeros;
   }
-  auto constants = merge_summaries(summaries, plan.settings, data.recipe);
+  const LabelKind kind = data.guesses_task ? LabelKind::kGuess : to_label_kind(plan.settings.loss);
+  auto constants = merge_summaries(summaries, plan.settings, data.recipe, kind);
   if (!constants) return std::unexpected(constants.error());
   constants->text_id = data.text_id;
   for (SegmentSummary& segment : constants->segments)
@@ -36,7 +36,7 @@ std::vector<ShardKey> find_unfit_shards(RunPlan plan) {
   for (const auto& other : all) {
     plan.summaries = {own, other};
     if (other != own && !gather_statistics(plan))
-      unfit.push_back({other->fingerprint, other->rows});
+      unfit.push_back({other->fingerprint, other->rows()});
   }
   return unfit;
 }
@@ -53,6 +53,8 @@ std::expected<Snapshot, std::string> build_first_snapshot(const RunPlan& plan) {
                .creator_start_time = plan.creator_start_time,
                .job = plan.job,
                .memory_bytes = plan.memory_bytes};
+  if (plan.data->guesses_task)
+    spec.settings.loss = default_loss(statistics->constants.labels.is_regression());
   auto planned = plan_job(std::move(spec), plan.explicit_settings, std::move(*statistics),
                           plan.data->initial_model.get());
   if (!planned) return std::unexpected(planned.error());

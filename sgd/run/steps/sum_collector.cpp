@@ -20,7 +20,7 @@ struct SumCollector::Task {
   /// Returns true if `summary` describes exactly the partitions of this task.
   [[nodiscard]] bool is_covered_by(const DataSummary& summary) const {
     if (shard)
-      return summary.segments.empty() && shard == ShardKey{summary.fingerprint, summary.rows};
+      return summary.segments.empty() && shard == ShardKey{summary.fingerprint, summary.rows()};
     return std::ranges::equal(summary.segments, partitions.indices, {}, &SegmentSummary::index);
   }
 

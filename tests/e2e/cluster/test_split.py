@@ -58,7 +58,7 @@ def test_each_node_reads_only_its_share_of_sorted_text_and_the_model_fits_all_ro
     for node in nodes:
         status = node.await_finished()
         read = int(re.search(r"rchar: (\d+)", pathlib.Path(f"/proc/{node.process.pid}/io").read_text())[1])
-        assert read < 0.75 * text.stat().st_size  # two passes over a quarter, plus a sample
+        assert read < 0.35 * text.stat().st_size  # one pass over a quarter
     assert (status["run"]["rows"], status["training"]["updates_total"]) == (20000, 200000)
     expected = trained("--threads", 1, "--train", text, "--test", TEST, *SGD, "--epochs", 10)
     assert status["training"]["test_loss"] < 1.05 * expected["result"]["test_loss"]
@@ -155,10 +155,11 @@ def test_a_node_with_different_files_is_refused(swarm):
     first.await_training()
     for rows, code, reason in [
         (synthetic_rows(2000)[:-1], 4, "files here differ from those in the run"),
-        (synthetic_rows(2000)[::-1], 3, "differ from the run's data"),
+        (synthetic_rows(2000)[::-1], 4, "files here differ from those in the run"),
+        (synthetic_rows(2000)[:100] + synthetic_rows(2000)[:99:-1], 3, "differ from the run's data"),
     ]:
         other = swarm.launch(
-            f"other-{code}", "--split", "--train", write(swarm, "other.svm", rows), "--join", first.gossip
+            f"other-{len(rows)}-{code}", "--split", "--train", write(swarm, "other.svm", rows), "--join", first.gossip
         )
         other.assert_ends(code, reason)
 
@@ -175,6 +176,18 @@ def test_a_node_without_split_is_refused_before_the_statistics_pass_and_test_dat
     assert first.log.count("event=statistics_pass_started") == 1
     assert "seconds=-" not in first.log
     assert "split_unbalanced" not in first.log
+
+
+@pytest.mark.parametrize("route", ["--split", "--shard"])
+def test_the_labels_of_all_nodes_together_decide_the_task(swarm, route):
+    rows = [f"{1990 + row // 500} 1:{row}\n" for row in range(15_000)]  # either half alone looks like 15 classes
+    parts = [write(swarm, "part-1.svm", rows[:7500]), write(swarm, "part-2.svm", rows[7500:])]
+    everything = swarm.directory / "part-*.svm"
+    nodes = swarm.start_together(*([route, "--train", part if route == "--shard" else everything] for part in parts))
+    report = swarm.assert_same_result(nodes, accuracy=None)
+    assert report["settings"]["loss"] == "squared"
+    assert report["result"]["train_rmse"] == pytest.approx(trained(everything)["result"]["train_rmse"], rel=1e-3)
+    assert "this is a regression" in nodes[1].log
 
 
 def test_too_few_files_get_a_warning(swarm):

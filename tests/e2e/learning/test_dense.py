@@ -220,6 +220,26 @@ def test_shards_and_split_text_end_with_the_model_of_one_node(swarm, embeddings,
     assert_matches_one_node(swarm, swarm.start_swarm(2, "--split", *options, data=("--train", text)), alone)
 
 
+@pytest.mark.parametrize(("dtype", "order"), [("f4", "C"), (">f8", "C"), ("f4", "F")])
+def test_split_divides_a_sorted_array_and_gives_the_model_of_train(swarm, dtype, order):
+    X, y = make_embeddings(30_000, 40, 3)
+    data = save(swarm, "sorted", X[y.argsort()].astype(dtype, order), np.sort(y))
+    nodes = swarm.start_swarm(3, "--split", "--lambda", 1e-3, "--on-finish", "serve", data=("--train", data))
+    for node in nodes:
+        assert node.await_finished()["run"]["rows"] == len(X)
+        read_bytes = int(Path(f"/proc/{node.process.pid}/io").read_text().split()[1])
+        assert read_bytes < 0.7 * X.astype(dtype).nbytes
+    nodes[0].await_log("event=run_finished")
+    expected = trained(data, "--lambda", 1e-3)["result"]["objective"]
+    assert nodes[0].report()["result"]["objective"] == pytest.approx(expected, rel=1e-4)
+
+
+def test_split_names_the_position_of_an_invalid_value_in_the_whole_array(swarm):
+    X, y = make_embeddings(3000, 40, 2)
+    X[2500, 7] = np.inf
+    swarm.launch("node", "--split", "--train", save(swarm, "bad", X, y)).assert_ends(3, r"value at \[2500, 7\]")
+
+
 def test_a_joiner_without_data_downloads_dense_rows_and_trains(swarm, train):
     donor = swarm.start("donor", "--train", train, "--test", "10%", *ENDLESS)
     joiner = swarm.start("joiner", "--join", donor.gossip)

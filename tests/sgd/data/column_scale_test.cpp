@@ -12,19 +12,12 @@ BOOST_AUTO_TEST_SUITE(column_scale, *boost::unit_test::tolerance(1e-9))
 
 namespace {
 
-/// Returns the scale of a column of `values`. Rows with the value 0 have no entry.
+/// Returns the scale of a column of `values`, measured on their sketch.
 ColumnScale measure(const std::vector<float>& values, const std::vector<float>& weights = {}) {
-  RowMatrix matrix(values.size(),
-                   values.size() - static_cast<std::size_t>(std::ranges::count(values, 0.0F)));
-  for (std::size_t row = 0, at = 0; row < values.size(); matrix.starts()[++row] = at) {
-    if (values[row] == 0.0F) continue;
-    matrix.all_features()[at] = 0;
-    matrix.all_values()[at++] = values[row];
-  }
-  RowLabels labels(std::vector(values.size(), 1.0F));
-  labels.set_weights(weights);
-  return measure_column_scales({std::move(matrix), std::move(labels), 1}, values.size(),
-                               std::vector{0U})[0];
+  ValueSketch column;
+  for (std::size_t row = 0; row < values.size(); ++row)
+    column.push_back({values[row], weights.empty() ? 1.0F : weights[row]});
+  return measure_column_scale(compress_values(column, 2));
 }
 
 }  // namespace
@@ -82,6 +75,23 @@ BOOST_AUTO_TEST_CASE(a_sample_weight_counts_as_copies_of_the_row) {
   BOOST_TEST(weighted.centre == copied.centre);
   BOOST_TEST(weighted.unit == copied.unit);
   BOOST_TEST(measure({1e6F, 4, 5}, {0, 1, 1}).unit == 1.0);
+}
+
+BOOST_AUTO_TEST_CASE(a_sketch_keeps_the_moments_and_the_range_of_values_in_any_order) {
+  ValueSketch values;
+  for (int i = 0; i < 5000; ++i) values.push_back({std::exp(i / 500.0) - 40, 1.0 + i % 3});
+  const Moments exact = measure_moments(values);
+  const auto [min, max] = std::ranges::minmax(values, {}, &WeightedValue::value);
+  for (int order = 0; order < 4; ++order) {
+    const ValueSketch sketch = compress_values(values, 2);
+    BOOST_TEST(sketch.size() < 50U);
+    BOOST_TEST(measure_moments(sketch).weight() == exact.weight());
+    BOOST_TEST(measure_moments(sketch).mean() == exact.mean());
+    BOOST_TEST(measure_moments(sketch).deviation() == exact.deviation());
+    BOOST_CHECK(std::ranges::min(sketch, {}, &WeightedValue::value) == min);
+    BOOST_CHECK(std::ranges::max(sketch, {}, &WeightedValue::value) == max);
+    std::reverse(values.begin() + 1000 * order, values.end());
+  }
 }
 
 BOOST_AUTO_TEST_SUITE_END()

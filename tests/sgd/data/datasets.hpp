@@ -21,6 +21,8 @@
 #include "sgd/data/formats/svmlight.hpp"
 #include "sgd/data/formats/svmlight_files.hpp"
 #include "sgd/data/load.hpp"
+#include "sgd/data/training/column_summary.hpp"
+#include "sgd/data/training/standardization.hpp"
 #include "tests/sgd/data/files.hpp"
 
 namespace hogwild::sgd {
@@ -161,6 +163,11 @@ inline const Dataset& synthetic_rows(std::uint64_t count) {
   const auto [at, is_new] = made.try_emplace(count);
   if (is_new) at->second = valid(load("synth:rcv1?n=" + std::to_string(count)));
   return at->second;
+}
+
+/// Returns the standardization of the rows of `set`, which are already scaled.
+inline Standardization fit_to_rows(const TrainingSet& set, const StandardizationOptions& options) {
+  return fit_standardization(summarize_columns(set), options).for_scaled_rows(set.scale.factor);
 }
 
 }  // namespace hogwild::sgd

@@ -152,12 +152,12 @@ BOOST_AUTO_TEST_CASE(standardization_gives_the_same_rows_in_both_layouts) {
   TrainingSet sparse = dense;
   sparse.rows = to_sparse_layout(dense.rows);
   BOOST_TEST_REQUIRE(!sparse.rows.matrix().is_dense());
-  const Standardization plan = fit_standardization(sparse, {});
+  const Standardization plan = fit_to_rows(sparse, {});
   BOOST_TEST(plan.mean[0] > 0.0F);
-  BOOST_TEST(fit_standardization(dense, {}).mean == plan.mean);
-  BOOST_TEST(fit_standardization(dense, {}).factor == plan.factor);
+  BOOST_TEST(fit_to_rows(dense, {}).mean == plan.mean);
+  BOOST_TEST(fit_to_rows(dense, {}).factor == plan.factor);
 
-  standardize(sparse, plan, 2);
+  standardize(sparse.rows, plan, 2);
   TrainingRows copied = dense.rows;
   standardize(copied, plan, 2);
   TrainingRows lazy = dense.rows;
@@ -166,10 +166,9 @@ BOOST_AUTO_TEST_CASE(standardization_gives_the_same_rows_in_both_layouts) {
   BOOST_TEST((list_nonzeros(lazy) == list_nonzeros(sparse.rows)));
   lazy = {};
   const float* const before = dense.rows.values(0).data();
-  standardize(dense, plan, 2);
+  standardize(dense.rows, plan, 2);
   BOOST_TEST(dense.rows.values(0).data() == before);
   BOOST_TEST((list_nonzeros(dense.rows) == list_nonzeros(sparse.rows)));
-  BOOST_TEST(dense.mean_square == sparse.mean_square);
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -25,7 +25,7 @@ TrainingSet parse_training_set(const std::string& text) {
 RunConstants merge_texts(const std::vector<std::string>& texts) {
   std::vector<DataSummary> summaries;
   for (const std::string& text : texts)
-    summaries.push_back(summarize_shard(parse_training_set(text), 9));
+    summaries.push_back(summarize_rows(parse_training_set(text), 9));
   return merge_summaries(summaries).value();
 }
 
@@ -92,7 +92,8 @@ BOOST_AUTO_TEST_CASE(remapping_a_shard_preserves_its_rows) {
 // A shard with a single class gets a made-up second class, which must not reach the run.
 BOOST_AUTO_TEST_CASE(merged_labels_are_the_labels_that_occur_in_rows) {
   BOOST_TEST(merge_texts({"1 1:1\n", "0 1:1\n"}).labels.labels == (std::vector<float>{0, 1}));
-  BOOST_TEST(merge_texts({"3 1:1\n", "3 2:1\n"}).labels.labels == (std::vector<float>{-3, 3}));
+  const std::vector one_class{summarize_rows(parse_training_set("3 1:1\n"))};
+  BOOST_TEST(merge_summaries(one_class).error().starts_with("all rows have the same label"));
   const RunConstants run = merge_texts({"1 1:1\n", "2 1:1\n", "5 1:1\n2 1:1\n"});
   BOOST_TEST(run.labels.labels == (std::vector<float>{1, 2, 5}));
   for (const std::string text : {"1 1:1\n", "5 1:1\n1 1:1\n", "1 1:1\n2 1:1\n5 1:1\n"}) {
@@ -120,8 +121,8 @@ BOOST_AUTO_TEST_CASE(the_error_names_the_feature_or_label_that_is_unknown_to_the
 }
 
 BOOST_AUTO_TEST_CASE(shards_with_different_test_data_are_rejected) {
-  DataSummary first = summarize_shard(parse_training_set(kFirst), 9);
-  DataSummary second = summarize_shard(parse_training_set(kSecond), 8);
+  DataSummary first = summarize_rows(parse_training_set(kFirst), 9);
+  DataSummary second = summarize_rows(parse_training_set(kSecond), 8);
   BOOST_TEST(merge_summaries(std::vector{first, second})
                  .error()
                  .starts_with("members have different test data"));
@@ -130,19 +131,19 @@ BOOST_AUTO_TEST_CASE(shards_with_different_test_data_are_rejected) {
 }
 
 BOOST_AUTO_TEST_CASE(a_summary_round_trips_and_invalid_values_are_rejected) {
-  const DataSummary sent = summarize_shard(parse_training_set(kFirst), 9);
+  const DataSummary sent = summarize_rows(parse_training_set(kFirst), 9);
   BOOST_CHECK(checked_decode<DataSummary>(encode(sent)) == sent);
   DataSummary bad = sent;
-  bad.entries[0].deviation = -1;
+  bad.columns.entries[0].deviation = -1;
   BOOST_TEST(!decode<DataSummary>(encode(bad)));
   bad = sent;
-  bad.sketches[0].values[0].weight = 0;
+  bad.columns.sketches[0].values[0].weight = 0;
   BOOST_TEST(!decode<DataSummary>(encode(bad)));
   bad = sent;
-  bad.mean_weight = 0;
+  bad.columns.mean_weight = 0;
   BOOST_TEST(!decode<DataSummary>(encode(bad)));
   bad = sent;
-  bad.rows = 0;
+  bad.columns.rows = 0;
   BOOST_TEST(!decode<DataSummary>(encode(bad)));
 }
 
@@ -152,8 +153,7 @@ BOOST_AUTO_TEST_CASE(a_later_shard_may_use_declared_features_and_labels) {
   for (const std::string& text : {kFirst, kSecond}) {
     TrainingSet set = parse_training_set(text);
     BOOST_TEST_REQUIRE(apply_schema(schema, set).has_value());
-    summaries.push_back(summarize_shard(set, 9));
-    BOOST_TEST(summaries.back().features.size() < 12U);  // only features that occur in rows
+    summaries.push_back(summarize_rows(set, 9));
   }
   const RunConstants constants = merge_summaries(summaries, {.schema = schema}).value();
   BOOST_TEST(constants.preconditioner.size() == 12U);
@@ -173,14 +173,10 @@ BOOST_AUTO_TEST_CASE(text_summaries_with_impossible_totals_are_rejected) {
   const auto are_accepted = [](std::uint64_t rows) {
     std::vector<DataSummary> summaries;
     for (const std::uint32_t index : {0U, 1U}) {
-      summaries.push_back({.rows = rows,
-                           .labels = {-1, 1},
-                           .label_weights = {5, 5},
-                           .features = {0},
-                           .frequency = {1},
-                           .entries = {{.mean = 1, .extreme = 1}},
-                           .segments = {{.rows = rows, .index = index}}});
-      BOOST_TEST(decode<DataSummary>(encode(summaries.back())).has_value() == (rows > 0));
+      DataSummary& summary = summaries.emplace_back(summarize_rows(parse_training_set(kFirst)));
+      summary.columns.rows = summary.columns.sampled_rows = rows;
+      summary.segments = {{.rows = rows, .index = index}};
+      BOOST_TEST(decode<DataSummary>(encode(summary)).has_value());
     }
     return merge_summaries(summaries).has_value();
   };

@@ -10,6 +10,7 @@
 #include "sgd/job/stages/plan.hpp"
 #include "sgd/job/stages/stepwise_evaluation.hpp"
 #include "sgd/job/stages/stop_rule.hpp"
+#include "sgd/job/summary_collector.hpp"
 #include "tests/sgd/learn/toy_rows.hpp"
 #include "tests/support/unit_test.hpp"
 
@@ -55,7 +56,9 @@ struct SmallJob {
   }
 
   TrainingSet set = make_set();
-  RunSpec spec = plan_job({}, {}, {compute_run_constants(set), 100}, nullptr).value().spec;
+  RunSpec spec = plan_job({}, {}, {derive_constants(summarize_rows(set), set.labels), 100}, nullptr)
+                     .value()
+                     .spec;
 };
 
 }  // namespace
@@ -130,7 +133,8 @@ BOOST_AUTO_TEST_CASE(a_job_gets_no_finish_that_would_exceed_the_memory) {
   for (const bool fits : {true, false}) {
     RunSpec stated;
     stated.memory_bytes = estimate_finish_bytes(spec) - (fits ? 0 : 1);
-    const auto planned = plan_job(stated, {}, {compute_run_constants(set), 100}, nullptr);
+    const auto planned =
+        plan_job(stated, {}, {derive_constants(summarize_rows(set), set.labels), 100}, nullptr);
     BOOST_TEST((planned.value().spec.settings.finish != Finish::kNone) == fits);
   }
 }

@@ -7,7 +7,6 @@
 
 #include "sgd/base/decimal.hpp"
 #include "sgd/job/summary_collector.hpp"
-#include "sgd/learn/rule/class_weight.hpp"
 #include "tests/sgd/data/datasets.hpp"
 #include "tests/support/unit_test.hpp"
 
@@ -46,7 +45,9 @@ struct SourceRows {
     for (const auto& [first, last] :
          {std::pair<std::size_t, std::size_t>{0, 100}, {100, 2000}, {2000, lines.size()}}) {
       summaries.push_back(
-          decode<DataSummary>(encode(summarize_shard(prepare(first, last), 0))).value());
+          decode<DataSummary>(
+              encode(summarize_rows(prepare(first, last), 0, nullptr, kind == LabelKind::kGuess)))
+              .value());
     }
     return merge_summaries(summaries, {.bias = bias}).value();
   }
@@ -86,11 +87,12 @@ std::vector<OutlierFeature> list_damped_features(const RunConstants& constants) 
 /// Checks that `merged` scales and centres each feature as a run on `whole` does.
 void check_standardization(const RunConstants& merged, TrainingSet whole, bool bias) {
   constexpr double kTolerance = 1e-3;
-  const Standardization expected = fit_standardization(whole, {.has_intercept = bias});
+  const Standardization expected = fit_to_rows(whole, {.has_intercept = bias});
   BOOST_TEST_REQUIRE(expected.changes_rows());
   BOOST_TEST_REQUIRE(merged.is_standardized());
   const auto one = static_cast<double>(whole.scale.factor);
-  standardize(whole, expected, 1);
+  standardize(whole.rows, expected, 1);
+  whole.scale.factor *= expected.common_factor;
   BOOST_TEST(std::abs(merged.scale_exponent - std::ilogb(whole.scale.factor)) <= 1);
   BOOST_TEST(merged.outliers.size() == expected.outliers.size());
   std::vector<double> squares(whole.rows.feature_count());
@@ -151,9 +153,9 @@ BOOST_AUTO_TEST_CASE(skewed_columns_get_the_scale_of_the_median_row) {
       line += " " + std::to_string(id) + ":" + format_number(value);
     }
   }
-  TrainingSet whole = table.whole();
-  standardize(whole, fit_standardization(whole, {.has_intercept = true}), 1);
-  BOOST_TEST(whole.scale.factor == 0.5F);
+  const TrainingSet whole = table.whole();
+  BOOST_TEST(derive_constants(summarize_rows(whole), whole.labels, {.bias = true}).scale_exponent ==
+             -1);
   BOOST_TEST(table.merge().scale_exponent == -1);
 }
 
@@ -165,7 +167,7 @@ BOOST_AUTO_TEST_CASE(sample_weights_count_in_scales_class_shares_and_the_mean_we
   const TrainingSet whole = table.whole();
   check_standardization(merged, whole, true);
   BOOST_TEST(merged.mean_weight == whole.rows.labels().mean_weight(), tolerance(1e-12));
-  const std::vector<double> shares = compute_positive_shares(whole.rows.labels());
+  const std::vector<double> shares{100 / 10'000.0, 5'900 / 10'000.0, 4'000 / 10'000.0};
   BOOST_TEST(merged.positive_shares == shares, tolerance(1e-12)
                                                    << boost::test_tools::per_element());
   // The first shard has no weights of its own, but its rows are lighter than the others.
@@ -176,8 +178,8 @@ BOOST_AUTO_TEST_CASE(sample_weights_count_in_scales_class_shares_and_the_mean_we
 
 BOOST_AUTO_TEST_CASE(a_sample_that_misses_an_outlier_gives_nearly_the_same_scale) {
   const SourceRows table = make_sorted_table();
-  SummaryCollector collector(false, 8000);
-  collector.add(table.read(0, kTableRows));
+  SummaryCollector collector(LabelKind::kClasses);
+  collector.add(table.read(0, kTableRows), /*share=*/0.001);
   const RunConstants merged =
       merge_summaries(std::vector{std::move(collector).finish()}, {.bias = true}).value();
   const RunConstants exact = table.merge();
@@ -219,7 +221,12 @@ BOOST_AUTO_TEST_CASE(shards_of_skewed_targets_get_the_target_statistics_of_the_w
                           " 1:" + format_number(static_cast<float>(x)));
   }
   const TargetStats merged = table.merge().target_stats;
-  const TargetStats whole = compute_target_stats(table.whole().rows);
+  const TrainingSet all = table.whole();
+  ValueSketch targets;
+  for (const float target : all.rows.targets()) targets.push_back({target, 1.0});
+  TargetStats whole = compute_target_stats(targets);
+  whole.huber_halvings =
+      count_huber_halvings(whole, estimate_residual_spread(all.rows, whole.median).value());
   BOOST_TEST(merged.mean == whole.mean, tolerance(1e-9));
   BOOST_TEST(merged.stddev == whole.stddev, tolerance(1e-9));
   BOOST_TEST(std::abs(merged.median - whole.median) < 0.05 * whole.median_abs_deviation);
@@ -239,10 +246,42 @@ BOOST_AUTO_TEST_CASE(sorted_shards_of_large_targets_keep_all_digits_under_a_comm
   BOOST_TEST(table.merge(/*bias=*/false).labels.offset == 0.0);
 }
 
+BOOST_AUTO_TEST_CASE(the_labels_of_all_shards_together_decide_the_task) {
+  const auto make_table = [](std::size_t first_label, std::size_t labels) {
+    SourceRows table{.kind = LabelKind::kGuess};
+    for (std::size_t row = 0; row < kTableRows; ++row)
+      table.lines.push_back(std::to_string(first_label + row * labels / kTableRows) + " 1:1");
+    return table;
+  };
+  // No shard has enough of these years to take them for numbers.
+  const SourceRows years = make_table(1990, 30);
+  BOOST_TEST_REQUIRE(!years.prepare(100, 2000).labels.is_regression());
+  BOOST_TEST(years.merge().labels.is_regression());
+  BOOST_TEST(remap_shard(years.prepare(100, 101), years.merge()).value().rows.target(0) == 1991.0F);
+  // The last shard cannot see that these classes are numbered from 0.
+  const SourceRows classes = make_table(0, 75);
+  const TrainingSet last = classes.prepare(2000, kTableRows);
+  BOOST_TEST_REQUIRE(last.labels.is_regression());
+  BOOST_CHECK(classes.merge().labels == classes.whole().labels);
+  BOOST_TEST(remap_shard(last, classes.merge()).value().rows.labels().counts().at(74) == 40U);
+}
+
+BOOST_AUTO_TEST_CASE(segments_get_the_column_scales_of_the_whole_table) {
+  const SourceRows table = make_sorted_table();
+  std::vector<DataSummary> summaries;
+  for (const std::size_t member : {0U, 1U, 2U}) {
+    SummaryCollector collector(LabelKind::kGuess);
+    for (std::size_t first = 250 * member; first < kTableRows; first += 750)
+      collector.add(table.read(first, first + 250), /*share=*/1.0 / 12);
+    summaries.push_back(std::move(collector).finish());
+  }
+  check_standardization(merge_summaries(summaries, {.bias = true}).value(), table.whole(), true);
+}
+
 BOOST_AUTO_TEST_CASE(a_class_that_occurs_only_in_held_out_rows_gets_an_output) {
   const SourceRows table = make_sorted_table();
   const Dataset held_out = table.read(2999, 3000);
-  const DataSummary summary = summarize_shard(table.prepare(0, 200), 0, &held_out);
+  const DataSummary summary = summarize_rows(table.prepare(0, 200), 0, &held_out);
   const RunConstants merged = merge_summaries(std::vector{summary}).value();
   BOOST_TEST(merged.labels.labels == (std::vector<float>{1, 2, 3}));
   BOOST_TEST(merged.positive_shares == (std::vector{0.5, 0.5, 0.0}));
@@ -251,7 +290,7 @@ BOOST_AUTO_TEST_CASE(a_class_that_occurs_only_in_held_out_rows_gets_an_output) {
 BOOST_AUTO_TEST_CASE(the_fingerprint_of_a_summary_identifies_the_rows_of_its_shard) {
   const SourceRows table = make_sorted_table();
   const auto fingerprint = [&](std::size_t first) {
-    return summarize_shard(table.prepare(first, first + 10), 0).fingerprint;
+    return summarize_rows(table.prepare(first, first + 10), 0).fingerprint;
   };
   BOOST_TEST(fingerprint(0) == fingerprint(0));
   BOOST_TEST(fingerprint(0) != fingerprint(1));

@@ -36,7 +36,7 @@ RunConstants standardized() {
 LocalData local_data() {
   LocalData data = toy_data();
   data.has_test = false;
-  data.standardized = std::make_shared<const RunConstants>(standardized());
+  data.constants = std::make_shared<const RunConstants>(standardized());
   return data;
 }
 
@@ -249,16 +249,12 @@ BOOST_AUTO_TEST_CASE(no_run_starts_without_a_shard_whose_summary_is_unavailable_
     SingleNode node({.settings = {.expect = 2, .is_sharded = true},
                      .explicit_settings = {},
                      .join_timeout = 30s});
-    DataSummary local{.rows = 10,
-                      .fingerprint = 3,
-                      .labels = {-1, 1},
-                      .label_weights = {5, 5},
-                      .features = {2, 4},
-                      .frequency = {5, 9},
-                      .entries = {{.mean = 0.5F}, {.mean = 0.25F}}};
+    DataSummary local{.columns = {.rows = 10, .features = {{2, 0.5F}, {4, 0.25F}}},
+                      .labels = {.classes = {{-1, 5, 5}, {1, 5, 5}}},
+                      .fingerprint = 3};
     DataSummary forged = local;
     forged.fingerprint = 4;
-    forged.rows = (std::uint64_t{1} << 40U) - 1;
+    forged.columns.rows = (std::uint64_t{1} << 40U) - 1;
     node.object = encode(forged);
     node.response = is_served ? SingleNode::Response::kObject : SingleNode::Response::kTimeout;
     LocalData data = local_data();
@@ -267,7 +263,7 @@ BOOST_AUTO_TEST_CASE(no_run_starts_without_a_shard_whose_summary_is_unavailable_
     LocalMember twin(node.run.options(), kFaulty, 5, 1, node.now);
     twin.set_data(data);
     node.repeated_heartbeat = make_stating_heartbeat(twin);
-    node.repeated_heartbeat->shard = ShardKey{forged.fingerprint, forged.rows};
+    node.repeated_heartbeat->shard = ShardKey{forged.fingerprint, forged.columns.rows};
     node.run.on_data_loaded(std::move(data), node.now, node.out);
     BOOST_TEST((node.until([&] { return node.run.has_left(); }) < 40s));
     BOOST_TEST(node.run.spec() == nullptr);

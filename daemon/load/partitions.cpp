@@ -1,0 +1,139 @@
+#include "daemon/load/partitions.hpp"
+
+#include <chrono>
+#include <utility>
+
+#include "daemon/load/segments.hpp"
+#include "daemon/os/memory_limits.hpp"
+#include "sgd/data/dataset/dataset_builder.hpp"
+#include "sgd/data/formats/cache_file.hpp"
+#include "sgd/job/outlier_warning.hpp"
+#include "sgd/job/summary_collector.hpp"
+
+namespace hogwild::daemon {
+namespace {
+
+// The test rows are not converted yet, because they may have features and classes of other shards.
+DataResult<TrainingData> open_shard(LearnOptions learn, sgd::LoadProgress* progress) {
+  learn.is_shard = true;
+  auto data = load_training_data(learn, progress);
+  if (!data && data.error().cause && data.error().cause->cause == sgd::DataError::Cause::kNoRows) {
+    return TrainingData{.notes = {learn.train + " has no rows, so this node does not train"}};
+  }
+  if (!data) return data;
+  data->loss = find_stated_loss(learn, data->recipe);
+  auto summary = sgd::summarize_rows(*data->train, data->test_fingerprint, data->held_out.get(),
+                                     /*guesses_task=*/!data->loss);
+  // The run adds the declared features again, so those without values need not be sent.
+  auto& features = summary.columns.features;
+  const std::size_t measured = std::max<std::size_t>(1, summary.columns.entries.size());
+  while (learn.schema.features > 0 && features.size() > measured &&
+         features.back().root_mean_square == 0.0F)
+    features.pop_back();
+  summary.fingerprint += learn.shard_id.value_or(0);
+  data->summary = std::make_shared<const sgd::DataSummary>(std::move(summary));
+  return data;
+}
+
+DataResult<TrainingData> open_all_rows(const LearnOptions& learn, const sgd::RunSettings& settings,
+                                       const WarmStartModel* initial, sgd::LoadProgress* progress) {
+  auto data = load_full_training_data(learn, progress);
+  if (!data) return data;
+  derive_constants(settings, *data);
+  // Other members may download the rows as they are, so training gets a copy.
+  TrainingData trained = *data;
+  standardize_rows(*data->constants, learn.threads, trained, /*is_lazy=*/settings.is_split);
+  if (initial != nullptr) {
+    const auto added = prepare_warm_start(*initial, settings, trained);
+    if (!added) return std::unexpected(added.error());
+  }
+  if (!data->constants->is_standardized()) return trained;
+  data->feature_warning = trained.feature_warning;
+  trained.constants = nullptr;
+  data->standardized = std::make_shared<const TrainingData>(std::move(trained));
+  return data;
+}
+
+/// Returns a note if this node has read all rows, although its share of them might have sufficed.
+/// `divisible` is the result of validate_split().
+std::optional<std::string> advise_on_split(const LearnOptions& learn,
+                                           const sgd::RunSettings& settings,
+                                           const std::expected<void, std::string>& divisible,
+                                           const sgd::TrainingRows& rows) {
+  constexpr std::uint64_t kManyValues = 10'000'000;  // Parsing them takes about a second.
+  if (!settings.is_split) {
+    if (!divisible || settings.expect < 2 || rows.nonzero_count() < kManyValues) return {};
+    return "each node reads all rows; with --split, each reads and keeps only its share";
+  }
+  if (learn.holdout_fraction()) {
+    return "--split: each node reads all rows to hold out a test set; name a file in --test to "
+           "avoid this";
+  }
+  if (sgd::is_cache_file(learn.train)) return {};  // Its rows are read when they are needed.
+  return "--split: each node reads all rows, because " + divisible.error() +
+         "; train on a cache to avoid this, see hogwild data convert";
+}
+
+/// Adds the private test rows of a shard to `data`, or else the rows of --test.
+DataResult<void> convert_test_rows(const LearnOptions& learn, const sgd::RunConstants& constants,
+                                   sgd::LoadProgress* progress, TrainingData& data) {
+  if (learn.test.empty() || (learn.holdout_fraction() && !data.held_out)) return {};
+  const sgd::TrainingSet layout = make_empty_set(constants);
+  if (!data.held_out) return load_test_rows(learn, layout, progress, data);
+  sgd::DatasetBuilder copy(make_spill_policy());
+  sgd::feed_dataset(*data.held_out, learn.threads, copy);
+  sgd::Dataset rows = std::move(copy).finish(data.held_out->name, learn.threads);
+  rows.fingerprint = 0;  // Private rows are not compared.
+  return add_test_rows(std::move(rows), layout, learn.threads, data);
+}
+
+}  // namespace
+
+DataResult<TrainingData> open_partitions(const LearnOptions& learn,
+                                         const sgd::RunSettings& settings,
+                                         const WarmStartModel* initial,
+                                         sgd::LoadProgress* progress) {
+  if (settings.is_sharded) return open_shard(learn, progress);
+  const auto divisible = validate_split(learn, settings);
+  if (settings.is_split && divisible) return open_segments(learn, progress);
+  auto data = open_all_rows(learn, settings, initial, progress);
+  if (!data) return data;
+  if (const auto note = advise_on_split(learn, settings, divisible, data->train->rows))
+    data->notes.emplace_back(*note);
+  return data;
+}
+
+DataResult<TrainingData> convert_partitions(const TrainingData& opened, const LearnOptions& learn,
+                                            const sgd::RunConstants& constants,
+                                            sgd::LoadProgress* progress) {
+  const auto start = std::chrono::steady_clock::now();
+  TrainingData data{.segments = opened.segments,
+                    .held_out = opened.held_out,
+                    .read_handlers = learn.read_handlers};
+  if (const auto added = convert_test_rows(learn, constants, progress, data); !added)
+    return std::unexpected(added.error());
+  if (opened.train && !opened.segments) {
+    auto shard = sgd::remap_shard(*opened.train, constants, learn.threads, make_spill_policy());
+    if (!shard) return data_failure(kBadData, learn.train + ": " + shard.error());
+    data.train = std::move(*shard);
+    data.summary = opened.summary;
+    add_standardized_copy(constants, learn.threads, data);
+  } else {
+    standardize_rows(constants, learn.threads, data);
+  }
+  if (opened.segments) {
+    auto rows = convert_segments(opened.segments, learn, constants);
+    if (!rows) return std::unexpected(rows.error());
+    data.train = std::move(*rows);
+  }
+  if (data.train) {
+    if (const auto fits = check_memory(learn.train, *data.train, learn); !fits)
+      return std::unexpected(fits.error());
+    data.feature_warning =
+        sgd::describe_outliers(constants.outliers, constants.feature_ids, learn.recipe_text);
+  }
+  data.load_s = std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
+  return data;
+}
+
+}  // namespace hogwild::daemon
