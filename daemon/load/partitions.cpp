@@ -1,10 +1,13 @@
 #include "daemon/load/partitions.hpp"
 
+#include <atomic>
 #include <chrono>
 #include <utility>
 
 #include "daemon/load/segments.hpp"
 #include "daemon/os/memory_limits.hpp"
+#include "sgd/base/mix64.hpp"
+#include "sgd/base/parallel.hpp"
 #include "sgd/data/dataset/dataset_builder.hpp"
 #include "sgd/data/formats/cache_file.hpp"
 #include "sgd/job/outlier_warning.hpp"
@@ -54,6 +57,22 @@ DataResult<TrainingData> open_all_rows(const LearnOptions& learn, const sgd::Run
   return data;
 }
 
+/// Returns the amount of arithmetic that `threads` threads get done in a fixed time. It reflects
+/// the cores, a CPU quota and other processes, but not the speed of the storage.
+std::uint32_t measure_speed(unsigned threads) {
+  constexpr std::chrono::milliseconds kDuration{100};  // The usual period of a CPU quota.
+  constexpr int kStepsPerUnit = 10'000;
+  const auto end = std::chrono::steady_clock::now() + kDuration;
+  std::atomic<std::uint32_t> units{1};
+  sgd::parallel_for(threads, threads, [&](std::size_t thread) {
+    volatile std::uint64_t state = thread;  // The compiler must not drop the work.
+    for (; std::chrono::steady_clock::now() < end; ++units) {
+      for (int step = 0; step < kStepsPerUnit; ++step) state = sgd::mix64(state);
+    }
+  });
+  return units;
+}
+
 /// Returns a note if this node has read all rows, although its share of them might have sufficed.
 /// `divisible` is the result of validate_split().
 std::optional<std::string> advise_on_split(const LearnOptions& learn,
@@ -95,7 +114,14 @@ DataResult<TrainingData> open_partitions(const LearnOptions& learn,
                                          sgd::LoadProgress* progress) {
   if (settings.is_sharded) return open_shard(learn, progress);
   const auto divisible = validate_split(learn, settings);
-  if (settings.is_split && divisible) return open_segments(learn, progress);
+  if (settings.is_split && divisible) {
+    // Smaller files take less time to read than the measurement could save.
+    constexpr std::uint64_t kMinBalancedBytes = std::uint64_t{64} << 20U;
+    auto data = open_segments(learn, progress);
+    if (data && data->segments->total_bytes() >= kMinBalancedBytes && !settings.is_reproducible())
+      data->speed = measure_speed(learn.threads);
+    return data;
+  }
   auto data = open_all_rows(learn, settings, initial, progress);
   if (!data) return data;
   if (const auto note = advise_on_split(learn, settings, divisible, data->train->rows))
@@ -109,7 +135,8 @@ DataResult<TrainingData> convert_partitions(const TrainingData& opened, const Le
   const auto start = std::chrono::steady_clock::now();
   TrainingData data{.segments = opened.segments,
                     .held_out = opened.held_out,
-                    .read_handlers = learn.read_handlers};
+                    .read_handlers = learn.read_handlers,
+                    .speed = opened.speed};
   if (const auto added = convert_test_rows(learn, constants, progress, data); !added)
     return std::unexpected(added.error());
   if (opened.train && !opened.segments) {

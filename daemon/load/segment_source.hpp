@@ -29,6 +29,7 @@ class SegmentSource {
 
   /// Returns the size of each segment in bytes.
   [[nodiscard]] const std::vector<std::uint64_t>& sizes() const { return sizes_; }
+  [[nodiscard]] std::uint64_t total_bytes() const { return total_bytes_; }
   /// Returns the fraction of all bytes that the segment `index` has.
   [[nodiscard]] double share(std::size_t index) const;
   /// Returns a nonzero hash of the sizes and of the beginnings of the files. Nodes compare it.

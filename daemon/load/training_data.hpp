@@ -128,6 +128,7 @@ struct TrainingData {
   std::shared_ptr<const sgd::Dataset> held_out{};
   /// The callbacks for lazily standardized copies of the rows; see LearnOptions::read_handlers.
   ReadHandlers read_handlers{};
+  std::uint32_t speed = 0;  ///< See sgd::LocalData::speed.
 };
 
 /// Returns the loss if `learn` or the class names in the serialized `recipe` determine it.

@@ -159,6 +159,7 @@ Heartbeat Run::build_heartbeat(Instant now) const {
                       .phase = phase(),
                       .rows = row_state(),
                       .shard = data ? data->shard() : std::nullopt,
+                      .speed = data ? data->speed : 0,
                       .has_test = run_ ? run_->can_evaluate() : data && data->has_test,
                       .is_leaving = !lifecycle().is_staying()};
   if (!run_) {

@@ -4,6 +4,7 @@
 #include <cassert>
 #include <map>
 #include <numeric>
+#include <set>
 #include <utility>
 
 #include "sgd/base/mix64.hpp"
@@ -16,6 +17,33 @@ std::uint64_t count_partition_rows(std::span<const Partition> partitions) {
   std::uint64_t rows = 0;
   for (const Partition& partition : partitions) rows += partition.rows;
   return rows;
+}
+
+struct MemberLoad {
+  std::uint64_t key = 0;
+  double share = 1.0;  ///< The fair fraction of all partitions.
+  std::uint64_t load = 0;
+};
+
+/// Returns the `members` with their shares, and without any load.
+std::vector<MemberLoad> divide_by_speed(const MemberSpeeds& members) {
+  // A speed comes from a short measurement, so small ratios are noise, and huge ones an accident.
+  constexpr double kMinRatio = 2;
+  constexpr double kMaxRatio = 8;
+  std::vector<std::uint32_t> speeds;
+  for (const auto& [key, speed] : members) speeds.push_back(speed);
+  std::ranges::sort(speeds);
+  const double median = speeds[speeds.size() / 2];
+  std::vector<MemberLoad> loads;
+  double total = 0.0;
+  for (const auto& [key, speed] : members) {
+    const double ratio =
+        speeds.front() == 0 ? 1.0 : std::clamp(speed / median, 1 / kMaxRatio, kMaxRatio);
+    loads.push_back({key, std::max(ratio, 1 / ratio) < kMinRatio ? 1.0 : ratio});
+    total += loads.back().share;
+  }
+  for (MemberLoad& member : loads) member.share /= total;
+  return loads;
 }
 
 }  // namespace
@@ -85,7 +113,7 @@ bool PartitionSampler::has_due_block() const {
 }
 
 std::vector<std::uint64_t> assign_owners(std::span<const Partition> partitions,
-                                         const std::set<std::uint64_t>& members) {
+                                         const MemberSpeeds& members) {
   std::vector<std::uint64_t> sizes;
   for (const Partition& partition : partitions)
     sizes.push_back(partition.bytes > 0 ? partition.bytes : partition.rows);
@@ -93,45 +121,42 @@ std::vector<std::uint64_t> assign_owners(std::span<const Partition> partitions,
   std::iota(largest_first.begin(), largest_first.end(), std::size_t{0});
   std::ranges::sort(largest_first, std::ranges::greater{},
                     [&](std::size_t i) { return std::pair(sizes[i], mix64(i)); });
-  const std::uint64_t fair_load = std::reduce(sizes.begin(), sizes.end()) / members.size();
-  std::map<std::uint64_t, std::uint64_t> loads;
-  for (const std::uint64_t member : members) loads[member] = 0;
+  const auto total = static_cast<double>(std::reduce(sizes.begin(), sizes.end()));
+  std::vector<MemberLoad> loads = divide_by_speed(members);
   std::vector<std::uint64_t> found(sizes.size());
   for (const std::size_t i : largest_first) {
     // The hash decides among the members that stay within the fair load. If there is no such
     // member, the least loaded member wins.
-    const auto owner = std::ranges::min_element(loads, {}, [&](const auto& entry) {
-      const auto& [member, load] = entry;
-      return std::pair(std::max(fair_load, load + sizes[i]), mix64(member ^ mix64(i)));
+    const auto owner = std::ranges::min_element(loads, {}, [&](const MemberLoad& member) {
+      const double relative_load = static_cast<double>(member.load + sizes[i]) / member.share;
+      return std::pair(std::max(total, relative_load), mix64(member.key ^ mix64(i)));
     });
-    owner->second += sizes[i];
-    found[i] = owner->first;
+    owner->load += sizes[i];
+    found[i] = owner->key;
   }
   return found;
 }
 
-bool PartitionSampler::update(std::set<std::uint64_t> others, const BlockCounts& counts,
-                              Instant now) {
+bool PartitionSampler::update(MemberSpeeds readers, const BlockCounts& counts, Instant now) {
   const auto before = std::exchange(progress_, counts.progress());
   if (before != progress_ || has_due_block() || !taken_.empty()) progress_at_ = now;
   const bool is_new_epoch = !before || before->epoch != progress_->epoch;
   const bool is_stalled = now - progress_at_ > stall_timeout_;
-  others.insert(self_key_);
   if (is_new_epoch || is_stalled) {
     is_taken_.assign(block_count(), false);
     progress_at_ = now;
-  } else if (others == members_) {
+  } else if (readers == members_) {
     return false;
   }
-  members_ = std::move(others);
-  schedule_blocks(is_stalled ? std::set{self_key_} : members_);
+  members_ = std::move(readers);
+  schedule_blocks(is_stalled ? MemberSpeeds{{self_key_, 0}} : members_);
   return true;
 }
 
 // Disks are fastest when rows are read in order. If the rows are already shuffled, each epoch only
 // starts at a different partition. Text may be sorted, so its partitions are put into random
 // groups, and the blocks within a group are interleaved.
-void PartitionSampler::schedule_blocks(const std::set<std::uint64_t>& members) {
+void PartitionSampler::schedule_blocks(const MemberSpeeds& members) {
   const std::vector<std::uint64_t> owner = assign_owners(partitions_, members);
   const std::uint64_t order = members.size() == 1 ? 0 : self_key_;  // as in BlockSampler
   const std::uint64_t random = order ^ mix64(seed_ ^ mix64(progress_->epoch));

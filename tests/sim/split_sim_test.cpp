@@ -157,6 +157,18 @@ BOOST_AUTO_TEST_CASE(every_seed_ends_with_one_model_and_all_rows) {
   }
 }
 
+BOOST_AUTO_TEST_CASE(shares_follow_the_speeds_only_if_all_are_known_and_clearly_differ) {
+  const std::vector<sgd::Partition> partitions(260, {.rows = 100});
+  const auto count_share = [&](std::uint32_t own_speed, std::uint32_t last_speed) {
+    return std::ranges::count(
+        sgd::assign_owners(partitions, {{1, own_speed}, {2, 100}, {3, 100}, {4, last_speed}}), 1U);
+  };
+  BOOST_TEST(count_share(25, 110) == 20);
+  BOOST_TEST(count_share(300, 90) == 130);
+  BOOST_TEST(count_share(70, 110) == 65);
+  BOOST_TEST(count_share(25, 0) == 65);
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace hogwild::sim

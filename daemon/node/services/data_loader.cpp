@@ -80,6 +80,7 @@ sgd::LocalData describe_data(const TrainingData& loaded, sgd::RunId indexed_for_
                       .recipe = loaded.recipe,
                       .loss = loaded.loss};
   if (loaded.segments) data.segment_bytes = loaded.segments->sizes();
+  data.speed = loaded.speed;
   data.guesses_task = !loaded.constants && !loaded.loss;
   if (loaded.constants) {
     const TrainingData& trained = loaded.standardized ? *loaded.standardized : loaded;

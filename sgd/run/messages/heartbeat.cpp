@@ -86,6 +86,7 @@ void code(Codec& codec, Heartbeat& heartbeat) {
   codec.counter(heartbeat.number, heartbeat.sent_us, heartbeat.echo_us, heartbeat.progress);
   codec.bounded(heartbeat.phase, Phase::kDone);
   codec.bounded(heartbeat.rows, RowState::kReady);
+  codec.bounded(heartbeat.speed, UINT32_MAX);
   codec.fixed(heartbeat.run, heartbeat.job_key);
   code_job(codec, heartbeat.job);
   codec.flags(heartbeat.replaces_receivers_run, heartbeat.has_test, heartbeat.has_leader_task,

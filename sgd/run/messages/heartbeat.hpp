@@ -138,6 +138,7 @@ struct Heartbeat {
   bool replaces_receivers_run = false;
   RowState rows = RowState::kNone;
   std::optional<ShardKey> shard{};  ///< The partition that only the sender can read, if any.
+  std::uint32_t speed = 0;          ///< See LocalData::speed.
   bool has_test = false;            ///< True if the sender has test rows to evaluate the model on.
   /// True if the sender is creating, evaluating or finishing the run, or is waiting to take over
   /// the finishing. Members behind it in the ranking then do not take over

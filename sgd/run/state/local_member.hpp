@@ -88,6 +88,8 @@ struct LocalData {
   bool guesses_task = false;
   /// The memory that was free when the rows had been loaded, if it is known.
   std::optional<std::uint64_t> memory_bytes{};
+  /// How fast this machine computes, which sets its share of the segments; 0 if it is unknown.
+  std::uint32_t speed = 0;
 
   /// Returns the identity of this node's private shard (--shard), if it has one with rows.
   [[nodiscard]] std::optional<ShardKey> shard() const {

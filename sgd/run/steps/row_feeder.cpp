@@ -55,7 +55,7 @@ std::uint64_t RowFeeder::sampling_key(PeerId peer) const {
 // An initial or resumed member starts in the current epoch, and a late joiner in the next.
 bool RowFeeder::update_partition(Instant now) {
   const BlockCounts& counts = run_.replica().block_counts();
-  if (partition_sampler_) return partition_sampler_->update(other_readers(now), counts, now);
+  if (partition_sampler_) return partition_sampler_->update(list_readers(now), counts, now);
   if (!block_sampler_.has_started()) {
     const std::uint64_t end = counts.end_epoch();
     block_sampler_.start(!is_late_joiner_ && end > 0 ? end - 1 : end, participants(now));
@@ -105,21 +105,22 @@ std::optional<double> RowFeeder::max_lead() const {
                     static_cast<double>(spec.constants.shards.size());
 }
 
-// Returns the keys of the other readers of this member's partitions. The keys come from names,
+// Returns all readers of this member's partitions, including itself. Their keys come from names,
 // so a restarted node owns the same partitions. A member that is still preparing its text counts,
 // because the others would otherwise read its segments in the meantime.
-std::set<std::uint64_t> RowFeeder::other_readers(Instant now) const {
+MemberSpeeds RowFeeder::list_readers(Instant now) const {
   const std::optional<ShardKey> shard = run_.local().data()->shard();
-  std::set<std::uint64_t> keys;
+  MemberSpeeds readers{{run_.local().options().name_key, run_.local().data()->speed}};
   for (const auto& [id, peer] : run_.peers()) {
     if (peer.heartbeat.shard != shard) continue;
     const bool has_text = run_.peers().is_in_run(peer) && run_.spec().is_built_from_summaries() &&
                           peer.heartbeat.rows >= RowState::kIndexing &&
                           (peer.heartbeat.phase == Phase::kTraining ||
                            run_.peers().is_missing_initial_member(id, peer));
-    if (has_text || run_.is_trainer(id, peer, now)) keys.insert(peer.name_key);
+    if (has_text || run_.is_trainer(id, peer, now))
+      readers.emplace(peer.name_key, peer.heartbeat.speed);
   }
-  return keys;
+  return readers;
 }
 
 std::vector<PeerId> RowFeeder::trainers(Instant now) const {

@@ -97,9 +97,12 @@ std::vector<PeerId> SumOwners::divide(const std::set<PeerId>& avoided) const {
   std::vector<PeerId> trusted = readers_;
   std::erase_if(trusted, [&](PeerId id) { return avoided.contains(id); });
   const auto members = choose_by_key(trusted.empty() ? readers_ : trusted);
-  std::set<std::uint64_t> keys;
-  for (const auto& [key, id] : members) keys.insert(key);
-  std::ranges::transform(assign_owners(partitions_, keys), owners.begin(),
+  MemberSpeeds speeds;
+  for (const auto& [key, id] : members) {
+    const Peer* peer = local_->peers().find(id);
+    speeds[key] = peer != nullptr ? peer->heartbeat.speed : local_->data()->speed;
+  }
+  std::ranges::transform(assign_owners(partitions_, speeds), owners.begin(),
                          [&](std::uint64_t key) { return members.at(key); });
   return owners;
 }
