@@ -99,7 +99,9 @@ std::chrono::nanoseconds Run::heartbeat_period(Instant now) const {
     period = std::max<std::chrono::nanoseconds>(period, kIdleHeartbeatInterval);
     return phase() == Phase::kJoining || unchanged_for < 5 * period ? period : 15 * period;
   }
-  if (phase() == Phase::kStopped || phase() == Phase::kConfirmed || !lifecycle().is_staying()) {
+  // The finish may take long, and needs the CPU more than it needs heartbeats.
+  const bool is_at_barrier = phase() == Phase::kStopped && run_->finish_pass() == 0;
+  if (is_at_barrier || phase() == Phase::kConfirmed || !lifecycle().is_staying()) {
     period = timeouts().fast_heartbeat_interval(kEndingHeartbeatInterval);
   } else if (phase() == Phase::kTraining && now - run_->entered_at() < kWarmUpTime) {
     period = timeouts().fast_heartbeat_interval(kWarmUpHeartbeatInterval);
