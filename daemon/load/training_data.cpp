@@ -273,6 +273,8 @@ DataResult<InputData> read_input_data(const LearnOptions& learn, sgd::LoadProgre
     return std::unexpected(valid.error());
   if (learn.init_input && input.train.array_columns == 0)
     input.train.array_columns = learn.init_input->array_columns;
+  // The test rows of all shards must be converted alike, whatever dates each shard has.
+  if (learn.is_shard && recipe_context.recipe) sgd::forget_ranges(*recipe_context.recipe);
   if (!input.test && !learn.test.empty()) {
     recipe_context.trained = describe_input(input.train);
     auto test = read_test_with_recipe(learn, progress, recipe_context);
@@ -280,7 +282,6 @@ DataResult<InputData> read_input_data(const LearnOptions& learn, sgd::LoadProgre
     if (!test) return data_failure(test.error().exit_code, test.error().message.text);
     input.test = std::move(*test);
   }
-  if (learn.is_shard && recipe_context.recipe) sgd::forget_ranges(*recipe_context.recipe);
   if (recipe_context.recipe) input.recipe = sgd::format_recipe(*recipe_context.recipe);
   input.notes.assign(recipe_context.notes.begin(), recipe_context.notes.end());
   input.warnings.assign(
