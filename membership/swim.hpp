@@ -110,9 +110,9 @@ class Swim {
   /// first TCP request to `out`. It is safe to call this repeatedly, and with this node's own
   /// address.
   void join(Endpoint seed, Instant now, Outbox& out);
-  /// Exchanges member lists with the member `short_id` at once, if it is a live peer. Use it when
-  /// this node is known to have missed some gossip.
-  void push_pull(std::uint64_t short_id, Instant now, Outbox& out);
+  /// Exchanges member lists again with the first seed that is a live peer, which knows the nodes
+  /// that joined through it. Use it when this node is known to have missed some gossip.
+  void refresh_from_seed(Instant now, Outbox& out);
   /// Returns true if a live peer has the address `seed`, or responded at that address in the last
   /// join. The second case covers a load balancer, whose address belongs to no member.
   [[nodiscard]] bool is_joined_via(Endpoint seed) const;

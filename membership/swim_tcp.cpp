@@ -27,10 +27,13 @@ void Swim::join(Endpoint seed, Instant /*now*/, Outbox& out) {
   start_push_pull(seed, 0, out);
 }
 
-void Swim::push_pull(std::uint64_t short_id, Instant /*now*/, Outbox& out) {
-  const Member* member = members().find(short_id);
-  if (view_.has_left() || member == nullptr || member->is_self || !member->is_live()) return;
-  start_push_pull(member->profile.gossip, short_id, out);
+void Swim::refresh_from_seed(Instant /*now*/, Outbox& out) {
+  if (view_.has_left()) return;
+  for (const Seed& seed : seeds_) {
+    const Member* member = members().find(seed.responder_id);
+    if (member != nullptr && member->is_live() && !member->is_self)
+      return start_push_pull(member->profile.gossip, seed.responder_id, out);
+  }
 }
 
 bool Swim::is_joined_via(Endpoint seed) const {

@@ -409,7 +409,7 @@ void NodeCore::meet_initial_members(Instant now, NodeOutbox& out) {
     return swim_.members().find(id.bits) == nullptr;
   };
   if (run_.spec() != nullptr && std::ranges::any_of(run_.spec()->initial_members, is_unknown))
-    call_swim(now, out, &Swim::push_pull, run_.leader().bits);
+    call_swim(now, out, &Swim::refresh_from_seed);
 }
 
 NodeCore::EncodedBatch NodeCore::encode_datagram(Channel channel, std::uint64_t recipient,

@@ -301,7 +301,7 @@ class NodeCore {
   void call_swim(Instant now, NodeOutbox& out, auto step, auto&&... arguments);
   void route(membership::Outbox& actions, Instant now, NodeOutbox& out);
   void route(sgd::RunOutbox& actions, Instant now, NodeOutbox& out);
-  /// Asks the leader for its member list if this node does not know all initial members of its run.
+  /// Asks a seed for its member list if this node does not know all initial members of its run.
   void meet_initial_members(Instant now, NodeOutbox& out);
   /// A range of encoded datagrams in NodeOutbox::bytes. Its size is 0 if encryption failed.
   struct EncodedBatch {
