@@ -199,4 +199,4 @@ def test_a_classification_shard_cannot_join_a_regression_run(swarm):
     later = swarm.launch(
         "later", "--shard", "--train", swarm.write("later.svm", "1 1:7\n2 1:14\n"), "--join", first.gossip
     )
-    later.assert_ends(4, "classes here and numbers in the run; expected the same --loss")
+    later.assert_ends(4, "the run began without this shard")

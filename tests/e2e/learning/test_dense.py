@@ -229,7 +229,7 @@ def test_split_divides_a_sorted_array_and_gives_the_model_of_train(swarm, dtype,
         assert node.await_finished()["run"]["rows"] == len(X)
         read_bytes = int(Path(f"/proc/{node.process.pid}/io").read_text().split()[1])
         assert read_bytes < 0.7 * X.astype(dtype).nbytes
-    nodes[0].await_log("event=run_finished")
+    nodes[0].await_log("event=result ")
     expected = trained(data, "--lambda", 1e-3)["result"]["objective"]
     assert nodes[0].report()["result"]["objective"] == pytest.approx(expected, rel=1e-4)
 
