@@ -138,7 +138,7 @@ class Swim {
   /// probing. A second call does nothing. Poll is_leave_complete() to find out when the process may
   /// exit.
   void leave(Instant now, Outbox& out);
-  /// Returns true once three members (or all, if there are fewer) have acked this node's leave, or
+  /// Returns true once three members (or all that stay) have acked this node's leave, or
   /// a second has passed since leave().
   [[nodiscard]] bool is_leave_complete(Instant now) const;
 
@@ -211,7 +211,6 @@ class Swim {
     Instant next_send;
     std::uint32_t sequence = 0;
     std::vector<std::uint64_t> unacked;  ///< Short ids of notified members that have not acked.
-    std::size_t acks_needed = 0;
     std::size_t acks = 0;
   };
   /// Tracks when this node next tries to reach dead members.

@@ -250,7 +250,6 @@ void Swim::leave(Instant now, Outbox& out) {
   LeaveProgress& progress = leave_.emplace(LeaveProgress{});
   progress.unacked = pick_random_members(
       MemberState::kSuspect, others <= kMaxLeaveRecipients ? others : kLargeClusterLeaveRecipients);
-  progress.acks_needed = std::min<std::size_t>(kRequiredLeaveAcks, progress.unacked.size());
   progress.sequence = prober_.next_sequence();
   progress.deadline = now + kLeaveTimeout;
   progress.next_send = now;
@@ -260,7 +259,8 @@ void Swim::leave(Instant now, Outbox& out) {
 }
 
 bool Swim::is_leave_complete(Instant now) const {
-  return leave_ && (leave_->acks >= leave_->acks_needed || leave_->deadline <= now);
+  return leave_ &&
+         (leave_->acks >= kRequiredLeaveAcks || leave_->unacked.empty() || leave_->deadline <= now);
 }
 
 void Swim::advance_leave(Instant now, Outbox& out) {

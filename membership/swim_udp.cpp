@@ -65,6 +65,8 @@ void Swim::on_packet(Endpoint from, std::uint64_t sender, std::span<const std::b
       break;
     case PacketType::kLeave:
       send({.type = PacketType::kLeaveAck, .sequence = packet->sequence}, from, sender, out);
+      // A member that leaves too needs no notice, and may exit before it could send an ack.
+      if (leave_) std::erase(leave_->unacked, sender);
       break;
     case PacketType::kLeaveAck:
       if (!leave_ || leave_->sequence != packet->sequence) break;

@@ -214,6 +214,16 @@ BOOST_AUTO_TEST_CASE(leave_without_acks_is_resent_and_completes_after_a_second) 
   BOOST_TEST(node.swim.is_leave_complete(start + 1s));
 }
 
+BOOST_AUTO_TEST_CASE(leave_does_not_wait_for_members_that_leave_at_the_same_time) {
+  OneNode node(3);
+  node.swim.leave(node.now, node.out);
+  for (const std::uint64_t member : {2U, 3U}) {
+    BOOST_TEST(!node.swim.is_leave_complete(node.now));
+    node.receive(member, {.type = PacketType::kLeave, .updates = {left_update(member)}});
+  }
+  BOOST_TEST(node.swim.is_leave_complete(node.now));
+}
+
 BOOST_AUTO_TEST_CASE(last_node_leaves_at_once) {
   OneNode node;
   node.swim.leave(node.now, node.out);
