@@ -312,6 +312,8 @@ class Run {
   [[nodiscard]] Heartbeat build_heartbeat(Instant now) const;
   void send_heartbeat_to(std::span<const PeerId> to, Instant now, RunOutbox& out);
   [[nodiscard]] std::chrono::nanoseconds heartbeat_period(Instant now) const;
+  /// Returns true during the short exchanges that end a run or a membership.
+  [[nodiscard]] bool is_ending() const;
   /// Sends a heartbeat to every member if a sweep is due. Returns the time of the next sweep.
   Instant send_heartbeats_if_due(Instant now, RunOutbox& out);
 

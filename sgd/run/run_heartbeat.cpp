@@ -86,6 +86,12 @@ Heartbeat to_job_offer(Heartbeat heartbeat, const JobStatement& job) {
 
 }  // namespace
 
+bool Run::is_ending() const {
+  // The finish may take long, and needs the CPU more than it needs ticks and heartbeats.
+  const bool is_at_barrier = phase() == Phase::kStopped && run_->finish_pass() == 0;
+  return is_at_barrier || phase() == Phase::kConfirmed || !lifecycle().is_staying();
+}
+
 std::chrono::nanoseconds Run::heartbeat_period(Instant now) const {
   // A leader must send several heartbeats per leader timeout, because some of them may be lost.
   const auto leader_period = std::max<std::chrono::nanoseconds>(
@@ -99,9 +105,7 @@ std::chrono::nanoseconds Run::heartbeat_period(Instant now) const {
     period = std::max<std::chrono::nanoseconds>(period, kIdleHeartbeatInterval);
     return phase() == Phase::kJoining || unchanged_for < 5 * period ? period : 15 * period;
   }
-  // The finish may take long, and needs the CPU more than it needs heartbeats.
-  const bool is_at_barrier = phase() == Phase::kStopped && run_->finish_pass() == 0;
-  if (is_at_barrier || phase() == Phase::kConfirmed || !lifecycle().is_staying()) {
+  if (is_ending()) {
     period = timeouts().fast_heartbeat_interval(kEndingHeartbeatInterval);
   } else if (phase() == Phase::kTraining && now - run_->entered_at() < kWarmUpTime) {
     period = timeouts().fast_heartbeat_interval(kWarmUpHeartbeatInterval);
@@ -207,6 +211,7 @@ void Run::send_heartbeat_to(std::span<const PeerId> to, Instant now, RunOutbox& 
             ? (peer.heartbeat.sent_us + static_cast<std::uint64_t>(held)) % ByteReader::kMaxCounter
             : 0;
     heartbeat.knows_receiver_leaves = peer.heartbeat.is_leaving;
+    heartbeat.has_answer = sum_server_.has_unread_answer(id);
     if (replaces_run_of(peer)) {
       out.datagrams.push_back({id, encode(to_job_offer(heartbeat, local_.job()))});
       continue;
@@ -227,7 +232,7 @@ void Run::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, Run
   const bool begins_leave = heartbeat.is_leaving && !peer->heartbeat.is_leaving;
   const bool is_another_origin = peer->heartbeat.origin() != heartbeat.origin();
   const bool has_news = is_first || heartbeat.job_key != peer->heartbeat.job_key ||
-                        heartbeat.phase != peer->heartbeat.phase;
+                        heartbeat.phase != peer->heartbeat.phase || heartbeat.has_answer;
   // Most heartbeats only repeat the previous one, so many of them share a tick.
   on_input(has_news ? now : now + kIdleTickInterval);
   note_progress_of(*peer, heartbeat, now);

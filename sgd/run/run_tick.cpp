@@ -25,6 +25,8 @@ void Run::on_tick(Instant now, RunOutbox& out) {
   check_invariants();
   if (run_) run_->anti_entropy.send_nacks(now, out);
   sum_server_.on_tick(now, out);
+  if (const auto leaders = sum_server_.take_leaders_to_notify(); !leaders.empty())
+    send_heartbeat_to(leaders, now, out);
   request_missing_state(now, out);
   continue_encodings(now, out);
   if (now >= next_cleanup_at_) collect_garbage(now);
@@ -115,8 +117,7 @@ void Run::collect_garbage(Instant now) {
 // A member may wait for a run for months, so it then ticks only when its wait says so.
 Instant Run::find_next_timer(Instant now) const {
   if (phase() == Phase::kNoRun && wait() && !local_.ticks().has_change()) return wait()->until;
-  const bool is_ending = phase() >= Phase::kStopped || !lifecycle().is_staying();
-  const bool is_busy = is_training() || (is_ending && phase() != Phase::kDone);
+  const bool is_busy = is_training() || (is_ending() && phase() != Phase::kDone);
   auto interval = timeouts().tick_interval();
   if (!is_busy) interval = std::max<std::chrono::nanoseconds>(interval, kIdleTickInterval);
   return std::min<Instant>(now + interval,

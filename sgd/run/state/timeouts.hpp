@@ -130,8 +130,7 @@ inline constexpr std::chrono::seconds kSlowChunkLatency{2};
 inline constexpr std::chrono::seconds kMaxBarrierWait{10};
 /// A member's wait for its disk before it confirms without a vote. The others wait longer for it.
 inline constexpr std::chrono::seconds kMaxBallotWait{10};
-/// The bounds of the time between two questions for the answer to a sum, which grows with the wait.
-inline constexpr std::chrono::milliseconds kMinSumPollInterval{1};
+/// The limit of the time between two questions for the answer to a sum, which grows with the wait.
 inline constexpr std::chrono::milliseconds kMaxSumPollInterval{500};
 /// The minimum wait for a slow member's part of a sum before others do it. It outlasts a busy
 /// host's scheduling pauses.

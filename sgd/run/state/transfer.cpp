@@ -203,9 +203,8 @@ void Fetcher::Transfer::on_busy(Instant now) {
   next_request_at = now + kChunkRetryDelay;
   if (!busy_since) busy_since = now;
   if (is_part_of_sum(next.kind)) {
-    // A sum takes from microseconds to minutes, and polling should add only a fraction to that.
-    next_request_at = now + std::clamp<std::chrono::nanoseconds>(
-                                (now - *busy_since) / 8, kMinSumPollInterval, kMaxSumPollInterval);
+    // A heartbeat tells when the answer is ready, so the question needs few repetitions.
+    next_request_at += std::min<std::chrono::nanoseconds>(now - *busy_since, kMaxSumPollInterval);
     return;
   }
   if (window > 1) {
@@ -221,6 +220,11 @@ void Fetcher::Transfer::on_busy(Instant now) {
 void Fetcher::start_from(PeerId donor, const ChunkRequest& first) {
   transfers_.insert_or_assign(first.kind, Transfer{.next = first, .donor = donor});
   last_token_ = random_();
+}
+
+void Fetcher::note_ready(TransferKind kind, Instant time) {
+  Transfer& transfer = transfers_.at(kind);
+  if (transfer.last_request_at < time) transfer.next_request_at = time;
 }
 
 bool Fetcher::awaits(std::uint64_t token) const {
@@ -247,6 +251,7 @@ void Fetcher::request_chunks(TransferKind kind, const std::vector<PeerId>& donor
     ChunkRequest request = transfer.next;
     request.offset = *offset;
     transfer.in_flight[++last_token_] = {*offset, now};
+    transfer.last_request_at = now;
     out.requests.push_back({transfer.donor, last_token_, encode(request)});
   }
 }

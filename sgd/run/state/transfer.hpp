@@ -149,6 +149,9 @@ class Fetcher {
   /// Starts to download exactly the object first.id from `donor`. Its tokens are random, so that
   /// they differ from those of other Fetchers. REQUIRES: is_part_of_sum(first.kind).
   void start_from(PeerId donor, const ChunkRequest& first);
+  /// Records that the donor was known to be ready at `time`. If the last request is older, the next
+  /// one is due at once. REQUIRES: is_fetching(kind).
+  void note_ready(TransferKind kind, Instant time);
   /// Returns true if `token` belongs to an outstanding request.
   [[nodiscard]] bool awaits(std::uint64_t token) const;
   /// Returns true if a part of the object has arrived. REQUIRES: is_fetching(kind).
@@ -206,6 +209,7 @@ class Fetcher {
     std::uint32_t mismatches = 0;  ///< The number of consecutive responses with a different object.
     std::uint32_t failures = 0;    ///< The number of consecutive failures of the current donor.
     std::optional<Instant> busy_since{};  ///< Since then, the donor has only responded "busy".
+    Instant last_request_at{};
     Instant next_request_at{};
 
     [[nodiscard]] bool is_complete() const { return total > 0 && next.offset == total; }

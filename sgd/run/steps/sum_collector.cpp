@@ -287,6 +287,8 @@ void SumCollector::fetch_answers(Instant now, RunOutbox& out) {
   for (const auto& [member, task] : pending_) {
     const bool is_held = format_.spec && task->is_computed() && std::ranges::count(next, task) == 0;
     if (!task->fetcher || is_held) continue;
+    if (const Peer* peer = local_.peers().find(member); peer && peer->heartbeat.has_answer)
+      task->fetcher->note_ready(TransferKind::kSumAnswer, peer->last_heartbeat_at);
     task->fetcher->request_chunks(TransferKind::kSumAnswer, {member}, now, out);
     local_.ticks().wake_at(task->fetcher->next_deadline(now));
   }

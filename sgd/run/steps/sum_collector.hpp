@@ -10,6 +10,7 @@
 //       answer to task 7?      ───►        busy
 //       the task               ◄───        task 7?
 //       answer to task 7?      ───►        busy, while it computes
+//                              ◄───        heartbeat: the answer is ready
 //       answer to task 7?      ───►        the answer
 //
 // The first question is thus the order, and its repetition finds a member that has failed. Only the

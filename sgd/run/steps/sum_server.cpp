@@ -52,6 +52,8 @@ struct SumServer::Task {
   std::optional<Fetcher> fetcher;  ///< Absent for this member's own task.
   State state = State::kReady;
   Instant asked_at{};
+  bool is_announced = false;  ///< True once a heartbeat has told the leader of kDone.
+  bool is_read = false;       ///< True once the leader has asked in kDone.
   std::atomic<bool> is_dropped = false;
   // In kComputing, the remaining fields belong to another thread.
   std::vector<Bytes> parts;
@@ -90,8 +92,25 @@ std::expected<OfferedData, Unavailable> SumServer::find_answer(PeerId leader, st
   }
   task->asked_at = now;
   if (task->state != Task::State::kDone) return std::unexpected(Unavailable::kBusy);
+  task->is_read = true;
   if (task->encoded_answer.empty()) return std::unexpected(Unavailable::kAbsent);
   return view_as_offer(id, task->encoded_answer);
+}
+
+bool SumServer::has_unread_answer(PeerId leader) const {
+  const auto entry = tasks_.find(leader);
+  if (entry == tasks_.end()) return false;
+  const Task& task = *entry->second;
+  return task.fetcher && task.state == Task::State::kDone && !task.is_read;
+}
+
+std::vector<PeerId> SumServer::take_leaders_to_notify() {
+  std::vector<PeerId> leaders;
+  for (const auto& [leader, task] : tasks_) {
+    if (has_unread_answer(leader) && !std::exchange(task->is_announced, true))
+      leaders.push_back(leader);
+  }
+  return leaders;
 }
 
 void SumServer::start_own_task(PartitionSet partitions, std::shared_ptr<const SumRequest> request) {

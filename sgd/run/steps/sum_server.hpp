@@ -4,6 +4,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <vector>
 
 #include "sgd/run/state/run_context.hpp"
 #include "sgd/run/state/transfer.hpp"
@@ -40,6 +41,10 @@ class SumServer {
                    Instant now);
   /// Downloads the tasks, and adds the command that computes one of them at a time to `out`.
   void on_tick(Instant now, RunOutbox& out);
+  /// Returns true if the task of `leader` has ended, and `leader` has not asked for it since.
+  [[nodiscard]] bool has_unread_answer(PeerId leader) const;
+  /// Returns the leaders whose tasks have ended since the last call. Call it after on_tick().
+  [[nodiscard]] std::vector<PeerId> take_leaders_to_notify();
 
   [[nodiscard]] bool is_computing() const { return computing_ != nullptr; }
 
