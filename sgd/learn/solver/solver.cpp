@@ -146,11 +146,16 @@ class Solver {
   }
 
   /// Gets close enough to the minimum to judge λ and the width of the loss.
-  void approach_minimum() {
+  void approach_minimum() { minimizer_.minimize(choose_trial_gain(), kMaxTrialPasses); }
+
+  [[nodiscard]] double choose_trial_gain() const {
     constexpr double kNewtonGain = 5e-5;
-    const double min_gain =
-        std::max(kNewtonGain, 4.0 * ProblemSize::kInvisibleGain * size_.relative_cost());
-    minimizer_.minimize(size_.is_small() ? kNewtonGain : min_gain, kMaxTrialPasses);
+    constexpr double kMinGain = 1e-7;
+    if (size_.is_small()) return kNewtonGain;
+    // Few rows give close trials, and the path towards their minima must not decide between them.
+    if (request_.validation != Validation::kNone && count_searches(problem_) > 1)
+      return std::max(kMinGain, 4.0 * size_.min_gain());
+    return std::max(kNewtonGain, 4.0 * ProblemSize::kInvisibleGain * size_.relative_cost());
   }
 
   // ── λ ──

@@ -271,12 +271,8 @@ def test_the_same_rows_give_the_same_model_on_every_route(problem, route):
 @pytest.mark.parametrize(
     ("loss", "name"),
     [
-        *itertools.product(["hinge", "squared-hinge"], ["two_classes", "three_classes"]),
-        ("squared-hinge", "wide"),
+        *itertools.product(["hinge", "squared-hinge"], ["two_classes", "three_classes", "wide"]),
         ("hinge --lambda 0.5", "wide"),
-        pytest.param(
-            "hinge", "wide", marks=pytest.mark.xfail(reason="nearly equal trials decide lambda", strict=False)
-        ),
         *itertools.product(["huber"], ["scores", "wide_and_sparse"]),
     ],
 )
