@@ -1,5 +1,6 @@
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <malloc.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -200,6 +201,12 @@ std::optional<int> run_job(NodeOptions& options, Logging& log,
 }  // namespace
 
 int run_node(Options options) {
+  // Faulting in new pages costs more than the work done on them. So the workers reuse the memory of
+  // the loader's threads, and each sum reuses that of the last. Larger amounts go back to the
+  // system.
+  mallopt(M_ARENA_MAX, 1);
+  mallopt(M_MMAP_THRESHOLD, 32 << 20);
+  mallopt(M_TRIM_THRESHOLD, 64 << 20);
   // SIGHUP makes a node reopen its log. Block it until the node has installed its handler.
   set_sighup_blocked(true);
   const auto watchdog = start_memory_watchdog();

@@ -116,7 +116,8 @@ bool SecureChannel::encrypt(Lane lane, Channel channel, std::uint64_t recipient,
   std::ranges::copy(encode(Envelope{channel, is_encrypted(), self_, recipient}, cluster_hash_),
                     message.begin());
   if (!is_encrypted()) {
-    std::ranges::copy(payload, message.begin() + Envelope::kBytes);
+    // std::ranges::copy would be slower: GCC 12 copies spans byte by byte.
+    std::copy_n(payload.data(), payload.size(), message.data() + Envelope::kBytes);
     return true;
   }
   const std::uint64_t number = next_number++;

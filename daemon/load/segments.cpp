@@ -306,7 +306,8 @@ DataResult<sgd::TrainingSet> convert_segments(std::shared_ptr<SegmentSource> sou
   }
   const auto converter = std::make_shared<SegmentConverter>(
       SegmentConverter{source, constants.segments, make_empty_set(constants), {}});
-  converter->standardization = sgd::make_standardization(constants, converter->layout.scale.factor);
+  converter->standardization =
+      sgd::make_standardization(constants, converter->layout.scale.factor).without_uniform_tail();
   const auto load = [converter, handlers = learn.read_handlers](
                         std::size_t index, const sgd::CancelCheck& is_cancelled) {
     return read_with_retries([&] { return converter->load(index, is_cancelled); }, handlers,

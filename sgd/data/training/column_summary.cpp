@@ -16,7 +16,7 @@ constexpr std::uint64_t kPilotRows = 32;
 constexpr int kColumnResolution = 2;  ///< See SketchBuilder.
 
 void keep_extreme(float& extreme, float value) {
-  if (std::abs(value) > std::abs(extreme)) extreme = value;
+  extreme = std::abs(value) > std::abs(extreme) ? value : extreme;
 }
 
 EntryStats to_entry_stats(const Moments& moments, double total_weight) {
@@ -325,12 +325,10 @@ ColumnSummary combine_columns(std::span<const ColumnSummary* const> parts) {
   return all;
 }
 
-inline FeatureTotals::Total& FeatureTotals::find(std::uint32_t feature) {
+FeatureTotals::Total& FeatureTotals::find(std::uint32_t feature) {
   constexpr std::uint32_t kMaxSmallId = 1U << 21U;
-  if (feature < small_ids_.size()) [[likely]]
-    return small_ids_[feature];
   if (feature > kMaxSmallId) return large_ids_[feature];
-  small_ids_.resize(feature + 1);
+  if (feature >= small_ids_.size()) small_ids_.resize(feature + 1);
   return small_ids_[feature];
 }
 
@@ -338,8 +336,11 @@ void FeatureTotals::add(const RowMatrix& rows, std::span<const float> weights) {
   if (rows.is_dense() && weights.empty()) return add_dense(rows);
   for (std::size_t row = 0; row < rows.row_count(); ++row) {
     if (!weights.empty() && weights[row] == 0.0F) continue;
+    for (const std::uint32_t upcoming : rows.features(std::min(row + 1, rows.row_count() - 1))) {
+      if (upcoming < small_ids_.size()) __builtin_prefetch(small_ids_.data() + upcoming, 1);
+    }
     rows.for_each_nonzero(row, [this](std::uint32_t feature, float value) {
-      Total& total = find(feature);
+      Total& total = feature < small_ids_.size() ? small_ids_[feature] : find(feature);
       total.squares += double{value} * double{value};
       total.occurs = true;
       keep_extreme(total.extreme, value);

@@ -324,7 +324,9 @@ class ValueTransform {
   }
 
   [[nodiscard]] const std::vector<std::uint32_t>& centred() const { return centred_; }
+  [[nodiscard]] std::uint32_t uniform_from() const { return uniform_from_; }
   [[nodiscard]] std::size_t count_centred(std::span<const std::uint32_t> features) const {
+    if (centred_.empty()) return 0;
     const auto is_centred = [this](std::uint32_t j) {
       return standardization_.mean[std::min(j, uniform_from_)] != 0.0F;
     };
@@ -455,6 +457,14 @@ Standardization Standardization::for_scaled_rows(float scale) && {
   for (float& each : mean) each *= scale;
   for (float& each : factor) each /= scale;
   common_factor /= scale;
+  return std::move(*this);
+}
+
+Standardization Standardization::without_uniform_tail() && {
+  const std::size_t size =
+      std::min<std::size_t>(factor.size(), ValueTransform(*this).uniform_from() + 1);
+  mean.resize(size);
+  factor.resize(size);
   return std::move(*this);
 }
 

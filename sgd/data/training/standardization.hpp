@@ -54,6 +54,9 @@ struct Standardization {
   /// Returns the transform that gives the same result for rows that are already multiplied by the
   /// power of two `scale`.
   [[nodiscard]] Standardization for_scaled_rows(float scale) &&;
+  /// Returns a transform whose last entry stands for all further features, which have only the
+  /// common factor. It suits only copy_standardized(), which reads all entries in each call.
+  [[nodiscard]] Standardization without_uniform_tail() &&;
 };
 
 /// What fit_standardization() needs to know besides the rows.
