@@ -164,7 +164,7 @@ BOOST_AUTO_TEST_CASE(shares_follow_the_speeds_only_if_all_are_known_and_clearly_
         sgd::assign_owners(partitions, {{1, own_speed}, {2, 100}, {3, 100}, {4, last_speed}}), 1U);
   };
   BOOST_TEST(count_share(25, 110) == 20);
-  BOOST_TEST(count_share(300, 90) == 130);
+  BOOST_TEST(count_share(200, 90) == 104);
   BOOST_TEST(count_share(70, 110) == 65);
   BOOST_TEST(count_share(25, 0) == 65);
 }

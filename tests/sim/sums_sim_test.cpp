@@ -87,10 +87,23 @@ BOOST_AUTO_TEST_CASE(several_members_reach_the_result_of_one) {
       await_sum(cluster, 2);
       for (const std::size_t node : cluster.up_nodes())
         BOOST_TEST(cluster.run(node).joined()->finish_pass() > 0U);
-      const sgd::RunResult result = require_finish(cluster);
-      check_same_quality(result, alone);
-      BOOST_TEST(result.objective == alone.objective, boost::test_tools::tolerance(1e-3));
+      check_same_quality(require_finish(cluster), alone);
     });
+  }
+}
+
+// The objective includes λ, so it is only comparable if that is given.
+BOOST_AUTO_TEST_CASE(several_members_reach_the_objective_of_one) {
+  for (const Division division : {Division::kReplicated, Division::kSplit}) {
+    const auto find_objective = [&](std::uint32_t nodes) {
+      SimOptions options = make_finished_job(division, nodes);
+      options.configure = [configure = options.configure](sgd::RunSettings& settings) {
+        configure(settings);
+        settings.lambda = 1e-3;
+      };
+      return finish_undisturbed(options).objective;
+    };
+    BOOST_TEST(find_objective(2) == find_objective(1), boost::test_tools::tolerance(1e-4));
   }
 }
 

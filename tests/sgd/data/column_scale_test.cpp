@@ -64,7 +64,8 @@ BOOST_AUTO_TEST_CASE(a_placeholder_is_found_whatever_its_share_of_the_rows) {
     std::vector values(count, -999.0F);
     for (int i = 1; i <= 100; ++i) values.push_back(static_cast<float>(i));
     const ColumnScale scale = measure(values);
-    BOOST_TEST(scale.gap == (count > 0 ? 1000.0 / 1099 : 0.0));
+    // A sketch keeps the ends exactly, but their neighbours only to the width of a bin.
+    BOOST_TEST(scale.gap == (count > 0 ? 1000.0 / 1099 : 0.0), boost::test_tools::tolerance(0.02));
     if (count > 0) BOOST_TEST(scale.extreme == -999.0);
   }
 }

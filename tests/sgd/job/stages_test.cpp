@@ -26,7 +26,9 @@ struct SmallJob {
       labels.push_back(i % 2 == 0 ? 1.0F : -1.0F);
       rows.push_back({{0, labels.back()}});
     }
-    return make_training_set(rows, labels, 1);
+    TrainingSet set = make_training_set(rows, labels, 1);
+    set.feature_index = FeatureIndex::from_features(make_consecutive_features(1).span());
+    return set;
   }
 
   [[nodiscard]] EvaluationReport conclude(const JobRows& rows,
