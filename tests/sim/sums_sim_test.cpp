@@ -171,6 +171,7 @@ BOOST_AUTO_TEST_CASE(a_joiner_takes_its_share_of_the_finish_once_it_is_fast_enou
   await_sum(cluster, 14);
   cluster.run_for(2s);
   BOOST_TEST(cluster.started_sums() == 14U);  // This sum waits for the joiner.
+  joiner.sum_delay = cluster.options().sum_time = options.sum_time = 0s;
   check_same_quality(require_finish(cluster), finish_undisturbed(options), 1e-6);
 }
 
