@@ -32,8 +32,10 @@ std::shared_ptr<const ValidationRows> select_validation_rows(const RunSpec& spec
       std::make_shared<ValidationRows>(spec.validation_share(), constants.feature_ids.size());
   const double common_scale = std::ldexp(1.0, constants.scale_exponent);
   const RecipeColumn unchanged{.deviation = 1.0};
+  std::vector<bool> is_feature(columns.size());
   for (std::size_t j = 0; j < constants.feature_ids.size(); ++j) {
     const std::uint32_t id = constants.feature_ids[j];
+    if (id < columns.size()) is_feature[id] = true;
     const RecipeColumn& column = id < columns.size() ? columns[id] : unchanged;
     const double scale = column.deviation / constants.total_scale(j);
     rows->add_feature({.id = id,
@@ -44,8 +46,7 @@ std::shared_ptr<const ValidationRows> select_validation_rows(const RunSpec& spec
   // A recipe leaves out constant columns, which other formats keep.
   for (std::uint32_t id = 0; id < columns.size(); ++id) {
     const double value = columns[id].mean;
-    if (columns[id].deviation == 0.0)
-      rows->add_feature({.id = id, .offset = value, .spread = std::abs(value)});
+    if (!is_feature[id]) rows->add_feature({.id = id, .offset = value, .spread = std::abs(value)});
   }
   return rows;
 }

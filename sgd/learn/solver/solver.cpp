@@ -20,8 +20,8 @@ constexpr int kMaxRevisions = 30;
 constexpr std::uint64_t kMaxTrialPasses = 30;
 constexpr std::uint64_t kMaxFinalPasses = 200;
 
-bool differs(double a, double b) {
-  return a > kMinRevisionFactor * b || b > kMinRevisionFactor * a;
+bool differs(double a, double b, double factor = kMinRevisionFactor) {
+  return a > factor * b || b > factor * a;
 }
 
 /// Returns true if the loss depends only on the differences between the scores of the classes.
@@ -295,7 +295,10 @@ class Solver {
     const double optimism = observations_ / std::max(1.0, observations_ - fitted - 1.0);
     const double width =
         std::max(kMinWidth, kHuberTuningConstant * kMadToStddev * optimism * *median);
-    if (!differs(width, request_.width)) return false;
+    // The reported loss is nearly proportional to the width, and Newton's steps need few passes.
+    constexpr double kSmallModelFactor = 1.002;
+    if (!differs(width, request_.width, size_.is_small() ? kSmallModelFactor : kMinRevisionFactor))
+      return false;
     set_width(width);
     return true;
   }
