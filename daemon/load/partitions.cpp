@@ -34,6 +34,8 @@ DataResult<TrainingData> open_shard(LearnOptions learn, sgd::LoadProgress* progr
          features.back().root_mean_square == 0.0F)
     features.pop_back();
   summary.fingerprint += learn.shard_id.value_or(0);
+  if (const auto recipe = sgd::parse_recipe(data->recipe, {}))
+    summary.ranges = sgd::list_ranges(*recipe);
   data->summary = std::make_shared<const sgd::DataSummary>(std::move(summary));
   return data;
 }
@@ -93,12 +95,25 @@ std::optional<std::string> advise_on_split(const LearnOptions& learn,
          "; train on a cache to avoid this, see hogwild data convert";
 }
 
+/// Adds the rows of --test to `data`, with the hash that the run knows them by.
+DataResult<void> load_shared_test_rows(const LearnOptions& learn, const sgd::TrainingSet& layout,
+                                       sgd::LoadProgress* progress, TrainingData& data) {
+  const auto loaded = load_test_rows(learn, layout, progress, data);
+  const std::vector<sgd::RecipeColumn> columns = sgd::parse_number_columns(learn.recipe_text);
+  if (!loaded || std::ranges::count(columns, sgd::ColumnKind::kDate, &sgd::RecipeColumn::kind) == 0)
+    return loaded;
+  const auto unclamped = read_unclamped_test_data(learn, progress);
+  if (!unclamped) return std::unexpected(unclamped.error());
+  data.test_fingerprint = unclamped->fingerprint;
+  return {};
+}
+
 /// Adds the private test rows of a shard to `data`, or else the rows of --test.
 DataResult<void> convert_test_rows(const LearnOptions& learn, const sgd::RunConstants& constants,
                                    sgd::LoadProgress* progress, TrainingData& data) {
   if (learn.test.empty() || (learn.holdout_fraction() && !data.held_out)) return {};
   const sgd::TrainingSet layout = make_empty_set(constants);
-  if (!data.held_out) return load_test_rows(learn, layout, progress, data);
+  if (!data.held_out) return load_shared_test_rows(learn, layout, progress, data);
   sgd::DatasetBuilder copy(make_spill_policy());
   sgd::feed_dataset(*data.held_out, learn.threads, copy);
   sgd::Dataset rows = std::move(copy).finish(data.held_out->name, learn.threads);

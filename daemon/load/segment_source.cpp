@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <fstream>
 #include <numeric>
 #include <system_error>
 #include <utility>
@@ -17,18 +18,35 @@
 namespace hogwild::daemon {
 namespace {
 
-/// Returns a hash of the first bytes of some of the files in `pattern`. Usually only one node reads
-/// a segment, so sizes alone would let other files pass, such as any array of the same shape.
-std::uint64_t hash_beginnings(const std::string& pattern) {
-  constexpr std::size_t kMaxFiles = 16;
-  constexpr std::size_t kPrefixBytes = 16'384;
+/// Returns a hash of evenly spaced blocks of `path`, from its first to its last byte, of up to
+/// `max_bytes` in all. Of a compressed file it takes only the end, which usually has a checksum,
+/// because the header may have a name and a time.
+std::uint64_t hash_blocks(const std::string& path, std::uint64_t max_bytes) {
+  constexpr std::uint64_t kBlockBytes = 16'384;
+  constexpr std::uint64_t kTrailerBytes = 8;
+  const std::uint64_t size = sgd::regular_file_size(path);
+  const bool is_compressed = sgd::is_compressed_file(path);
+  std::string block(std::min(size, is_compressed ? kTrailerBytes : kBlockBytes), '\0');
+  const std::uint64_t steps = is_compressed ? 0 : std::min(size, max_bytes) / kBlockBytes;
+  const std::uint64_t last = size - block.size();
+  std::ifstream file(path, std::ios::binary);
+  std::uint64_t hash = 0;
+  for (std::uint64_t i = 0; i <= steps; ++i) {
+    file.seekg(static_cast<std::streamoff>(i == steps ? last : last * i / steps));
+    file.read(block.data(), std::ssize(block));
+    hash = sgd::mix64(hash) + sgd::hash_chunk(std::as_bytes(std::span(block)));
+  }
+  return hash;
+}
+
+/// Returns a hash of a sample of the files in `pattern`. Usually only one node reads a segment, so
+/// sizes alone would let other files pass, such as any array of the same shape.
+std::uint64_t hash_sample(const std::string& pattern) {
+  constexpr std::uint64_t kSampleBytes = 4 << 20;
   const std::vector<std::string> files = sgd::list_files(pattern);
   std::uint64_t hash = 0;
-  for (std::size_t i = 0; i < files.size(); i += files.size() / kMaxFiles + 1) {
-    if (sgd::is_compressed_file(files[i])) continue;  // Its header may have a name and a time.
-    const std::string prefix = sgd::read_file_prefix(files[i], kPrefixBytes);
-    hash = sgd::mix64(hash) + sgd::hash_chunk(std::as_bytes(std::span(prefix)));
-  }
+  for (const std::string& file : files)
+    hash = sgd::mix64(hash) + hash_blocks(file, kSampleBytes / files.size());
   return hash;
 }
 
@@ -39,14 +57,14 @@ sgd::Result<std::shared_ptr<SegmentSource>> SegmentSource::open(const LearnOptio
   const sgd::DataSource input = sgd::parse_data_source(learn.train, learn.from).value();
   const auto source = std::make_shared<SegmentSource>();
   std::vector<std::uint64_t>& sizes = source->sizes_;
-  std::uint64_t hash = hash_beginnings(input.path);
+  std::uint64_t hash = hash_sample(input.path);
   if (input.kind == sgd::DataSource::Kind::kNpy) {
     auto arrays = sgd::split_npy_files(input.arrays);
     if (!arrays) return std::unexpected(arrays.error());
     source->arrays_ = std::move(*arrays);
     for (const sgd::NpySegment& segment : source->arrays_)
       sizes.push_back(segment.rows * segment.columns * sizeof(float));
-    hash += hash_beginnings(input.arrays.labels);
+    hash += hash_sample(input.arrays.labels);
   } else {
     source->texts_ = sgd::split_text_files(sgd::list_files(input.path));
     for (const sgd::TextSegment& segment : source->texts_) sizes.push_back(segment.bytes);
@@ -55,6 +73,7 @@ sgd::Result<std::shared_ptr<SegmentSource>> SegmentSource::open(const LearnOptio
   if (input.format) {
     auto recipe = sgd::parse_recipe(recipe_text, "the recipe of the run");
     if (!recipe) return std::unexpected(recipe.error());
+    sgd::forget_ranges(*recipe);  // Training rows are never clamped.
     source->table_.emplace(learn.train, std::move(*recipe), learn.recipe_options.csv);
   }
   for (const std::uint64_t bytes : sizes) hash = sgd::mix64(hash + bytes);

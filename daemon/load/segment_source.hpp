@@ -32,7 +32,7 @@ class SegmentSource {
   [[nodiscard]] std::uint64_t total_bytes() const { return total_bytes_; }
   /// Returns the fraction of all bytes that the segment `index` has.
   [[nodiscard]] double share(std::size_t index) const;
-  /// Returns a nonzero hash of the sizes and of the beginnings of the files. Nodes compare it.
+  /// Returns a nonzero hash of the sizes and of a sample of the files. Nodes compare it.
   [[nodiscard]] std::uint64_t id() const { return id_; }
   /// Returns the recipe of CSV or plain text, or null.
   [[nodiscard]] const sgd::Recipe* recipe() const { return table_ ? &table_->recipe() : nullptr; }

@@ -34,7 +34,6 @@ sgd::Result<void> prepare_recipe(const LearnOptions& learn, TrainingData& data) 
   if (!learn.recipe_text.empty()) {
     auto recipe = sgd::parse_recipe(learn.recipe_text, "--recipe");
     if (!recipe) return std::unexpected(recipe.error());
-    sgd::forget_ranges(*recipe);
     data.recipe = sgd::format_recipe(*recipe);
     const auto valid = sgd::validate_input({recipe->format}, {format});
     if (!valid) return sgd::file_error(learn.train, valid.error());
@@ -249,7 +248,7 @@ DataResult<TrainingData> open_segments(const LearnOptions& learn, sgd::LoadProgr
   if (learn.test.empty()) return data;
   LearnOptions with_recipe = learn;
   with_recipe.recipe_text = data.recipe;
-  const auto test = read_test_data(with_recipe, /*trained=*/{}, progress);
+  const auto test = read_unclamped_test_data(with_recipe, progress);
   if (!test) return std::unexpected(test.error());
   data.test_fingerprint = test->fingerprint;
   data.test_source = test->shared_source;
@@ -272,6 +271,9 @@ DataResult<TrainingData> summarize_segments(TrainingData opened,
                            ? sgd::validate_column_kinds(*recipe, all, learn.recipe_options)
                            : sgd::Result<void>();
     if (!valid) return bad_data(valid.error());
+    sgd::Recipe widened = sgd::parse_recipe(opened.recipe, {}).value();
+    sgd::widen_ranges(all, widened);
+    summary->ranges = sgd::list_ranges(widened);
     for (const std::string& note : sgd::describe_invalid_values(*recipe, all))
       opened.notes.emplace_back("in this node's share, " + note);
     if (all.unlabeled.count > 0)
@@ -288,7 +290,8 @@ DataResult<sgd::TrainingSet> convert_segments(std::shared_ptr<SegmentSource> sou
                                               const LearnOptions& learn,
                                               const sgd::RunConstants& constants) {
   if (source->recipe() != nullptr &&
-      source->recipe_text() != learn.recipe_text) {  // The run's recipe applies.
+      sgd::strip_observations(source->recipe_text()) !=
+          sgd::strip_observations(learn.recipe_text)) {  // The run's recipe applies.
     auto reopened = SegmentSource::open(learn, learn.recipe_text);
     if (!reopened) return bad_data(reopened.error());
     source = std::move(*reopened);

@@ -255,6 +255,14 @@ DataResult<sgd::Dataset> read_test_data(const LearnOptions& learn, const sgd::In
   return read_test_with_recipe(learn, progress, recipe_context);
 }
 
+DataResult<sgd::Dataset> read_unclamped_test_data(LearnOptions learn, sgd::LoadProgress* progress) {
+  if (auto recipe = sgd::parse_recipe(learn.recipe_text, {})) {
+    sgd::forget_ranges(*recipe);
+    learn.recipe_text = sgd::format_recipe(*recipe);
+  }
+  return read_test_data(learn, /*trained=*/{}, progress);
+}
+
 DataResult<InputData> read_input_data(const LearnOptions& learn, sgd::LoadProgress* progress) {
   sgd::RecipeContext recipe_context{.trained = learn.init_input};
   const auto train = open_data(learn, sgd::DataSplit::kTrain, progress, recipe_context);
@@ -273,7 +281,8 @@ DataResult<InputData> read_input_data(const LearnOptions& learn, sgd::LoadProgre
     return std::unexpected(valid.error());
   if (learn.init_input && input.train.array_columns == 0)
     input.train.array_columns = learn.init_input->array_columns;
-  // The test rows of all shards must be converted alike, whatever dates each shard has.
+  if (recipe_context.recipe) input.recipe = sgd::format_recipe(*recipe_context.recipe);
+  // A shard reads the test rows only for their hash; see read_unclamped_test_data().
   if (learn.is_shard && recipe_context.recipe) sgd::forget_ranges(*recipe_context.recipe);
   if (!input.test && !learn.test.empty()) {
     recipe_context.trained = describe_input(input.train);
@@ -282,7 +291,6 @@ DataResult<InputData> read_input_data(const LearnOptions& learn, sgd::LoadProgre
     if (!test) return data_failure(test.error().exit_code, test.error().message.text);
     input.test = std::move(*test);
   }
-  if (recipe_context.recipe) input.recipe = sgd::format_recipe(*recipe_context.recipe);
   input.notes.assign(recipe_context.notes.begin(), recipe_context.notes.end());
   input.warnings.assign(
       input.notes.begin() + static_cast<std::ptrdiff_t>(recipe_context.first_warning),

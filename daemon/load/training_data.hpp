@@ -94,6 +94,11 @@ struct InputData {
                                                       const sgd::InputSchema& trained,
                                                       sgd::LoadProgress* progress);
 
+/// Reads the test data without clamping their dates. With divided rows, their hash comes from this
+/// function, because the nodes compare it before they know the range of all training dates.
+[[nodiscard]] DataResult<sgd::Dataset> read_unclamped_test_data(LearnOptions learn,
+                                                                sgd::LoadProgress* progress);
+
 /// The training and test rows of one process, in the feature order, scale and label encoding that
 /// are used for training. Either set of rows may be absent.
 struct TrainingData {

@@ -115,6 +115,12 @@ static void code(Codec& codec, ColumnSummary& columns) {
   });
 }
 
+static void code(Codec& codec, ColumnRange& seen) {
+  codec.counter(seen.column);
+  codec.fixed(seen.range.min, seen.range.max, seen.calendar);
+  codec.check([&] { return std::isfinite(seen.range.min) && std::isfinite(seen.range.max); });
+}
+
 static void code(Codec& codec, LabelSummary& labels) {
   codec.flags(labels.may_be_classes, labels.may_be_targets, labels.is_multilabel);
   codec.array(labels.classes, kMaxOutputs);
@@ -132,6 +138,7 @@ void code(Codec& codec, DataSummary& summary) {
   codec.bounded(summary.array_columns, DeclaredSchema::kMaxFeatures);
   codec.fixed(summary.fingerprint, summary.test_fingerprint);
   codec.list(summary.segments, kMaxTextSegments);
+  codec.list(summary.ranges, DeclaredSchema::kMaxFeatures);
   // Unlike a shard, a segment may have no rows.
   codec.check([&] {
     return summary.segments.empty() ? summary.rows() > 0 && !summary.columns.features.empty()

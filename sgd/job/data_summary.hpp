@@ -20,6 +20,7 @@
 
 #include "sgd/base/codec.hpp"
 #include "sgd/data/dataset/spill.hpp"
+#include "sgd/data/features/recipe.hpp"
 #include "sgd/data/training/column_summary.hpp"
 #include "sgd/job/run_spec.hpp"
 
@@ -64,6 +65,7 @@ struct DataSummary {
   std::uint64_t fingerprint = 0;
   std::uint64_t test_fingerprint = 0;      ///< A hash of the shared test data, or 0 for none.
   std::vector<SegmentSummary> segments{};  ///< The segments that the rows are from, if any.
+  std::vector<ColumnRange> ranges{};       ///< For a table; they widen those of the recipe.
 
   [[nodiscard]] std::uint64_t rows() const { return columns.rows; }
 
@@ -74,7 +76,7 @@ struct DataSummary {
 void code(Codec& codec, DataSummary& summary);
 
 /// Returns the statistics of the rows of all `parts` together. Their order affects only rounding.
-/// The fingerprints and the segments of the result are not set.
+/// The fingerprints, segments and ranges of the result are not set.
 [[nodiscard]] DataSummary combine_summaries(std::span<const DataSummary* const> parts);
 
 /// Returns the constants of a run with `settings` on the rows that `all` describes, in its feature

@@ -237,6 +237,22 @@ struct FeatureLayout {
 /// Returns a serialized recipe without its last lines, which record what training has seen. Two
 /// recipes define the same features if the results are equal.
 [[nodiscard]] std::string_view strip_observations(std::string_view recipe_text);
+
+/// The numbers or dates that some training rows have in one column.
+struct ColumnRange {
+  std::uint64_t column = 0;  ///< An index into Recipe::columns.
+  NumberRange range{};
+  std::uint64_t calendar = 0;  ///< See RecipeColumn::calendar.
+
+  friend bool operator==(const ColumnRange&, const ColumnRange&) = default;
+};
+
+/// Returns the ranges of the columns of `recipe` that have one.
+[[nodiscard]] std::vector<ColumnRange> list_ranges(const Recipe& recipe);
+/// Widens the ranges in `recipe` to include `ranges`. A column without a range keeps none.
+void widen_ranges(const std::vector<ColumnRange>& ranges, Recipe& recipe);
+/// Removes the ranges, so that no value is clamped or reported as novel.
+void forget_ranges(Recipe& recipe);
 /// Returns Recipe::format from a serialized recipe, or nullopt if `recipe_text` is empty.
 [[nodiscard]] std::optional<InputFormat> parse_input_format(std::string_view recipe_text);
 /// Returns the numeric and date columns of a serialized recipe, which give its first features.

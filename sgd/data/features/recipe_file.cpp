@@ -293,6 +293,28 @@ std::string format_recipe(const Recipe& recipe) {
   return text + '\n';
 }
 
+std::vector<ColumnRange> list_ranges(const Recipe& recipe) {
+  std::vector<ColumnRange> ranges;
+  for (std::size_t i = 0; i < recipe.columns.size(); ++i) {
+    const RecipeColumn& column = recipe.columns[i];
+    if (column.range) ranges.push_back({i, *column.range, column.calendar});
+  }
+  return ranges;
+}
+
+void widen_ranges(const std::vector<ColumnRange>& ranges, Recipe& recipe) {
+  for (const auto& [index, range, calendar] : ranges) {
+    if (index >= recipe.columns.size() || !recipe.columns[index].range) continue;
+    RecipeColumn& column = recipe.columns[index];
+    column.range = {std::min(column.range->min, range.min), std::max(column.range->max, range.max)};
+    column.calendar |= calendar;
+  }
+}
+
+void forget_ranges(Recipe& recipe) {
+  for (RecipeColumn& column : recipe.columns) column.range.reset();
+}
+
 std::string_view strip_observations(std::string_view recipe_text) {
   return recipe_text.substr(0, recipe_text.rfind(kObservations));
 }

@@ -213,7 +213,6 @@ ConversionOptions RecipeFitter::conversion_options() const {
 
 Result<void> RecipeFitter::fit(const TableSample& sample, unsigned threads) {
   is_sample_complete_ = sample.is_complete;
-  is_sample_spread_ = sample.is_spread;
   if (recipe_.format == InputFormat::kCsv) {
     if (auto inferred = infer_columns(sample, threads); !inferred) return inferred;
   } else if (!options_.crosses.empty()) {
@@ -571,11 +570,12 @@ Recipe RecipeFitter::make_provisional_recipe() const {
     RecipeColumn& column = recipe.columns[i];
     if (!column.is_number()) continue;
     column.is_lenient |= !is_sample_complete_ || stats_.unexpected.contains(i);
-    // Dates usually ascend, so a sample that includes both ends of the input shows their range.
-    const bool is_range_known =
-        column.kind == ColumnKind::kDate ? is_sample_spread_ : is_sample_complete_;
-    if (is_range_known && stats_.numbers[i].count > 0) column.range = stats_.numbers[i].range;
+    if (stats_.numbers[i].count > 0) column.range = stats_.numbers[i].range;
     column.calendar = stats_.numbers[i].calendar;
+    if (is_sample_complete_) continue;
+    // The other rows may vary where the sample does not. The run scales each feature anyway.
+    if (column.deviation == 0.0) column.deviation = 1.0;
+    if (column.kind == ColumnKind::kDate) column.calendar_parts.fill(true);
   }
   return recipe;
 }
@@ -652,18 +652,12 @@ void RecipeFitter::add_label_notes(std::vector<std::string>& notes) const {
 }
 
 void widen_ranges(const TableStats& stats, Recipe& recipe) {
+  std::vector<ColumnRange> ranges;
   for (std::size_t i = 0; i < stats.numbers.size(); ++i) {
-    RecipeColumn& column = recipe.columns[i];
     const NumberStats& numbers = stats.numbers[i];
-    if (!column.range || numbers.count == 0) continue;
-    column.range = {std::min(column.range->min, numbers.range.min),
-                    std::max(column.range->max, numbers.range.max)};
-    column.calendar |= numbers.calendar;
+    if (numbers.count > 0) ranges.push_back({i, numbers.range, numbers.calendar});
   }
-}
-
-void forget_ranges(Recipe& recipe) {
-  for (RecipeColumn& column : recipe.columns) column.range.reset();
+  widen_ranges(ranges, recipe);
 }
 
 Result<void> validate_column_kinds(const Recipe& recipe, const TableStats& stats,

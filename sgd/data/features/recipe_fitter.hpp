@@ -34,7 +34,8 @@ class RecipeFitter {
   [[nodiscard]] Result<bool> confirm(const TableStats& stats);
 
   /// Returns the recipe for use without confirm(), by nodes that each read only some of the rows.
-  /// It tolerates invalid values, and claims no range for numbers, unless the sample was complete.
+  /// Unless the sample was complete, it tolerates invalid values, and keeps constant columns. Its
+  /// ranges are those of the sample, so they must be widened.
   [[nodiscard]] Recipe make_provisional_recipe() const;
 
   [[nodiscard]] const Recipe& recipe() const { return recipe_; }
@@ -65,7 +66,6 @@ class RecipeFitter {
   Recipe recipe_;
   std::string label_unit_;  ///< Recipe::label_unit, in case the labels are numbers to predict.
   bool is_sample_complete_ = false;
-  bool is_sample_spread_ = false;
   TableStats stats_;  ///< The latest statistics: of the sample, or of all rows.
   std::vector<std::string> unnamed_columns_;  ///< Their numbers.
   std::vector<std::string> column_notes_;     ///< Parallel to Recipe::columns; some are empty.
@@ -74,10 +74,6 @@ class RecipeFitter {
 /// Widens the ranges in `recipe` to include the training rows that `stats` describes. A numeric
 /// column without a range keeps none.
 void widen_ranges(const TableStats& stats, Recipe& recipe);
-
-/// Removes the ranges of numbers and dates. It is for training in which no node sees all rows, so
-/// that a value that some node trains on is neither clamped nor reported as novel.
-void forget_ranges(Recipe& recipe);
 
 /// Checks that no column of `recipe` has so many invalid values in `stats` that its kind must be
 /// wrong. The error names the column. `options` are those with which the recipe was fitted.

@@ -26,6 +26,14 @@ std::expected<JobStatistics, std::string> gather_statistics(const RunPlan& plan)
   return JobStatistics{std::move(*constants), nonzeros};
 }
 
+/// Returns the recipe of the run, whose ranges cover the rows of all members.
+std::string complete_recipe(const RunPlan& plan) {
+  auto recipe = parse_recipe(plan.data->recipe, {});
+  if (!recipe || plan.summaries.empty()) return plan.data->recipe;
+  for (const auto& summary : plan.summaries) widen_ranges(summary->ranges, *recipe);
+  return format_recipe(*recipe);
+}
+
 }  // namespace
 
 std::vector<ShardKey> find_unfit_shards(RunPlan plan) {
@@ -48,7 +56,7 @@ std::expected<Snapshot, std::string> build_first_snapshot(const RunPlan& plan) {
                .settings = plan.settings,
                .constants = {},
                .initial_members = plan.initial_members,
-               .recipe = plan.data->recipe,
+               .recipe = complete_recipe(plan),
                .feature_names = plan.data->names,
                .creator_start_time = plan.creator_start_time,
                .job = plan.job,

@@ -1,6 +1,7 @@
 """A job means the same in every format, and to `train`, to nodes, to `local`, to Python, to Dask and to Spark."""
 
 import functools
+import gzip
 import itertools
 import json
 import math
@@ -98,6 +99,39 @@ def test_train_and_nodes_warn_of_a_column_that_leaks_the_label(swarm, prefix, is
     node.assert_ends()
     for warnings in node.log, " ".join(trained(path)["train"]["data_warnings"]):
         assert ("leave it out with --columns 'status=ignored'" in warnings) == is_leak
+
+
+def write_days(swarm, name, days, padding):
+    """Writes a gzip file per day, in the order of time. The flag is set only in the evening."""
+    rng = random.Random(1)
+    for day in days:
+        with gzip.open(swarm.directory / f"{name}-{day:02}.csv.gz", "wt", compresslevel=1) as file:
+            file.write("time,flag,padding,label\n")
+            for hour, minute in itertools.product(range(24), range(60)):
+                flag = int(hour > 20 and rng.random() < 0.5)
+                label = min(day, 4) + 3 * (hour % 2) + 9 * flag + rng.gauss(0, 1)
+                file.write(f"2026-03-{day:02} {hour:02}:{minute:02}:00,{flag},{'x' * padding},{label:.3f}\n")
+    return swarm.directory / f"{name}-*.csv.gz"
+
+
+@pytest.mark.parametrize("division", ["--split", "--shard"])
+def test_divided_tables_keep_the_columns_hours_and_dates_that_one_node_does_not_see(swarm, division):
+    # The padding makes the files too large to be their own sample. The test rows come after all training rows.
+    files, test = write_days(swarm, "train", range(1, 5), 4000), write_days(swarm, "test", [25], 1)
+    shards = [swarm.directory / f"train-0[{days}].csv.gz" for days in ("12", "34")]
+    options = ["--columns", "padding=ignored"]
+    if division == "--shard":
+        recipe = swarm.directory / "recipe"
+        hogwild("data", "convert", "--fit", recipe, *options, shards[0], swarm.directory / "first.svm")
+        options = ["--recipe", recipe]
+    options += ["--test", test]
+    sources = shards if division == "--shard" else [files] * 2
+    nodes = swarm.start_together(*(["--train", source, division, *options] for source in sources))
+    for node in nodes:
+        node.assert_ends()
+    expected = trained(files, *options)["result"]["test_loss"]
+    assert expected < 1
+    assert nodes[0].report()["result"]["test_loss"] == pytest.approx(expected, rel=1e-3)
 
 
 # ── The data decide the model ──
