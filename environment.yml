@@ -22,5 +22,6 @@ dependencies:
   - openssl
   - spdlog >=1.15  # older versions do not compile with a current fmt
   - tomlplusplus
+  - xxhash
   - zlib
   - zstd

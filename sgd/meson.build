@@ -1,4 +1,4 @@
-sgd_deps = [threads, boost, fmt, zlib, bzip2, zstd, lzma, utf8proc]
+sgd_deps = [threads, boost, fmt, zlib, bzip2, zstd, lzma, utf8proc, xxhash]
 loop_args = [
   '-fno-math-errno', '-fno-trapping-math',  # an operation that may set errno or trap prevents vectorization
   '-falign-loops=32',  # a short loop that crosses a cache line can take twice as long
@@ -8,7 +8,7 @@ vectorize_args = meson.get_compiler('cpp').get_supported_arguments('-fvect-cost-
 
 # The code that reads, converts, predicts and replicates, once for each row or delta.
 sgd_rows_sources = files(
-  'base/byte_io.cpp', 'base/decimal.cpp', 'base/text_buffer.cpp',
+  'base/block_hash.cpp', 'base/byte_io.cpp', 'base/decimal.cpp', 'base/spline.cpp', 'base/text_buffer.cpp',
   'data/dataset/dataset.cpp', 'data/dataset/dataset_builder.cpp', 'data/dataset/labels.cpp',
   'data/dataset/row_matrix.cpp',
   'data/features/csv_reader.cpp', 'data/features/feature_names.cpp', 'data/features/parse_date.cpp',

@@ -4,6 +4,7 @@
 #include "daemon/os/output_file.hpp"
 #include "daemon/report/run_files.hpp"
 #include "sgd/data/features/recipe.hpp"
+#include "sgd/model/feature_importance.hpp"
 #include "sgd/model/model_file.hpp"
 
 namespace hogwild::daemon {
@@ -20,7 +21,10 @@ int run_export(const Options& options) {
   model->loss = model->loss.value_or(sgd::Loss::kHinge);
   const auto output = OutputFile::open(options.output);
   if (!output) return report_error("export", output.error(), kFailed);
-  const auto written = write_model(**output, *model, options.learn.threads);
+  const auto written =
+      options.output.extension() == ".csv"
+          ? (*output)->commit(sgd::to_weights_csv(*model, sgd::make_feature_info(*model)))
+          : write_model(**output, *model, options.learn.threads);
   return written ? kDone : report_error("export", written.error(), kFailed);
 }
 

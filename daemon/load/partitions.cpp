@@ -99,8 +99,7 @@ std::optional<std::string> advise_on_split(const LearnOptions& learn,
 DataResult<void> load_shared_test_rows(const LearnOptions& learn, const sgd::TrainingSet& layout,
                                        sgd::LoadProgress* progress, TrainingData& data) {
   const auto loaded = load_test_rows(learn, layout, progress, data);
-  const std::vector<sgd::RecipeColumn> columns = sgd::parse_number_columns(learn.recipe_text);
-  if (!loaded || std::ranges::count(columns, sgd::ColumnKind::kDate, &sgd::RecipeColumn::kind) == 0)
+  if (!loaded || sgd::parse_input_format(learn.recipe_text) != sgd::InputFormat::kCsv)
     return loaded;
   const auto unclamped = read_unclamped_test_data(learn, progress);
   if (!unclamped) return std::unexpected(unclamped.error());

@@ -10,6 +10,7 @@
 #include "daemon/load/training_data.hpp"
 #include "daemon/os/memory_limits.hpp"
 #include "sgd/base/block_hash.hpp"
+#include "sgd/base/mix64.hpp"
 #include "sgd/data/data_source.hpp"
 #include "sgd/data/dataset/dataset_builder.hpp"
 #include "sgd/data/formats/svmlight_files.hpp"

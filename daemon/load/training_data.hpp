@@ -94,8 +94,9 @@ struct InputData {
                                                       const sgd::InputSchema& trained,
                                                       sgd::LoadProgress* progress);
 
-/// Reads the test data without clamping their dates. With divided rows, their hash comes from this
-/// function, because the nodes compare it before they know the range of all training dates.
+/// Reads the test data without clamping dates or dropping unlisted categories. With divided rows,
+/// their hash comes from this function, because the nodes compare it before they know which values
+/// the training rows have.
 [[nodiscard]] DataResult<sgd::Dataset> read_unclamped_test_data(LearnOptions learn,
                                                                 sgd::LoadProgress* progress);
 

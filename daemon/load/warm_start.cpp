@@ -15,7 +15,6 @@
 #include <vector>
 
 #include "daemon/os/exit_code.hpp"
-#include "sgd/base/block_hash.hpp"
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/job/defaults.hpp"
 #include "sgd/job/initial_gradients.hpp"
@@ -126,6 +125,9 @@ std::string_view find_conflicting_option(const std::string& text, const LearnOpt
     };
     if (std::ranges::none_of(recipe->crosses, is_it)) return "--cross";
   }
+  const auto has_knots = [](const sgd::RecipeColumn& column) { return !column.knots.empty(); };
+  if (recipe_options.has_splines && std::ranges::none_of(recipe->columns, has_knots))
+    return "--splines";
   if (recipe_options.hash_bits != unset.hash_bits && recipe_options.hash_bits != recipe->hash_bits)
     return "--hash";
   if (recipe_options.ngrams != unset.ngrams && recipe_options.ngrams != recipe->ngrams)
@@ -200,8 +202,7 @@ DataResult<std::shared_ptr<const WarmStartModel>> load_warm_start_model(
   learn.extra_features.clear();
   std::ranges::set_union(model->feature, model->state.feature,
                          std::back_inserter(learn.extra_features));
-  const std::string bytes = sgd::to_binary(*model);
-  std::string id = fmt::format("{:016x}", sgd::hash_chunk(std::as_bytes(std::span(bytes))));
+  std::string id = sgd::compute_model_digest(*model);
   if (learn.forget)
     model->rows = std::min(*learn.forget, model->rows > 0 ? model->rows : *learn.forget);
   if (model->rows > 0 || learn.forget) id += fmt::format(":{}", model->rows);

@@ -111,8 +111,9 @@ constexpr CommandSpec kCommands[] = {
      "hogwild serve my.model                      # at http://127.0.0.1:8080\n"
      "hogwild serve my.model --http 0.0.0.0:8080  # for other machines too\n"
      "hogwild serve my.model --http-cert cert.pem --http-key key.pem\n"},
-    {kExportCommand, "export", "write a model in the binary or the text format", kExportArguments,
+    {kExportCommand, "export", "convert a model, or write its table of weights", kExportArguments,
      "hogwild export my.model my.bin\n"
+     "hogwild export my.model weights.csv\n"
      "hogwild export hogwild-out/node-1/model.bin my.model\n"},
     {kDataInfoCommand, "data info", "describe a data set", kInfoArguments,
      "hogwild data info customers.csv --label churned\n"

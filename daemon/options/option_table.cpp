@@ -59,6 +59,9 @@ constexpr OptionSpec kOptions[] = {
     {"cross", "A:B", kRecipeFitting, {}, "none",
      "Add the product of two CSV columns as features. Each may hold numbers, dates or categories.",
      hidden_target<parse_cross, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::crosses>()},
+    {"splines", {}, kRecipeFitting, {}, "off",
+     "Learn a piecewise-linear curve for each numeric CSV column, instead of a straight line.",
+     member_target<&Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::has_splines>()},
     {"fit", kOutputFileValue, kDataConvertCommand, {}, "not written",
      "Save the fitted recipe, which maps columns and words to features. Pass it to --recipe for "
      "test data and new data.",
@@ -69,8 +72,8 @@ constexpr OptionSpec kOptions[] = {
      "converted data only with this option.",
      member_target<&Options::learn, &LearnOptions::recipe>()},
     {"hash", "BITS", kRecipeFitting, "18", {},
-     "Hash words and categories into 2^BITS features. More bits mean fewer collisions, but larger "
-     "models.",
+     "Hash words, crosses and unlisted categories into 2^BITS features. More bits mean fewer "
+     "collisions, but larger models.",
      hidden_target<parse_value<unsigned>, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::hash_bits>(), ValueRange{1, 24}},
     {"ngrams", "N", kRecipeFitting, "1", {},
      "Use word n-grams of up to N words as features.",

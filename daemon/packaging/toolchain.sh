@@ -113,7 +113,7 @@ list_missing_packages() {
   has_command pkg-config || say pkg-config
   compiles bzlib.h || say libbz2-dev
   for pair in eigen3:libeigen3-dev fmt:libfmt-dev liblzma:liblzma-dev libutf8proc:libutf8proc-dev libzstd:libzstd-dev \
-    openssl:libssl-dev spdlog:libspdlog-dev tomlplusplus:libtomlplusplus-dev zlib:zlib1g-dev; do
+    libxxhash:libxxhash-dev openssl:libssl-dev spdlog:libspdlog-dev tomlplusplus:libtomlplusplus-dev zlib:zlib1g-dev; do
     pkg-config --exists "${pair%:*}" 2>/dev/null || say "${pair#*:}"
   done
 }

@@ -173,6 +173,8 @@ sgd::WriteResult write_model(OutputFile& file, const sgd::LinearModel& model, un
     if (bytes.empty()) return std::unexpected(file.path().string() + ": " + sgd::kUnwritableModel);
     return file.commit(bytes);
   }
+  if (file.path().extension() != ".liblinear" && sgd::prefers_sparse_text(model))
+    return file.commit(sgd::to_sparse_text(model));
   const auto valid = validate_model_path(file.path(), model.feature_count, model.output_count());
   if (!valid) return std::unexpected(valid.error());
   int cause = 0;  // Each thread has its own errno.

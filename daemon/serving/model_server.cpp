@@ -130,6 +130,13 @@ void ModelServer::predict(http::PredictionQuery query,
        reservation = std::move(*reservation)]() mutable { completion(served->predict(query)); });
 }
 
+void ModelServer::export_model(http::ModelFormat /*format*/,
+                               std::move_only_function<void(http::ExportResult)> completion) {
+  post_task(loader_, [served = model_.served, completion = std::move(completion)]() mutable {
+    completion(served->weight_table());
+  });
+}
+
 // The server listens only while it has a model, and a failed reload keeps that model.
 http::Health ModelServer::health() const {
   return {

@@ -53,6 +53,9 @@ class ModelServer final : public http::PredictionBackend {
   [[nodiscard]] http::ModelSummary model_summary() const override { return model_.summary; }
   void metrics(http::MetricsWriter& out) const override;
   [[nodiscard]] http::Health health() const override;
+  [[nodiscard]] std::string model_tag() const override { return *model_.summary.digest; }
+  void export_model(http::ModelFormat format,
+                    std::move_only_function<void(http::ExportResult)> completion) override;
   void predict(http::PredictionQuery query,
                std::move_only_function<void(http::PredictResult)> completion) override;
 

@@ -11,6 +11,7 @@
 #include "daemon/serving/json_output.hpp"
 #include "daemon/serving/json_rows.hpp"
 #include "sgd/data/formats/svmlight.hpp"
+#include "sgd/model/feature_importance.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -29,7 +30,7 @@ std::vector<http::InputColumn> list_input_columns(const sgd::Recipe& recipe) {
     const bool is_numeric = column.kind == sgd::ColumnKind::kNumeric;
     columns.push_back({column.name, sgd::enum_name(sgd::kColumnKindNames, column.kind),
                        is_numeric ? std::optional(column.mean) : std::nullopt,
-                       sgd::format_example_time(column)});
+                       sgd::format_example_time(column), column.categories});
   }
   return columns;
 }
@@ -122,6 +123,20 @@ http::PredictResult ServedModel::predict(const http::PredictionQuery& query) con
   } catch (const std::bad_alloc&) {  // One request must not end the process.
     return std::unexpected(
         http::ApiError{http::ApiError::kUnavailable, "out of memory; send fewer rows at once"});
+  }
+}
+
+http::ExportResult ServedModel::weight_table() const {
+  const std::lock_guard lock(weight_table_mutex_);
+  if (http::SharedBytes table = weight_table_.lock()) return table;
+  try {
+    auto table = std::make_shared<const std::string>(
+        sgd::to_weights_csv(model_, sgd::make_feature_info(model_)));
+    weight_table_ = table;
+    return table;
+  } catch (const std::bad_alloc&) {
+    return std::unexpected(
+        http::ApiError{http::ApiError::kUnavailable, "out of memory; use hogwild export"});
   }
 }
 

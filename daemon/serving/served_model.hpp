@@ -50,6 +50,9 @@ class ServedModel {
   /// the query.
   [[nodiscard]] http::PredictResult predict(const http::PredictionQuery& query) const;
 
+  /// Returns the table of weights as CSV. Concurrent downloads share one copy.
+  [[nodiscard]] http::ExportResult weight_table() const;
+
   [[nodiscard]] const sgd::LinearModel& model() const { return model_; }
   /// Returns the recipe, or null if the model was not trained on CSV or text.
   [[nodiscard]] const sgd::Recipe* recipe() const { return recipe_ ? &*recipe_ : nullptr; }
@@ -74,6 +77,8 @@ class ServedModel {
   std::optional<sgd::RowConverter> converter_;  ///< Applies `recipe_`.
   /// Indexed by whether probabilities are requested.
   mutable std::array<LazyPredictor, 2> predictors_;
+  mutable std::mutex weight_table_mutex_;
+  mutable std::weak_ptr<const std::string> weight_table_;
 };
 
 }  // namespace hogwild::daemon

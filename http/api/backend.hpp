@@ -77,6 +77,13 @@ class PredictionBackend {
   virtual void metrics(MetricsWriter& out) const = 0;
   /// Returns the results of the liveness, readiness and startup checks.
   [[nodiscard]] virtual Health health() const = 0;
+  /// Returns a string that changes whenever the model changes, for use in an ETag. Returns an
+  /// empty string if there is no model yet.
+  [[nodiscard]] virtual std::string model_tag() const = 0;
+  /// Serializes the current model in `format` and passes the bytes to `completion`. It is
+  /// asynchronous like predict(). REQUIRES: `format` is kCsv, unless this process is a node.
+  virtual void export_model(ModelFormat format,
+                            std::move_only_function<void(ExportResult)> completion) = 0;
   /// Applies the current model to the rows of `query` and passes the output to `completion`.
   virtual void predict(PredictionQuery query,
                        std::move_only_function<void(PredictResult)> completion) = 0;
@@ -84,7 +91,7 @@ class PredictionBackend {
 
 /// The interface through which the HTTP API reads the state of a node and controls the node.
 ///
-/// Thread safety: as for PredictionBackend. export_model() is asynchronous like predict().
+/// Thread safety: as for PredictionBackend.
 class Backend : public PredictionBackend {
  public:
   [[nodiscard]] Backend* as_node() final { return this; }
@@ -106,13 +113,6 @@ class Backend : public PredictionBackend {
   [[nodiscard]] virtual Config config() const = 0;
   /// Returns the output files of the run, for `GET /v1/report`. Only these can be downloaded.
   [[nodiscard]] virtual ReportStatus report() const = 0;
-
-  /// Returns a string that changes whenever the model changes, for use in an ETag. Returns an
-  /// empty string if there is no model yet.
-  [[nodiscard]] virtual std::string model_tag() const = 0;
-  /// Serializes the current model in `format` and passes the bytes to `completion`.
-  virtual void export_model(ModelFormat format,
-                            std::move_only_function<void(ExportResult)> completion) = 0;
 
   /// Asks the whole cluster to stop the run. `reason` is reported as the run's `stop_reason`.
   virtual ApiResult<void> request_stop(std::string_view reason) = 0;

@@ -146,13 +146,13 @@ template <ModelFormat kFormat>
 HandlerResult get_model(const ApiCall& call) {
   constexpr const char* kFiles[] = {"model.liblinear", "weights.csv", "model.bin"};
   const std::string file = kFiles[std::to_underlying(kFormat)];
-  const std::string state = call.node().model_tag();
+  const std::string state = call.backend.model_tag();
   const std::string tag = fmt::format("\"{}-{}\"", state, file);
   Response head = apply_etag({200, guess_content_type(file), {}}, tag,
                              state.empty() ? "" : call.request["If-None-Match"]);
   if (head.result_int() == 304) return head;
   head.set("Content-Disposition", "attachment; filename=\"" + file + '"');
-  return [&backend = call.node(), head](ResponseCallback respond) {
+  return [&backend = call.backend, head](ResponseCallback respond) {
     backend.export_model(kFormat, [response = head, respond = std::move(respond)](
                                       const ExportResult& bytes) mutable {
       if (bytes) response.body = *bytes;
@@ -305,7 +305,7 @@ constexpr Route kRoutes[] = {
      {"format"}, get_model_summary, "Model", kShared},
     {"GET", "/v1/model.liblinear", "the model in LIBLINEAR's format",
      {}, get_model<ModelFormat::kLiblinear>, "text/plain"},
-    {"GET", "/v1/model.csv", "the model as CSV: id,weight", {}, get_model<ModelFormat::kCsv>, "text/csv"},
+    {"GET", "/v1/model.csv", "the table of weights", {}, get_model<ModelFormat::kCsv>, "text/csv", kShared},
     {"GET", "/v1/model.bin", "the model in binary format",
      {}, get_model<ModelFormat::kBinary>, kBinaryType},
     {"GET", "/v1/logs", "latest log lines; ?level=&limit=&since=",

@@ -448,8 +448,9 @@ struct InputColumn {
   std::string kind;            ///< "numeric", "categorical", "text" or "date".
   std::optional<double> mean;  ///< The mean of a numeric column in the training data.
   std::string example{};       ///< A valid time or duration for the server's greeting; not in JSON.
+  std::vector<std::string> categories{};  ///< The values that have weights of their own.
 };
-BOOST_DESCRIBE_STRUCT(InputColumn, (), (name, kind, mean))
+BOOST_DESCRIBE_STRUCT(InputColumn, (), (name, kind, mean, categories))
 
 /// The response of `GET /v1/model`: key figures of the current model, its input and its output. On
 /// a node without a run, all are unset.

@@ -59,6 +59,7 @@ class LinearModel(BaseEstimator):
     verbose: int = 0
     column_kinds: Mapping[Any, str] | None = None
     crosses: Sequence[tuple[Any, Any]] | None = None
+    splines: bool = False
     ngrams: int = 1
     hash_bits: int = 18
 
@@ -166,11 +167,24 @@ class LinearModel(BaseEstimator):
         if self._model.recipe is None:
             names = list(self._number_columns.means) if self._number_columns else [f"x{i}" for i in features]
             return np.array(names, dtype=object)
-        numbers = [column.name for column in self._model.recipe.number_columns]
-        known = self._feature_names | dict(enumerate([*numbers, *(f"{name}=" for name in numbers)]))
+        known = self._feature_names | dict(enumerate(self._model.recipe.list_feature_names()))
         counts = Counter(known.values())  # the program truncates long names, so they may repeat
         names = [known[i] if counts[known.get(i, "")] == 1 else f"{known.get(i, '')}#{i + 1}" for i in features]
         return np.array(names, dtype=object)
+
+    @property
+    def categories_(self) -> dict[str, list[str]]:
+        """The values of each categorical column that have weights of their own."""
+        check_is_fitted(self)
+        return self._model.recipe.categories if self._model.recipe else {}
+
+    @property
+    def label_name_(self) -> str | None:
+        """The name of the predicted column. None for a model of a matrix."""
+        check_is_fitted(self)
+        if self._model.recipe:
+            return self._model.recipe.label
+        return self._number_columns.label_name if self._number_columns else None
 
     def _name_weights(self, weights: np.ndarray) -> dict[str, float]:
         return dict(zip(self.coef_names_.tolist(), weights.tolist()))
@@ -179,13 +193,13 @@ class LinearModel(BaseEstimator):
         """Write the model to a file for `load`, ``hogwild predict`` and ``hogwild train --init``.
 
         The file has the weights, the names of the classes, and the recipe that converts a table to features. Use pickle
-        to keep the estimator's parameters and the names in `coef_names_` as well.
+        to keep the estimator's parameters and the words in `coef_names_` as well.
 
         Parameters
         ----------
         path : str or path-like
             File to create or replace. A name that ends in ``.bin`` selects the binary format, which is smaller. Other
-            names select LIBLINEAR's text format.
+            names select the text format.
 
         Raises
         ------
@@ -263,7 +277,7 @@ class SingleAlphaModel(LinearModel):
         path : str or path-like
             File written by `save`, by the program or by LIBLINEAR, in the binary or the text format.
         weights_csv : str or path-like, default=None
-            The ``weights.csv`` of the same run. It has the names of categories, words and parts of dates, which a model
+            The ``weights.csv`` of the same run. It has the names of hashed features, such as words, which a model
             file lacks. Without it, `coef_names_` shows these features by number, as ``#123``.
 
         Returns

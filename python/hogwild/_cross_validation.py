@@ -68,10 +68,12 @@ class HogwildClassifierCV(LinearClassifier):
         "date", "categorical", "text" or "ignored".
     crosses : list of pairs of columns, default=None
         Pairs of numeric, date or categorical columns of a table whose products are added as features.
+    splines : bool, default=False
+        Whether to learn a piecewise-linear curve for each numeric column, instead of a straight line.
     ngrams : int, default=1
         Maximum number of consecutive words in a feature of a text column, from 1 to 5.
     hash_bits : int, default=18
-        Words and categories are hashed into ``2**hash_bits`` features, from 1 to 24. More bits give fewer collisions.
+        Words and crosses are hashed into ``2**hash_bits`` features, from 1 to 24. More bits give fewer collisions.
 
     Attributes
     ----------
@@ -86,6 +88,10 @@ class HogwildClassifierCV(LinearClassifier):
         `coef_names_`. There is a single row if there are two classes.
     coef_names_ : ndarray of shape (n_coefs,)
         Name of each weight, such as ``age``, ``city=Paris`` or ``review:good``. See `get_weights`.
+    categories_ : dict of lists
+        Values of each categorical column that have weights of their own.
+    label_name_ : str or None
+        Name of the predicted column of a table.
     intercept_ : ndarray of shape (1,) or (n_classes,)
         Intercepts.
     n_iter_ : int

@@ -29,6 +29,7 @@ _PARAMETERS = {
     "ngrams": "ngrams",
     "seed": "random_state",
     "solver": "solver",
+    "splines": "splines",
     "threads": "n_jobs",
 }
 _LOSSES = {"logistic": 'loss="log_loss"', "squared": "HogwildRegressor", "huber": 'HogwildRegressor("huber")'}

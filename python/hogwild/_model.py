@@ -13,10 +13,11 @@ from functools import cached_property
 from typing import NamedTuple
 
 import numpy as np
+from xxhash import xxh3_64_intdigest
 
 from ._recipe import Recipe
 
-_PREFIX = b"\x89HWM\r\n\x1a\n" + struct.pack("<2I", 1, 0x01020304)  # magic number, version, byte order mark
+_PREFIX = b"\x89HWM\r\n\x1a\n" + struct.pack("<2I", 2, 0x01020304)  # magic number, version, byte order mark
 _LOSSES = {0: "hinge", 1: "logistic", 2: "squared-hinge", 3: "squared", 4: "huber"}
 
 
@@ -291,7 +292,7 @@ def _serialize(model: Model) -> bytes:
         parts.append(struct.pack("<I", model.array_columns))
     parts += [_pack_features(model.features), _pack_weights(model.weights.ravel()), model.state]
     content = b"".join(parts)
-    return content + struct.pack("<Q", _compute_checksum(content))
+    return content + struct.pack("<Q", xxh3_64_intdigest(content))
 
 
 def _pack_string(text: bytes) -> bytes:
@@ -311,15 +312,3 @@ def _pack_weights(weights: np.ndarray) -> bytes:
     """The inverse of _Reader.read_weights()."""
     bitmap = np.packbits(weights != 0, bitorder="little").tobytes()
     return bitmap + bytes(-len(bitmap) % 8) + weights[weights != 0].astype("<f8").tobytes()
-
-
-def _compute_checksum(content: bytes) -> int:
-    """Chain the 64-bit words of `content` with the SplitMix64 finalizer."""
-    mask = 2**64 - 1
-    checksum = 0
-    for word in [len(content), *np.frombuffer(content + bytes(-len(content) % 8), "<u8").tolist()]:
-        checksum = (checksum + word + 0x9E3779B97F4A7C15) & mask
-        checksum = (checksum ^ checksum >> 30) * 0xBF58476D1CE4E5B9 & mask
-        checksum = (checksum ^ checksum >> 27) * 0x94D049BB133111EB & mask
-        checksum ^= checksum >> 31
-    return checksum

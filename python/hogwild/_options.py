@@ -92,6 +92,7 @@ _CONSTRAINTS = {
     ),
     "solver": (lambda value: value in _SOLVERS, _list_choices(_SOLVERS)),
     "timeout": (lambda value: _is_number(value, 1, 1e7), "a number of seconds from 1 to 1e7"),
+    "splines": (lambda value: isinstance(value, bool | np.bool_), "True or False"),
     "tol": (lambda value: value is None or _is_number(value, 0, np.inf), "None or a number of at least 0"),
     "verbose": (lambda value: _is_number(value, 0, np.inf, Integral), "an integer of at least 0"),
     "warm_start": (lambda value: isinstance(value, bool | np.bool_), "True or False"),
@@ -173,7 +174,8 @@ def resolve_column_kinds(estimator: Any) -> dict[str, str]:
 def make_recipe_options(estimator: Any) -> list[str]:
     """Return the flags for fitting a new recipe on a table."""
     cross_options = ["--cross=" + escape_commas(":".join(map(to_name, pair))) for pair in estimator.crosses or ()]
-    return [f"--hash={estimator.hash_bits}", f"--ngrams={estimator.ngrams}", *cross_options]
+    spline_options = ["--splines"] if estimator.splines else []
+    return [f"--hash={estimator.hash_bits}", f"--ngrams={estimator.ngrams}", *cross_options, *spline_options]
 
 
 def make_class_options(

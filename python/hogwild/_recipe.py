@@ -11,6 +11,13 @@ from typing import NamedTuple
 from urllib.parse import unquote
 
 NUMBER_KINDS = ("numeric", "date")
+MAX_CATEGORIES = 10_000  # that a fitted recipe lists per column
+_CALENDAR_VALUES = (
+    *(f"hour {hour}" for hour in range(24)),
+    *("Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"),
+    *("January", "February", "March", "April", "May", "June"),
+    *("July", "August", "September", "October", "November", "December"),
+)
 
 
 def escape_name(name: str) -> str:
@@ -90,6 +97,36 @@ class Recipe:
         """The name of the column with the sample weights."""
         return next((column.name for column in self.columns if column.kind == "weight"), None)
 
+    @property
+    def categories(self) -> dict[str, list[str]]:
+        """The listed values of each categorical column, in the order of their features."""
+        lists = self._find_lists(b"categories")
+        return {
+            column.name: [unquote(word[1:].decode(errors="replace")) for word in lists.get(column.name, [])]
+            for column in self.columns
+            if column.kind == "categorical"
+        }
+
+    def list_feature_names(self) -> list[str]:
+        """Return the names of the features before the hashed ones, in order."""
+        numbers, categories, knots = self.number_columns, self.categories, self._find_lists(b"knots")
+        names = [column.name for column in numbers] + [f"{column.name}=" for column in numbers]
+        names += [f"{column.name}={value}" for column in numbers if column.kind == "date" for value in _CALENDAR_VALUES]
+        for column in self.columns:
+            names += [f"{column.name}={value}" for value in categories.get(column.name, [])]
+            names += [f"{column.name}~{index}" for index in range(len(knots.get(column.name, [])) - 1)]
+        return names
+
+    def with_categories_of(self, other: "Recipe") -> "Recipe":
+        """Return a copy without observations, in which the columns that `other` has too get its categories."""
+        lists = other._find_lists(b"categories")
+        lines = self.text.partition(b"\nobserved\n")[0].split(b"\n")
+        for position, line in enumerate(lines):
+            if line.startswith(b"categories "):
+                key, index, *words = line.split(b" ")
+                lines[position] = b" ".join([key, index, *lists.get(self.columns[int(index)].name, words)])
+        return Recipe(b"\n".join([*lines, b"observed", b""]))
+
     def with_class_names(self, names: Iterable[str]) -> "Recipe":
         """Return a copy in which the labels 1, 2, … have the ascending `names`, or are numbers if there are none."""
         without_names = Recipe(re.sub(rb"\nclass [^\n]*", b"", self.text))
@@ -111,3 +148,8 @@ class Recipe:
 
     def _find(self, key: str) -> list[list[str]]:
         return [words[1:] for words in self._lines if words[0] == key]
+
+    def _find_lists(self, key: bytes) -> dict[str, list[bytes]]:
+        """Return the words of the lines ``KEY COLUMN_INDEX WORD …``, by the name of the column."""
+        found = re.findall(rb"\n%b (\d+) ([^\n]+)" % key, self.text)
+        return {self.columns[int(index)].name: words.split(b" ") for index, words in found}

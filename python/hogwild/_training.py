@@ -48,7 +48,7 @@ def read_feature_names(path: str | os.PathLike) -> dict[int, str]:
         lines = csv.reader(file)
         if next(lines, [])[:3] != ["id", "weight", "name"]:
             return {}
-        return {int(line[0]) - 1: escape.sub("", line[2]) for line in lines if line[2] and line[0] != "0"}
+        return {int(line[0]) - 1: escape.sub("", line[2]) for line in lines if line[2] and line[0] not in ("", "0")}
 
 
 def train(

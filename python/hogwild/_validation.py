@@ -156,7 +156,7 @@ def _validate_new_matrix(estimator: Any, X: Features) -> Any:
         if getattr(getattr(X, "dtype", None), "kind", "f") not in "OUS":
             raise
         raise ValueError(f"{error}; for categories or text, pass X as a DataFrame") from None
-    if _frames.has_missing_values(X):
+    if estimator.splines or _frames.has_missing_values(X):
         return _frames.array_to_arrow(X, _frames.name_positions(X.shape[1]))
     if not sparse.issparse(X):
         estimator._number_columns = NumberColumns.for_array(_frames.estimate_means(X).tolist())
@@ -170,7 +170,7 @@ def _validate_new_table(estimator: Any, frame: _frames.Frame, label_name: str) -
         raise ValueError(f"X has the shape {frame.shape}; expected at least one row and one column")
     validate_column_parameters(estimator, names)
     record_columns(estimator, _frames.get_labels(frame))
-    matrix = None if estimator.column_kinds or estimator.crosses else _frames.to_matrix(frame)
+    matrix = None if estimator.column_kinds or estimator.crosses or estimator.splines else _frames.to_matrix(frame)
     if matrix is None:
         return _frames.to_arrow(frame)
     sample = _frames.to_matrix(_frames.sample_rows(frame), np.float64)

@@ -93,8 +93,9 @@ class _HogwildParams(HasFeaturesCol, HasLabelCol, HasPredictionCol, HasWeightCol
     max_iter = _declare("max_iter", "number of epochs of SGD")
     column_kinds = _declare("column_kinds", "kinds of columns that override their types")
     crosses = _declare("crosses", "pairs of columns whose products are features")
+    splines = _declare("splines", "whether to learn a curve for each numeric column")
     ngrams = _declare("ngrams", "maximum number of words in a feature of a text")
-    hash_bits = _declare("hash_bits", "categories and words are hashed into 2^hash_bits features")
+    hash_bits = _declare("hash_bits", "words and crosses are hashed into 2^hash_bits features")
     n_jobs = _declare("n_jobs", "threads of each task; None means spark.task.cpus")
     random_state = _declare("random_state", "seed of the shuffling")
     timeout = _declare("timeout", "seconds to wait for a lost task or for free slots")
@@ -365,7 +366,8 @@ class SparkHogwildClassifier(_HogwildEstimator, _ClassifierParams):
         has, up to 16. There are never more tasks than partitions.
     **params
         ``loss``, ``penalty``, ``alpha``, ``l1_ratio``, ``class_weight``, ``fit_intercept``, ``solver``, ``max_iter``,
-        ``column_kinds``, ``crosses``, ``ngrams``, ``hash_bits``, ``n_jobs``, ``random_state``, ``timeout`` and
+        ``column_kinds``, ``crosses``, ``splines``,
+        ``ngrams``, ``hash_bits``, ``n_jobs``, ``random_state``, ``timeout`` and
         ``verbose``, as for :class:`hogwild.HogwildClassifier`.
 
     Examples
@@ -388,7 +390,8 @@ class SparkHogwildRegressor(_HogwildEstimator, _RegressorParams):
         Column of the numbers to predict.
     **params
         ``loss``, ``penalty``, ``alpha``, ``l1_ratio``, ``fit_intercept``, ``solver``, ``max_iter``, ``column_kinds``,
-        ``crosses``, ``ngrams``, ``hash_bits``, ``n_jobs``, ``random_state``, ``timeout`` and ``verbose``, as for
+        ``crosses``, ``splines``,
+        ``ngrams``, ``hash_bits``, ``n_jobs``, ``random_state``, ``timeout`` and ``verbose``, as for
         :class:`hogwild.HogwildRegressor`.
 
     Examples

@@ -64,8 +64,11 @@ std::string escape_name(std::string_view name) {
   std::string text;
   for (const char c : name) {
     const auto byte = static_cast<unsigned char>(c);
-    text +=
-        byte > ' ' && c != '%' && byte != 0x7f ? std::string(1, c) : fmt::format("%{:02x}", byte);
+    if (byte > ' ' && c != '%' && byte != 0x7f) {
+      text += c;
+    } else {
+      text += fmt::format("%{:02x}", byte);
+    }
   }
   return text;
 }

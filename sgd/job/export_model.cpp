@@ -141,19 +141,14 @@ LinearModel to_linear_model(ModelState state, const RunSpec& spec, const UpdateR
 }
 
 FeatureInfo make_feature_info(const LinearModel& model, const RunSpec& spec) {
-  const auto recipe = parse_recipe(model.recipe, "recipe");
-  if (!recipe) return {};
-  FeatureInfo info{.classes = recipe->classes};
-  if (spec.feature_names.empty()) return info;
-  info.columns = recipe->columns;
-  for (std::size_t i = 0; i < recipe->crosses.size(); ++i)
-    info.columns.push_back({recipe->cross_name(i)});
+  FeatureInfo info = make_feature_info(model);
+  if (info.name.empty()) return info;
   const RunConstants& constants = spec.constants;
   const auto order = FeatureIndex::from_features(constants.feature_ids);
   const std::vector<std::string_view> names = split_names(spec.feature_names);
-  for (const std::uint32_t feature : model.feature) {
-    const std::uint32_t index = order.to_index(feature);
-    info.name.push_back(index < names.size() ? names[index] : std::string_view());
+  for (std::size_t i = 0; i < model.feature.size(); ++i) {
+    const std::uint32_t index = order.to_index(model.feature[i]);
+    if (index < names.size() && !names[index].empty()) info.name[i] = names[index];
     const double spread = constants.preconditioner[index] / constants.total_scale(index);
     const double mean = constants.subtracted_mean(index);
     info.spread.push_back(spread);

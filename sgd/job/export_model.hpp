@@ -41,10 +41,8 @@ struct ModelState {
                                           const FeatureIndex* order = nullptr,
                                           unsigned threads = 1);
 
-/// Returns what is needed to explain the weights of `model` to a user. `model` supplies the
-/// features to describe, and the class and column names. `spec`, the run that trained it, supplies
-/// each feature's name and spread (root mean square), and must outlive the result. The result is
-/// empty unless the model was trained on CSV or text input.
+/// Returns make_feature_info(model), completed by `spec`, the run that trained it: with the spreads
+/// and the frequencies, and with the names of hashed features if the run has them.
 [[nodiscard]] FeatureInfo make_feature_info(const LinearModel& model, const RunSpec& spec);
 
 }  // namespace hogwild::sgd

@@ -165,7 +165,7 @@ std::optional<RunSettings> RunSettings::with_overrides(const SettingValues& valu
 }
 
 std::string hash_text(std::string_view text) {
-  return text.empty() ? "" : fmt::format("{:x}", hash_words(text));
+  return text.empty() ? "" : fmt::format("{:x}", hash_chunk(text));
 }
 
 std::optional<std::uint64_t> RunSettings::init_rows() const {

@@ -19,7 +19,7 @@ namespace {
 
 constexpr auto kMagic =
     std::bit_cast<std::uint64_t>(std::array{'\x89', 'H', 'W', 'M', '\r', '\n', '\x1a', '\n'});
-constexpr std::uint32_t kVersion = 1;
+constexpr std::uint32_t kVersion = 2;
 constexpr std::uint32_t kByteOrder = 0x01020304;
 constexpr std::uint32_t kMultilabelFlag = 1;
 constexpr std::uint32_t kInterceptFlag = 2;
@@ -197,8 +197,7 @@ static void code(Codec& codec, LinearModel& model) {
 }
 
 std::string compute_model_digest(const LinearModel& model) {
-  const std::string bytes = to_binary(model);
-  return fmt::format("{:016x}", hash_chunk(std::as_bytes(std::span(bytes))));
+  return fmt::format("{:016x}", hash_chunk(to_binary(model)));
 }
 
 std::string to_binary(const LinearModel& model) {
@@ -207,7 +206,7 @@ std::string to_binary(const LinearModel& model) {
   std::string file;
   file.reserve(content.size() + sizeof(std::uint64_t));
   file.append(reinterpret_cast<const char*>(content.data()), content.size());
-  const std::uint64_t sum = hash_words(file);
+  const std::uint64_t sum = hash_chunk(file);
   file.append(reinterpret_cast<const char*>(&sum), sizeof sum);
   return file;
 }
@@ -233,7 +232,7 @@ Result<LinearModel> parse_binary(std::string_view bytes, const std::string& name
   }
   const std::string_view content = bytes.substr(0, bytes.size() - sizeof sum);
   std::memcpy(&sum, bytes.data() + content.size(), sizeof sum);
-  if (sum != hash_words(content)) {
+  if (sum != hash_chunk(content)) {
     return reject("the checksum does not match, so the file was truncated or modified");
   }
   auto model = decode<LinearModel>(std::as_bytes(std::span(content)));

@@ -11,7 +11,7 @@ namespace hogwild::sgd {
 // The binary model format is exact, compact and protected by a checksum. It is little-endian:
 //
 //   u8[8]   magic 89 'H' 'W' 'M' 0d 0a 1a 0a    (a transfer in text mode would damage it)
-//   u32     version, 1
+//   u32     version, 2
 //   u32     0x01020304, the byte order mark
 //   u32     flags: 1 multilabel, 2 intercepts, 4 sigmoids, 8 recipe, 16 row count,
 //           32 TrainingState, 64 ObjectiveSettings, 128 their λ is automatic, 256 class names,
@@ -32,7 +32,7 @@ namespace hogwild::sgd {
 //           for output c
 //   f64[]   the nonzero weights, in the order of the bitmap
 //   u64 N, u64 G, u32[N], f32[N], f32[G]  TrainingState: features, scales, subgradients, if flagged
-//   u64     checksum of all preceding bytes
+//   u64     checksum: XXH3 of all preceding bytes
 //
 // A file takes about one byte per feature, one bit per feature and output, and eight bytes per
 // nonzero weight. A forged header cannot make the reader allocate more than 64 times the file size.

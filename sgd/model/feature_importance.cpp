@@ -13,7 +13,9 @@
 #include <utility>
 
 #include "sgd/base/decimal.hpp"
+#include "sgd/base/spline.hpp"
 #include "sgd/data/features/csv_reader.hpp"
+#include "sgd/data/features/feature_names.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -63,6 +65,10 @@ class EffectMatrix {
         categories[column].push_back(std::ssize(column_));
       column_.push_back(column);
     }
+    if (info.spread.empty()) {
+      effects_.setZero();
+      return;
+    }
     const auto frequency = Eigen::ArrayXd::Map(info.frequency.data(), std::ssize(info.frequency));
     for (const auto& [column, features] : categories) {
       Matrix sum = Matrix::Zero(1, effects_.cols());
@@ -78,6 +84,16 @@ class EffectMatrix {
                      .rowwise()
                      .sum();
     effects_.colwise() *= cap_word_spreads();
+    for (std::size_t i = 0; i < column_.size(); ++i) {
+      if (!has_effect(i)) effects_.row(static_cast<Eigen::Index>(i)).setZero();
+    }
+  }
+
+  /// Returns false if the spread of feature `i` is unknown, or if it is the linear term of a curve,
+  /// which alone says nothing about the direction of its column.
+  [[nodiscard]] bool has_effect(std::size_t i) const {
+    const RecipeColumn* const column = find_number_column(i);
+    return !info_.spread.empty() && (column == nullptr || column->knots.empty());
   }
 
   /// Returns the numeric or date column whose standardized value is feature `i`, or null.
@@ -128,7 +144,7 @@ class EffectMatrix {
     std::map<const RecipeColumn*, std::vector<double*>> words;
     for (std::size_t i = 0; i < column_.size(); ++i) {
       const bool is_word = column_[i] == nullptr || column_[i]->kind == ColumnKind::kText;
-      if (is_word) words[column_[i]].push_back(spreads.data() + i);
+      if (is_word && !info_.name[i].empty()) words[column_[i]].push_back(spreads.data() + i);
     }
     for (auto& [column, text] : words) {
       const auto last =
@@ -148,17 +164,67 @@ class EffectMatrix {
 
 }  // namespace
 
+std::vector<Curve> compute_curves(const LinearModel& model, const Recipe& recipe) {
+  const FeatureLayout layout(recipe);
+  const std::size_t outputs = model.output_count();
+  const auto add_scores = [&](std::uint32_t feature, double value, double* scores) {
+    const auto found = std::ranges::equal_range(model.feature, feature);
+    if (found.empty()) return;
+    const auto row = static_cast<std::size_t>(found.begin() - model.feature.begin());
+    for (std::size_t c = 0; c < outputs; ++c) scores[c] += value * model.weight[row * outputs + c];
+  };
+  std::vector<Curve> curves;
+  for (std::size_t i = 0; i < recipe.columns.size(); ++i) {
+    const RecipeColumn& column = recipe.columns[i];
+    if (column.knots.empty()) continue;
+    curves.push_back(
+        {column.name, column.knots, std::vector<double>(column.knots.size() * outputs)});
+    double* scores = curves.back().scores.data();
+    for (const double knot : column.knots) {
+      if (column.deviation > 0.0)
+        add_scores(layout.columns[i].value, (knot - column.mean) / column.deviation, scores);
+      for (const auto [index, value] : evaluate_spline_basis(column.knots, knot))
+        add_scores(layout.columns[i].listed + index, static_cast<double>(value), scores);
+      scores += outputs;
+    }
+  }
+  return curves;
+}
+
+FeatureInfo make_feature_info(const LinearModel& model) {
+  const auto recipe = parse_recipe(model.recipe, "recipe");
+  if (!recipe) return {.classes = model.class_names};
+  FeatureInfo info{.columns = recipe->columns,
+                   .classes = recipe->classes,
+                   .curves = compute_curves(model, *recipe)};
+  for (std::size_t i = 0; i < recipe->crosses.size(); ++i)
+    info.columns.push_back({recipe->cross_name(i)});
+  std::vector<UnhashedFeature> unhashed = list_unhashed_features(*recipe);
+  info.name.resize(model.feature.size());
+  if (!info.curves.empty()) info.is_basis_function.resize(model.feature.size());
+  for (std::size_t i = 0; i < model.feature.size() && model.feature[i] < unhashed.size(); ++i) {
+    UnhashedFeature& feature = unhashed[model.feature[i]];
+    if (feature.is_curve) {
+      info.is_basis_function[i] = true;
+    } else {
+      info.name[i] = std::move(feature.name);
+    }
+  }
+  return info;
+}
+
 std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info) {
   const std::size_t outputs = model.output_count();
   const bool is_named = !info.name.empty();
   std::string out = is_named       ? "id,weight,name,label,effect,mean,deviation\n"
                     : outputs == 1 ? "id,weight\n"
                                    : "id,weight,label\n";
-  const auto append_lines = [&](std::uint32_t id, const double* weight, std::string_view name,
-                                const double* effect, const RecipeColumn* number) {
+  const auto append_lines = [&](std::optional<std::uint32_t> id, const double* weight,
+                                std::string_view name, const double* effect,
+                                const RecipeColumn* number) {
     for (std::size_t c = 0; c < outputs; ++c) {
-      if (weight[c] == 0.0) continue;
-      append_number(id, out);
+      if (id && weight[c] == 0.0) continue;
+      if (id) append_number(*id, out);
       append_number(weight[c], out += ',');
       if (is_named) append_field(escape_formula(name), out += ',');
       if (is_named || outputs > 1)
@@ -186,8 +252,16 @@ std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info) {
   const auto max_effect = [&](std::size_t i) { return effects.row(i).abs().maxCoeff(); };
   std::ranges::stable_sort(order, std::ranges::greater(), max_effect);
   for (const std::size_t i : order) {
+    if (!info.curves.empty() && info.is_basis_function[i]) continue;
     append_lines(model.feature[i] + 1, &model.weight[i * outputs], info.name[i],
-                 effects.row(i).data(), effects.find_number_column(i));
+                 effects.has_effect(i) ? effects.row(i).data() : nullptr,
+                 effects.find_number_column(i));
+  }
+  for (const Curve& curve : info.curves) {
+    for (std::size_t k = 0; k < curve.knots.size(); ++k) {
+      append_lines(std::nullopt, &curve.scores[k * outputs],
+                   curve.column + '@' + format_number(curve.knots[k]), nullptr, nullptr);
+    }
   }
   return out;
 }

@@ -10,23 +10,42 @@
 
 namespace hogwild::sgd {
 
+/// The contribution of a numeric column with knots to the scores. It is linear between the knots.
+struct Curve {
+  std::string column{};
+  std::vector<double> knots{};  ///< In the unit of the column.
+  std::vector<double>
+      scores{};  ///< Row-major, of shape [knots, outputs]. Includes the linear term.
+};
+
+/// Returns the curves of `model`, whose parsed recipe is `recipe`, in the order of the columns.
+[[nodiscard]] std::vector<Curve> compute_curves(const LinearModel& model, const Recipe& recipe);
+
 /// The names and scales of a model's features, which are needed to explain its weights. The first
 /// three vectors are parallel to LinearModel::feature.
 struct FeatureInfo {
-  std::vector<std::string_view> name{};  ///< If this is empty, `spread` is empty too.
+  /// Empty without a recipe. The basis functions of curves and some hashed features have no name.
+  std::vector<std::string> name{};
   /// The root mean square of each feature's values, taken about the mean if training centred them.
   std::vector<double> spread{};
   std::vector<double> frequency{};      ///< For a category, the fraction of rows that have it.
   std::vector<RecipeColumn> columns{};  ///< The columns and crosses of CSV input.
   std::vector<std::string> classes{};   ///< The class names of the labels 1, 2, …
+  std::vector<Curve> curves{};
+  std::vector<bool> is_basis_function{};  ///< Parallel to `name`, or empty if there are no curves.
 };
+
+/// Returns all that `model` alone tells about its features. That excludes the spreads, the
+/// frequencies and the names of hashed features.
+[[nodiscard]] FeatureInfo make_feature_info(const LinearModel& model);
 
 /// Formats the nonzero weights of `model` as CSV, one per line. Intercepts have the id 0.
 ///
 /// The columns are `id,weight`, or `id,weight,label` if the model has several outputs. If `info`
 /// has feature names, they are `id,weight,name,label,effect,mean,deviation`, with the largest
 /// effects first. A positive weight favours the label; see FeatureImportance::effect. For a numeric
-/// or date column, the weight applies to (value − mean)/deviation.
+/// or date column, the weight applies to (value − mean)/deviation. Without spreads, the effects
+/// are empty. Curves come last, with a line `COLUMN@KNOT` per knot in place of their basis.
 [[nodiscard]] std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info = {});
 
 /// The influence of one feature on one class, or of one whole CSV column on the predictions.

@@ -1,6 +1,6 @@
 # Data, learners and models.
 sgd_learning_tests = files(
-  'base/array_test.cpp', 'base/decimal_test.cpp', 'base/parallel_test.cpp',
+  'base/array_test.cpp', 'base/decimal_test.cpp', 'base/parallel_test.cpp', 'base/spline_test.cpp',
   'data/cache_test.cpp', 'data/column_inference_test.cpp', 'data/column_scale_test.cpp', 'data/csv_test.cpp',
   'data/dense_layout_test.cpp', 'data/labels_test.cpp', 'data/line_reader_test.cpp', 'data/load_test.cpp',
   'data/parse_values_test.cpp', 'data/recipe_test.cpp', 'data/standardization_test.cpp', 'data/table_loader_test.cpp',

@@ -40,8 +40,14 @@ def fit(estimator: Any, run_tasks: Callable[..., None]) -> Any:
 
 def make_task_settings(estimator: Any, shard_count: int, has_missing_values: bool) -> TaskSettings:
     """Return the settings for the tasks of a fit."""
+    kinds = _options.resolve_column_kinds(estimator)
     return TaskSettings(
-        shard_count, is_regressor(estimator), estimator.n_jobs, bool(estimator.verbose), has_missing_values
+        shard_count,
+        is_regressor(estimator),
+        estimator.n_jobs,
+        bool(estimator.verbose),
+        as_table=has_missing_values or bool(estimator.splines),
+        declared_categorical=tuple(name for name, kind in kinds.items() if kind == "categorical"),
     )
 
 

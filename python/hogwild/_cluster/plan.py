@@ -10,13 +10,13 @@ from typing import Any
 import numpy as np
 from sklearn.base import is_regressor
 
-from .. import _options, _validation
+from .. import _frames, _options, _validation
 from .._classes import ClassEncoding, find_classes
 from .._data import Rows, open_rows
 from .._messages import collect_warnings
 from .._recipe import Recipe
 from .._training import TrainingResult, train
-from .summary import ShardSummary, concatenate_samples
+from .summary import ShardSummary, add_categories, concatenate_samples
 
 # The driver reports a missing shard first, because it knows the reason.
 _NODE_TIMEOUT_MARGIN_S = 5
@@ -39,7 +39,7 @@ class Plan:
     recipe : Recipe or None
         Conversion of a table to features. None for a matrix.
     feature_names : dict
-        Names of the features that occur in the sample. Nodes with --shard keep no names.
+        Names of the hashed features that occur in the sample. Nodes with --shard keep no names.
     n_features : int
         Number of columns of X.
     means : list of float or None
@@ -76,7 +76,7 @@ def make_plan(estimator: Any, label_name: str, summaries: list[ShardSummary]) ->
     options = [*_options.make_learning_options(estimator, _options.resolve_alphas(estimator), epochs), *label_options]
     if summaries[0].sample is not None:
         trial = _train_on_sample(estimator, _pool_samples(summaries, encoding, label_name), encoding)
-        recipe, feature_names = trial.model.recipe, trial.feature_names
+        recipe, feature_names = _complete_categories(trial, summaries)
     elif estimator.column_kinds or estimator.crosses:
         raise ValueError("column_kinds and crosses need a table as X, not an array or a column of vectors")
     else:
@@ -103,6 +103,26 @@ def _pool_samples(summaries: list[ShardSummary], encoding: ClassEncoding | None,
     table, y, weights = concatenate_samples(samples)
     has_weights = any(summary.has_weights for summary in summaries)
     return Rows(table, encoding.encode(y) if encoding else y, weights if has_weights else None, label_name)
+
+
+def _complete_categories(trial: TrainingResult, summaries: list[ShardSummary]) -> tuple[Recipe, dict[int, str]]:
+    """Return the recipe of `trial` with the categories that its sample has missed, and the names of hashed features."""
+    recipe, found = trial.model.recipe, {}
+    listed, first_hashed = recipe.categories, len(recipe.list_feature_names())
+    for summary in summaries:
+        for name in listed.keys() & summary.categories.keys():
+            add_categories(found, name, summary.categories[name])
+    missed = {name: values for name, values in found.items() if values is not None and len(values) > len(listed[name])}
+    if missed:
+        # Only the program knows how it spells a value, so it lists them from a table that has each of them.
+        rows = np.arange(max(map(len, missed.values())))
+        table = _frames.import_pyarrow().table({name: each.take(rows % len(each)) for name, each in missed.items()})
+        kinds = dict.fromkeys(missed, "categorical")
+        with open_rows([Rows(table, rows % 2, None, recipe.label)], column_kinds=kinds) as data, collect_warnings():
+            listing = train(data, ["--solver=sgd", "--threads=1", "--lambda=1000", "--epochs=1"])
+        recipe = recipe.with_categories_of(listing.model.recipe)
+    added = len(recipe.list_feature_names()) - first_hashed
+    return recipe, {feature + added: name for feature, name in trial.feature_names.items() if feature >= first_hashed}
 
 
 def _train_on_sample(estimator: Any, sample: Rows, encoding: ClassEncoding | None) -> TrainingResult:

@@ -29,7 +29,8 @@ class TaskSettings:
     is_regression: bool
     n_jobs: int | None
     is_verbose: bool
-    has_missing_values: bool  # if so, a matrix is read as a table
+    as_table: bool  # whether a matrix is read as a table
+    declared_categorical: tuple[str, ...]  # by column_kinds
 
 
 @dataclass(frozen=True)
@@ -104,7 +105,13 @@ class ShardTask:
 
     def _serve(self, partitions: Iterable[Partition]) -> None:
         settings = self._settings
-        summary = summarize_shard(self._read(partitions), settings.is_regression, self._shard, settings.shard_count)
+        summary = summarize_shard(
+            self._read(partitions),
+            settings.is_regression,
+            self._shard,
+            settings.shard_count,
+            settings.declared_categorical,
+        )
         self._emit(messages.Summary(summary))
         prepare = self._commands.get()
         if not isinstance(prepare, messages.Prepare):
@@ -130,7 +137,7 @@ class ShardTask:
                     return
 
     def _read(self, partitions: Iterable[Partition]) -> Iterator[tuple[Rows, np.ndarray]]:
-        for part in validate_partitions(partitions, self._settings.is_regression, self._settings.has_missing_values):
+        for part in validate_partitions(partitions, self._settings.is_regression, self._settings.as_table):
             if self._is_closed.is_set():
                 raise _Cancelled
             yield part

@@ -23,21 +23,31 @@ std::string_view truncate_name(std::string_view name) {
 
 }  // namespace
 
-FeatureNames::FeatureNames(const Recipe& recipe)
-    : is_decided_(std::size_t{1} << recipe.hash_bits), election_(is_decided_.size()) {
+std::vector<UnhashedFeature> list_unhashed_features(const Recipe& recipe) {
   const FeatureLayout layout(recipe);
-  unhashed_.resize(layout.first_hashed);
+  std::vector<UnhashedFeature> features(layout.first_hashed);
   for (std::size_t i = 0; i < recipe.columns.size(); ++i) {
     const RecipeColumn& column = recipe.columns[i];
+    const FeatureLayout::ColumnFeatures& first = layout.columns[i];
+    const bool is_curve = !column.knots.empty();
+    for (std::uint32_t k = 0; k < first.listed_count; ++k) {
+      const std::string suffix = is_curve ? '~' + std::to_string(k) : '=' + column.categories[k];
+      features[first.listed + k] = {column.name + suffix, i, is_curve};
+    }
     if (!column.is_number()) continue;
-    unhashed_[layout.columns[i].value] = column.name;
-    unhashed_[layout.columns[i].missing] = column.name + '=';
+    features[first.value] = {column.name, i};
+    features[first.missing] = {column.name + '=', i};
     for (unsigned value = 0; column.kind == ColumnKind::kDate && value < kCalendarValues; ++value) {
-      unhashed_[layout.columns[i].calendar + value] =
-          column.name + '=' + format_calendar_value(value);
+      features[first.calendar + value] = {column.name + '=' + format_calendar_value(value), i};
     }
   }
+  return features;
 }
+
+FeatureNames::FeatureNames(const Recipe& recipe)
+    : first_hashed_(FeatureLayout(recipe).first_hashed),
+      is_decided_(std::size_t{1} << recipe.hash_bits),
+      election_(is_decided_.size()) {}
 
 void FeatureNames::add(const NameVotes& votes) {
   std::size_t start = 0;
@@ -64,11 +74,8 @@ std::string FeatureNames::join(std::span<const std::uint32_t> features) const {
   std::string joined;
   for (const std::uint32_t feature : features) {
     std::string_view name;
-    if (feature < unhashed_.size()) {
-      name = unhashed_[feature];
-    } else if (const std::uint32_t election = election_[feature - unhashed_.size()]) {
-      name = elections_[election - 1].leader;
-    }
+    const std::uint32_t election = feature < first_hashed_ ? 0 : election_[feature - first_hashed_];
+    if (election != 0) name = elections_[election - 1].leader;
     joined += name;
     std::replace(joined.end() - std::ssize(name), joined.end(), '\0', ' ');
     joined += '\0';

@@ -14,6 +14,16 @@
 
 namespace hogwild::sgd {
 
+/// A feature that the recipe alone describes.
+struct UnhashedFeature {
+  std::string name{};      ///< `COLUMN`, `COLUMN=VALUE`, or `COLUMN~INDEX` for a basis function.
+  std::size_t column = 0;  ///< The index in Recipe::columns.
+  bool is_curve = false;   ///< True for a basis function of a curve.
+};
+
+/// Describes the features below FeatureLayout::first_hashed, in order.
+[[nodiscard]] std::vector<UnhashedFeature> list_unhashed_features(const Recipe& recipe);
+
 /// The names that one chunk proposes for hashed features, in the order of its records.
 struct NameVotes {
   std::string text{};                                         ///< All names, concatenated.
@@ -26,12 +36,12 @@ struct NameVotes {
   }
 };
 
-/// Finds readable names for the features of a recipe while the training rows are converted:
-/// `COLUMN`, `COLUMN=VALUE`, `COLUMN:term`, `term`, or `A*B=VALUE` for a cross.
+/// Finds readable names for the hashed features while the training rows are converted:
+/// `COLUMN=VALUE`, `COLUMN:term`, `term`, or `A*B=VALUE` for a cross.
 ///
 /// If several names hash to one feature, a majority vote (Boyer and Moore) over its first few
 /// occurrences picks one. Only the first 2^20 hashed features get names, of at most 100 bytes.
-/// Names reveal the data, so training sets keep them, but models and logs do not.
+/// These names reveal the data, so training sets keep them, but models and logs do not.
 /// Thread safety: any thread may call is_decided(). Calls of the other members must not overlap.
 class FeatureNames {
  public:
@@ -45,7 +55,7 @@ class FeatureNames {
   /// Counts the votes of the next chunk. The result depends only on the order of the chunks.
   void add(const NameVotes& votes);
   /// Concatenates the names of `features`, each terminated by a zero byte, for TrainingSet::names.
-  /// A feature without a name gets an empty one.
+  /// A feature that is not hashed or has no name gets an empty one.
   [[nodiscard]] std::string join(std::span<const std::uint32_t> features) const;
 
  private:
@@ -55,7 +65,7 @@ class FeatureNames {
     std::uint8_t votes = 0;
   };
 
-  std::vector<std::string> unhashed_;  ///< The names of the features before the hashed ones.
+  std::uint32_t first_hashed_;
   std::vector<std::atomic<bool>> is_decided_;  ///< One per hash bucket.
   std::vector<std::uint32_t> election_;        ///< Per bucket: 1 + its index in elections_, or 0.
   std::vector<Election> elections_;

@@ -60,6 +60,9 @@ template <std::size_t N, typename Enum>
   return std::string(words[static_cast<std::size_t>(value)]);
 }
 
+/// A fitted recipe lists at most this many values of one categorical column.
+inline constexpr std::size_t kMaxCategories = 10'000;
+
 /// The smallest and the largest value of a column.
 struct NumberRange {
   double min = 0.0;
@@ -74,6 +77,10 @@ struct RecipeColumn {
   ColumnKind kind = ColumnKind::kIgnored;
   /// True if the column is ignored only because it had no values when the recipe was fitted.
   bool is_empty = false;
+  /// The values of a categorical column that have features of their own, in ascending order.
+  std::vector<std::string> categories{};
+  /// True if training is known to have had no other values, which then need not be hashed.
+  bool has_all_categories = false;
   // The remaining fields apply only to numeric and date columns.
   double mean = 0.0;        ///< Subtracted from each value; 0 if most values are 0.
   double deviation = 0.0;   ///< Divides each value. If it is 0, the values give no feature.
@@ -87,6 +94,7 @@ struct RecipeColumn {
   ValueType type{};
   /// True if training had values of other types too. Otherwise such a value is an error.
   bool has_mixed_types = false;
+  std::vector<double> knots{};  ///< The corners of a numeric column's curve, if it has one.
   // What training has seen. Further training widens it; see strip_observations().
   std::optional<NumberRange> range{};  ///< Unset if no process has seen all training rows.
   std::uint64_t calendar = 0;          ///< Bit i is set if a date had the calendar value i.
@@ -142,7 +150,7 @@ struct CsvOptions {
 /// The user's settings for fitting a Recipe. Whatever they leave open is inferred from the data.
 struct RecipeOptions {
   InputFormat format = InputFormat::kText;
-  unsigned hash_bits = 18;  ///< Words and categories are hashed into 2^hash_bits features.
+  unsigned hash_bits = 18;  ///< Words and crosses are hashed into 2^hash_bits features.
   unsigned ngrams = 1;      ///< The maximum number of consecutive words in a term.
   TermWeight weight = TermWeight::kTfIdf;
   CsvOptions csv{};
@@ -153,14 +161,16 @@ struct RecipeOptions {
   std::vector<std::string> classes{};     ///< All class names, sorted; if empty, they are inferred.
   std::vector<DeclaredColumn> columns{};  ///< Overrides inferred kinds.
   std::vector<std::string> crosses{};     ///< Pairs of columns, as `A:B`.
+  bool has_splines = false;               ///< If true, numeric columns get knots.
 };
 
 /// A fitted description of how CSV or text input is converted into rows.
 ///
-/// Numbers and dates have features of their own, and all other features are hashed; see
-/// FeatureLayout. Each column gives these features:
+/// Words, crosses and categories that are not listed are hashed. Everything else has features of
+/// its own; see FeatureLayout. Each column gives these features:
 ///
 ///   numeric      (x − mean)/deviation, or an indicator if the value is missing
+///   with knots   also evaluate_spline_basis() of x, or of the mean if the value is missing
 ///   date         the same in days, and indicators for the hour, the weekday and the month
 ///   categorical  an indicator for the value
 ///   text         the weights of its terms (see Tokenizer), scaled to unit norm
@@ -212,13 +222,16 @@ struct Recipe {
 
 /// Assigns the zero-based features of a recipe. With k numeric and date columns, the first k
 /// features are their values, and the next k their indicators of a missing value. Then each date
-/// column has kCalendarValues indicators. The 2^hash_bits hashed features come last.
+/// column has kCalendarValues indicators. The listed categories and the basis functions of curves
+/// follow, in the order of their columns. The 2^hash_bits hashed features come last.
 struct FeatureLayout {
-  /// The first feature of each kind that belongs to one numeric or date column.
+  /// The first feature of each kind that belongs to one column.
   struct ColumnFeatures {
     std::uint32_t value = 0;
     std::uint32_t missing = 0;
     std::uint32_t calendar = 0;
+    std::uint32_t listed = 0;  ///< The first category, or the first basis function.
+    std::uint32_t listed_count = 0;
   };
 
   explicit FeatureLayout(const Recipe& recipe);
@@ -238,7 +251,8 @@ struct FeatureLayout {
 /// recipes define the same features if the results are equal.
 [[nodiscard]] std::string_view strip_observations(std::string_view recipe_text);
 
-/// The numbers or dates that some training rows have in one column.
+/// The numbers or dates that some training rows have in one column. For a categorical column, it
+/// only states that they have values that the recipe does not list.
 struct ColumnRange {
   std::uint64_t column = 0;  ///< An index into Recipe::columns.
   NumberRange range{};
@@ -251,12 +265,12 @@ struct ColumnRange {
 [[nodiscard]] std::vector<ColumnRange> list_ranges(const Recipe& recipe);
 /// Widens the ranges in `recipe` to include `ranges`. A column without a range keeps none.
 void widen_ranges(const std::vector<ColumnRange>& ranges, Recipe& recipe);
-/// Removes the ranges, so that no value is clamped or reported as novel.
+/// Removes the ranges and RecipeColumn::has_all_categories, so that no value is clamped or dropped.
 void forget_ranges(Recipe& recipe);
 /// Returns Recipe::format from a serialized recipe, or nullopt if `recipe_text` is empty.
 [[nodiscard]] std::optional<InputFormat> parse_input_format(std::string_view recipe_text);
 /// Returns the numeric and date columns of a serialized recipe, which give its first features.
-/// They may lack their ranges. Returns an empty list if `recipe_text` is empty or invalid.
+/// They may lack knots and ranges. Returns an empty list if `recipe_text` is empty or invalid.
 [[nodiscard]] std::vector<RecipeColumn> parse_number_columns(std::string_view recipe_text);
 /// Returns the class names (for labels 1, 2, …) from a serialized recipe, without parsing the rest.
 /// Returns an empty list if `recipe_text` is empty or the labels are numeric.

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "sgd/base/decimal.hpp"
+#include "sgd/base/spline.hpp"
 #include "sgd/base/strings.hpp"
 #include "sgd/data/dataset/labels.hpp"
 #include "sgd/data/features/recipe.hpp"
@@ -78,6 +79,9 @@ class RecipeReader {
     if (key == "label-offset") return !take_word().empty();
     if (key == "column") return take_column(recipe_.columns.emplace_back());
     if (key == "cross") return take_cross();
+    if (key == "categories") return take_categories();
+    if (key == "knots") return take_knots();
+    if (key == "complete") return take_complete();
     if (key == "label-position") return take(recipe_.label_position);
     if (key == "quoting") return choose(kQuotingNames, recipe_.quoting.emplace());
     if (key == "header") {
@@ -185,6 +189,51 @@ class RecipeReader {
     return can_cross(take_column_index(first)) && can_cross(take_column_index(second));
   }
 
+  /// Reads the index of an earlier column of `kind`, and returns that column, or null.
+  RecipeColumn* take_column_of_kind(ColumnKind kind) {
+    std::size_t index = 0;
+    RecipeColumn* const column = take_column_index(index);
+    return column != nullptr && column->kind == kind ? column : nullptr;
+  }
+
+  bool take_categories() {
+    expected_ = fmt::format("the index of a categorical column, and up to {} ascending =VALUE",
+                            kMaxCategories);
+    RecipeColumn* const column = take_column_of_kind(ColumnKind::kCategorical);
+    if (column == nullptr) return false;
+    std::vector<std::string>& categories = column->categories;
+    while (line_.starts_with('=')) {
+      const std::string_view word = take_word().substr(1);
+      std::string value = unescape_name(word);
+      if (value.empty() != word.empty()) return false;
+      if (!categories.empty() && value <= categories.back()) return false;
+      categories.push_back(std::move(value));
+    }
+    return categories.size() <= kMaxCategories;
+  }
+
+  bool take_knots() {
+    expected_ = fmt::format("the index of a numeric column, and {} to {} ascending numbers",
+                            kMinKnots, kMaxKnots);
+    RecipeColumn* const column = take_column_of_kind(ColumnKind::kNumeric);
+    if (column == nullptr) return false;
+    std::vector<double>& knots = column->knots;
+    while (!line_.empty()) {
+      double knot = 0.0;
+      if (!take(knot) || (!knots.empty() && knot <= knots.back())) return false;
+      knots.push_back(knot);
+    }
+    return knots.size() >= kMinKnots && knots.size() <= kMaxKnots &&
+           std::isfinite(knots.back() - knots.front());
+  }
+
+  bool take_complete() {
+    expected_ = "the index of a categorical column";
+    RecipeColumn* const column = take_column_of_kind(ColumnKind::kCategorical);
+    if (column != nullptr) column->has_all_categories = true;
+    return column != nullptr;
+  }
+
   bool take_range() {
     constexpr double kMaxDays = 4e6;  // beyond the year 9999
     expected_ = "the index of a numeric or date column, its range and its calendar values";
@@ -230,7 +279,8 @@ class RecipeReader {
 bool Recipe::is_plain_matrix() const {
   const auto is_plain = [](const RecipeColumn& column) {
     return column.kind == ColumnKind::kIgnored || column.kind == ColumnKind::kWeight ||
-           (column.kind == ColumnKind::kNumeric && column.mean == 0.0 && column.deviation == 1.0);
+           (column.kind == ColumnKind::kNumeric && column.mean == 0.0 && column.deviation == 1.0 &&
+            column.knots.empty());
   };
   return format == InputFormat::kCsv && crosses.empty() && std::ranges::all_of(columns, is_plain);
 }
@@ -274,12 +324,20 @@ std::string format_recipe(const Recipe& recipe) {
     text += fmt::format("\ncross {} {}", first, second);
   for (const std::string& name : recipe.classes) text += "\nclass " + escape_name(name);
   text += fmt::format("\ntexts {}", recipe.document_count);
+  for (std::size_t i = 0; i < recipe.columns.size(); ++i) {
+    const RecipeColumn& column = recipe.columns[i];
+    if (!column.categories.empty()) text += fmt::format("\ncategories {}", i);
+    for (const std::string& value : column.categories) (text += " =") += escape_name(value);
+    if (!column.knots.empty()) text += fmt::format("\nknots {}", i);
+    for (const double knot : column.knots) append_number(knot, text += ' ');
+  }
   for (const auto& [bucket, count] : recipe.document_frequency) {
     append_number(bucket, text += "\ndf ");
     append_number(count, text += ' ');
   }
   text += kObservations;
   for (std::size_t i = 0; i < recipe.columns.size(); ++i) {
+    if (recipe.columns[i].has_all_categories) text += fmt::format("complete {}\n", i);
     const auto& range = recipe.columns[i].range;
     if (!range) continue;
     text += fmt::format("range {} {} {} {}\n", i, format_number(range->min),
@@ -298,21 +356,28 @@ std::vector<ColumnRange> list_ranges(const Recipe& recipe) {
   for (std::size_t i = 0; i < recipe.columns.size(); ++i) {
     const RecipeColumn& column = recipe.columns[i];
     if (column.range) ranges.push_back({i, *column.range, column.calendar});
+    if (column.kind == ColumnKind::kCategorical && !column.has_all_categories)
+      ranges.push_back({.column = i});
   }
   return ranges;
 }
 
 void widen_ranges(const std::vector<ColumnRange>& ranges, Recipe& recipe) {
   for (const auto& [index, range, calendar] : ranges) {
-    if (index >= recipe.columns.size() || !recipe.columns[index].range) continue;
+    if (index >= recipe.columns.size()) continue;
     RecipeColumn& column = recipe.columns[index];
+    column.has_all_categories = false;
+    if (!column.range) continue;
     column.range = {std::min(column.range->min, range.min), std::max(column.range->max, range.max)};
     column.calendar |= calendar;
   }
 }
 
 void forget_ranges(Recipe& recipe) {
-  for (RecipeColumn& column : recipe.columns) column.range.reset();
+  for (RecipeColumn& column : recipe.columns) {
+    column.range.reset();
+    column.has_all_categories = false;
+  }
 }
 
 std::string_view strip_observations(std::string_view recipe_text) {
@@ -327,8 +392,9 @@ std::optional<InputFormat> parse_input_format(std::string_view recipe_text) {
 }
 
 std::vector<RecipeColumn> parse_number_columns(std::string_view recipe_text) {
-  // The many document frequencies follow the columns.
-  const std::string_view head = recipe_text.substr(0, recipe_text.find("\ndf "));
+  // The many categories and document frequencies follow the columns.
+  const std::string_view head =
+      recipe_text.substr(0, std::min(recipe_text.find("\ncategories "), recipe_text.find("\ndf ")));
   std::vector<RecipeColumn> columns = parse_recipe(head, "recipe").value_or(Recipe()).columns;
   std::erase_if(columns, [](const RecipeColumn& column) { return !column.is_number(); });
   return columns;

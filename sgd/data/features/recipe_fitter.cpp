@@ -8,11 +8,13 @@
 #include <cmath>
 #include <deque>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/mix64.hpp"
 #include "sgd/base/parallel.hpp"
+#include "sgd/base/spline.hpp"
 #include "sgd/base/strings.hpp"
 #include "sgd/data/dataset/labels.hpp"
 #include "sgd/data/features/column_inference.hpp"
@@ -104,6 +106,13 @@ std::optional<Recipe> fit_term_matrix(const Recipe& recipe, const TableStats& st
     column.deviation = column.is_number() ? 1.0 : 0.0;
   }
   return plain.is_plain_matrix() ? std::optional(std::move(plain)) : std::nullopt;
+}
+
+void append_values(const ColumnValues& more, ColumnValues& all) {
+  all.numbers.insert(all.numbers.end(), more.numbers.begin(), more.numbers.end());
+  all.categories += more.categories;
+  all.category_sizes.insert(all.category_sizes.end(), more.category_sizes.begin(),
+                            more.category_sizes.end());
 }
 
 }  // namespace
@@ -217,6 +226,8 @@ Result<void> RecipeFitter::fit(const TableSample& sample, unsigned threads) {
     if (auto inferred = infer_columns(sample, threads); !inferred) return inferred;
   } else if (!options_.crosses.empty()) {
     return file_error(name_, "--cross needs the columns of a table, but this is plain text");
+  } else if (options_.has_splines) {
+    return file_error(name_, "--splines needs the columns of a table, but this is plain text");
   }
   // The classes decide which records are rows, so new classes may need a second look.
   for (bool is_first = true;; is_first = false) {
@@ -346,13 +357,17 @@ Result<void> RecipeFitter::find_crosses() {
   return {};
 }
 
-// Also sets the document frequencies. They stay those of the sample, which estimates them well.
+// Also sets the categories, the knots and the document frequencies. They stay those of the sample,
+// so that nodes that read only some of the rows get the same features as a process that reads all.
 Result<TableStats> RecipeFitter::observe_sample(const TableSample& sample, unsigned threads) {
   ConversionOptions options = conversion_options();
   options.lists_terms = recipe_.weight == TermWeight::kTfIdf;
+  options.lists_categories = true;
+  options.lists_numbers = options_.has_splines;
   const RowConverter converter(recipe_, options);
   TableStats stats;
   std::vector<std::uint32_t> frequency;
+  std::vector<ColumnValues> values(recipe_.columns.size());
   const auto observe = [&](std::size_t index, std::size_t, OrderedTicket& ticket) -> Result<void> {
     auto converted = converter.convert(sample.chunks[index]);
     // The pass over all rows reports errors in the middle of a file, with their true lines.
@@ -360,6 +375,7 @@ Result<TableStats> RecipeFitter::observe_sample(const TableSample& sample, unsig
       return std::unexpected(converted.error());
     if (!converted || !ticket.wait()) return {};
     stats.merge(std::move(converted->stats));
+    for (std::size_t i = 0; i < values.size(); ++i) append_values(converted->values[i], values[i]);
     if (!converted->terms.empty()) frequency.resize(std::size_t{1} << recipe_.hash_bits);
     for (const std::uint32_t bucket : converted->terms) ++frequency[bucket];
     return {};
@@ -367,6 +383,15 @@ Result<TableStats> RecipeFitter::observe_sample(const TableSample& sample, unsig
   const Result<void> observed =
       parallel_for_ranges_ordered(sample.chunks.size(), 1, threads, observe);
   if (!observed) return std::unexpected(observed.error());
+  parallel_for(values.size(), threads, [&](std::size_t i) {
+    RecipeColumn& column = recipe_.columns[i];
+    if (column.kind == ColumnKind::kNumeric)
+      column.knots = choose_knots(std::move(values[i].numbers));
+    if (column.kind != ColumnKind::kCategorical) return;
+    for (const std::string& known : column.categories) values[i].add_category(known);
+    column.categories = choose_categories(values[i]);
+    column.has_all_categories = sample.is_complete && column.categories.size() < kMaxCategories;
+  });
   recipe_.document_count = std::max<std::uint64_t>(1, stats.rows);
   recipe_.document_frequency.clear();
   for (std::uint32_t bucket = 0; bucket < frequency.size(); ++bucket) {
@@ -413,6 +438,11 @@ bool RecipeFitter::reinfer_columns(const TableStats& stats) {
           stats.rows, quote_value(unexpected.invalid.value), unexpected.invalid.format_place());
       inferred.column = {.name = column.name,
                          .kind = is_text ? ColumnKind::kText : ColumnKind::kCategorical};
+    }
+    if (inferred.column.kind == ColumnKind::kCategorical) {
+      // The sample may lack these values.
+      const std::set<std::string> seen(unexpected.examples.begin(), unexpected.examples.end());
+      inferred.column.categories.assign(seen.begin(), seen.end());
     }
     column = std::move(inferred.column);
     column_notes_[index] = std::move(inferred.note);
@@ -554,6 +584,7 @@ Result<bool> RecipeFitter::confirm(const TableStats& stats) {
   }
   for (std::size_t i = 0; i < stats.numbers.size(); ++i) {
     RecipeColumn& column = recipe_.columns[i];
+    column.has_all_categories = column.kind == ColumnKind::kCategorical && stats.unlisted[i] == 0;
     if (!column.is_number()) continue;
     column.is_lenient |= stats.unexpected.contains(i);
     if (stats.numbers[i].count > 0) column.range = stats.numbers[i].range;
@@ -568,6 +599,7 @@ Recipe RecipeFitter::make_provisional_recipe() const {
     recipe.columns[index].has_mixed_types = unexpected.other_type.count > 0;
   for (std::size_t i = 0; i < stats_.numbers.size(); ++i) {
     RecipeColumn& column = recipe.columns[i];
+    column.has_all_categories = column.kind == ColumnKind::kCategorical;
     if (!column.is_number()) continue;
     column.is_lenient |= !is_sample_complete_ || stats_.unexpected.contains(i);
     if (stats_.numbers[i].count > 0) column.range = stats_.numbers[i].range;
@@ -605,6 +637,11 @@ std::vector<std::string> RecipeFitter::summary() const {
 std::vector<std::string> RecipeFitter::warnings() const {
   std::vector<std::string> notes;
   std::ranges::remove_copy(column_notes_, std::back_inserter(notes), std::string());
+  if (options_.has_splines && !is_sample_spread_) {
+    notes.emplace_back(
+        "the knots of --splines come from the first rows of compressed files; if the rows are "
+        "sorted, decompress the files");
+  }
   add_label_notes(notes);
   return notes;
 }
@@ -656,6 +693,7 @@ void widen_ranges(const TableStats& stats, Recipe& recipe) {
   for (std::size_t i = 0; i < stats.numbers.size(); ++i) {
     const NumberStats& numbers = stats.numbers[i];
     if (numbers.count > 0) ranges.push_back({i, numbers.range, numbers.calendar});
+    if (stats.unlisted[i] > 0) ranges.push_back({.column = i});
   }
   widen_ranges(ranges, recipe);
 }

@@ -33,6 +33,13 @@ class RecipeFitter {
   /// be converted again. Fails like fit().
   [[nodiscard]] Result<bool> confirm(const TableStats& stats);
 
+  /// Adds the categories and knots of columns whose kind confirm() has changed. `sample` is that of
+  /// fit().
+  [[nodiscard]] Result<void> relist_values(const TableSample& sample, unsigned threads) {
+    const auto stats = observe_sample(sample, threads);
+    return stats ? Result<void>() : std::unexpected(stats.error());
+  }
+
   /// Returns the recipe for use without confirm(), by nodes that each read only some of the rows.
   /// Unless the sample was complete, it tolerates invalid values, and keeps constant columns. Its
   /// ranges are those of the sample, so they must be widened.

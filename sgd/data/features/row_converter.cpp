@@ -11,6 +11,8 @@
 #include <limits>
 #include <utility>
 
+#include "sgd/base/block_hash.hpp"
+#include "sgd/base/spline.hpp"
 #include "sgd/data/features/tokenizer.hpp"
 
 namespace hogwild::sgd {
@@ -117,7 +119,8 @@ struct BoundColumn {
   const RecipeColumn* column;
   std::size_t index;  ///< In Recipe::columns.
   std::size_t field;
-  std::uint32_t seed;  ///< Separates the hashes of this column from those of the others.
+  std::uint32_t seed;            ///< Separates the hashes of this column from those of the others.
+  std::uint64_t value_hash = 0;  ///< For a categorical column, the hash of the current value.
 };
 
 /// The value of one column in the current row, as a factor of a cross.
@@ -137,8 +140,10 @@ struct KnownLabel {
 };
 
 /// Lets a map with string keys be searched with a view.
-struct TextHash : std::hash<std::string_view> {
+struct TextHash {
   using is_transparent = void;
+  using is_avalanching = void;
+  std::size_t operator()(std::string_view text) const { return hash_chunk(text); }
 };
 
 bool has_column(const Recipe& recipe, ColumnKind kind) {
@@ -164,6 +169,49 @@ bool is_far_outside(double value, NumberRange range) {
 }
 
 }  // namespace
+
+/// Finds a value among the listed categories of one column, by its hash_chunk().
+///
+/// The tables of many columns exceed the cache. So unlike a library's map, this one lets a row
+/// prefetch its slots, and keeps no texts. A slot has the upper 48 bits of a hash and the index of
+/// its category, and the lower bits select it. About one lookup in 10¹⁴ mistakes a value.
+struct RowConverter::CategoryTable {
+ public:
+  explicit CategoryTable(std::span<const std::string> categories)
+      : slots_(std::bit_ceil(2 * categories.size() + (categories.empty() ? 1 : kSpareSlots)),
+               kEmpty),
+        mask_(slots_.size() - 1) {
+    for (std::size_t i = 0; i < categories.size(); ++i) {
+      const std::uint64_t hash = hash_chunk(categories[i]);
+      slots_[find_slot(hash)] = (hash & ~kIndexBits) | i;
+    }
+  }
+
+  void prefetch(std::uint64_t hash) const { __builtin_prefetch(&slots_[hash & mask_]); }
+
+  /// Returns the index of the category with `hash`, if it is listed.
+  [[nodiscard, gnu::always_inline]] std::optional<std::uint32_t> find(std::uint64_t hash) const {
+    const std::uint64_t slot = slots_[find_slot(hash)];
+    if (slot == kEmpty) return std::nullopt;
+    return static_cast<std::uint32_t>(slot & kIndexBits);
+  }
+
+ private:
+  static constexpr std::uint64_t kIndexBits = 0xffff;
+  static constexpr std::uint64_t kEmpty = ~std::uint64_t{0};
+  /// Collisions cost mispredicted branches, which a small table can avoid cheaply.
+  static constexpr std::size_t kSpareSlots = 64;
+  static_assert(kMaxCategories < kIndexBits);
+
+  [[nodiscard, gnu::always_inline]] std::size_t find_slot(std::uint64_t hash) const {
+    std::size_t at = hash & mask_;
+    while ((slots_[at] ^ hash) > kIndexBits && slots_[at] != kEmpty) at = (at + 1) & mask_;
+    return at;
+  }
+
+  std::vector<std::uint64_t> slots_;
+  std::size_t mask_;
+};
 
 /// Converts one chunk on one thread.
 class RowConverter::ChunkConversion {
@@ -228,9 +276,15 @@ class RowConverter::ChunkConversion {
       cross_names_.push_back(recipe_.cross_name(i));
       cross_seeds_.push_back(murmur3(cross_names_.back()));
     }
+    for (BoundColumn& bound : columns_) {
+      if (bound.column->kind == ColumnKind::kCategorical) categorical_.push_back(&bound);
+    }
     factors_.resize(recipe_.columns.size());
     calendar_factors_.resize(recipe_.columns.size());
     out_.stats.numbers.resize(recipe_.columns.size());
+    out_.stats.unlisted.resize(recipe_.columns.size());
+    if (options_.lists_categories || options_.lists_numbers)
+      out_.values.resize(recipe_.columns.size());
     return {};
   }
 
@@ -250,6 +304,9 @@ class RowConverter::ChunkConversion {
   [[nodiscard]] bool is_fitting() const { return options_.use == TableUse::kFit; }
   [[nodiscard]] bool is_training() const {
     return options_.use != TableUse::kTest && options_.use != TableUse::kPredict;
+  }
+  [[nodiscard]] bool is_row_trained_on() const {
+    return is_training() && !(has_weight_ && out_.rows.weight.back() == 0.0F);
   }
   void fail(std::size_t field, std::string reason) {
     if (status_) status_ = error_at(file_.name, records_.position(field), std::move(reason));
@@ -347,9 +404,14 @@ class RowConverter::ChunkConversion {
   void add_features() {
     const std::span<const std::string_view> fields = records_.fields();
     indicators_.clear();
+    listed_.clear();
     hashed_.clear();
     is_sorted_ = true;
     if (has_weight_) out_.rows.weight.push_back(1.0F);
+    for (BoundColumn* bound : categorical_) {
+      bound->value_hash = hash_chunk(fields[bound->field]);
+      converter_.categories_[bound->index].prefetch(bound->value_hash);
+    }
     for (const BoundColumn& bound : columns_) {
       const std::string_view value = fields[bound.field];
       switch (bound.column->kind) {
@@ -377,14 +439,18 @@ class RowConverter::ChunkConversion {
     finish_row();
   }
 
-  /// Appends the indicators and the hashed entries after the numbers, so that features ascend.
+  /// Appends all other entries after the numbers, so that features ascend.
   void finish_row() {
     std::ranges::sort(indicators_);
     for (const std::uint32_t feature : indicators_) append(feature, 1.0F);
     if (!is_sorted_) sorter_.sort_and_sum(hashed_);
     std::size_t end = features_.size();
-    features_.resize(end + hashed_.size());
-    values_.resize(end + hashed_.size());
+    features_.resize(end + listed_.size() + hashed_.size());
+    values_.resize(features_.size());
+    for (const auto& [feature, value] : listed_) {
+      features_[end] = feature;
+      values_[end++] = value;
+    }
     for (const auto [bucket, value] : hashed_) {
       features_[end] = layout_.first_hashed + bucket;
       values_[end] = value;
@@ -453,13 +519,16 @@ class RowConverter::ChunkConversion {
     auto number = value.empty() ? std::nullopt : column.parse_value(value, file_.decimal_separator);
     factors_[bound.index].number = 0.0F;
     if (!number && !value.empty() && !is_missing(value)) number = handle_unparsed(bound, value);
+    if (!column.knots.empty()) add_curve(bound, number.value_or(column.mean));
     if (!number) {
       if (is_imputed_badly(column, features.missing))
         count(out_.stats.unexpected[bound.index].novel, bound.field);
       return indicators_.push_back(features.missing);
     }
-    if (is_training() && !(has_weight_ && out_.rows.weight.back() == 0.0F))
+    if (is_row_trained_on()) {
       out_.stats.numbers[bound.index].add(*number);
+      if (options_.lists_numbers) out_.values[bound.index].numbers.push_back(*number);
+    }
     if (column.kind == ColumnKind::kDate) {
       number = add_calendar(bound, *number);
     } else if (options_.use == TableUse::kPredict && column.range && column.deviation > 0.0 &&
@@ -473,6 +542,13 @@ class RowConverter::ChunkConversion {
       return;  // Fitting corrects the deviation, and converts the table again.
     }
     append(features.value, factors_[bound.index].number = static_cast<float>(standardized));
+  }
+
+  void add_curve(const BoundColumn& bound, double number) {
+    const std::uint32_t first = layout_.columns[bound.index].listed;
+    for (const auto [index, value] : evaluate_spline_basis(bound.column->knots, number)) {
+      if (value != 0.0F) listed_.emplace_back(first + index, value);
+    }
   }
 
   /// Adds the hour, weekday and month of the date `days`, and returns the date to use for the
@@ -501,14 +577,26 @@ class RowConverter::ChunkConversion {
   }
 
   void add_category(const BoundColumn& bound, std::string_view value) {
-    const std::uint32_t bucket = hash_to_bucket(value, recipe_.hash_bits, bound.seed);
-    hashed_.push_back({bucket, 1.0F});
-    is_sorted_ = false;
     factors_[bound.index] = {1.0F, value};
-    if (needs_name(bucket)) out_.names.add(bucket, {bound.column->name, "=", value});
-    if (!converter_.is_known_.empty() && !converter_.is_known_[bucket]) {
-      count(out_.stats.unexpected[bound.index].novel, bound.field);
+    if (options_.lists_categories) {
+      if (is_row_trained_on()) out_.values[bound.index].add_category(value);
+      return;
     }
+    const std::vector<bool>& known = converter_.is_known_;
+    bool is_novel = !known.empty();
+    if (const auto listed = converter_.categories_[bound.index].find(bound.value_hash)) {
+      const std::uint32_t feature = layout_.columns[bound.index].listed + *listed;
+      listed_.emplace_back(feature, 1.0F);
+      is_novel = is_novel && !known[feature];
+    } else if (is_training() || !bound.column->has_all_categories) {
+      const std::uint32_t bucket = hash_to_bucket(value, recipe_.hash_bits, bound.seed);
+      hashed_.push_back({bucket, 1.0F});
+      is_sorted_ = false;
+      if (is_row_trained_on()) ++out_.stats.unlisted[bound.index];
+      if (needs_name(bucket)) out_.names.add(bucket, {bound.column->name, "=", value});
+      is_novel = is_novel && !known[layout_.first_hashed + bucket];
+    }
+    if (is_novel) count(out_.stats.unexpected[bound.index].novel, bound.field);
   }
 
   /// Adds the weighted terms of `text`, scaled to unit norm.
@@ -583,6 +671,7 @@ class RowConverter::ChunkConversion {
   const FeatureNames* names_;
   // Fixed after bind_columns().
   std::vector<BoundColumn> columns_;
+  std::vector<BoundColumn*> categorical_;
   std::size_t label_field_ = kNoField;
   bool has_weight_ = false;
   std::vector<std::string> cross_names_;
@@ -592,6 +681,7 @@ class RowConverter::ChunkConversion {
   Tokenizer tokenizer_{recipe_.ngrams};
   EntrySorter sorter_{recipe_.hash_bits};
   std::vector<std::uint32_t> indicators_;
+  std::vector<std::pair<std::uint32_t, float>> listed_;  ///< Categories and curves, ascending.
   std::vector<HashedEntry> hashed_;
   bool is_sorted_ = true;  ///< True if the buckets in hashed_ are strictly ascending.
   std::vector<HashedEntry> terms_;
@@ -618,23 +708,59 @@ FeatureLayout::FeatureLayout(const Recipe& recipe) : columns(recipe.columns.size
     ++next;
     if (recipe.columns[i].kind == ColumnKind::kDate) first_hashed += kCalendarValues;
   }
+  for (std::size_t i = 0; i < columns.size(); ++i) {
+    const RecipeColumn& column = recipe.columns[i];
+    columns[i].listed = first_hashed;
+    columns[i].listed_count = static_cast<std::uint32_t>(
+        column.knots.empty() ? column.categories.size() : column.knots.size() - 1);
+    first_hashed += columns[i].listed_count;
+  }
+}
+
+std::vector<std::string> choose_categories(const ColumnValues& values) {
+  boost::unordered_flat_map<std::string_view, std::uint32_t, TextHash> counts;
+  std::string_view rest = values.categories;
+  for (const std::uint32_t size : values.category_sizes) {
+    ++counts[rest.substr(0, size)];
+    rest.remove_prefix(size);
+  }
+  using Counted = std::pair<std::string_view, std::uint32_t>;
+  std::vector<Counted> counted(counts.begin(), counts.end());
+  if (counted.size() > kMaxCategories) {
+    std::ranges::nth_element(
+        counted, counted.begin() + kMaxCategories, [](const Counted& a, const Counted& b) {
+          return a.second != b.second ? a.second > b.second : a.first < b.first;
+        });
+    counted.resize(kMaxCategories);
+  }
+  std::ranges::sort(counted, {}, &Counted::first);
+  std::vector<std::string> categories;
+  for (const auto& [value, count] : counted) categories.emplace_back(value);
+  return categories;
 }
 
 RowConverter::RowConverter(const Recipe& recipe, const ConversionOptions& options)
     : recipe_(recipe), options_(options), layout_(recipe), idf_(compute_idf(recipe)) {
+  for (const RecipeColumn& column : recipe.columns) categories_.emplace_back(column.categories);
   if (!options.model_features || !has_column(recipe, ColumnKind::kCategorical)) return;
-  is_known_.resize(std::size_t{1} << recipe.hash_bits);
+  is_known_.resize(layout_.first_hashed + (std::size_t{1} << recipe.hash_bits));
   for (const auto features : {*options.model_features, std::span(recipe.unweighted_features)}) {
     for (const std::uint32_t feature : features) {
-      const std::uint32_t bucket = feature - layout_.first_hashed;  // wraps around if not hashed
-      if (bucket < is_known_.size()) is_known_[bucket] = true;
+      if (feature < is_known_.size()) is_known_[feature] = true;
     }
   }
 }
 
+RowConverter::~RowConverter() = default;
+
 bool RowConverter::is_known_category(const RecipeColumn& column, std::string_view value) const {
-  return !is_known_.empty() &&
-         is_known_[hash_to_bucket(value, recipe_.hash_bits, murmur3(column.name))];
+  if (is_known_.empty()) return false;
+  const auto index = static_cast<std::size_t>(&column - recipe_.columns.data());
+  if (const auto listed = categories_[index].find(hash_chunk(value)))
+    return is_known_[layout_.columns[index].listed + *listed];
+  return !column.has_all_categories &&
+         is_known_[layout_.first_hashed +
+                   hash_to_bucket(value, recipe_.hash_bits, murmur3(column.name))];
 }
 
 Result<ConvertedChunk> RowConverter::convert(const TableChunk& chunk,

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -37,13 +38,31 @@ enum class TableUse : std::uint8_t {
 /// The settings of a RowConverter.
 struct ConversionOptions {
   TableUse use = TableUse::kPredict;
-  bool skips_unlabeled = false;  ///< If true, records without a label are counted but give no row.
-  bool is_regression = false;    ///< For kFit: if true, a label that is not a number is an error.
-  bool lists_terms = false;      ///< If true, ConvertedChunk::terms is filled in.
+  bool skips_unlabeled = false;   ///< If true, records without a label are counted but give no row.
+  bool is_regression = false;     ///< For kFit: if true, a label that is not a number is an error.
+  bool lists_terms = false;       ///< If true, ConvertedChunk::terms is filled in.
+  bool lists_categories = false;  ///< If true, categories go to ColumnValues, not to the rows.
+  bool lists_numbers = false;     ///< If true, ColumnValues::numbers is filled in.
   /// For kPredict, the ascending features of the model. If they are given, categories that are
   /// neither among them nor in Recipe::unweighted_features are recorded as novel.
   std::optional<std::span<const std::uint32_t>> model_features{};
 };
+
+/// The values of one column in the rows whose weight is not 0, for fitting a recipe.
+struct ColumnValues {
+  std::vector<double> numbers{};
+  std::string categories{};  ///< All values, concatenated.
+  std::vector<std::uint32_t> category_sizes{};
+
+  void add_category(std::string_view value) {
+    categories += value;
+    category_sizes.push_back(static_cast<std::uint32_t>(value.size()));
+  }
+};
+
+/// Returns the kMaxCategories most frequent categories in `values`, in ascending order. The result
+/// does not depend on the order of the rows.
+[[nodiscard]] std::vector<std::string> choose_categories(const ColumnValues& values);
 
 /// The rows of one TableChunk, and what was observed while converting it.
 struct ConvertedChunk {
@@ -51,6 +70,7 @@ struct ConvertedChunk {
   TableStats stats{};
   NameVotes names{};
   std::vector<std::uint32_t> terms{};  ///< For each text, the hash buckets of its distinct terms.
+  std::vector<ColumnValues> values{};  ///< Parallel to Recipe::columns, or empty.
 };
 
 /// Applies a Recipe to chunks of CSV or text. Create it once per recipe: it precomputes tables.
@@ -62,6 +82,7 @@ class RowConverter {
  public:
   /// Creates a converter for `recipe`, which must outlive it and must not change.
   RowConverter(const Recipe& recipe, const ConversionOptions& options);
+  ~RowConverter();
 
   /// Converts all records of `chunk`. If `names` is not null, also proposes names for the hashed
   /// features that it has not decided. Takes O(bytes) time.
@@ -69,20 +90,22 @@ class RowConverter {
   [[nodiscard]] Result<ConvertedChunk> convert(const TableChunk& chunk,
                                                const FeatureNames* names = nullptr) const;
 
-  /// Returns true if `value` occurred in the categorical `column` in training, or shares its hash
-  /// bucket with a feature that did. Always false without ConversionOptions::model_features.
+  /// Returns true if `value` occurred in the categorical `column` of recipe() in training, or is
+  /// hashed to a feature that did. Always false without ConversionOptions::model_features.
   [[nodiscard]] bool is_known_category(const RecipeColumn& column, std::string_view value) const;
 
   [[nodiscard]] const Recipe& recipe() const { return recipe_; }
 
  private:
   class ChunkConversion;
+  struct CategoryTable;
 
   const Recipe& recipe_;
   ConversionOptions options_;
   FeatureLayout layout_;
   std::vector<float> idf_;      ///< Per hash bucket. Empty unless texts are weighted by tf-idf.
-  std::vector<bool> is_known_;  ///< Per hash bucket. Empty unless categories are checked.
+  std::vector<bool> is_known_;  ///< Per feature. Empty unless categories are checked.
+  std::vector<CategoryTable> categories_;  ///< Parallel to Recipe::columns.
 };
 
 }  // namespace hogwild::sgd

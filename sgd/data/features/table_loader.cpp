@@ -89,6 +89,11 @@ Result<TablePass> fit_and_convert(TableInput& input, RecipeContext& context,
     if (!is_confirmed) return std::unexpected(is_confirmed.error());
     if (!*is_confirmed) {
       if (options.progress != nullptr) options.progress->rows -= pass->stats.rows;
+      // Reading the sample again saves its memory during the pass.
+      const auto sample = sample_table(input, {context.options.format, csv});
+      if (!sample) return std::unexpected(sample.error());
+      if (auto listed = fitter.relist_values(*sample, options.threads); !listed)
+        return std::unexpected(listed.error());
       continue;
     }
     context.recipe = fitter.recipe();

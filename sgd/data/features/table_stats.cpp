@@ -70,6 +70,8 @@ void TableStats::merge(TableStats later) {
   rows += later.rows;
   numbers.resize(std::max(numbers.size(), later.numbers.size()));
   for (std::size_t i = 0; i < later.numbers.size(); ++i) numbers[i].merge(later.numbers[i]);
+  unlisted.resize(numbers.size());
+  for (std::size_t i = 0; i < later.unlisted.size(); ++i) unlisted[i] += later.unlisted[i];
   for (auto& [column, values] : later.unexpected) {
     UnexpectedValues& all = unexpected[column];
     all.invalid.merge(values.invalid);
@@ -119,6 +121,18 @@ std::vector<std::string> describe_invalid_values(const Recipe& recipe, const Tab
         fmt::format("quoted fields whose lines look like rows: {}, the first is in {}; use "
                     "--quoting none if they are rows, or else --quoting standard",
                     stats.joined.count, stats.joined.format_place()));
+  }
+  std::vector<std::string> hashed;
+  for (std::size_t i = 0; i < stats.unlisted.size(); ++i) {
+    if (stats.unlisted[i] > 0)
+      hashed.push_back(
+          fmt::format("{} ({} of {} rows)", recipe.columns[i].name, stats.unlisted[i], stats.rows));
+  }
+  if (!hashed.empty()) {
+    notes.push_back(fmt::format(
+        "some categories are hashed, and may share a weight: {}; a model lists up to {} per "
+        "column, from a sample of its first training data; a larger --hash makes sharing rarer",
+        format_name_list(hashed), kMaxCategories));
   }
   return notes;
 }

@@ -79,6 +79,8 @@ struct TableStats {
   std::uint64_t rows = 0;                                ///< The number of rows produced.
   std::vector<NumberStats> numbers{};                    ///< Parallel to Recipe::columns, or empty.
   std::map<std::size_t, UnexpectedValues> unexpected{};  ///< By index in Recipe::columns.
+  /// The number of hashed categories in training rows. Parallel to `numbers`.
+  std::vector<std::uint64_t> unlisted{};
   Occurrences joined{};     ///< Records for which RecordCursor::may_join_rows() is true.
   Occurrences unlabeled{};  ///< Records without a label.
   /// While fitting classes, the distinct labels; otherwise the labels that the recipe lacks. It is
@@ -92,8 +94,8 @@ struct TableStats {
   void merge(TableStats later);
 };
 
-/// Returns one line for each column of which some values did not parse, and one line if stray
-/// quotes may have joined rows.
+/// Returns one line for each column of which some values did not parse, one line if stray quotes
+/// may have joined rows, and one line if training rows had categories that are hashed.
 [[nodiscard]] std::vector<std::string> describe_invalid_values(const Recipe& recipe,
                                                                const TableStats& stats);
 

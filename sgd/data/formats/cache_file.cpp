@@ -19,6 +19,7 @@
 
 #include "sgd/base/block_hash.hpp"
 #include "sgd/base/memory_fault.hpp"
+#include "sgd/base/mix64.hpp"
 #include "sgd/base/parallel.hpp"
 #include "sgd/data/io/input_file.hpp"
 

@@ -52,7 +52,7 @@ inline constexpr std::size_t kCacheSections = static_cast<std::size_t>(CacheSect
 /// A marker that reveals a cache written on a machine with a different byte order.
 inline constexpr std::uint32_t kCacheByteOrder = 0x01020304U;
 /// The version of the cache format. A file with any other version is rejected.
-inline constexpr std::uint32_t kCacheVersion = 10;
+inline constexpr std::uint32_t kCacheVersion = 11;
 /// The header at the start of a cache file. Its counts determine the CacheLayout.
 struct CacheHeader {
   std::array<char, 8> magic{'\x89', 'H', 'W', 'D', '\r', '\n', '\x1a', '\n'};

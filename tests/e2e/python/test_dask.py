@@ -125,6 +125,18 @@ def test_a_mixed_table_trains_on_all_workers_and_predicts_on_them(nodes, table, 
 
 
 @engines
+def test_categories_outside_the_sample_are_listed_and_curves_are_learnt(nodes, distribute):
+    rows = np.arange(60_000)
+    codes = np.where(rows % 100 == 0, rows, 1)
+    frame = pd.DataFrame({"code": codes, "shop": [f"s{code}" for code in codes], "x": rows % 7})
+    table = distribute(*cut(frame.assign(y=(frame["x"] - 3.0) ** 2 + np.sin(rows)), 20_000, 40_000))
+    model = HogwildRegressor(splines=True, column_kinds={"code": "categorical"})
+    model.fit(table.drop(columns="y"), table["y"])
+    assert model.categories_ == {name: sorted(set(map(str, frame[name]))) for name in ("code", "shop")}
+    np.testing.assert_allclose(model.predict(frame[1:8]), [4, 1, 0, 1, 4, 9, 9], atol=0.1)
+
+
+@engines
 def test_sorted_skewed_and_empty_partitions_and_a_class_in_one_of_them(nodes, distribute):
     def classify(score):
         return pd.cut(score, [-np.inf, 0, 4, np.inf], labels=["low", "middle", "top"]).astype(str)

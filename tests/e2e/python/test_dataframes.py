@@ -278,7 +278,9 @@ def test_partial_fit_learns_new_classes_of_the_list_and_new_categories():
     model = HogwildClassifier(class_weight={"a,b": 2}, random_state=0)
     model.partial_fit(pd.DataFrame({"x": ["p", "q"] * 100}), ["a,b", "c"] * 100, classes=["a,b", "c", " d"])
     table = pd.DataFrame({"x": ["p", "q", "r"] * 300})
-    assert model.partial_fit(table, ["a,b", "c", " d"] * 300).predict(table[:3]).tolist() == ["a,b", "c", " d"]
+    with pytest.warns(HogwildWarning, match=r"hashed, and may share a weight: x \(300 of 900 rows\)"):
+        model.partial_fit(table, ["a,b", "c", " d"] * 300)
+    assert model.predict(table[:3]).tolist() == ["a,b", "c", " d"]
     assert sorted(model.coef_names_) == ["x=p", "x=q", "x=r"]
 
 

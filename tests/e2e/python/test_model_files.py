@@ -206,3 +206,22 @@ def test_files_that_do_not_fit_are_refused():
         regressor.save("m.onnx")
     with pytest.raises(ValueError, match="X has 2 features, but HogwildRegressor is expecting 4"):
         HogwildRegressor.load("m.bin").predict(MATRIX[:, :2])
+
+
+def test_a_model_file_alone_names_its_label_its_categories_and_its_weights():
+    rows = np.arange(3000)
+    days = pd.Timestamp("2025-01-01") + pd.to_timedelta(7 * rows, "h")
+    frame = pd.DataFrame({"x": rows % 5, "day": days, "town": np.array(["Köln", "a %", "=b"])[rows % 3]})
+    fitted = HogwildRegressor(splines=True).fit(frame, pd.Series(rows % 5 + np.sin(rows), name="sales"))
+    fitted.save("m.bin")
+    loaded = HogwildRegressor.load("m.bin")
+    assert (loaded.label_name_, loaded.categories_) == ("sales", {"town": ["=b", "Köln", "a %"]})
+    hogwild("export", "m.bin", "weights.csv")
+    table = pd.read_csv("weights.csv").dropna(subset=["id", "name"]).set_index("name")["weight"]
+    indicators = {name: weight for name, weight in loaded.get_weights().items() if "=" in name}
+    assert indicators == pytest.approx(table.drop(["x", "day"]).to_dict())
+
+
+def test_splines_learn_a_curve_from_an_array():
+    x = np.linspace(-3, 3, 500)[:, np.newaxis]
+    assert HogwildRegressor(splines=True).fit(x, x[:, 0] ** 2).predict(x) == pytest.approx(x[:, 0] ** 2, abs=0.05)

@@ -64,7 +64,7 @@ BOOST_AUTO_TEST_CASE(large_table_is_read_again_only_if_it_contradicts_its_sample
 
   const LoadedTable words = load_without("label", {"kind", "late"});
   BOOST_TEST(words.passes == 2);
-  check_entries(words.dataset, 3, {{find_hashed(words.recipe, "code", "3"), 1.0}});
+  check_entries(words.dataset, 3, {{find_feature(words.recipe, "code", "3"), 1.0}});
   BOOST_TEST(words.notes.back() ==
              "column \"code\" is not numeric: 400 of 1500 values do not fit, such as \"other\" in "
              "line 1055; --columns 'code=numeric' treats them as missing");

@@ -50,6 +50,9 @@ inline Result<LoadedTable> load_table(const std::string& path, RecipeContext con
   std::iota(features.begin(), features.end(), 0U);
   const std::string joined = fed->names->join(features);
   for (const std::string_view name : split_names(joined)) table.names.emplace_back(name);
+  const auto unhashed = list_unhashed_features(table.recipe);
+  for (std::size_t i = 0; i < std::min(unhashed.size(), table.names.size()); ++i)
+    table.names[i] = unhashed[i].name;
   return table;
 }
 
@@ -79,8 +82,12 @@ inline Result<ConvertedChunk> convert_text(const Recipe& recipe, std::string_vie
 }
 
 /// Returns the feature of a category or a word of the CSV column `column`.
-inline std::uint32_t find_hashed(const Recipe& recipe, std::string_view column,
-                                 std::string_view value) {
+inline std::uint32_t find_feature(const Recipe& recipe, std::string_view column,
+                                  std::string_view value) {
+  const auto unhashed = list_unhashed_features(recipe);
+  const auto listed = std::ranges::find(unhashed, std::string(column) + '=' + std::string(value),
+                                        &UnhashedFeature::name);
+  if (listed != unhashed.end()) return static_cast<std::uint32_t>(listed - unhashed.begin());
   return FeatureLayout(recipe).first_hashed +
          hash_to_bucket(value, recipe.hash_bits, murmur3(column));
 }

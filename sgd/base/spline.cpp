@@ -1,0 +1,58 @@
+#include "sgd/base/spline.hpp"
+
+#include <algorithm>
+#include <cmath>
+
+namespace hogwild::sgd {
+
+std::vector<double> choose_knots(std::vector<double> values) {
+  constexpr std::size_t kSegments = kMaxKnots - 1;
+  std::ranges::sort(values);
+  // A frequent value, such as 0, would otherwise take most of the quantiles.
+  const std::size_t max_copies = values.size() / kSegments + 1;
+  std::vector<double> kept;
+  for (std::size_t i = 0; i < values.size(); ++i) {
+    if (i < max_copies || values[i - max_copies] != values[i]) kept.push_back(values[i]);
+  }
+  std::vector<double> knots;
+  for (std::size_t i = 0; i <= kSegments && !kept.empty(); ++i) {
+    const double knot = kept[(i * (kept.size() - 1) + kSegments / 2) / kSegments];
+    if (knots.empty() || knot > knots.back()) knots.push_back(knot);
+  }
+  if (knots.size() < kMinKnots) knots.clear();
+  return knots;
+}
+
+std::array<SplineTerm, kSplineLevels + 1> evaluate_spline_basis(std::span<const double> knots,
+                                                                double x) {
+  constexpr float kRise = 4.0F;  // About the range of a standardized column.
+  x = std::clamp(x, knots.front(), knots.back());
+  const auto segments = static_cast<std::uint32_t>(knots.size() - 1);
+  std::uint32_t segment = 0;
+  for (std::uint32_t i = 1; i < segments; ++i) segment += knots[i] <= x ? 1U : 0U;
+  const double position = segment + (x - knots[segment]) / (knots[segment + 1] - knots[segment]);
+
+  std::array<SplineTerm, kSplineLevels + 1> terms{};
+  terms[0].value = kRise * static_cast<float>(position / segments - 0.5);
+  // The peaks approach x from both sides, so the terms are filled in from both ends.
+  std::size_t front = 1;
+  std::size_t back = kSplineLevels;
+  for (std::uint32_t low = 0, high = segments; high - low > 1;) {
+    const std::uint32_t peak = (low + high) / 2;
+    const double left = peak - low;
+    const double right = high - peak;
+    const double height = std::sqrt(left * right / ((left + right) * segments));
+    const double share = std::min((position - low) / left, (high - position) / right);
+    const SplineTerm term{peak, kRise * static_cast<float>(height * share)};
+    if (segment < peak) {
+      terms[back--] = term;
+      high = peak;
+    } else {
+      terms[front++] = term;
+      low = peak;
+    }
+  }
+  return terms;
+}
+
+}  // namespace hogwild::sgd

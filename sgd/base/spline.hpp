@@ -1,0 +1,40 @@
+#pragma once
+
+// A basis for piecewise-linear curves.
+//
+// A curve with m segments has m basis functions. Function 0 rises evenly from knot to knot. The
+// others are nested triangles (the Faber-Schauder basis): the first spans all knots and peaks at
+// the middle one, the next two span its halves, and so on. Function i peaks at knot i.
+//
+// With their heights, an L2 penalty on the weights is a penalty on the differences between
+// neighbouring knots, which keeps the curve smooth. One ramp per segment would give the same model
+// with m nonzeros instead of 1 + log2(m). One narrow triangle per knot would not smooth at all.
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <vector>
+
+namespace hogwild::sgd {
+
+inline constexpr std::size_t kSplineLevels = 4;
+inline constexpr std::size_t kMinKnots = 3;
+inline constexpr std::size_t kMaxKnots = (1U << kSplineLevels) + 1;
+
+/// The value of one basis function.
+struct SplineTerm {
+  std::uint32_t index = 0;
+  float value = 0.0F;
+};
+
+/// Returns up to kMaxKnots strictly ascending quantiles of `values`, including both extremes.
+/// Returns none if fewer than kMinKnots of them differ.
+[[nodiscard]] std::vector<double> choose_knots(std::vector<double> values);
+
+/// Evaluates the basis at `x`, or at the nearest knot if `x` lies outside of them. The terms that
+/// are not 0 have ascending indices. REQUIRES: kMinKnots to kMaxKnots strictly ascending `knots`.
+[[nodiscard]] std::array<SplineTerm, kSplineLevels + 1> evaluate_spline_basis(
+    std::span<const double> knots, double x);
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,51 @@
+#include "sgd/base/spline.hpp"
+
+#include <cmath>
+#include <vector>
+
+#include "tests/support/unit_test.hpp"
+
+namespace hogwild::sgd {
+
+BOOST_AUTO_TEST_SUITE(spline)
+
+BOOST_AUTO_TEST_CASE(knots_are_quantiles_that_a_frequent_value_cannot_crowd_out) {
+  std::vector<double> values;
+  for (int i = 160; i >= 0; --i) values.push_back(i);
+  const std::vector<double> knots = choose_knots(values);
+  BOOST_TEST_REQUIRE(knots.size() == kMaxKnots);
+  for (unsigned i = 0; i < kMaxKnots; ++i) BOOST_TEST(knots[i] == 10.0 * i);
+  values.resize(3200, 0.0);
+  BOOST_TEST(choose_knots(values).size() == 9U);
+  BOOST_TEST(choose_knots({0, 1, 1, 0}).empty());
+  BOOST_TEST(choose_knots({}).empty());
+}
+
+// Then the L2 penalty is that of one ramp per segment.
+BOOST_AUTO_TEST_CASE(squared_distance_of_two_knots_is_proportional_to_the_segments_between_them) {
+  for (std::vector<double> knots{1, 2, 4}; knots.size() <= kMaxKnots;
+       knots.push_back(2 * knots.back())) {
+    for (unsigned a = 0; a < knots.size(); ++a) {
+      for (unsigned b = 0; b < a; ++b) {
+        std::vector<float> difference(knots.size() - 1);
+        std::uint32_t next = 0;
+        for (const auto [index, value] : evaluate_spline_basis(knots, knots[a])) {
+          if (value == 0.0F) continue;
+          BOOST_TEST_REQUIRE(index >= next);
+          next = index + 1;
+          difference.at(index) += value;
+        }
+        for (const auto [index, value] : evaluate_spline_basis(knots, knots[b]))
+          difference.at(index) -= value;
+        double squares = 0.0;
+        for (const float each : difference) squares += std::pow(each, 2);
+        BOOST_TEST(squares == 16.0 * (a - b) / static_cast<double>(difference.size()),
+                   boost::test_tools::tolerance(1e-5));
+      }
+    }
+  }
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace hogwild::sgd
