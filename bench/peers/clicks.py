@@ -3,7 +3,7 @@
     python3 bench/peers/clicks.py train TRAIN.csv MODEL.npz
     python3 bench/peers/clicks.py predict DATA.csv MODEL.npz OUTPUT
 
-It uses standardised numbers and categories hashed to 2^18 features, as hogwild does, with lambda 1e-4 and five epochs.
+It uses standardised numbers and categories hashed to 2^18 features, with lambda 1e-4 and five epochs.
 Each command imports only the packages that it needs, because the imports are part of the measured time.
 """
 
