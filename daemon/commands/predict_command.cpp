@@ -20,8 +20,10 @@
 #include "daemon/os/messages.hpp"
 #include "daemon/os/output_file.hpp"
 #include "daemon/os/version.hpp"
+#include "daemon/report/html_report.hpp"
 #include "daemon/report/metrics_report.hpp"
 #include "http/util/json.hpp"
+#include "sgd/base/strings.hpp"
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/data/formats/svmlight.hpp"
 #include "sgd/data/io/input_file.hpp"
@@ -33,16 +35,17 @@
 namespace hogwild::daemon {
 namespace {
 
-/// Prints the classification metrics on standard error, and adds them to `report`.
-void report_classification_metrics(sgd::PredictionStats&& stats, const sgd::Predictor& predictor,
-                                   std::span<const std::string> classes,
-                                   boost::json::object& report) {
+/// Prints the classification metrics on standard error, adds them to `report`, and returns them.
+sgd::Metrics report_classification_metrics(sgd::PredictionStats&& stats,
+                                           const sgd::Predictor& predictor,
+                                           std::span<const std::string> classes,
+                                           boost::json::object& report) {
   report.insert({{"labelled_rows", 0},
                  {"accuracy", nullptr},
                  {"unknown_labels", stats.unknown_labels},
                  {"measures", nullptr}});
-  if (stats.labelled == 0) return;
-  const sgd::Metrics metrics = std::move(stats.metrics).finish();
+  if (stats.labelled == 0) return {};
+  sgd::Metrics metrics = std::move(stats.metrics).finish();
   const std::uint64_t rows = metrics.is_multilabel ? stats.rows : stats.labelled;
   const double accuracy = static_cast<double>(stats.correct) / static_cast<double>(rows);
   std::string summary =
@@ -61,15 +64,45 @@ void report_classification_metrics(sgd::PredictionStats&& stats, const sgd::Pred
   report["labelled_rows"] = rows;
   report["accuracy"] = accuracy;
   report["measures"] = http::to_json(make_metrics_report(metrics, labels));
+  return metrics;
 }
 
-/// Prints the regression metrics on standard error, and adds them to `report`.
-void report_regression_metrics(const sgd::RegressionAccumulator& stats,
-                               boost::json::object& report) {
-  const sgd::Metrics metrics{.rows = stats.rows(), .regression = stats.scores()};
+/// Prints the regression metrics on standard error, adds them to `report`, and returns them.
+sgd::Metrics report_regression_metrics(const sgd::PredictionStats& stats,
+                                       boost::json::object& report) {
+  sgd::Metrics metrics{.rows = stats.regression.rows(),
+                       .regression = stats.regression.scores(),
+                       .predictions = stats.sample.values()};
   if (!use_json_errors) print_prose(stderr, format_metrics(metrics, {}));
   report["labelled_rows"] = metrics.rows;
   report["measures"] = http::to_json(make_metrics_report(metrics, {}));
+  return metrics;
+}
+
+/// Renders the page of `hogwild train --report` for the labelled rows that `summary` describes.
+std::string render_prediction_report(const Options& options, const sgd::LinearModel& model,
+                                     const sgd::Metrics& metrics,
+                                     const boost::json::value& summary) {
+  NodeReport report;
+  report.node.state = "finished";
+  report.version = version();
+  report.settings =
+      boost::json::object{{"loss", sgd::to_string(model.loss.value_or(sgd::Loss::kHinge))},
+                          {"threshold", http::to_json(model.threshold)}};
+  report.result.measures = http::from_json<MetricsReport>(summary.at("measures"));
+  if (!model.is_regression()) report.result.test_accuracy = summary.at("accuracy").as_double();
+  DataNames names = explain_model(model, {}, /*shares=*/{}, metrics);
+  names.model = options.model;
+  names.test = options.data;
+  return render_html_report(report, /*history=*/{}, /*files=*/{}, names);
+}
+
+/// Returns the kind of table that the ending of the --output `path` promises, if any.
+std::optional<sgd::TableFormat> find_table_format(const std::filesystem::path& path) {
+  const std::string ending =
+      sgd::to_lower((path.extension() == ".gz" ? path.stem() : path).extension().string());
+  if (ending == ".csv") return sgd::TableFormat::kCsv;
+  return ending == ".tsv" ? std::optional(sgd::TableFormat::kTsv) : std::nullopt;
 }
 
 sgd::PredictionFormat select_prediction_format(const Options& options) {
@@ -132,16 +165,15 @@ PredictionResult predict_records(const Options& options, const sgd::DataSource& 
                                  const sgd::LinearModel& model, const sgd::Recipe& recipe,
                                  const sgd::ByteSink& write, std::vector<std::string>& classes,
                                  LoadDisplay& display) {
-  const auto output = sgd::parse_data_source(options.output.string());
-  const bool writes_table =
-      recipe.format == sgd::InputFormat::kCsv && output && output->format && !model.is_multilabel;
+  const auto table =
+      sgd::can_predict_table(model) ? find_table_format(options.output) : std::nullopt;
   // Keep the input's byte order mark, which Excel needs to detect UTF-8.
-  if (writes_table && sgd::read_file_prefix(options.data, 3) == sgd::kByteOrderMark) {
+  if (table && sgd::read_file_prefix(options.data, 3) == sgd::kByteOrderMark) {
     static_cast<void>(write(sgd::kByteOrderMark));
   }
   auto result = sgd::predict_table(model, recipe, sgd::TableInput(source.path),
                                    {.format = select_prediction_format(options),
-                                    .appends_to_table = writes_table,
+                                    .table = table,
                                     .csv = options.learn.recipe_options.csv,
                                     .threads = options.learn.threads,
                                     .progress = display.progress()},
@@ -151,6 +183,16 @@ PredictionResult predict_records(const Options& options, const sgd::DataSource& 
   for (const std::string& warning : result->warnings) report_data_warning(warning);
   if (result->unknown_labels.size() == 1) classes.push_back(result->unknown_labels.front());
   return std::move(result->stats);
+}
+
+/// Returns true if the lines of `predictor` are also a valid table, of one column.
+bool writes_single_column(const sgd::Predictor& predictor) {
+  const sgd::LinearModel& model = predictor.model();
+  for (std::size_t i = 0; i < model.labels.size(); ++i) {
+    if (predictor.label_name(i).find_first_of(",\t\"") != std::string::npos) return false;
+  }
+  return model.is_regression() ||
+         (!model.is_multilabel && predictor.format() == sgd::PredictionFormat::kLabels);
 }
 
 /// Returns true if the --output `path` leads to a terminal.
@@ -169,10 +211,15 @@ std::string describe_swapped_arguments(const Options& options) {
 }  // namespace
 
 int run_predict(const Options& options) {
-  const auto model = sgd::load_model(options.model.string());
+  auto model = sgd::load_model(options.model.string());
   if (!model) {
     return report_error("predict", model.error().message() + describe_swapped_arguments(options),
                         kBadData);
+  }
+  if (options.learn.threshold) {
+    if (!model->can_have_threshold())
+      return report_error("predict", sgd::kThresholdRequirement, kBadData);
+    model->threshold = options.learn.threshold;
   }
   std::optional<sgd::Recipe> recipe;
   if (!model->recipe.empty()) {
@@ -218,6 +265,11 @@ int run_predict(const Options& options) {
   }
   std::vector<std::string> classes = source->format ? recipe->classes : model->class_names;
   const sgd::Predictor predictor(*model, select_prediction_format(options), classes);
+  const bool is_table =
+      (source->format && sgd::can_predict_table(*model)) || writes_single_column(predictor);
+  if (find_table_format(options.output) && !is_table)
+    return report_error("predict", "--output: only the predictions for CSV form a table; use .txt",
+                        kUsage);
   const auto output = OutputFile::open(options.output, OutputFile::CompressionMode::kByExtension);
   if (!output) return report_error("predict", output.error(), kFailed);
   const sgd::ByteSink write = [&output](std::string_view lines) { return (*output)->write(lines); };
@@ -244,16 +296,21 @@ int run_predict(const Options& options) {
                                  {"model", options.model.string()},
                                  {"data", options.data},
                                  {"rows", stats->rows}};
-  if (model->is_regression()) {
-    report_regression_metrics(stats->regression, summary);
-  } else {
-    report_classification_metrics(std::move(*stats), predictor, classes, summary);
-  }
+  const sgd::Metrics metrics =
+      model->is_regression()
+          ? report_regression_metrics(*stats, summary)
+          : report_classification_metrics(std::move(*stats), predictor, classes, summary);
   if (!label.empty() && summary["labelled_rows"].to_number<std::uint64_t>() == 0) {
     report_data_warning(fmt::format("--label: no row has a value in a column \"{}\"", label));
   }
   if (*report == nullptr) return kDone;
-  const auto reported = (*report)->commit(http::format_json_value(summary) + "\n");
+  const bool is_page = is_html_path(options.report);
+  if (is_page && metrics.rows == 0)
+    return report_error("predict", "--report: no row has a label, which the page needs; use .json",
+                        kBadData);
+  const auto reported =
+      (*report)->commit(is_page ? render_prediction_report(options, *model, metrics, summary)
+                                : http::format_json_value(summary) + "\n");
   return reported ? kDone : report_error("predict", reported.error(), kFailed);
 }
 

@@ -25,6 +25,7 @@
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
 #include "daemon/os/process.hpp"
+#include "daemon/report/html_report.hpp"
 #include "daemon/report/model_writer.hpp"
 #include "daemon/report/run_files.hpp"
 #include "daemon/training/folds.hpp"
@@ -32,9 +33,9 @@
 #include "daemon/training/worker_pool.hpp"
 #include "http/api/text_views.hpp"
 #include "http/util/json.hpp"
-#include "sgd/base/strings.hpp"
 #include "sgd/job/export_model.hpp"
 #include "sgd/job/stages/advice.hpp"
+#include "sgd/job/stages/column_shares.hpp"
 #include "sgd/job/stages/conclusion.hpp"
 #include "sgd/job/stages/leak_warning.hpp"
 #include "sgd/job/stages/plan.hpp"
@@ -329,12 +330,14 @@ sgd::EvaluationReport estimate_train_metrics(const TrainJob& job, const Training
                                      : std::make_shared<const sgd::Solution>(sgd::Solution{
                                            sgd::compute_weights(*trained.sums, rule)});
   const sgd::Partition sample{.rows = std::min(kMaxRows, job.spec.trained_rows())};
-  if (const auto sums =
-          sgd::answer_sum({.kind = sgd::SumKind::kMetrics, .model = model}, job.spec, rule,
-                          to_job_rows(job.data), {&sample, 1}, {job.learn.threads})) {
+  if (const auto sums = sgd::answer_sum(
+          {.kind = sgd::SumKind::kMetrics, .model = model, .sigmoids = report.sigmoids}, job.spec,
+          rule, to_job_rows(job.data), {&sample, 1}, {job.learn.threads})) {
     const auto rows = static_cast<double>(sample.rows);
     report.train_accuracy = sums->training.correct / rows;
     report.train_rmse = std::sqrt(sums->training.squared_error / rows);
+    report.column_shares = sgd::ColumnContributions(job.spec, model->weights)
+                               .compute_shares(sums->training.column_moments);
   }
   return report;
 }
@@ -348,18 +351,20 @@ TrainResult make_result(const TrainJob& job, const TrainingOutcome& trained) {
   if (job.initial && result.model.recipe.empty())
     result.model.class_names = job.initial->model.class_names;
   result.feature_info = sgd::make_feature_info(result.model, job.spec);
+  std::optional<sgd::EvaluationReport> estimated;
+  const auto evaluate = [&] {
+    if (!estimated) estimated = estimate_train_metrics(job, trained);
+    return *estimated;
+  };
+  if (result.model.input().format == sgd::InputFormat::kCsv)
+    result.column_shares = evaluate().column_shares;
   result.leak_warning = sgd::describe_leak(job.spec, result.model, result.feature_info,
-                                           [&] { return estimate_train_metrics(job, trained); });
+                                           result.column_shares, evaluate);
   result.outcome =
       sgd::derive_outcome(job.spec, trained.evaluation,
                           {.is_interrupted = trained.stop_reason == sgd::stop_reason::kInterrupted,
                            .stop_reason = trained.stop_reason});
   return result;
-}
-
-bool is_html_path(const std::filesystem::path& path) {
-  const std::string extension = sgd::to_lower(path.extension().string());
-  return extension == ".html" || extension == ".htm";
 }
 
 /// Returns the path that gets a result with `outcome` in place of the open `file`. An incomplete

@@ -53,6 +53,7 @@ struct TrainingOutcome {
 struct TrainResult {
   sgd::LinearModel model;
   sgd::FeatureInfo feature_info;
+  std::vector<sgd::ColumnShare> column_shares;
   sgd::Outcome outcome;
   std::optional<std::string> leak_warning;
 };

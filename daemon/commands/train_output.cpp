@@ -89,6 +89,12 @@ void print_start(const TrainJob& job) {
                   job.data.load_s, job.spec.settings.seed,
                   format_count(choose_worker_count(train.rows, job.learn.threads), "thread")));
   print_prose(stdout, describe_objective(job));
+  if (const auto threshold = job.spec.settings.threshold) {
+    const std::string positive =
+        sgd::format_label(train.labels.positive(), sgd::parse_class_names(job.spec.recipe));
+    print_prose(stdout,
+                fmt::format("predicts \"{}\" if its probability exceeds {}", positive, *threshold));
+  }
   if (const auto rows = calibration_rows(job.spec).count(); rows > 0) {
     print_prose(stdout, fmt::format("{} rows are used to calibrate the probabilities", rows));
   }
@@ -191,8 +197,9 @@ void print_result(const TrainJob& job, const TrainingOutcome& trained, const Tra
   if (has_test)
     print_prose(stdout, format_metrics(evaluation.metrics, labels, result.feature_info.classes));
   print_prose(stdout,
-              sgd::format_feature_importance(sgd::rank_features(result.model, result.feature_info),
-                                             result.model.is_regression()));
+              sgd::format_feature_importance(
+                  sgd::rank_features(result.model, result.feature_info, result.column_shares),
+                  result.model.is_regression()));
   if (result.leak_warning) print_prose(stdout, *result.leak_warning);
 }
 
@@ -229,8 +236,10 @@ NodeReport make_report(const TrainJob& job, const TrainingOutcome& trained,
 std::string make_html_report(const TrainJob& job, const TrainingOutcome& trained,
                              const TrainResult& result) {
   const NodeReport report = make_report(job, trained, result);
-  const DataNames names{job.learn.train, result.feature_info.classes,
-                        to_feature_effects(sgd::rank_features(result.model, result.feature_info))};
+  DataNames names = explain_model(result.model, result.feature_info, result.column_shares,
+                                  trained.evaluation.metrics);
+  names.train = job.learn.train;
+  names.test = job.learn.test;
   return render_html_report(report, trained.history, /*files=*/{}, names);
 }
 

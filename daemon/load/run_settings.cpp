@@ -19,6 +19,7 @@ sgd::RunSettings make_run_settings(const NodeOptions& options, const std::string
   settings.bias = learn.bias;
   settings.keeps_state = learn.keep_state;
   settings.probabilities = learn.probabilities;
+  settings.threshold = learn.threshold;
   settings.recipe = sgd::hash_text(sgd::strip_observations(learn.recipe_text));
   settings.epochs = options.stop.epochs.value_or(0);
   settings.updates = options.stop.updates.value_or(0);

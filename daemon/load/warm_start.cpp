@@ -147,6 +147,7 @@ std::expected<void, std::string> keep_settings(const sgd::LinearModel& model,
                                                const ExplicitOptions& given, LearnOptions& learn) {
   if (!learn.loss) learn.loss = model.loss.value_or(sgd::Loss::kHinge);
   if (!given.contains("probabilities")) learn.probabilities = !model.sigmoids.empty();
+  if (!learn.threshold) learn.threshold = model.threshold;
   if (!given.contains("bias")) learn.bias = !model.intercept.empty();
   if (!given.contains("keep-state")) learn.keep_state = !model.state.feature.empty();
   learn.label_offset = model.find_label_offset();

@@ -23,7 +23,7 @@ constexpr OptionSpec kInfoArguments[] = {kDataArgument};
 constexpr OptionSpec kConvertArguments[] = {
     positional({"IN", ValueKind::kData}, kDataArgument.help, kDataArgument.target, kData),
     positional(kOutValue, "Output file: .hwd (a binary cache, fastest to load), .svm or .svm.gz.",
-               parsed_target<parse_convert_output, &Options::output>(), kData)};
+               member_target<&Options::output>(), kData)};
 constexpr OptionSpec kSynthArguments[] = {
     positional(kDataValue, "synth:rcv1[?n=ROWS&seed=S&part=train|test].",
                parsed_target<parse_synthetic_source, &Options::data>(), kData),
@@ -32,8 +32,8 @@ constexpr OptionSpec kExportArguments[] = {
     positional({"MODEL", ValueKind::kFile}, "Model file in either format; may be compressed.",
                member_target<&Options::model>(), kExportCommand),
     positional(kOutValue,
-               "Output file. A name ending in .bin selects the binary format. Any other name "
-               "selects LIBLINEAR's text format.",
+               "Output file: .bin for the binary format, .model for LIBLINEAR's text format, or "
+               ".csv for the table of weights.",
                member_target<&Options::output>(), kExportCommand)};
 constexpr OptionSpec kServeArguments[] = {
     positional({"MODEL", ValueKind::kFile},

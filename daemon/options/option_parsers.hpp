@@ -478,10 +478,4 @@ inline ParseResult<std::string> parse_synthetic_source(const OptionSpec&, std::s
   return accept_if(text.starts_with("synth:"), text, "synth:rcv1[?n=ROWS&seed=S&part=P]");
 }
 
-/// Validates that the output file of `data convert` has a supported extension.
-inline ParseResult<std::string> parse_convert_output(const OptionSpec&, std::string_view text) {
-  return accept_if(text.ends_with(".hwd") || text.ends_with(".svm") || text.ends_with(".svm.gz"),
-                   text, "a name that ends in .hwd, .svm or .svm.gz");
-}
-
 }  // namespace hogwild::daemon

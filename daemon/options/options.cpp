@@ -151,48 +151,67 @@ bool is_conflict(const FileArgument& a, const FileArgument& b) {
       });
 }
 
+/// Returns the endings that name a format which `option` writes, with the usual one first. The name
+/// of a positional argument is empty.
+std::vector<std::string_view> list_output_endings(std::string_view option, const Options& options) {
+  if (option == "model") return {".model", ".bin", ".liblinear"};
+  if (option == "weights-csv") return {".csv"};
+  if (option == "report") return {".json", ".html", ".htm"};
+  if (option == "output") return {".csv", ".tsv", ".txt", ".gz"};
+  if (option == "fit") return {".recipe"};
+  if (option == "log-file" && options.log.format == LogFormat::kJson)
+    return {".log", ".jsonl", ".json"};
+  if (option == "log-file") return {".log"};
+  if (options.command == kExportCommand) return {".model", ".bin", ".liblinear", ".csv"};
+  return {".svm", ".hwd", ".svmlight", ".libsvm", ".gz"};
+}
+
+/// Checks that the ending of the output `file` promises no other format than the file will have.
+void validate_ending(const FileArgument& file, const Options& options, UsageErrors& errors) {
+  // These endings name no format, and get the text that a name without an ending gets.
+  constexpr std::array<std::string_view, 4> kNeutralEndings{".txt", ".out", ".tmp", ".new"};
+  const std::vector<std::string_view> endings = list_output_endings(file.option, options);
+  std::string ending = file.path.extension();
+  if (ending == ".gz" && endings.back() == ".gz") {
+    ending = file.path.stem().extension();
+    if (ending == ".hwd" || ending == ".gz") ending += ".gz";  // Only text is compressed.
+  }
+  // Some endings select their format only in lower case.
+  const std::string lower = sgd::to_lower(ending);
+  if (!file.option.empty() && lower != ".bin" && lower != ".gz") ending = lower;
+  const bool is_number = ending.find_first_not_of(".0123456789-_") == std::string::npos;
+  std::error_code error;
+  errors.add_if(!is_number && std::ranges::count(kNeutralEndings, ending) == 0 &&
+                    std::ranges::count(endings, ending) == 0 && !is_other(file.path, error),
+                "{}'{}': cannot write this format; use {}",
+                file.option.empty() ? "" : fmt::format("{} ", file.source),
+                sanitize_for_message(file.path.string()),
+                fmt::to_string(fmt::join(endings, " or ")));
+}
+
 /// Checks that no output overwrites an input or another output, and that no pipe is read twice.
-void validate_files(const std::vector<RawOption>& raw_options, Command command,
+void validate_files(const std::vector<RawOption>& raw_options, const Options& options,
                     UsageErrors& errors) {
-  const auto is_in = [](std::string_view word, std::initializer_list<std::string_view> words) {
-    return std::ranges::count(words, word) > 0;
-  };
+  const std::size_t earlier_errors = errors.size();
   std::vector<FileArgument> earlier;
   for (const auto& [option, source, values] : raw_options) {
     const ValueKind kind = option->value.kind;
     const bool is_path =
         kind == ValueKind::kData || kind == ValueKind::kFile || kind == ValueKind::kOutputFile;
     if (values.empty() || !is_path) continue;
-    const bool is_written =
-        kind == ValueKind::kOutputFile || (option->name == "model" && command != kPredictCommand);
+    const bool is_written = kind == ValueKind::kOutputFile ||
+                            (option->name == "model" && options.command != kPredictCommand);
     const FileArgument file{source, option->name, values[0], is_written};
-    const std::string extension = sgd::to_lower(file.path.extension().string());
-    const bool is_foreign_table = is_in(extension, {".xlsx", ".xls", ".ods", ".parquet"});
-    const bool is_export = command == kExportCommand;
-    if (is_written && (option->name == "model" || is_export)) {
-      const bool is_foreign_model =
-          is_in(extension, {".onnx", ".json", ".pkl", ".pickle", ".joblib", ".pmml", ".npy", ".npz",
-                            ".pt", ".h5", ".safetensors", ".csv"});
-      errors.add_if(is_foreign_table || is_foreign_model,
-                    "{}'{}': cannot write this format; use .model for LIBLINEAR's text format, "
-                    ".bin for hogwild's binary format{}",
-                    is_export ? "" : fmt::format("{} ", source), sanitize_for_message(values[0]),
-                    is_export ? "" : ", or --weights-csv for a table of the weights");
-    } else {
-      errors.add_if(is_written && is_foreign_table,
-                    "{} '{}': cannot write this format; for a table, use .csv", source,
-                    sanitize_for_message(values[0]));
-      errors.add_if(option->name == "report" && command == kPredictCommand &&
-                        is_in(extension, {".html", ".htm"}),
-                    "{} '{}': only train writes an HTML report; use .json", source,
-                    sanitize_for_message(values[0]));
-    }
     for (const FileArgument& other : earlier) {
       errors.add_if(is_conflict(other, file),
                     "{} and {} name the same file, '{}'; expected two files", other.source, source,
                     sanitize_for_message((is_written ? file : other).path.string()));
     }
     earlier.push_back(file);
+  }
+  if (errors.size() > earlier_errors) return;  // An output that is an input has its ending, too.
+  for (const FileArgument& file : earlier) {
+    if (file.is_written) validate_ending(file, options, errors);
   }
 }
 
@@ -246,6 +265,7 @@ void validate_learning(const Options& options, UsageErrors& errors) {
   }
   validate_recipe(options, learn.train, errors);
   for (const auto& [name, is_set] : {std::pair("probabilities", learn.probabilities),
+                                     {"threshold", learn.threshold.has_value()},
                                      {"class-weight", !learn.class_weight.empty()},
                                      {"labels", !learn.schema.labels.empty()}}) {
     errors.add_if(is_set && learn.label_kind() == sgd::LabelKind::kRegression,
@@ -404,7 +424,7 @@ std::expected<Options, std::string> parse_command(const CommandSpec& command,
   }
   // The checks below would mistake a URL for a missing file, or print it.
   if (std::ranges::any_of(raw_options, has_remote_data)) return usage_error(errors, command.name);
-  validate_files(raw_options, command.command, errors);
+  validate_files(raw_options, options, errors);
   apply_dependent_defaults(options);
   validate_combinations(options, errors);
   if (errors.empty()) return options;

@@ -119,7 +119,7 @@ struct LearnOptions {
   /// Returns how labels are interpreted. Without a loss or an option for classes, that is guessed.
   [[nodiscard]] sgd::LabelKind label_kind() const {
     if (loss && sgd::is_regression(*loss)) return sgd::LabelKind::kRegression;
-    const bool has_classes = loss || probabilities || !class_weight.empty() ||
+    const bool has_classes = loss || probabilities || threshold || !class_weight.empty() ||
                              !schema.labels.empty() || !recipe_options.classes.empty();
     return has_classes ? sgd::LabelKind::kClasses : sgd::LabelKind::kGuess;
   }
@@ -147,8 +147,9 @@ struct LearnOptions {
   std::vector<std::uint32_t> extra_features{};
   /// The input of the `init` model, which the training data must fit. Set when the model is loaded.
   std::optional<sgd::InputSchema> init_input{};
-  bool bias = true;            ///< True to learn an intercept.
-  bool probabilities = false;  ///< True to calibrate or to predict probabilities.
+  bool bias = true;                   ///< True to learn an intercept.
+  bool probabilities = false;         ///< True to calibrate or to predict probabilities.
+  std::optional<double> threshold{};  ///< See sgd::LinearModel::threshold.
   /// The file with the recipe (the conversion of CSV or text to features) to apply to the input, or
   /// that produced it (--recipe); may be empty.
   std::filesystem::path recipe{};

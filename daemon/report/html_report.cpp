@@ -7,6 +7,7 @@
 
 #include "http/body.hpp"
 #include "http/util/json.hpp"
+#include "sgd/base/strings.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -86,13 +87,43 @@ std::string fill_template(std::string_view text,
   return filled.append(text);
 }
 
+std::vector<ReportedCurve> list_curves(const sgd::LinearModel& model, const sgd::Recipe& recipe) {
+  const std::size_t outputs = model.output_count();
+  std::vector<ReportedCurve> curves;
+  for (const auto& [name, knots, scores] : sgd::compute_curves(model, recipe)) {
+    const auto column = std::ranges::find(recipe.columns, name, &sgd::RecipeColumn::name);
+    for (std::size_t c = 0; c < outputs; ++c) {
+      ReportedCurve& curve = curves.emplace_back();
+      curve.column = name;
+      curve.unit = column->type.is_duration ? "seconds" : column->unit;
+      if (!model.is_regression()) curve.label = sgd::format_label(model.labels[c], recipe.classes);
+      for (std::size_t k = 0; k < knots.size(); ++k)
+        curve.points.push_back({knots[k], scores[k * outputs + c]});
+    }
+  }
+  return curves;
+}
+
 }  // namespace
 
-std::vector<http::FeatureEffect> to_feature_effects(
-    std::span<const sgd::FeatureImportance> importances) {
-  std::vector<http::FeatureEffect> effects;
-  for (const auto& [name, label, effect] : importances) effects.push_back({name, label, effect});
-  return effects;
+DataNames explain_model(const sgd::LinearModel& model, const sgd::FeatureInfo& info,
+                        std::span<const sgd::ColumnShare> shares, const sgd::Metrics& metrics) {
+  DataNames names{.classes = model.class_names};
+  for (const auto& [name, label, effect] : sgd::rank_features(model, info, shares))
+    names.effects.push_back({name, label, effect});
+  for (const auto& [actual, predicted] : metrics.predictions)
+    names.predictions.push_back({actual, predicted});
+  const auto recipe = sgd::parse_recipe(model.recipe, "recipe");
+  if (!recipe) return names;
+  names.classes = recipe->classes;
+  names.label = recipe->label_column;
+  names.curves = list_curves(model, *recipe);
+  return names;
+}
+
+bool is_html_path(const std::filesystem::path& path) {
+  const std::string extension = sgd::to_lower(path.extension().string());
+  return extension == ".html" || extension == ".htm";
 }
 
 std::string render_html_report(const NodeReport& report, std::span<const sgd::HistoryPoint> history,

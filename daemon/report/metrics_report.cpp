@@ -66,6 +66,36 @@ std::string format_confusion_matrix(const sgd::Metrics& metrics,
   return text;
 }
 
+/// Returns the results for each edge of the probability bins that has rows above it.
+std::vector<ThresholdReport> list_thresholds(const sgd::Metrics& metrics, bool has_probabilities) {
+  sgd::LabelCounts counts{.actual = metrics.labels[1].actual};
+  std::vector<ThresholdReport> thresholds;
+  for (std::size_t i = metrics.probability_bins.size(); i-- > 1;) {
+    counts.predicted += metrics.probability_bins[i].rows;
+    counts.true_positives += metrics.probability_bins[i].positives;
+    if (counts.predicted == 0) continue;
+    const double edge = sgd::kProbabilityBinEdges[i];
+    thresholds.push_back({has_probabilities ? edge : std::log(edge / (1 - edge)), counts.predicted,
+                          sgd::compute_precision(counts), sgd::compute_recall(counts)});
+  }
+  std::ranges::reverse(thresholds);
+  return thresholds;
+}
+
+std::vector<CalibrationReport> list_calibration(std::span<const sgd::ProbabilityBin> bins) {
+  std::array<sgd::ProbabilityBin, 10> tenths;
+  for (std::size_t i = 0; i < bins.size(); ++i)
+    tenths[static_cast<std::size_t>(10 * sgd::kProbabilityBinEdges[i])] += bins[i];
+  std::vector<CalibrationReport> points;
+  for (const sgd::ProbabilityBin& bin : tenths) {
+    if (bin.rows == 0) continue;
+    const auto rows = static_cast<double>(bin.rows);
+    points.push_back(
+        {bin.rows, bin.probability_sum / rows, static_cast<double>(bin.positives) / rows});
+  }
+  return points;
+}
+
 }  // namespace
 
 std::optional<MetricsReport> make_metrics_report(const sgd::Metrics& metrics,
@@ -98,6 +128,10 @@ std::optional<MetricsReport> make_metrics_report(const sgd::Metrics& metrics,
     report.recall = label_reports[1].recall;
     report.f1 = label_reports[1].f1;
     report.roc_auc = metrics.roc_auc;
+    report.average_precision = metrics.average_precision;
+    const bool has_probabilities = std::isfinite(metrics.log_loss);
+    report.thresholds = list_thresholds(metrics, has_probabilities);
+    if (has_probabilities) report.calibration = list_calibration(metrics.probability_bins);
   }
   report.log_loss = metrics.log_loss;
   report.macro_precision = metrics.macro_precision();
@@ -136,7 +170,9 @@ std::string format_metrics(const sgd::Metrics& metrics, std::span<const float> m
                         http::format_percent(metrics.balanced_accuracy(), "%"),
                         labels[most_frequent_label(metrics)],
                         http::format_percent(metrics.majority_accuracy(), "%"));
-    text += metrics.is_binary() ? "; ROC AUC " + http::format_fixed(metrics.roc_auc, 4)
+    text += metrics.is_binary() ? fmt::format("; average precision {}; ROC AUC {}",
+                                              http::format_fixed(metrics.average_precision, 4),
+                                              http::format_fixed(metrics.roc_auc, 4))
                                 : fmt::format("; macro-F1 {:.4f}", metrics.macro_f1());
   }
   if (std::isfinite(metrics.log_loss))

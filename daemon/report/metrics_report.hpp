@@ -40,6 +40,23 @@ struct LabelReport {
 };
 BOOST_DESCRIBE_STRUCT(LabelReport, (), (label, rows, predicted, precision, recall, f1))
 
+/// The result of predicting the positive class above one threshold.
+struct ThresholdReport {
+  double threshold = 0;         ///< A probability, or a score if the model has no probabilities.
+  std::uint64_t predicted = 0;  ///< The number of rows above the threshold.
+  double precision = 0;
+  double recall = 0;
+};
+BOOST_DESCRIBE_STRUCT(ThresholdReport, (), (threshold, predicted, precision, recall))
+
+/// One point of a calibration plot: the rows in one tenth of the range of probabilities.
+struct CalibrationReport {
+  std::uint64_t rows = 0;
+  double probability = 0;  ///< The mean probability of the positive class.
+  double observed = 0;     ///< The share of the rows that are positive.
+};
+BOOST_DESCRIBE_STRUCT(CalibrationReport, (), (rows, probability, observed))
+
 /// Holds a model's test metrics, as they appear in JSON reports. Metrics that do not apply to the
 /// task are omitted from the JSON.
 struct MetricsReport {
@@ -51,7 +68,9 @@ struct MetricsReport {
   /// Present with one class per row. `majority_accuracy` is the share of the largest class.
   Metric majority_accuracy, balanced_accuracy;
   /// Present only with two classes. `positive` is the label of the positive class.
-  Metric positive, precision, recall, f1, roc_auc;
+  Metric positive, precision, recall, f1, roc_auc, average_precision;
+  http::Omissible<std::vector<ThresholdReport>> thresholds;     ///< In ascending order.
+  http::Omissible<std::vector<CalibrationReport>> calibration;  ///< Needs probabilities, too.
   /// Present for every classification.
   Metric log_loss, macro_precision, macro_recall, macro_f1, micro_f1;
   http::Omissible<std::vector<LabelReport>> labels;  ///< The metrics of at most 1,000 labels.
@@ -60,8 +79,9 @@ struct MetricsReport {
 };
 BOOST_DESCRIBE_STRUCT(MetricsReport, (),
                       (rows, rmse, mae, r2, mean_rmse, majority_accuracy, balanced_accuracy,
-                       positive, precision, recall, f1, roc_auc, log_loss, macro_precision,
-                       macro_recall, macro_f1, micro_f1, labels, confusion))
+                       positive, precision, recall, f1, roc_auc, average_precision, thresholds,
+                       calibration, log_loss, macro_precision, macro_recall, macro_f1, micro_f1,
+                       labels, confusion))
 
 /// Converts `metrics` to their JSON form, or returns std::nullopt if no rows were evaluated.
 /// `model_labels` are the model's labels in ascending order.

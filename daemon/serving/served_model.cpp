@@ -12,6 +12,7 @@
 #include "daemon/serving/json_rows.hpp"
 #include "sgd/data/formats/svmlight.hpp"
 #include "sgd/model/feature_importance.hpp"
+#include "sgd/model/prediction_table.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -35,16 +36,28 @@ std::vector<http::InputColumn> list_input_columns(const sgd::Recipe& recipe) {
   return columns;
 }
 
-/// Converts each record of the CSV or text `body` into a row.
-sgd::Result<sgd::Dataset> convert_body(sgd::TextBuffer body, const sgd::RowConverter& converter) {
-  const sgd::Recipe& recipe = converter.recipe();
-  const auto chunk =
+/// The rows of a request, and for CSV or text also the records from which they come.
+struct RequestRows {
+  sgd::Dataset rows;
+  std::optional<sgd::TableChunk> records{};
+};
+
+/// Parses `body` with `converter`, or as svmlight if there is none.
+sgd::Result<RequestRows> parse_request_rows(sgd::TextBuffer body,
+                                            const std::optional<sgd::RowConverter>& converter) {
+  if (!converter) {
+    auto rows = sgd::parse_svmlight(body, "body");
+    if (!rows) return std::unexpected(rows.error());
+    return RequestRows{std::move(*rows)};
+  }
+  const sgd::Recipe& recipe = converter->recipe();
+  auto chunk =
       sgd::make_table_chunk("body", std::move(body), {.format = recipe.format, .recipe = &recipe});
   if (!chunk) return std::unexpected(chunk.error());
-  auto converted = converter.convert(*chunk);
+  auto converted = converter->convert(*chunk);
   if (!converted) return std::unexpected(converted.error());
   if (converted->stats.rows == 0) return sgd::file_error("body", "no rows to predict");
-  return std::move(converted->rows);
+  return RequestRows{std::move(converted->rows), std::move(*chunk)};
 }
 
 /// Returns advice on how to send `body`, which could not be parsed, or an empty string.
@@ -73,6 +86,7 @@ http::ModelSummary describe_interface(const sgd::LinearModel& model, const sgd::
   if (!model.is_regression() && model.output_count() == 1) {
     summary.positive_class = sgd::format_label(model.labels.front(), names);
   }
+  summary.threshold = model.threshold;
   summary.input_format = "svmlight";
   if (recipe == nullptr) return summary;
   summary.input_format = sgd::enum_name(sgd::kInputFormatNames, recipe->format);
@@ -162,27 +176,19 @@ ServedModel::Answer ServedModel::predict_lines(const http::PredictionQuery& quer
   }
   if (const auto valid = sgd::validate_input(trained, given); !valid)
     return std::unexpected(valid.error() + suggest_request(query.rows));
-  const auto rows = read_lines(query.rows);
-  if (!rows) return std::unexpected(rows.error());
-  if (const auto valid = validate_row_count(rows->row_count()); !valid) {
+  if (const auto valid = sgd::validate_text_prefix(query.rows); !valid)
+    return std::unexpected("body: " + valid.error());
+  const auto input = parse_request_rows(sgd::TextBuffer::copy_of(query.rows), converter_);
+  if (!input) return std::unexpected(input.error().message() + suggest_request(query.rows));
+  if (const auto valid = validate_row_count(input->rows.row_count()); !valid) {
     return std::unexpected(valid.error());
   }
+  const sgd::Predictor& chosen = predictor(query.with_probabilities);
   std::string lines;
-  const auto done = predictor(query.with_probabilities)
-                        .predict(*rows, /*threads=*/1, sgd::make_string_sink(lines));
+  const auto done = chosen.predict(input->rows, /*threads=*/1, sgd::make_string_sink(lines));
   if (!done) return std::unexpected(done.error().message);
-  return lines;
-}
-
-std::expected<sgd::Dataset, std::string> ServedModel::read_lines(const std::string& body) const {
-  if (const auto valid = sgd::validate_text_prefix(body); !valid) {
-    return std::unexpected("body: " + valid.error());
-  }
-  sgd::TextBuffer text = sgd::TextBuffer::copy_of(body);
-  auto rows =
-      recipe_ ? convert_body(std::move(text), *converter_) : sgd::parse_svmlight(text, "body");
-  if (rows) return std::move(*rows);
-  return std::unexpected(rows.error().message() + suggest_request(body));
+  if (!sgd::can_predict_table(model_)) return lines;
+  return sgd::format_prediction_table(chosen, *recipe_, *input->records, lines);
 }
 
 std::expected<void, std::string> ServedModel::validate_row_count(std::size_t rows) const {
@@ -199,10 +205,11 @@ std::span<const std::string> ServedModel::class_names() const {
 const sgd::Predictor& ServedModel::predictor(bool with_probabilities) const {
   LazyPredictor& lazy = predictors_[with_probabilities ? 1 : 0];
   std::call_once(lazy.once, [&] {
-    lazy.predictor.emplace(
-        model_,
-        with_probabilities ? sgd::PredictionFormat::kProbabilities : sgd::PredictionFormat::kScores,
-        class_names());
+    using enum sgd::PredictionFormat;
+    const bool is_table = sgd::can_predict_table(model_);
+    const sgd::PredictionFormat usual = is_table ? kLabels : kScores;
+    lazy.predictor.emplace(model_, with_probabilities ? kProbabilities : usual, class_names(),
+                           is_table ? sgd::kUnitSeparator : '\0');
   });
   return *lazy.predictor;
 }

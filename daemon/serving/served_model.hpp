@@ -45,7 +45,7 @@ class ServedModel {
   /// Prepares `model`. REQUIRES: `recipe` is its parsed recipe, or unset if it has none.
   ServedModel(sgd::LinearModel model, std::optional<sgd::Recipe> recipe);
 
-  /// Predicts the rows in `query`. Returns JSON for JSON rows, and otherwise one line per row.
+  /// Predicts the rows in `query`. Returns JSON for JSON, CSV for CSV, or else a line per row.
   /// Returns a 400 error if the rows are malformed or too many, or if the model does not support
   /// the query.
   [[nodiscard]] http::PredictResult predict(const http::PredictionQuery& query) const;
@@ -67,7 +67,6 @@ class ServedModel {
 
   [[nodiscard]] Answer predict_json(const std::string& body) const;
   [[nodiscard]] Answer predict_lines(const http::PredictionQuery& query) const;
-  [[nodiscard]] std::expected<sgd::Dataset, std::string> read_lines(const std::string& body) const;
   [[nodiscard]] std::expected<void, std::string> validate_row_count(std::size_t rows) const;
   [[nodiscard]] std::span<const std::string> class_names() const;
   [[nodiscard]] const sgd::Predictor& predictor(bool with_probabilities) const;

@@ -79,9 +79,10 @@ std::vector<GridSearchResult> run_grid_search(const TrainingData& data, const sg
         std::vector<double>(spec.layout().sum_count()), std::vector<double>(rows.output_count())});
     const auto class_weight = spec.class_weights();
     sgd::Evaluation& measured = result.folds[index];
-    measured = plan.folds == 0
-                   ? sgd::evaluate(weights, *data.test, spec.settings.loss, 1, class_weight)
-                   : sgd::evaluate(weights, rows, excluded, spec.settings.loss, 1, class_weight);
+    measured = plan.folds == 0 ? sgd::evaluate(weights, *data.test, spec.settings.loss, 1,
+                                               class_weight, spec.decision_rule())
+                               : sgd::evaluate(weights, rows, excluded, spec.settings.loss, 1,
+                                               class_weight, spec.decision_rule());
     if (!trained) measured.mean_loss = sgd::kUnknown;
   });
   return results;

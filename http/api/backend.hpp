@@ -53,7 +53,7 @@ template <typename T>
 using ApiResult = std::expected<T, ApiError>;
 /// The bytes of an exported model file, or an error.
 using ExportResult = ApiResult<SharedBytes>;
-/// The predictions, or an error. They are JSON for JSON rows, and otherwise one line per row.
+/// The predictions, or an error. They are JSON for JSON, CSV for CSV, or else one line per row.
 using PredictResult = ApiResult<std::string>;
 
 class Backend;

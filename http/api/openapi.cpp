@@ -92,7 +92,7 @@ constexpr std::string_view kParameterSchemas = R"({
   "limit": {"type": "integer", "minimum": 1, "maximum": 10000,
     "description": "The maximum number of lines; 100 by default."},
   "probabilities": {"enum": ["", "1", "true"],
-    "description": "Returns one line \"label label:probability …\" per row, except for JSON, or 400 if the model has no probabilities."},
+    "description": "Adds the probability of each class to CSV and to lines. Returns 400 if the model has none."},
   "reason": {"type": "string", "minLength": 1, "maxLength": 200,
     "description": "The text to report as the stop_reason of the run."},
   "since": {"type": "integer", "minimum": 0, "description": "Returns only log lines with a greater sequence number, or history rows with more updates."},
@@ -135,9 +135,10 @@ constexpr std::pair<std::string_view, std::string_view> kFieldDescriptions[] = {
     {"columns", "The columns that the model reads, which are the keys of a JSON row."},
     {"file", "The name of the model file of hogwild serve; null on a node."},
     {"input_format", "The format of the training data: csv, text or svmlight."},
-    {"positive_class", "The class that a positive score predicts; null unless there are two."},
+    {"positive_class", "The class that a higher score favours; null unless there are two."},
     {"reload_error", "Set if the latest reload has failed, so that the earlier model answers."},
     {"task", "classification, multilabel or regression."},
+    {"threshold", "If set, the last class is predicted if its probability exceeds this value."},
     {"gossip", "The HOST:PORT at which other nodes reach the node."},
     {"loaded_ratio", "The fraction of its data that the node has read; null unless it is loading."},
     {"interval_seconds", "The length of each interval of the timeline. It doubles as a run grows."},
@@ -268,7 +269,8 @@ json::object describe_content(const Route& route) {
   if (route.response_type.contains('/')) return {{route.response_type, describe_text()}};
   json::object content = {{kJsonType, {{"schema", make_schema_ref(route.response_type)}}},
                           {"text/plain", describe_text()}};
-  if (route.response_type == "History") content["text/csv"] = describe_text();
+  if (route.response_type == "History" || route.response_type == "Predictions")
+    content["text/csv"] = describe_text();
   if (route.response_type == "Timeline") content.erase("text/plain");
   return content;
 }
@@ -311,7 +313,7 @@ json::value describe_request_body(const Route& route) {
   return {
       {"description",
        "The rows to predict. text/plain is text if the model was trained on text, and otherwise "
-       "svmlight. Only JSON gets a JSON response."},
+       "svmlight. JSON is answered with JSON, and CSV with CSV."},
       {"required", true},
       {"content",
        {{kJsonType, {{"schema", make_schema_ref("Rows")}}},

@@ -215,7 +215,9 @@ HandlerResult post_predict(const ApiCall& call) {
   if (!from) return make_parameter_error("from", "json, csv, text or svmlight");
   PredictionQuery query{call.request.body(), *from, *probabilities};
   return [&backend = call.backend, query = std::move(query)](ResponseCallback respond) mutable {
-    const std::string_view type = query.from == RowFormat::kJson ? kJsonType : kTextType;
+    const std::string_view type = query.from == RowFormat::kJson  ? kJsonType
+                                  : query.from == RowFormat::kCsv ? kCsvType
+                                                                  : kTextType;
     backend.predict(
         std::move(query), [type, respond = std::move(respond)](PredictResult body) mutable {
           respond(body ? Response(200, type, std::move(*body)) : to_response(body.error()));

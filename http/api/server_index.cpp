@@ -2,9 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
-#include <span>
-
 #include "http/util/json.hpp"
 
 namespace hogwild::http {
@@ -13,16 +10,17 @@ namespace {
 std::string format_example_value(const InputColumn& column) {
   if (!column.example.empty()) return format_json(column.example);
   if (column.mean) return fmt::format("{:.7g}", *column.mean);
-  return column.kind == "text" ? R"("some text")" : R"("...")";
+  for (const std::string& category : column.categories) {
+    if (!category.empty() && to_printable(category) == category) return format_json(category);
+  }
+  return column.kind == "text" ? R"("some text")" : "null";
 }
 
-/// Returns a JSON row with the first columns of `model`.
+/// Returns a JSON row with all columns of `model`.
 std::string format_example_row(const ModelSummary& model) {
-  constexpr std::size_t kMaxColumns = 12;
   if (model.columns.empty()) return R"({"1": 0.5, "2": 1})";
   std::string row;
-  for (const InputColumn& column :
-       std::span(model.columns).first(std::min(model.columns.size(), kMaxColumns))) {
+  for (const InputColumn& column : model.columns) {
     row += fmt::format("{}{}: {}", row.empty() ? "" : ", ", format_json(column.name),
                        format_example_value(column));
   }

@@ -475,6 +475,7 @@ struct ModelSummary {
   /// The class that a positive score predicts. Unset unless there are two classes.
   std::optional<std::string> positive_class{};
   bool has_probabilities = false;
+  std::optional<double> threshold{};  ///< The value of --threshold.
   // The input.
   std::optional<std::string> input_format{};  ///< "csv", "text" or "svmlight".
   std::optional<std::string> label_column{};
@@ -483,7 +484,7 @@ struct ModelSummary {
 BOOST_DESCRIBE_STRUCT(ModelSummary, (),
                       (state_digest, updates, features, nonzero_weights, norm, file, digest, rows,
                        loaded_at, reload_error, task, loss, classes, positive_class,
-                       has_probabilities, input_format, label_column, columns))
+                       has_probabilities, threshold, input_format, label_column, columns))
 
 /// One line of the node's log: an entry of `GET /v1/logs`.
 struct LogLine {
@@ -532,7 +533,8 @@ BOOST_DESCRIBE_STRUCT(ReportFile, (), (name, bytes, link, error))
 
 /// The importance of one feature or CSV column in a model that was trained on CSV or text.
 struct FeatureEffect {
-  /// The name: `higher COLUMN`, `later COLUMN`, `COLUMN=VALUE`, `COLUMN:word`, a word or a column.
+  /// The name: `higher COLUMN` (or lower, later, earlier), `COLUMN=VALUE`, `COLUMN:word`, a word or
+  /// a column.
   std::string name;
   std::string label;  ///< The class that the feature favors. Empty for an entire column.
   /// For a feature, its weight times the spread of its values, which makes features comparable. For

@@ -1,5 +1,5 @@
-// Draws charts over the time of a run with Chart.js: the axes, the colours, the legend, and the
-// markers of events. throughput_chart.js and quality_charts.js decide what they show.
+// Draws charts with Chart.js: the axes, the colours, the legend, and the markers of events.
+// throughput_chart.js, quality_charts.js and model_charts.js decide what they show.
 "use strict";
 
 /// False if the program was built without Chart.js. A table then replaces the charts.
@@ -21,8 +21,8 @@ function drawMarkers({ctx, chartArea, scales, width}, markers) {
   ctx.save();
   ctx.font = `600 12px ${Chart.defaults.font.family}`;
   ctx.setLineDash([3, 3]);
-  for (const {seconds, label, colour} of markers) {
-    const x = Math.round(Math.min(scales.x.getPixelForValue(seconds), chartArea.right)) - 0.5;
+  for (const {x: value, label, colour} of markers) {
+    const x = Math.round(Math.min(scales.x.getPixelForValue(value), chartArea.right)) - 0.5;
     const labelWidth = ctx.measureText(label).width;
     const left = Math.max(0, Math.min(x - labelWidth / 2, width - labelWidth));
     const row = label ? freeFrom.findIndex((free) => left >= free) : -1;
@@ -46,25 +46,35 @@ function makeTimeAxis(endSeconds) {
   const power = 10 ** Math.floor(Math.log10(smallestStep));
   const step = unit.seconds * power * [1, 2, 5, 10].find((factor) => factor * power >= smallestStep);
   return {
-    type: "linear",
     min: 0,
     max: endSeconds,
     afterBuildTicks(axis) {
       axis.ticks = Array.from({length: Math.floor(endSeconds / step) + 1}, (_, index) => ({value: index * step}));
     },
     ticks: {color: getColour("soft"), maxRotation: 0, callback: (seconds) => `${formatNumber(seconds / unit.seconds)} ${unit.name}`},
-    grid: {drawOnChartArea: false, color: getColour("line"), borderColor: getColour("line")},
   };
 }
 
-function makeChartOptions({endSeconds, yAxis, formatTick, formatValue, formatFooter}) {
+function makeNumberAxis({name, ...options}) {
+  return {
+    ...options,
+    title: {display: Boolean(name), text: name, color: getColour("soft")},
+    ticks: {color: getColour("soft"), maxRotation: 0, maxTicksLimit: 7, includeBounds: false, callback: (value) => formatAxisNumber(value)},
+  };
+}
+
+function makeChartOptions({endSeconds, xAxis, yAxis, isScatter, formatTick, formatValue, formatFooter}) {
   return {
     animation: false,
     maintainAspectRatio: false,
-    layout: {padding: {top: kMarkerRows * kMarkerRowPixels + 4}},
-    interaction: {mode: "index", intersect: false},
+    layout: {padding: {top: (xAxis ? 1 : kMarkerRows) * kMarkerRowPixels + 4}},
+    interaction: {mode: isScatter ? "nearest" : "index", intersect: false},
     scales: {
-      x: makeTimeAxis(endSeconds),
+      x: {
+        type: "linear",
+        ...(xAxis ? makeNumberAxis(xAxis) : makeTimeAxis(endSeconds)),
+        grid: {drawOnChartArea: false, color: getColour("line"), borderColor: getColour("line")},
+      },
       y: {
         ...yAxis,
         ticks: {color: getColour("soft"), maxTicksLimit: 7, includeBounds: false, padding: 6, callback: (value) => formatTick(value)},
@@ -77,7 +87,7 @@ function makeChartOptions({endSeconds, yAxis, formatTick, formatValue, formatFoo
         filter: ({dataset, raw}) => dataset.label && isKnown(raw.y),
         itemSort: (a, b) => b.datasetIndex - a.datasetIndex,
         callbacks: {
-          title: ([first]) => first && formatDuration(first.raw.x),
+          title: ([first]) => first && joinFacts([(xAxis ? formatNumber : formatDuration)(first.raw.x), first.raw.note]),
           label: ({dataset, raw}) => `${dataset.label}: ${formatValue(raw.y)}`,
           footer: (items) => formatFooter?.(items.map(({raw}) => raw.y)),
         },
@@ -98,10 +108,11 @@ function createChart(figure, options) {
 ///
 ///   title         the heading
 ///   series        a list of {label, colour, points: [{x, y}]} with further Chart.js dataset options.
-///                 All series have the same x values, in seconds. A series without a label is not
+///                 All series have the same x values, unless `isScatter`. A series without a label is not
 ///                 in the legend or the tooltip, and `opacity` fades one, as two hex digits.
 ///   endSeconds    the end of the time axis, above 0
-///   markers       a list of {seconds, label, colour}
+///   xAxis         replaces the time axis: a `name`, and Chart.js options
+///   markers       a list of {x, label, colour}
 ///   yAxis         Chart.js options for the y axis
 ///   formatTick    formats a value for the y axis
 ///   formatValue   formats a value for the tooltip
@@ -119,7 +130,7 @@ function paintChart(figure, description) {
   setContent(figure.querySelector("h2"), title);
   setContent(figure.querySelector(".legend"),
     series.filter(({label}) => label).map(({label, colour}) => element("li", {}, createSwatch(colour), label)));
-  chart.canvas.setAttribute("aria-label", `${title} over time`);
+  chart.canvas.setAttribute("aria-label", description.xAxis ? title : `${title} over time`);
   chart.options = options;
   // Reusing the dataset objects keeps an open tooltip in place.
   chart.data.datasets = series.map(({label, colour, opacity = "", points, ...style}, index) => {

@@ -34,7 +34,7 @@ function groupEvents(events) {
 /// Returns the markers for drawChart().
 function toMarkers(events) {
   return groupEvents(events).filter(({kind}) => kind.isMarked)
-    .map(({seconds, summary, kind}) => ({seconds, label: summary, colour: kind.colour}));
+    .map(({seconds, summary, kind}) => ({x: seconds, label: summary, colour: kind.colour}));
 }
 
 /// Lists the events, newest first.

@@ -12,6 +12,9 @@ const formatPercent = (value, decimals = 2) => formatIfKnown(value, (x) => `${(1
 const formatNumber = (value, digits = 6) => formatIfKnown(value, (x) => x.toLocaleString("en", {maximumSignificantDigits: digits}));
 /// Formats a large number with three digits, such as "18.8K".
 const formatCompact = (value) => formatIfKnown(value, (x) => x.toLocaleString("en", {maximumSignificantDigits: 3, notation: "compact"}));
+/// Formats a round number for an axis, such as "2015" or "250K".
+const formatAxisNumber = (value) => value.toLocaleString("en",
+  {maximumSignificantDigits: 10, notation: Math.abs(value) >= 1e4 ? "compact" : "standard", useGrouping: false});
 /// Formats a count with its noun, such as "1 node" or "1,200 rows".
 const formatCountOf = (count, noun) => `${formatCount(count)} ${noun}${count === 1 ? "" : "s"}`;
 const formatTime = (time) => new Date(time).toLocaleTimeString();

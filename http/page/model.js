@@ -17,7 +17,7 @@ function renderEffects(effects, isRegression) {
     element("h3", {}, describeEffectGroup(label, isRegression)),
     createBars(effects.filter((each) => each.label === label).map(toBar), `node-${index % kNodeColours}`)));
   setContent($("effects"), groups.length > 0 && [
-    element("h2", {}, "What matters most ", element("span", {class: "soft"}, "a feature's effect is its weight times the spread of its values")),
+    element("h2", {}, "What matters most ", element("span", {class: "soft"}, "a feature's effect is its weight times the spread of its values, and holds with the other columns and words fixed")),
     element("div", {class: "groups"}, groups),
   ]);
 }
@@ -37,11 +37,13 @@ function createConfusionMatrix(confusion, names) {
     element("thead", {}, element("tr", {}, headings)), element("tbody", {}, confusion.map(createRow)));
 }
 
-/// Shows the test results by class. `measures` is as in report.json. `classNames` are the names of
-/// the labels 1, 2, …; if it is empty, the labels are shown as numbers.
+/// Returns the name of `label`. `classNames` are those of the labels 1, 2, …, if they have names.
+const getClassName = (label, classNames) => (classNames.length > 0 ? classNames[label - 1] ?? "(unknown)" : `${Number(label?.toPrecision(7))}`);
+
+/// Shows the test results by class. `measures` is as in report.json.
 function renderClasses({labels = [], confusion}, classNames) {
   const kMaxMatrixClasses = 40;
-  const getName = ({label}) => (classNames.length > 0 ? classNames[label - 1] ?? "(unknown)" : `${Number(label?.toPrecision(7))}`);
+  const getName = ({label}) => getClassName(label, classNames);
   const createCard = (title, note, table) => element("section", {class: "card"},
     element("h2", {}, title, " ", element("span", {class: "soft"}, note)), createScrollBox(title, table));
   const columns = [

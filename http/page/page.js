@@ -1,6 +1,6 @@
 // The web page of a node or of `hogwild serve`. This file polls the API; the others show the data.
 //
-// These files are shared with report.html, whose entry point is report.js:
+// These files are shared with report.html, which adds model_charts.js and its entry point report.js:
 //
 //   format.js            numbers, times and lists as text
 //   dom.js               elements, tables and bars

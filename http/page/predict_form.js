@@ -11,7 +11,18 @@ function parseNumber(text) {
   return /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i.test(text) && Number.isFinite(Number(text)) ? Number(text) : undefined;
 }
 
-function createField({name, kind, mean}) {
+/// Creates the control for a column with `categories`: a menu, or for many a field with suggestions.
+function createCategoryInput(categories, id) {
+  const kMaxMenuItems = 300;
+  const options = categories.map((value) => element("option", {value}, value || "(missing)"));
+  if (options.length <= kMaxMenuItems) return element("select", {}, options);
+  const suggestions = element("datalist", {id});
+  for (const option of options) suggestions.append(option);  // There may be too many for one call.
+  return [element("input", {list: id, placeholder: "category", autocapitalize: "off"}), suggestions];
+}
+
+function createField({name, kind, mean, categories}, index) {
+  if (categories?.length > 0) return element("label", {class: "soft"}, name, createCategoryInput(categories, `categories-${index}`));
   const placeholders = {numeric: isKnown(mean) ? `mean ${Number(mean.toPrecision(4))}` : "number", date: "YYYY-MM-DD", categorical: "category"};
   const input = kind === "text" ? element("textarea", {rows: 2, placeholder: "Type a sentence"})
                                 : element("input", {placeholder: placeholders[kind], autocapitalize: "off"});
@@ -36,7 +47,7 @@ function parseSvmlightRow(line) {
 
 /// Returns the content of the form as a row for POST /v1/predict.
 function readRow() {
-  const texts = [...$("predict-fields").querySelectorAll("input, textarea")].map(({value}) => value.trim());
+  const texts = [...$("predict-fields").querySelectorAll("input, select, textarea")].map(({value}) => value.trim());
   if (formModel.input_format === "svmlight") return parseSvmlightRow(texts[0]);
   return Object.fromEntries(formModel.columns.map(({name, kind}, index) => {
     const text = texts[index];
@@ -71,12 +82,13 @@ function createClassBars({probabilities, scores}) {
 
 function createPrediction({predictions: [prediction], warnings = []}) {
   const {label, score, scores, probabilities} = prediction;
-  const {task, label_column: column, positive_class: positive} = formModel;
+  const {task, label_column: column, positive_class: positive, classes, threshold} = formModel;
   const scoreNote = joinFacts([`score ${formatNumber(score, 3)}`, isKnown(positive) && `above 0 means “${positive}”`]);
   return [
     element("h3", {}, column ? `Predicted ${column}` : "Prediction"),
     element("b", {class: "figure"}, formatLabel(label)),
     probabilities || scores ? createClassBars(prediction) : task !== "regression" && element("p", {class: "soft"}, scoreNote),
+    isKnown(threshold) && element("p", {class: "soft"}, `“${classes.at(-1)}” is predicted above ${formatNumber(100 * threshold)} %.`),
     ...warnings.map((warning) => element("p", {class: "warning"}, warning)),
   ];
 }
@@ -95,7 +107,7 @@ async function predict(event) {
 
 /// Shows the form for `model`, as in GET /v1/model. Keeps the user's input unless the columns changed.
 function renderPredictForm(model) {
-  const describeInput = (each) => JSON.stringify([each?.input_format, each?.columns?.map(({name, kind}) => [name, kind])]);
+  const describeInput = (each) => JSON.stringify([each?.input_format, each?.columns?.map(({name, kind, categories}) => [name, kind, categories])]);
   $("predict").hidden = !model.input_format;
   if (model.input_format && describeInput(model) !== describeInput(formModel)) {
     $("predict-fields").replaceChildren(...createFields(model));

@@ -28,13 +28,75 @@ function toReportedRun({report, history}) {
   };
 }
 
-function renderReportHeader({node, version, run, settings, result, nodes}, names) {
+/// Returns the sentences that say from which data the model and its test results come.
+function describeSources({run, result: {measures, shards}}, {train, test, model}) {
+  const describeRows = (rows, source) => formatCountOf(rows, "row") + (source ? ` of ${source === "-" ? "standard input" : source}` : "");
+  const tested = measures && (test?.endsWith("%") ? `${formatCount(measures.rows)} others that were held out` : describeRows(measures.rows, test));
+  if (model) return `The model ${model}, tested on ${tested}.`;
+  const source = shards.length > 1 ? `${shards.length} shards` : train;
+  return run && `Trained on ${describeRows(run.rows, source)}${tested ? `, and tested on ${tested}` : ""}.`;
+}
+
+/// Returns the key figures of the final model, each beside that of a constant prediction.
+function makeResultTiles({measures, test_accuracy: accuracy}, quoteClass) {
+  if (isKnown(measures.rmse)) {
+    return [
+      {id: "rmse", title: "RMSE", value: formatNumber(measures.rmse, 4), note: `always predicting the mean: ${formatNumber(measures.mean_rmse, 4)}`},
+      {id: "r2", title: "Explained variance", value: formatPercent(measures.r2, 1), note: "always predicting the mean: 0 %"},
+      {id: "mae", title: "Mean absolute error", value: formatNumber(measures.mae, 4)},
+    ];
+  }
+  const {labels = [], majority_accuracy: majority} = measures;
+  if (!isKnown(majority)) {
+    return [
+      {id: "accuracy", title: "Rows with all labels right", value: formatPercent(accuracy)},
+      {id: "f1", title: "Micro-F1", value: formatPercent(measures.micro_f1, 1), note: `macro-F1: ${formatPercent(measures.macro_f1, 1)}`},
+    ];
+  }
+  const largest = labels.find(({rows}) => rows === Math.round(majority * measures.rows));  // Not all classes may be listed.
+  const first = {id: "accuracy", title: "Accuracy", value: formatPercent(accuracy),
+                 note: `always predicting ${largest ? quoteClass(largest.label) : "the largest class"}: ${formatPercent(majority)}`};
+  if (!isKnown(measures.positive)) {
+    return [first, {id: "balanced", title: "Balanced accuracy", value: formatPercent(measures.balanced_accuracy), note: "the mean recall of the classes"}];
+  }
+  const {label, rows, predicted, precision, recall} = labels[1];
+  const found = formatCount(Math.round(recall * rows));
+  return [
+    first,
+    {id: "recall", title: `Recall of ${quoteClass(label)}`, value: formatPercent(recall, 1), note: `finds ${found} of ${formatCountOf(rows, "row")}`},
+    {id: "precision", title: `Precision of ${quoteClass(label)}`, value: formatPercent(precision, 1), note: `right in ${found} of ${formatCountOf(predicted, "prediction")}`},
+    {id: "ranking", title: "Average precision", value: formatNumber(measures.average_precision, 3), note: `guessing: ${formatNumber(rows / measures.rows, 3)}`},
+  ];
+}
+
+/// Shows how well the final model predicts, and what it has learnt.
+function renderModel({result, settings}, run, {classes = [], effects = [], predictions = [], curves = [], label}) {
+  const {measures} = result;
+  const quoteClass = (value) => `“${getClassName(value, classes)}”`;
+  if (measures) renderTiles($("results"), makeResultTiles(result, quoteClass));
+  else if (!run.nodes) renderTiles($("results"), makeQualityTiles(run));
+  renderClasses(measures ?? {}, classes);
+  renderEffects(effects, isRegressionRun(run));
+  if (!canDrawCharts) return;
+  if (measures?.thresholds) {
+    // Without a threshold, the score 0 decides. Calibration can move it to any probability.
+    const usual = !measures.calibration ? 0 : settings.loss === "logistic" ? 0.5 : null;
+    drawThresholdChart(measures, quoteClass(measures.positive), (measures.calibration && settings.threshold) ?? usual);
+  }
+  if (measures?.calibration) drawCalibrationChart(measures, quoteClass(measures.positive));
+  if (predictions.length > 0) drawPredictionChart(predictions, label || "value", measures.rows);
+  drawCurves(curves, label || "value");
+}
+
+function renderReportHeader(report, names) {
+  const {node, version, run, settings, result, nodes} = report;
   const isCluster = nodes.length > 0;
   setContent($("origin"), joinFacts([isCluster && run && `run ${run.id}`, isCluster && `seen from ${node.name}`, `version ${version}`]));
-  setContent($("about"), joinFacts([
-    names?.train,
-    run && describeRun({...run, lossName: settings?.loss, lambda: settings?.lambda, mode: isCluster && settings?.mode, stopReason: result.stop_reason}),
-  ]));
+  const isDone = node.state === "finished" && result.outcome !== "incomplete" && !result.diverged;
+  if (isDone && names.label) setContent(document.querySelector("h1"), `Predicting “${names.label}”`);
+  setContent($("sources"), describeSources(report, names));
+  setContent($("about"),
+    run && describeRun({...run, lossName: settings?.loss, lambda: settings?.lambda, mode: isCluster && settings?.mode, stopReason: result.stop_reason}));
 }
 
 function renderReportedNodes({nodes, timeline}) {
@@ -53,13 +115,15 @@ function renderReportedFiles(names, links) {
   setContent($("files"), files.length > 0 && [element("h2", {}, "Files"), createFileLinks(files)]);
 }
 
-function addReportDetails({result, settings, members}, history) {
+function addReportDetails({run, result, settings, members}, history) {
   const {measures, shards, ...outcome} = result;
-  const {labels, confusion, ...metrics} = measures ?? {};  // renderClasses() shows the first two.
+  const {labels, confusion, thresholds, calibration, ...metrics} = measures ?? {};  // renderClasses() shows the first two.
   $("details").hidden = false;
-  addEvaluations(() => history);
-  addDetails("result", "Result", () => createFieldTable(outcome));
+  if (run) addEvaluations(() => history);
+  if (run) addDetails("result", "Result", () => createFieldTable(outcome));
   if (measures) addDetails("metrics", "Test metrics", () => createFieldTable(metrics));
+  if (thresholds) addDetails("threshold-table", "Precision and recall by threshold", () => createRowTable(thresholds));
+  if (calibration) addDetails("calibration-table", "Calibration", () => createRowTable(calibration));
   if (shards.length > 0) addDetails("shards", "Shards", () => createRowTable(shards));
   addDetails("settings", "Settings", () => createFieldTable(settings));
   if (members.length > 0) addDetails("changes", "Membership changes", () => createRowTable(members));
@@ -69,15 +133,15 @@ function addReportDetails({result, settings, members}, history) {
 function renderReport(content, names) {
   const {report} = content;
   const run = toReportedRun(content);
-  renderReportHeader(report, names);
+  renderReportHeader(report, names ?? {});
   renderProblems([
     ...report.nodes.filter(({failure}) => failure).slice(0, 3).map(describeFailure),
     ...describeResultProblems(report.result, report.timeline.events),
   ]);
   addReportDetails(report, content.history);
+  if (!run.nodes) $("accuracy").before($("charts"));  // On one machine, the course of training matters little.
   renderSummary(run);
-  renderClasses(report.result.measures ?? {}, names?.classes ?? []);
-  renderEffects(names?.effects ?? [], isRegressionRun(run));
+  renderModel(report, run, names ?? {});
   renderReportedNodes(report);
   renderReportedFiles(content.files, report.links);
   setContent($("privacy"), names ? "This file may quote names and values from your data. The copy that --upload sends does not."

@@ -121,7 +121,7 @@ function describeInput({input_format: format, columns, features}) {
 function renderServer(model) {
   setHeadline(`Serving ${model.file}`, location.host);
   setContent($("about"), `Programs send rows to POST ${new URL("v1/predict", location)}`);
-  renderTiles([
+  renderTiles($("tiles"), [
     {id: "output", title: "Predicts", ...describeOutput(model)},
     {id: "input", title: "From", ...describeInput(model)},
     {id: "training", title: "Trained on", value: isKnown(model.rows) ? formatCountOf(model.rows, "row") : "–", note: model.loss && `${model.loss} loss`},

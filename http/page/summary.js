@@ -19,8 +19,8 @@ const kRegressionLosses = ["squared", "huber"];
 const isRegressionRun = ({test, lossName}) => isKnown(test.rmse) || kRegressionLosses.includes(lossName);
 
 /// Shows key figures, each of which is {id, title, value, note}.
-function renderTiles(tiles) {
-  setContent($("tiles"), tiles.map(({id, title, value, note}) => element("div", {id: `${id}-tile`, class: "card"},
+function renderTiles(parent, tiles) {
+  setContent(parent, tiles.map(({id, title, value, note}) => element("div", {id: `${id}-tile`, class: "card"},
     element("h2", {}, title), element("b", {class: "figure"}, value), element("p", {class: "soft"}, note))));
 }
 
@@ -58,7 +58,7 @@ function makeQualityTiles(run) {
 function markExactFinish(history) {
   const [before, last] = history.slice(-2);
   const isFinish = last && last.updates === before.updates && !isKnown(last.train_loss) && last.t_seconds > before.t_seconds;
-  return isFinish ? [{seconds: before.t_seconds, label: "exact finish", colour: "soft"}] : [];
+  return isFinish ? [{x: before.t_seconds, label: "exact finish", colour: "soft"}] : [];
 }
 
 function renderCharts(run) {
@@ -67,19 +67,20 @@ function renderCharts(run) {
   if ($("charts").hidden) return;
   const markers = [...toMarkers(run.timeline.events), ...markExactFinish(run.history)];
   const unlabelled = markers.map((marker) => ({...marker, label: "", colour: "line"}));
-  drawThroughputChart($("throughput"), {...run, endSeconds, markers});
-  drawLossChart($("loss"), {...run, endSeconds, markers: unlabelled});
+  $("throughput").hidden = !run.nodes;
+  if (run.nodes) drawThroughputChart($("throughput"), {...run, endSeconds, markers});
+  drawLossChart($("loss"), {...run, endSeconds, markers: run.nodes ? unlabelled : markers});
   if ($("details").open) drawAccuracyChart($("accuracy"), {...run, endSeconds, markers});
 }
 
 /// Shows the key figures, the charts and the events of `run`.
 function renderSummary(run) {
-  renderTiles([
+  const clusterTiles = [
     {id: "speed", title: run.isFinished ? "Mean speed" : "Speed", value: `${formatCompact(run.rate)} rows/s`,
      note: `${formatCount(run.updates)} rows in ${formatDuration(run.seconds)}`},
-    ...(run.nodes ? [{id: "nodes", title: "Nodes", ...run.nodes}] : []),
-    ...makeQualityTiles(run),
-  ]);
+    {id: "nodes", title: "Nodes", ...run.nodes},
+  ];
+  renderTiles($("tiles"), run.nodes ? [...clusterTiles, ...makeQualityTiles(run)] : []);
   renderCharts(run);
   renderEvents(run.timeline.events);
 }

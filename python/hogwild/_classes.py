@@ -107,6 +107,10 @@ class ClassEncoding:
             totals += np.bincount(indices, None if weights is None else weights[rows], len(self.classes))
         return labels, totals
 
+    def convert_threshold(self, threshold: float) -> float:
+        """Convert a threshold for ``classes[1]`` to one for the larger label, or back."""
+        return threshold if self.labels[-1] > self.labels[0] else 1 - threshold
+
     def match_outputs(self, model: Model) -> tuple[np.ndarray, float]:
         """Return the output of `model` for each row of ``coef_``, and the sign by which their scores differ."""
         if model.weights.shape[1] == 1:

@@ -6,7 +6,7 @@ from typing import Any
 
 import numpy as np
 from numpy.typing import ArrayLike
-from scipy.special import expit, log_expit, log_softmax, softmax
+from scipy.special import expit, log_expit, log_softmax, logit, softmax
 from sklearn.base import ClassifierMixin
 from sklearn.utils.metaestimators import available_if
 from sklearn.utils.validation import check_is_fitted
@@ -34,6 +34,7 @@ class LinearClassifier(ClassifierMixin, LinearModel):
 
     _: KW_ONLY
     class_weight: Mapping | str | None = None
+    threshold: float | None = None
 
     _losses = {"log_loss": "logistic", "hinge": "hinge", "squared_hinge": "squared-hinge"}
 
@@ -53,6 +54,8 @@ class LinearClassifier(ClassifierMixin, LinearModel):
             raise ValueError(
                 "a multi-label model can be trained further only by the program; see `hogwild train --init`"
             )
+        if initial_model is not None and initial_model.threshold:  # the parameter replaces it, even if it is None
+            initial_model = replace(initial_model, threshold=None)
         labels, totals = self._encoding.encode_and_count(y, rows.weights)
         options = [*options, *make_class_options(self, self._encoding, totals, initial_model)]
         return self._train(replace(rows, labels=labels), options, initial_model, keeps_rows)
@@ -73,9 +76,8 @@ class LinearClassifier(ClassifierMixin, LinearModel):
         outputs, sign = self._encoding.match_outputs(self._model)
         return sign * scores[:, outputs]
 
-    def _compute_log_odds(self, X: Features) -> np.ndarray:
+    def _to_log_odds(self, scores: np.ndarray) -> np.ndarray:
         """Return the scores after the model's calibration, if any. With two classes, each class gets a column."""
-        scores = self._compute_scores(X)
         if self._model.sigmoids is not None:
             outputs, sign = self._encoding.match_outputs(self._model)
             slopes, offsets = self._model.sigmoids[outputs].T
@@ -124,7 +126,7 @@ class LinearClassifier(ClassifierMixin, LinearModel):
         Returns
         -------
         scores : ndarray of shape (n_samples,) or (n_samples, n_classes)
-            Score of each class. With two classes there is one score, and a positive score predicts ``classes_[1]``.
+            Score of each class. With two classes there is one score, and a higher score favours ``classes_[1]``.
         """
         scores = self._compute_scores(X)
         return scores.ravel() if scores.shape[1] == 1 else scores
@@ -141,10 +143,15 @@ class LinearClassifier(ClassifierMixin, LinearModel):
         Returns
         -------
         y_pred : ndarray of shape (n_samples,)
-            Class with the highest score. A loaded multi-label model gives a matrix instead, with a column of 0 and 1
-            for each class.
+            Class with the highest score, unless `threshold` decides. A loaded multi-label model gives a matrix instead,
+            with a column of 0 and 1 for each class.
         """
-        scores = self._compute_scores(X)
+        return self._choose_classes(self._compute_scores(X))
+
+    def _choose_classes(self, scores: np.ndarray) -> np.ndarray:
+        """Return the prediction for each row of `scores`, which has the shape (n_samples, n_outputs)."""
+        if threshold := self._model.threshold:
+            scores = self._to_log_odds(scores)[:, 1:] - logit(self._encoding.convert_threshold(threshold))
         if self._model.is_multilabel:
             return (scores > 0).astype(int)
         return self.classes_[(scores[:, 0] > 0).astype(int) if scores.shape[1] == 1 else scores.argmax(axis=1)]
@@ -164,7 +171,7 @@ class LinearClassifier(ClassifierMixin, LinearModel):
         probabilities : ndarray of shape (n_samples, n_classes)
             Probability of each class, in the order of `classes_`.
         """
-        log_odds = self._compute_log_odds(X)
+        log_odds = self._to_log_odds(self._compute_scores(X))
         return softmax(log_odds, axis=1) if self._are_outputs_exclusive() else expit(log_odds)
 
     @available_if(_has_probabilities)
@@ -182,7 +189,7 @@ class LinearClassifier(ClassifierMixin, LinearModel):
         log_probabilities : ndarray of shape (n_samples, n_classes)
             Natural logarithm of each class's probability, in the order of `classes_`.
         """
-        log_odds = self._compute_log_odds(X)
+        log_odds = self._to_log_odds(self._compute_scores(X))
         return log_softmax(log_odds, axis=1) if self._are_outputs_exclusive() else log_expit(log_odds)
 
     def score(self, X: Features, y: ArrayLike, sample_weight: ArrayLike | None = None) -> float:
@@ -228,6 +235,8 @@ class HogwildClassifier(LinearClassifier, SingleAlphaModel):
     class_weight : dict or "balanced", default=None
         Weight of each class, as ``{class: weight}``. "balanced" weights classes by their inverse frequency in y,
         where each sample counts by its weight.
+    threshold : float, default=None
+        Probability above which `predict` returns the second of two classes. `fit` stores it in the model.
     solver : {"auto", "sgd"}, default="auto"
         "auto" runs stochastic gradient descent (SGD), and then exact passes for as long as they improve the model.
         "sgd" runs SGD alone, as do `partial_fit`, a warm start, and an L1 penalty on more than 512 weights.
@@ -318,6 +327,7 @@ class HogwildClassifier(LinearClassifier, SingleAlphaModel):
 
     def _set_loaded_model(self, model: Model, feature_names: dict[int, str]) -> None:
         self._set_classes(ClassEncoding.from_model(model))
+        self.threshold = model.threshold and self._encoding.convert_threshold(model.threshold)
         self._set_model(model.with_label_names(()), feature_names)
 
     def fit(self, X: Features, y: ArrayLike, sample_weight: ArrayLike | None = None) -> "HogwildClassifier":

@@ -47,6 +47,8 @@ class HogwildClassifierCV(LinearClassifier):
     class_weight : dict or "balanced", default=None
         Weight of each class, as ``{class: weight}``. "balanced" weights classes by their inverse frequency in y,
         where each sample counts by its weight.
+    threshold : float, default=None
+        Probability above which `predict` returns the second of two classes. `fit` stores it in the model.
     solver : {"auto", "sgd"}, default="auto"
         "auto" runs stochastic gradient descent (SGD), and then exact passes for as long as they improve the model.
         "sgd" runs SGD alone, which makes the search faster and rougher.

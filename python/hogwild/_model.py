@@ -34,6 +34,7 @@ class _Flag(enum.IntEnum):
     AUTOMATIC_LAMBDA = 128
     CLASS_NAMES = 256
     ARRAY_COLUMNS = 512
+    THRESHOLD = 1024
 
 
 class Settings(NamedTuple):
@@ -67,6 +68,8 @@ class Model:
         Intercepts.
     sigmoids : ndarray of shape (n_outputs, 2) or None
         If the model is calibrated, the log-odds of each output are −(slope·score + offset).
+    threshold : float or None
+        Probability above which the larger of two labels is predicted.
     recipe : Recipe or None
         Conversion of tables or text to features.
     n_rows : int
@@ -89,6 +92,7 @@ class Model:
     weights: np.ndarray
     intercept: np.ndarray | None
     sigmoids: np.ndarray | None
+    threshold: float | None
     recipe: Recipe | None
     n_rows: int
     settings: Settings | None
@@ -230,6 +234,7 @@ def parse_model(content: bytes) -> Model:
     labels = file.read_array("<f4", n_labels)
     intercept = file.read_array("<f8", n_outputs) if flags & _Flag.INTERCEPT else None
     sigmoids = file.read_array("<f8", 2 * n_outputs).reshape(-1, 2) if flags & _Flag.SIGMOIDS else None
+    threshold = file.read_array("<f8", 1).item() if flags & _Flag.THRESHOLD else None
     recipe = Recipe(file.read_string()) if flags & _Flag.RECIPE else None
     n_rows = file.read_count() if flags & _Flag.ROWS else 0
     settings = None
@@ -250,6 +255,7 @@ def parse_model(content: bytes) -> Model:
         weights=weights,
         intercept=intercept,
         sigmoids=sigmoids,
+        threshold=threshold,
         recipe=recipe,
         n_rows=n_rows,
         settings=settings,
@@ -267,6 +273,7 @@ def _serialize(model: Model) -> bytes:
         _Flag.MULTILABEL: model.is_multilabel,
         _Flag.INTERCEPT: model.intercept is not None,
         _Flag.SIGMOIDS: model.sigmoids is not None,
+        _Flag.THRESHOLD: model.threshold,
         _Flag.RECIPE: model.recipe,
         _Flag.ROWS: model.n_rows,
         _Flag.STATE: model.state,
@@ -281,6 +288,8 @@ def _serialize(model: Model) -> bytes:
     parts = [_PREFIX, struct.pack("<6I", flag_bits, loss, len(model.labels), n_outputs, model.n_features, n_used)]
     parts.append(model.labels.astype("<f4").tobytes())
     parts += [array.astype("<f8").tobytes() for array in (model.intercept, model.sigmoids) if array is not None]
+    if model.threshold:
+        parts.append(struct.pack("<d", model.threshold))
     if model.recipe:
         parts.append(_pack_string(model.recipe.text))
     if model.n_rows:

@@ -91,6 +91,10 @@ _CONSTRAINTS = {
         "None, a RandomState or an integer from 0 to 2**32 - 1",
     ),
     "solver": (lambda value: value in _SOLVERS, _list_choices(_SOLVERS)),
+    "threshold": (
+        lambda value: value is None or (isinstance(value, Real) and 0 < float(value) < 1),
+        "None or a number between 0 and 1",
+    ),
     "timeout": (lambda value: _is_number(value, 1, 1e7), "a number of seconds from 1 to 1e7"),
     "splines": (lambda value: isinstance(value, bool | np.bool_), "True or False"),
     "tol": (lambda value: value is None or _is_number(value, 0, np.inf), "None or a number of at least 0"),
@@ -183,6 +187,10 @@ def make_class_options(
 ) -> list[str]:
     """Return the flags for the classes and their weights. `totals` has the total sample weight of each class."""
     options = []
+    if estimator.threshold is not None:
+        if len(encoding.classes) != 2 or estimator.loss != "log_loss":
+            raise ValueError(f'threshold={estimator.threshold!r} needs two classes and loss="log_loss"')
+        options.append(f"--threshold={encoding.convert_threshold(estimator.threshold)}")
     # The program keeps the class weights and the calibration of an initial model, unless flags replace them.
     had_class_weights = initial_model and initial_model.settings and initial_model.settings.class_weights
     if estimator.class_weight is not None or had_class_weights:

@@ -146,6 +146,7 @@ class _HogwildParams(HasFeaturesCol, HasLabelCol, HasPredictionCol, HasWeightCol
 
 class _ClassifierParams(_HogwildParams, HasProbabilityCol, HasRawPredictionCol):
     class_weight = _declare("class_weight", "weight of each class, or balanced", _to_pairs)
+    threshold = _declare("threshold", "probability above which the second of two classes is predicted")
 
     _sklearn_class = HogwildClassifier
 
@@ -210,12 +211,13 @@ def _compute_outputs(estimator: Any, methods: list[str], X: Any) -> list[pa.Arra
     if isinstance(estimator, HogwildRegressor):
         return [pa.array(estimator.predict(X)) for _ in methods]
     scores = estimator.decision_function(X)
+    classes = estimator._choose_classes(scores[:, np.newaxis] if scores.ndim == 1 else scores)
     if scores.ndim == 1:  # Spark has a score for each of two classes
         scores = np.column_stack([-scores, scores])
     outputs = {
         "decision_function": _to_lists(scores),
         "predict_proba": _to_lists(expit(scores) if scores.shape[1] == 2 else softmax(scores, axis=1)),
-        "predict": pa.array(estimator.classes_[scores.argmax(axis=1)]),
+        "predict": pa.array(classes),
     }
     return [outputs[method] for method in methods]
 
@@ -366,9 +368,8 @@ class SparkHogwildClassifier(_HogwildEstimator, _ClassifierParams):
         has, up to 16. There are never more tasks than partitions.
     **params
         ``loss``, ``penalty``, ``alpha``, ``l1_ratio``, ``class_weight``, ``fit_intercept``, ``solver``, ``max_iter``,
-        ``column_kinds``, ``crosses``, ``splines``,
-        ``ngrams``, ``hash_bits``, ``n_jobs``, ``random_state``, ``timeout`` and
-        ``verbose``, as for :class:`hogwild.HogwildClassifier`.
+        ``column_kinds``, ``crosses``, ``ngrams``, ``hash_bits``, ``n_jobs``, ``random_state``, ``timeout``,
+        ``splines``, ``threshold`` and ``verbose``, as for :class:`hogwild.HogwildClassifier`.
 
     Examples
     --------

@@ -121,6 +121,8 @@ LinearModel to_linear_model(const Weights& weights, const RunSpec& spec, const S
   };
   parallel_for_ranges_ordered(kChunks, 1, threads, add_chunk).value();
   model.sigmoids = sigmoids;
+  // A model that still lacks its calibration has no probability to compare with the threshold.
+  if (model.can_have_threshold()) model.threshold = spec.settings.threshold;
   model.recipe = spec.recipe;
   if (!model.recipe.empty()) model.recipe = list_unweighted_features(model, constants);
   if (spec.settings.bias) model.intercept[0] += constants.labels.offset;

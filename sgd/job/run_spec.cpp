@@ -188,6 +188,11 @@ std::expected<void, std::string> validate_run_spec(const RunSpec& spec) {
   const auto valid =
       validate_model_size(spec.constants.preconditioner.size(), labels.output_count());
   if (!valid) return valid;
+  if (const auto threshold = spec.settings.threshold) {
+    const bool has_probabilities = spec.settings.loss == Loss::kLogistic || spec.is_calibrated();
+    if (!labels.is_binary() || !has_probabilities || !is_valid_threshold(*threshold))
+      return std::unexpected(kThresholdRequirement);
+  }
   return validate_class_weights(spec.settings.class_weight, labels, parse_class_names(spec.recipe));
 }
 

@@ -146,6 +146,10 @@ struct RunSpec {
   [[nodiscard]] bool is_calibrated() const {
     return settings.probabilities && settings.loss != Loss::kLogistic;
   }
+  /// Returns the rule by which a model with the `fitted` sigmoids, if any, predicts a class.
+  [[nodiscard]] DecisionRule decision_rule(const Sigmoids& fitted = {}) const {
+    return {resolve_sigmoids(settings.loss, fitted, 1), settings.threshold};
+  }
   /// Returns the λ of the final model, given the result of the exact finish or null.
   [[nodiscard]] double final_lambda(const Solution* solution) const {
     return settings.lambda * (solution != nullptr ? solution->lambda_ratio : 1.0);

@@ -34,6 +34,14 @@ bool parse_setting(std::string_view text, double& value) {
   return parse_setting<double>(text, value) && std::isfinite(value) && value >= 0;
 }
 
+bool parse_setting(std::string_view text, std::optional<double>& value) {
+  value.reset();
+  return text.empty() || parse_setting(text, value.emplace());
+}
+
+std::string format_setting(std::optional<double> value) {
+  return value ? format_setting(*value) : "";
+}
 std::string format_setting(const std::string& text) { return text; }
 std::string format_setting(bool flag) { return flag ? "true" : "false"; }
 std::string format_setting(Loss loss) { return std::string(to_string(loss)); }
@@ -101,6 +109,7 @@ void for_each_setting(auto& settings, const auto& visit) {
   visit("bias", settings.bias);
   visit("keep-state", settings.keeps_state);
   visit("probabilities", settings.probabilities);
+  visit("threshold", settings.threshold);
   visit("epochs", settings.epochs);
   visit("max-time", settings.max_time_s);
   visit("updates", settings.updates);

@@ -30,7 +30,8 @@ constexpr std::uint32_t kStateFlag = 32;
 constexpr std::uint32_t kSettingsFlag = 64;
 constexpr std::uint32_t kAutomaticLambdaFlag = 128;
 constexpr std::uint32_t kClassNamesFlag = 256;
-constexpr std::uint32_t kArrayColumnsFlag = 512;  // the highest flag
+constexpr std::uint32_t kArrayColumnsFlag = 512;
+constexpr std::uint32_t kThresholdFlag = 1024;  // the highest flag
 constexpr std::uint32_t kNoLoss = 255;
 constexpr std::uint32_t kMaxFeatureId = 0x7fffffff;
 
@@ -53,21 +54,21 @@ struct BinaryHeader {
 };
 
 BinaryHeader make_binary_header(const LinearModel& model) {
-  return {
-      .flags = (model.is_multilabel ? kMultilabelFlag : 0U) |
-               (model.intercept.empty() ? 0U : kInterceptFlag) |
-               (model.sigmoids.empty() ? 0U : kSigmoidFlag) |
-               (model.recipe.empty() ? 0U : kRecipeFlag) | (model.rows == 0 ? 0U : kRowsFlag) |
-               (model.state.feature.empty() ? 0U : kStateFlag) |
-               (model.settings ? kSettingsFlag : 0U) |
-               (model.class_names.empty() ? 0U : kClassNamesFlag) |
-               (model.array_columns == 0 ? 0U : kArrayColumnsFlag) |
-               (model.settings && model.settings->is_lambda_automatic ? kAutomaticLambdaFlag : 0U),
-      .loss = model.loss ? static_cast<std::uint32_t>(*model.loss) : kNoLoss,
-      .labels = static_cast<std::uint32_t>(model.labels.size()),
-      .outputs = model.output_count(),
-      .max_feature_id = model.feature_count,
-      .features = static_cast<std::uint32_t>(model.feature.size())};
+  return {.flags =
+              (model.is_multilabel ? kMultilabelFlag : 0U) |
+              (model.intercept.empty() ? 0U : kInterceptFlag) |
+              (model.sigmoids.empty() ? 0U : kSigmoidFlag) |
+              (model.threshold ? kThresholdFlag : 0U) | (model.recipe.empty() ? 0U : kRecipeFlag) |
+              (model.rows == 0 ? 0U : kRowsFlag) | (model.state.feature.empty() ? 0U : kStateFlag) |
+              (model.settings ? kSettingsFlag : 0U) |
+              (model.class_names.empty() ? 0U : kClassNamesFlag) |
+              (model.array_columns == 0 ? 0U : kArrayColumnsFlag) |
+              (model.settings && model.settings->is_lambda_automatic ? kAutomaticLambdaFlag : 0U),
+          .loss = model.loss ? static_cast<std::uint32_t>(*model.loss) : kNoLoss,
+          .labels = static_cast<std::uint32_t>(model.labels.size()),
+          .outputs = model.output_count(),
+          .max_feature_id = model.feature_count,
+          .features = static_cast<std::uint32_t>(model.feature.size())};
 }
 
 bool is_finite(double value) { return std::isfinite(value); }
@@ -153,7 +154,7 @@ static void code(Codec& codec, LinearModel& model) {
   BinaryHeader header = make_binary_header(model);
   codec.fixed(header);
   codec.check([&] {
-    return header.flags < 2 * kArrayColumnsFlag &&
+    return header.flags < 2 * kThresholdFlag &&
            (header.has(kSettingsFlag) || !header.has(kAutomaticLambdaFlag)) &&
            (header.loss == kNoLoss || header.loss < kLossNames.size()) &&
            header.labels <= kMaxOutputs && header.max_feature_id <= kMaxFeatureId;
@@ -171,6 +172,10 @@ static void code(Codec& codec, LinearModel& model) {
   codec.raw(model.sigmoids, header.has(kSigmoidFlag) ? header.outputs : 0);
   for (const Sigmoid& each : model.sigmoids) {
     codec.check([&] { return is_finite(each.slope) && is_finite(each.offset); });
+  }
+  if (header.has(kThresholdFlag)) {
+    codec.fixed(codec.is_reading() ? model.threshold.emplace() : *model.threshold);
+    codec.check([&] { return model.can_have_threshold() && is_valid_threshold(*model.threshold); });
   }
   if (std::uint64_t size = model.recipe.size(); header.has(kRecipeFlag)) {
     codec.fixed(size);

@@ -15,13 +15,14 @@ namespace hogwild::sgd {
 //   u32     0x01020304, the byte order mark
 //   u32     flags: 1 multilabel, 2 intercepts, 4 sigmoids, 8 recipe, 16 row count,
 //           32 TrainingState, 64 ObjectiveSettings, 128 their λ is automatic, 256 class names,
-//           512 array width
+//           512 array width, 1024 threshold
 //   u32     loss: 0 hinge, 1 logistic, 2 squared hinge, 3 squared, 4 Huber, 255 unknown
 //   u32[4]  label count L (0 for regression), output count K (1 or L), maximum feature id D, and
 //           the number F of features with weights
 //   f32[L]  labels
 //   f64[K]  intercepts, if flagged
 //   f64[2K] slope and offset of each output's sigmoid, if flagged
+//   f64     threshold, if flagged
 //   u64, u8[] length and text of the recipe, if flagged
 //   u64     number of rows that the model was trained on, if flagged
 //   f64, f64, u64, u8[]  λ, λ₁, and the length and text of the class weights, if flagged

@@ -9,7 +9,6 @@
 #include <functional>
 #include <map>
 #include <numeric>
-#include <unordered_map>
 #include <utility>
 
 #include "sgd/base/decimal.hpp"
@@ -50,17 +49,12 @@ class EffectMatrix {
   EffectMatrix(const LinearModel& model, const FeatureInfo& info)
       : info_(info),
         effects_(Matrix::Map(model.weight.data(), std::ssize(info.name), model.output_count())) {
-    std::unordered_map<std::string_view, const RecipeColumn*> by_name;
-    for (const RecipeColumn& column : info.columns) by_name.emplace(column.name, &column);
+    ColumnFinder finder;
+    for (const RecipeColumn& column : info.columns) finder.add(column.name);
     std::map<const RecipeColumn*, std::vector<Eigen::Index>> categories;
-    // Features are called `COLUMN`, `COLUMN=VALUE` or `COLUMN:word`.
     for (const std::string_view name : info.name) {
-      auto found = by_name.find(name);
-      for (std::size_t end = name.find_first_of("=:"); found == by_name.end() && end != name.npos;
-           end = name.find_first_of("=:", end + 1)) {
-        found = by_name.find(name.substr(0, end));
-      }
-      const RecipeColumn* const column = found == by_name.end() ? nullptr : found->second;
+      const auto found = finder.find(name);
+      const RecipeColumn* const column = found ? &info.columns[*found] : nullptr;
       if (column != nullptr && column->kind == ColumnKind::kCategorical)
         categories[column].push_back(std::ssize(column_));
       column_.push_back(column);
@@ -79,10 +73,6 @@ class EffectMatrix {
       }
       for (const Eigen::Index i : features) effects_.row(i) -= sum / std::max(1.0, rows);
     }
-    variances_ = (effects_.colwise() * Eigen::ArrayXd::Map(info.spread.data(), effects_.rows()))
-                     .square()
-                     .rowwise()
-                     .sum();
     effects_.colwise() *= cap_word_spreads();
     for (std::size_t i = 0; i < column_.size(); ++i) {
       if (!has_effect(i)) effects_.row(static_cast<Eigen::Index>(i)).setZero();
@@ -106,33 +96,13 @@ class EffectMatrix {
   /// Returns the effects of feature `i`, one per output.
   [[nodiscard]] auto row(std::size_t i) const { return effects_.row(static_cast<Eigen::Index>(i)); }
 
-  [[nodiscard]] std::string name(std::size_t i) const {
+  /// Returns the name of feature `i`. That of a number says whether it `is_rising`.
+  [[nodiscard]] std::string name(std::size_t i, bool is_rising) const {
     const RecipeColumn* const column = find_number_column(i);
     const std::string name = to_display_name(info_.name[i]);
     if (column == nullptr) return name;
-    return (column->kind == ColumnKind::kDate ? "later " : "higher ") + name;
-  }
-
-  /// Returns the most important CSV columns, or an empty vector if there are fewer than two
-  /// columns.
-  [[nodiscard]] std::vector<FeatureImportance> rank_columns() const {
-    constexpr double kMinListedShare = 0.005;
-    if (info_.columns.size() < 2) return {};
-    std::vector<FeatureImportance> shares;
-    for (const auto& column : info_.columns)
-      shares.push_back({.name = to_display_name(column.name)});
-    double total = 0.0;
-    for (std::size_t i = 0; i < column_.size(); ++i) {
-      if (column_[i] == nullptr) continue;
-      shares.begin()[column_[i] - info_.columns.data()].effect += variances_.data()[i];
-      total += variances_.data()[i];
-    }
-    std::ranges::stable_sort(shares, std::ranges::greater{}, &FeatureImportance::effect);
-    for (FeatureImportance& share : shares) share.effect /= total;
-    std::erase_if(
-        shares, [](const FeatureImportance& share) { return !(share.effect >= kMinListedShare); });
-    shares.resize(std::min(shares.size(), kMaxFeaturesPerLabel));
-    return shares;
+    if (column->kind == ColumnKind::kDate) return (is_rising ? "later " : "earlier ") + name;
+    return (is_rising ? "higher " : "lower ") + name;
   }
 
  private:
@@ -158,7 +128,6 @@ class EffectMatrix {
 
   const FeatureInfo& info_;
   Matrix effects_;
-  Eigen::ArrayXd variances_;  ///< How much each feature adds to the variance of the scores.
   std::vector<const RecipeColumn*> column_;  ///< The CSV column of each feature, or null.
 };
 
@@ -266,28 +235,37 @@ std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info) {
   return out;
 }
 
-std::vector<FeatureImportance> rank_features(const LinearModel& model, const FeatureInfo& info) {
+std::vector<FeatureImportance> rank_features(const LinearModel& model, const FeatureInfo& info,
+                                             std::span<const ColumnShare> shares) {
   const std::size_t outputs = model.output_count();
   const std::size_t labels = model.is_regression() ? 2 : model.labels.size();
   const std::size_t per_label =
       std::clamp(kMaxListedFeatures / labels, kMinFeaturesPerLabel, kMaxFeaturesPerLabel);
   const EffectMatrix all(model, info);
-  std::vector<FeatureImportance> effects = all.rank_columns();
+  std::vector<FeatureImportance> effects;
+  for (const auto& [name, share] : shares)
+    effects.push_back({.name = to_display_name(name), .effect = share});
   std::size_t listed = 0;
   for (std::size_t label = 0; label < labels && listed < kMaxListedFeatures; ++label) {
     // With a single output, negative effects favour the second label.
     const double sign = label < outputs ? 1.0 : -1.0;
+    const auto signed_effect = [&](std::size_t i) {
+      return sign * all.row(i).data()[label < outputs ? label : 0];
+    };
     std::vector<std::pair<double, std::size_t>> found;
     for (std::size_t i = 0; i < info.name.size(); ++i) {
-      const double effect = sign * all.row(i).data()[label < outputs ? label : 0];
+      // A low number can speak for a class. With a single output, the other list says so already.
+      const bool counts_both_ways = outputs > 1 && all.find_number_column(i) != nullptr;
+      const double effect = counts_both_ways ? std::abs(signed_effect(i)) : signed_effect(i);
       if (effect > 0.0 && !info.name[i].empty()) found.emplace_back(-effect, i);
     }
     const std::size_t count = std::min(per_label, found.size());
     std::partial_sort(found.begin(), found.begin() + static_cast<std::ptrdiff_t>(count),
                       found.end());
     for (const auto& [effect, i] : std::span(found).first(count)) {
-      effects.push_back(
-          {.name = all.name(i), .label = output_name(model, label, info), .effect = -effect});
+      effects.push_back({.name = all.name(i, signed_effect(i) > 0.0),
+                         .label = output_name(model, label, info),
+                         .effect = -effect});
     }
     listed += count;
   }
@@ -312,7 +290,7 @@ std::string format_feature_importance(std::span<const FeatureImportance> effects
     text += label->empty() ? fmt::format("{:7.0f} %  {}\n", 100.0 * effect.effect, effect.name)
                            : fmt::format("{:9.{}f}  {}\n", effect.effect, decimals, effect.name);
   }
-  return text;
+  return text.empty() ? text : text + "each effect holds with the other columns and words fixed\n";
 }
 
 }  // namespace hogwild::sgd

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "sgd/data/features/recipe.hpp"
+#include "sgd/learn/metrics/evaluation_report.hpp"
 #include "sgd/model/model_file.hpp"
 
 namespace hogwild::sgd {
@@ -50,24 +51,25 @@ struct FeatureInfo {
 
 /// The influence of one feature on one class, or of one whole CSV column on the predictions.
 struct FeatureImportance {
-  /// A column name, `higher COLUMN`, `later COLUMN`, `COLUMN=VALUE`, `COLUMN:word` or a word.
+  /// A column name, `higher COLUMN` (or lower, later, earlier), `COLUMN=VALUE`, `COLUMN:word` or a
+  /// word.
   std::string name{};
   /// The favoured class, or "more" or "less" for regression. It is empty for a whole column.
   std::string label{};
   /// For a feature, the magnitude of its weight times its spread. The spread of a very frequent
   /// word is capped, so that it does not outrank the informative ones. For a whole column, its
-  /// fraction of the variance of the scores, assuming that columns are independent.
+  /// ColumnShare.
   double effect = 0.0;
 
   friend bool operator==(const FeatureImportance&, const FeatureImportance&) = default;
 };
 
-/// Returns the most important CSV columns, followed by the features with the largest effects on
+/// Returns the `shares` of the columns, followed by the features with the largest effects on
 /// each label: up to 10 per label, and fewer if there are more than two labels. `model` supplies
 /// the weights, and `info` the features' names and spreads. Returns an empty vector if `info` has
 /// no feature names.
-[[nodiscard]] std::vector<FeatureImportance> rank_features(const LinearModel& model,
-                                                           const FeatureInfo& info);
+[[nodiscard]] std::vector<FeatureImportance> rank_features(
+    const LinearModel& model, const FeatureInfo& info, std::span<const ColumnShare> shares = {});
 /// Formats the result of rank_features() as a human-readable table, or returns "" if it is empty.
 [[nodiscard]] std::string format_feature_importance(std::span<const FeatureImportance> effects,
                                                     bool is_regression = false);

@@ -12,17 +12,14 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Separates the fields in the Predictor's lines. It is the ASCII unit separator.
-constexpr char kUnitSeparator = '\x1f';
-
 /// Appends the Predictor's lines to the records of CSV chunks, as new columns.
 /// Thread safety: join() may be called concurrently.
 class TableJoiner {
  public:
-  /// Creates a joiner whose output has the columns and the syntax of `first`.
+  /// Creates a joiner whose output has the columns and the syntax of `first`, but `delimiter`.
   TableJoiner(const Predictor& predictor, const Recipe& recipe,
-              std::shared_ptr<const TableFile> first)
-      : predictor_(predictor), recipe_(recipe), first_(std::move(first)) {}
+              std::shared_ptr<const TableFile> first, char delimiter)
+      : predictor_(predictor), recipe_(recipe), first_(std::move(first)), delimiter_(delimiter) {}
 
   /// Returns the header line, or nothing if the input has none.
   [[nodiscard]] std::string format_header() const {
@@ -69,8 +66,8 @@ class TableJoiner {
 
  private:
   void append(std::string_view field, std::string& out) const {
-    append_field(field, out, first_->dialect.delimiter);
-    out += first_->dialect.delimiter;
+    append_field(field, out, delimiter_);
+    out += delimiter_;
   }
 
   /// Reformats `number` with the precision of a float, unless the labels have more digits.
@@ -84,6 +81,7 @@ class TableJoiner {
   const Predictor& predictor_;
   const Recipe& recipe_;
   std::shared_ptr<const TableFile> first_;
+  char delimiter_;
   bool fits_float_ = predictor_.model().find_label_offset() == 0.0;
 };
 
@@ -91,7 +89,20 @@ std::unexpected<PredictionError> to_prediction_error(const DataError& error) {
   return std::unexpected(PredictionError{.is_data_error = true, .message = error.message()});
 }
 
+char choose_output_delimiter(TableFormat format, const TableFile& input) {
+  if (format == TableFormat::kTsv) return '\t';
+  if (input.dialect.delimiter != '\t') return input.dialect.delimiter;
+  return input.decimal_separator == ',' ? ';' : ',';
+}
+
 }  // namespace
+
+std::string format_prediction_table(const Predictor& predictor, const Recipe& recipe,
+                                    const TableChunk& chunk, std::string_view lines) {
+  const TableJoiner joiner(predictor, recipe, chunk.file,
+                           choose_output_delimiter(TableFormat::kCsv, *chunk.file));
+  return joiner.format_header() + joiner.join(chunk, lines);
+}
 
 std::expected<TablePrediction, PredictionError> predict_table(const LinearModel& model,
                                                               const Recipe& recipe,
@@ -99,15 +110,16 @@ std::expected<TablePrediction, PredictionError> predict_table(const LinearModel&
                                                               const TablePredictionOptions& options,
                                                               const ByteSink& write) {
   const Predictor predictor(model, options.format, recipe.classes,
-                            options.appends_to_table ? kUnitSeparator : '\0');
+                            options.table ? kUnitSeparator : '\0');
   const RowConverter converter(recipe,
                                {.use = TableUse::kPredict, .model_features = model.feature});
   TableStream stream(input, {recipe.format, options.csv, &recipe}, options.progress);
   std::optional<TableJoiner> joiner;
   const auto next = [&] {
     auto chunk = stream.next();
-    if (chunk && options.appends_to_table && !joiner)
-      joiner.emplace(predictor, recipe, chunk->file);
+    if (chunk && options.table && !joiner)
+      joiner.emplace(predictor, recipe, chunk->file,
+                     choose_output_delimiter(*options.table, *chunk->file));
     return chunk;
   };
   // Chunks access these three variables only in their turn, one chunk at a time.

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <expected>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -12,13 +13,24 @@
 
 namespace hogwild::sgd {
 
+/// Separates the fields in the lines of a Predictor that become columns of a table.
+inline constexpr char kUnitSeparator = '\x1f';
+
+/// The format of a table of predictions. CSV keeps the input's delimiter, unless that is a tab.
+enum class TableFormat : std::uint8_t { kCsv, kTsv };
+
+/// Returns true if the predictions of `model` can be appended to its input as columns.
+[[nodiscard]] inline bool can_predict_table(const LinearModel& model) {
+  return model.input().format == InputFormat::kCsv && !model.is_multilabel;
+}
+
 /// The settings of predict_table().
 struct TablePredictionOptions {
   PredictionFormat format = PredictionFormat::kLabels;
-  /// If true, the output is the input table with more columns: `predicted_` plus the name of the
-  /// label column, and then any scores or probabilities. It has the delimiter and the decimal
-  /// separator of the first input file. REQUIRES: CSV input, and a model that is not multi-label.
-  bool appends_to_table = false;
+  /// If set, the output is the input table with more columns: `predicted_` plus the name of the
+  /// label column, and then any scores or probabilities. It has the decimal
+  /// separator of the first input file. REQUIRES: can_predict_table().
+  std::optional<TableFormat> table{};
   CsvOptions csv{};
   unsigned threads = 1;
   LoadProgress* progress = nullptr;  ///< If not null, counts the bytes read.
@@ -41,5 +53,10 @@ struct TablePrediction {
 [[nodiscard]] std::expected<TablePrediction, PredictionError> predict_table(
     const LinearModel& model, const Recipe& recipe, const TableInput& input,
     const TablePredictionOptions& options, const ByteSink& write);
+
+/// Returns the CSV that predict_table() writes for an input of one `chunk`. `lines` is the output
+/// of `predictor` for its rows. REQUIRES: the predictor's separator is kUnitSeparator.
+[[nodiscard]] std::string format_prediction_table(const Predictor& predictor, const Recipe& recipe,
+                                                  const TableChunk& chunk, std::string_view lines);
 
 }  // namespace hogwild::sgd

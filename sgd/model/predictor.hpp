@@ -38,6 +38,7 @@ struct PredictionStats {
   std::uint64_t unknown_labels = 0;    ///< Occurrences of labels that the model does not know.
   MetricsAccumulator metrics{};        ///< Covers the labelled rows, or all rows if multilabel.
   RegressionAccumulator regression{};  ///< Covers the labelled rows of a regression.
+  PredictionSample sample{};           ///< Drawn from the same rows.
   std::uint32_t feature_count = 0;     ///< The highest one-based id in streamed svmlight text.
   std::uint64_t nonzeros = 0;          ///< The entries of streamed svmlight text.
 

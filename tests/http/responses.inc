@@ -23,7 +23,7 @@ t_seconds  updates  train_loss  test_loss  test_accuracy  epoch  test_rmse  test
 name  datagrams_sent_total  datagrams_received_total  bytes_sent_total  bytes_received_total  lost_total  repaired_total  duplicate_total  rejected_total  staleness_seconds  id
 
 === new: /v1/model?format=json
-{"state_digest":null,"updates":null,"features":null,"nonzero_weights":null,"norm":null,"file":null,"digest":null,"rows":null,"loaded_at":null,"reload_error":null,"task":null,"loss":null,"classes":[],"positive_class":null,"has_probabilities":false,"input_format":null,"label_column":null,"columns":[]}
+{"state_digest":null,"updates":null,"features":null,"nonzero_weights":null,"norm":null,"file":null,"digest":null,"rows":null,"loaded_at":null,"reload_error":null,"task":null,"loss":null,"classes":[],"positive_class":null,"has_probabilities":false,"threshold":null,"input_format":null,"label_column":null,"columns":[]}
 
 === new: /v1/model?format=text
 state_digest       -
@@ -41,6 +41,7 @@ loss               -
 classes            -
 positive_class     -
 has_probabilities  false
+threshold          -
 input_format       -
 label_column       -
 columns            -
@@ -214,7 +215,7 @@ b                        1                         2                 3          
 c                        0                         0                 0                     0           0               0                0  -                                 -  2f
 
 === sync: /v1/model?format=json
-{"state_digest":"d1","updates":10,"features":20,"nonzero_weights":15,"norm":1.25,"file":null,"digest":null,"rows":null,"loaded_at":null,"reload_error":null,"task":"classification","loss":null,"classes":["no","yes"],"positive_class":null,"has_probabilities":false,"input_format":"csv","label_column":null,"columns":[{"name":"age","kind":"numeric","mean":41.5},{"name":"city","kind":"categorical","mean":null}]}
+{"state_digest":"d1","updates":10,"features":20,"nonzero_weights":15,"norm":1.25,"file":null,"digest":null,"rows":null,"loaded_at":null,"reload_error":null,"task":"classification","loss":null,"classes":["no","yes"],"positive_class":null,"has_probabilities":false,"threshold":null,"input_format":"csv","label_column":null,"columns":[{"name":"age","kind":"numeric","mean":41.5,"categories":[]},{"name":"city","kind":"categorical","mean":null,"categories":[]}]}
 
 === sync: /v1/model?format=text
 state_digest       d1
@@ -232,10 +233,11 @@ loss               -
 classes            no,yes
 positive_class     -
 has_probabilities  false
+threshold          -
 input_format       csv
 label_column       -
-columns            name=age,kind=numeric,mean=41.5
-columns            name=city,kind=categorical,mean=
+columns            name=age,kind=numeric,mean=41.5,categories=
+columns            name=city,kind=categorical,mean=,categories=
 
 === sync: /v1/logs?format=json
 {"lines":[{"sequence":7,"time":"1970-01-01T00:00:00.000Z","level":2,"text":"event=member_joined name=b"},{"sequence":8,"time":"1970-01-01T00:00:00.000Z","level":0,"text":"end"}]}
@@ -383,7 +385,7 @@ name         datagrams_sent_total  datagrams_received_total  bytes_sent_total  b
 ?[2J"\??�?é                     1                         2                 3                     4           5               6                7  ?[2J"\??�?é=8               1e-05  ?[2J"\??�?é
 
 === odd: /v1/model?format=json
-{"state_digest":null,"updates":null,"features":null,"nonzero_weights":null,"norm":100000.5,"file":null,"digest":null,"rows":null,"loaded_at":null,"reload_error":null,"task":null,"loss":null,"classes":[],"positive_class":null,"has_probabilities":false,"input_format":null,"label_column":null,"columns":[]}
+{"state_digest":null,"updates":null,"features":null,"nonzero_weights":null,"norm":100000.5,"file":null,"digest":null,"rows":null,"loaded_at":null,"reload_error":null,"task":null,"loss":null,"classes":[],"positive_class":null,"has_probabilities":false,"threshold":null,"input_format":null,"label_column":null,"columns":[]}
 
 === odd: /v1/model?format=text
 state_digest       -
@@ -401,6 +403,7 @@ loss               -
 classes            -
 positive_class     -
 has_probabilities  false
+threshold          -
 input_format       -
 label_column       -
 columns            -

@@ -7,6 +7,7 @@
 #include "http/api/text_views.hpp"
 #include "http/util/json.hpp"
 #include "tests/http/fake_backend.hpp"
+#include "tests/support/unit_test.hpp"
 
 namespace hogwild::http {
 namespace {
@@ -16,7 +17,6 @@ BOOST_AUTO_TEST_SUITE(responses)
 /// The exact responses of nodes in three fixed states. Users' scripts depend on these formats.
 constexpr std::string_view kGoldenResponses =
 #include "tests/http/responses.inc"
-#include "tests/support/unit_test.hpp"
     ;
 
 /// Fills `node` with the state of a finished synchronous run in which every value is known.

@@ -202,7 +202,9 @@ BOOST_AUTO_TEST_CASE(content_type_selects_the_row_format_unless_from_is_given) {
   const auto expect = [&](const std::string& query, const std::string& type, RowFormat format) {
     check("POST /v1/predict" + query + "\nContent-Type: " + type + "\n\nx", 200,
           {fmt::format("<predict {} false x>", std::to_underlying(format)),
-           format == RowFormat::kJson ? kJson : kText});
+           format == RowFormat::kJson  ? kJson
+           : format == RowFormat::kCsv ? kCsv
+                                       : kText});
   };
   expect("", "application/json", RowFormat::kJson);
   expect("", "Application/JSON ; charset=utf-8", RowFormat::kJson);

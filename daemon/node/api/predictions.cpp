@@ -50,6 +50,7 @@ http::ModelSummary NodeBackend::describe_model_interface() const {
   http::ModelSummary summary = model_interface_->second;
   summary.has_probabilities |=
       run.phase() >= sgd::Phase::kConfirmed && !run.final_record()->result.sigmoids.empty();
+  if (summary.has_probabilities) summary.threshold = spec.settings.threshold;
   return summary;
 }
 

@@ -138,9 +138,9 @@ std::string RunResults::render_report_html(const NodeReport& report,
 }
 
 DataNames RunResults::data_names() const {
-  DataNames names{context_.options.learn.train, {}, effects_};
-  if (const sgd::RunSpec* run = context_.run().spec())
-    names.classes = sgd::parse_class_names(run->recipe);
+  DataNames names = explanation_;
+  names.train = context_.options.learn.train;
+  names.test = context_.options.learn.test;
   return names;
 }
 
@@ -211,7 +211,8 @@ void RunResults::write_model(sgd::ModelState state) {
        &log = context_.log, &is_leaving = context_.is_leaving]() mutable {
         const sgd::LinearModel model = sgd::to_linear_model(std::move(state), *spec, *rule);
         const sgd::FeatureInfo feature_info = sgd::make_feature_info(model, *spec);
-        const auto leak = sgd::describe_leak(*spec, model, feature_info, [&] { return result; });
+        const auto leak = sgd::describe_leak(*spec, model, feature_info, result.column_shares,
+                                             [&] { return result; });
         if (leak && options.log.prints_notes)
           log.log_sensitive(LogLevel::kMinimal, "data_warning", "reason", *leak);
         ModelWriter::Failures failures;
@@ -222,11 +223,11 @@ void RunResults::write_model(sgd::ModelState state) {
           failures = write_result_files(options, model, feature_info, history, log, is_leaving);
         }
         return std::tuple(failures, sgd::compute_model_digest(model), model.nonzero_weights(),
-                          to_feature_effects(sgd::rank_features(model, feature_info)));
+                          explain_model(model, feature_info, result.column_shares, result.metrics));
       },
       [this](auto exported) {
         ModelWriter::Failures failures;
-        std::tie(failures, digest_, nonzero_weights_, effects_) = std::move(exported);
+        std::tie(failures, digest_, nonzero_weights_, explanation_) = std::move(exported);
         log_failures(failures);
         on_exported();
       },
@@ -469,8 +470,10 @@ void RunResults::print_result() {
     std::vector<LogField> fields{{"majority_accuracy", metrics.majority_accuracy()},
                                  {"balanced_accuracy", metrics.balanced_accuracy()},
                                  {"macro_f1", metrics.macro_f1()}};
-    // These two metrics are not defined for every model.
+    // These metrics are not defined for every model.
     if (std::isfinite(metrics.roc_auc)) fields.push_back({"roc_auc", metrics.roc_auc});
+    if (std::isfinite(metrics.average_precision))
+      fields.push_back({"average_precision", metrics.average_precision});
     if (std::isfinite(metrics.log_loss)) fields.push_back({"log_loss", metrics.log_loss});
     context_.log.event(LogLevel::kMinimal, "result_metrics", fields);
   }

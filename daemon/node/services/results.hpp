@@ -64,7 +64,9 @@ class RunResults {
   /// Returns the digest of the model, once it is exported.
   [[nodiscard]] const std::optional<std::string>& digest() const { return digest_; }
   /// Returns the model's most important features. Empty until the model is exported.
-  [[nodiscard]] const std::vector<http::FeatureEffect>& effects() const { return effects_; }
+  [[nodiscard]] const std::vector<http::FeatureEffect>& effects() const {
+    return explanation_.effects;
+  }
   /// Returns the member that uploads its files, if the run has ended and there is such a member.
   [[nodiscard]] const std::optional<membership::NodeId>& uploader_id() const {
     return uploader_id_;
@@ -111,7 +113,7 @@ class RunResults {
   std::optional<Instant> upload_started_at_;
   std::optional<http::Uploader> uploader_;  ///< Set while files are being sent.
   http::UploadOutcome upload_;
-  std::vector<http::FeatureEffect> effects_;
+  DataNames explanation_;
   std::optional<std::uint64_t> nonzero_weights_;  ///< Set when the model is exported.
   std::optional<std::string> digest_;             ///< Set when the model is exported.
   bool is_exporting_ = false;

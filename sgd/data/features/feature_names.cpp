@@ -83,6 +83,16 @@ std::string FeatureNames::join(std::span<const std::uint32_t> features) const {
   return joined;
 }
 
+std::optional<std::size_t> ColumnFinder::find(std::string_view feature) const {
+  if (feature.empty()) return std::nullopt;
+  auto found = index_.find(feature);
+  for (std::size_t end = feature.find_first_of("=:"); found == index_.end() && end != feature.npos;
+       end = feature.find_first_of("=:", end + 1)) {
+    found = index_.find(feature.substr(0, end));
+  }
+  return found == index_.end() ? std::nullopt : std::optional(found->second);
+}
+
 std::vector<std::string_view> split_names(std::string_view joined) {
   std::vector<std::string_view> names;
   while (!joined.empty()) names.push_back(take_until(joined, '\0'));

@@ -4,9 +4,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <initializer_list>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -69,6 +71,19 @@ class FeatureNames {
   std::vector<std::atomic<bool>> is_decided_;  ///< One per hash bucket.
   std::vector<std::uint32_t> election_;        ///< Per bucket: 1 + its index in elections_, or 0.
   std::vector<Election> elections_;
+};
+
+/// Finds the column or the cross to which a feature belongs, from the name of the feature.
+class ColumnFinder {
+ public:
+  /// Adds the next column. `name` must outlive this object.
+  void add(std::string_view name) { index_.emplace(name, count_++); }
+  /// Returns the index of the column of the feature `COLUMN`, `COLUMN=VALUE` or `COLUMN:term`.
+  [[nodiscard]] std::optional<std::size_t> find(std::string_view feature) const;
+
+ private:
+  std::unordered_map<std::string_view, std::size_t> index_;
+  std::size_t count_ = 0;
 };
 
 /// Splits the result of FeatureNames::join() into one view per feature index. Indices that were

@@ -8,6 +8,7 @@
 
 #include "sgd/base/parallel.hpp"
 #include "sgd/job/defaults.hpp"
+#include "sgd/job/stages/column_shares.hpp"
 #include "sgd/job/stages/divergence.hpp"
 
 namespace hogwild::sgd {
@@ -94,7 +95,7 @@ class Conclusion {
       report_.is_checked = report_.has_diverged = true;
     }
     if (rows_.test != nullptr && !spec_.settings.has_private_test) {
-      measure_test_rows(model_->weights, rule_, *rows_.test, /*is_final=*/true,
+      measure_test_rows(model_->weights, spec_, rule_, *rows_.test, /*is_final=*/true,
                         options_.resources.threads, report_);
       report_.metrics.score_quantiles = {};  // They serve only to merge private results.
     }
@@ -183,6 +184,8 @@ class Conclusion {
     const auto rows = static_cast<double>(spec_.trained_rows());
     report_ = merge_test_results(std::move(report_), total->private_tests);
     report_.train_loss = training.mean_loss();
+    report_.column_shares =
+        ColumnContributions(spec_, model_->weights).compute_shares(training.column_moments);
     report_.objective = compute_penalty() + report_.train_loss;
     if (is_regression(rule_.loss)) {
       report_.train_rmse = std::sqrt(training.squared_error / rows);
@@ -222,8 +225,8 @@ EvaluationReport evaluate_state(const EvaluationRequest& request, const RunSpec&
   if (request.is_final) return Conclusion(request, spec, rule, rows, options).run();
   EvaluationReport report{.number = request.number};
   if (rows.test != nullptr) {
-    measure_test_rows(compute_weights(*request.sums, rule), rule, *rows.test, /*is_final=*/false,
-                      options.resources.threads, report);
+    measure_test_rows(compute_weights(*request.sums, rule), spec, rule, *rows.test,
+                      /*is_final=*/false, options.resources.threads, report);
   }
   return report;
 }

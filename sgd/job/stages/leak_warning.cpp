@@ -19,14 +19,13 @@ double min_deciding_share(const LinearModel& model) {
 }
 
 /// Returns the column of a table that decides, unless it is text, which is expected to.
-std::optional<std::string> find_deciding_column(const LinearModel& model, const FeatureInfo& info) {
+std::optional<std::string> find_deciding_column(const LinearModel& model, const FeatureInfo& info,
+                                                std::span<const ColumnShare> ranked) {
   const auto is_used = [](const RecipeColumn& column) {
     return column.kind != ColumnKind::kIgnored && column.kind != ColumnKind::kWeight;
   };
   if (std::ranges::count_if(info.columns, is_used) < 2) return std::nullopt;
-  const std::vector<FeatureImportance> ranked = rank_features(model, info);
-  if (ranked.empty() || !ranked[0].label.empty() || ranked[0].effect <= min_deciding_share(model))
-    return std::nullopt;
+  if (ranked.empty() || ranked[0].share <= min_deciding_share(model)) return std::nullopt;
   const auto column = std::ranges::find(info.columns, ranked[0].name, &RecipeColumn::name);
   if (column == info.columns.end() || !is_used(*column) || column->kind == ColumnKind::kText)
     return std::nullopt;
@@ -72,8 +71,9 @@ double find_relative_error(const RunSpec& spec, const EvaluationReport& result) 
 
 std::optional<std::string> describe_leak(const RunSpec& spec, const LinearModel& model,
                                          const FeatureInfo& info,
+                                         std::span<const ColumnShare> shares,
                                          const std::function<EvaluationReport()>& evaluate) {
-  const auto column = find_deciding_column(model, info);
+  const auto column = find_deciding_column(model, info, shares);
   const auto feature = find_deciding_feature(model, spec.constants);
   if ((!column && !feature) || !(find_relative_error(spec, evaluate()) < kMaxRelativeError))
     return std::nullopt;

@@ -17,6 +17,6 @@ namespace hogwild::sgd {
 /// one column decides. The warning quotes the name of that column.
 [[nodiscard]] std::optional<std::string> describe_leak(
     const RunSpec& spec, const LinearModel& model, const FeatureInfo& info,
-    const std::function<EvaluationReport()>& evaluate);
+    std::span<const ColumnShare> shares, const std::function<EvaluationReport()>& evaluate);
 
 }  // namespace hogwild::sgd

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "sgd/base/parallel.hpp"
+#include "sgd/job/stages/column_shares.hpp"
 #include "sgd/learn/kernels/row_products.hpp"
 
 namespace hogwild::sgd {
@@ -51,15 +52,22 @@ bool load_spans(const TrainingRows& rows, std::vector<RowSpan> spans,
   return is_complete;
 }
 
-TrainingSums sum_training_metrics(const Weights& weights, const UpdateRule& rule,
-                                  const TrainingRows& rows, std::span<const RowSpan> spans,
-                                  unsigned threads, const CancelCheck& is_abandoned) {
+TrainingSums sum_training_metrics(const SumRequest& request, const RunSpec& spec,
+                                  const UpdateRule& rule, const TrainingRows& rows,
+                                  std::span<const RowSpan> spans, unsigned threads,
+                                  const CancelCheck& is_abandoned) {
+  const Weights& weights = request.model->weights;
   UpdateRule zero_rule = rule;
   zero_rule.target.unit = weights.unit;  // The exact finish changes the Huber width.
-  TrainingSums sums;
+  const ColumnContributions columns(spec, weights);
+  TrainingSums sums{.column_moments = std::vector<double>(columns.moment_count())};
+  std::uint64_t total_rows = 0;
+  for (const RowSpan span : spans) total_rows += span.count();
   const auto add_part = [&](const TrainingRows& segment, RowSpan span) {
     if (is_abandoned && is_abandoned()) return;
-    const Evaluation part = evaluate(weights, segment, span, rule.loss, threads, rule.class_weight);
+    const Evaluation part = evaluate(weights, segment, span, rule.loss, threads, rule.class_weight,
+                                     spec.decision_rule(request.sigmoids));
+    columns.add_moments(segment, span, total_rows, sums.column_moments);
     sums.weight += part.weight;
     sums.loss += part.weight * part.mean_loss;
     sums.zero_loss += part.weight * zero_model_loss(segment, span, zero_rule);
@@ -71,20 +79,39 @@ TrainingSums sum_training_metrics(const Weights& weights, const UpdateRule& rule
   return sums;
 }
 
+/// Returns a sample of the predictions for `rows`, whose targets are their labels minus `offset`.
+std::vector<PredictedValue> sample_predictions(const Weights& weights, const TrainingRows& rows,
+                                               double offset) {
+  const std::uint64_t count = std::min<std::uint64_t>(rows.row_count(), PredictionSample::kMaxSize);
+  RowScorer scorer(weights.w, weights.bias);
+  std::vector<PredictedValue> values;
+  for (std::uint64_t i = 0; i < count; ++i) {
+    const std::uint64_t first = i * rows.row_count() / count;  // Equal steps could hit a period.
+    const std::uint64_t row = first + mix64(i) % (rows.row_count() / count);
+    double score = 0.0;
+    scorer.score(rows, row, 1, &score);
+    values.push_back({offset + double{rows.target(row)}, offset + score});
+  }
+  return values;
+}
+
+/// Adds `terms` to `sums`, element by element. Missing elements count as 0.
+void add_elements(std::vector<double> terms, std::vector<double>& sums) {
+  if (sums.size() < terms.size()) sums.swap(terms);
+  std::ranges::transform(sums, terms, sums.begin(), std::plus{});
+}
+
 }  // namespace
 
 void SumAnswer::add(SumAnswer other) {
-  if (pass.empty()) {
-    pass = std::move(other.pass);
-  } else {
-    std::ranges::transform(pass, other.pass, pass.begin(), std::plus{});
-  }
+  add_elements(std::move(other.pass), pass);
   scores.append(other.scores);
   training.weight += other.training.weight;
   training.loss += other.training.loss;
   training.zero_loss += other.training.zero_loss;
   training.correct += other.training.correct;
   training.squared_error += other.training.squared_error;
+  add_elements(std::move(other.training.column_moments), training.column_moments);
   std::ranges::move(other.private_tests, std::back_inserter(private_tests));
   std::ranges::move(other.summaries, std::back_inserter(summaries));
 }
@@ -121,11 +148,11 @@ std::optional<SumAnswer> answer_sum(const SumRequest& request, const RunSpec& sp
       }
       break;
     case SumKind::kMetrics:
-      answer.training = sum_training_metrics(request.model->weights, rule, train, spans,
-                                             resources.threads, is_abandoned);
+      answer.training =
+          sum_training_metrics(request, spec, rule, train, spans, resources.threads, is_abandoned);
       if (spec.settings.has_private_test && rows.test != nullptr) {
         answer.private_tests.push_back({.sigmoids = request.sigmoids});
-        measure_test_rows(request.model->weights, rule, *rows.test, /*is_final=*/true,
+        measure_test_rows(request.model->weights, spec, rule, *rows.test, /*is_final=*/true,
                           resources.threads, answer.private_tests.back());
         if (answer.private_tests.back().metrics.rows == 0 && rows.test->row_count() > 0)
           return std::nullopt;
@@ -155,14 +182,19 @@ LabeledScores score_rows(const Weights& weights, const TrainingRows& rows, RowSp
   return scored;
 }
 
-void measure_test_rows(const Weights& weights, const UpdateRule& rule, const TrainingRows& test,
-                       bool is_final, unsigned threads, EvaluationReport& report) try {
+void measure_test_rows(const Weights& weights, const RunSpec& spec, const UpdateRule& rule,
+                       const TrainingRows& test, bool is_final, unsigned threads,
+                       EvaluationReport& report) try {
   EvaluationReport measured = report;
   test.verify_unchanged();
-  set_test_results(evaluate(weights, test, rule.loss, threads, rule.class_weight), measured);
+  const DecisionRule decision = spec.decision_rule(report.sigmoids);
+  set_test_results(evaluate(weights, test, rule.loss, threads, rule.class_weight, decision),
+                   measured);
   if (is_final && !is_regression(rule.loss)) {
     const Sigmoids sigmoids = resolve_sigmoids(rule.loss, report.sigmoids, weights.output_count());
-    measured.metrics = compute_metrics(weights, test, sigmoids, threads);
+    measured.metrics = compute_metrics(weights, test, sigmoids, threads, decision);
+  } else if (is_final && !spec.settings.has_private_test) {  // Private labels stay on their node.
+    measured.metrics.predictions = sample_predictions(weights, test, spec.constants.labels.offset);
   }
   test.verify_unchanged();
   report = std::move(measured);

@@ -50,6 +50,7 @@ struct TrainingSums {
   double zero_loss = 0;  ///< The weighted loss of a model whose weights are all 0.
   double correct = 0;
   double squared_error = 0;
+  std::vector<double> column_moments{};  ///< See ColumnContributions.
 
   [[nodiscard]] double mean_loss() const { return weight > 0 ? loss / weight : 0; }
   [[nodiscard]] double mean_zero_loss() const { return weight > 0 ? zero_loss / weight : 0; }
@@ -87,7 +88,8 @@ using SumOverPartitions = std::function<std::optional<SumAnswer>(SumRequest)>;
 
 /// Stores the results of `weights` on the `test` rows in `report`, unless the rows are unreadable.
 /// If `is_final`, they include the detailed metrics, for which it uses report.sigmoids.
-void measure_test_rows(const Weights& weights, const UpdateRule& rule, const TrainingRows& test,
-                       bool is_final, unsigned threads, EvaluationReport& report);
+void measure_test_rows(const Weights& weights, const RunSpec& spec, const UpdateRule& rule,
+                       const TrainingRows& test, bool is_final, unsigned threads,
+                       EvaluationReport& report);
 
 }  // namespace hogwild::sgd

@@ -39,6 +39,37 @@ struct Sigmoid {
 /// One Sigmoid per output of a model. It is empty if the model cannot predict probabilities.
 using Sigmoids = std::vector<Sigmoid>;
 
+/// Returns true if `probability` is in the range of --threshold.
+[[nodiscard]] constexpr bool is_valid_threshold(double probability) {
+  return probability > 0.0 && probability <= 1.0;
+}
+/// The error message for a model that cannot have a threshold.
+inline constexpr const char* kThresholdRequirement =
+    "--threshold: expected a model of two classes with probabilities, from --loss logistic or "
+    "--probabilities";
+
+/// Decides from a score whether the positive class, or a label, is predicted.
+class DecisionRule {
+ public:
+  /// Creates the rule that the score must exceed 0.
+  DecisionRule() = default;
+  /// Creates the rule that the probability must exceed `threshold`. Without a threshold, or without
+  /// exactly one sigmoid, the score must exceed 0.
+  DecisionRule(const Sigmoids& sigmoids, std::optional<double> threshold) {
+    if (!threshold || sigmoids.size() != 1) return;
+    sigmoid_ = sigmoids[0];
+    min_log_odds_ = std::log(*threshold / (1.0 - *threshold));
+  }
+
+  [[nodiscard]] bool is_positive(double score) const {
+    return sigmoid_.log_odds(score) > min_log_odds_;
+  }
+
+ private:
+  Sigmoid sigmoid_;
+  double min_log_odds_ = 0.0;
+};
+
 /// Fits a sigmoid that maps `scores` to probabilities (Platt scaling). The scores should come from
 /// rows that the model was not trained on.
 ///

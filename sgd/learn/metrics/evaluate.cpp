@@ -30,11 +30,12 @@ struct ScoreSums {
 class RowEvaluator {
  public:
   RowEvaluator(const Weights& weights, const TrainingRows& rows, Loss loss,
-               std::span<const ClassWeight> class_weight)
+               std::span<const ClassWeight> class_weight, DecisionRule decision)
       : weights_(weights),
         rows_(rows),
         loss_(loss),
         class_weight_(class_weight),
+        decision_(decision),
         is_multiclass_(rows.output_count() > 1 && !rows.labels().is_multilabel()),
         counts_(is_multiclass_ ? 0 : rows.output_count() + rows.labels().unseen().size()) {}
 
@@ -115,13 +116,13 @@ class RowEvaluator {
   bool count_predictions(std::span<const std::uint32_t> positives) {
     std::size_t predicted = 0;
     for (std::size_t c = 0; c < score_.size(); ++c) {
-      const bool is_predicted = score_[c] > 0.0;
+      const bool is_predicted = decision_.is_positive(score_[c]);
       predicted += is_predicted ? 1U : 0U;
       counts_[c].predicted += is_predicted ? 1U : 0U;
     }
     std::size_t true_positives = 0;
     for (const std::uint32_t c : positives) {
-      const bool is_found = c < score_.size() && score_[c] > 0.0;
+      const bool is_found = c < score_.size() && decision_.is_positive(score_[c]);
       true_positives += is_found ? 1U : 0U;
       counts_[c].actual += 1;
       counts_[c].true_positives += is_found ? 1U : 0U;
@@ -134,6 +135,7 @@ class RowEvaluator {
   const TrainingRows& rows_;
   Loss loss_;
   std::span<const ClassWeight> class_weight_;
+  DecisionRule decision_;
   bool is_multiclass_;  ///< True if all outputs share one loss.
   double one_vs_rest_weight_ =
       one_vs_rest_weight(weights_.w.size() / weights_.output_count(), weights_.output_count());
@@ -191,12 +193,13 @@ RegressionScores RegressionAccumulator::scores() const {
 }
 
 Evaluation evaluate(const Weights& weights, const TrainingRows& rows, Loss loss, unsigned threads,
-                    std::span<const ClassWeight> class_weight) {
-  return evaluate(weights, rows, {0, rows.row_count()}, loss, threads, class_weight);
+                    std::span<const ClassWeight> class_weight, DecisionRule decision) {
+  return evaluate(weights, rows, {0, rows.row_count()}, loss, threads, class_weight, decision);
 }
 
 Evaluation evaluate(const Weights& weights, const TrainingRows& rows, RowSpan span, Loss loss,
-                    unsigned threads, std::span<const ClassWeight> class_weight) {
+                    unsigned threads, std::span<const ClassWeight> class_weight,
+                    DecisionRule decision) {
   assert(span.first <= span.last && span.last <= rows.row_count());
   assert(weights.output_count() == rows.output_count());
   assert(class_weight.empty() || class_weight.size() == rows.output_count());
@@ -207,7 +210,7 @@ Evaluation evaluate(const Weights& weights, const TrainingRows& rows, RowSpan sp
   ScoreSums all;
   std::vector<LabelCounts> counts(rows.output_count() + rows.labels().unseen().size());
   const auto add = [&](std::size_t first, std::size_t last, OrderedTicket& turn) {
-    RowEvaluator evaluator(weights, rows, loss, class_weight);
+    RowEvaluator evaluator(weights, rows, loss, class_weight, decision);
     const ScoreSums chunk = evaluator.evaluate(span.first + first, span.first + last);
     if (!turn.wait()) return Result<void>();
     all.correct += chunk.correct;

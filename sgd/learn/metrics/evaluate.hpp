@@ -25,6 +25,7 @@
 #include <span>
 
 #include "sgd/data/training/training_rows.hpp"
+#include "sgd/learn/metrics/calibration.hpp"
 #include "sgd/learn/rule/loss.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
 #include "sgd/learn/rule/weights.hpp"
@@ -112,7 +113,7 @@ class RegressionAccumulator {
 struct Evaluation {
   std::uint64_t rows = 0;
   /// The number of correctly classified rows. A binary or multilabel output predicts its label if
-  /// the score is above 0, and a row is correct only if all outputs are. A multiclass model
+  /// the DecisionRule says so, and a row is correct only if all outputs are. A multiclass model
   /// predicts the class with the highest score, and ties go to the first class.
   std::uint64_t correct = 0;
   /// The mean loss per row, summed over the outputs and weighted by class and sample weights. It
@@ -135,7 +136,8 @@ struct Evaluation {
 /// `class_weight` has one entry per output, or is empty if all class weights are 1.
 /// Takes O(nonzeros·outputs) time. REQUIRES: `weights` and `rows` have the same number of outputs.
 [[nodiscard]] Evaluation evaluate(const Weights& weights, const TrainingRows& rows, Loss loss,
-                                  unsigned threads, std::span<const ClassWeight> class_weight = {});
+                                  unsigned threads, std::span<const ClassWeight> class_weight = {},
+                                  DecisionRule decision = {});
 
 /// The half-open range of row indices [first, last).
 struct RowSpan {
@@ -149,7 +151,8 @@ struct RowSpan {
 /// `class_weight` has one entry per output, or is empty. REQUIRES: span.last ≤ rows.row_count().
 [[nodiscard]] Evaluation evaluate(const Weights& weights, const TrainingRows& rows, RowSpan span,
                                   Loss loss, unsigned threads,
-                                  std::span<const ClassWeight> class_weight = {});
+                                  std::span<const ClassWeight> class_weight = {},
+                                  DecisionRule decision = {});
 
 /// Returns λ/2·‖W‖² + λ₁·‖W‖₁ for the weights of the standardized features, in units of the loss.
 /// λ is that of `rule` times `lambda_ratio`.

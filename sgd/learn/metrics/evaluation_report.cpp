@@ -86,27 +86,28 @@ void merge_label_counts(Reports reports, Metrics& all) {
   }
 }
 
-/// Estimates the ROC AUC from the score quantiles. Returns kUnknown if a class has none.
-double estimate_roc_auc(Reports reports) {
+/// Sets the probability bins of `all`, and estimates its ranking metrics from the score quantiles.
+void merge_scores(Reports reports, Metrics& all) {
   // The number of negative and of positive rows that each score stands for.
-  std::map<float, std::array<double, 2>> rows_by_score;
+  std::map<float, std::array<double, 2>, std::greater<>> rows_by_score;
   for (const EvaluationReport* report : reports) {
+    const Metrics& part = report->metrics;
     for (const std::size_t label : {0U, 1U}) {
-      const std::vector<float>& scores = report->metrics.score_quantiles[label];
-      const auto rows = static_cast<double>(report->metrics.labels[label].actual);
-      for (const float score : scores)
-        rows_by_score[score][label] += rows / static_cast<double>(scores.size());
+      const std::vector<float>& scores = part.score_quantiles[label];
+      const auto start = [&](std::size_t i) {
+        return count_rows_below_quantile(i, scores.size(), part.labels[label].actual);
+      };
+      for (std::size_t i = 0; i < scores.size(); ++i)
+        rows_by_score[scores[i]][label] += static_cast<double>(start(i + 1) - start(i));
     }
+    if (all.probability_bins.empty()) all.probability_bins.resize(part.probability_bins.size());
+    for (std::size_t i = 0; i < part.probability_bins.size(); ++i)
+      all.probability_bins[i] += part.probability_bins[i];
   }
-  double negatives = 0.0;
-  double positives = 0.0;
-  double ordered_pairs = 0.0;
-  for (const auto& [score, rows] : rows_by_score) {
-    ordered_pairs += rows[1] * (negatives + rows[0] / 2);
-    negatives += rows[0];
-    positives += rows[1];
-  }
-  return negatives > 0.0 && positives > 0.0 ? ordered_pairs / (negatives * positives) : kUnknown;
+  RankingAccumulator ranking;
+  for (const auto& [score, rows] : rows_by_score) ranking.add(rows[1], rows[0]);
+  all.roc_auc = ranking.roc_auc();
+  all.average_precision = ranking.average_precision();
 }
 
 Metrics merge_metrics(Reports reports) {
@@ -117,7 +118,7 @@ Metrics merge_metrics(Reports reports) {
     return all;
   }
   merge_label_counts(reports, all);
-  all.roc_auc = estimate_roc_auc(reports);
+  merge_scores(reports, all);
   all.log_loss = average(
       reports, [](const auto& report) { return report.metrics.log_loss; }, count_log_loss_rows);
   return all;

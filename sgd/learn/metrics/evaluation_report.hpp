@@ -3,6 +3,8 @@
 #include <cstdint>
 #include <memory>
 #include <span>
+#include <string>
+#include <vector>
 
 #include "sgd/learn/metrics/history.hpp"
 #include "sgd/learn/metrics/metrics.hpp"
@@ -21,6 +23,15 @@ struct EvaluationRequest {
   std::shared_ptr<const SumsSnapshot> sums;
   bool skips_finish = false;  ///< True if a final evaluation must leave out the exact finish.
 };
+
+/// The share of the variance of a model's scores that is due to one column of a table, or to
+/// several columns whose effects cancel.
+struct ColumnShare {
+  std::string name{};
+  double share = 0.0;
+};
+/// The maximum size of EvaluationReport::column_shares.
+inline constexpr std::size_t kMaxColumnShares = 10;
 
 /// The metrics of a model, in response to an EvaluationRequest. Unknown values are NaN.
 struct EvaluationReport {
@@ -47,6 +58,7 @@ struct EvaluationReport {
   double train_loss = kUnknown;
   double train_accuracy = kUnknown;
   double train_rmse = kUnknown;
+  std::vector<ColumnShare> column_shares{};  ///< The largest shares, in descending order.
   /// True if --max-time cut the exact finish short. Other members see that in the stop reason.
   bool is_out_of_time = false;
 };
@@ -59,7 +71,8 @@ void set_test_results(const Evaluation& evaluation, EvaluationReport& report);
 /// their rows. The reports are final evaluations of the same model on different rows. Reports
 /// without test rows are ignored.
 ///
-/// The results are exact up to rounding, except for the ROC AUC, which is within 0.001.
+/// The results are exact up to rounding, except for the ROC AUC, which is within 0.001, and
+/// the average precision, which is estimated in the same way.
 /// REQUIRES: the reports belong to one run, as their decoding checks.
 [[nodiscard]] EvaluationReport merge_test_results(EvaluationReport own,
                                                   std::span<const EvaluationReport> others);

@@ -1,10 +1,12 @@
 #include "sgd/learn/metrics/metrics.hpp"
 
 #include <algorithm>
+#include <bit>
 #include <cassert>
 #include <cmath>
 #include <memory>
 
+#include "sgd/base/mix64.hpp"
 #include "sgd/base/parallel.hpp"
 #include "sgd/learn/kernels/row_products.hpp"
 
@@ -39,18 +41,53 @@ void append(std::vector<double>& to, std::vector<double>&& from) {
   }
 }
 
-/// Returns the middle scores of up to kMaxScoreQuantiles equal shares of the ascending `scores`.
+/// Returns the middle scores of up to kMaxScoreQuantiles ranges of the ascending `scores`.
 std::vector<float> select_quantiles(const std::vector<double>& scores) {
   std::vector<float> quantiles(std::min(scores.size(), kMaxScoreQuantiles));
-  for (std::size_t i = 0; i < quantiles.size(); ++i) {
-    quantiles[i] = static_cast<float>(scores[(2 * i + 1) * scores.size() / (2 * quantiles.size())]);
-  }
+  const auto start = [&](std::size_t i) {
+    return count_rows_below_quantile(i, quantiles.size(), scores.size());
+  };
+  for (std::size_t i = 0; i < quantiles.size(); ++i)
+    quantiles[i] = static_cast<float>(scores[(start(i) + start(i + 1)) / 2]);
   return quantiles;
+}
+
+/// Sets the metrics that follow from the scores of the `positive` and the `negative` rows.
+void measure_scores(std::vector<double> positive, std::vector<double> negative, Sigmoid sigmoid,
+                    Metrics& metrics) {
+  if (positive.empty() && negative.empty()) return;
+  std::sort(positive.begin(), positive.end());
+  std::sort(negative.begin(), negative.end());
+  metrics.score_quantiles = {select_quantiles(negative), select_quantiles(positive)};
+  metrics.probability_bins.resize(kProbabilityBinEdges.size());
+  const auto upper_edges = std::span(kProbabilityBinEdges).subspan(1);
+  const auto highest = [](const std::vector<double>& scores) {
+    return scores.empty() ? -std::numeric_limits<double>::infinity() : scores.back();
+  };
+  RankingAccumulator ranking;
+  while (!positive.empty() || !negative.empty()) {
+    const double score = std::max(highest(positive), highest(negative));
+    const auto take_ties = [score](std::vector<double>& scores) {
+      std::uint64_t count = 0;
+      for (; !scores.empty() && scores.back() == score; scores.pop_back()) ++count;
+      return count;
+    };
+    const std::uint64_t positives = take_ties(positive);
+    const std::uint64_t rows = positives + take_ties(negative);
+    ranking.add(static_cast<double>(positives), static_cast<double>(rows - positives));
+    const double probability = sigmoid(score);
+    const auto bin = std::ranges::lower_bound(upper_edges, probability) - upper_edges.begin();
+    metrics.probability_bins[static_cast<std::size_t>(bin)] +=
+        {rows, positives, static_cast<double>(rows) * probability};
+  }
+  metrics.roc_auc = ranking.roc_auc();
+  metrics.average_precision = ranking.average_precision();
 }
 
 /// Adds one row to `accumulator`. May overwrite `score`.
 void add_row_metrics(const TrainingRows& rows, std::uint64_t row, const Sigmoids& sigmoids,
-                     std::span<double> score, MetricsAccumulator& accumulator) {
+                     DecisionRule decision, std::span<double> score,
+                     MetricsAccumulator& accumulator) {
   const auto positives = positive_outputs(rows, row);
   const auto unseen = [&](std::uint32_t output) {
     return rows.labels().unseen()[output - score.size()];
@@ -60,7 +97,7 @@ void add_row_metrics(const TrainingRows& rows, std::uint64_t row, const Sigmoids
     accumulator.add_probability((is_actual ? sigmoids[c] : sigmoids[c].complement())(score[c]));
   };
   if (score.size() == 1) {
-    accumulator.add_prediction(positives.empty() ? 0 : 1, score[0] > 0.0 ? 1 : 0);
+    accumulator.add_prediction(positives.empty() ? 0 : 1, decision.is_positive(score[0]) ? 1 : 0);
     accumulator.add_score(!positives.empty(), score[0]);
     return add_probability(0, !positives.empty());
   }
@@ -86,6 +123,60 @@ void add_row_metrics(const TrainingRows& rows, std::uint64_t row, const Sigmoids
 }
 
 }  // namespace
+
+std::uint64_t count_rows_below_quantile(std::size_t index, std::size_t count, std::uint64_t rows) {
+  const std::uint64_t spare = rows - std::min<std::uint64_t>(rows, count);  // beyond one for each
+  return index + spare - spare * (count - index) * (count - index) / (count * count);
+}
+
+ProbabilityBin& ProbabilityBin::operator+=(const ProbabilityBin& other) {
+  rows += other.rows;
+  positives += other.positives;
+  probability_sum += other.probability_sum;
+  return *this;
+}
+
+void RankingAccumulator::add(double positives, double negatives) {
+  ordered_pairs_ += negatives * (positives_ + positives / 2);
+  positives_ += positives;
+  negatives_ += negatives;
+  precision_sum_ += positives * positives_ / (positives_ + negatives_);
+}
+
+double RankingAccumulator::roc_auc() const {
+  const double pairs = positives_ * negatives_;
+  return pairs > 0.0 ? ordered_pairs_ / pairs : std::numeric_limits<double>::quiet_NaN();
+}
+
+double RankingAccumulator::average_precision() const {
+  return positives_ > 0.0 ? precision_sum_ / positives_ : std::numeric_limits<double>::quiet_NaN();
+}
+
+void PredictionSample::add(double label, double prediction) {
+  key_ = mix64(key_ + std::bit_cast<std::uint64_t>(label + prediction) + 1);
+  if (key_ < key_limit_) rows_.push_back({key_, {label, prediction}});
+  if (rows_.size() > kMaxSize) shrink();
+}
+
+PredictionSample& PredictionSample::operator+=(const PredictionSample& other) {
+  key_limit_ = std::min(key_limit_, other.key_limit_);
+  rows_.insert(rows_.end(), other.rows_.begin(), other.rows_.end());
+  shrink();
+  return *this;
+}
+
+void PredictionSample::shrink() {
+  for (;; key_limit_ /= 2) {
+    std::erase_if(rows_, [this](const auto& row) { return row.first >= key_limit_; });
+    if (rows_.size() <= kMaxSize) return;
+  }
+}
+
+std::vector<PredictedValue> PredictionSample::values() const {
+  std::vector<PredictedValue> values;
+  for (const auto& [key, value] : rows_) values.push_back(value);
+  return values;
+}
 
 double compute_precision(const LabelCounts& counts) {
   return ratio(counts.true_positives, counts.predicted);
@@ -136,8 +227,9 @@ double Metrics::macro_f1() const {
   return mean_over_labels(*this, [](const LabelCounts& counts) { return compute_f1(counts); });
 }
 
-MetricsAccumulator::MetricsAccumulator(std::size_t labels, bool is_multilabel)
+MetricsAccumulator::MetricsAccumulator(std::size_t labels, bool is_multilabel, Sigmoid sigmoid)
     : is_multilabel_(is_multilabel),
+      sigmoid_(sigmoid),
       labels_(labels),
       confusion_(is_multilabel || labels > kMaxConfusionClasses ? 0 : labels * labels) {}
 
@@ -205,46 +297,25 @@ Metrics MetricsAccumulator::finish() && {
       metrics.confusion[row * labels + key.second] = count;
     }
   }
-  metrics.roc_auc = roc_auc(positive_scores_, negative_scores_);
-  metrics.score_quantiles = {select_quantiles(negative_scores_),
-                             select_quantiles(positive_scores_)};
+  measure_scores(std::move(positive_scores_), std::move(negative_scores_), sigmoid_, metrics);
   if (loss_count_ > 0) {
     metrics.log_loss = static_cast<double>(loss_) * kLogLossUnit / static_cast<double>(loss_count_);
   }
   return metrics;
 }
 
-double roc_auc(std::vector<double>& positive, std::vector<double>& negative) {
-  std::sort(positive.begin(), positive.end());
-  std::sort(negative.begin(), negative.end());
-  if (positive.empty() || negative.empty()) return std::numeric_limits<double>::quiet_NaN();
-  // Counts correctly ordered pairs twice and ties once, to stay in integers. The count is at most
-  // 2·(n/2)², which fits 64 bits for the maximum of 2³¹ rows.
-  std::uint64_t twice = 0;
-  auto below = negative.begin();
-  auto not_above = negative.begin();
-  for (const double score : positive) {
-    while (below != negative.end() && *below < score) ++below;
-    not_above = std::max(not_above, below);
-    while (not_above != negative.end() && *not_above <= score) ++not_above;
-    twice +=
-        static_cast<std::uint64_t>((below - negative.begin()) + (not_above - negative.begin()));
-  }
-  return static_cast<double>(twice) /
-         (2.0 * static_cast<double>(positive.size()) * static_cast<double>(negative.size()));
-}
-
 Metrics compute_metrics(const Weights& weights, const TrainingRows& rows, const Sigmoids& sigmoids,
-                        unsigned threads) {
+                        unsigned threads, DecisionRule decision) {
   assert(weights.output_count() == rows.output_count());
   assert(sigmoids.empty() || sigmoids.size() == rows.output_count());
-  const MetricsAccumulator empty(std::max(2U, rows.output_count()), rows.labels().is_multilabel());
+  const MetricsAccumulator empty(std::max(2U, rows.output_count()), rows.labels().is_multilabel(),
+                                 sigmoids.empty() ? Sigmoid() : sigmoids[0]);
   MetricsAccumulator all = empty;
   const auto add = [&](std::size_t first, std::size_t last, OrderedTicket& turn) {
     MetricsAccumulator accumulator = empty;
     RowScorer(weights.w, weights.bias)
         .for_each_row(rows, first, last, [&](std::uint64_t row, std::span<double> scores) {
-          add_row_metrics(rows, row, sigmoids, scores, accumulator);
+          add_row_metrics(rows, row, sigmoids, decision, scores, accumulator);
         });
     if (turn.wait()) all += std::move(accumulator);
     return Result<void>();

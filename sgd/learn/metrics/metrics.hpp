@@ -21,7 +21,68 @@ namespace hogwild::sgd {
 inline constexpr std::size_t kMaxConfusionClasses = 64;
 
 /// The maximum number of scores that Metrics keeps for each of two classes.
-inline constexpr std::size_t kMaxScoreQuantiles = 1024;
+inline constexpr std::size_t kMaxScoreQuantiles = 2048;
+
+/// Returns how many of `rows` ascending scores come before quantile `index` of `count`. High scores
+/// get narrower quantiles, because they decide the average precision of a rare class.
+[[nodiscard]] std::uint64_t count_rows_below_quantile(std::size_t index, std::size_t count,
+                                                      std::uint64_t rows);
+
+/// The lower ends of the ProbabilityBins: each percent, and smaller steps for rare classes.
+inline constexpr auto kProbabilityBinEdges = [] {
+  std::array<double, 106> edges{0.0, 0.001, 0.002, 0.005};
+  std::size_t next = 4;
+  for (int percent = 1; percent < 100; ++percent) edges[next++] = percent / 100.0;
+  for (const double edge : {0.995, 0.998, 0.999}) edges[next++] = edge;
+  return edges;
+}();
+
+/// The rows whose probability of the positive class is above one edge, but not above the next.
+struct ProbabilityBin {
+  std::uint64_t rows = 0;
+  std::uint64_t positives = 0;
+  double probability_sum = 0.0;
+
+  ProbabilityBin& operator+=(const ProbabilityBin& other);
+  friend bool operator==(const ProbabilityBin&, const ProbabilityBin&) = default;
+};
+
+/// Computes the ROC AUC and the average precision from rows in descending order of their scores.
+class RankingAccumulator {
+ public:
+  /// Adds all rows that have the next lower score.
+  void add(double positives, double negatives);
+  /// Returns Metrics::roc_auc.
+  [[nodiscard]] double roc_auc() const;
+  /// Returns Metrics::average_precision.
+  [[nodiscard]] double average_precision() const;
+
+ private:
+  double positives_ = 0.0;
+  double negatives_ = 0.0;
+  double ordered_pairs_ = 0.0;
+  double precision_sum_ = 0.0;
+};
+
+/// The true and the predicted value of one row of a regression.
+using PredictedValue = std::array<double, 2>;
+
+/// Keeps a pseudo-random sample of the predictions of a regression, for a plot. Not thread-safe.
+class PredictionSample {
+ public:
+  static constexpr std::size_t kMaxSize = 1000;
+
+  void add(double label, double prediction);
+  PredictionSample& operator+=(const PredictionSample& other);
+  [[nodiscard]] std::vector<PredictedValue> values() const;
+
+ private:
+  void shrink();
+
+  std::uint64_t key_ = 0;                 ///< A hash of all rows so far.
+  std::uint64_t key_limit_ = UINT64_MAX;  ///< The sample has all rows with a lower key.
+  std::vector<std::pair<std::uint64_t, PredictedValue>> rows_;
+};
 
 /// Returns the fraction of a label's predictions that were right, or 0 if it was never predicted.
 [[nodiscard]] double compute_precision(const LabelCounts& counts);
@@ -46,14 +107,23 @@ struct Metrics {
   /// negative row, with ties counted as ½. It is NaN unless there are two classes and both have
   /// rows.
   double roc_auc = std::numeric_limits<double>::quiet_NaN();
+  /// The mean, over the positive rows, of the precision among the rows that score at least as high.
+  /// It is NaN unless there are two classes and the positive one has rows.
+  double average_precision = std::numeric_limits<double>::quiet_NaN();
   /// The mean of −ln P(true label), with P clipped at 2⁻⁵², or NaN if the model has no
   /// probabilities. The mean is over the rows of known classes, and for multilabel data also over
   /// the labels.
   double log_loss = std::numeric_limits<double>::quiet_NaN();
-  RegressionScores regression{};  ///< For regression, this and `rows` are the only valid fields.
-  /// Evenly spaced quantiles of the scores of the negative and of the positive rows, if there are
-  /// two classes. The ROC AUC of several sets of rows together is estimated from them.
+  RegressionScores regression{};  ///< Only for regression.
+  /// Quantiles of the scores of the negative and of the positive rows, if there are two classes.
+  /// The ROC AUC and the average precision of several sets of rows together are estimated from
+  /// them.
   std::array<std::vector<float>, 2> score_quantiles{};
+  /// One bin per entry of kProbabilityBinEdges, if there are two classes. For a model without
+  /// probabilities, the logistic function of the score takes their place.
+  std::vector<ProbabilityBin> probability_bins{};
+  /// A PredictionSample of a regression. It quotes labels, so it must stay out of logs and uploads.
+  std::vector<PredictedValue> predictions{};
 
   [[nodiscard]] bool is_regression() const { return rows > 0 && labels.empty(); }
 
@@ -94,8 +164,9 @@ class MetricsAccumulator {
   static constexpr std::uint32_t kNoLabel = LabelEncoding::kNoOutput;
 
   MetricsAccumulator() = default;
-  /// Creates an empty accumulator for a model with `labels` classes or labels.
-  MetricsAccumulator(std::size_t labels, bool is_multilabel);
+  /// Creates an empty accumulator for a model with `labels` classes or labels. `sigmoid`
+  /// maps the scores of add_score() to probabilities.
+  MetricsAccumulator(std::size_t labels, bool is_multilabel, Sigmoid sigmoid = {});
 
   /// Adds a row, given the indices of its true and predicted class. `actual` may be kNoLabel.
   void add_prediction(std::uint32_t actual, std::uint32_t predicted);
@@ -123,6 +194,7 @@ class MetricsAccumulator {
 
  private:
   bool is_multilabel_ = false;
+  Sigmoid sigmoid_;
   std::uint64_t rows_ = 0;
   std::vector<LabelCounts> labels_;
   std::vector<std::uint64_t> confusion_;
@@ -134,17 +206,14 @@ class MetricsAccumulator {
   std::uint64_t loss_count_ = 0;
 };
 
-/// Returns the ROC AUC of the scores of positive and negative rows, with ties counted as ½. Sorts
-/// both vectors in place. Returns NaN if either is empty.
-[[nodiscard]] double roc_auc(std::vector<double>& positive, std::vector<double>& negative);
-
 /// Computes the Metrics of a classifier on `rows`. The result does not depend on `threads`.
 ///
 /// `sigmoids` maps the scores of `weights` to probabilities. It may be empty, and the log loss is
 /// then NaN. Takes O(nonzeros·outputs) time, and 8 bytes per row with two classes.
 /// REQUIRES: all arguments have the same number of outputs.
 [[nodiscard]] Metrics compute_metrics(const Weights& weights, const TrainingRows& rows,
-                                      const Sigmoids& sigmoids, unsigned threads);
+                                      const Sigmoids& sigmoids, unsigned threads,
+                                      DecisionRule decision = {});
 
 /// The scores of some rows and their true outputs. Both have the shape (rows, outputs).
 struct LabeledScores {

@@ -47,6 +47,16 @@ static void code(Codec& codec, LabelCounts& counts) {
   codec.counter(counts.actual, counts.predicted, counts.true_positives);
 }
 
+static void code(Codec& codec, ProbabilityBin& bin) {
+  codec.counter(bin.rows, bin.positives);
+  codec.fixed(bin.probability_sum);
+}
+
+static void code(Codec& codec, ColumnShare& column) {
+  codec.array(column.name, Codec::kAnySize);
+  codec.fixed(column.share);
+}
+
 static void code(Codec& codec, Sigmoid& sigmoid) {
   codec.fixed(sigmoid.slope, sigmoid.offset);
   codec.check([&] { return std::isfinite(sigmoid.slope) && std::isfinite(sigmoid.offset); });
@@ -59,14 +69,21 @@ static void code(Codec& codec, Metrics& metrics, const RunSpec& spec) {
   codec.list(metrics.labels, Codec::kAnySize);
   codec.array(metrics.unseen, Codec::kAnySize);
   codec.list(metrics.confusion, kMaxConfusionClasses * kMaxConfusionClasses);
-  codec.fixed(metrics.roc_auc, metrics.log_loss, metrics.regression.rmse, metrics.regression.mae,
-              metrics.regression.r2, metrics.regression.mean_rmse, metrics.regression.mean_target);
+  codec.fixed(metrics.roc_auc, metrics.average_precision, metrics.log_loss, metrics.regression.rmse,
+              metrics.regression.mae, metrics.regression.r2, metrics.regression.mean_rmse,
+              metrics.regression.mean_target);
   for (std::vector<float>& quantiles : metrics.score_quantiles) {
     codec.array(quantiles, kMaxScoreQuantiles);
     codec.check([&] {
       return std::ranges::none_of(quantiles, [](float score) { return std::isnan(score); });
     });
   }
+  codec.list(metrics.probability_bins, kProbabilityBinEdges.size());
+  codec.check([&] {
+    return metrics.probability_bins.empty() ||
+           metrics.probability_bins.size() == kProbabilityBinEdges.size();
+  });
+  codec.array(metrics.predictions, PredictionSample::kMaxSize);
   codec.check([&] { return matches_labels(metrics, spec); });
 }
 
@@ -112,6 +129,7 @@ void code(Codec& codec, EvaluationReport& result, const RunSpec& spec) {
   if (has_solution) code(codec, result.solution, spec);
   code(codec, result.metrics, spec);
   code(codec, result.sigmoids, spec);
+  codec.list(result.column_shares, kMaxColumnShares);
 }
 
 static void code(Codec& codec, ShardResult& result) {
@@ -241,6 +259,7 @@ void code(Codec& codec, SumAnswer& answer, const SumRequest& request, const SumF
     case SumKind::kMetrics:
       TrainingSums& sums = answer.training;
       codec.fixed(sums.weight, sums.loss, sums.zero_loss, sums.correct, sums.squared_error);
+      codec.array(sums.column_moments, Codec::kAnySize);
       return codec.list(answer.private_tests, format.spec->settings.has_private_test ? 1 : 0,
                         *format.spec);
   }

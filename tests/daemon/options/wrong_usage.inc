@@ -179,7 +179,19 @@ $ node --http 127.0.0.1:7420
 
 # An output that is an input or another output. "link" and "hard" refer to "a", and "dangling" to "new".
 $ train a --model m.onnx
---model 'm.onnx': cannot write this format; use .model for LIBLINEAR's text format, .bin for
+--model 'm.onnx': cannot write this format; use .model or .bin or .liblinear
+$ export a m.tflite
+'m.tflite': cannot write this format
+$ export a m.bin.gz
+'m.bin.gz': cannot write this format
+$ train a --model m.BIN
+--model 'm.BIN': cannot write this format
+$ train a --weights-csv w.json
+--weights-csv 'w.json': cannot write this format; use .csv
+$ predict m a --output p.json.gz
+--output 'p.json.gz': cannot write this format
+$ data synth synth:rcv1 rows.hwd.gz
+'rows.hwd.gz': cannot write this format
 $ node --train a --model m.JSON
 --model 'm.JSON': cannot write this format; use .model
 $ train a --model m.parquet
@@ -200,8 +212,8 @@ $ predict a --model m --output a
 --data and --output name the same file
 $ predict d --model a --output a
 --model and --output name the same file
-$ predict a --model m --report r.html
---report 'r.html': only train writes an HTML report; use .json
+$ predict a --model m --report r.pdf
+--report 'r.pdf': cannot write this format; use .json or .html
 $ predict a --model m --output x --report x
 --output and --report name the same file
 $ data convert b.svm b.svm

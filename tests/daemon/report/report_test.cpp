@@ -32,7 +32,8 @@ const sgd::Metrics kMetrics{.rows = 100,
                             .is_multilabel = false,
                             .labels = {{97, 98, 96}, {3, 2, 1}},
                             .confusion = {96, 1, 2, 1},
-                            .roc_auc = 0.875};
+                            .roc_auc = 0.875,
+                            .average_precision = 0.5};
 const std::vector<http::ReportFile> kFiles = {{"weights.csv"}, {"val_stats.csv"}};
 
 /// Returns the JSON from which the scripts in `page` build the report.
@@ -97,7 +98,8 @@ BOOST_AUTO_TEST_CASE(metrics_are_formatted_as_tables) {
              "true/pred        -1         1\n"
              "       -1        96         1\n"
              "        1         2         1\n"
-             "balanced accuracy 66.15%; always predicting -1 gives 97.00%; ROC AUC 0.8750\n");
+             "balanced accuracy 66.15%; always predicting -1 gives 97.00%; average precision "
+             "0.5000; ROC AUC 0.8750\n");
   BOOST_TEST(format_metrics({}, {}) == "");
 }
 

@@ -11,7 +11,7 @@ import pytest
 
 from support import hogwild, trained
 
-BOTH_CLASSES = r"\Apositive \S+\nnegative \S+\n\Z"
+BOTH_CLASSES = r"\A.*[,;]predicted_\w+\n.*[,;]positive\n.*[,;]negative\n\Z"
 WORDS = {
     "ham": ["meeting", "lunch", "report", "see you", "thanks for it"],
     "spam": ["pills", "winner", "click here", "free", "offer now"],

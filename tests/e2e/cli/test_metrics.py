@@ -59,7 +59,8 @@ def predict(swarm, held_out, output_flag, model="m"):
 
 def up_to_rounding(measures):
     """Returns what `predict` must report, which reads the values unscaled and so rounds them differently."""
-    return measures | {"log_loss": pytest.approx(measures["log_loss"], rel=1e-6)}
+    calibration = [pytest.approx(point, rel=1e-6) for point in measures["calibration"]]
+    return measures | {"log_loss": pytest.approx(measures["log_loss"], rel=1e-6), "calibration": calibration}
 
 
 def log_loss(labels, probabilities):
@@ -85,9 +86,46 @@ def test_a_logistic_model_has_probabilities_and_its_metrics_match_scikit_learn(s
         ("balanced_accuracy", metrics.balanced_accuracy_score(labels, predictions)),
         ("majority_accuracy", labels.count(-1) / 2000),
         ("roc_auc", metrics.roc_auc_score(labels, scores)),
+        ("average_precision", metrics.average_precision_score(labels, scores)),
         ("log_loss", metrics.log_loss(labels, probabilities)),
     ]:
         assert reported[name] == pytest.approx(value, abs=5e-8), name
+    for row in reported["thresholds"]:
+        above = [label for label, probability in zip(labels, probabilities) if probability > row["threshold"]]
+        assert (row["precision"], row["recall"]) == (above.count(1) / len(above), above.count(1) / labels.count(1))
+    curve = pytest.importorskip("sklearn.calibration").calibration_curve(labels, probabilities, n_bins=10)
+    for name, values in zip(["observed", "probability"], curve):
+        assert [point[name] for point in reported["calibration"]] == pytest.approx(list(values))
+
+
+@pytest.mark.parametrize(("model", "loss"), [("m.model", "logistic"), ("m.bin", "squared-hinge")])
+def test_a_threshold_decides_in_train_predict_and_serve(swarm, data, held_out, model, loss):
+    result = fit(swarm, data, "--loss", loss, "--probabilities", "--threshold", 0.1, model=model)["result"]
+    predictions, probabilities, reported = predict(swarm, held_out, "--probabilities", model)
+    assert any(0.1 < each < 0.3 for each in probabilities)
+    assert list(predictions) == [1 if each > 0.1 else -1 for each in probabilities]
+    assert result["measures"]["confusion"] == reported["confusion"]
+    assert result["test_accuracy"] == (reported["confusion"][0][0] + reported["confusion"][1][1]) / 2000
+    server = swarm.serve(swarm.directory / model)
+    assert server.json("/v1/model")["threshold"] == 0.1
+    lines = server.text("/v1/predict", "POST", held_out.read_text()).splitlines()
+    assert tuple(int(line.split()[0]) for line in lines) == predictions
+    hogwild("export", swarm.directory / model, swarm.directory / "m", "--threshold", 0.9)
+    assert list(predict(swarm, held_out, "--scores")[0]) == [1 if each > 0.9 else -1 for each in probabilities]
+    assert trained(held_out, "--init", swarm.directory / model, "--epochs", 1)["settings"]["threshold"] == 0.1
+
+
+def test_a_node_that_joins_gets_the_threshold(swarm, data, held_out):
+    first = swarm.start("node-1", *data, "--expect", 2, "--threshold", 0.1)
+    second = swarm.start("node-2", "--join", first.gossip)
+    measures = swarm.assert_same_result([second, first])["result"]["measures"]
+    predictions, probabilities, _ = predict(swarm, held_out, "--probabilities", second.out / "model.bin")
+    assert measures["labels"][1]["predicted"] == predictions.count(1) == sum(each > 0.1 for each in probabilities)
+
+
+def test_a_threshold_needs_two_classes_and_probabilities(swarm, held_out):
+    for arguments in [[held_out, "--loss", "hinge"], [swarm.write("three.svm", "1 1:1\n2 2:1\n3 3:1\n")]]:
+        assert "two classes with probabilities" in hogwild("train", *arguments, "--threshold", 0.2, code=3).stderr
 
 
 @pytest.mark.slow

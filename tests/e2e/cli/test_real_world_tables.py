@@ -431,7 +431,10 @@ def assert_predicts(swarm, tables, input_format, text, expected):
         "stdin": tables.predict("-", "--from", input_format, input=text).stdout,
         "http": node.text(f"/v1/predict?from={input_format}", "POST", text),
     }.items():
-        labels = [line.split()[0] for line in output.splitlines()]
+        if (source, input_format) == ("http", "csv"):
+            labels = [row["predicted_label"] for row in csv.DictReader(io.StringIO(output))]
+        else:
+            labels = [line.split()[0] for line in output.splitlines()]
         assert len(labels) == len(expected), source
         assert [wanted and label for label, wanted in zip(labels, expected)] == expected, source
 

@@ -6,6 +6,7 @@ import http.client
 import json
 import os
 import pathlib
+import re
 import ssl
 import threading
 
@@ -149,3 +150,25 @@ def test_https_offers_only_authenticated_encryption(swarm, model):
     assert f"curl https://{server.http}/v1/predict" in fetch_index("ECDHE+AESGCM")
     with pytest.raises((ssl.SSLError, ConnectionError)):
         fetch_index("ALL:!AESGCM:!CHACHA20")
+
+
+def test_csv_is_answered_with_the_table_that_predict_writes(swarm):
+    penguins, model = REPOSITORY / "docs/examples/penguins.csv", swarm.directory / "penguins.bin"
+    hogwild("train", penguins, "--label", "species", "--model", model)
+    server = swarm.serve(model)
+    for query, flags in [("", []), ("&probabilities", ["--probabilities"])]:
+        _, headers, text = server.request(f"/v1/predict?from=csv{query}", "POST", body=penguins.read_text())
+        assert headers["Content-Type"].startswith("text/csv")
+        for name, delimiter in [("p.csv", ","), ("p.tsv", "\t")]:
+            hogwild("predict", model, penguins, "--output", swarm.directory / name, *flags)
+            assert (swarm.directory / name).read_text() == text.replace(",", delimiter)
+
+
+def test_the_example_request_is_a_complete_and_valid_row(swarm):
+    names, model = [f"c{i}" for i in range(14)], swarm.directory / "wide.bin"
+    rows = [",".join([*(["", "red", "blue"][(row + i) % 3] for i in range(14)), "ab"[row % 2]]) for row in range(60)]
+    hogwild("train", swarm.write("wide.csv", "\n".join([",".join([*names, "label"]), *rows])), "--model", model)
+    server = swarm.serve(model)
+    example = json.loads(re.search("--json '(.*)'", server.text("/"))[1])
+    assert example == [dict.fromkeys(names, "blue")]
+    assert "warnings" not in server.predict(example)

@@ -12,7 +12,7 @@ import urllib.request
 
 import pytest
 
-from support import DATA, ENDLESS, LIMIT_SECONDS, SIGKILL, TRAIN, Swarm, hogwild, wait_until
+from support import DATA, ENDLESS, LIMIT_SECONDS, REPOSITORY, SIGKILL, TRAIN, Swarm, hogwild, wait_until
 from support.upload_server import Target
 
 CHROMIUM = shutil.which("chromium") or shutil.which("chromium-browser") or shutil.which("google-chrome")
@@ -228,6 +228,30 @@ def test_the_form_of_a_server_predicts_a_row(swarm, browser):
     assert_no_errors_or_external_requests(page, url)
 
 
+def test_a_model_file_alone_gives_a_report_with_curves_and_a_form_with_categories(swarm, browser):
+    penguins = REPOSITORY / "docs/examples/penguins.csv"
+    model, file = swarm.directory / "mass.bin", swarm.directory / "mass.html"
+    hogwild("train", penguins, "--label", "body_mass_g", "--splines", "--model", model)
+    hogwild("predict", model, penguins, "--report", file)
+    report = open_tab(browser, file.as_uri(), new_context(browser, 360, 740))
+    assert "always predicting the mean: 80" in report.text("#rmse-tile")
+    assert len(report.curves("#predictions")["predicted body_mass_g"]) == 342
+    assert "flipper_length_mm" in report.page.locator("#curves figure h2").all_inner_texts()
+    report.open_details()
+    assert report.evaluate("document.documentElement.scrollWidth") == 360, "the report scrolls horizontally"
+    save_screenshots(report, "predict-report")
+    assert_no_errors_or_external_requests(report, file.as_uri())
+
+    server = swarm.serve(model)
+    page = open_tab(browser, f"http://{server.http}/")
+    row = {"species": "Gentoo", "island": "Dream", "sex": "male"}
+    for column, category in row.items():
+        page.page.get_by_label(column).select_option(category)
+    page.predict({})
+    mass = server.predict([row])["predictions"][0]["label"]
+    page.wait_for_text("#prediction .figure", f"{mass:,.6g}")
+
+
 def test_the_form_of_a_node_takes_an_svmlight_row(swarm, browser):
     node = swarm.start_finished()
     page = open_tab(browser, f"http://{node.http}/")
@@ -242,10 +266,15 @@ def test_the_report_of_train_shows_names_as_text_and_needs_no_other_file(swarm, 
     file = swarm.directory / "report.html"
     hogwild("train", *write_pets(swarm), "--report", file)
     report = open_tab(browser, file.as_uri())
-    assert report.text("h1") == "Finished: 100.00 % accuracy"
+    assert report.text("h1") == "Predicting “kind”"
+    assert re.fullmatch(r"Trained on 240 rows of .*pets.csv, and tested on 60 others .*", report.text("#sources"))
+    assert re.search(r"100.00 %\s+always predicting “.*”: \d\d", report.text("#accuracy-tile"))
     assert re.search(rf"(?m)^{re.escape(HOSTILE)}\s+[1-9]\d\s+0$", report.text(".matrix tbody"))
     assert "higher <b>mass" in report.text("#effects")
-    assert max(report.curves("#throughput")["total"]) > 0
+    assert report.curves("#thresholds")["recall"][0] == 1
+    assert report.page.is_visible("#calibration canvas")
+    assert "rows/s" not in report.text("main")
+    assert not report.page.is_visible("#throughput")
     report.open_details()
     save_screenshots(report, "train-report")
     assert_no_errors_or_external_requests(report, file.as_uri())

@@ -75,9 +75,9 @@ def test_nodes_end_with_the_same_regression_model_in_both_modes(swarm, data, mod
     for node, status in zip(nodes, statuses):
         assert_near_noise_level(status["result"]["rmse"])
         assert status["training"]["test_accuracy"] is None
-        assert float(node.text("/v1/predict?from=csv", "POST", "area,year\n100,1980\n")) == pytest.approx(
-            350_000, abs=5_000
-        )
+        assert float(
+            node.text("/v1/predict?from=csv", "POST", "area,year\n100,1980\n").split(",")[-1]
+        ) == pytest.approx(350_000, abs=5_000)
     metrics = dict(re.findall(r'(?m)^hogwild_(\w+){set="test"} (\S+)', nodes[0].text("/metrics")))
     assert_near_noise_level(float(metrics["rmse"]))
     assert_near_noise_level(float(metrics["mae"]) / 0.8)

@@ -202,7 +202,7 @@ def test_files_that_do_not_fit_are_refused():
         HogwildRegressor.load("other.bin")
     with pytest.raises(OSError, match="nowhere/m.bin"):
         regressor.save("nowhere/m.bin")
-    with pytest.raises(ValueError, match="^'.*: cannot write this format; .* binary format$"):
+    with pytest.raises(ValueError, match="^'.*: cannot write this format; use .model or .bin"):
         regressor.save("m.onnx")
     with pytest.raises(ValueError, match="X has 2 features, but HogwildRegressor is expecting 4"):
         HogwildRegressor.load("m.bin").predict(MATRIX[:, :2])
@@ -225,3 +225,17 @@ def test_a_model_file_alone_names_its_label_its_categories_and_its_weights():
 def test_splines_learn_a_curve_from_an_array():
     x = np.linspace(-3, 3, 500)[:, np.newaxis]
     assert HogwildRegressor(splines=True).fit(x, x[:, 0] ** 2).predict(x) == pytest.approx(x[:, 0] ** 2, abs=0.05)
+
+
+def test_a_threshold_is_saved_and_loaded():
+    y = np.where(MATRIX[:, 0] + np.random.default_rng(1).normal(size=300) > 0, "yes", "no")
+    model = HogwildClassifier(threshold=0.2, random_state=0).fit(MATRIX, y)
+    expected = np.where(model.predict_proba(MATRIX)[:, 1] > 0.2, "yes", "no").tolist()
+    model.save("m.model")
+    np.save("X.npy", MATRIX)
+    loaded = HogwildClassifier.load("m.model")
+    assert loaded.threshold == 0.2
+    assert model.predict(MATRIX).tolist() == loaded.predict(MATRIX).tolist() == expected
+    assert predict_lines("m.model", "X.npy") == expected
+    loaded.set_params(threshold=None).partial_fit(MATRIX, y)
+    assert np.array_equal(loaded.predict(MATRIX) == "yes", loaded.decision_function(MATRIX) > 0)

@@ -78,6 +78,9 @@ void check_merge(const LabelEncoding& encoding, const LabelRule& find_labels) {
   BOOST_TEST(merged.metrics.confusion == whole.metrics.confusion);
   check_close(merged.metrics.log_loss, whole.metrics.log_loss);
   check_close(merged.metrics.roc_auc, whole.metrics.roc_auc, 1e-3);
+  check_close(merged.metrics.average_precision, whole.metrics.average_precision, 1e-3);
+  BOOST_CHECK(std::ranges::equal(merged.metrics.probability_bins, whole.metrics.probability_bins,
+                                 {}, &ProbabilityBin::positives, &ProbabilityBin::positives));
   check_close(merged.metrics.regression.mae, whole.metrics.regression.mae);
   check_close(merged.metrics.regression.mean_rmse, whole.metrics.regression.mean_rmse);
 }

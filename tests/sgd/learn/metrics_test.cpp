@@ -28,6 +28,33 @@ TrainingRows labelled_rows(const std::vector<std::uint32_t>& feature, RowLabels 
   return make_rows(rows, std::move(labels), 8);
 }
 
+Metrics measure_two_classes(const std::vector<double>& positive,
+                            const std::vector<double>& negative) {
+  MetricsAccumulator accumulator(2, false);
+  for (const double score : positive) accumulator.add_score(true, score);
+  for (const double score : negative) accumulator.add_score(false, score);
+  return std::move(accumulator).finish();
+}
+
+BOOST_AUTO_TEST_CASE(rows_with_equal_scores_share_one_precision) {
+  BOOST_TEST(measure_two_classes({3, 1, 1}, {2, 1, 0}).average_precision == (1 + 0.6 + 0.6) / 3,
+             boost::test_tools::tolerance(1e-14));
+  BOOST_TEST(std::isnan(measure_two_classes({}, {1}).average_precision));
+}
+
+BOOST_AUTO_TEST_CASE(a_sample_of_predictions_is_small_and_covers_all_chunks) {
+  PredictionSample all;
+  for (int chunk = 0; chunk < 20; ++chunk) {
+    PredictionSample part;
+    for (int row = 0; row < 3000; ++row) part.add(chunk, 0.0);
+    all += part;
+  }
+  const std::vector<PredictedValue> values = all.values();
+  BOOST_TEST(values.size() <= PredictionSample::kMaxSize);
+  for (int chunk = 0; chunk < 20; ++chunk)
+    BOOST_TEST(std::ranges::count(values, PredictedValue{1.0 * chunk, 0.0}) >= 10);
+}
+
 BOOST_AUTO_TEST_CASE(roc_auc_is_the_fraction_of_ordered_pairs_with_ties_counted_half) {
   std::mt19937 engine(11);
   for (int round = 0; round < 50; ++round) {
@@ -36,12 +63,13 @@ BOOST_AUTO_TEST_CASE(roc_auc_is_the_fraction_of_ordered_pairs_with_ties_counted_
     for (double& score : positive) score = static_cast<double>(engine() % 9);  // many ties
     for (double& score : negative) score = static_cast<double>(engine() % 9) - 2.0;
     const double expected = naive_auc(positive, negative);
-    BOOST_TEST(roc_auc(positive, negative) == expected, boost::test_tools::tolerance(1e-14));
+    BOOST_TEST(measure_two_classes(positive, negative).roc_auc == expected,
+               boost::test_tools::tolerance(1e-14));
   }
   std::vector<double> some{1.0};
   std::vector<double> none;
-  BOOST_TEST(std::isnan(roc_auc(some, none)));
-  BOOST_TEST(std::isnan(roc_auc(none, some)));
+  BOOST_TEST(std::isnan(measure_two_classes(some, none).roc_auc));
+  BOOST_TEST(std::isnan(measure_two_classes(none, some).roc_auc));
 }
 
 BOOST_AUTO_TEST_CASE(binary_metrics_match_a_calculation_by_hand) {

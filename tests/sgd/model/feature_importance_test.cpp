@@ -22,7 +22,7 @@ BOOST_AUTO_TEST_CASE(features_are_ranked_by_weight_times_spread_for_each_class) 
   BOOST_TEST(format_feature_importance(effects) ==
              "what predicts \"yes\" (weight times spread):\n  10.0000  large\n   0.2000  "
              "small\nwhat predicts \"no\" (weight times spread):\n"
-             "   3.0000  against\n");
+             "   3.0000  against\neach effect holds with the other columns and words fixed\n");
   const FeatureInfo three{.name = {"a", "b"}, .spread = {1.0, 1.0}};
   BOOST_TEST(
       (rank_features(dense({.labels = {1.0F, 2.0F, 3.0F}, .weight = {1, -1, 0, 0, 2, 3}}), three) ==
@@ -40,9 +40,9 @@ BOOST_AUTO_TEST_CASE(categories_are_compared_with_the_average_of_their_column) {
                                      {"town", ColumnKind::kCategorical}},
                          .classes = {"stays", "leaves"}};
   const auto effects =
-      rank_features(dense({.labels = {2.0F, 1.0F}, .weight = {2.0, 6.0, 3.0, 3.0}}), info);
+      rank_features(dense({.labels = {2.0F, 1.0F}, .weight = {2.0, 6.0, 3.0, 3.0}}), info,
+                    std::vector<ColumnShare>{{"age", 0.75}, {"news", 0.25}});
   BOOST_TEST_REQUIRE(effects.size() == 5U);
-  // The variance of news is 0.75*1^2 + 0.25*3^2 = 3, and that of age is 9.
   BOOST_TEST(effects[0].name == "age");
   BOOST_TEST(effects[0].label.empty());
   BOOST_TEST(effects[0].effect == 0.75, boost::test_tools::tolerance(1e-12));

@@ -44,12 +44,12 @@ BOOST_AUTO_TEST_CASE(results_of_several_threads_are_in_input_order_under_one_hea
     text += record + "\n";
     expected += record + (row % 7 == 0 ? ",yes\n" : ",no\n");
   }
-  BOOST_TEST((predict_csv(text, {.appends_to_table = true, .threads = 3}) == expected));
+  BOOST_TEST((predict_csv(text, {.table = TableFormat::kCsv, .threads = 3}) == expected));
 }
 
 BOOST_AUTO_TEST_CASE(appended_columns_use_the_syntax_of_the_input) {
   BOOST_TEST(predict_csv("predicted_label;a\n\"x;y\";2,5\n",
-                         {.format = PredictionFormat::kScores, .appends_to_table = true}) ==
+                         {.format = PredictionFormat::kScores, .table = TableFormat::kCsv}) ==
              "predicted_label;a;predicted_label_;score_yes\n\"x;y\";\"2,5\";yes;\"0,5\"\n");
 }
 

@@ -58,6 +58,7 @@ Snapshot full_snapshot() {
                            .unseen = {9.5F},
                            .confusion = {3, 1, 1, 0, 0, 1, 0, 0, 1, 1, 0, 0, 0, 0, 1, 0},
                            .roc_auc = 0.75,
+                           .average_precision = 0.25,
                            .log_loss = 0.5,
                            .regression = {.rmse = 2.5, .mae = 2, .r2 = 0.25, .mean_rmse = 3}};
   record.result.sigmoids = {{-1.0, 0.5}, {-2.0, 0.0}, {-3.0, -0.5}};
@@ -161,6 +162,7 @@ BOOST_AUTO_TEST_CASE(an_evaluation_report_keeps_what_is_needed_to_merge_it) {
   sent.test_weight = 12.5;
   sent.metrics.regression.mean_target = 3;
   sent.metrics.score_quantiles = {{{-1.0F, 0.5F}, {2.0F}}};
+  sent.metrics.probability_bins.assign(kProbabilityBinEdges.size(), {3, 1, 0.5});
   const auto got = decode<EvaluationReport>(encode(sent, snapshot.spec), snapshot.spec).value();
   BOOST_TEST(got.test_weight == 12.5);
   BOOST_CHECK(got.metrics == sent.metrics);

@@ -1,0 +1,77 @@
+// The charts of report.html that describe the final model: its test results, and its curves.
+"use strict";
+
+const formatShare = (value) => `${formatNumber(100 * value, 3)} %`;
+const kShareAxis = {min: 0, max: 1};
+
+/// Adds a chart to `parent`. `description` is that of drawChart().
+function addChart(parent, attributes, description) {
+  parent.hidden = false;
+  drawChart(parent.appendChild(element("figure", attributes)),
+    {markers: [], formatTick: formatAxisNumber, formatValue: formatNumber, ...description});
+}
+
+/// Returns the line on which a perfect model has its points.
+const makeDiagonal = (from, to) => ({colour: "soft", borderWidth: 1, borderDash: [4, 4], pointHoverRadius: 0, points: [{x: from, y: from}, {x: to, y: to}]});
+
+/// Draws precision and recall by threshold. `positive` is the quoted name of the positive class.
+function drawThresholdChart({thresholds, calibration}, positive, threshold) {
+  const makeSeries = (label, colour) => ({label, colour, borderWidth: 2, clip: 2, points: thresholds.map((row) => ({x: row.threshold, y: row[label]}))});
+  addChart($("quality"), {id: "thresholds", class: "card"}, {
+    title: `Precision and recall of ${positive}`,
+    series: [makeSeries("precision", "accent"), makeSeries("recall", "train")],
+    xAxis: calibration ? {...kShareAxis, name: "threshold of the probability; see --threshold"} : {name: "threshold of the score"},
+    markers: isKnown(threshold) ? [{x: threshold, label: `this model: ${threshold}`, colour: "soft"}] : [],
+    yAxis: kShareAxis,
+    formatTick: formatShare,
+    formatValue: formatShare,
+  });
+}
+
+function drawCalibrationChart({calibration, rows: total}, positive) {
+  const radii = calibration.map(({rows}) => 2 + 8 * Math.sqrt(rows / total));
+  const points = calibration.map(({probability, observed, rows}) => ({x: probability, y: observed, note: formatCountOf(rows, "row")}));
+  addChart($("quality"), {id: "calibration", class: "card"}, {
+    title: "Calibration",
+    series: [{label: `share of the rows that are ${positive}`, colour: "accent", borderWidth: 1, pointRadius: radii, pointHoverRadius: radii, clip: 10, points}, makeDiagonal(0, 1)],
+    xAxis: {...kShareAxis, name: "predicted probability"},
+    yAxis: kShareAxis,
+    isScatter: true,
+    formatTick: formatShare,
+    formatValue: formatShare,
+  });
+}
+
+/// Draws a sample of the test rows of a regression, of which there are `rows` in all.
+function drawPredictionChart(points, label, rows) {
+  const values = points.map(({x}) => x);
+  addChart($("quality"), {id: "predictions", class: "card"}, {
+    title: `Predicted against true values${points.length < rows ? `, for ${formatCount(points.length)} of the rows` : ""}`,
+    series: [{label: `predicted ${label}`, colour: "accent", opacity: "80", showLine: false, borderWidth: 0, pointRadius: 2.5, points}, makeDiagonal(Math.min(...values), Math.max(...values))],
+    xAxis: {name: `true ${label}`},
+    isScatter: true,
+  });
+}
+
+/// Draws one chart per column of a model with --splines. `curves` is that of DataNames.
+function drawCurves(curves, label) {
+  const kMaxCharts = 60;
+  if (curves.length === 0) return;
+  const charts = element("div", {class: "groups"});
+  const target = curves[0].label === "" ? `the predicted ${label}` : "the score of a class";
+  setContent($("curves"), element("h2", {}, "Curves ", element("span", {class: "soft"}, `what each column adds to ${target}, with the other columns fixed`)), charts);
+  // With one scale for all charts, a column that matters little has a flat curve.
+  const values = curves.flatMap(({points}) => points.map(({y}) => y)).sort((a, b) => a - b);
+  const getHeight = ({points}) => Math.max(...points.map(({y}) => y)) - Math.min(...points.map(({y}) => y));
+  const columns = [...new Set([...curves].sort((a, b) => getHeight(b) - getHeight(a)).map(({column}) => column))];
+  if (columns.length > kMaxCharts) charts.after(element("p", {class: "soft"}, "The flatter curves are only in the table of weights."));
+  for (const column of columns.slice(0, kMaxCharts)) {
+    const lines = curves.filter((curve) => curve.column === column);
+    addChart(charts, {}, {
+      title: column,
+      series: lines.map((line, index) => ({label: line.label || label, colour: `node-${index % kNodeColours}`, borderWidth: 2, pointRadius: 1.5, points: line.points})),
+      xAxis: {name: lines[0].unit},
+      yAxis: {suggestedMin: values[0], suggestedMax: values.at(-1)},
+    });
+  }
+}

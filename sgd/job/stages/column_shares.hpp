@@ -1,0 +1,44 @@
+#pragma once
+
+// Measures how much each column of a table matters to a model.
+//
+// A row's score is the sum of one contribution per column. A column's share is
+// cov(its contribution, score) / var(score) (Pratt 1987). The variances of the contributions alone
+// would need no rows, but they put two nearly equal columns with opposite weights above all others.
+// Such columns have no meaningful share each, so they get one together.
+//
+// The covariances are a sum over all partitions, because one node's rows may be unlike the rest.
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "sgd/job/run_spec.hpp"
+#include "sgd/learn/metrics/evaluation_report.hpp"
+
+namespace hogwild::sgd {
+
+/// Splits the scores of a model into the contributions of the columns.
+class ColumnContributions {
+ public:
+  /// `weights` are those of the run `spec`, and must outlive this object. Takes O(weights) time.
+  ColumnContributions(const RunSpec& spec, const Weights& weights);
+
+  /// Returns the number of sums in the moments, or 0 unless the run has two or more named columns.
+  [[nodiscard]] std::size_t moment_count() const;
+  /// Estimates the moments of the shuffled rows in `span` from a sample, and adds them to
+  /// `moments`. The caller will add `total_rows` rows in all, which determines the size of the
+  /// sample. REQUIRES: `rows` are loaded, and `moments` has moment_count() elements.
+  void add_moments(const TrainingRows& rows, RowSpan span, std::uint64_t total_rows,
+                   std::span<double> moments) const;
+  /// Returns the largest shares in descending order, or none if `moments` do not fit this model.
+  [[nodiscard]] std::vector<ColumnShare> compute_shares(std::span<const double> moments) const;
+
+ private:
+  const Weights& weights_;
+  std::vector<std::string> names_;     ///< The measured columns. The last stands for all others.
+  std::vector<std::uint32_t> column_;  ///< For each feature index, an index of names_.
+};
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,105 @@
+"""The explanations of a model agree with the formula that generated its data."""
+
+import json
+import random
+import re
+
+import pytest
+
+from support import hogwild
+
+
+def generate_table(header, make_row, rows=3000):
+    """Returns the lines of a table. `make_row` gets a function that draws normal numbers."""
+    gauss = random.Random(1).gauss
+    return [header + "\n", *(",".join(map(str, make_row(gauss))) + "\n" for _ in range(rows))]
+
+
+def read_names(page):
+    return json.loads(re.search('id="data-names" type="application/json">(.*?)<', page.read_text())[1])
+
+
+def explain(swarm, lines, *arguments):
+    page = swarm.directory / "report.html"
+    hogwild("train", swarm.write("table.csv", lines), "--report", page, "--seed", 1, *arguments)
+    return read_names(page)
+
+
+def get_effects(names, label=""):
+    return {each["name"]: each["effect"] for each in names["effects"] if each["label"] == label}
+
+
+@pytest.mark.parametrize("arguments", [[], ["--log-level", 0, "--train-metrics=false"]])
+def test_columns_that_cancel_get_one_share_and_hide_no_other(swarm, arguments):
+    def make_row(gauss):
+        price, discount, age = gauss(400, 100), gauss(10, 2), gauss(45, 10)
+        return price, price - discount, age, discount - 0.6 * age + gauss(0, 0.2)
+
+    names = explain(swarm, generate_table("list,paid,age,label", make_row), *arguments)
+    shares = {tuple(sorted(name.split(" and "))): share for name, share in get_effects(names).items()}
+    assert shares == pytest.approx({("age",): 0.9, ("list", "paid"): 0.1}, abs=0.02)
+    assert get_effects(names, "less")["higher age"] == pytest.approx(6, rel=0.05)
+
+
+def test_columns_that_move_together_divide_their_share(swarm):
+    def make_row(gauss):
+        a, c = gauss(0, 1), gauss(0, 1)
+        b = 0.8 * a + gauss(0, 0.6)
+        return a, b, c, a + b - 1.2 * c + gauss(0, 0.1)
+
+    shares = get_effects(explain(swarm, generate_table("a,b,c,label", make_row)))
+    assert shares == pytest.approx({"a": 1.8 / 5.04, "b": 1.8 / 5.04, "c": 1.44 / 5.04}, abs=0.03)
+
+
+def test_a_low_number_can_be_the_strongest_sign_of_a_class(swarm):
+    def make_row(gauss):
+        size, age = gauss(0, 1), gauss(0, 1)
+        scores = {"small": -2 * size, "old": size + 3 * age, "young": size - 3 * age}
+        return size, age, max(scores, key=lambda name: scores[name] + gauss(0, 1))
+
+    names = explain(swarm, generate_table("size,age,label", make_row))
+    strongest = [next(iter(get_effects(names, label))) for label in ["small", "old", "young"]]
+    assert strongest == ["lower size", "higher age", "lower age"]
+
+
+def test_train_and_predict_plot_the_true_values_of_a_regression(swarm):
+    lines = generate_table("x,price", lambda gauss: (x := gauss(0, 1), 1e9 + 50 * x + gauss(0, 1)))
+    model, page = swarm.directory / "m.bin", swarm.directory / "predicted.html"
+    trained = explain(swarm, lines, "--label", "price", "--test", "50%", "--model", model)
+    hogwild("predict", model, swarm.directory / "table.csv", "--report", page)
+    for names in [trained, read_names(page)]:
+        assert names["label"] == "price"
+        assert 400 < len(names["predictions"]) <= 1000
+        assert all(abs(each["x"] - 1e9) < 300 and abs(each["y"] - each["x"]) < 6 for each in names["predictions"])
+    assert hogwild("predict", model, swarm.write("new.csv", "x\n1\n"), "--report", page, code=3).stdout
+
+
+def test_a_column_that_is_constant_within_each_shard_gets_its_share(swarm):
+    def make_row(gauss):
+        is_north, x = gauss(0, 1) > 0, gauss(0, 1)
+        return "north" if is_north else "south", x, 4 * is_north + x + gauss(0, 0.1)
+
+    header, *rows = generate_table("region,x,label", make_row)
+    recipe = swarm.directory / "table.recipe"
+    hogwild("data", "convert", swarm.write("all.csv", [header, *rows]), swarm.directory / "all.svm", "--fit", recipe)
+    shards = [
+        swarm.write(f"{name}.csv", [header, *(row for row in rows if name in row)]) for name in ["north", "south"]
+    ]
+    options = ["--shard", "--recipe", recipe, "--loss", "squared", "--test", "10%"]
+    for node in swarm.start_together(*(["--train", path, *options] for path in shards)):
+        node.assert_ends()
+        names = read_names(node.out / "report.html")
+        assert get_effects(names) == pytest.approx({"region": 0.8, "x": 0.2}, abs=0.03)
+        assert names["predictions"] == [], "private labels were sent"
+
+
+def test_a_curve_is_drawn_in_the_units_of_its_column_and_the_label(swarm):
+    def make_row(gauss):
+        age, x = gauss(40, 10), gauss(0, 1)
+        return age, x, abs(age - 40) + 2 * x + gauss(0, 0.1)
+
+    names = explain(swarm, generate_table("age,x,label", make_row), "--splines")
+    points = next(curve["points"] for curve in names["curves"] if curve["column"] == "age")
+    offsets = [point["y"] - abs(point["x"] - 40) for point in points]
+    assert max(offsets) - min(offsets) < 1
+    assert get_effects(names) == pytest.approx({"age": 0.9, "x": 0.1}, abs=0.02)
