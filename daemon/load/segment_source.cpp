@@ -35,7 +35,7 @@ std::uint64_t hash_blocks(const std::string& path, std::uint64_t max_bytes) {
   for (std::uint64_t i = 0; i <= steps; ++i) {
     file.seekg(static_cast<std::streamoff>(i == steps ? last : last * i / steps));
     file.read(block.data(), std::ssize(block));
-    hash = sgd::mix64(hash) + sgd::hash_chunk(std::as_bytes(std::span(block)));
+    hash = sgd::mix64(hash) + sgd::hash_chunk(block);
   }
   return hash;
 }

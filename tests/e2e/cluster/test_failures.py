@@ -115,11 +115,10 @@ def test_a_changed_shared_file_ends_all_nodes_of_a_run(swarm):
 
 
 def test_two_newcomers_with_the_same_wrong_copy_do_not_end_a_run(swarm):
-    rows = synthetic_rows(ROW_COUNT)
-    right = write_parts(swarm, "right", rows)
-    # The files begin alike, so the difference shows only when they are read.
-    halves = [rows[at : at + 100][:: -1 if at % 200 else 1] for at in range(0, ROW_COUNT, 100)]
-    wrong = write_parts(swarm, "wrong", [row for half in halves for row in half])
+    rows = synthetic_rows(1000)
+    right = write_parts(swarm, "right", rows * 12)
+    # The swapped rows lie between two blocks of the sample that nodes compare, so only reading them shows it.
+    wrong = write_parts(swarm, "wrong", [*rows[:25], rows[26], rows[25], *rows[27:]] * 12)
     (first,) = start_split(swarm, 1, right, *ENDLESS)
     first.await_training()
     for _ in range(2):

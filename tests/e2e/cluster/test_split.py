@@ -153,15 +153,10 @@ def test_a_bad_row_is_reported_with_its_line_number_in_the_file(swarm, bad, reas
 def test_a_node_with_different_files_is_refused(swarm):
     (first,) = start_split(swarm, 1, write(swarm, "right.svm", synthetic_rows(2000)), *ENDLESS)
     first.await_training()
-    for rows, code, reason in [
-        (synthetic_rows(2000)[:-1], 4, "files here differ from those in the run"),
-        (synthetic_rows(2000)[::-1], 4, "files here differ from those in the run"),
-        (synthetic_rows(2000)[:100] + synthetic_rows(2000)[:99:-1], 3, "differ from the run's data"),
-    ]:
-        other = swarm.launch(
-            f"other-{len(rows)}-{code}", "--split", "--train", write(swarm, "other.svm", rows), "--join", first.gossip
-        )
-        other.assert_ends(code, reason)
+    rows = synthetic_rows(2000)
+    for name, changed in {"shorter": rows[:-1], "reversed": rows[::-1], "other-end": rows[:100] + rows[:99:-1]}.items():
+        other = swarm.launch(name, "--split", "--train", write(swarm, "other.svm", changed), "--join", first.gossip)
+        other.assert_ends(4, "files here differ from those in the run")
 
 
 def test_a_node_without_split_is_refused_before_the_statistics_pass_and_test_data_is_optional(swarm):

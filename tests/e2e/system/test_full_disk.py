@@ -3,7 +3,17 @@
 import re
 import subprocess
 
-from support import DATA, LIMIT_SECONDS, SIGTERM, clean_environment, hogwild, memory_limit, needs_root, synthetic_rows
+from support import (
+    DATA,
+    LIMIT_SECONDS,
+    SGD,
+    SIGTERM,
+    clean_environment,
+    hogwild,
+    memory_limit,
+    needs_root,
+    synthetic_rows,
+)
 
 pytestmark = needs_root
 
@@ -18,15 +28,12 @@ def mount_full_disk(swarm, name):
     return disk / "filler"
 
 
-def test_a_full_tmpdir_causes_one_warning_and_gives_the_same_model(swarm):
+def test_rows_that_fit_in_memory_need_no_tmpdir(swarm):
     full = mount_full_disk(swarm, "tmp").parent
     text = swarm.write("rows.svm", synthetic_rows(4000))
-    arguments = ["--split", "--train", text, "--epochs", 2, "--mode", "sync", "--broadcast-interval", "500i"]
-    normal = swarm.launch("normal", *arguments)
-    node = swarm.launch("node", *arguments, env={"TMPDIR": str(full)})
-    assert (normal.end(), node.end()) == (0, 0)
-    assert node.digest() == normal.digest()
-    assert len(re.findall(f"event=tmpdir_full directory={full} .*TMPDIR", node.log)) == 1
+    node = swarm.launch("node", "--split", "--train", text, "--epochs", 2, env={"TMPDIR": str(full)})
+    node.assert_ends()
+    assert "tmpdir_full" not in node.log
 
 
 def test_a_node_serves_its_model_until_the_disk_has_room(swarm):
@@ -69,12 +76,15 @@ def test_rows_that_fit_neither_on_disk_nor_in_memory_are_read_again(swarm):
     full = mount_full_disk(swarm, "tmp").parent
     text = swarm.directory / "rows.svm"
     hogwild("data", "synth", "synth:rcv1?n=80000&part=train", text)  # the rows take 49 MiB
+    arguments = ["--split", "--train", text, *SGD, "--epochs", 2, "--mode", "sync", "--broadcast-interval", "5000i"]
+    normal = swarm.launch("normal", *arguments)
+    normal.assert_ends()
     with memory_limit(60 << 20) as enter:
-        node = swarm.launch(
-            "node", "--split", "--train", text, "--epochs", 2, env={"TMPDIR": str(full)}, preexec_fn=enter
-        )
+        node = swarm.launch("node", *arguments, env={"TMPDIR": str(full)}, preexec_fn=enter)
         try:
-            node.assert_ends(0, "event=tmpdir_full .*read again")
+            node.assert_ends()
         finally:
             swarm.kill_nodes()
     assert node.report()["result"]["updates"] == 160000
+    assert node.digest() == normal.digest()
+    assert len(re.findall(f"event=tmpdir_full directory={full} .*read again", node.log)) == 1
