@@ -222,6 +222,7 @@ ConversionOptions RecipeFitter::conversion_options() const {
 
 Result<void> RecipeFitter::fit(const TableSample& sample, unsigned threads) {
   is_sample_complete_ = sample.is_complete;
+  is_sample_spread_ = sample.is_spread;
   if (recipe_.format == InputFormat::kCsv) {
     if (auto inferred = infer_columns(sample, threads); !inferred) return inferred;
   } else if (!options_.crosses.empty()) {

@@ -73,6 +73,7 @@ class RecipeFitter {
   Recipe recipe_;
   std::string label_unit_;  ///< Recipe::label_unit, in case the labels are numbers to predict.
   bool is_sample_complete_ = false;
+  bool is_sample_spread_ = false;
   TableStats stats_;  ///< The latest statistics: of the sample, or of all rows.
   std::vector<std::string> unnamed_columns_;  ///< Their numbers.
   std::vector<std::string> column_notes_;     ///< Parallel to Recipe::columns; some are empty.

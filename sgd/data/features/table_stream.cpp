@@ -63,6 +63,7 @@ Result<void> sample_file(const std::string& path, const std::shared_ptr<const Ta
                          const std::vector<std::uint64_t>& offsets, TableSample& sample) {
   const std::uint64_t size = regular_file_size(path);
   const bool is_compressed = is_compressed_file(path);
+  sample.is_spread &= !is_compressed;
   for (const std::uint64_t offset : offsets) {
     const bool is_prefix = is_compressed || offset == 0;
     Result<TextSegment> segment = TextSegment{path, 0, size};
@@ -319,7 +320,7 @@ Result<TableSample> sample_table(const TableInput& input, const TableHints& hint
   if (total <= kMaxCompleteBytes) {
     const auto is_complete = sample_everything(input, hints, sample);
     if (!is_complete) return std::unexpected(is_complete.error());
-    sample.is_complete = *is_complete;
+    sample.is_complete = sample.is_spread = *is_complete;
   } else if (const auto sampled = sample_places(input, hints, total, sample); !sampled) {
     return std::unexpected(sampled.error());
   }
