@@ -322,22 +322,23 @@ DataResult<TrainingOutcome> train(const TrainJob& job) {
 
 /// Returns the final evaluation. If it has skipped the training metrics, estimates them.
 sgd::EvaluationReport estimate_train_metrics(const TrainJob& job, const TrainingOutcome& trained) {
-  constexpr std::uint64_t kMaxRows = 10'000;
+  constexpr std::uint64_t kMinRows = 10'000;
   sgd::EvaluationReport report = trained.evaluation;
   if (!std::isnan(report.train_loss) || Interruption::is_requested()) return report;
   const sgd::UpdateRule rule = job.spec.rule();
   const auto model = report.solution ? report.solution
                                      : std::make_shared<const sgd::Solution>(sgd::Solution{
                                            sgd::compute_weights(*trained.sums, rule)});
-  const sgd::Partition sample{.rows = std::min(kMaxRows, job.spec.trained_rows())};
+  const sgd::ColumnContributions columns(job.spec, model->weights);
+  const sgd::Partition sample{
+      .rows = std::min(std::max(kMinRows, columns.sample_rows()), job.spec.trained_rows())};
   if (const auto sums = sgd::answer_sum(
           {.kind = sgd::SumKind::kMetrics, .model = model, .sigmoids = report.sigmoids}, job.spec,
           rule, to_job_rows(job.data), {&sample, 1}, {job.learn.threads})) {
     const auto rows = static_cast<double>(sample.rows);
     report.train_accuracy = sums->training.correct / rows;
     report.train_rmse = std::sqrt(sums->training.squared_error / rows);
-    report.column_shares = sgd::ColumnContributions(job.spec, model->weights)
-                               .compute_shares(sums->training.column_moments);
+    report.column_shares = columns.compute_shares(sums->training.column_moments);
   }
   return report;
 }

@@ -18,32 +18,83 @@ constexpr std::size_t kMaxMeasuredColumns = 128;
 
 /// The column of a table from which each feature of a run comes.
 struct FeatureColumns {
-  std::vector<std::string> names{};  ///< The columns, and then the crosses.
-  /// For each feature index, an index of `names`, or names.size() if the column is unknown.
-  std::vector<std::size_t> column{};
+  /// The columns, the crosses, and last a name for all of them that have hashed features.
+  std::vector<std::string> names{};
+  std::vector<std::size_t> column{};  ///< For each feature index, an index of `names`.
 };
 
-/// Returns the column of each feature of `spec`. The result is empty unless the input is CSV.
-FeatureColumns find_feature_columns(const RunSpec& spec) {
-  if (parse_input_format(spec.recipe) != InputFormat::kCsv) return {};
-  const auto recipe = parse_recipe(spec.recipe, "recipe");
-  if (!recipe) return {};
+/// Returns the name of columns that get a share together.
+std::string format_group_name(std::span<const std::string> names) {
+  constexpr std::size_t kMaxGroupNames = 3;
+  if (names.size() <= kMaxGroupNames) return fmt::to_string(fmt::join(names, " and "));
+  return fmt::format("{}, {} and {} more", names[0], names[1], names.size() - 2);
+}
+
+/// Adds the last of FeatureColumns::names, and returns the index for hashed features that have no
+/// name, as with divided rows. If only one column is hashed, they are known to come from it.
+std::size_t add_hashed_group(const Recipe& recipe, std::vector<std::string>& names) {
+  std::vector<std::string> hashed;
+  std::size_t last = 0;
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    const bool is_hashed = i >= recipe.columns.size() ||
+                           recipe.columns[i].kind == ColumnKind::kText ||
+                           (recipe.columns[i].kind == ColumnKind::kCategorical &&
+                            !recipe.columns[i].has_all_categories);
+    if (!is_hashed) continue;
+    hashed.push_back(names[i]);
+    last = i;
+  }
+  names.push_back("hashed values of " + format_group_name(hashed));
+  return hashed.size() == 1 ? last : names.size() - 1;
+}
+
+/// Returns the column of each feature of `spec`.
+FeatureColumns find_feature_columns(const RunSpec& spec, const Recipe& recipe) {
   FeatureColumns found;
-  for (const RecipeColumn& column : recipe->columns) found.names.push_back(column.name);
-  for (std::size_t i = 0; i < recipe->crosses.size(); ++i)
-    found.names.push_back(recipe->cross_name(i));
+  for (const RecipeColumn& column : recipe.columns) found.names.push_back(column.name);
+  for (std::size_t i = 0; i < recipe.crosses.size(); ++i)
+    found.names.push_back(recipe.cross_name(i));
   ColumnFinder finder;
   for (const std::string& name : found.names) finder.add(name);
-  const std::vector<UnhashedFeature> unhashed = list_unhashed_features(*recipe);
+  const std::size_t unnamed = add_hashed_group(recipe, found.names);
+  const std::vector<UnhashedFeature> unhashed = list_unhashed_features(recipe);
   std::vector<std::string_view> hashed = split_names(spec.feature_names);
   hashed.resize(spec.constants.feature_ids.size());
   for (std::size_t index = 0; index < hashed.size(); ++index) {
     const std::uint32_t id = spec.constants.feature_ids[index];
-    found.column.push_back(id < unhashed.size()
-                               ? unhashed[id].column
-                               : finder.find(hashed[index]).value_or(found.names.size()));
+    found.column.push_back(id < unhashed.size() ? unhashed[id].column
+                                                : finder.find(hashed[index]).value_or(unnamed));
   }
   return found;
+}
+
+/// Returns how many rows give the variance of the scores with a standard error of 5 %. It takes
+/// many if rare values have large effects: a contribution c has E[c⁴] <= max(c²) E[c²].
+std::uint64_t count_needed_rows(const RunConstants& constants, const Recipe& recipe,
+                                const Weights& weights) {
+  constexpr double kStandardError = 0.05;
+  std::vector<double> widths;  // of the numbers, by feature id; categories and words are at most 1
+  for (const RecipeColumn& column : recipe.columns) {
+    if (!column.is_number()) continue;
+    const bool is_known = column.range && column.deviation > 0.0;
+    widths.push_back(is_known ? (column.range->max - column.range->min) / column.deviation : 1.0);
+  }
+  const std::size_t outputs = weights.output_count();
+  double second_moment = 0.0;
+  double fourth_moment = 0.0;
+  for (std::size_t index = 0; index < constants.feature_ids.size(); ++index) {
+    const std::uint32_t id = constants.feature_ids[index];
+    const double largest = constants.total_scale(index) * (id < widths.size() ? widths[id] : 1.0);
+    double square = 0.0;
+    for (const double weight : std::span(weights.w).subspan(index * outputs, outputs))
+      square += weight * weight;
+    const double spread = constants.preconditioner[index];
+    second_moment += square * spread * spread;
+    fourth_moment += square * spread * spread * square * largest * largest;
+  }
+  const double rows = fourth_moment / std::pow(kStandardError * second_moment, 2);
+  return rows < static_cast<double>(constants.rows) ? static_cast<std::uint64_t>(rows)
+                                                    : constants.rows;
 }
 
 /// A view of the weighted sums over the rows from which the covariances follow.
@@ -66,11 +117,6 @@ struct ColumnGroup {
 
   [[nodiscard]] double covariance_with_score() const {
     return std::accumulate(covariance.begin(), covariance.end(), 0.0);
-  }
-  [[nodiscard]] std::string format_name() const {
-    constexpr std::size_t kMaxGroupNames = 3;
-    if (names.size() <= kMaxGroupNames) return fmt::to_string(fmt::join(names, " and "));
-    return fmt::format("{}, {} and {} more", names[0], names[1], names.size() - 2);
   }
 };
 
@@ -121,7 +167,7 @@ std::vector<ColumnShare> rank_groups(std::vector<ColumnGroup> groups) {
   std::vector<ColumnShare> shares;
   for (const ColumnGroup& group : groups) {
     const double share = group.covariance_with_score() / total;
-    if (share >= kMinListedShare) shares.push_back({group.format_name(), share});
+    if (share >= kMinListedShare) shares.push_back({format_group_name(group.names), share});
   }
   std::ranges::sort(shares, std::ranges::greater{}, &ColumnShare::share);
   shares.resize(std::min(shares.size(), kMaxColumnShares));
@@ -132,10 +178,12 @@ std::vector<ColumnShare> rank_groups(std::vector<ColumnGroup> groups) {
 
 ColumnContributions::ColumnContributions(const RunSpec& spec, const Weights& weights)
     : weights_(weights) {
-  const FeatureColumns columns = find_feature_columns(spec);
-  if (columns.names.size() < 2) return;
+  if (parse_input_format(spec.recipe) != InputFormat::kCsv) return;
+  const auto recipe = parse_recipe(spec.recipe, "recipe");
+  if (!recipe || recipe->columns.size() + recipe->crosses.size() < 2) return;
+  const FeatureColumns columns = find_feature_columns(spec, *recipe);
   const std::size_t outputs = weights.output_count();
-  std::vector<double> squares(columns.names.size() + 1);
+  std::vector<double> squares(columns.names.size());
   for (std::size_t index = 0; index < columns.column.size(); ++index) {
     const double spread = spec.constants.preconditioner[index];
     for (const double weight : std::span(weights.w).subspan(index * outputs, outputs))
@@ -154,6 +202,10 @@ ColumnContributions::ColumnContributions(const RunSpec& spec, const Weights& wei
   }
   names_.emplace_back("(the other features)");
   for (const std::size_t i : columns.column) column_.push_back(position[i]);
+  constexpr std::uint64_t kCheapProducts = 20'000'000;  // a few milliseconds
+  const auto cheap_rows = std::clamp<std::uint64_t>(
+      kCheapProducts / (names_.size() * names_.size() * outputs), 500, 10'000);
+  sample_rows_ = std::max(cheap_rows, count_needed_rows(spec.constants, *recipe, weights));
 }
 
 std::size_t ColumnContributions::moment_count() const {
@@ -162,13 +214,11 @@ std::size_t ColumnContributions::moment_count() const {
 
 void ColumnContributions::add_moments(const TrainingRows& rows, RowSpan span,
                                       std::uint64_t total_rows, std::span<double> moments) const {
-  constexpr std::uint64_t kMaxProducts = 20'000'000;  // a few milliseconds
   if (names_.empty()) return;
   const std::size_t columns = names_.size();
   const std::size_t outputs = weights_.output_count();
-  const auto sample_rows =
-      std::clamp<std::uint64_t>(kMaxProducts / (columns * columns * outputs), 500, 10'000);
-  const std::uint64_t count = std::min(span.count(), span.count() * sample_rows / total_rows + 1);
+  const std::uint64_t stride = std::max<std::uint64_t>(1, total_rows / sample_rows_);
+  const std::uint64_t count = std::min(span.count(), span.count() / stride + 1);
   const double scale = static_cast<double>(span.count()) / static_cast<double>(count);
   const ContributionMoments total(moments, columns);
   std::vector<double> contributions(outputs * columns);

@@ -27,6 +27,8 @@ class ColumnContributions {
 
   /// Returns the number of sums in the moments, or 0 unless the run has two or more named columns.
   [[nodiscard]] std::size_t moment_count() const;
+  /// Returns the number of rows that a sample should have, or 0 if there are no moments.
+  [[nodiscard]] std::uint64_t sample_rows() const { return sample_rows_; }
   /// Estimates the moments of the shuffled rows in `span` from a sample, and adds them to
   /// `moments`. The caller will add `total_rows` rows in all, which determines the size of the
   /// sample. REQUIRES: `rows` are loaded, and `moments` has moment_count() elements.
@@ -39,6 +41,7 @@ class ColumnContributions {
   const Weights& weights_;
   std::vector<std::string> names_;     ///< The measured columns. The last stands for all others.
   std::vector<std::uint32_t> column_;  ///< For each feature index, an index of names_.
+  std::uint64_t sample_rows_ = 0;
 };
 
 }  // namespace hogwild::sgd

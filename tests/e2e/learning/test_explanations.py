@@ -51,6 +51,29 @@ def test_columns_that_move_together_divide_their_share(swarm):
     assert shares == pytest.approx({"a": 1.8 / 5.04, "b": 1.8 / 5.04, "c": 1.44 / 5.04}, abs=0.03)
 
 
+@pytest.mark.parametrize("values", [("plain", "vip"), (1.5, 2.5)])
+def test_a_rare_value_with_a_large_effect_gets_its_share(swarm, values):
+    numbers = iter(range(200_000))
+
+    def make_row(gauss):
+        is_rare, x = next(numbers) % 50_000 == 0, gauss(0, 1)
+        return values[is_rare], x, 500 * is_rare + x + gauss(0, 0.1)
+
+    shares = get_effects(explain(swarm, generate_table("kind,x,label", make_row, 200_000)))
+    assert shares == pytest.approx({"kind": 5 / 6, "x": 1 / 6}, abs=0.02)
+
+
+def test_words_count_for_their_column_when_the_rows_are_divided(swarm):
+    def make_row(gauss):
+        is_good, x = gauss(0, 1) > 0, gauss(0, 1)
+        return "very good" if is_good else "very bad", x, 4 * is_good + x + gauss(0, 0.1)
+
+    table = swarm.write("table.csv", generate_table("review,x,label", make_row))
+    node = swarm.launch("node", "--split", "--train", table, "--columns", "review=text")
+    node.assert_ends()
+    assert get_effects(read_names(node.out / "report.html")) == pytest.approx({"review": 0.8, "x": 0.2}, abs=0.03)
+
+
 def test_a_low_number_can_be_the_strongest_sign_of_a_class(swarm):
     def make_row(gauss):
         size, age = gauss(0, 1), gauss(0, 1)
