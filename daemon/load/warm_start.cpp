@@ -163,6 +163,18 @@ std::expected<void, std::string> keep_settings(const sgd::LinearModel& model,
   return {};
 }
 
+/// Sets the recipe of `learn`. Rows that are converted already do not show which dates and
+/// categories they had, so the recipe must then not clamp or drop any.
+void adopt_recipe(std::string text, LearnOptions& learn) {
+  learn.recipe_text = std::move(text);
+  const auto source = sgd::parse_data_source(learn.train, learn.from);
+  if (learn.train.empty() || !source || source->format) return;
+  if (auto recipe = sgd::parse_recipe(learn.recipe_text, {})) {
+    sgd::forget_ranges(*recipe);
+    learn.recipe_text = sgd::format_recipe(*recipe);
+  }
+}
+
 }  // namespace
 
 DataResult<std::shared_ptr<const WarmStartModel>> load_warm_start_model(
@@ -170,7 +182,7 @@ DataResult<std::shared_ptr<const WarmStartModel>> load_warm_start_model(
   if (!learn.recipe.empty()) {
     const auto recipe = sgd::load_recipe(learn.recipe.string());
     if (!recipe) return bad_data(recipe.error());
-    learn.recipe_text = sgd::format_recipe(*recipe);
+    adopt_recipe(sgd::format_recipe(*recipe), learn);
   }
   if (learn.init.empty()) return nullptr;
   const std::string path = learn.init.string();
@@ -193,7 +205,7 @@ DataResult<std::shared_ptr<const WarmStartModel>> load_warm_start_model(
           kUsage, path,
           fmt::format("it was trained with another {0}; omit {0} to use the model's", option));
     }
-    if (learn.recipe_text.empty()) learn.recipe_text = model->recipe;
+    if (learn.recipe_text.empty()) adopt_recipe(model->recipe, learn);
   }
   if (learn.schema.labels.empty()) {
     learn.schema.labels = model->labels;

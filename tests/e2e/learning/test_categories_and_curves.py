@@ -59,6 +59,22 @@ def test_divided_rows_give_the_true_model_as_train_does(swarm, parts, model, div
     assert {row["name"] for row in read_csv(nodes[0].out / "weights.csv")} >= {f"shop={shop}" for shop in SHOPS}
 
 
+@pytest.mark.parametrize("route", ["converted", "--split", "--shard"])
+def test_a_category_that_a_given_recipe_lacks_is_learnt_and_used(swarm, parts, route):
+    recipe, converted, model = (swarm.directory / name for name in ["first.recipe", "rows.svm", "m.bin"])
+    first, second = (swarm.directory / f"part-{i}.csv" for i in range(2))
+    hogwild("data", "convert", first, converted, "--label", "sales", "--splines", "--fit", recipe)
+    if route == "converted":
+        hogwild("data", "convert", parts, converted, "--recipe", recipe)
+        hogwild("train", converted, "--recipe", recipe, "--model", model)
+    else:
+        sources = [first, second] if route == "--shard" else [parts] * 2
+        for node in swarm.start_together(*([route, "--train", source, "--recipe", recipe] for source in sources)):
+            node.assert_ends()
+            model = node.out / "model.bin"
+    assert predict(swarm, model, [(shop, math.pi) for shop in SHOPS]) == pytest.approx(list(SHOPS.values()), abs=0.3)
+
+
 def test_the_exported_table_gives_the_scores_and_is_served(swarm, model):
     table = swarm.directory / "weights.csv"
     hogwild("export", model, table)
