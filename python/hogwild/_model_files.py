@@ -19,6 +19,8 @@ def load_model(path: str | os.PathLike) -> Model:
 
 def save_model(model: Model, path: str | os.PathLike) -> None:
     """Replace the file `path` by `model`, in the format that its name selects. Raise OSError if that fails."""
+    if Path(path).suffix.lower() == ".csv":  # `export` would write the table of weights, which cannot be loaded
+        raise ValueError(f"'{path}': cannot write a model in this format; use .model or .bin")
     with create_memory_file(model.content) as binary:
         try:
             run_program(["export", get_path(binary), os.path.abspath(path)], [binary.fileno()])

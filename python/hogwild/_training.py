@@ -44,6 +44,7 @@ class TrainingResult(NamedTuple):
 def read_feature_names(path: str | os.PathLike) -> dict[int, str]:
     """Return the names in a weight table (docs/formats.md), by zero-based feature."""
     escape = re.compile(r"^'(?=[' \t\r\n]*[=+\-@])")  # keeps a spreadsheet from taking a name for a formula
+    csv.field_size_limit(max(csv.field_size_limit(), os.path.getsize(path)))  # a category may have any length
     with open(path, newline="", encoding="utf-8", errors="replace") as file:
         lines = csv.reader(file)
         if next(lines, [])[:3] != ["id", "weight", "name"]:

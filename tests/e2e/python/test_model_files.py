@@ -204,6 +204,8 @@ def test_files_that_do_not_fit_are_refused():
         regressor.save("nowhere/m.bin")
     with pytest.raises(ValueError, match="^'.*: cannot write this format; use .model or .bin"):
         regressor.save("m.onnx")
+    with pytest.raises(ValueError, match="cannot write a model in this format"):
+        regressor.save("m.csv")
     with pytest.raises(ValueError, match="X has 2 features, but HogwildRegressor is expecting 4"):
         HogwildRegressor.load("m.bin").predict(MATRIX[:, :2])
 
@@ -220,6 +222,12 @@ def test_a_model_file_alone_names_its_label_its_categories_and_its_weights():
     table = pd.read_csv("weights.csv").dropna(subset=["id", "name"]).set_index("name")["weight"]
     indicators = {name: weight for name, weight in loaded.get_weights().items() if "=" in name}
     assert indicators == pytest.approx(table.drop(["x", "day"]).to_dict())
+
+
+def test_a_category_may_be_very_long():
+    values = ["a" * 140_000, *["b", "c"] * 50]
+    fitted = HogwildRegressor().fit(pd.DataFrame({"kind": values}), [float(ord(value[0])) for value in values])
+    assert fitted.categories_ == {"kind": values[:3]}
 
 
 def test_splines_learn_a_curve_from_an_array():
