@@ -238,7 +238,7 @@ constexpr OptionSpec kOptions[] = {
      member_target<&Options::learn, &LearnOptions::shard_id>()},
     {"split", {}, kNodes, {}, "every node holds all rows",
      "Partition the data across nodes: all name the same files, and each loads only its share. Use "
-     "it if the data does not fit in one machine's memory. Set --expect to the number of nodes.",
+     "it for large data, to save time and memory. Set --expect to the number of nodes.",
      member_target<&Options::split>()},
     {"expect", "N", kNodes, "1", {},
      "Wait for N members before training starts. With --shard or --split, only members with "
@@ -292,7 +292,8 @@ constexpr OptionSpec kOptions[] = {
      "Verify HTTPS servers against the CA certificates in this PEM file.",
      member_target<&Options::ca_file>()},
     {"model", kFileValue, kLearning | kPredictCommand, {}, "not written",
-     "Model file. The ending .bin selects the binary format, and .model LIBLINEAR's text format. "
+     "Model file. The ending .bin selects the binary format, .model text, and .liblinear "
+     "text that LIBLINEAR reads. "
      "An incomplete result never replaces this file.",
      member_target<&Options::model>(), {}, kPredictCommand},
     {"weights-csv", kOutputFileValue, kLearning, {}, "not written",
@@ -319,8 +320,8 @@ constexpr OptionSpec kOptions[] = {
      member_target<&Options::scores>()},
     {"probabilities", {}, kLearning | kPredictCommand, {}, "off",
      "Enable class probabilities. predict prints LABEL:PROBABILITY per class after the label. "
-     "train and node calibrate the scores (Platt scaling) on 10% of the training rows, at most "
-     "20,000. --loss logistic needs no calibration.",
+     "train and node calibrate the scores (Platt scaling) on held-out training rows. "
+     "--loss logistic needs no calibration.",
      member_target<&Options::learn, &LearnOptions::probabilities>()},
     {"threshold", "P", kLearning | kPredictCommand | kExportCommand, {}, "the model's, or 0.5",
      "Predict the second of two classes if its probability exceeds P. A lower value trades "

@@ -178,7 +178,8 @@ void validate_ending(const FileArgument& file, const Options& options, UsageErro
   }
   // Some endings select their format only in lower case.
   const std::string lower = sgd::to_lower(ending);
-  if (!file.option.empty() && lower != ".bin" && lower != ".gz") ending = lower;
+  if (!file.option.empty() && lower != ".bin" && lower != ".liblinear" && lower != ".gz")
+    ending = lower;
   const bool is_number = ending.find_first_not_of(".0123456789-_") == std::string::npos;
   std::error_code error;
   errors.add_if(!is_number && std::ranges::count(kNeutralEndings, ending) == 0 &&
