@@ -29,7 +29,8 @@ def write_long_parts(swarm, directory, last_line):
     (swarm.directory / directory).mkdir()
     for index in range(3):
         text = "".join(synthetic_rows(ROW_COUNT)) + (last_line if index == 2 else "")
-        swarm.write(f"{directory}/{index}.svm.gz", gzip.compress(text.encode(), 0))  # the size ignores the content
+        # Neither the size nor the checksum of the last, empty member depends on the content.
+        swarm.write(f"{directory}/{index}.svm.gz", gzip.compress(text.encode(), 0) + gzip.compress(b""))
     return swarm.directory / directory
 
 

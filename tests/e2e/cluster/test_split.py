@@ -12,7 +12,7 @@ import re
 
 import pytest
 
-from support import ENDLESS, SGD, SIGKILL, TEST, TRAIN, hogwild, synthetic_rows, trained
+from support import COMPARED_BYTES, ENDLESS, SGD, SIGKILL, TEST, TRAIN, hogwild, synthetic_rows, trained
 
 # A short async run exchanges few deltas, so thread scheduling changes its loss by several percent. Sync runs with these
 # options are deterministic.
@@ -58,7 +58,7 @@ def test_each_node_reads_only_its_share_of_sorted_text_and_the_model_fits_all_ro
     for node in nodes:
         status = node.await_finished()
         read = int(re.search(r"rchar: (\d+)", pathlib.Path(f"/proc/{node.process.pid}/io").read_text())[1])
-        assert read < 0.35 * text.stat().st_size  # one pass over a quarter
+        assert read - COMPARED_BYTES < 0.35 * text.stat().st_size  # one pass over a quarter
     assert (status["run"]["rows"], status["training"]["updates_total"]) == (20000, 200000)
     expected = trained("--threads", 1, "--train", text, "--test", TEST, *SGD, "--epochs", 10)
     assert status["training"]["test_loss"] < 1.05 * expected["result"]["test_loss"]

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from support import ENDLESS, HOGWILD, SGD, hogwild, trained
+from support import COMPARED_BYTES, ENDLESS, HOGWILD, SGD, hogwild, trained
 
 np = pytest.importorskip("numpy")
 linear_model = pytest.importorskip("sklearn.linear_model")
@@ -228,7 +228,7 @@ def test_split_divides_a_sorted_array_and_gives_the_model_of_train(swarm, dtype,
     for node in nodes:
         assert node.await_finished()["run"]["rows"] == len(X)
         read_bytes = int(Path(f"/proc/{node.process.pid}/io").read_text().split()[1])
-        assert read_bytes < 0.7 * X.astype(dtype).nbytes
+        assert read_bytes - COMPARED_BYTES < 0.7 * X.astype(dtype).nbytes
     nodes[0].await_log("event=result ")
     expected = trained(data, "--lambda", 1e-3)["result"]["objective"]
     assert nodes[0].report()["result"]["objective"] == pytest.approx(expected, rel=1e-4)

@@ -8,6 +8,7 @@ from .host import HAS_SKLEARN, cpu_limit, memory_limit, needs_root, needs_tool, 
 from .node import Node, Swarm
 from .process import (
     ANY_PORTS,
+    COMPARED_BYTES,
     DATA,
     ENDLESS,
     FILES,

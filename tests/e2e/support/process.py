@@ -16,6 +16,7 @@ HOGWILD = pathlib.Path(os.environ.get("E2E_HOGWILD", REPOSITORY / "build" / "dae
 REAL_DATA = pathlib.Path(os.environ.get("E2E_DATA", "."))  # the folder of the data sets that `real_data` tests read
 NOBODY = 65534
 SIGKILL, SIGTERM, SIGINT, SIGHUP = signal.SIGKILL, signal.SIGTERM, signal.SIGINT, signal.SIGHUP
+COMPARED_BYTES = 4 << 20  # the sample of the files that every node reads with --split
 LIMIT_SECONDS = 120  # the default timeout of a wait; it only detects hangs, so even a busy machine stays far below it
 
 # Nodes store their tokens here, so the tokens of killed nodes are removed too.
