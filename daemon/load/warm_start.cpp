@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "daemon/os/exit_code.hpp"
+#include "sgd/data/data_source.hpp"
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/job/defaults.hpp"
 #include "sgd/job/initial_gradients.hpp"
