@@ -94,7 +94,7 @@ print(hogwild.__file__, hogwild.HogwildClassifier().fit([[0], [1], [8], [9]], [0
 
 
 def test_the_examples_of_the_guides_run_from_the_wheel(wheel, scripts, tmp_path, monkeypatch):
-    check_output(scripts / "pip", "install", "--no-compile", f"{wheel}[dask,spark]")
+    check_output(scripts / "pip", "install", "--no-compile", f"{wheel}[dask,spark]", "onnx", "onnxruntime")
     monkeypatch.chdir(tmp_path)
     (tmp_path / "docs").symlink_to(REPOSITORY / "docs")
     (tmp_path / "clicks").mkdir()
