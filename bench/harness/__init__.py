@@ -2,17 +2,17 @@
 
 A benchmark gets its arguments and the program from `options`, and its data from `files`. It starts commands with
 `processes` and clusters with `nodes`. `results` repeats the measurements in turns, and prints their medians as a table.
+`limits`, `network` and `groups` imitate several machines on one host.
 """
 
 from .files import cache_directory, cached_file, drop_from_page_cache, make_cache, scratch_directory, synthetic_text
+from .limits import limit_cpu, limit_disk, limit_memory
 from .nodes import Node, Swarm, fetch, wait_for_results
 from .options import REPOSITORY, add_jobs, find_program, make_parser, parse_counts, require_tool, use_python_package
 from .processes import (
     Command,
     RunError,
     Timing,
-    control_group,
-    limit_memory,
     measure_peak_mib,
     read_cpu_seconds,
     read_memory_kib,
@@ -21,7 +21,7 @@ from .processes import (
     time_call,
     time_command,
 )
-from .results import median_by_field, print_header, print_row, take_turns
+from .results import format_table, median_by_field, print_header, print_row, take_turns
 
 __all__ = [
     "Command",
@@ -33,10 +33,12 @@ __all__ = [
     "add_jobs",
     "cache_directory",
     "cached_file",
-    "control_group",
     "drop_from_page_cache",
     "fetch",
     "find_program",
+    "format_table",
+    "limit_cpu",
+    "limit_disk",
     "limit_memory",
     "make_cache",
     "make_parser",

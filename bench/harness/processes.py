@@ -1,14 +1,12 @@
-"""Runs commands, and measures or limits their time and memory."""
+"""Runs commands, and measures their time and memory."""
 
-import contextlib
 import os
 import re
 import resource
 import shlex
 import subprocess
-import tempfile
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
@@ -88,22 +86,3 @@ def measure_peak_mib(command: Command) -> float:
             time.sleep(0.001)
     check_exit_code(process)
     return peak_kib / 1024
-
-
-@contextlib.contextmanager
-def control_group(controller: str, name: str, limit: int | str) -> Iterator[Command]:
-    """Create a temporary control group with one limit. Yield a prefix that runs a command in the group."""
-    try:
-        group = Path(tempfile.mkdtemp(prefix="hogwild-", dir=f"/sys/fs/cgroup/{controller}"))
-    except OSError as error:
-        raise RunError(f"a {controller} limit needs root and cgroup v1: {error}") from None
-    try:
-        (group / f"{controller}.{name}").write_text(str(limit))
-        yield ["sh", "-c", f'echo $$ >{group}/cgroup.procs && exec "$@"', "sh"]
-    finally:
-        group.rmdir()
-
-
-def limit_memory(megabytes: float) -> contextlib.AbstractContextManager[Command]:
-    """Return a context that yields a prefix that runs a command with limited memory."""
-    return control_group("memory", "limit_in_bytes", int(megabytes * 1e6))

@@ -1,7 +1,7 @@
 """Repeats measurements, and prints their results as Markdown tables."""
 
 import statistics
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import TypeVar
 
 Subject = TypeVar("Subject")
@@ -28,10 +28,17 @@ def median_by_field(results: Sequence[Result]) -> Result:
     return type(results[0])(*map(statistics.median, zip(*results)))
 
 
+def format_row(cells: Iterable[object]) -> str:
+    return f"| {' | '.join(map(str, cells))} |"
+
+
+def format_table(names: Sequence[str], rows: Iterable[Iterable[object]]) -> str:
+    return "\n".join([format_row(names), "|---" * len(names) + "|", *map(format_row, rows)])
+
+
 def print_row(*cells: object) -> None:
-    print(f"| {' | '.join(map(str, cells))} |", flush=True)
+    print(format_row(cells), flush=True)
 
 
 def print_header(*names: str) -> None:
-    print_row(*names)
-    print("|---" * len(names) + "|", flush=True)
+    print(format_table(names, []), flush=True)

@@ -4,11 +4,11 @@ cache   training from the output of `data convert`, which always runs first: on 
 text    the same training from the text
 vw      one epoch of Vowpal Wabbit from the text, and one from its cache
 
-Each process runs in its own control group (cgroup v1), limited to --memory megabytes. The data files are evicted from the
+Each process runs in its own control group, limited to --memory megabytes. The data files are evicted from the
 page cache before each step. The four nodes run a second time with enough memory to hold all rows between them. The
 "epoch" time is the median over all epochs but the first.
 
-Needs root, three times --gigabytes of disk space, and for the peer: pip install vowpalwabbit
+Needs root, three times --gigabytes of disk space, cgroup v1 for --disk, and for the peer: pip install vowpalwabbit
 """
 
 import contextlib
@@ -22,8 +22,8 @@ from bench.harness import (
     Swarm,
     add_jobs,
     cache_directory,
-    control_group,
     drop_from_page_cache,
+    limit_disk,
     limit_memory,
     make_cache,
     make_parser,
@@ -64,9 +64,7 @@ class Bench:
         with contextlib.ExitStack() as groups:
             prefix = groups.enter_context(limit_memory(megabytes))
             if self.options.disk:
-                device = self.work.stat().st_dev
-                speed = f"{os.major(device)}:{os.minor(device)} {self.options.disk * 10**6}"
-                prefix += groups.enter_context(control_group("blkio", "throttle.read_bps_device", speed))
+                prefix += groups.enter_context(limit_disk(self.work, self.options.disk))
             yield prefix
 
     def drop_page_cache(self):

@@ -10,21 +10,16 @@ each given number of L-BFGS iterations. Compare hogwild with the first row of ML
 Needs Java, and: pip install numpy polars scikit-learn pandas pyarrow cryptography pyspark
 """
 
-import contextlib
-import os
 import statistics
-import sys
-from collections.abc import Iterator
 from pathlib import Path
 
 import polars as pl
 from pyspark.ml import Estimator, Pipeline
 from pyspark.ml.classification import LogisticRegression
 from pyspark.ml.evaluation import MulticlassClassificationEvaluator
-from pyspark.ml.feature import FeatureHasher, SQLTransformer
-from pyspark.sql import DataFrame, SparkSession
+from pyspark.sql import DataFrame
 
-from bench.data.tables import click_files
+from bench.data.tables import CATEGORIES, COUNTS, click_files
 from bench.harness import (
     cached_file,
     make_parser,
@@ -36,12 +31,10 @@ from bench.harness import (
     time_call,
     use_python_package,
 )
+from bench.peers.spark import HASH_BITS, make_click_features, start_spark
 
-COUNTS = [f"I{column}" for column in range(1, 14)]
-CATEGORIES = [f"C{column}" for column in range(1, 27)]
 PENALTY = 1e-4
 EPOCHS = 5
-HASH_BITS = 18  # the default of FeatureHasher
 WARM_UP_ROWS = 20_000
 
 
@@ -50,25 +43,6 @@ def convert_to_parquet(table: Path) -> Path:
     types = dict.fromkeys(["label", *COUNTS], pl.Int32) | dict.fromkeys(CATEGORIES, pl.String)
     rows = pl.scan_csv(table, schema=types)
     return cached_file(f"{table.stem}.parquet", lambda path: rows.sink_parquet(path, row_group_size=50_000))
-
-
-@contextlib.contextmanager
-def start_spark(executors: int) -> Iterator[SparkSession]:
-    """Start a local cluster with one core per executor."""
-    os.environ["PYSPARK_PYTHON"] = sys.executable
-    os.environ["SPARK_LOCAL_IP"] = "127.0.0.1"
-    settings = {
-        "spark.master": f"local-cluster[{executors},1,4096]",
-        "spark.executor.memory": "4g",
-        "spark.driver.memory": "2g",
-        "spark.cores.max": executors,
-        "spark.scheduler.minRegisteredResourcesRatio": 1,
-        "spark.log.level": "ERROR",
-        "spark.ui.enabled": False,
-        "spark.ui.showConsoleProgress": False,
-    }
-    with SparkSession.builder.config(map=settings).getOrCreate() as session:
-        yield session
 
 
 def make_hogwild() -> Estimator:
@@ -82,14 +56,8 @@ def make_hogwild() -> Estimator:
 
 def make_mllib(iterations: int) -> Estimator:
     """Return MLlib's pipeline. With standardization, the penalty would spare rare categories, and overfit them."""
-    logarithms = ", ".join(f"log1p({name}) as {name}" for name in COUNTS)
-    return Pipeline(
-        stages=[
-            SQLTransformer(statement=f"select label, {logarithms}, {', '.join(CATEGORIES)} from __THIS__"),
-            FeatureHasher(inputCols=COUNTS + CATEGORIES, outputCol="features", numFeatures=2**HASH_BITS),
-            LogisticRegression(regParam=PENALTY, standardization=False, maxIter=iterations),
-        ]
-    )
+    learner = LogisticRegression(regParam=PENALTY, standardization=False, maxIter=iterations)
+    return Pipeline(stages=[make_click_features(), learner])
 
 
 def compare(estimators: dict[str, Estimator], train: DataFrame, test: DataFrame, runs: int) -> None:

@@ -1,14 +1,25 @@
 """The entry point of bench/, and small runs of benchmarks that parse the output of other programs."""
 
-import csv
+import json
 import re
+import shutil
 import subprocess
 import sys
 import xml.etree.ElementTree
 
 import pytest
 
-from support import HOGWILD, REPOSITORY, clean_environment, synthetic_rows
+from support import (
+    HOGWILD,
+    REPOSITORY,
+    clean_environment,
+    cpu_limit,
+    needs_root,
+    own_network,
+    synthetic_rows,
+)
+
+GENERATED_DOCUMENTS = "README.md", "docs/experiments.md"
 
 
 @pytest.fixture
@@ -43,7 +54,7 @@ def test_the_list_needs_no_packages_and_matches_the_documents(bench):
 
 
 def test_a_benchmark_prints_its_help(bench):
-    assert bench("sweep", "--help", has_packages=False).stdout.startswith("usage: python3 -m bench sweep ")
+    assert bench("faults", "--help", has_packages=False).stdout.startswith("usage: python3 -m bench faults ")
 
 
 def test_a_missing_package_is_named_with_the_command_that_installs_it(bench):
@@ -58,7 +69,7 @@ def test_a_missing_package_is_named_with_the_command_that_installs_it(bench):
         (["none"], "unknown benchmark 'none'"),
         (["faults", "none"], "unknown job 'none'"),
         (["faults", "--hogwild", "none"], "none is not an executable file"),
-        (["sweep", "--replicas", "none"], "'none': expected a positive number"),
+        (["svmlight", "--runs", "none"], "'none': expected a positive number"),
     ],
 )
 def test_a_wrong_argument_is_named(bench, arguments, message):
@@ -82,27 +93,67 @@ def test_objectives_are_compared_with_other_libraries(bench, tmp_path):
     assert completed.stdout.count("| ok |") == 2
 
 
-@pytest.mark.slow
-def test_a_sweep_writes_a_table_and_charts(bench, tmp_path):
-    training = "--train", "synth:rcv1?n=20000", "--epochs", "1.5", "--rate", "30000"
-    bench("sweep", "--hogwild", HOGWILD, "--replicas", "2,1", *training, "--target", "0.4", "--", "--lambda", "1e-3")
-    with (tmp_path / "sweep/sweep.csv").open() as file:
-        rows = list(csv.DictReader(file))
-    assert [(row["mode"], row["replicas"]) for row in rows] == [("async", "1"), ("async", "2")]
-    for row in rows:
-        assert float(row["test_accuracy"]) > 0.8
-        assert float(row["time_to_target"]) > 0
-        assert float(row["epochs"]) == pytest.approx(1.5, abs=0.5)
-    page = (tmp_path / "sweep/sweep.html").read_text()
-    charts = re.findall(r"(?s)<svg .*?</svg>", page)
-    assert len(charts) == 4
-    for chart in charts:
-        xml.etree.ElementTree.fromstring(chart)
-    assert not re.search(r"(src|href)=", page)
-    assert "nan" not in page
+@pytest.fixture
+def machines(bench):
+    """Returns a function that runs `machines` on 2,000 articles. Skips the test if the host cannot imitate machines."""
+    pytest.importorskip("polars")
+    with cpu_limit(1), own_network():
+        pass
+    small = "--data", "articles", "--scale", "0.005", "--cores", "0.125", "--runs", "1", "--results", "results.jsonl"
+    return lambda *arguments, **options: bench("machines", *arguments, *small, **options)
 
 
 @pytest.mark.slow
-def test_a_failed_run_is_reported_and_fails_the_sweep(bench):
-    arguments = "--hogwild", HOGWILD, "--replicas", "1", "--train", "synth:rcv1?n=2000", "--", "--no-such-flag"
-    assert "async, 1 node, run 1: node-1 did not start: hogwild: " in bench("sweep", *arguments, code=1).stderr
+@needs_root
+def test_imitated_machines_are_measured_once(machines, tmp_path):
+    machines("speed", "--hogwild", HOGWILD)
+    stored = (tmp_path / "results.jsonl").read_text()
+    results = list(map(json.loads, stored.splitlines()))
+    assert [(each["run"]["route"], len(each["peak_mib"])) for each in results] == [
+        ("train", 1),
+        ("split", 1),
+        ("split", 8),
+    ]
+    for result in results:
+        assert result["passes"] > 0
+        assert result["test_loss"] < 0.5  # guessing gives 0.69
+    assert min(results[-1]["link_bytes"]) > results[-1]["weights"]
+
+    machines("speed", "--hogwild", HOGWILD)
+    assert (tmp_path / "results.jsonl").read_text() == stored
+
+
+@pytest.mark.slow
+@needs_root
+def test_a_failed_node_fails_the_experiment(machines, tmp_path):
+    broken = tmp_path / "broken"
+    broken.write_text(f'#!/bin/sh\n[ "$1" = node ] && exit 7\nexec "{HOGWILD}" "$@"\n')
+    broken.chmod(0o755)
+    assert "ended with exit code 7" in machines("speed", "--hogwild", broken, code=1).stderr
+    assert not (tmp_path / "results.jsonl").exists()
+
+
+@pytest.fixture
+def plots(bench, tmp_path):
+    """Returns a function that runs `plots` on copies of the documents in `tmp_path`."""
+    pytest.importorskip("matplotlib", minversion="3.7")
+    (tmp_path / "docs/images").mkdir(parents=True)
+    for name in GENERATED_DOCUMENTS:
+        shutil.copyfile(REPOSITORY / name, tmp_path / name)
+    return lambda *arguments, **options: bench("plots", "--checkout", tmp_path, *arguments, **options)
+
+
+@pytest.mark.slow
+def test_the_documents_show_the_stored_results(plots, tmp_path):
+    plots()
+    for name in GENERATED_DOCUMENTS:
+        assert (tmp_path / name).read_text() == (REPOSITORY / name).read_text()
+    images = re.findall(r"images/\w+\.svg", (tmp_path / "docs/experiments.md").read_text())
+    assert images
+    for image in images:
+        assert "quota" in "".join(xml.etree.ElementTree.parse(tmp_path / "docs" / image).getroot().itertext())
+
+
+@pytest.mark.slow
+def test_a_missing_result_is_named(plots):
+    assert "the table summary needs: articles, train on 1" in plots("--results", "none", code=1).stderr
