@@ -283,7 +283,11 @@ double RowFeeder::lookahead(Instant now) const {
   const auto middle = known.begin() + static_cast<std::ptrdiff_t>(known.size() / 2);
   std::nth_element(known.begin(), middle, known.end());
   sum += *middle * (trainers - 1 - static_cast<double>(known.size()));
-  return std::clamp(sum / local_rate, 1.0, 4 * trainers);
+  // In a large cluster, most heartbeats are seconds old. While all members speed up, each would
+  // take itself for the fastest, and their steps would overshoot. The applied updates are current,
+  // but they only bound the estimate, because they come in bursts.
+  const double observed = std::clamp(cluster_rate_.per_second() / local_rate, 1.0, trainers);
+  return std::clamp(sum / local_rate, observed, 4 * trainers);
 }
 
 // Relaxed stores suffice, because workers tolerate stale values (see WorkerControl).

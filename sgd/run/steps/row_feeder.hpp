@@ -76,6 +76,7 @@ class RowFeeder {
   /// Updates rate() from the number of rows that the workers have merged into `pending`.
   void measure_rate(const PendingDelta& pending, Instant now) {
     rate_.add(now, pending.merged_updates());
+    cluster_rate_.add(now, run_.updates());
   }
   /// Adds the workers' `entries` to the broadcasts of `out`, with the blocks of rows that they
   /// complete. The last `waiting_blocks` from next_block() have not been trained on yet. Returns
@@ -120,6 +121,7 @@ class RowFeeder {
   bool is_catching_up_ = false;                        ///< See must_catch_up().
   bool has_met_members_ = false;                       ///< See is_waiting_to_meet_members().
   RateMeter rate_;
+  RateMeter cluster_rate_;  ///< Of the applied updates, over the same time as `rate_`.
   Instant started_at_{};
   double rate_limit_ = std::numeric_limits<double>::infinity();
   double tokens_ = std::numeric_limits<double>::infinity();

@@ -293,6 +293,24 @@ BOOST_FIXTURE_TEST_CASE(the_lookahead_weights_other_members_by_their_rates, Clus
   BOOST_TEST(feeder.lookahead(now) == 1 + 0.5 + 2);
 }
 
+BOOST_FIXTURE_TEST_CASE(the_applied_updates_correct_a_lookahead_from_old_heartbeats, Cluster) {
+  add_members({3, 7, 12});
+  feeder.start(now);
+  for (const PeerId id : std::vector<PeerId>{3, 7, 12})
+    send_heartbeat(id, [](Heartbeat& heartbeat) { heartbeat.running->rate = 10; });
+  PendingDelta work(run.spec().layout());
+  for (int i = 0; i <= 10; ++i) {
+    work.add_scalar(SumsLayout::kUpdatesCell, 100);
+    mode->publish_rest(work, now + i * 100ms, out);
+    PendingDelta work_of_others(run.spec().layout());
+    work_of_others.add_scalar(SumsLayout::kUpdatesCell, 200);
+    std::vector<CellDelta> entries;
+    work_of_others.collect(run.replica().sums(), entries);
+    run.replica().publish(entries, out.broadcasts);
+  }
+  BOOST_TEST(feeder.lookahead(now) == 3.0);
+}
+
 BOOST_FIXTURE_TEST_CASE(a_member_has_at_most_its_share_of_rows_in_flight, Cluster) {
   add_members({3, 7, 12});
   start_workers();
