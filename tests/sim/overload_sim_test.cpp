@@ -249,8 +249,9 @@ BOOST_AUTO_TEST_CASE(the_control_traffic_of_a_node_does_not_grow_with_the_cluste
   BOOST_TEST(bytes_per_second(is_thorough() ? 100 : 40) < bytes_per_second(20) * 5 / 4);
 }
 
+// Seed 474: most contributions of a round arrived after the end, because their members had crashed.
 BOOST_AUTO_TEST_CASE(any_mix_of_limits_gives_a_good_model, *expensive()) {
-  for (const std::uint64_t seed : seeds_to_run(3)) {
+  for (const std::uint64_t seed : seeds_to_run(3, {474})) {
     std::mt19937_64 random(seed);
     const auto random_below = [&](std::uint32_t end) {
       return static_cast<std::uint32_t>(random() % end);

@@ -84,9 +84,8 @@ bool SyncMode::has_handed_over() const {
 // ── The workers ──
 
 // Early rounds change the model a lot, so one round of all members adds at most half of the updates
-// so far. Late rounds add at most the rest of the run. If rounds do not wait for all members, half
-// of the contributions may arrive after the others have finished the run
-// (Rounds::is_round_expired).
+// so far. Late rounds add at most the rest of the run. If rounds do not wait for all members, the
+// contributions of late or crashed members may arrive after the others have finished the run.
 SyncMode::BatchLimit SyncMode::compute_batch_limit(Instant now) const {
   const std::size_t trainers = std::max<std::size_t>(1, feeder_.trainers(now).size());
   const auto nodes = static_cast<double>(trainers);
@@ -102,7 +101,7 @@ SyncMode::BatchLimit SyncMode::compute_batch_limit(Instant now) const {
   if (interval.in_updates) {
     max_rows = std::min(max_rows, static_cast<double>(interval.amount));
   } else if (trainers > 1) {
-    max_rows = std::min(max_rows, 2 * feeder_.max_overshoot(trainers));
+    max_rows = std::min(max_rows, feeder_.max_overshoot(trainers));
   }
   if (const auto lead = feeder_.max_lead()) {
     const double quota = std::min(max_rows * nodes, *lead) * *feeder_.fixed_share();
