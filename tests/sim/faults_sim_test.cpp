@@ -213,9 +213,10 @@ BOOST_AUTO_TEST_CASE(every_async_seed_ends_with_identical_states) {
   });
 }
 
+// Seed 577: rounds were slow, because requests for missing deltas kept going over a broken link.
 // Seed 2966: a member had lost another before it entered the run, and finished as if it were alone.
 BOOST_AUTO_TEST_CASE(every_sync_seed_ends_with_identical_states) {
-  for_each_seed(seeds_to_run(200, {2966}), [](FaultInjector& faults) {
+  for_each_seed(seeds_to_run(200, {577, 2966}), [](FaultInjector& faults) {
     SimOptions options = faults.bad_network();
     options.is_sync = true;
     options.epochs = static_cast<double>(4 + faults.random_below(300));

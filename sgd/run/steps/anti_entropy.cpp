@@ -87,19 +87,17 @@ void AntiEntropy::send_requested_ack(OriginId origin, RunOutbox& out) {
 
 PeerId AntiEntropy::choose_repair_source(const RepairRequest& request, Instant now) {
   const Peers& peers = run_.peers();
-  if (request.retries < kTriesAtOrigin && peers.has_fresh_owner(request.origin, now)) {
-    return peers.find_owner(request.origin);
-  }
-  if (const PeerId newest = run_.mode().newest_source();
-      request.retries % 2 == 0 && peers.contains(newest)) {
-    return newest;
-  }
+  const PeerId owner = peers.find_owner(request.origin);
+  const bool hears_owner = peers.has_fresh_owner(request.origin, now);
+  if (request.retries < kTriesAtOrigin && hears_owner) return owner;
+  const PeerId newest = run_.mode().newest_source();
+  if (request.retries % 2 == 0 && peers.contains(newest)) return newest;
   const auto has_some = [&](const Peer& peer) {
     return peer.has_any_delta(request.origin, request.missing);
   };
   std::vector<PeerId> sources = peers.filter_in_run(has_some);
   // In a large cluster, heartbeats are too infrequent to show which member has a recent delta.
-  if (const PeerId owner = peers.find_owner(request.origin); sources.empty()) return owner;
+  if (sources.empty()) return !hears_owner && peers.contains(newest) ? newest : owner;
   return peers.choose_source(std::move(sources), run_.local().random());
 }
 
