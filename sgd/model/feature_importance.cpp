@@ -6,9 +6,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <map>
-#include <numeric>
 #include <utility>
 
 #include "sgd/base/decimal.hpp"
@@ -31,6 +29,13 @@ std::string to_display_name(std::string_view name) {
   std::ranges::replace_if(
       text, [](char c) { return static_cast<unsigned char>(c) < ' ' || c == '\x7f'; }, ' ');
   return text;
+}
+
+/// Returns `name`, cut off with an ellipsis if it would not fit on a line of a terminal.
+std::string shorten_name(std::string_view name) {
+  constexpr int kMaxCharacters = 100;
+  const std::string start = fmt::format("{:.{}}", name, kMaxCharacters);
+  return start.size() < name.size() ? start + "…" : start;
 }
 
 /// Returns the name of label index `label`. Regression has the two labels "more" and "less".
@@ -188,6 +193,14 @@ std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info) {
   std::string out = is_named       ? "id,weight,name,label,effect,mean,deviation\n"
                     : outputs == 1 ? "id,weight\n"
                                    : "id,weight,label\n";
+  // Growing would double the memory.
+  const std::size_t typical_line_bytes = is_named ? 72 : 36;
+  out.reserve(typical_line_bytes * model.nonzero_weights());
+  std::vector<std::string> label_fields(outputs);
+  if (is_named || outputs > 1) {
+    for (std::size_t c = 0; c < outputs; ++c)
+      append_field(escape_formula(output_name(model, c, info)), label_fields[c] += ',');
+  }
   const auto append_lines = [&](std::optional<std::uint32_t> id, const double* weight,
                                 std::string_view name, const double* effect,
                                 const RecipeColumn* number) {
@@ -196,8 +209,7 @@ std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info) {
       if (id) append_number(*id, out);
       append_number(weight[c], out += ',');
       if (is_named) append_field(escape_formula(name), out += ',');
-      if (is_named || outputs > 1)
-        append_field(escape_formula(output_name(model, c, info)), out += ',');
+      out += label_fields[c];
       if (is_named) out += ',';
       if (effect != nullptr) append_number(effect[c], out);
       if (number != nullptr) {
@@ -209,18 +221,16 @@ std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info) {
   };
   if (!model.intercept.empty()) append_lines(0, model.intercept.data(), {}, nullptr, nullptr);
   if (!is_named) {
-    constexpr std::size_t kTypicalLineBytes = 36;
-    out.reserve(kTypicalLineBytes * model.nonzero_weights());  // growing would double the memory
     for (std::size_t i = 0; i < model.feature.size(); ++i)
       append_lines(model.feature[i] + 1, &model.weight[i * outputs], {}, nullptr, nullptr);
     return out;
   }
-  std::vector<std::size_t> order(model.feature.size());
-  std::iota(order.begin(), order.end(), std::size_t{0});
   const EffectMatrix effects(model, info);
-  const auto max_effect = [&](std::size_t i) { return effects.row(i).abs().maxCoeff(); };
-  std::ranges::stable_sort(order, std::ranges::greater(), max_effect);
-  for (const std::size_t i : order) {
+  std::vector<std::pair<double, std::size_t>> order;
+  for (std::size_t i = 0; i < model.feature.size(); ++i)
+    order.emplace_back(-effects.row(i).abs().maxCoeff(), i);
+  std::stable_sort(order.begin(), order.end());
+  for (const auto& [negated_effect, i] : order) {
     if (!info.curves.empty() && info.is_basis_function[i]) continue;
     append_lines(model.feature[i] + 1, &model.weight[i * outputs], info.name[i],
                  effects.has_effect(i) ? effects.row(i).data() : nullptr,
@@ -287,8 +297,9 @@ std::string format_feature_importance(std::span<const FeatureImportance> effects
       text += label->empty() ? "what matters most:\n"
                              : "what predicts " + outcome + " (weight times spread):\n";
     }
-    text += label->empty() ? fmt::format("{:7.0f} %  {}\n", 100.0 * effect.effect, effect.name)
-                           : fmt::format("{:9.{}f}  {}\n", effect.effect, decimals, effect.name);
+    const std::string name = shorten_name(effect.name);
+    text += label->empty() ? fmt::format("{:7.0f} %  {}\n", 100.0 * effect.effect, name)
+                           : fmt::format("{:9.{}f}  {}\n", effect.effect, decimals, name);
   }
   return text.empty() ? text : text + "each effect holds with the other columns and words fixed\n";
 }

@@ -30,6 +30,14 @@ BOOST_AUTO_TEST_CASE(features_are_ranked_by_weight_times_spread_for_each_class) 
   BOOST_TEST(rank_features(dense({.weight = {1.0}}), {}).empty());
 }
 
+BOOST_AUTO_TEST_CASE(a_very_long_name_is_cut_off_between_two_characters) {
+  const std::string start = std::string(99, 'a') + "é";
+  const std::vector<FeatureImportance> effects{{start + "é", "yes", 2.0}, {start, "yes", 1.0}};
+  const std::string text = format_feature_importance(effects);
+  BOOST_TEST(text.contains("2.0000  " + start + "…\n"));
+  BOOST_TEST(text.contains("1.0000  " + start + "\n"));
+}
+
 // Three quarters of the rows have news=yes. The raw weights of both values favour "leaves".
 BOOST_AUTO_TEST_CASE(categories_are_compared_with_the_average_of_their_column) {
   const FeatureInfo info{.name = {"news=yes", "news=no", "news=", "age"},
