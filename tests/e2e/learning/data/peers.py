@@ -21,10 +21,11 @@ from sklearn.svm import LinearSVC
 LAMBDA = 1e-4
 
 
-def make_classifier(loss, rows):
+def make_classifier(loss, rows, classes):
     strength = 1 / (LAMBDA * rows)
     if loss == "hinge":
-        return LinearSVC(loss="hinge", C=strength, max_iter=5000, random_state=1)
+        multi_class = "crammer_singer" if classes > 2 else "ovr"  # the loss that hogwild minimizes
+        return LinearSVC(loss="hinge", multi_class=multi_class, C=strength, max_iter=5000, random_state=1)
     return LogisticRegression(C=strength, max_iter=2000)
 
 
@@ -33,7 +34,7 @@ def compute_accuracies(x, y, loss, is_scaled):
     scores = []
     for seed in range(sets.SPLITS):
         train, test = sets.split(len(x), seed)
-        model = make_classifier(loss, len(train))
+        model = make_classifier(loss, len(train), len(set(y)))
         if is_scaled:
             model = make_pipeline(StandardScaler(), model)
         model.fit([x[i] for i in train], [y[i] for i in train])
