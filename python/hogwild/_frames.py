@@ -181,8 +181,8 @@ def array_to_arrow(X: Any, names: Sequence[str]) -> Any:
     """Convert a matrix, or a list of rows, to a ``pyarrow.Table`` with the columns `names`."""
     if sparse.issparse(X) and X.shape[0] * X.shape[1] > _MAX_DENSIFIED_VALUES:
         raise ValueError(
-            f"a sparse X of the shape {X.shape} is too large for a model with missing values; fill them in, "
-            "and leave splines=False"
+            f"a sparse X of the shape {X.shape} is too large for a model with missing values or curves; "
+            "fill the values in, and leave splines=False"
         )
     values = X.toarray() if sparse.issparse(X) else np.asarray(X, dtype=None if hasattr(X, "dtype") else object)
     if values.ndim != 2 or values.shape[1] != len(names):

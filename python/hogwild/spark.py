@@ -391,9 +391,8 @@ class SparkHogwildRegressor(_HogwildEstimator, _RegressorParams):
         Column of the numbers to predict.
     **params
         ``loss``, ``penalty``, ``alpha``, ``l1_ratio``, ``fit_intercept``, ``solver``, ``max_iter``, ``column_kinds``,
-        ``crosses``, ``splines``,
-        ``ngrams``, ``hash_bits``, ``n_jobs``, ``random_state``, ``timeout`` and ``verbose``, as for
-        :class:`hogwild.HogwildRegressor`.
+        ``crosses``, ``splines``, ``ngrams``, ``hash_bits``, ``n_jobs``, ``random_state``, ``timeout`` and
+        ``verbose``, as for :class:`hogwild.HogwildRegressor`.
 
     Examples
     --------
