@@ -42,7 +42,7 @@ def format_speed(store: Store) -> str:
                 format_range(many),
                 f"**{store.seconds(one) / store.seconds(many):.1f}**",
                 f"{100 * store.seconds(ceiling) / store.seconds(many):.0f} %",
-                f"{100 * (store[many]['test_loss'] / store[one]['test_loss'] - 1):+.2f} %",
+                f"{100 * (store[many]['test_loss'] / store[one]['test_loss'] - 1):+z.2f} %",
             ]
         )
     names = ["", "`train`, s", "1 node / `train`", "8 nodes, s", "speed-up", "of the ceiling", "change in test loss"]
