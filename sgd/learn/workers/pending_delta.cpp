@@ -49,8 +49,11 @@ void PendingDelta::drain(const Consumer& consume) {
     sent_scalars_[cell].fetch_add(delta.value, std::memory_order_relaxed);
     consume({&delta, 1});
   }
+  // All stripes share the deadline. A worker visits them in the same order, so with a timeout for
+  // each, this thread would follow it through its whole exchange.
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::milliseconds(1);
   for (std::uint32_t stripe = 0; stripe < stripe_count_; ++stripe) {
-    const StripeLock lock(mutexes_[stripe], std::chrono::milliseconds(1));
+    const StripeLock lock(mutexes_[stripe], deadline);
     if (!lock) continue;
     for (std::uint32_t b = stripe * kTilesPerStripe; b < (stripe + 1) * kTilesPerStripe; ++b) {
       if (version_[b] == collected_version_[b]) continue;
