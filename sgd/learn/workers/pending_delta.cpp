@@ -49,11 +49,14 @@ void PendingDelta::drain(const Consumer& consume) {
     sent_scalars_[cell].fetch_add(delta.value, std::memory_order_relaxed);
     consume({&delta, 1});
   }
-  // All stripes share the deadline. A worker visits them in the same order, so with a timeout for
-  // each, this thread would follow it through its whole exchange.
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::milliseconds(1);
+  // A worker visits the stripes in the same order. If this thread waited for each busy one, it
+  // would follow the worker through its whole exchange.
+  constexpr std::uint32_t kMaxWaits = 8;
+  std::uint32_t waits = 0;
   for (std::uint32_t stripe = 0; stripe < stripe_count_; ++stripe) {
-    const StripeLock lock(mutexes_[stripe], deadline);
+    StripeLock lock(mutexes_[stripe], std::try_to_lock);
+    if (!lock && ++waits <= kMaxWaits)
+      lock = StripeLock(mutexes_[stripe], std::chrono::milliseconds(1));
     if (!lock) continue;
     for (std::uint32_t b = stripe * kTilesPerStripe; b < (stripe + 1) * kTilesPerStripe; ++b) {
       if (version_[b] == collected_version_[b]) continue;
