@@ -28,7 +28,6 @@
 #include "daemon/report/html_report.hpp"
 #include "daemon/report/model_writer.hpp"
 #include "daemon/report/run_files.hpp"
-#include "daemon/training/folds.hpp"
 #include "daemon/training/grid_search.hpp"
 #include "daemon/training/worker_pool.hpp"
 #include "http/api/text_views.hpp"
@@ -283,7 +282,6 @@ void conclude(const TrainJob& job, const sgd::UpdateRule& rule, TrainingOutcome&
   };
   const sgd::EvaluationOptions options{
       .resources = {job.learn.threads, job.learn.instructions, Interruption::is_requested},
-      .train_fold = make_fold_trainer(job.data, job.spec),
       .needs_train_metrics = is_printed || (job.report && job.options.has_train_metrics),
       .recent_train_loss = trained.progress.train_loss,
       .is_out_of_time = make_time_check(job.spec.settings.max_time_s, trained.progress.train_s),

@@ -10,8 +10,8 @@
 #include "daemon/node/node.hpp"
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/exit_code.hpp"
-#include "daemon/training/folds.hpp"
 #include "sgd/job/defaults.hpp"
+#include "sgd/job/stages/conclusion.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -118,12 +118,9 @@ void Node::handle(const sgd::command::Evaluate& command) {
   const auto evaluate = [command, resources, spec = run.shared_spec(), rule = run.rule(),
                          data = indexed_data()](const sgd::SumOverPartitions& sum) {
     if (!command.request.is_final) lower_thread_priority();
-    return sgd::evaluate_state(command.request, *spec, *rule,
-                               data ? to_job_rows(*data) : sgd::JobRows(),
-                               {.resources = resources,
-                                .train_fold = data ? make_fold_trainer(*data, *spec) : nullptr,
-                                .sum = sum,
-                                .resume = command.resume.get()});
+    return sgd::evaluate_state(
+        command.request, *spec, *rule, data ? to_job_rows(*data) : sgd::JobRows(),
+        {.resources = resources, .sum = sum, .resume = command.resume.get()});
   };
   evaluation_ = {std::make_shared<sgd::StepwiseEvaluation>(evaluate), command.request.number,
                  Clock::now()};

@@ -11,10 +11,11 @@
 #include <numeric>
 #include <utility>
 
-#include "daemon/training/folds.hpp"
+#include "daemon/training/local_trainer.hpp"
 #include "http/util/format.hpp"
 #include "http/util/strings.hpp"
 #include "sgd/base/parallel.hpp"
+#include "sgd/job/exact_finish.hpp"
 #include "sgd/learn/metrics/evaluate.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
 
@@ -54,6 +55,34 @@ struct FoldMetrics {
   FoldScores r2{result, [](const auto& fold) { return fold.regression ? fold.regression->r2 : 0; }};
 };
 
+/// Returns fold `index` of `folds` consecutive, nearly equal ranges of `rows` shuffled rows.
+sgd::RowSpan fold_rows(std::uint64_t rows, unsigned folds, unsigned index) {
+  return {rows * index / folds, rows * (index + 1) / folds};
+}
+
+/// Trains the run `spec` on the training rows of `data` without those in `excluded`, including its
+/// exact finish. It uses one thread, and is reproducible. Returns nullopt if training overflowed.
+std::optional<sgd::Weights> train_without(const TrainingData& data, const sgd::RunSpec& spec,
+                                          sgd::RowSpan excluded, const LocalLimits& limits,
+                                          const sgd::Kernels& kernels) {
+  const sgd::TrainingRows& rows = data.train->rows;
+  const sgd::UpdateRule rule = spec.rule();
+  const auto start = data.initial ? sgd::make_initial_sums(*data.initial, rule) : std::nullopt;
+  LocalTrainer trainer(rows, excluded, rule, limits, spec.settings.seed, kernels, 1, Pinning::kOff,
+                       start ? &*start : nullptr);
+  LocalProgress progress;
+  do {
+    progress = trainer.train_to_next_evaluation();
+  } while (!progress.is_done);
+  if (progress.has_overflowed) return std::nullopt;
+  sgd::Weights weights = sgd::compute_weights(trainer.snapshot(), trainer.rule());
+  if (spec.settings.finish == sgd::Finish::kNone) return weights;
+  return sgd::finish_exactly(spec, rows, excluded, weights,
+                             {.instruction_set = kernels.instruction_set,
+                              .is_cancelled = make_time_check(limits.max_time_s, progress.train_s)})
+      .weights;
+}
+
 }  // namespace
 
 std::vector<GridSearchResult> run_grid_search(const TrainingData& data, const sgd::RunSpec& spec,
@@ -68,9 +97,8 @@ std::vector<GridSearchResult> run_grid_search(const TrainingData& data, const sg
   sgd::parallel_for(results.size() * models, plan.threads, [&](std::size_t job) {
     GridSearchResult& result = results[job / models];
     const auto index = static_cast<unsigned>(job % models);
-    const sgd::RowSpan excluded = plan.folds == 0
-                                      ? sgd::RowSpan{rows.row_count(), rows.row_count()}
-                                      : sgd::fold_rows(rows.row_count(), plan.folds, index);
+    const sgd::RowSpan excluded = plan.folds == 0 ? sgd::RowSpan{rows.row_count(), rows.row_count()}
+                                                  : fold_rows(rows.row_count(), plan.folds, index);
     sgd::RunSpec trial = spec;
     trial.settings.lambda = result.lambda;
     const auto trained =

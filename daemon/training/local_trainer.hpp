@@ -5,7 +5,7 @@
 //   WorkerPool        one thread per sgd::Worker; used both by nodes and by LocalTrainer
 //   TrainingSession   a node's pool for one run, with the state it shares with the network thread
 //   LocalTrainer      the training loop of `hogwild train`
-//   train_without     trains one fold, for run_grid_search() over lambda and for the calibration
+//   run_grid_search   compares values of lambda on test rows or folds
 //
 // The rows come from daemon/load/. The owner of a pool pushes row ranges into a queue. Each worker
 // pops ranges, trains its local copy of the model, and adds its gradients to a pending delta. A

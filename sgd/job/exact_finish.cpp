@@ -49,7 +49,9 @@ std::uint64_t estimate_finish_bytes(const RunSpec& spec) {
   const ProblemSize size = measure_problem(spec);
   // A leader also has the request in two forms, its own answer, and one that it decodes.
   const std::uint64_t messages = spec.initial_members.size() > 1 ? kMaxHeldAnswers + 4 : 0;
-  return estimate_solver_bytes(size) + messages * sizeof(double) * size.parameters() +
+  // While a fold is fitted, the finished model stays, and travels with each request.
+  const std::uint64_t models = spec.is_calibrated() ? 3 : 0;
+  return estimate_solver_bytes(size) + (messages + models) * sizeof(double) * size.parameters() +
          estimate_learner_bytes(size.features, size.outputs, /*threads=*/1);
 }
 

@@ -9,6 +9,7 @@
 
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/data/training/training_rows.hpp"
+#include "sgd/job/exact_finish.hpp"
 #include "sgd/learn/solver/problem.hpp"
 #include "sgd/sampling/block_sampler.hpp"
 #include "sgd/sampling/partition_sampler.hpp"
@@ -29,12 +30,14 @@ std::vector<std::uint64_t> RunSpec::segment_rows() const {
   return rows;
 }
 
+bool RunSpec::is_cross_validated() const {
+  if (!is_calibrated() || settings.finish == Finish::kNone) return false;
+  return constants.rows < kEnoughCalibrationRows || !measure_problem(*this).is_costly();
+}
+
 std::uint64_t RunSpec::trained_rows() const {
-  if (!is_calibrated()) return constants.rows;
-  const std::uint64_t reserved = calibration_row_count(constants.rows);
-  // Cross-validation needs all rows in one process. Without them, one of its folds is reserved.
-  const bool replaces_folds = reserved == 0 && is_built_from_summaries();
-  return constants.rows - (replaces_folds ? constants.rows / 5 : reserved);
+  if (!is_calibrated() || is_cross_validated()) return constants.rows;
+  return constants.rows - calibration_row_count(constants.rows);
 }
 
 std::vector<Partition> RunSpec::partitions() const {

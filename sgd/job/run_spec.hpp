@@ -146,6 +146,9 @@ struct RunSpec {
   [[nodiscard]] bool is_calibrated() const {
     return settings.probabilities && settings.loss != Loss::kLogistic;
   }
+  /// Returns true if the calibration reserves no rows, and instead repeats the exact finish on
+  /// folds. That is worth its passes if they are cheap, or if rows are scarce.
+  [[nodiscard]] bool is_cross_validated() const;
   /// Returns the rule by which a model with the `fitted` sigmoids, if any, predicts a class.
   [[nodiscard]] DecisionRule decision_rule(const Sigmoids& fitted = {}) const {
     return {resolve_sigmoids(settings.loss, fitted, 1), settings.threshold};

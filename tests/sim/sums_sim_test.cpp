@@ -116,6 +116,27 @@ BOOST_AUTO_TEST_CASE(the_death_of_any_node_in_any_sum_costs_at_most_five_sums) {
   }
 }
 
+BOOST_AUTO_TEST_CASE(a_successor_continues_the_calibration) {
+  SimOptions options = make_finished_job(Division::kSplit);
+  options.chunk_bytes = sgd::kMaxChunkBytes;
+  options.configure = [configure = options.configure](sgd::RunSettings& settings) {
+    configure(settings);
+    settings.loss = sgd::Loss::kSquaredHinge;
+    settings.probabilities = true;
+  };
+  StartedCluster undisturbed(options);
+  const sgd::RunResult expected = require_finish(undisturbed);
+  const std::size_t sums = undisturbed.started_sums();
+  for (std::size_t number = sums - 10; number <= sums; ++number) {
+    StartedCluster cluster(options);
+    await_sum(cluster, number);
+    cluster.crash(*cluster.leader());
+    BOOST_TEST(require_finish(cluster).sigmoids.at(0).slope == expected.sigmoids.at(0).slope,
+               boost::test_tools::tolerance(1e-3));
+    BOOST_TEST(cluster.started_sums() <= sums + 5);
+  }
+}
+
 BOOST_AUTO_TEST_CASE(every_seed_survives_a_death_in_a_sum) {
   for (const std::uint64_t seed : seeds_to_run(12, {740, 857})) {
     BOOST_TEST_CONTEXT("HOGWILD_SIM_SEED=" << seed) {

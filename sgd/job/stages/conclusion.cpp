@@ -6,38 +6,11 @@
 #include <memory>
 #include <utility>
 
-#include "sgd/base/parallel.hpp"
-#include "sgd/job/defaults.hpp"
 #include "sgd/job/stages/column_shares.hpp"
 #include "sgd/job/stages/divergence.hpp"
 
 namespace hogwild::sgd {
 namespace {
-
-/// Returns the scores of five-fold cross-validation, as LIBSVM does, or none if a fold fails.
-LabeledScores score_folds(const RunSpec& spec, const TrainingRows& rows,
-                          const EvaluationOptions& options) try {
-  constexpr unsigned kFolds = 5;
-  // A time limit or very many epochs must not be spent five more times.
-  double epochs = default_epochs(rows.nonzero_count(), rows.output_count());
-  if (spec.max_updates() > 0)
-    epochs = std::min(epochs, spec.max_updates() / static_cast<double>(rows.row_count()));
-  std::array<std::optional<LabeledScores>, kFolds> folds;
-  parallel_for(kFolds, options.resources.threads, [&](std::size_t index) {
-    const RowSpan fold = fold_rows(rows.row_count(), kFolds, static_cast<unsigned>(index));
-    if (const auto model = options.train_fold(fold, epochs))
-      folds[index] = score_rows(*model, rows, fold);
-  });
-  rows.verify_unchanged();
-  LabeledScores all;
-  for (const auto& fold : folds) {
-    if (!fold) return {};
-    all.append(*fold);
-  }
-  return all;
-} catch (const UnreadableRows&) {
-  return {};  // The reader has reported the error.
-}
 
 /// Returns how many bytes of SumRequest::earlier_totals the successor of a leader may hold.
 std::uint64_t choose_replay_bytes(const RunSpec& spec) {
@@ -108,48 +81,90 @@ class Conclusion {
     return answer_sum(request, spec_, rule_, rows_, spec_.partitions(), options_.resources);
   }
 
+  /// Returns the total of `pass`. `request` has the fields that only a successor needs.
+  [[nodiscard]] SumFunction::result_type sum(const PassRequest& pass, SumRequest request) const {
+    if (options_.on_pass) options_.on_pass(pass.progress.passes);
+    // Only a sum on the network may outlive this call, and so needs a copy of the weights.
+    const std::shared_ptr<const PassRequest> borrowed(std::shared_ptr<void>(), &pass);
+    request.pass = options_.sum ? std::make_shared<const PassRequest>(pass) : borrowed;
+    auto total = sum(std::move(request));
+    return total ? std::optional(std::move(total->pass)) : std::nullopt;
+  }
+
   void finish() {
-    const SumRequest* const resume = options_.resume;
-    if (resume != nullptr && resume->model && resume->passes() > 0) {
-      report_.solution = model_ = resume->model;
-      if (!model_->is_cancelled) return;
+    if (const auto finished = resume_ != nullptr ? resume_->finished_model() : nullptr) {
+      if (finished->passes > 0) report_.solution = model_ = finished;
+      if (report_.solution && !model_->is_cancelled) return;
+      resume_ = nullptr;  // Its calibration belongs to a model that will still change.
     }
     bool has_total = false;
-    const std::uint64_t max_replay_bytes = resume == nullptr ? choose_replay_bytes(spec_) : 0;
+    const std::uint64_t max_replay_bytes =
+        options_.resume == nullptr ? choose_replay_bytes(spec_) : 0;
     std::uint64_t total_bytes = 0;
     SumRequest next;
     const auto sum_pass = [&](const PassRequest& pass) -> SumFunction::result_type {
       report_.is_out_of_time = options_.is_out_of_time && options_.is_out_of_time();
       if (report_.is_out_of_time) return std::nullopt;
-      if (options_.on_pass) options_.on_pass(pass.progress.passes);
-      // Only a sum on the network may outlive this call, and so needs a copy of the weights.
-      const std::shared_ptr<const PassRequest> borrowed(std::shared_ptr<void>(), &pass);
-      next.pass = options_.sum ? std::make_shared<const PassRequest>(pass) : borrowed;
-      auto total = sum(std::exchange(next, {}));
+      auto total = sum(pass, std::exchange(next, {}));
       if (!total) return std::nullopt;
       has_total = true;
-      total_bytes += std::span(total->pass).size_bytes();
+      total_bytes += std::span(*total).size_bytes();
       if (total_bytes <= max_replay_bytes)
-        next.earlier_totals = {std::make_shared<const std::vector<double>>(total->pass)};
-      return std::move(total->pass);
+        next.earlier_totals = {std::make_shared<const std::vector<double>>(*total)};
+      return total;
     };
     const Problem problem = make_problem(spec_, rule_);
-    Solution solution = resume != nullptr && resume->pass
-                            ? resume_finish(problem, model_->weights, sum_pass, *resume)
+    Solution solution = resume_ != nullptr
+                            ? resume_finish(problem, model_->weights, sum_pass, *resume_)
                             : solve(problem, model_->weights, sum_pass);
     if (has_total)
       report_.solution = model_ = std::make_shared<const Solution>(std::move(solution));
   }
 
   void calibrate() {
-    LabeledScores scores;
-    if (calibration_rows(spec_).count() == 0) {
-      if (rows_.train != nullptr && !spec_.is_built_from_summaries())
-        scores = score_folds(spec_, *rows_.train, options_);
-    } else if (auto total = sum({.kind = SumKind::kScores, .model = model_})) {
-      scores = std::move(total->scores);
+    if (resume_ != nullptr && resume_->model == model_) report_.sigmoids = resume_->sigmoids;
+    if (!report_.sigmoids.empty()) return;
+    const auto scores = spec_.is_cross_validated() ? cross_validate() : score({.model = model_});
+    if (scores) report_.sigmoids = fit_sigmoids(*scores, spec_.constants.labels);
+  }
+
+  [[nodiscard]] std::optional<LabeledScores> score(SumRequest request) const {
+    request.kind = SumKind::kScores;
+    auto total = sum(std::move(request));
+    return total ? std::optional(std::move(total->scores)) : std::nullopt;
+  }
+
+  /// Scores each fold with a model of the other folds, as LIBSVM does, until there are enough
+  /// scores. Returns nullopt if a sum fails.
+  [[nodiscard]] std::optional<LabeledScores> cross_validate() const {
+    if (request_.skips_finish) return std::nullopt;
+    const std::uint64_t enough_scores = kEnoughCalibrationRows * spec_.layout().outputs();
+    const SumRequest* resume = resume_ != nullptr && resume_->cross_validation ? resume_ : nullptr;
+    CrossValidation state = resume != nullptr ? *resume->cross_validation : CrossValidation{model_};
+    std::shared_ptr<const Solution> fitted = model_;
+    for (; state.fold < kFoldCount && state.scores.scores.size() < enough_scores; ++state.fold) {
+      fitted = fit_fold(state, *fitted, std::exchange(resume, nullptr));
+      if (fitted->is_cancelled) return std::nullopt;
+      const auto scores = score({.model = fitted, .cross_validation = state});
+      if (!scores) return std::nullopt;
+      state.scores.append(*scores);
     }
-    report_.sigmoids = fit_sigmoids(scores, spec_.constants.labels);
+    return std::move(state.scores);
+  }
+
+  /// Returns the model without the current fold of `state`. The solver continues from the request
+  /// `resume` of another leader if that is not null, and otherwise from the `previous` model.
+  [[nodiscard]] std::shared_ptr<const Solution> fit_fold(const CrossValidation& state,
+                                                         const Solution& previous,
+                                                         const SumRequest* resume) const {
+    if (resume != nullptr && resume->model) return resume->model;
+    const Problem problem = make_problem(spec_, rule_);
+    const PassRequest first =
+        resume != nullptr ? *resume->pass : make_fold_request(problem, previous, state.fold);
+    const auto sum_pass = [&](const PassRequest& pass) {
+      return sum(pass, {.cross_validation = state});
+    };
+    return std::make_shared<const Solution>(solve(problem, previous.weights, sum_pass, &first));
   }
 
   [[nodiscard]] double compute_penalty() const {
@@ -213,6 +228,7 @@ class Conclusion {
   const UpdateRule& rule_;
   const JobRows& rows_;
   const EvaluationOptions& options_;
+  const SumRequest* resume_ = options_.resume;
   std::shared_ptr<const Solution> model_;  ///< The model of SGD, until the finish replaces it.
   EvaluationReport report_;
 };

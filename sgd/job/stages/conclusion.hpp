@@ -1,20 +1,14 @@
 #pragma once
 
 #include <functional>
-#include <optional>
 
 #include "sgd/job/stages/row_sums.hpp"
 
 namespace hogwild::sgd {
 
-/// Trains the job for `epochs` without the `excluded` rows. Returns nullopt if training overflowed.
-/// Several threads may call it at once.
-using FoldTrainer = std::function<std::optional<Weights>(RowSpan excluded, double epochs)>;
-
 /// The means of evaluate_state(), and the work that it may save.
 struct EvaluationOptions {
   FinishOptions resources{};
-  FoldTrainer train_fold{};  ///< Required if the job is calibrated and reserves no rows for that.
   /// False if the objective and the training metrics may stay unknown. The check for divergence
   /// then reads all rows only if a sample of them or `recent_train_loss` looks suspicious.
   bool needs_train_metrics = true;

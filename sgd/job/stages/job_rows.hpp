@@ -20,9 +20,4 @@ struct JobRows {
   return {spec.trained_rows(), spec.constants.rows};
 }
 
-/// Returns fold `index` of `folds` consecutive, nearly equal ranges of `rows` shuffled rows.
-[[nodiscard]] constexpr RowSpan fold_rows(std::uint64_t rows, unsigned folds, unsigned index) {
-  return {rows * index / folds, rows * (index + 1) / folds};
-}
-
 }  // namespace hogwild::sgd

@@ -79,6 +79,16 @@ TrainingSums sum_training_metrics(const SumRequest& request, const RunSpec& spec
   return sums;
 }
 
+/// Scores the rows of `partition` that the model of `request` was not trained on.
+LabeledScores score_unseen_rows(const SumRequest& request, const TrainingRows& rows,
+                                const Partition& partition) {
+  const Weights& weights = request.model->weights;
+  const std::uint64_t end = partition.first_row + partition.rows;
+  if (request.cross_validation)
+    return score_rows(weights, rows, {partition.first_row, end}, request.cross_validation->fold);
+  return score_rows(weights, rows, {end, end + partition.reserved_rows});
+}
+
 /// Returns a sample of the predictions for `rows`, whose targets are their labels minus `offset`.
 std::vector<PredictedValue> sample_predictions(const Weights& weights, const TrainingRows& rows,
                                                double offset) {
@@ -141,11 +151,8 @@ std::optional<SumAnswer> answer_sum(const SumRequest& request, const RunSpec& sp
                              {resources.threads, resources.instruction_set, is_cancelled});
       break;
     case SumKind::kScores:
-      for (const Partition& partition : partitions) {
-        const std::uint64_t end = partition.first_row + partition.rows;
-        answer.scores.append(
-            score_rows(request.model->weights, train, {end, end + partition.reserved_rows}));
-      }
+      for (const Partition& partition : partitions)
+        answer.scores.append(score_unseen_rows(request, train, partition));
       break;
     case SumKind::kMetrics:
       answer.training =
@@ -166,10 +173,13 @@ std::optional<SumAnswer> answer_sum(const SumRequest& request, const RunSpec& sp
   return std::nullopt;  // The reader has reported the error.
 }
 
-LabeledScores score_rows(const Weights& weights, const TrainingRows& rows, RowSpan span) {
+LabeledScores score_rows(const Weights& weights, const TrainingRows& rows, RowSpan span,
+                         std::optional<std::uint32_t> fold) {
   LabeledScores scored;
+  std::uint64_t number = span.first;  // A segment counts its own rows from 0.
   for_each_loaded_part(rows, span, [&](const TrainingRows& segment, RowSpan part) {
     const auto keep = [&](std::uint64_t row, std::span<const double> scores) {
+      if (fold && !is_in_fold(number++, *fold)) return;
       const std::size_t first = scored.scores.size();
       scored.scores.insert(scored.scores.end(), scores.begin(), scores.end());
       scored.is_positive.resize(scored.scores.size());

@@ -88,13 +88,15 @@ class DecisionRule {
 [[nodiscard]] double fit_inverse_temperature(std::span<const double> scores,
                                              std::span<const std::uint32_t> classes);
 
-/// Returns how many of `rows` training rows are held out to calibrate probabilities: a tenth, but
-/// at most 20,000. They are the last rows, a random sample after the shuffle. Returns 0 if a tenth
-/// would be too few for a good fit; cross-validation then provides the scores.
+/// More scored rows than this hardly improve a sigmoid.
+inline constexpr std::uint64_t kEnoughCalibrationRows = 20'000;
+
+/// Returns how many of `rows` training rows are held out to calibrate probabilities without
+/// cross-validation: a fifth up to 2,000, or else a tenth. They are the last rows, a random sample
+/// after the shuffle.
 [[nodiscard]] constexpr std::uint64_t calibration_row_count(std::uint64_t rows) {
   constexpr std::uint64_t kMinRows = 2'000;
-  constexpr std::uint64_t kMaxRows = 20'000;
-  return rows / 10 < kMinRows ? 0 : std::min(rows / 10, kMaxRows);
+  return std::min(rows / 5, std::clamp(rows / 10, kMinRows, kEnoughCalibrationRows));
 }
 
 /// Returns the sigmoids that map a model's scores to probabilities: `fitted` if it is not empty, or

@@ -157,19 +157,27 @@ class RowSummer {
   void add_census(const LoadedRows& part) { add_to_census(part.rows, part.span, size_, sums_); }
 
  private:
+  [[nodiscard]] bool is_validation_row(const LoadedRows& part, std::uint64_t row) const {
+    const std::size_t turn = request_.progress.best_steps.size();
+    switch (request_.validation) {
+      case Validation::kNone:
+        return false;
+      case Validation::kByContent:
+        return problem_.validation->contains(part.rows, row, turn);
+      case Validation::kByPosition:
+        return static_cast<double>(mix64(kMaxSearches * (part.offset + row) + turn)) <
+               problem_.validation->share() * 0x1p64;
+      case Validation::kByFold:
+        return is_in_fold(part.offset + row, request_.fold);
+    }
+    std::unreachable();
+  }
+
   /// Sets marks[i] to 1 if row `first` + i is a validation row, and otherwise to 0.
   void mark_validation_rows(const LoadedRows& part, std::uint64_t first,
                             std::span<double> marks) const {
-    const double share = problem_.validation->share();
-    const std::size_t turn = request_.progress.best_steps.size();
     part.rows.guard([&] {
-      for (std::uint64_t row = first; double& mark : marks) {
-        mark = request_.validation == Validation::kByContent
-                   ? problem_.validation->contains(part.rows, row, turn)
-                   : static_cast<double>(mix64(kMaxSearches * (part.offset + row) + turn)) <
-                         share * 0x1p64;
-        ++row;
-      }
+      for (std::uint64_t row = first; double& mark : marks) mark = is_validation_row(part, row++);
     });
   }
 

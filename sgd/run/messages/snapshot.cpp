@@ -205,6 +205,23 @@ void code(Codec& codec, PartitionSet& partitions) {
   });
 }
 
+static void code(Codec& codec, LabeledScores& rows, const RunSpec& spec) {
+  const std::size_t outputs = spec.layout().outputs();
+  codec.array(rows.scores, spec.constants.rows * outputs);
+  codec.raw(rows.is_positive, rows.scores.size());
+  codec.check([&] {
+    return rows.scores.size() % outputs == 0 &&
+           std::ranges::all_of(rows.scores, [](double score) { return std::isfinite(score); });
+  });
+}
+
+static void code(Codec& codec, CrossValidation& state, const RunSpec& spec) {
+  code(codec, state.model, spec);
+  codec.bounded(state.fold, kFoldCount - 1);
+  code(codec, state.scores, spec);
+  codec.check([&] { return spec.is_cross_validated(); });
+}
+
 void code(Codec& codec, SumRequest& request, const SumFormat& format) {
   codec.bounded(request.kind, SumKind::kMetrics);
   codec.check([&] { return (request.kind == SumKind::kStatistics) == (format.spec == nullptr); });
@@ -220,6 +237,8 @@ void code(Codec& codec, SumRequest& request, const SumFormat& format) {
     code(codec, request.model, spec);
     code(codec, request.sigmoids, spec);
   }
+  codec.flags(request.cross_validation);
+  if (request.cross_validation) code(codec, *request.cross_validation, spec);
 }
 
 void code(Codec& codec, SumTask& task, const SumFormat& format) {
@@ -234,16 +253,6 @@ Bytes encode_task_head(const PartitionSet& partitions, std::uint64_t total_size)
   Bytes head = encode(partitions);
   ByteWriter(head).varint(total_size);
   return head;
-}
-
-static void code(Codec& codec, LabeledScores& rows, const RunSpec& spec) {
-  const std::size_t outputs = spec.layout().outputs();
-  codec.array(rows.scores, calibration_rows(spec).count() * outputs);
-  codec.raw(rows.is_positive, rows.scores.size());
-  codec.check([&] {
-    return rows.scores.size() % outputs == 0 &&
-           std::ranges::all_of(rows.scores, [](double score) { return std::isfinite(score); });
-  });
 }
 
 void code(Codec& codec, SumAnswer& answer, const SumRequest& request, const SumFormat& format) {

@@ -11,8 +11,11 @@ FinalSums::FinalSums(RunContext& run, SumCollector& collector) : run_(run), coll
 
 void FinalSums::start(SumRequest request, Instant now) {
   const bool is_first = !std::exchange(has_started_, true);
-  sum_ = {.is_pass = request.kind == SumKind::kPass,
-          .is_resumed = is_first && run_.last_sum() && run_.last_sum()->kind == SumKind::kPass,
+  const bool is_pass = request.kind == SumKind::kPass;
+  // The weights of an earlier leader would be lost without one more pass.
+  const bool is_resumed = is_first && run_.last_sum() && !run_.last_sum()->finished_model();
+  sum_ = {.is_pass = is_pass,
+          .is_time_limited = is_pass && !is_resumed && !request.cross_validation,
           .started_at = now};
   run_.set_last_sum(std::make_shared<const SumRequest>(std::move(request)));
   collector_.start(run_.last_sum());
@@ -59,7 +62,7 @@ bool FinalSums::is_out_of_time(Instant now) const {
 }
 
 bool FinalSums::should_interrupt(Instant now) {
-  if (sum_->is_pass && !sum_->is_resumed && is_out_of_time(now)) {
+  if (sum_->is_time_limited && is_out_of_time(now)) {
     has_run_out_of_time_ = true;
     return true;
   }

@@ -38,8 +38,7 @@ class FinalSums {
  private:
   struct CurrentSum {
     bool is_pass;
-    /// True if it measures the weights of an earlier leader, which are lost without a total.
-    bool is_resumed;
+    bool is_time_limited = false;  ///< True if --max-time ends it.
     Instant started_at;
   };
 

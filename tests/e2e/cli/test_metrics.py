@@ -151,9 +151,9 @@ def test_a_hinge_model_is_calibrated_by_cross_validation(swarm, data, held_out, 
     assert statistics.mean(probabilities) == pytest.approx(positive_rate, abs=0.02)
 
 
-def test_a_hinge_model_of_many_rows_is_calibrated_on_held_out_rows(swarm, data, held_out, labels):
+def test_a_hinge_model_without_a_finish_is_calibrated_on_held_out_rows(swarm, data, held_out, labels):
     data[1] = swarm.write("many.svm", generate_rows(30000, 1, 0.05))
-    report = fit(swarm, data, "--loss", "hinge", "--probabilities", "--epochs", 5)
+    report = fit(swarm, data, "--loss", "hinge", "--probabilities", "--solver", "sgd", "--epochs", 5)
     assert (report["run"]["rows"], report["run"]["calibration_rows"], report["result"]["updates"]) == (
         30000,
         3000,

@@ -170,16 +170,28 @@ BOOST_AUTO_TEST_CASE(the_time_limit_ends_the_finish_with_a_complete_result_and_a
   BOOST_TEST(!conclude({&set.rows}, {.is_out_of_time = [] { return false; }}).is_out_of_time);
 }
 
-BOOST_AUTO_TEST_CASE(a_calibration_whose_folds_fail_is_not_done) {
+BOOST_AUTO_TEST_CASE(a_calibration_needs_each_sum_and_resumes_from_any_of_them) {
   spec.settings.probabilities = true;
-  const auto with_folds = [&](const FoldTrainer& train_fold) {
-    return conclude({&set.rows, &set.rows}, {.train_fold = train_fold});
+  std::vector<SumRequest> requests;
+  const auto conclude_within = [&](std::size_t max_sums, const SumRequest* resume = nullptr) {
+    requests.clear();
+    const auto sum = [&](const SumRequest& request) -> std::optional<SumAnswer> {
+      if (requests.size() == max_sums) return std::nullopt;
+      requests.push_back(request);
+      return answer_sum(request, spec, spec.rule(), {&set.rows}, spec.partitions(), {});
+    };
+    return conclude({}, {.sum = sum, .resume = resume});
   };
-  BOOST_TEST(!skips_a_step(with_folds([](RowSpan, double) { return Weights{.w = {1.0}}; })));
-  BOOST_TEST(skips_a_step(with_folds([](RowSpan, double) { return std::nullopt; })));
-  const EvaluationReport unreadable =
-      with_folds([](RowSpan, double) -> Weights { throw UnreadableRows(); });
-  BOOST_TEST(skips_a_step(unreadable));
+  const double slope = conclude_within(SIZE_MAX).sigmoids.at(0).slope;
+  const std::vector<SumRequest> all = requests;
+  BOOST_TEST(std::ranges::count(all, SumKind::kScores, &SumRequest::kind) == 5);
+  for (std::size_t done = 0; done < all.size(); ++done) {
+    if (!all[done].finished_model()) continue;
+    BOOST_TEST(skips_a_step(conclude_within(done)));
+    const EvaluationReport resumed = conclude_within(all.size() - done + 5, &all[done]);
+    BOOST_TEST_REQUIRE(!skips_a_step(resumed));
+    BOOST_TEST(resumed.sigmoids[0].slope == slope, boost::test_tools::tolerance(1e-3));
+  }
 }
 
 BOOST_AUTO_TEST_CASE(a_converged_finish_needs_no_pass_for_unreported_metrics) {

@@ -153,9 +153,10 @@ BOOST_AUTO_TEST_CASE(the_temperature_matches_the_smoothed_frequency_of_the_best_
   BOOST_TEST(fit_temperature(0, 1.0) == 1e-3);  // The order of the classes is never reversed.
 }
 
-BOOST_AUTO_TEST_CASE(rows_are_held_out_only_if_a_tenth_is_enough) {
-  BOOST_TEST(calibration_row_count(19'999) == 0U);
-  BOOST_TEST(calibration_row_count(20'000) == 2'000U);
+BOOST_AUTO_TEST_CASE(more_rows_hold_out_a_smaller_share) {
+  BOOST_TEST(calibration_row_count(100) == 20U);
+  BOOST_TEST(calibration_row_count(15'000) == 2'000U);
+  BOOST_TEST(calibration_row_count(30'000) == 3'000U);
   BOOST_TEST(calibration_row_count(1'000'000) == 20'000U);
 }
 
