@@ -98,14 +98,21 @@ LossHessian MeanLoss::compute_hessian(const Eigen::VectorXd& parameters) {
   return hessian;
 }
 
+// A single quantile jumps across empty bins. The Huber width would then have several fixed points,
+// and the start would decide between them. So this averages the middle tenth of the weight.
 std::optional<double> MeanLoss::find_median_residual(const Eigen::VectorXd& parameters) {
   const std::vector<double> bins = run_pass(PassKind::kResiduals, parameters);
-  double remaining = std::accumulate(bins.begin(), bins.end(), 0.0) / 2.0;
-  for (std::size_t i = 0; i < bins.size(); remaining -= bins[i++]) {
-    if (remaining < bins[i])
-      return ResidualLayout::to_residual(static_cast<double>(i) + remaining / bins[i]);
+  const double total = std::accumulate(bins.begin(), bins.end(), 0.0);
+  if (!(total > 0.0)) return std::nullopt;
+  const double low = 0.45 * total;
+  const double high = 0.55 * total;
+  double below = 0.0;
+  double sum = 0.0;
+  for (std::size_t i = 0; i < bins.size(); below += bins[i++]) {
+    const double weight = std::clamp(below + bins[i], low, high) - std::clamp(below, low, high);
+    sum += weight * static_cast<double>(i);
   }
-  return std::nullopt;
+  return ResidualLayout::to_residual(sum / (high - low));
 }
 
 ColumnMoments MeanLoss::measure_columns(const Eigen::MatrixXd& directions, bool is_second_sample) {

@@ -149,8 +149,13 @@ class RowSummer {
   void add_residuals(const LoadedRows& part) {
     const RowLoss loss(part.rows, problem_, request_.loss, request_.width);
     for_each_row(part, [&](const ScoredRow& row) {
-      sums_[ResidualLayout::to_bin(row.scores[0] - loss.target(row.row))] +=
+      const double weight =
           request_.validation == Validation::kNone ? row.weight : row.validation_weight;
+      const double position = ResidualLayout::to_bin(row.scores[0] - loss.target(row.row));
+      const auto bin = static_cast<std::size_t>(position);
+      const double upper_share = position - static_cast<double>(bin);
+      sums_[bin] += weight * (1.0 - upper_share);
+      sums_[bin + 1] += weight * upper_share;
     });
   }
 

@@ -57,14 +57,16 @@ struct CovarianceLayout {
 };
 
 /// The sums of PassKind::kResiduals: the weight in each logarithmic bin of absolute residuals.
+/// A row divides its weight between the two nearest bins, so the sums are continuous in the model.
 struct ResidualLayout {
   static constexpr double kBinsPerOctave = 32;
   static constexpr double kMinExponent = -20;
   static constexpr std::size_t kCount = 1280;
 
-  [[nodiscard]] static std::size_t to_bin(double residual) {
+  /// Returns the position of `residual` among the bins, from 0 to kCount − 2.
+  [[nodiscard]] static double to_bin(double residual) {
     const double bin = kBinsPerOctave * (std::log2(std::abs(residual)) - kMinExponent);
-    return bin < kCount ? static_cast<std::size_t>(std::max(bin, 0.0)) : kCount - 1;
+    return bin < kCount - 2 ? std::max(bin, 0.0) : kCount - 2;
   }
   [[nodiscard]] static double to_residual(double bin) {
     return std::exp2(bin / kBinsPerOctave + kMinExponent);

@@ -296,7 +296,7 @@ class Solver {
     const double width =
         std::max(kMinWidth, kHuberTuningConstant * kMadToStddev * optimism * *median);
     // The reported loss is nearly proportional to the width, and Newton's steps need few passes.
-    constexpr double kSmallModelFactor = 1.002;
+    constexpr double kSmallModelFactor = 1.0005;
     if (!differs(width, request_.width, size_.is_small() ? kSmallModelFactor : kMinRevisionFactor))
       return false;
     set_width(width);
