@@ -239,7 +239,7 @@ class HogwildClassifier(LinearClassifier, SingleAlphaModel):
         Probability above which `predict` returns the second of two classes. `fit` stores it in the model.
     solver : {"auto", "sgd"}, default="auto"
         "auto" runs stochastic gradient descent (SGD), and then exact passes for as long as they improve the model.
-        "sgd" runs SGD alone, as do `partial_fit`, a warm start, and an L1 penalty on more than 512 weights.
+        "sgd" runs SGD alone, as do `partial_fit` and a warm start.
     max_iter : int, default=None
         Number of epochs of SGD in `fit`. None lets the program choose.
     tol : float, default=None

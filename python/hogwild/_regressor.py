@@ -33,7 +33,7 @@ class HogwildRegressor(RegressorMixin, SingleAlphaModel):
         Fraction of `alpha` that goes to the L1 term, from 0 to 1. Used only with ``penalty="elasticnet"``.
     solver : {"auto", "sgd"}, default="auto"
         "auto" runs stochastic gradient descent (SGD), and then exact passes for as long as they improve the model.
-        "sgd" runs SGD alone, as do `partial_fit` and an L1 penalty on more than 512 weights.
+        "sgd" runs SGD alone, as does `partial_fit`.
     max_iter : int, default=None
         Number of epochs of SGD in `fit`. None lets the program choose.
     tol : float, default=None

@@ -61,10 +61,8 @@ double choose_epochs(const RunSpec& spec, const ProblemSize& size) {
 }  // namespace
 
 std::string_view explain_missing_finish(const RunSpec& spec) {
-  const ProblemSize size = measure_problem(spec);
   if (spec.settings.solver == SolverKind::kSgd) return {};
   if (!spec.settings.init.empty()) return "they would forget the rows of the --init model";
-  if (spec.settings.l1 > 0 && !size.is_small()) return "--l1 allows them only up to 512 weights";
   if (estimate_finish_bytes(spec) > spec.memory_bytes)
     return "the model is too large for them in the free memory";
   return {};

@@ -131,10 +131,7 @@ bool are_valid_labels(const std::vector<float>& labels) {
 /// Returns true if `spec` meets the requirements of the solver for its finish.
 bool is_finish_possible(const RunSpec& spec) {
   const RunSettings& settings = spec.settings;
-  if (settings.finish == Finish::kNone) return true;
-  const ProblemSize size{.features = spec.layout().features(), .outputs = spec.layout().outputs()};
-  if (settings.finish == Finish::kExactWithLambda) return settings.lambda > 0 && settings.l1 == 0;
-  return size.is_small() || settings.l1 == 0;
+  return settings.finish != Finish::kExactWithLambda || (settings.lambda > 0 && settings.l1 == 0);
 }
 
 /// Returns true if the shards, if there are any, are distinct and hold all rows.

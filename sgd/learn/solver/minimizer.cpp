@@ -36,9 +36,7 @@ bool Minimizer::minimize(double min_gain, std::uint64_t max_passes) {
     // An old preconditioner can tell that no step is needed, which saves the pass for a new one.
     const bool is_stale = !size.is_small() && hessian_age_ && is_hessian_due();
     const QuadraticModel& model = is_stale ? model_ : update_model();
-    Eigen::VectorXd step = problem_.l1 > 0.0
-                               ? model.find_sparse_step(point_.parameters, gradient(), problem_.l1)
-                               : model.find_step(gradient());
+    Eigen::VectorXd step = find_step(model);
     const double change = linear_change(step);
     // A step to the minimum of a quadratic function gains half of what its slope promises.
     const double gain = -change / 2.0 / unit;
@@ -90,11 +88,17 @@ Eigen::VectorXd Minimizer::gradient() const {
   return result;
 }
 
-// Returns the change of the objective by `step` if its smooth part were linear.
+// Returns the change of the objective by `step` if its smooth part were linear. If the weights keep
+// their signs, the L1 term counts as linear too.
 double Minimizer::linear_change(const Eigen::VectorXd& step) const {
   const auto w = point_.parameters.tail(weights_);
   const double change = point_.gradient.dot(step) + l2_ * w.dot(step.tail(weights_));
   if (problem_.l1 == 0.0) return change;
+  if (keeps_signs()) {
+    const auto moves = step.tail(weights_).array();
+    return change +
+           problem_.l1 * (w.array() == 0.0).select(moves.abs(), w.array().sign() * moves).sum();
+  }
   return change + problem_.l1 * ((w + step.tail(weights_)).lpNorm<1>() - w.lpNorm<1>());
 }
 
@@ -137,7 +141,7 @@ bool Minimizer::is_hessian_due() const {
 
 const QuadraticModel& Minimizer::update_model() {
   const ProblemSize& size = problem_.size;
-  if (size.is_dense() && !size.is_small()) {
+  if (size.is_dense() && !size.is_small() && !keeps_signs()) {
     if (!covariance_) covariance_ = estimate_covariance(loss_, problem_);
     model_.set_hessian(KroneckerHessian(*covariance_, point_.mean_curvatures));
   } else if (is_hessian_due()) {
@@ -145,6 +149,21 @@ const QuadraticModel& Minimizer::update_model() {
     hessian_age_ = 0;
   }
   return model_;
+}
+
+Eigen::VectorXd Minimizer::find_step(const QuadraticModel& model) const {
+  if (problem_.l1 == 0.0) return model.find_step(gradient());
+  return keeps_signs() ? model.find_orthant_step(point_.parameters, gradient(), problem_.l1)
+                       : model.find_sparse_step(point_.parameters, gradient(), problem_.l1);
+}
+
+Eigen::VectorXd Minimizer::apply_step(const Eigen::VectorXd& step) const {
+  Eigen::VectorXd moved = point_.parameters + step;
+  if (!keeps_signs()) return moved;
+  for (Eigen::Index j = outputs_; j < moved.size(); ++j) {
+    if (moved[j] * point_.parameters[j] < 0.0) moved[j] = 0.0;
+  }
+  return moved;
 }
 
 // Shortens `step`, whose linear_change() is `promised`, until the objective falls enough (Armijo's
@@ -165,7 +184,7 @@ bool Minimizer::search_line(Eigen::VectorXd step, double promised) {
   const double precision =
       problem_.size.uses_floats() ? 1e-10 : std::numeric_limits<double>::epsilon();
   for (int trial = 0; trial < kMaxTrials && -promised > precision * before; ++trial) {
-    LossPoint next = loss_.evaluate(point_.parameters + step);
+    LossPoint next = loss_.evaluate(apply_step(step));
     const double change = objective(next) - before;
     if (change <= kSufficientDecrease * promised) {
       has_predicted_well_ = trial == 0 && std::abs(2.0 * change / promised - 1.0) < 0.1;

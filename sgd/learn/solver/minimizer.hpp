@@ -49,6 +49,10 @@ class Minimizer {
   [[nodiscard]] double linear_change(const Eigen::VectorXd& step) const;
   [[nodiscard]] bool is_hessian_due() const;
   [[nodiscard]] double choose_tolerance(double min_gain, double relative_gap) const;
+  /// Returns true if no step takes a weight across 0, which is how L-BFGS copes with an L1 term.
+  [[nodiscard]] bool keeps_signs() const { return problem_.l1 > 0.0 && !problem_.size.is_small(); }
+  [[nodiscard]] Eigen::VectorXd find_step(const QuadraticModel& model) const;
+  [[nodiscard]] Eigen::VectorXd apply_step(const Eigen::VectorXd& step) const;
   bool search_line(Eigen::VectorXd step, double promised);
 
   // Fixed after construction.

@@ -204,6 +204,51 @@ Eigen::VectorXd QuadraticModel::find_sparse_step(const Eigen::VectorXd& paramete
   return LassoProblem(regularized_head(), parameters, gradient, strengths).solve() - parameters;
 }
 
+// Returns the model of the parameters for which `is_free` is 1 and not 0, with `damping` on the
+// diagonal of its preconditioner.
+QuadraticModel QuadraticModel::restrict_to(const Eigen::VectorXd& is_free, double damping) const {
+  QuadraticModel model = *this;
+  LossHessian& hessian = model.hessian_;
+  const auto head_mask = is_free.head(hessian.head.rows()).asDiagonal();
+  hessian.head = head_mask * hessian.head * head_mask;
+  hessian.head.diagonal().array() += damping;
+  hessian.diagonal.array() += damping;
+  hessian.centres.array() *= is_free.tail(hessian.centres.size()).array();
+  model.set_l2(l2_);
+  const Eigen::ArrayXf mask = is_free.cast<float>();
+  for (Step& step : model.steps_) {
+    step.parameters.array() *= mask;
+    step.gradient.array() *= mask;
+    step.curvature = step.parameters.dot(step.gradient);
+    step.squared_length = step.parameters.tail(mask.size() - intercepts_).squaredNorm();
+  }
+  std::erase_if(model.steps_, [](const Step& step) { return !(step.curvature > 0.0); });
+  return model;
+}
+
+Eigen::VectorXd QuadraticModel::find_orthant_step(const Eigen::VectorXd& parameters,
+                                                  Eigen::VectorXd gradient, double l1) const {
+  // Rare features have next to no curvature. They get that of an L2 term which pulls a typical
+  // weight as hard as the L1 term does.
+  const auto weights = parameters.tail(parameters.size() - intercepts_);
+  const double damping = l1 * (1.0 + weights.lpNorm<1>()) / (1.0 + weights.squaredNorm());
+  Eigen::VectorXd is_free = Eigen::VectorXd::Ones(parameters.size());
+  for (Eigen::Index j = intercepts_; j < parameters.size(); ++j) {
+    // A weight is free if a short step of coordinate descent would neither end at 0 nor cross it.
+    constexpr double kProbeLength = 0.1;  // Similar columns would overshoot with full steps.
+    const double pull =
+        (hessian_.diagonal[j] + l2_ + damping) / kProbeLength * parameters[j] - gradient[j];
+    is_free[j] = std::abs(pull) > l1 && pull * parameters[j] >= 0.0;
+    gradient[j] = is_free[j] * (gradient[j] + std::copysign(l1, pull));
+  }
+  Eigen::VectorXd step = restrict_to(is_free, damping).find_step(gradient);
+  for (Eigen::Index j = intercepts_; j < parameters.size(); ++j) {
+    const bool leaves_zero_uphill = parameters[j] == 0.0 && step[j] * gradient[j] > 0.0;
+    if (is_free[j] == 0.0 || leaves_zero_uphill) step[j] = -parameters[j];
+  }
+  return step;
+}
+
 double QuadraticModel::count_effective_weights() const {
   // H = L·Lᵀ, so (H⁻¹)_jj is the squared norm of column j of L⁻¹.
   Eigen::MatrixXd inverse = Eigen::MatrixXd::Identity(factors_.rows(), factors_.rows());

@@ -40,6 +40,12 @@ class QuadraticModel {
   /// recorded steps. REQUIRES: the head of the Hessian covers all parameters.
   [[nodiscard]] Eigen::VectorXd find_sparse_step(const Eigen::VectorXd& parameters,
                                                  const Eigen::VectorXd& gradient, double l1) const;
+  /// Returns a step for the same problem as find_sparse_step(), for a model of any size. Weights
+  /// that belong at 0 go there. The others keep their signs, which makes the L1 term linear, and
+  /// get the step of L-BFGS (two-metric projection; Schmidt 2010). The caller must stop a weight
+  /// that crosses 0.
+  [[nodiscard]] Eigen::VectorXd find_orthant_step(const Eigen::VectorXd& parameters,
+                                                  Eigen::VectorXd gradient, double l1) const;
   /// Returns the number of weights that the rows, and not the regularization, determine: the sum of
   /// 1 − l2·(H⁻¹)_jj (MacKay 1992). REQUIRES: the head of the Hessian covers all parameters.
   [[nodiscard]] double count_effective_weights() const;
@@ -58,6 +64,7 @@ class QuadraticModel {
     double squared_length = 0.0;  ///< Of the change of the weights.
   };
 
+  [[nodiscard]] QuadraticModel restrict_to(const Eigen::VectorXd& is_free, double damping) const;
   [[nodiscard]] Eigen::MatrixXd regularized_head() const;
   [[nodiscard]] Eigen::VectorXd precondition(Eigen::VectorXd vector) const;
   void add_gradient_change(const Step& step, double factor, Eigen::VectorXd& vector) const;

@@ -375,7 +375,7 @@ class Solver {
 
 Solution solve(const Problem& problem, const Weights& start, const SumFunction& sum,
                const PassRequest* resume) {
-  assert(problem.l1 == 0.0 || (problem.size.is_small() && !problem.chooses_l2));
+  assert(problem.l1 == 0.0 || !problem.chooses_l2);
   return Solver(problem, sum, resume != nullptr ? *resume : make_first_request(problem, start))
       .run(start);
 }

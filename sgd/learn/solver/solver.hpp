@@ -31,7 +31,7 @@ inline constexpr double kGapTolerance = 1e-6;
 /// If `resume` is not null, it continues from that request of an earlier call, which may have run
 /// on another node. The width of a Huber loss is set to 1.345 standard deviations of the residuals
 /// (Huber 1964), and returned in Weights::unit. Memory: see estimate_solver_bytes().
-/// REQUIRES: with L1 regularization, the model is small; `resume` passes is_valid().
+/// REQUIRES: `resume` passes is_valid().
 [[nodiscard]] Solution solve(const Problem& problem, const Weights& start, const SumFunction& sum,
                              const PassRequest* resume = nullptr);
 

@@ -73,3 +73,17 @@ def test_all_sorted_parts_contribute_to_the_calibration(swarm, division):
     result = await_result(start_divided(swarm, division, write_sorted_parts(swarm, rows[:20_000]), *options))
     expected = trained("--train", swarm.directory / "part-*.svm", *options)["result"]
     assert result["measures"]["log_loss"] == pytest.approx(expected["measures"]["log_loss"], rel=0.02)
+
+
+def compare_shards_with_train(swarm, parts, test_rows, *options):
+    """Asserts that the shards `parts` give the test loss of `train`, and returns their result."""
+    options = [*options, "--test", swarm.write("test.svm", test_rows)]
+    result = await_result(start_divided(swarm, "--shard", parts, *options))
+    expected = trained("--train", swarm.directory / "part-*.svm", *options)["result"]
+    assert result["test_loss"] == pytest.approx(expected["test_loss"], rel=1e-3)
+    return result
+
+
+def test_sorted_shards_give_the_wide_lasso_of_train(swarm):
+    rows = synthetic_rows(4000)
+    compare_shards_with_train(swarm, write_sorted_parts(swarm, rows[:3000]), rows[3000:], "--l1", 1e-4)

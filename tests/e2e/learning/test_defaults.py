@@ -129,10 +129,11 @@ def test_the_difference_of_two_similar_columns_is_learned(swarm):
     assert not report["result"]["far_from_optimum"]
 
 
-def test_a_run_that_cannot_have_exact_passes_says_so(swarm):
-    report, output = train_verbosely(swarm, "synth:rcv1?n=500", "--l1", 1e-3, "--epochs", 5)
+def test_a_run_that_cannot_have_exact_passes_says_so(swarm, model):
+    hogwild("train", "synth:rcv1?n=500", "--model", model)
+    report, output = train_verbosely(swarm, "synth:rcv1?n=500", "--init", model, "--epochs", 5)
     assert not report["result"]["exact_passes"]
-    assert "no exact passes, because --l1" in " ".join(output.split())
+    assert "no exact passes, because they would forget" in " ".join(output.split())
 
 
 def test_the_huber_loss_ignores_labels_that_are_off_by_a_billion(swarm):

@@ -108,8 +108,10 @@ BOOST_AUTO_TEST_CASE(a_wide_model_gets_a_finish_with_any_loss_or_says_why_not) {
   BOOST_TEST(find_finish(spec, [](auto& s) { s.loss = Loss::kHinge; }) == "exact-with-lambda");
   BOOST_TEST(explain_missing_finish(spec).empty());
   spec.settings.l1 = 0.1;
+  BOOST_TEST(find_finish(spec) == "exact");
+  spec.settings.init = "model";
   BOOST_TEST(find_finish(spec) == "none");
-  BOOST_TEST(explain_missing_finish(spec).contains("--l1"));
+  BOOST_TEST(explain_missing_finish(spec).contains("--init"));
 }
 
 BOOST_AUTO_TEST_CASE(large_dense_rows_get_one_epoch_and_a_finish_or_else_more_epochs) {
@@ -119,7 +121,7 @@ BOOST_AUTO_TEST_CASE(large_dense_rows_get_one_epoch_and_a_finish_or_else_more_ep
     BOOST_CHECK(complete(spec, {}, 100'000'000).finish == Finish::kExactWithLambda);
     BOOST_TEST(complete(spec, {}, 100'000'000).epochs == 1.0);
   }
-  spec.settings.l1 = 0.1;
+  spec.settings.solver = SolverKind::kSgd;
   BOOST_CHECK(complete(spec, {}, 100'000'000).finish == Finish::kNone);
   BOOST_TEST(complete(spec, {}, 100'000'000).epochs == 20.0);
   BOOST_TEST(complete(with_rows(spec, 10'000'000), {}, 10'000'000'000).epochs == 5.0);

@@ -128,6 +128,20 @@ BOOST_AUTO_TEST_CASE(lasso_and_elastic_net_meet_their_optimality_conditions) {
   }
 }
 
+BOOST_AUTO_TEST_CASE(a_wide_lasso_meets_its_optimality_conditions) {
+  constexpr double kL1 = 0.03;
+  const TrainingRows rows = make_dense_rows(random_matrix(200, 600), Task::kBinary);
+  const Solution solution = solve_from_zero(rows, make_rule(Loss::kLogistic, 0.0, kL1));
+  const std::vector<double>& w = solution.weights.w;
+  const std::vector<double> gradient = compute_gradient(solution.weights, rows, Loss::kLogistic);
+  for (std::size_t j = 0; j < w.size(); ++j) {
+    const double pull =
+        w[j] == 0.0 ? std::clamp(-gradient[j], -kL1, kL1) : std::copysign(kL1, w[j]);
+    BOOST_TEST(std::abs(gradient[j] + pull) < 1e-4);
+  }
+  BOOST_TEST((w[0] > 0.0 && std::ranges::count(w, 0.0) > 400));
+}
+
 BOOST_AUTO_TEST_CASE(the_gap_bounds_the_distance_to_the_minimum_after_any_number_of_passes,
                      *expensive()) {
   const TrainingRows binary =

@@ -238,10 +238,7 @@ BOOST_AUTO_TEST_CASE(a_finish_that_the_solver_cannot_run_is_rejected) {
   spec.settings.lambda = 0;
   BOOST_TEST(!validate_run_spec(spec).has_value());
   spec.settings.finish = Finish::kExact;
-  spec.constants.preconditioner.resize(1'000, 1.0F);
   BOOST_TEST(validate_run_spec(spec).has_value());
-  spec.settings.l1 = 0.1;
-  BOOST_TEST(!validate_run_spec(spec).has_value());
 }
 
 BOOST_AUTO_TEST_CASE(a_run_report_round_trips) {
