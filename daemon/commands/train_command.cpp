@@ -160,11 +160,6 @@ StageResult prepare_run(TrainJob& job) {
   const auto model_fits = validate_model_path(job.options.model, train.feature_index.id_count(),
                                               train.labels.output_count());
   if (!model_fits) return data_failure(kBadData, model_fits.error());
-  if (const auto valid =
-          validate_calibration_rows(job.learn, job.spec.settings.loss, train.rows.row_count());
-      !valid) {
-    return data_failure(kBadData, job.learn.train + ": " + valid.error());
-  }
   sgd::JobStatistics statistics{*std::exchange(data.constants, nullptr),
                                 std::max<std::uint64_t>(1, train.rows.nonzero_count())};
   train.mean_square = std::vector<double>();  // Free this memory for training.

@@ -436,13 +436,4 @@ void add_standardized_copy(const sgd::RunConstants& constants, unsigned threads,
   data.standardized = copy;
 }
 
-std::expected<void, std::string> validate_calibration_rows(const LearnOptions& learn,
-                                                           sgd::Loss loss, std::uint64_t rows) {
-  constexpr std::uint64_t kMinRows = 10;
-  if (!learn.probabilities || loss == sgd::Loss::kLogistic || rows >= kMinRows) return {};
-  return std::unexpected(fmt::format(
-      "--probabilities: {} rows are too few for calibration; use {} or more, or --loss logistic",
-      rows, kMinRows));
-}
-
 }  // namespace hogwild::daemon

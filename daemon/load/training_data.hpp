@@ -207,10 +207,4 @@ struct FetchedData {
           data.initial.get()};
 }
 
-/// Checks that a training set of `rows` rows is large enough to calibrate the probabilities of a
-/// model with `loss`, if `learn` asks for that. The error is a message for the user.
-[[nodiscard]] std::expected<void, std::string> validate_calibration_rows(const LearnOptions& learn,
-                                                                         sgd::Loss loss,
-                                                                         std::uint64_t rows);
-
 }  // namespace hogwild::daemon

@@ -181,9 +181,6 @@ void DataLoader::on_loaded(std::expected<TrainingData, DataFailure> loaded,
                         {"features", rows.feature_count()},
                         {"fingerprint", sgd::hex(loaded->train->fingerprint)},
                         {"seconds", loaded->load_s}});
-    const auto valid = validate_calibration_rows(
-        context_.options.learn, loaded->loss.value_or(sgd::Loss::kLogistic), rows.row_count());
-    if (!valid) return reject_data({kBadData, valid.error()});
     const auto model_fits = validate_model_path(
         context_.options.model, loaded->train->feature_index.id_count(), rows.output_count());
     if (!model_fits) return reject_data({kBadData, model_fits.error()});

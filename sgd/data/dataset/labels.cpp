@@ -304,6 +304,10 @@ Result<LabelEncoding> infer_label_encoding(const Dataset& dataset, std::optional
   for (const double label : dataset.label) {
     ++counts[label];
     if (counts.size() > 2 && label != std::nearbyint(label)) return targets;
+    // Other shards may make these labels targets, which need the digits that a class would lose.
+    constexpr double kMaxRoundingError = 1e-6;
+    if (!kind && std::abs(label - double{static_cast<float>(label)}) > kMaxRoundingError)
+      return targets;
   }
   return kind && look_like_targets(counts) ? targets : classes;
 }

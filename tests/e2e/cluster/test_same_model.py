@@ -98,3 +98,17 @@ def test_the_huber_width_does_not_depend_on_how_well_each_shard_fits_alone(swarm
 
     parts = [swarm.write(f"part-{i}.svm", make_rows(offset)) for i, offset in enumerate([0, 0, 4])]
     compare_shards_with_train(swarm, parts, make_rows(0) + make_rows(4), "--loss", "huber")
+
+
+def test_shards_with_one_target_each_keep_its_digits(swarm):
+    rng = random.Random(1)
+    groups = [[f"{2460000.1 + i / 20} 1:{rng.gauss(i, 0.3)}\n" for _ in range(100)] for i in range(3)]
+    parts = [swarm.write(f"part-{i}.svm", rows) for i, rows in enumerate(groups)]
+    compare_shards_with_train(swarm, parts, groups[0] + groups[2])
+
+
+def test_small_shards_give_up_no_rows_for_probabilities(swarm):
+    rows = make_trips(1100, 1, lambda value: int(value > 3))
+    parts = write_sorted_parts(swarm, rows[:100])
+    result = compare_shards_with_train(swarm, parts, rows[100:], "--loss", "squared-hinge", "--probabilities")
+    assert result["measures"]["log_loss"] < 0.4
