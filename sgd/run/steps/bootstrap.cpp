@@ -82,7 +82,7 @@ Bootstrap::Step Bootstrap::step(Instant now, RunOutbox& out) {
   if (auto refusal = find_refusal()) return std::move(*refusal);
   if (will_resume()) {
     if (auto wait = find_wait_to_resume(now)) return std::move(*wait);
-    return Resume{};
+    return resume_unless_replaced();
   }
   if (needs_seed_) return wait_for_cluster();
   // An existing run has a job of its own, which is checked when its snapshot arrives.
@@ -456,6 +456,28 @@ std::optional<Wait> Bootstrap::find_wait_to_resume(Instant now) const {
   });
   if (donors.empty()) return find_wait_for_newcomers(now);
   return with_timer(peers.wait_for_transfer("the state of the run", donors), now);
+}
+
+// A joiner's unfinished run must not displace the job that another member states now. A member with
+// a checkpoint of its own compares its job with that.
+Bootstrap::Step Bootstrap::resume_unless_replaced() const {
+  const auto& [spec, state] = *checkpoint_;
+  if (state.final_record || local_.options().states_job()) return Resume{};
+  for (const auto& [id, peer] : local_.peers()) {
+    const Heartbeat& heartbeat = peer.heartbeat;
+    if (!heartbeat.waiting || heartbeat.job.empty() || heartbeat.has_checkpoint() ||
+        heartbeat.is_leaving)
+      continue;
+    if (const auto conflict = find_run_conflict(heartbeat.job, spec, state)) {
+      return Refusal{
+          fmt::format("the unfinished run in --state differs in {} from the job that {} states; "
+                      "remove the checkpoint to join that job",
+                      conflict->option(), peer.name)};
+    }
+    if (heartbeat.rows == RowState::kLoading)
+      return Wait{Wait::Reason::kPeers, peer.name + " to load its data"};
+  }
+  return Resume{};
 }
 
 Snapshot Bootstrap::take_checkpoint() { return *std::exchange(checkpoint_, std::nullopt); }

@@ -110,6 +110,7 @@ class Bootstrap {
   [[nodiscard]] bool has_newcomers(Instant now) const;
   /// Returns the reason why this member fits into none of the unfinished runs, if there are any.
   [[nodiscard]] std::optional<Refusal> find_refusal() const;
+  [[nodiscard]] Step resume_unless_replaced() const;
   /// Returns the wait for the members that have a run which this member may still enter.
   [[nodiscard]] std::optional<Wait> find_wait_for_run() const;
   /// Returns the wait for the first heartbeat of new members, which may have a run or another job.

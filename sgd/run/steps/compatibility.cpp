@@ -44,20 +44,19 @@ std::expected<void, std::string> validate_training_data(const LocalMember& local
 
 }  // namespace
 
+std::optional<JobConflict> find_run_conflict(JobStatement job, const RunSpec& spec,
+                                             const StateSnapshot& state) {
+  // --expect only says when a run starts, but the shards of a finished run are part of its job.
+  if (!state.final_record || spec.constants.shards.empty()) job.erase("expect");
+  // A node may name the loss that the run has chosen from its labels.
+  if (job.contains("loss") && job["loss"] == to_string(spec.settings.loss)) job.erase("loss");
+  return find_conflict(job, spec.job);
+}
+
 std::expected<void, std::string> validate_compatibility(const LocalMember& local,
                                                         const RunSpec& spec,
                                                         const StateSnapshot& state) {
-  // Every member is a joiner to a run in progress. A finished run must be the very job that it
-  // states.
-  JobStatement job = state.final_record
-                         ? local.job()
-                         : to_requirements(local.job(), local.options().explicit_settings);
-  // --expect only says when a run starts, but the shards of a finished run are part of its job.
-  const bool has_final_shards = state.final_record && !spec.constants.shards.empty();
-  if (state.final_record && !has_final_shards) job.erase("expect");
-  // A node may name the loss that the run has chosen from its labels.
-  if (job.contains("loss") && job["loss"] == to_string(spec.settings.loss)) job.erase("loss");
-  if (const auto conflict = find_conflict(job, spec.job))
+  if (const auto conflict = find_run_conflict(local.job(), spec, state))
     return std::unexpected(conflict->describe("in the run"));
   const auto shard = local.data()->shard();
   if (!shard) return validate_training_data(local, spec);

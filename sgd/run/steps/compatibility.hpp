@@ -5,11 +5,16 @@
 
 #include <cstdint>
 #include <expected>
+#include <optional>
 #include <string>
 
 #include "sgd/run/state/local_member.hpp"
 
 namespace hogwild::sgd {
+
+/// Returns the entry, if any, in which `job` contradicts the run `spec`, which has the `state`.
+[[nodiscard]] std::optional<JobConflict> find_run_conflict(JobStatement job, const RunSpec& spec,
+                                                           const StateSnapshot& state);
 
 /// Checks that this member may enter the run `spec`, which has the `state`. `local` supplies its
 /// job and the description of its data. REQUIRES: these data are loaded.
