@@ -1,5 +1,7 @@
 #include "daemon/load/run_settings.hpp"
 
+#include <fmt/core.h>
+
 #include <chrono>
 
 namespace hogwild::daemon {
@@ -47,7 +49,10 @@ sgd::SettingValues find_explicit_settings(const NodeOptions& options,
     const bool is_automatic = name == "lambda" && settings.lambda == sgd::kAutomaticLambda;
     if (options.explicit_options.contains(name) && !is_role && !is_automatic) values[name] = value;
   }
-  if (settings.has_private_test) values["private-test"] = "true";  // It follows from two options.
+  // This follows from two options. Its share belongs to the job, because those rows are not
+  // trained.
+  if (settings.has_private_test)
+    values["private-test"] = fmt::format("{:g}%", 100 * *options.learn.holdout_fraction());
   return values;
 }
 

@@ -48,6 +48,8 @@ JobStatement state_job(const RunSettings& settings, const SettingValues& explici
   if (!explicit_settings.contains("seed")) statement["seed"] = "";
   if (settings.is_sync() && !explicit_settings.contains("broadcast-interval"))
     statement["broadcast-interval"] = "";  // apply_defaults() chooses the length of a round
+  if (const auto share = explicit_settings.find("private-test"); share != explicit_settings.end())
+    statement["private-test"] = share->second;
   if (!data) return statement;
   statement["loss"] = data->loss ? to_string(*data->loss) : "";
   if (data->loss) statement["task"] = is_regression(*data->loss) ? "numbers" : "classes";
@@ -62,9 +64,12 @@ JobStatement to_requirements(JobStatement statement, const SettingValues& explic
   // Leaving out --shard is a statement about the rows, and not a request for a default.
   constexpr std::array kRowEntries{"shard", "task", "text", "train"};
   const bool has_own_rows = has_rows(statement);
+  // Other rows have a fingerprint that covers their recipe.
+  const bool has_text = statement.contains("text") && !statement["text"].empty();
   std::erase_if(statement, [&](const auto& entry) {
     const auto& [name, value] = entry;
     if (name == "test") return value.empty();
+    if (name == "recipe" && has_text) return false;
     const bool describes_rows = has_own_rows && std::ranges::count(kRowEntries, name) > 0;
     return !describes_rows && !explicit_settings.contains(name);
   });
@@ -104,6 +109,9 @@ std::string JobConflict::describe(std::string_view source) const {
   }
   if (name == "test" && is_one_sided) return "there are shared --test rows " + sides;
   if (name == "test") return "the test data has fingerprint " + values;
+  if (name == "recipe")
+    return "--recipe is " + values +
+           "; expected the same options for tables and text, such as --label";
   return option() + " is " + values;
 }
 

@@ -152,3 +152,20 @@ def test_a_finished_job_is_trained_again_only_if_its_rows_or_options_change(swar
     assert run("--epochs", 3) == first
     swarm.write("a.svm", ["-1 1:1\n+1 2:1\n"] * 100)  # of the same size
     assert len({first, run("--epochs", 3), run()}) == 3
+
+
+def test_a_shard_cannot_hold_out_another_share_than_the_job(swarm):
+    first = swarm.start("first", "--shard", "--train", write_rows(swarm, "a.svm"), "--test", "10%", "--expect", 2)
+    rows = ["--shard", "--train", write_rows(swarm, "b.svm", 400)]
+    swarm.launch("joiner", *rows, "--test", "90%", "--join", first.gossip).assert_ends(4, "90% here and 10%")
+
+
+def test_a_joiner_that_reads_a_split_table_differently_is_refused(swarm):
+    table = [
+        "--split",
+        "--train",
+        swarm.write("t.csv", ["x,z,label\n", *(f"{i % 9},{i % 7},{i % 2}\n" for i in range(600))]),
+    ]
+    first = swarm.start("first", *table, "--columns", "z=ignored", "--expect", 2)
+    swarm.launch("joiner", *table, "--join", first.gossip).assert_ends(4, "the same options for tables")
+    await_wait(first, "more_nodes", "1 of 2")
