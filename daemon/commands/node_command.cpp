@@ -1,7 +1,6 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <malloc.h>
-#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -28,21 +27,11 @@
 #include "daemon/os/messages.hpp"
 #include "daemon/os/output_file.hpp"
 #include "daemon/os/process.hpp"
+#include "sgd/data/data_source.hpp"
+#include "sgd/data/io/input_file.hpp"
 
 namespace hogwild::daemon {
 namespace {
-
-/// Returns true if one of the files that `source` names has changed after the file `reference`.
-bool has_changed_after(const std::string& source, const std::filesystem::path& reference) {
-  const auto changed_at = [](const std::filesystem::path& file) {
-    struct stat status {};
-    static_cast<void>(::stat(file.c_str(), &status));  // The loader reports missing files.
-    return std::pair(status.st_ctim.tv_sec, status.st_ctim.tv_nsec);
-  };
-  return std::ranges::any_of(sgd::list_files(source), [&](const std::string& file) {
-    return changed_at(file) > changed_at(reference);
-  });
-}
 
 /// Loads the checkpoint from the --state directory, or returns nullopt if there is none. Fails if
 /// it is unreadable or belongs to another cluster. A node that would adopt the cluster name of a
@@ -69,7 +58,8 @@ std::expected<std::optional<sgd::Snapshot>, DataFailure> load_checkpoint(NodeOpt
   }
   // With --split, a job knows only the sizes of its text, and a finished run reads no rows again.
   if (checkpoint->state.final_record && checkpoint->spec.constants.text_id != 0 &&
-      has_changed_after(options.learn.train, path)) {
+      sgd::find_last_change_ms(sgd::list_source_files(options.learn.train)) >
+          sgd::find_last_change_ms({path.string()})) {
     options.replaced_run = checkpoint->spec.id;
     return std::nullopt;
   }

@@ -79,6 +79,7 @@ sgd::Result<std::shared_ptr<SegmentSource>> SegmentSource::open(const LearnOptio
   }
   for (const std::uint64_t bytes : sizes) hash = sgd::mix64(hash + bytes);
   source->id_ = hash % sgd::ByteReader::kMaxCounter + 1;
+  source->changed_unix_ms_ = sgd::find_last_change_ms(sgd::list_source_files(learn.train));
   source->total_bytes_ = std::reduce(sizes.begin(), sizes.end());
   source->recipe_text_ = recipe_text;
   source->spill_ = with_read_handlers(make_spill_policy(), learn.read_handlers);

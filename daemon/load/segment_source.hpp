@@ -34,6 +34,8 @@ class SegmentSource {
   [[nodiscard]] double share(std::size_t index) const;
   /// Returns a nonzero hash of the sizes and of a sample of the files. Nodes compare it.
   [[nodiscard]] std::uint64_t id() const { return id_; }
+  /// Returns when the files last changed before they were opened.
+  [[nodiscard]] std::uint64_t changed_unix_ms() const { return changed_unix_ms_; }
   /// Returns the recipe of CSV or plain text, or null.
   [[nodiscard]] const sgd::Recipe* recipe() const { return table_ ? &table_->recipe() : nullptr; }
   [[nodiscard]] const std::string& recipe_text() const { return recipe_text_; }
@@ -79,6 +81,7 @@ class SegmentSource {
   std::vector<std::uint64_t> sizes_;
   std::uint64_t total_bytes_ = 0;
   std::uint64_t id_ = 0;
+  std::uint64_t changed_unix_ms_ = 0;
   sgd::SpillPolicy spill_;  ///< The limit for all rows.
   unsigned threads_ = 1;
 

@@ -343,6 +343,12 @@ void validate_combinations(const Options& options, UsageErrors& errors) {
     if (options.shard) validate_shard(options, errors);
     errors.add_if(options.learn.shard_id && !options.shard, "--shard-id: expected --shard too");
     validate_model_files(options, errors);
+    const bool is_service = options.on_finish == OnFinish::kServe && !options.state.empty();
+    errors.add_if(
+        is_service && !options.learn.init.empty() &&
+            is_same_file(options.learn.init, options.model),
+        "--model: a service that overwrites its --init would train on the same rows after each "
+        "restart; expected another file");
     errors.add_if(options.command != kNodeCommand && options.mode == NodeMode::kIdle,
                   "--mode idle: no node would train; expected async or sync");
   } else if (options.command == kTrainCommand && !options.learn.train.empty()) {

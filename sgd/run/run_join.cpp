@@ -197,6 +197,11 @@ void Run::on_run_prepared(PreparedRun run, SnapshotSource source, Instant now, R
       valid = std::unexpected("the checkpoint in --state belongs to run " + hex(saved->spec.id) +
                               ", but the cluster trains run " + hex(id));
     }
+    // With --split, a job knows only a sample of its text, and a finished run reads no rows again.
+    const bool has_newer_text = local_.data()->text_changed_unix_ms > run.spec->creator_start_time;
+    if (valid && run.state.final_record && has_newer_text && options().states_job() &&
+        !is_returning && !run_)
+      valid = std::unexpected("the --train files have changed since the run began");
     if (!valid) {  // A member without a run is refused once it has tried all runs.
       bootstrap_.reject_run(id, std::move(valid.error()));
       return local_.lifecycle().drop_target(now);

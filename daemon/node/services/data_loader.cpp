@@ -79,7 +79,10 @@ sgd::LocalData describe_data(const TrainingData& loaded, sgd::RunId indexed_for_
                       .test_source = loaded.test_source,
                       .recipe = loaded.recipe,
                       .loss = loaded.loss};
-  if (loaded.segments) data.segment_bytes = loaded.segments->sizes();
+  if (loaded.segments) {
+    data.segment_bytes = loaded.segments->sizes();
+    data.text_changed_unix_ms = loaded.segments->changed_unix_ms();
+  }
   data.speed = loaded.speed;
   data.guesses_task = !loaded.constants && !loaded.loss;
   if (loaded.constants) {

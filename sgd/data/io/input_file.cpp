@@ -202,4 +202,15 @@ std::size_t InputFile::read_file(std::span<char> buffer) {
   return count;
 }
 
+std::uint64_t find_last_change_ms(const std::vector<std::string>& files) {
+  std::int64_t last = 0;
+  for (const std::string& file : files) {
+    struct stat status {};
+    if (::stat(file.c_str(), &status) == 0)
+      last = std::max<std::int64_t>(
+          last, status.st_ctim.tv_sec * 1000 + status.st_ctim.tv_nsec / 1'000'000);
+  }
+  return static_cast<std::uint64_t>(last);
+}
+
 }  // namespace hogwild::sgd

@@ -41,6 +41,10 @@ inline constexpr std::string_view kWeightSuffix = ".weight";
 /// empty list: if nothing matches, it returns `path` itself, so that opening it reports the error.
 [[nodiscard]] std::vector<std::string> list_files(const std::string& path);
 
+/// Returns when any of `files` last changed, as Unix time in milliseconds. Ignores
+/// missing files.
+[[nodiscard]] std::uint64_t find_last_change_ms(const std::vector<std::string>& files);
+
 /// Returns true if `FILE.weight` exists, even if it is unreadable or a broken link.
 [[nodiscard]] bool has_weight_file(const std::string& file);
 /// Returns the size of `file` in bytes, or 0 if it is missing or not a regular file.

@@ -69,6 +69,7 @@ struct LocalData {
   std::uint64_t nonzeros = 0;
   /// Identifies text input with --split, which has no `constants`, by a hash of its segment sizes.
   std::uint64_t text_id = 0;
+  std::uint64_t text_changed_unix_ms = 0;      ///< When that text last changed, or 0.
   std::vector<std::uint64_t> segment_bytes{};  ///< The size of each segment of that text.
   /// The statistics of this node's shard (--shard) or of the last ComputeStatistics command, or
   /// null.

@@ -169,3 +169,25 @@ def test_a_joiner_that_reads_a_split_table_differently_is_refused(swarm):
     first = swarm.start("first", *table, "--columns", "z=ignored", "--expect", 2)
     swarm.launch("joiner", *table, "--join", first.gossip).assert_ends(4, "the same options for tables")
     await_wait(first, "more_nodes", "1 of 2")
+
+
+def test_split_files_that_are_newer_than_a_served_result_are_trained_again(swarm):
+    job = ["--split", "--train", write_rows(swarm, "a.svm"), "--expect", 1]
+    service = swarm.start("service", *job, "--on-finish", "serve")
+    service.await_finished()
+
+    def submit(name):
+        node = swarm.launch(name, *job, "--join", service.gossip)
+        node.assert_ends()
+        return node.report()["run"]["id"]
+
+    served = submit("unchanged")
+    assert served == service.report()["run"]["id"]
+    write_rows(swarm, "a.svm")
+    assert submit("rewritten") != served
+
+
+def test_a_service_cannot_overwrite_the_model_that_it_starts_from(swarm):
+    model = swarm.directory / "model.bin"
+    options = ["--init", model, "--model", model, "--state", swarm.directory / "state", "--on-finish", "serve"]
+    swarm.launch("service", "--train", TRAIN, *options).assert_ends(2, "after each restart")
