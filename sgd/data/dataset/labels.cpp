@@ -9,6 +9,7 @@
 #include <expected>
 #include <limits>
 #include <numeric>
+#include <ranges>
 #include <string_view>
 
 #include "sgd/base/decimal.hpp"
@@ -178,6 +179,13 @@ Result<RowLabels> encode_without_weights(const Dataset& dataset, const LabelEnco
   return too_many_labels_error(dataset, *find_label(dataset, is_last));
 }
 
+/// Returns true for a large label with a fraction. A class is a float, which would round it, so it
+/// is taken for a target even in a shard that has no other label.
+bool is_measurement(double label) {
+  constexpr double kMaxFractionalClass = 1000;
+  return std::abs(label) > kMaxFractionalClass && label != std::nearbyint(label);
+}
+
 /// Returns true if a few whole numbers, with these numbers of rows, are scores such as 0, 2, …, 10,
 /// or counts, whose frequencies fall from one peak until they peter out. Taking classes for numbers
 /// does more harm than the reverse, so anything less clear is classes.
@@ -296,7 +304,8 @@ Result<LabelEncoding> infer_label_encoding(const Dataset& dataset, std::optional
   }
   auto classes = find_classes(dataset);
   if (kind == LabelKind::kClasses || !validate_single_labels(dataset, "")) return classes;
-  if (!classes) return find_target_encoding(dataset);
+  if (!classes || std::ranges::any_of(dataset.label, is_measurement))
+    return find_target_encoding(dataset);
   const LabelEncoding targets = find_target_encoding(dataset);
   // Without an offset, floats tell the labels apart, so classes can still become targets.
   if ((!kind || classes->is_binary()) && targets.offset == 0.0) return classes;
@@ -304,10 +313,6 @@ Result<LabelEncoding> infer_label_encoding(const Dataset& dataset, std::optional
   for (const double label : dataset.label) {
     ++counts[label];
     if (counts.size() > 2 && label != std::nearbyint(label)) return targets;
-    // Other shards may make these labels targets, which need the digits that a class would lose.
-    constexpr double kMaxRoundingError = 1e-6;
-    if (!kind && std::abs(label - double{static_cast<float>(label)}) > kMaxRoundingError)
-      return targets;
   }
   return kind && look_like_targets(counts) ? targets : classes;
 }
@@ -317,7 +322,7 @@ bool look_like_targets(const std::map<double, std::uint64_t>& counts) {
   constexpr double kMaxImbalance = 8;
   constexpr double kMinRoughness = 0.6;
   constexpr double kMinRowsForRoughness = 8;  // Per label. Fewer rows are rough by chance.
-  if (counts.size() <= 2) return false;
+  if (counts.size() <= 2) return std::ranges::any_of(std::views::keys(counts), is_measurement);
   std::vector<double> sizes;
   for (const auto& [label, rows] : counts) {
     if (label != std::nearbyint(label)) return true;
