@@ -61,7 +61,10 @@ std::uint64_t estimate_finish_bytes(const RunSpec& spec) {
   const std::uint64_t messages = spec.initial_members.size() > 1 ? kMaxHeldAnswers + 4 : 0;
   // While a fold is fitted, the finished model stays, and travels with each request.
   const std::uint64_t models = spec.is_calibrated() ? 3 : 0;
-  return estimate_solver_bytes(size) + (messages + models) * sizeof(double) * size.parameters() +
+  // An L1 step works on a copy of the recorded steps and of the preconditioner.
+  const std::uint64_t copies = spec.settings.l1 > 0 ? size.recorded_steps() + 4 : 0;
+  return estimate_solver_bytes(size) +
+         (messages + models + copies) * sizeof(double) * size.parameters() +
          estimate_learner_bytes(size.features, size.outputs, /*threads=*/1);
 }
 

@@ -121,6 +121,10 @@ class Conclusion {
       report_.solution = model_ = std::make_shared<const Solution>(std::move(solution));
   }
 
+  [[nodiscard]] bool is_finished() const {
+    return report_.solution && !report_.solution->is_cancelled;
+  }
+
   void calibrate() {
     if (resume_ != nullptr && resume_->model == model_) report_.sigmoids = resume_->sigmoids;
     if (!report_.sigmoids.empty()) return;
@@ -137,14 +141,18 @@ class Conclusion {
   /// Scores each fold with a model of the other folds, as LIBSVM does, until there are enough
   /// scores. Returns nullopt if a sum fails.
   [[nodiscard]] std::optional<LabeledScores> cross_validate() const {
-    if (request_.skips_finish) return std::nullopt;
-    const std::uint64_t enough_scores = kEnoughCalibrationRows * spec_.layout().outputs();
+    constexpr std::uint64_t kMaxScores = 1U << 20U;  // They travel with each request.
+    const std::uint64_t enough_scores =
+        std::min(kMaxScores, kEnoughCalibrationRows * spec_.layout().outputs());
     const SumRequest* resume = resume_ != nullptr && resume_->cross_validation ? resume_ : nullptr;
     CrossValidation state = resume != nullptr ? *resume->cross_validation : CrossValidation{model_};
     std::shared_ptr<const Solution> fitted = model_;
     for (; state.fold < kFoldCount && state.scores.scores.size() < enough_scores; ++state.fold) {
-      fitted = fit_fold(state, *fitted, std::exchange(resume, nullptr));
-      if (fitted->is_cancelled) return std::nullopt;
+      // A model that was cut short is unlike any refit, and has no time for one. It scores itself.
+      if (is_finished()) {
+        fitted = fit_fold(state, *fitted, std::exchange(resume, nullptr));
+        if (fitted->is_cancelled) return std::nullopt;
+      }
       const auto scores = score({.model = fitted, .cross_validation = state});
       if (!scores) return std::nullopt;
       state.scores.append(*scores);
@@ -174,7 +182,7 @@ class Conclusion {
   [[nodiscard]] bool is_worse_than(double baseline, double mean_loss) const {
     const FinalModel model{.objective = compute_penalty() + mean_loss,
                            .updates = request_.sums->updates(),
-                           .is_finished = report_.solution && !report_.solution->is_cancelled};
+                           .is_finished = is_finished()};
     return has_diverged(model, baseline, spec_);
   }
 

@@ -57,7 +57,7 @@ std::vector<double> to_parameters(const Weights& model, const Problem& problem) 
 /// cheap, so the search is then repeated on other rows, and the results are averaged.
 std::size_t count_searches(const Problem& problem) {
   constexpr double kEnoughRows = 800;
-  if (problem.size.is_costly()) return 1;
+  if (!problem.validation || problem.size.is_costly()) return 1;
   const double rows = problem.validation->share() * static_cast<double>(problem.size.rows);
   return std::min(kMaxSearches, static_cast<std::size_t>(std::ceil(kEnoughRows / rows)));
 }

@@ -91,6 +91,13 @@ def test_a_time_limit_that_is_reached_gives_the_model_so_far_and_says_so(swarm):
         assert "--max-time cut training short" in result["advice"]
 
 
+def test_a_model_that_is_cut_short_gets_probabilities_and_a_warning(swarm):
+    options = ["--loss", "hinge", "--probabilities", "--epochs", 10**6, "--max-time", "20ms"]
+    for report in run_by_every_route(swarm, [*sparse(swarm), *options]):
+        assert report["result"]["measures"]["log_loss"] > 0
+        assert "too confident" in report["result"]["advice"]
+
+
 @pytest.mark.parametrize(("prefix", "is_leak"), [("", True), ("a text that ends in ", False)])
 def test_train_and_nodes_warn_of_a_column_that_leaks_the_label(swarm, prefix, is_leak):
     rows = (f"{i % 7},{prefix}{'won' if i % 3 else 'lost'},{i % 3 > 0}\n" for i in range(300))
