@@ -183,7 +183,7 @@ def test_all_nodes_end_with_the_same_calibrated_model(swarm, data, held_out):
 
 @pytest.mark.parametrize("options", [[], ["--lambda", 0.01], ["--l1", 0.001]])
 def test_the_calibration_of_a_wide_model_leaves_its_weights_alone(swarm, options):
-    data = ["--train", "synth:rcv1?n=300", "--test", "20%", "--loss", "hinge", "--seed", 1, *options]
+    data = ["--train", "synth:rcv1?n=300", "--test", "20%", "--loss", "hinge", *options]
     plain, calibrated = (fit(swarm, data, *more)["result"] for more in ([], ["--probabilities"]))
     assert calibrated["test_loss"] == pytest.approx(plain["test_loss"], rel=0.01)
     assert calibrated["measures"]["log_loss"] < 0.6

@@ -101,7 +101,7 @@ def test_a_node_stopped_by_sigterm_resumes_from_its_last_update(swarm):
     node.signal(SIGTERM)
     node.assert_ends(143)
     left = node.report()["result"]
-    again = start_with_state(swarm, "node", *TRAINING)
+    again = start_with_state(swarm, "node", *TRAINING, "--epochs", 400)
     again.await_training()
     again.stop_run()
     again.assert_ends(0, f"event=run_resumed .* updates={left['updates']} digest={left['state_digest']}")
@@ -136,7 +136,9 @@ def test_a_locked_mismatched_or_corrupt_checkpoint_is_refused(swarm):
         "1e-3",
     )
     assert_refused(4, "--epochs is 9 here and not set in the run; repeat the options", *CHECKPOINTING, "--epochs", 9)
-    assert_refused(4, "training data has fingerprint [0-9a-f]{16} here and [0-9a-f]{16} in the run", "--train", TEST)
+    assert_refused(4, "--updates is not set here and 1000000000 in the run", *TRAINING)
+    other_rows = [TEST if argument == TRAIN else argument for argument in CHECKPOINTING]
+    assert_refused(4, "training data has fingerprint [0-9a-f]{16} here and [0-9a-f]{16} in the run", *other_rows)
     other = swarm.start("other", *CHECKPOINTING)  # meanwhile, the cluster has started another run
     other.await_training()
     assert_refused(4, "the checkpoint in --state belongs to run", "--join", other.gossip)

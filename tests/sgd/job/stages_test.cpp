@@ -188,7 +188,8 @@ BOOST_AUTO_TEST_CASE(a_calibration_needs_each_sum_and_resumes_from_any_of_them) 
   for (std::size_t done = 0; done < all.size(); ++done) {
     if (!all[done].finished_model()) continue;
     BOOST_TEST(skips_a_step(conclude_within(done)));
-    const EvaluationReport resumed = conclude_within(all.size() - done + 5, &all[done]);
+    const EvaluationReport resumed = conclude_within(SIZE_MAX, &all[done]);
+    BOOST_TEST(done + requests.size() <= all.size() + 5);
     BOOST_TEST_REQUIRE(!skips_a_step(resumed));
     BOOST_TEST(resumed.sigmoids[0].slope == slope, boost::test_tools::tolerance(1e-3));
   }
