@@ -15,18 +15,18 @@ namespace {
 /// Returns how many bytes of SumRequest::earlier_totals the successor of a leader may hold.
 std::uint64_t choose_replay_bytes(const RunSpec& spec) {
   constexpr std::uint64_t kMaxReplayBytes = std::uint64_t{1} << 30U;
-  // Newton's method remembers no steps, so the last request is enough to resume it.
-  if (spec.initial_members.size() < 2 || measure_problem(spec).is_small()) return 0;
+  if (spec.initial_members.size() < 2) return 0;
   const std::uint64_t spare =
       spec.memory_bytes - std::min(spec.memory_bytes, estimate_finish_bytes(spec));
   return std::min(kMaxReplayBytes, spare / 4);
 }
 
-/// Continues the finish whose `last` request came from another leader. A replay of the earlier
-/// totals restores the steps that L-BFGS remembers. If that does not lead to `last`, because totals
-/// are missing or that leader had another `start`, the solver resumes without them.
-Solution resume_finish(const Problem& problem, const Weights& start, const SumFunction& sum,
-                       const SumRequest& last) {
+/// Continues the call of solve() with these arguments, whose `last` request came from another
+/// leader. A replay of the earlier totals restores the line search and the steps that L-BFGS
+/// remembers. If that does not lead to `last`, because totals are missing or that leader had
+/// another `start`, the solver resumes without them.
+Solution resume_solver(const Problem& problem, const Weights& start, const SumFunction& sum,
+                       const PassRequest* first, const SumRequest& last) {
   bool has_caught_up = false;
   auto next = last.earlier_totals.begin();
   const auto replay = [&](const PassRequest& pass) -> SumFunction::result_type {
@@ -38,7 +38,7 @@ Solution resume_finish(const Problem& problem, const Weights& start, const SumFu
     return has_caught_up ? sum(pass) : std::nullopt;
   };
   if (last.earlier_totals.size() + 1 == last.passes()) {
-    Solution solution = solve(problem, start, replay);
+    Solution solution = solve(problem, start, replay, first);
     if (has_caught_up) return solution;
   }
   return solve(problem, start, sum, last.pass.get());
@@ -81,14 +81,37 @@ class Conclusion {
     return answer_sum(request, spec_, rule_, rows_, spec_.partitions(), options_.resources);
   }
 
-  /// Returns the total of `pass`. `request` has the fields that only a successor needs.
-  [[nodiscard]] SumFunction::result_type sum(const PassRequest& pass, SumRequest request) const {
-    if (options_.on_pass) options_.on_pass(pass.progress.passes);
-    // Only a sum on the network may outlive this call, and so needs a copy of the weights.
-    const std::shared_ptr<const PassRequest> borrowed(std::shared_ptr<void>(), &pass);
-    request.pass = options_.sum ? std::make_shared<const PassRequest>(pass) : borrowed;
-    auto total = sum(std::move(request));
-    return total ? std::optional(std::move(total->pass)) : std::nullopt;
+  /// Takes the current model to the minimum for all rows, or for those outside the current fold of
+  /// `folds`. Continues from the request `resume` of another leader, if that is not null. Returns
+  /// null if no pass succeeds.
+  [[nodiscard]] std::shared_ptr<const Solution> fit(
+      const SumRequest* resume, const std::optional<CrossValidation>& folds = {}) {
+    const std::uint64_t max_replay_bytes = resume == nullptr ? choose_replay_bytes(spec_) : 0;
+    std::uint64_t total_bytes = 0;
+    SumRequest next;
+    const auto sum_pass = [&](const PassRequest& pass) -> SumFunction::result_type {
+      report_.is_out_of_time = !folds && options_.is_out_of_time && options_.is_out_of_time();
+      if (report_.is_out_of_time) return std::nullopt;
+      if (options_.on_pass) options_.on_pass(pass.progress.passes);
+      // Only a sum on the network may outlive this call, and so needs a copy of the weights.
+      const std::shared_ptr<const PassRequest> borrowed(std::shared_ptr<void>(), &pass);
+      next.pass = options_.sum ? std::make_shared<const PassRequest>(pass) : borrowed;
+      next.cross_validation = folds;
+      auto total = sum(std::exchange(next, {}));
+      if (!total) return std::nullopt;
+      total_bytes += std::span(total->pass).size_bytes();
+      if (total_bytes <= max_replay_bytes)
+        next.earlier_totals = {std::make_shared<const std::vector<double>>(total->pass)};
+      return std::move(total->pass);
+    };
+    const Problem problem = make_problem(spec_, rule_);
+    const auto first =
+        folds ? std::make_unique<PassRequest>(make_fold_request(problem, *model_, folds->fold))
+              : nullptr;
+    Solution solution =
+        resume != nullptr ? resume_solver(problem, model_->weights, sum_pass, first.get(), *resume)
+                          : solve(problem, model_->weights, sum_pass, first.get());
+    return total_bytes > 0 ? std::make_shared<const Solution>(std::move(solution)) : nullptr;
   }
 
   void finish() {
@@ -97,28 +120,7 @@ class Conclusion {
       if (report_.solution && !model_->is_cancelled) return;
       resume_ = nullptr;  // Its calibration belongs to a model that will still change.
     }
-    bool has_total = false;
-    const std::uint64_t max_replay_bytes =
-        options_.resume == nullptr ? choose_replay_bytes(spec_) : 0;
-    std::uint64_t total_bytes = 0;
-    SumRequest next;
-    const auto sum_pass = [&](const PassRequest& pass) -> SumFunction::result_type {
-      report_.is_out_of_time = options_.is_out_of_time && options_.is_out_of_time();
-      if (report_.is_out_of_time) return std::nullopt;
-      auto total = sum(pass, std::exchange(next, {}));
-      if (!total) return std::nullopt;
-      has_total = true;
-      total_bytes += std::span(*total).size_bytes();
-      if (total_bytes <= max_replay_bytes)
-        next.earlier_totals = {std::make_shared<const std::vector<double>>(*total)};
-      return total;
-    };
-    const Problem problem = make_problem(spec_, rule_);
-    Solution solution = resume_ != nullptr
-                            ? resume_finish(problem, model_->weights, sum_pass, *resume_)
-                            : solve(problem, model_->weights, sum_pass);
-    if (has_total)
-      report_.solution = model_ = std::make_shared<const Solution>(std::move(solution));
+    if (const auto solution = fit(resume_)) report_.solution = model_ = solution;
   }
 
   [[nodiscard]] bool is_finished() const {
@@ -140,19 +142,15 @@ class Conclusion {
 
   /// Scores each fold with a model of the other folds, as LIBSVM does, until there are enough
   /// scores. Returns nullopt if a sum fails.
-  [[nodiscard]] std::optional<LabeledScores> cross_validate() const {
+  [[nodiscard]] std::optional<LabeledScores> cross_validate() {
     constexpr std::uint64_t kMaxScores = 1U << 20U;  // They travel with each request.
     const std::uint64_t enough_scores =
         std::min(kMaxScores, kEnoughCalibrationRows * spec_.layout().outputs());
     const SumRequest* resume = resume_ != nullptr && resume_->cross_validation ? resume_ : nullptr;
     CrossValidation state = resume != nullptr ? *resume->cross_validation : CrossValidation{model_};
-    std::shared_ptr<const Solution> fitted = model_;
     for (; state.fold < kFoldCount && state.scores.scores.size() < enough_scores; ++state.fold) {
-      // A model that was cut short is unlike any refit, and has no time for one. It scores itself.
-      if (is_finished()) {
-        fitted = fit_fold(state, *fitted, std::exchange(resume, nullptr));
-        if (fitted->is_cancelled) return std::nullopt;
-      }
+      const auto fitted = fit_fold(state, std::exchange(resume, nullptr));
+      if (!fitted) return std::nullopt;
       const auto scores = score({.model = fitted, .cross_validation = state});
       if (!scores) return std::nullopt;
       state.scores.append(*scores);
@@ -160,19 +158,14 @@ class Conclusion {
     return std::move(state.scores);
   }
 
-  /// Returns the model without the current fold of `state`. The solver continues from the request
-  /// `resume` of another leader if that is not null, and otherwise from the `previous` model.
+  /// Returns the model that scores the current fold of `state`, or null if a sum fails.
   [[nodiscard]] std::shared_ptr<const Solution> fit_fold(const CrossValidation& state,
-                                                         const Solution& previous,
-                                                         const SumRequest* resume) const {
+                                                         const SumRequest* resume) {
+    // A model that was cut short is unlike any refit, and has no time for one.
+    if (!is_finished()) return model_;
     if (resume != nullptr && resume->model) return resume->model;
-    const Problem problem = make_problem(spec_, rule_);
-    const PassRequest first =
-        resume != nullptr ? *resume->pass : make_fold_request(problem, previous, state.fold);
-    const auto sum_pass = [&](const PassRequest& pass) {
-      return sum(pass, {.cross_validation = state});
-    };
-    return std::make_shared<const Solution>(solve(problem, previous.weights, sum_pass, &first));
+    const auto fitted = fit(resume, state);
+    return fitted && !fitted->is_cancelled ? fitted : nullptr;
   }
 
   [[nodiscard]] double compute_penalty() const {

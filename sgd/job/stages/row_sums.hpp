@@ -45,7 +45,7 @@ struct SumRequest {
   /// its successor. With all of them, the successor can repeat the solver's steps without any sum.
   std::vector<std::shared_ptr<const std::vector<double>>> earlier_totals{};
 
-  /// Returns the number of passes that the finish has requested so far.
+  /// Returns the number of passes that the finish, or the fit of a fold, has requested so far.
   [[nodiscard]] std::uint64_t passes() const {
     return model ? model->passes : pass->progress.passes;
   }

@@ -386,8 +386,7 @@ PassRequest make_fold_request(const Problem& problem, const Solution& model, std
                       .fold = fold,
                       .loss = problem.loss,
                       .parameters = to_parameters(model.weights, problem),
-                      .progress = {.passes = model.passes,
-                                   .l2 = problem.l2 * model.lambda_ratio,
+                      .progress = {.l2 = problem.l2 * model.lambda_ratio,
                                    .is_l2_final = true,
                                    .has_validated = problem.chooses_l2 && !is_small}};
   // Only Newton's method gets so close to the minimum that nothing of the fold stays in the

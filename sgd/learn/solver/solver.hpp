@@ -36,7 +36,7 @@ inline constexpr double kGapTolerance = 1e-6;
                              const PassRequest* resume = nullptr);
 
 /// Returns the request from which solve() fits `model` again without the rows of `fold`. The fit
-/// keeps the λ of `model`, rounds a hinge in the same way, and continues its count of passes.
+/// keeps the λ of `model`, and rounds a hinge in the same way.
 [[nodiscard]] PassRequest make_fold_request(const Problem& problem, const Solution& model,
                                             std::uint32_t fold);
 

@@ -172,6 +172,8 @@ BOOST_AUTO_TEST_CASE(the_time_limit_ends_the_finish_with_a_complete_result_and_a
 
 BOOST_AUTO_TEST_CASE(a_calibration_needs_each_sum_and_resumes_from_any_of_them) {
   spec.settings.probabilities = true;
+  spec.settings.loss = Loss::kSquaredHinge;
+  spec.initial_members = {PeerId(1), PeerId(2)};
   std::vector<SumRequest> requests;
   const auto conclude_within = [&](std::size_t max_sums, const SumRequest* resume = nullptr) {
     requests.clear();
@@ -183,15 +185,18 @@ BOOST_AUTO_TEST_CASE(a_calibration_needs_each_sum_and_resumes_from_any_of_them) 
     return conclude({}, {.sum = sum, .resume = resume});
   };
   const double slope = conclude_within(SIZE_MAX).sigmoids.at(0).slope;
-  const std::vector<SumRequest> all = requests;
+  std::vector<SumRequest> all = requests;
   BOOST_TEST(std::ranges::count(all, SumKind::kScores, &SumRequest::kind) == 5);
   for (std::size_t done = 0; done < all.size(); ++done) {
-    if (!all[done].finished_model()) continue;
+    if (auto& totals = all[done].earlier_totals; !totals.empty()) {  // A successor collects them.
+      const auto& earlier = all[done - 1].earlier_totals;
+      totals.insert(totals.begin(), earlier.begin(), earlier.end());
+    }
     BOOST_TEST(skips_a_step(conclude_within(done)));
     const EvaluationReport resumed = conclude_within(SIZE_MAX, &all[done]);
-    BOOST_TEST(done + requests.size() <= all.size() + 5);
+    BOOST_TEST(done + requests.size() == all.size());
     BOOST_TEST_REQUIRE(!skips_a_step(resumed));
-    BOOST_TEST(resumed.sigmoids[0].slope == slope, boost::test_tools::tolerance(1e-3));
+    BOOST_TEST(resumed.sigmoids[0].slope == slope);
   }
 }
 
