@@ -35,8 +35,8 @@ def test_a_run_resumes_from_its_checkpoint_after_a_crash(swarm, mode):
         node.await_status(lambda s: (s["checkpoint"]["updates"] or 0) > saved, "these updates are saved")
     swarm.kill_nodes()
 
-    # Only one node is given the data again. The settings come from the checkpoint.
-    first = start_with_state(swarm, "a", *TRAINING)
+    # Only one node is given the job again.
+    first = start_with_state(swarm, "a", *CHECKPOINTING, "--mode", mode)
     nodes = [first, start_with_state(swarm, "b", "--join", first.gossip, "--rate", ROWS)]
     # Either node may resume the run. The node with the older checkpoint may adopt its peer's state instead.
     resumer = wait_until(lambda: next((node for node in nodes if re.search(RESUMED, node.log)), None), "a node resumes")
