@@ -54,14 +54,29 @@ std::map<SimFile, std::vector<std::uint32_t>> count_visits(SimCluster& cluster, 
   return visits;
 }
 
+bool is_at_limit(const sgd::Run& run) {
+  return static_cast<double>(run.replica()->sums().updates()) >= run.spec()->max_updates();
+}
+
+/// Returns true if a process has reached the limit of the run `id`, and has died without a result.
+/// Its stop order may have arrived without its last deltas, which nobody can send again.
+bool has_crashed_at_limit(SimCluster& cluster, sgd::RunId id) {
+  for (std::size_t i = 0; i < cluster.size(); ++i) {
+    const sgd::Run& run = cluster.run(i);
+    if (std::ranges::count(cluster.up_nodes(), i) > 0 || run.has_left() || run.final_record())
+      continue;
+    if (run.spec() != nullptr && run.spec()->id == id && is_at_limit(run)) return true;
+  }
+  return false;
+}
+
 void check_rows(SimCluster& cluster, const SimNode& node) {
   const sgd::Run& run = node.core.run();
   const sgd::RunSpec& spec = *run.spec();
-  const bool is_at_limit =
-      static_cast<double>(run.replica()->sums().updates()) >= spec.max_updates();
   const std::string& reason = run.final_record()->stop.reason;
   if (reason != "epochs" && reason != "updates") return;  // The user has asked for an earlier end.
-  guarantee(is_at_limit, node, "succeeds with too few updates");
+  guarantee(is_at_limit(run) || has_crashed_at_limit(cluster, spec.id), node,
+            "succeeds with too few updates");
   const auto visits = count_visits(cluster, spec.id);
   guarantee(spec.settings.is_sharded ? visits.size() >= spec.settings.expect : visits.size() == 1,
             node, "succeeds on " + std::to_string(visits.size()) + " files");
