@@ -50,7 +50,7 @@ int measure(const char* source, unsigned max_threads, unsigned epochs, unsigned 
     seconds_per_nonzero["limit of reading"].push_back(time_read_only_pass(rows, kernels) /
                                                       static_cast<double>(rows.nonzero_count()));
     for (unsigned threads = 1; threads <= max_threads; ++threads) {
-      LocalTrainer trainer(rows, {}, info.rule(), {.epochs = static_cast<double>(epochs)},
+      LocalTrainer trainer(rows, info.rule(), {.epochs = static_cast<double>(epochs)},
                            /*seed=*/1, kernels, threads, Pinning::kAuto);
       for (LocalProgress before, now; !now.is_done; before = now) {
         now = trainer.train_to_next_evaluation();

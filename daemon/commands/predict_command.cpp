@@ -106,7 +106,7 @@ std::optional<sgd::TableFormat> find_table_format(const std::filesystem::path& p
 }
 
 sgd::PredictionFormat select_prediction_format(const Options& options) {
-  if (options.learn.probabilities) return sgd::PredictionFormat::kProbabilities;
+  if (options.probabilities) return sgd::PredictionFormat::kProbabilities;
   return options.scores ? sgd::PredictionFormat::kScores : sgd::PredictionFormat::kLabels;
 }
 
@@ -250,7 +250,7 @@ int run_predict(const Options& options) {
       is_piped_table && !options.learn.from ? sgd::InputFormat::kCsv : options.learn.from,
       sgd::DataSplit::kTest);
   if (!source) return report_error("predict", source.error(), kUsage);
-  if (options.learn.probabilities) {
+  if (options.probabilities) {
     if (const auto valid = sgd::validate_probability_support(*model); !valid) {
       return report_error("predict", options.model.string() + ": " + valid.error(), kBadData);
     }

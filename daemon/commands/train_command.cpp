@@ -28,18 +28,16 @@
 #include "daemon/report/html_report.hpp"
 #include "daemon/report/model_writer.hpp"
 #include "daemon/report/run_files.hpp"
-#include "daemon/training/grid_search.hpp"
 #include "daemon/training/worker_pool.hpp"
 #include "http/api/text_views.hpp"
 #include "http/util/json.hpp"
+#include "sgd/data/data_source.hpp"
 #include "sgd/job/export_model.hpp"
 #include "sgd/job/stages/advice.hpp"
-#include "sgd/job/stages/column_shares.hpp"
 #include "sgd/job/stages/conclusion.hpp"
 #include "sgd/job/stages/leak_warning.hpp"
 #include "sgd/job/stages/plan.hpp"
 #include "sgd/job/stages/stop_rule.hpp"
-#include "sgd/learn/rule/sums_layout.hpp"
 #include "sgd/model/binary_model.hpp"
 
 namespace hogwild::daemon {
@@ -150,7 +148,7 @@ StageResult load_data(TrainJob& job) {
 StageResult prepare_run(TrainJob& job) {
   TrainingData& data = job.data;
   sgd::TrainingSet& train = *data.train;
-  if (!data.feature_warning.text.empty() && !use_json_errors) {
+  if (!data.feature_warning.text.empty() && !use_json_errors && !job.learn.fold) {
     print_prose(stderr,
                 fmt::format("hogwild train: {}: {}", job.learn.train, data.feature_warning.text));
   }
@@ -171,53 +169,6 @@ StageResult prepare_run(TrainJob& job) {
   if (!planned) return data_failure(kBadData, planned.error());
   job.spec = std::move(planned->spec);
   job.initial_sums = std::move(planned->initial_sums);
-  return {};
-}
-
-/// Runs the grid search or cross-validation, if requested, prints it, and selects the best lambda.
-StageResult search_lambda(TrainJob& job) {
-  const std::vector<double>& given = job.options.learn.lambda;
-  const GridSearchPlan plan{
-      .lambdas = given.empty() ? std::vector{job.spec.settings.lambda} : given,
-      .folds = job.options.folds,
-      .threads = job.learn.threads};
-  if (plan.folds == 0 && plan.lambdas.size() == 1) return {};
-  const sgd::TrainingRows& rows = job.data.train->rows;
-  if (rows.row_count() < plan.folds) {
-    return data_failure(
-        kBadData, fmt::format("{}: {} rows for --cv {}; expected at least as many rows as folds",
-                              job.learn.train, rows.row_count(), plan.folds));
-  }
-  const std::uint64_t models = plan.lambdas.size() * std::max(1U, plan.folds);
-  const std::uint64_t concurrent_models = std::min<std::uint64_t>(models, plan.threads);
-  const std::uint64_t needed_bytes =
-      concurrent_models * sgd::estimate_learner_bytes(rows.feature_count(), rows.output_count(), 1);
-  if (const auto valid =
-          validate_memory(fmt::format("training {} models at a time", concurrent_models),
-                          needed_bytes, available_memory_bytes());
-      !valid) {
-    return data_failure(kFailed, valid.error() + "; expected fewer --threads");
-  }
-  const auto results =
-      run_grid_search(job.data, job.spec, sgd::get_kernels(job.learn.instructions), plan);
-  const GridSearchResult* const best = find_best_result(results);
-  if (job.progress_format == ProgressFormat::kText) {
-    print_prose(stdout, fmt::format("{} models, measured on {}\n{}", models,
-                                    plan.folds > 0
-                                        ? fmt::format("{} folds of the training rows", plan.folds)
-                                        : "the test rows",
-                                    format_search_results(results, best)));
-    if (job.spec.settings.finish == sgd::Finish::kExactWithLambda) {
-      print_prose(stdout,
-                  "this lambda is only a start: every model, also the last, chooses its own");
-    }
-  }
-  if (best == nullptr) {
-    return data_failure(
-        kFailed, job.learn.train + ": no lambda gave a finite loss; scale down the feature values");
-  }
-  job.spec.settings.lambda = best->lambda;
-  job.search = search_results_to_json(results, best, plan.folds);
   return {};
 }
 
@@ -265,9 +216,8 @@ DataResult<TrainingOutcome> run_epochs(const TrainJob& job, LocalTrainer& traine
   return trained;
 }
 
-/// Runs the final evaluation, which includes the exact finish and the calibration.
+/// Runs the final evaluation, which includes the exact finish.
 void conclude(const TrainJob& job, const sgd::UpdateRule& rule, TrainingOutcome& trained) {
-  const bool is_printed = job.progress_format != ProgressFormat::kNone;
   const sgd::EvaluationRequest request{
       .is_final = true, .sums = trained.sums, .skips_finish = Interruption::is_requested()};
   bool has_status_line = false;
@@ -277,8 +227,6 @@ void conclude(const TrainJob& job, const sgd::UpdateRule& rule, TrainingOutcome&
   };
   const sgd::EvaluationOptions options{
       .resources = {job.learn.threads, job.learn.instructions, Interruption::is_requested},
-      .needs_train_metrics = is_printed || (job.report && job.options.has_train_metrics),
-      .recent_train_loss = trained.progress.train_loss,
       .is_out_of_time = make_time_check(job.spec.settings.max_time_s, trained.progress.train_s),
       .on_pass = show_pass};
   const auto start = std::chrono::steady_clock::now();
@@ -301,9 +249,10 @@ DataResult<TrainingOutcome> train(const TrainJob& job) {
   const LearnOptions& learn = job.learn;
   const sgd::TrainingRows& rows = job.data.train->rows;
   LocalLimits limits = to_local_limits(job.spec.settings);
-  limits.is_interrupted = Interruption::begin_training();
-  LocalTrainer trainer(rows, calibration_rows(job.spec), job.spec.rule(), limits,
-                       job.spec.settings.seed, sgd::get_kernels(learn.instructions),
+  // The model of a fold is not worth saving.
+  if (!learn.fold) limits.is_interrupted = Interruption::begin_training();
+  LocalTrainer trainer(rows, job.spec.rule(), limits, job.spec.settings.seed,
+                       sgd::get_kernels(learn.instructions),
                        choose_worker_count(rows, learn.threads), learn.pin,
                        job.initial_sums ? &*job.initial_sums : nullptr);
   auto trained = run_epochs(job, trainer);
@@ -311,49 +260,53 @@ DataResult<TrainingOutcome> train(const TrainJob& job) {
   return trained;
 }
 
-// ── After training ──
-
-/// Returns the final evaluation. If it has skipped the training metrics, estimates them.
-sgd::EvaluationReport estimate_train_metrics(const TrainJob& job, const TrainingOutcome& trained) {
-  constexpr std::uint64_t kMinRows = 10'000;
-  sgd::EvaluationReport report = trained.evaluation;
-  if (!std::isnan(report.train_loss) || Interruption::is_requested()) return report;
-  const sgd::UpdateRule rule = job.spec.rule();
-  const auto model = report.solution ? report.solution
-                                     : std::make_shared<const sgd::Solution>(sgd::Solution{
-                                           sgd::compute_weights(*trained.sums, rule)});
-  const sgd::ColumnContributions columns(job.spec, model->weights);
-  const sgd::Partition sample{
-      .rows = std::min(std::max(kMinRows, columns.sample_rows()), job.spec.trained_rows())};
-  if (const auto sums = sgd::answer_sum(
-          {.kind = sgd::SumKind::kMetrics, .model = model, .sigmoids = report.sigmoids}, job.spec,
-          rule, to_job_rows(job.data), {&sample, 1}, {job.learn.threads})) {
-    const auto rows = static_cast<double>(sample.rows);
-    report.train_accuracy = sums->training.correct / rows;
-    report.train_rmse = std::sqrt(sums->training.squared_error / rows);
-    report.column_shares = columns.compute_shares(sums->training.column_moments);
+/// Runs the whole job once for each fold of --cv, which then holds its test rows.
+StageResult cross_validate(TrainJob& job) {
+  const unsigned count = job.options.folds;
+  if (count == 0) return {};
+  for (const std::string& file : sgd::list_source_files(job.learn.train)) {
+    if (std::error_code error; file == "-" || std::filesystem::is_other(file, error))
+      return data_failure(kUsage,
+                          "--cv reads the rows for each fold; use a file instead of a pipe");
   }
-  return report;
+  if (job.spec.constants.rows < count) {
+    return data_failure(
+        kBadData, fmt::format("{}: {} rows for --cv {}; expected at least as many rows as folds",
+                              job.learn.train, job.spec.constants.rows, count));
+  }
+  std::vector<sgd::EvaluationReport> results;
+  for (unsigned index = 0; index < count; ++index) {
+    const auto fail = [index](const DataFailure& failure) {
+      return data_failure(failure.exit_code,
+                          fmt::format("--cv, fold {}: {}", index + 1, failure.message.text));
+    };
+    TrainJob fold{job.options, ProgressFormat::kNone};
+    fold.learn.fold = {index, count};
+    for (const auto stage : {load_data, prepare_run}) {
+      if (const StageResult done = stage(fold); !done) return fail(done.error());
+    }
+    auto trained = train(fold);
+    if (!trained) return fail(trained.error());
+    trained->evaluation.solution.reset();  // Only the metrics are needed.
+    results.push_back(std::move(trained->evaluation));
+  }
+  job.cross_validation = summarize_folds(results);
+  return {};
 }
 
+// ── After training ──
+
 TrainResult make_result(const TrainJob& job, const TrainingOutcome& trained) {
-  const sgd::ModelState state{trained.sums, trained.evaluation.solution,
-                              trained.evaluation.sigmoids};
+  const sgd::ModelState state{trained.sums, trained.evaluation.solution};
   TrainResult result;
   result.model = sgd::to_linear_model(state, job.spec, job.spec.rule(),
                                       &job.data.train->feature_index, job.learn.threads);
   if (job.initial && result.model.recipe.empty())
     result.model.class_names = job.initial->model.class_names;
   result.feature_info = sgd::make_feature_info(result.model, job.spec);
-  std::optional<sgd::EvaluationReport> estimated;
-  const auto evaluate = [&] {
-    if (!estimated) estimated = estimate_train_metrics(job, trained);
-    return *estimated;
-  };
-  if (result.model.input().format == sgd::InputFormat::kCsv)
-    result.column_shares = evaluate().column_shares;
-  result.leak_warning = sgd::describe_leak(job.spec, result.model, result.feature_info,
-                                           result.column_shares, evaluate);
+  result.column_shares = trained.evaluation.column_shares;
+  result.leak_warning =
+      sgd::describe_leak(job.spec, result.model, result.feature_info, trained.evaluation);
   result.outcome =
       sgd::derive_outcome(job.spec, trained.evaluation,
                           {.is_interrupted = trained.stop_reason == sgd::stop_reason::kInterrupted,
@@ -441,7 +394,7 @@ int run_train(const Options& options) {
     return report_error("train", failure.message, failure.exit_code);
   };
   TrainJob job{options};
-  for (const auto stage : {open_outputs, load_data, prepare_run, search_lambda}) {
+  for (const auto stage : {open_outputs, load_data, prepare_run, cross_validate}) {
     if (const StageResult done = stage(job); !done) return fail(done.error());
   }
   print_start(job);

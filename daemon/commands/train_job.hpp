@@ -10,6 +10,7 @@
 #include "daemon/load/training_data.hpp"
 #include "daemon/load/warm_start.hpp"
 #include "daemon/os/output_file.hpp"
+#include "daemon/report/cross_validation.hpp"
 #include "daemon/report/report_types.hpp"
 #include "daemon/training/local_trainer.hpp"
 #include "sgd/job/stages/outcome.hpp"
@@ -37,7 +38,7 @@ struct TrainJob {
   sgd::RunSpec spec{};                              ///< The settings and the constants of the run.
   sgd::SettingValues explicit_settings{};           ///< The settings that the user set explicitly.
   std::optional<sgd::SumsSnapshot> initial_sums{};  ///< Empty without --init.
-  boost::json::value search{};  ///< The lambda search results for the report, or null.
+  std::optional<CrossValidationReport> cross_validation{};
 };
 
 /// The state of the training of `hogwild train`, with its evaluation and the progress so far.

@@ -34,8 +34,7 @@ std::string describe_objective(const TrainJob& job) {
   std::string text = fmt::format("{} loss, lambda ", sgd::to_string(settings.loss));
   text += settings.finish == sgd::Finish::kExactWithLambda
               ? "from the data"
-              : fmt::format("{:.6g}{}", settings.lambda,
-                            job.learn.lambda.empty() ? " (automatic)" : "");
+              : fmt::format("{:.6g}{}", settings.lambda, job.learn.lambda ? "" : " (automatic)");
   if (settings.l1 > 0) text += fmt::format(", l1 {}", settings.l1);
   if (!settings.class_weight.empty())
     text += ", class weights " + settings.class_weight.to_string();
@@ -66,7 +65,7 @@ boost::json::object describe_command(const TrainJob& job, const TrainingOutcome&
           {"nonzeros", trained.progress.nonzeros},
           {"unknown_test_labels", job.data.unknown_test_labels},
           {"data_warnings", list_data_warnings(job.data, result)},
-          {"search", job.search}};
+          {"cross_validation", http::to_json(job.cross_validation)}};
 }
 
 }  // namespace
@@ -94,9 +93,6 @@ void print_start(const TrainJob& job) {
         sgd::format_label(train.labels.positive(), sgd::parse_class_names(job.spec.recipe));
     print_prose(stdout,
                 fmt::format("predicts \"{}\" if its probability exceeds {}", positive, *threshold));
-  }
-  if (const auto rows = calibration_rows(job.spec).count(); rows > 0) {
-    print_prose(stdout, fmt::format("{} rows are used to calibrate the probabilities", rows));
   }
   if (train.labels.output_count() > 1) {
     print_prose(stdout, fmt::format("{} {}", train.labels.labels.size(),
@@ -186,7 +182,9 @@ void print_result(const TrainJob& job, const TrainingOutcome& trained, const Tra
                            job.spec.layout().sum_count());
   }
   print_highlighted(fmt::format("{}; trained in {:.4f} s", summary, seconds));
-  if (!has_test && job.options.folds == 0) {
+  if (job.cross_validation) {
+    print_prose(stdout, format_cross_validation(*job.cross_validation));
+  } else if (!has_test) {
     print_prose(stdout,
                 fmt::format("{} on new rows is unknown without test data; --test 10% measures it",
                             result.model.is_regression() ? "the error" : "the accuracy"));
@@ -226,10 +224,6 @@ NodeReport make_report(const TrainJob& job, const TrainingOutcome& trained,
   reported.elapsed_seconds = trained.progress.train_s;
   reported.stop_reason = trained.stop_reason;
   reported.advice = sgd::advise(job.spec, trained.evaluation, trained.history, trained.stop_reason);
-  if (!job.options.has_train_metrics) {
-    reported.objective = reported.train_loss = sgd::kUnknown;
-    reported.train_accuracy = reported.train_rmse = sgd::kUnknown;
-  }
   return report;
 }
 

@@ -13,14 +13,13 @@ sgd::RunSettings make_run_settings(const NodeOptions& options, const std::string
   if (options.mode == NodeMode::kSync) settings.mode = "sync";
   settings.solver = learn.solver;
   settings.loss = learn.loss.value_or(sgd::Loss::kLogistic);  // until the data are known
-  settings.lambda = learn.lambda.empty() ? sgd::kAutomaticLambda : learn.lambda.front();
+  settings.lambda = learn.lambda.value_or(sgd::kAutomaticLambda);
   settings.l1 = learn.l1.value_or(0);
   settings.class_weight = learn.class_weight;
   settings.schema = learn.schema;
   settings.init = init_fingerprint;
   settings.bias = learn.bias;
   settings.keeps_state = learn.keep_state;
-  settings.probabilities = learn.probabilities;
   settings.threshold = learn.threshold;
   settings.recipe = sgd::hash_text(sgd::strip_observations(learn.recipe_text));
   settings.epochs = options.stop.epochs.value_or(0);

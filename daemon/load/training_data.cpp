@@ -268,8 +268,10 @@ DataResult<InputData> read_input_data(const LearnOptions& learn, sgd::LoadProgre
   const auto train = open_data(learn, sgd::DataSplit::kTrain, progress, recipe_context);
   if (!train) return std::unexpected(train.error());
   InputData input;
-  if (const auto fraction = learn.holdout_fraction()) {
-    auto splits = sgd::load_with_holdout(train->source, *fraction, learn.threads, train->options);
+  std::optional<sgd::Holdout> holdout = learn.fold;
+  if (!holdout) holdout = learn.holdout_fraction();
+  if (holdout) {
+    auto splits = sgd::load_with_holdout(train->source, *holdout, learn.threads, train->options);
     if (!splits) return train->failure(splits.error());
     std::tie(input.train, input.test) = std::move(*splits);
   } else {

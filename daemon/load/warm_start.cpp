@@ -147,14 +147,13 @@ std::string_view find_conflicting_option(const std::string& text, const LearnOpt
 std::expected<void, std::string> keep_settings(const sgd::LinearModel& model,
                                                const ExplicitOptions& given, LearnOptions& learn) {
   if (!learn.loss) learn.loss = model.loss.value_or(sgd::Loss::kHinge);
-  if (!given.contains("probabilities")) learn.probabilities = !model.sigmoids.empty();
   if (!learn.threshold) learn.threshold = model.threshold;
   if (!given.contains("bias")) learn.bias = !model.intercept.empty();
   if (!given.contains("keep-state")) learn.keep_state = !model.state.feature.empty();
   learn.label_offset = model.find_label_offset();
   if (!model.settings) return {};
   if (!given.contains("lambda") && !model.settings->is_lambda_automatic) {
-    learn.lambda = {model.settings->lambda};
+    learn.lambda = model.settings->lambda;
   }
   if (!learn.l1) learn.l1 = model.settings->l1;
   if (!learn.class_weight.empty()) return {};

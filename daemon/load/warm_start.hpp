@@ -27,7 +27,7 @@ struct WarmStartModel {
 ///
 /// Fails with exit code 3 if a file is unusable or the model does not match --loss, and with exit
 /// code 2 if an option contradicts the model's recipe.
-/// `learn` gets the model's loss, regularization, class weights and calibration, unless `given`,
+/// `learn` gets the model's loss, regularization, class weights and threshold, unless `given`,
 /// the options that the user set, has them.
 [[nodiscard]] DataResult<std::shared_ptr<const WarmStartModel>> load_warm_start_model(
     LearnOptions& learn, const ExplicitOptions& given);

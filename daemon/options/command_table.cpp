@@ -96,7 +96,7 @@ constexpr CommandSpec kCommands[] = {
      "train a model on this machine, without a network",
      {},
      "hogwild train customers.csv --label churned --test 10% --model my.model\n"
-     "hogwild train train.svm --cv 5 --lambda 1e-5,1e-4,1e-3 --model my.model\n"
+     "hogwild train train.svm --cv 5 --model my.model\n"
      "hogwild train houses.csv --label price --test 10% --model my.model\n",
      kTrainShorthands},
     {kPredictCommand,

@@ -274,23 +274,13 @@ inline ParseResult<std::string> parse_test_data(const OptionSpec& option, std::s
   return parse_value<std::string>(option, text);
 }
 
-/// Parses --lambda: `auto`, one value, or a comma-separated list of distinct values to search.
-inline ParseResult<std::vector<double>> parse_lambdas(const OptionSpec& option,
-                                                      std::string_view text) {
-  constexpr std::size_t kMaxLambdas = 1000;
-  std::vector<double> lambdas;
-  if (text == "auto") return lambdas;
-  for (bool has_more = true; has_more;) {
-    has_more = text.find(',') != std::string_view::npos;
-    const auto lambda = parse_value<double>(option, http::take_until(text, ','));
-    if (!lambda) return std::unexpected(lambda.error());
-    if (std::ranges::find(lambdas, *lambda) != lambdas.end()) {
-      return std::unexpected(fmt::format("{} appears twice", *lambda));
-    }
-    lambdas.push_back(*lambda);
-  }
-  if (lambdas.size() <= kMaxLambdas) return lambdas;
-  return std::unexpected(fmt::format("expected {} values at most", kMaxLambdas));
+/// Parses --lambda: `auto`, or a number.
+inline ParseResult<std::optional<double>> parse_lambda(const OptionSpec& option,
+                                                       std::string_view text) {
+  if (text == "auto") return std::nullopt;
+  const auto lambda = parse_value<double>(option, text);
+  if (!lambda) return std::unexpected(lambda.error());
+  return *lambda;
 }
 
 /// Parses one value of --class-weight and adds it to `values`.

@@ -46,7 +46,7 @@ std::optional<std::string> toml_to_string(const toml::node& node) {
   if (const auto* boolean = node.as_boolean()) return boolean->get() ? "true" : "false";
   const auto* list = node.as_array();
   if (list == nullptr || list->empty()) return std::nullopt;
-  std::string numbers;  // A comma-separated list, as for --lambda.
+  std::string numbers;  // A comma-separated list, as for --labels.
   for (const toml::node& element : *list) {
     if (!element.is_number()) return std::nullopt;
     numbers += (numbers.empty() ? "" : ",") + *toml_to_string(element);

@@ -108,12 +108,11 @@ constexpr OptionSpec kOptions[] = {
      "The learner. auto: stochastic gradient descent (SGD), then exact passes for as long as they "
      "improve the model. sgd: SGD alone, for as long as --epochs, --updates or --max-time say.",
      member_target<&Options::learn, &LearnOptions::solver>()},
-    {"lambda", "L[,L...]", kLearning, {}, "auto: chosen from the data, or about 1/rows",
+    {"lambda", "L", kLearning, {}, "auto: chosen from the data, or about 1/rows",
      "L2 regularization strength: the objective is L/2*|w|^2 + mean loss, where numeric columns "
      "count as standardized. Increase it if the model overfits. It "
-     "equals scikit-learn's alpha, and 1/(C*rows) for LIBLINEAR's C. `train` accepts several "
-     "values, and uses the one with the smallest loss on the test rows, or with --cv.",
-     parsed_target<parse_lambdas, &Options::learn, &LearnOptions::lambda>(), ValueRange{0, 1e6}},
+     "equals scikit-learn's alpha, and 1/(C*rows) for LIBLINEAR's C.",
+     parsed_target<parse_lambda, &Options::learn, &LearnOptions::lambda>(), ValueRange{0, 1e6}},
     {"bias", {}, kLearning, {}, "on",
      "Fit an unregularized intercept. Disable it with --bias=false.",
      member_target<&Options::learn, &LearnOptions::bias>()},
@@ -128,7 +127,7 @@ constexpr OptionSpec kOptions[] = {
     {"init", {"MODEL", ValueKind::kFile}, kLearning, {}, "zeros",
      "Continue training this model on new data (warm start). It is weighted by the rows it was "
      "trained on; a LIBLINEAR model counts as two epochs. It keeps its loss, regularization, class "
-     "weights and calibration unless they are given. In a cluster, all nodes with --train need the same --init.",
+     "weights and threshold unless they are given. In a cluster, all nodes with --train need the same --init.",
      member_target<&Options::learn, &LearnOptions::init>()},
     {"keep-state", {}, kLearning, {}, "off",
      "Store the optimizer state in the model file, so that --init can continue where this run "
@@ -148,8 +147,8 @@ constexpr OptionSpec kOptions[] = {
      "other label is an error.",
      {set_labels}},
     {"cv", "K", kTrainCommand, {}, "off",
-     "Run K-fold cross-validation for each --lambda, then train on all rows. Trains up to "
-     "--threads models in parallel on one copy of the data.",
+     "Estimate the quality on new rows by K-fold cross-validation, then train on all rows. This "
+     "repeats the whole job K times, so it suits data that are too small for --test.",
      member_target<&Options::folds>(), ValueRange{2, 1000}},
     {"threads", "T", kThreaded, {}, "the available CPUs (affinity mask, cgroup quota)",
      "Maximum number of worker threads. Small data sets and small requests use one. Using more "
@@ -304,10 +303,6 @@ constexpr OptionSpec kOptions[] = {
      "Write statistics and results to this JSON file, including accuracy and other metrics if "
      "available. A name ending in .html selects a page with charts instead.",
      member_target<&Options::report>()},
-    {"train-metrics", {}, kTrainCommand, {}, "on",
-     "Include the objective and the training loss and accuracy in --report. With --log-level 0, "
-     "--train-metrics=false saves a pass over the rows.",
-     member_target<&Options::has_train_metrics>()},
     {"data", kDataValue, kPredictCommand, {}, {},
      "Data to predict. If it has labels, the accuracy is also printed.",
      member_target<&Options::data>(), {}, kPredictCommand},
@@ -318,14 +313,12 @@ constexpr OptionSpec kOptions[] = {
     {"scores", {}, kPredictCommand, {}, "labels",
      "Print the score w*x + b after the label, or LABEL:SCORE per class for a multiclass model.",
      member_target<&Options::scores>()},
-    {"probabilities", {}, kLearning | kPredictCommand, {}, "off",
-     "Enable class probabilities. predict prints LABEL:PROBABILITY per class after the label. "
-     "train and node calibrate the scores (Platt scaling) on held-out training rows. "
-     "--loss logistic needs no calibration.",
-     member_target<&Options::learn, &LearnOptions::probabilities>()},
+    {"probabilities", {}, kPredictCommand, {}, "off",
+     "Print LABEL:PROBABILITY per class after the label. The model needs the logistic loss.",
+     member_target<&Options::probabilities>()},
     {"threshold", "P", kLearning | kPredictCommand | kExportCommand, {}, "the model's, or 0.5",
      "Predict the second of two classes if its probability exceeds P. A lower value trades "
-     "precision for recall. The model stores it.",
+     "precision for recall. The model stores it, and needs the logistic loss.",
      member_target<&Options::learn, &LearnOptions::threshold>(), ValueRange{0, 1, true}},
     // HTTP.
     {"http-token-file", kFileValue, kNodes | kClients,

@@ -253,20 +253,8 @@ void validate_recipe(const Options& options, const std::string& data, UsageError
 
 void validate_learning(const Options& options, UsageErrors& errors) {
   const LearnOptions& learn = options.learn;
-  const bool has_lambdas = learn.lambda.size() > 1;
-  if (options.command == kTrainCommand) {
-    errors.add_if(
-        has_lambdas && !learn.train.empty() && learn.test.empty() && options.folds == 0,
-        "--lambda: several values need test rows to compare them; expected --test DATA or --cv K");
-    errors.add_if(!learn.init.empty() && (has_lambdas || options.folds > 0),
-                  "--init: expected one --lambda and no --cv with it");
-  } else {
-    errors.add_if(has_lambdas,
-                  "--lambda: nodes take one value; compare several with hogwild train --cv 5");
-  }
   validate_recipe(options, learn.train, errors);
-  for (const auto& [name, is_set] : {std::pair("probabilities", learn.probabilities),
-                                     {"threshold", learn.threshold.has_value()},
+  for (const auto& [name, is_set] : {std::pair("threshold", learn.threshold.has_value()),
                                      {"class-weight", !learn.class_weight.empty()},
                                      {"labels", !learn.schema.labels.empty()}}) {
     errors.add_if(is_set && learn.label_kind() == sgd::LabelKind::kRegression,
@@ -358,7 +346,7 @@ void validate_combinations(const Options& options, UsageErrors& errors) {
   }
   errors.add_if(options.http_cert.empty() != options.http_key.empty(),
                 "--http-cert and --http-key: use both or neither");
-  errors.add_if(options.scores && options.learn.probabilities,
+  errors.add_if(options.scores && options.probabilities,
                 "--scores and --probabilities: use only one of them");
 }
 

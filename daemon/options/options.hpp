@@ -33,6 +33,7 @@
 #include "http/url.hpp"
 #include "http/util/format.hpp"
 #include "sgd/base/ids.hpp"
+#include "sgd/data/dataset/holdout.hpp"
 #include "sgd/data/dataset/labels.hpp"
 #include "sgd/data/dataset/spill.hpp"
 #include "sgd/data/features/input_schema.hpp"
@@ -119,21 +120,23 @@ struct LearnOptions {
   /// Returns how labels are interpreted. Without a loss or an option for classes, that is guessed.
   [[nodiscard]] sgd::LabelKind label_kind() const {
     if (loss && sgd::is_regression(*loss)) return sgd::LabelKind::kRegression;
-    const bool has_classes = loss || probabilities || threshold || !class_weight.empty() ||
-                             !schema.labels.empty() || !recipe_options.classes.empty();
+    const bool has_classes = loss || threshold || !class_weight.empty() || !schema.labels.empty() ||
+                             !recipe_options.classes.empty();
     return has_classes ? sgd::LabelKind::kClasses : sgd::LabelKind::kGuess;
   }
   /// Returns the fraction of the training rows, in (0, 1), to hold out for testing. Returns nullopt
   /// unless `test` is a percentage.
   [[nodiscard]] std::optional<double> holdout_fraction() const;
+  /// If set, the test rows are this fold of the training data, whatever `test` says.
+  std::optional<sgd::Fold> fold{};
   /// The input format (--from), which overrides detection by file extension.
   std::optional<sgd::InputFormat> from{};
   /// The options for turning CSV or text input into features. The fitted conversion is a recipe.
   sgd::RecipeOptions recipe_options{};
   sgd::SolverKind solver = sgd::SolverKind::kAuto;
   std::optional<sgd::Loss> loss{};  ///< If unset, the data decide; see sgd::default_loss().
-  /// The L2 regularization strength, or none to choose it automatically. `train` searches several.
-  std::vector<double> lambda{};
+  /// The L2 regularization strength, or none to choose it automatically.
+  std::optional<double> lambda{};
   std::optional<double> l1{};  ///< The L1 regularization strength.
   sgd::ClassWeightSetting class_weight;
   sgd::DeclaredSchema schema{};  ///< The values of --features and --labels.
@@ -148,7 +151,6 @@ struct LearnOptions {
   /// The input of the `init` model, which the training data must fit. Set when the model is loaded.
   std::optional<sgd::InputSchema> init_input{};
   bool bias = true;                   ///< True to learn an intercept.
-  bool probabilities = false;         ///< True to calibrate or to predict probabilities.
   std::optional<double> threshold{};  ///< See sgd::LinearModel::threshold.
   /// The file with the recipe (the conversion of CSV or text to features) to apply to the input, or
   /// that produced it (--recipe); may be empty.
@@ -273,9 +275,9 @@ struct Options : NodeOptions {
   std::filesystem::path report;  ///< The JSON report to write; may be empty.
   /// The file to write the fitted conversion of CSV or text to features to; may be empty.
   std::filesystem::path fit;
-  unsigned folds = 0;             ///< The number of cross-validation folds; 0 disables it.
-  bool has_train_metrics = true;  ///< False if the report of `train` omits them.
-  bool scores = false;            ///< True if `predict` also prints the scores.
+  unsigned folds = 0;          ///< The number of cross-validation folds; 0 disables it.
+  bool scores = false;         ///< True if `predict` also prints the scores.
+  bool probabilities = false;  ///< True to print the probability of each class.
   OutputFormat format = OutputFormat::kText;
   // status, members, stop, leave, watch
   std::vector<HostPort> nodes;  ///< HTTP endpoints. If empty, find_local_node() chooses one.

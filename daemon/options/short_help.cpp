@@ -24,7 +24,7 @@ constexpr ShortHelp kShortHelp[] = {
     {"columns", kTrainCommand | kDataReaders, "set the type of columns, such as id=ignored"},
     {"loss", kTrainCommand | kLocalClusters, "logistic, hinge, squared, ... [from the data]"},
     {"lambda", kTrainCommand, "L2 regularization strength [from the data]"},
-    {"cv", kTrainCommand, "run K-fold cross-validation"},
+    {"cv", kTrainCommand, "estimate the quality by cross-validation"},
     {"solver", kTrainers, "auto (SGD, then exact passes) or sgd"},
     {"epochs", kTrainers, "end SGD after E passes over the data"},
     {"max-time", kNodeCommand | kLocalClusters, "stop after this time, such as 60s"},

@@ -49,7 +49,6 @@ ReportedRun to_reported_run(const sgd::RunSpec& spec) {
   const sgd::RunConstants& constants = spec.constants;
   return {.id = format_hash(spec.id.bits),
           .rows = constants.rows,
-          .calibration_rows = constants.rows - spec.trained_rows(),
           .features = constants.preconditioner.size(),
           .labels = constants.labels.labels.size(),
           .multilabel = constants.labels.is_multilabel,

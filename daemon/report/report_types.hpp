@@ -65,9 +65,8 @@ BOOST_DESCRIBE_STRUCT(MemberChange, (), (time, name, event, evidence, t_seconds)
 
 /// Identifies a run and describes its data. This is the `run` object of report.json.
 struct ReportedRun {
-  std::optional<std::string> id;       ///< Empty in `hogwild train`, as is `train_fingerprint`.
-  std::uint64_t rows = 0;              ///< The number of training rows.
-  std::uint64_t calibration_rows = 0;  ///< How many of them were reserved for --probabilities.
+  std::optional<std::string> id;  ///< Empty in `hogwild train`, as is `train_fingerprint`.
+  std::uint64_t rows = 0;         ///< The number of training rows.
   std::uint64_t features = 0;
   std::uint64_t labels = 0;                      ///< The number of distinct labels.
   bool multilabel = false;                       ///< True if a row may have several labels.
@@ -78,8 +77,8 @@ struct ReportedRun {
   std::optional<std::uint64_t> resumed_updates{};  ///< The update count of that checkpoint.
 };
 BOOST_DESCRIBE_STRUCT(ReportedRun, (),
-                      (id, rows, calibration_rows, features, labels, multilabel, train_fingerprint,
-                       test_fingerprint, row_scale, resumed_from, resumed_updates))
+                      (id, rows, features, labels, multilabel, train_fingerprint, test_fingerprint,
+                       row_scale, resumed_from, resumed_updates))
 
 /// The outcome of a run and the metrics of its model. This is the `result` object of report.json.
 struct ReportedResult : http::ResultSummary {

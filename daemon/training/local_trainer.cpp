@@ -20,7 +20,7 @@ using Clock = std::chrono::steady_clock;
 /// How often the calling thread checks for an interruption while the workers run.
 constexpr std::chrono::duration<double> kInterruptPollInterval(0.05);
 
-/// Returns an upper bound on the queue entries per epoch. The excluded rows may split a block.
+/// Returns an upper bound on the queue entries per epoch.
 std::size_t max_ranges_per_epoch(std::uint64_t rows) {
   return static_cast<std::size_t>(rows / sgd::BlockSampler::rows_per_block(rows) + 3);
 }
@@ -48,12 +48,10 @@ sgd::CancelCheck make_time_check(double max_time_s, double elapsed_s) {
   return [deadline] { return std::chrono::steady_clock::now() >= deadline; };
 }
 
-LocalTrainer::LocalTrainer(const sgd::TrainingRows& rows, sgd::RowSpan excluded,
-                           sgd::UpdateRule rule, LocalLimits limits, std::uint64_t seed,
-                           const sgd::Kernels& kernels, unsigned threads, Pinning pinning,
-                           const sgd::SumsSnapshot* initial)
-    : excluded_(excluded),
-      row_count_(rows.row_count() - excluded.count()),
+LocalTrainer::LocalTrainer(const sgd::TrainingRows& rows, sgd::UpdateRule rule, LocalLimits limits,
+                           std::uint64_t seed, const sgd::Kernels& kernels, unsigned threads,
+                           Pinning pinning, const sgd::SumsSnapshot* initial)
+    : row_count_(rows.row_count()),
       is_small_(sgd::default_epochs(rows.nonzero_count(), rows.output_count()) >
                 sgd::kMinDefaultEpochs),
       rule_(std::move(rule)),
@@ -66,8 +64,6 @@ LocalTrainer::LocalTrainer(const sgd::TrainingRows& rows, sgd::RowSpan excluded,
       pool_(std::in_place,
             sgd::WorkerContext{rows, rule_, sums_, pending_, queue_, control_, kernels, threads},
             nullptr, select_cpus_for_pinning(pinning, threads)) {
-  // The rule's update limit assumes all rows, but a cross-validation fold trains on fewer.
-  if (rule_.total_updates > 0) rule_.total_updates = static_cast<double>(max_updates_);
   if (initial != nullptr) sums_.install(*initial, sgd::compute_digest(*initial));
   sampler_.start(0, {});
 }
@@ -81,24 +77,11 @@ void LocalTrainer::fill_queue(std::uint64_t epoch) {
     auto range = *sampler_.next();
     range.count =
         static_cast<std::uint32_t>(std::min<std::uint64_t>(range.count, end - pushed_updates_));
-    push(range);
+    const bool is_pushed = queue_.push(range);
+    assert(is_pushed);
     pushed_updates_ += range.count;
   }
   static_cast<void>(sampler_.take_finished(0));  // Lets the sampler forget these blocks.
-}
-
-void LocalTrainer::push(sgd::RowRange range) {
-  const auto push_rows = [this](std::uint64_t first, std::uint64_t count) {
-    if (count == 0) return;
-    const bool is_pushed = queue_.push({first, static_cast<std::uint32_t>(count)});
-    assert(is_pushed);
-  };
-  const std::uint64_t before =
-      range.first < excluded_.first
-          ? std::min<std::uint64_t>(range.count, excluded_.first - range.first)
-          : 0;
-  push_rows(range.first, before);
-  push_rows(range.first + before + excluded_.count(), range.count - before);
 }
 
 void LocalTrainer::run_workers() {

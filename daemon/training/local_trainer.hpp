@@ -5,7 +5,6 @@
 //   WorkerPool        one thread per sgd::Worker; used both by nodes and by LocalTrainer
 //   TrainingSession   a node's pool for one run, with the state it shares with the network thread
 //   LocalTrainer      the training loop of `hogwild train`
-//   run_grid_search   compares values of lambda on test rows or folds
 //
 // The rows come from daemon/load/. The owner of a pool pushes row ranges into a queue. Each worker
 // pops ranges, trains its local copy of the model, and adds its gradients to a pending delta. A
@@ -66,15 +65,13 @@ struct LocalProgress {
 /// instruction set, the same seed gives the same model, bit for bit. Not thread-safe.
 class LocalTrainer {
  public:
-  /// Prepares to train on `rows` except for the `excluded` range, such as a validation fold. An
-  /// epoch is one pass over the remaining rows. `rule` computes the weights from the accumulated
+  /// Prepares to train on `rows`. `rule` computes the weights from the accumulated
   /// gradients, which start from `initial`, or from zero if it is null. `seed` determines the order
   /// of the rows, and `kernels` are the inner loops for this CPU. `rows` and `kernels` must outlive
   /// the trainer.
-  /// REQUIRES: at least one row is not excluded.
-  LocalTrainer(const sgd::TrainingRows& rows, sgd::RowSpan excluded, sgd::UpdateRule rule,
-               LocalLimits limits, std::uint64_t seed, const sgd::Kernels& kernels,
-               unsigned threads, Pinning pinning, const sgd::SumsSnapshot* initial = nullptr);
+  LocalTrainer(const sgd::TrainingRows& rows, sgd::UpdateRule rule, LocalLimits limits,
+               std::uint64_t seed, const sgd::Kernels& kernels, unsigned threads, Pinning pinning,
+               const sgd::SumsSnapshot* initial = nullptr);
 
   /// Trains until the next evaluation is due or a limit is reached, and blocks meanwhile. An
   /// evaluation is due after each epoch. For small data, which get hundreds of epochs, it is due
@@ -95,10 +92,7 @@ class LocalTrainer {
   /// Returns true if the time limit is reached or the user has interrupted training.
   [[nodiscard]] bool should_stop() const;
   [[nodiscard]] std::chrono::duration<double> seconds_left() const;
-  /// Queues `range`, whose row numbers count only the rows that are not excluded.
-  void push(sgd::RowRange range);
 
-  sgd::RowSpan excluded_;
   std::uint64_t row_count_;  ///< Rows per epoch.
   bool is_small_;
   sgd::UpdateRule rule_;

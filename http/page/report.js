@@ -79,9 +79,7 @@ function renderModel({result, settings}, run, {classes = [], effects = [], predi
   renderEffects(effects, isRegressionRun(run));
   if (!canDrawCharts) return;
   if (measures?.thresholds) {
-    // Without a threshold, the score 0 decides. Calibration can move it to any probability.
-    const usual = !measures.calibration ? 0 : settings.loss === "logistic" ? 0.5 : null;
-    drawThresholdChart(measures, quoteClass(measures.positive), (measures.calibration && settings.threshold) ?? usual);
+    drawThresholdChart(measures, quoteClass(measures.positive), measures.calibration ? settings.threshold ?? 0.5 : 0);
   }
   if (measures?.calibration) drawCalibrationChart(measures, quoteClass(measures.positive));
   if (predictions.length > 0) drawPredictionChart(predictions, label || "value", measures.rows);

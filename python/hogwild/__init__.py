@@ -9,18 +9,16 @@ from typing import TYPE_CHECKING
 from ._extras import import_optional as _import_optional
 from ._messages import HogwildWarning
 
-__all__ = ["HogwildClassifier", "HogwildClassifierCV", "HogwildRegressor", "HogwildWarning"]
+__all__ = ["HogwildClassifier", "HogwildRegressor", "HogwildWarning"]
 __version__ = "0.1.0"  # as in meson.build; a test compares it with the program's
 
 _ESTIMATOR_MODULES = {
     "HogwildClassifier": "._classifier",
-    "HogwildClassifierCV": "._cross_validation",
     "HogwildRegressor": "._regressor",
 }
 
 if TYPE_CHECKING:
     from ._classifier import HogwildClassifier
-    from ._cross_validation import HogwildClassifierCV
     from ._regressor import HogwildRegressor
 else:
 

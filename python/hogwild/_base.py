@@ -35,7 +35,7 @@ else:
     generate_init = dataclass(repr=False, eq=False)
 
 _HAS_PYARROW = find_spec("pyarrow") is not None
-_Estimator = TypeVar("_Estimator", bound="SingleAlphaModel")
+_Estimator = TypeVar("_Estimator", bound="LinearModel")
 
 
 def warn_if_unconverged(result: TrainingResult) -> None:
@@ -62,6 +62,12 @@ class LinearModel(BaseEstimator):
     splines: bool = False
     ngrams: int = 1
     hash_bits: int = 18
+    penalty: str | None = "l2"
+    alpha: float | str = "auto"
+    l1_ratio: float = 0.15
+    join: str | None = None
+    key_file: str | os.PathLike | None = None
+    timeout: float = 120
 
     _losses: ClassVar[dict[str, str]]  # maps scikit-learn's names to the program's
 
@@ -90,13 +96,8 @@ class LinearModel(BaseEstimator):
             self._number_columns: NumberColumns | None = None
         return _validation.validate_rows(self, X, y, sample_weight, reset)
 
-    def _train(
-        self, rows: Rows, options: Sequence[str], initial_model: Model | None = None, keeps_rows: bool = False
-    ) -> TrainingResult:
-        """Train on labelled `rows` with the flags `options`, and set the fitted attributes.
-
-        `keeps_rows` forbids repeating rows for their weights, which would put copies of a row into several folds.
-        """
+    def _train(self, rows: Rows, options: Sequence[str], initial_model: Model | None = None) -> TrainingResult:
+        """Train on labelled `rows` with the flags `options`, and set the fitted attributes."""
         threads = _options.resolve_threads(self)
         options = [*options, f"--threads={threads}"]
         if rows.is_table and initial_model is not None:
@@ -104,7 +105,7 @@ class LinearModel(BaseEstimator):
         elif rows.is_table:
             options += _options.make_recipe_options(self)
         recipe = initial_model.recipe if initial_model else None
-        rows = rows if keeps_rows else canonicalize_rows(rows)
+        rows = canonicalize_rows(rows)
         columns = list(getattr(self, "feature_names_in_", ()))
         with open_rows([rows], recipe, _options.resolve_column_kinds(self), threads) as data:
             result = train(data, options, initial_model, self.join, self.key_file, bool(self.verbose), columns)
@@ -243,28 +244,15 @@ class LinearModel(BaseEstimator):
         """Rearrange `scores`, which have a column per output of the model, to match the rows of `coef_`."""
         return scores
 
-
-@generate_init
-class SingleAlphaModel(LinearModel):
-    """Base class of the estimators that train one model, with a given or an automatic `alpha`."""
-
-    _: KW_ONLY
-    penalty: str | None = "l2"
-    alpha: float | str = "auto"
-    l1_ratio: float = 0.15
-    join: str | None = None
-    key_file: str | os.PathLike | None = None
-    timeout: float = 120
-
     def _make_fit_options(self, initial_model: Model | None = None) -> list[str]:
         """Return the flags of `fit`, apart from those for the classes, the recipe and the threads."""
-        alphas = _options.resolve_alphas(self, initial_model)
-        return _options.make_learning_options(self, alphas, _options.resolve_epochs(self))
+        alpha = _options.resolve_alpha(self, initial_model)
+        return _options.make_learning_options(self, alpha, _options.resolve_epochs(self))
 
     def _make_partial_fit_options(self, rows: Rows, initial_model: Model | None) -> list[str]:
         """Return the flags of `partial_fit` on `rows`, apart from those for the classes, the recipe and the threads."""
-        alphas = _options.resolve_alphas(self, initial_model, rows.total_weight)
-        return [*_options.make_learning_options(self, alphas, epochs=1, solver="sgd"), "--keep-state"]
+        alpha = _options.resolve_alpha(self, initial_model, rows.total_weight)
+        return [*_options.make_learning_options(self, alpha, epochs=1, solver="sgd"), "--keep-state"]
 
     @classmethod
     def load(

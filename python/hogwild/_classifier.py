@@ -1,4 +1,4 @@
-"""HogwildClassifier, and the base class that it shares with HogwildClassifierCV."""
+"""HogwildClassifier."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, replace
@@ -11,7 +11,7 @@ from sklearn.base import ClassifierMixin
 from sklearn.utils.metaestimators import available_if
 from sklearn.utils.validation import check_is_fitted
 
-from ._base import LinearModel, SingleAlphaModel, generate_init, warn_if_unconverged
+from ._base import LinearModel, generate_init, warn_if_unconverged
 from ._classes import ClassEncoding, find_classes
 from ._cluster.dispatch import import_dask_engine, is_dask, per_partition
 from ._data import Rows
@@ -21,201 +21,14 @@ from ._training import TrainingResult
 from ._validation import Features
 
 
-def _has_probabilities(classifier: "LinearClassifier") -> bool:
-    is_calibrated = hasattr(classifier, "_model") and classifier._model.sigmoids is not None
-    if classifier.loss != "log_loss" and not is_calibrated:
+def _has_probabilities(classifier: "HogwildClassifier") -> bool:
+    if classifier.loss != "log_loss":
         raise AttributeError(f'loss={classifier.loss!r} gives no probabilities; use loss="log_loss"')
     return True
 
 
 @generate_init
-class LinearClassifier(ClassifierMixin, LinearModel):
-    """Base class of the classifiers: encodes the classes and predicts them."""
-
-    _: KW_ONLY
-    class_weight: Mapping | str | None = None
-    threshold: float | None = None
-
-    _losses = {"log_loss": "logistic", "hinge": "hinge", "squared_hinge": "squared-hinge"}
-
-    def _set_classes(self, encoding: ClassEncoding) -> None:
-        self._encoding, self.classes_ = encoding, encoding.classes
-
-    def _train_classes(
-        self,
-        rows: Rows,
-        y: np.ndarray,
-        options: Sequence[str],
-        initial_model: Model | None = None,
-        keeps_rows: bool = False,
-    ) -> TrainingResult:
-        """Label `rows` with the classes y, add the flags for the classes, and continue as `_train`."""
-        if initial_model is not None and initial_model.is_multilabel:
-            raise ValueError(
-                "a multi-label model can be trained further only by the program; see `hogwild train --init`"
-            )
-        if initial_model is not None and initial_model.threshold:  # the parameter replaces it, even if it is None
-            initial_model = replace(initial_model, threshold=None)
-        labels, totals = self._encoding.encode_and_count(y, rows.weights)
-        options = [*options, *make_class_options(self, self._encoding, totals, initial_model)]
-        return self._train(replace(rows, labels=labels), options, initial_model, keeps_rows)
-
-    def _get_label_names(self) -> tuple[str, ...]:
-        return self._encoding.names
-
-    def _extract_coefficients(self, model: Model) -> tuple[np.ndarray, np.ndarray]:
-        coef, intercept = super()._extract_coefficients(model)
-        outputs, sign = self._encoding.match_outputs(model)
-        return sign * coef[outputs], sign * intercept[outputs]
-
-    def _insert_coefficients(self, coef: np.ndarray, intercept: np.ndarray) -> Model:
-        outputs, sign = self._encoding.match_outputs(self._model)
-        return super()._insert_coefficients(sign * coef[outputs.argsort()], sign * intercept[outputs.argsort()])
-
-    def _order_outputs(self, scores: np.ndarray) -> np.ndarray:
-        outputs, sign = self._encoding.match_outputs(self._model)
-        return sign * scores[:, outputs]
-
-    def _to_log_odds(self, scores: np.ndarray) -> np.ndarray:
-        """Return the scores after the model's calibration, if any. With two classes, each class gets a column."""
-        if self._model.sigmoids is not None:
-            outputs, sign = self._encoding.match_outputs(self._model)
-            slopes, offsets = self._model.sigmoids[outputs].T
-            scores = -(slopes * scores + sign * offsets)
-        return np.hstack([-scores, scores]) if scores.shape[1] == 1 else scores
-
-    def _are_outputs_exclusive(self) -> bool:
-        """Return True if the probabilities are a softmax, and False if each is a sigmoid."""
-        return len(self.classes_) > 2 and not self._model.is_multilabel
-
-    def get_weights(self, label: Any = None) -> dict[str, float]:
-        """Return the weights by name.
-
-        A number or a date has the name of its column, and its weight applies per unit or per day. The other features of
-        a table are named ``COLUMN=VALUE`` for a category or a part of a date, ``COLUMN:WORD`` for a word, and
-        ``COLUMN=`` for a missing value. The columns of an array are named ``x0``, ``x1``, and so on.
-
-        Parameters
-        ----------
-        label : object, default=None
-            The class that positive weights favour. With two classes, None means ``classes_[1]``.
-
-        Returns
-        -------
-        weights : dict
-            Weight of each name in `coef_names_`.
-        """
-        check_is_fitted(self)
-        classes = self.classes_.tolist()
-        is_binary = len(self.coef_) == 1
-        if label not in classes and not (is_binary and label is None):
-            raise ValueError(f"label={label!r}; expected one of the classes {classes}")
-        if is_binary:
-            return self._name_weights(-self.coef_[0] if label == classes[0] else self.coef_[0])
-        return self._name_weights(self.coef_[classes.index(label)])
-
-    @per_partition
-    def decision_function(self, X: Features) -> np.ndarray:
-        """Compute the confidence scores of samples.
-
-        Parameters
-        ----------
-        X : {array-like, sparse matrix, table} of shape (n_samples, n_features)
-            Samples to score.
-
-        Returns
-        -------
-        scores : ndarray of shape (n_samples,) or (n_samples, n_classes)
-            Score of each class. With two classes there is one score, and a higher score favours ``classes_[1]``.
-        """
-        scores = self._compute_scores(X)
-        return scores.ravel() if scores.shape[1] == 1 else scores
-
-    @per_partition
-    def predict(self, X: Features) -> np.ndarray:
-        """Predict the class of each sample.
-
-        Parameters
-        ----------
-        X : {array-like, sparse matrix, table} of shape (n_samples, n_features)
-            Samples to classify.
-
-        Returns
-        -------
-        y_pred : ndarray of shape (n_samples,)
-            Class with the highest score, unless `threshold` decides. A loaded multi-label model gives a matrix instead,
-            with a column of 0 and 1 for each class.
-        """
-        return self._choose_classes(self._compute_scores(X))
-
-    def _choose_classes(self, scores: np.ndarray) -> np.ndarray:
-        """Return the prediction for each row of `scores`, which has the shape (n_samples, n_outputs)."""
-        if threshold := self._model.threshold:
-            scores = self._to_log_odds(scores)[:, 1:] - logit(self._encoding.convert_threshold(threshold))
-        if self._model.is_multilabel:
-            return (scores > 0).astype(int)
-        return self.classes_[(scores[:, 0] > 0).astype(int) if scores.shape[1] == 1 else scores.argmax(axis=1)]
-
-    @available_if(_has_probabilities)
-    @per_partition
-    def predict_proba(self, X: Features) -> np.ndarray:
-        """Estimate class probabilities. Needs ``loss="log_loss"``, or a loaded model that is calibrated.
-
-        Parameters
-        ----------
-        X : {array-like, sparse matrix, table} of shape (n_samples, n_features)
-            Samples to classify.
-
-        Returns
-        -------
-        probabilities : ndarray of shape (n_samples, n_classes)
-            Probability of each class, in the order of `classes_`.
-        """
-        log_odds = self._to_log_odds(self._compute_scores(X))
-        return softmax(log_odds, axis=1) if self._are_outputs_exclusive() else expit(log_odds)
-
-    @available_if(_has_probabilities)
-    @per_partition
-    def predict_log_proba(self, X: Features) -> np.ndarray:
-        """Estimate the logarithms of class probabilities. Available together with `predict_proba`.
-
-        Parameters
-        ----------
-        X : {array-like, sparse matrix, table} of shape (n_samples, n_features)
-            Samples to classify.
-
-        Returns
-        -------
-        log_probabilities : ndarray of shape (n_samples, n_classes)
-            Natural logarithm of each class's probability, in the order of `classes_`.
-        """
-        log_odds = self._to_log_odds(self._compute_scores(X))
-        return log_softmax(log_odds, axis=1) if self._are_outputs_exclusive() else log_expit(log_odds)
-
-    def score(self, X: Features, y: ArrayLike, sample_weight: ArrayLike | None = None) -> float:
-        """Return the accuracy of `predict`.
-
-        Parameters
-        ----------
-        X : {array-like, sparse matrix, table} of shape (n_samples, n_features)
-            Test samples. A Dask DataFrame or array stays on its workers.
-        y : array-like of shape (n_samples,)
-            True classes.
-        sample_weight : array-like of shape (n_samples,), default=None
-            Weight of each sample.
-
-        Returns
-        -------
-        score : float
-            Weighted share of the samples whose class is predicted.
-        """
-        if is_dask(X):
-            return import_dask_engine().score(self, X, y, sample_weight)
-        return super().score(X, y, sample_weight)
-
-
-@generate_init
-class HogwildClassifier(LinearClassifier, SingleAlphaModel):
+class HogwildClassifier(ClassifierMixin, LinearModel):
     """Logistic regression or linear SVM, trained by parallel stochastic gradient descent.
 
     Use it in place of :class:`sklearn.linear_model.SGDClassifier`. It has no step size to tune, and it trains all
@@ -301,7 +114,6 @@ class HogwildClassifier(LinearClassifier, SingleAlphaModel):
 
     See Also
     --------
-    HogwildClassifierCV : Chooses `alpha` by cross-validation.
     HogwildRegressor : Linear regression.
 
     Examples
@@ -324,6 +136,180 @@ class HogwildClassifier(LinearClassifier, SingleAlphaModel):
 
     _: KW_ONLY
     warm_start: bool = False
+    class_weight: Mapping | str | None = None
+    threshold: float | None = None
+
+    _losses = {"log_loss": "logistic", "hinge": "hinge", "squared_hinge": "squared-hinge"}
+
+    def _set_classes(self, encoding: ClassEncoding) -> None:
+        self._encoding, self.classes_ = encoding, encoding.classes
+
+    def _train_classes(
+        self,
+        rows: Rows,
+        y: np.ndarray,
+        options: Sequence[str],
+        initial_model: Model | None = None,
+    ) -> TrainingResult:
+        """Label `rows` with the classes y, add the flags for the classes, and continue as `_train`."""
+        if initial_model is not None and initial_model.is_multilabel:
+            raise ValueError(
+                "a multi-label model can be trained further only by the program; see `hogwild train --init`"
+            )
+        if initial_model is not None and initial_model.threshold:  # the parameter replaces it, even if it is None
+            initial_model = replace(initial_model, threshold=None)
+        labels, totals = self._encoding.encode_and_count(y, rows.weights)
+        options = [*options, *make_class_options(self, self._encoding, totals, initial_model)]
+        return self._train(replace(rows, labels=labels), options, initial_model)
+
+    def _get_label_names(self) -> tuple[str, ...]:
+        return self._encoding.names
+
+    def _extract_coefficients(self, model: Model) -> tuple[np.ndarray, np.ndarray]:
+        coef, intercept = super()._extract_coefficients(model)
+        outputs, sign = self._encoding.match_outputs(model)
+        return sign * coef[outputs], sign * intercept[outputs]
+
+    def _insert_coefficients(self, coef: np.ndarray, intercept: np.ndarray) -> Model:
+        outputs, sign = self._encoding.match_outputs(self._model)
+        return super()._insert_coefficients(sign * coef[outputs.argsort()], sign * intercept[outputs.argsort()])
+
+    def _order_outputs(self, scores: np.ndarray) -> np.ndarray:
+        outputs, sign = self._encoding.match_outputs(self._model)
+        return sign * scores[:, outputs]
+
+    def _to_log_odds(self, scores: np.ndarray) -> np.ndarray:
+        """Return the scores with one column for each class, also if there are two."""
+        return np.hstack([-scores, scores]) if scores.shape[1] == 1 else scores
+
+    def _are_outputs_exclusive(self) -> bool:
+        """Return True if the probabilities are a softmax, and False if each is a sigmoid."""
+        return len(self.classes_) > 2 and not self._model.is_multilabel
+
+    def get_weights(self, label: Any = None) -> dict[str, float]:
+        """Return the weights by name.
+
+        A number or a date has the name of its column, and its weight applies per unit or per day. The other features of
+        a table are named ``COLUMN=VALUE`` for a category or a part of a date, ``COLUMN:WORD`` for a word, and
+        ``COLUMN=`` for a missing value. The columns of an array are named ``x0``, ``x1``, and so on.
+
+        Parameters
+        ----------
+        label : object, default=None
+            The class that positive weights favour. With two classes, None means ``classes_[1]``.
+
+        Returns
+        -------
+        weights : dict
+            Weight of each name in `coef_names_`.
+        """
+        check_is_fitted(self)
+        classes = self.classes_.tolist()
+        is_binary = len(self.coef_) == 1
+        if label not in classes and not (is_binary and label is None):
+            raise ValueError(f"label={label!r}; expected one of the classes {classes}")
+        if is_binary:
+            return self._name_weights(-self.coef_[0] if label == classes[0] else self.coef_[0])
+        return self._name_weights(self.coef_[classes.index(label)])
+
+    @per_partition
+    def decision_function(self, X: Features) -> np.ndarray:
+        """Compute the confidence scores of samples.
+
+        Parameters
+        ----------
+        X : {array-like, sparse matrix, table} of shape (n_samples, n_features)
+            Samples to score.
+
+        Returns
+        -------
+        scores : ndarray of shape (n_samples,) or (n_samples, n_classes)
+            Score of each class. With two classes there is one score, and a higher score favours ``classes_[1]``.
+        """
+        scores = self._compute_scores(X)
+        return scores.ravel() if scores.shape[1] == 1 else scores
+
+    @per_partition
+    def predict(self, X: Features) -> np.ndarray:
+        """Predict the class of each sample.
+
+        Parameters
+        ----------
+        X : {array-like, sparse matrix, table} of shape (n_samples, n_features)
+            Samples to classify.
+
+        Returns
+        -------
+        y_pred : ndarray of shape (n_samples,)
+            Class with the highest score, unless `threshold` decides. A loaded multi-label model gives a matrix instead,
+            with a column of 0 and 1 for each class.
+        """
+        return self._choose_classes(self._compute_scores(X))
+
+    def _choose_classes(self, scores: np.ndarray) -> np.ndarray:
+        """Return the prediction for each row of `scores`, which has the shape (n_samples, n_outputs)."""
+        if threshold := self._model.threshold:
+            scores = self._to_log_odds(scores)[:, 1:] - logit(self._encoding.convert_threshold(threshold))
+        if self._model.is_multilabel:
+            return (scores > 0).astype(int)
+        return self.classes_[(scores[:, 0] > 0).astype(int) if scores.shape[1] == 1 else scores.argmax(axis=1)]
+
+    @available_if(_has_probabilities)
+    @per_partition
+    def predict_proba(self, X: Features) -> np.ndarray:
+        """Estimate class probabilities. Needs ``loss="log_loss"``.
+
+        Parameters
+        ----------
+        X : {array-like, sparse matrix, table} of shape (n_samples, n_features)
+            Samples to classify.
+
+        Returns
+        -------
+        probabilities : ndarray of shape (n_samples, n_classes)
+            Probability of each class, in the order of `classes_`.
+        """
+        log_odds = self._to_log_odds(self._compute_scores(X))
+        return softmax(log_odds, axis=1) if self._are_outputs_exclusive() else expit(log_odds)
+
+    @available_if(_has_probabilities)
+    @per_partition
+    def predict_log_proba(self, X: Features) -> np.ndarray:
+        """Estimate the logarithms of class probabilities. Available together with `predict_proba`.
+
+        Parameters
+        ----------
+        X : {array-like, sparse matrix, table} of shape (n_samples, n_features)
+            Samples to classify.
+
+        Returns
+        -------
+        log_probabilities : ndarray of shape (n_samples, n_classes)
+            Natural logarithm of each class's probability, in the order of `classes_`.
+        """
+        log_odds = self._to_log_odds(self._compute_scores(X))
+        return log_softmax(log_odds, axis=1) if self._are_outputs_exclusive() else log_expit(log_odds)
+
+    def score(self, X: Features, y: ArrayLike, sample_weight: ArrayLike | None = None) -> float:
+        """Return the accuracy of `predict`.
+
+        Parameters
+        ----------
+        X : {array-like, sparse matrix, table} of shape (n_samples, n_features)
+            Test samples. A Dask DataFrame or array stays on its workers.
+        y : array-like of shape (n_samples,)
+            True classes.
+        sample_weight : array-like of shape (n_samples,), default=None
+            Weight of each sample.
+
+        Returns
+        -------
+        score : float
+            Weighted share of the samples whose class is predicted.
+        """
+        if is_dask(X):
+            return import_dask_engine().score(self, X, y, sample_weight)
+        return super().score(X, y, sample_weight)
 
     def _set_loaded_model(self, model: Model, feature_names: dict[int, str]) -> None:
         self._set_classes(ClassEncoding.from_model(model))

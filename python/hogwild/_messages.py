@@ -14,7 +14,6 @@ _PARAMETERS = {
     "class-weight": "class_weight",
     "columns": "column_kinds",
     "cross": "crosses",
-    "cv": "cv",
     "epochs": "max_iter",
     "forget": "fit",
     "hash": "hash_bits",

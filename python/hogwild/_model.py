@@ -26,7 +26,6 @@ class _Flag(enum.IntEnum):
 
     MULTILABEL = 1
     INTERCEPT = 2
-    SIGMOIDS = 4
     RECIPE = 8
     ROWS = 16
     STATE = 32
@@ -66,8 +65,6 @@ class Model:
         Weights of these features.
     intercept : ndarray of shape (n_outputs,) or None
         Intercepts.
-    sigmoids : ndarray of shape (n_outputs, 2) or None
-        If the model is calibrated, the log-odds of each output are −(slope·score + offset).
     threshold : float or None
         Probability above which the larger of two labels is predicted.
     recipe : Recipe or None
@@ -91,7 +88,6 @@ class Model:
     features: np.ndarray
     weights: np.ndarray
     intercept: np.ndarray | None
-    sigmoids: np.ndarray | None
     threshold: float | None
     recipe: Recipe | None
     n_rows: int
@@ -233,7 +229,6 @@ def parse_model(content: bytes) -> Model:
     flags, loss, n_labels, n_outputs, n_features, n_used = struct.unpack("<16x6I", file.read(40))
     labels = file.read_array("<f4", n_labels)
     intercept = file.read_array("<f8", n_outputs) if flags & _Flag.INTERCEPT else None
-    sigmoids = file.read_array("<f8", 2 * n_outputs).reshape(-1, 2) if flags & _Flag.SIGMOIDS else None
     threshold = file.read_array("<f8", 1).item() if flags & _Flag.THRESHOLD else None
     recipe = Recipe(file.read_string()) if flags & _Flag.RECIPE else None
     n_rows = file.read_count() if flags & _Flag.ROWS else 0
@@ -254,7 +249,6 @@ def parse_model(content: bytes) -> Model:
         features=features,
         weights=weights,
         intercept=intercept,
-        sigmoids=sigmoids,
         threshold=threshold,
         recipe=recipe,
         n_rows=n_rows,
@@ -272,7 +266,6 @@ def _serialize(model: Model) -> bytes:
     flags = {
         _Flag.MULTILABEL: model.is_multilabel,
         _Flag.INTERCEPT: model.intercept is not None,
-        _Flag.SIGMOIDS: model.sigmoids is not None,
         _Flag.THRESHOLD: model.threshold,
         _Flag.RECIPE: model.recipe,
         _Flag.ROWS: model.n_rows,
@@ -287,7 +280,8 @@ def _serialize(model: Model) -> bytes:
     n_used, n_outputs = model.weights.shape
     parts = [_PREFIX, struct.pack("<6I", flag_bits, loss, len(model.labels), n_outputs, model.n_features, n_used)]
     parts.append(model.labels.astype("<f4").tobytes())
-    parts += [array.astype("<f8").tobytes() for array in (model.intercept, model.sigmoids) if array is not None]
+    if model.intercept is not None:
+        parts.append(model.intercept.astype("<f8").tobytes())
     if model.threshold:
         parts.append(struct.pack("<d", model.threshold))
     if model.recipe:

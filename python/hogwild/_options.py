@@ -1,7 +1,7 @@
 """Turns the parameters of an estimator into flags of the program. Nothing here runs the program."""
 
 import os
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from numbers import Integral, Real
 from typing import Any
 
@@ -36,10 +36,6 @@ def _is_list(value: Any) -> bool:
     return isinstance(value, Sequence | np.ndarray) and not isinstance(value, str)
 
 
-def _is_splitter(value: Any) -> bool:
-    return (hasattr(value, "split") or isinstance(value, Iterable)) and not isinstance(value, str)
-
-
 def _are_class_weights(value: Any) -> bool:
     return isinstance(value, Mapping) and all(_is_number(weight, 0, 1e6) for weight in value.values())
 
@@ -57,10 +53,6 @@ def _list_choices(choices: Any) -> str:
 # The test of each parameter, and a description of its valid values. The limits are those of the program.
 _CONSTRAINTS = {
     "alpha": (lambda value: _is_number(value, 0, 1e6) or _is_word(value, "auto"), "'auto' or a number from 0 to 1e6"),
-    "alphas": (
-        lambda value: _is_list(value) and len(value) > 0 and all(_is_number(alpha, 0, 1e6) for alpha in value),
-        "a list of numbers from 0 to 1e6",
-    ),
     "class_weight": (
         lambda value: value is None or _is_word(value, "balanced") or _are_class_weights(value),
         "None, 'balanced' or a dict of weights from 0 to 1e6",
@@ -72,10 +64,6 @@ _CONSTRAINTS = {
     "crosses": (
         lambda value: value is None or (_is_list(value) and all(_is_list(pair) and len(pair) == 2 for pair in value)),
         "None or a list of pairs of columns",
-    ),
-    "cv": (
-        lambda value: value is None or _is_number(value, 2, 1000, Integral) or _is_splitter(value),
-        "an integer from 2 to 1000, or a splitter",
     ),
     "fit_intercept": (lambda value: isinstance(value, bool | np.bool_), "True or False"),
     "hash_bits": (lambda value: _is_number(value, 1, 24, Integral), "an integer from 1 to 24"),
@@ -112,10 +100,10 @@ def validate_parameters(estimator: Any) -> None:
             raise ValueError(f"{name}={value!r}; expected {expected}")
 
 
-def resolve_epochs(estimator: Any, default: int | None = None) -> int | None:
-    """Return the number of epochs that `max_iter` and `tol` request, or `default` if they leave it open."""
+def resolve_epochs(estimator: Any) -> int | None:
+    """Return the number of epochs that `max_iter` and `tol` request, or None if they leave it open."""
     if estimator.max_iter is None or (estimator.tol is not None and estimator.max_iter >= _MAX_AUTO_EPOCHS):
-        return default
+        return None
     return estimator.max_iter
 
 
@@ -124,41 +112,41 @@ def _resolve_l1_ratio(estimator: Any) -> float:
     return {"l1": 1, "elasticnet": estimator.l1_ratio}.get(estimator.penalty, 0)
 
 
-def resolve_alphas(estimator: Any, initial_model: Model | None = None, added_weight: float = 0) -> list[float] | None:
-    """Return a list with the alpha to train with, or None if the program chooses it.
+def resolve_alpha(estimator: Any, initial_model: Model | None = None, added_weight: float = 0) -> float | None:
+    """Return the alpha to train with, or None if the program chooses it.
 
     `added_weight` is the total sample weight of the rows that `initial_model` has not seen.
     """
     if estimator.penalty is None:
-        return [0]
+        return 0
     if estimator.alpha != "auto":
-        return [estimator.alpha]
+        return estimator.alpha
     if _resolve_l1_ratio(estimator) > 0:
-        return [_DEFAULT_L1_ALPHA]
+        return _DEFAULT_L1_ALPHA
     if initial_model is None:
         return None
     # The program would keep the alpha of the first batch, which is far too strong for all batches together.
     n_rows = initial_model.n_rows
     if not initial_model.alpha or not n_rows:
-        return [1 / max(1, n_rows + added_weight)]
-    return [initial_model.alpha * (n_rows / (n_rows + added_weight))]
+        return 1 / max(1, n_rows + added_weight)
+    return initial_model.alpha * (n_rows / (n_rows + added_weight))
 
 
 def make_learning_options(
-    estimator: Any, alphas: Sequence[float] | None, epochs: int | None, solver: str | None = None
+    estimator: Any, alpha: float | None, epochs: int | None, solver: str | None = None
 ) -> list[str]:
     """Return the flags for the objective, the solver, the epochs and the seed. Draws the seed from `random_state`.
 
-    `alphas` has one element, except for a cross-validation. If `alphas` or `epochs` is None, the program chooses.
+    If `alpha` or `epochs` is None, the program chooses.
     `solver` replaces the estimator's own.
     """
     l1_ratio = _resolve_l1_ratio(estimator)
-    lambdas = "auto" if alphas is None else ",".join(repr(float(alpha * (1 - l1_ratio))) for alpha in alphas)
+    l2 = "auto" if alpha is None else repr(float(alpha * (1 - l1_ratio)))
     options = [
         f"--loss={estimator._losses[estimator.loss]}",
         f"--solver={solver or estimator.solver}",
-        f"--lambda={lambdas}",
-        f"--l1={0.0 if alphas is None else float(alphas[0] * l1_ratio)!r}",
+        f"--lambda={l2}",
+        f"--l1={0.0 if alpha is None else float(alpha * l1_ratio)!r}",
         f"--bias={'true' if estimator.fit_intercept else 'false'}",
         f"--seed={check_random_state(estimator.random_state).randint(2**31)}",
     ]
@@ -191,14 +179,12 @@ def make_class_options(
         if len(encoding.classes) != 2 or estimator.loss != "log_loss":
             raise ValueError(f'threshold={estimator.threshold!r} needs two classes and loss="log_loss"')
         options.append(f"--threshold={encoding.convert_threshold(estimator.threshold)}")
-    # The program keeps the class weights and the calibration of an initial model, unless flags replace them.
+    # The program keeps the class weights of an initial model, unless flags replace them.
     had_class_weights = initial_model and initial_model.settings and initial_model.settings.class_weights
     if estimator.class_weight is not None or had_class_weights:
         weights = _compute_class_weights(estimator.class_weight, encoding.classes.tolist(), totals)
         options += [f"--class-weight={label}={w or _MIN_CLASS_WEIGHT}" for label, w in zip(encoding.labels, weights)]
-    if initial_model is not None:
-        options.append("--probabilities=false")
-    elif not totals.all():
+    if initial_model is None and not totals.all():
         options.append(make_labels_option(encoding))
     return options
 

@@ -7,14 +7,14 @@ from numpy.typing import ArrayLike
 from sklearn.base import RegressorMixin
 from sklearn.utils.validation import check_is_fitted
 
-from ._base import SingleAlphaModel, generate_init, warn_if_unconverged
+from ._base import LinearModel, generate_init, warn_if_unconverged
 from ._cluster.dispatch import import_dask_engine, is_dask, per_partition
 from ._model import Model
 from ._validation import Features
 
 
 @generate_init
-class HogwildRegressor(RegressorMixin, SingleAlphaModel):
+class HogwildRegressor(RegressorMixin, LinearModel):
     """Linear regression, trained by parallel stochastic gradient descent.
 
     Use it in place of :class:`sklearn.linear_model.SGDRegressor`. It has no step size to tune. docs/python.md lists

@@ -97,7 +97,7 @@ def train(
             return get_path(file)
 
         if join is None:
-            command = ["train", "--train-metrics=false", f"--log-level={int(verbose)}"]
+            command = ["train", f"--log-level={int(verbose)}"]
             weights = {"weights-csv": "weights.csv"} if data.is_table else {}
             for option, name in {"model": "model.bin", "report": "report.json", **weights}.items():
                 # The program would wait until a regular file is on the disk, which takes longer than a small fit.

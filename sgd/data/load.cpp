@@ -200,9 +200,11 @@ Result<TrainingSet> load_training(const DataSource& source, unsigned threads,
   return set;
 }
 
-Result<std::pair<TrainingSet, Dataset>> load_with_holdout(const DataSource& source,
-                                                          double test_fraction, unsigned threads,
+Result<std::pair<TrainingSet, Dataset>> load_with_holdout(const DataSource& source, Holdout holdout,
+                                                          unsigned threads,
                                                           const LoadOptions& options) {
+  const Fold* const fold = std::get_if<Fold>(&holdout);
+  const double test_fraction = fold ? 1.0 / fold->count : std::get<double>(holdout);
   // Both splits are in memory at the same time, so they divide the limit between them.
   const auto scaled_policy = [&options](double fraction) {
     SpillPolicy spill = options.spill;
@@ -215,7 +217,7 @@ Result<std::pair<TrainingSet, Dataset>> load_with_holdout(const DataSource& sour
   std::optional<DatasetBuilder> test;
   std::optional<TrainTestSplitter> splitter;
   const auto make_sink = [&]() -> RowSink& {
-    return splitter.emplace(test_fraction,
+    return splitter.emplace(holdout,
                             train.emplace(loader.label_kind(), scaled_policy(1 - test_fraction),
                                           options.needs_fingerprint),
                             test.emplace(scaled_policy(test_fraction)));

@@ -31,6 +31,7 @@
 #include "sgd/base/error.hpp"
 #include "sgd/data/data_source.hpp"
 #include "sgd/data/dataset/dataset.hpp"
+#include "sgd/data/dataset/holdout.hpp"
 #include "sgd/data/dataset/spill.hpp"
 #include "sgd/data/features/table_loader.hpp"
 #include "sgd/data/training/training_rows.hpp"
@@ -76,10 +77,9 @@ struct LoadOptions {
 [[nodiscard]] Result<TrainingSet> load_training(const DataSource& source, unsigned threads,
                                                 const LoadOptions& options = {});
 
-/// Loads `source` and holds out `test_fraction` of its rows (see TrainTestSplitter). Returns
+/// Loads `source` and holds out some of its rows (see TrainTestSplitter). Returns
 /// the training set and the held-out rows. Fails like load_training(), or if either split is empty.
 [[nodiscard]] Result<std::pair<TrainingSet, Dataset>> load_with_holdout(
-    const DataSource& source, double test_fraction, unsigned threads,
-    const LoadOptions& options = {});
+    const DataSource& source, Holdout holdout, unsigned threads, const LoadOptions& options = {});
 
 }  // namespace hogwild::sgd

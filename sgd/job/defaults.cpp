@@ -70,7 +70,7 @@ std::string_view explain_missing_finish(const RunSpec& spec) {
 
 double default_lambda(const RunSpec& spec, const InitialWeights* initial) {
   if (spec.settings.l1 > 0) return 0.0;
-  double rows = static_cast<double>(spec.trained_rows()) + spec.prior_rows();
+  double rows = static_cast<double>(spec.constants.rows) + spec.prior_rows();
   // With --init, the weights say how much these rows count beside the earlier ones.
   if (spec.prior_rows() > 0) rows *= std::max(1.0, spec.constants.mean_weight);
   // Longer rows reach the same scores with smaller weights, so they need a larger λ.

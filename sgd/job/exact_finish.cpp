@@ -3,8 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
-#include <cassert>
 #include <vector>
 
 namespace hogwild::sgd {
@@ -59,24 +57,10 @@ std::uint64_t estimate_finish_bytes(const RunSpec& spec) {
   const ProblemSize size = measure_problem(spec);
   // A leader also has the request in two forms, its own answer, and one that it decodes.
   const std::uint64_t messages = spec.initial_members.size() > 1 ? kMaxHeldAnswers + 4 : 0;
-  // While a fold is fitted, the finished model stays, and travels with each request.
-  const std::uint64_t models = spec.is_calibrated() ? 3 : 0;
   // An L1 step works on a copy of the recorded steps and of the preconditioner.
   const std::uint64_t copies = spec.settings.l1 > 0 ? size.recorded_steps() + 4 : 0;
-  return estimate_solver_bytes(size) +
-         (messages + models + copies) * sizeof(double) * size.parameters() +
+  return estimate_solver_bytes(size) + (messages + copies) * sizeof(double) * size.parameters() +
          estimate_learner_bytes(size.features, size.outputs, /*threads=*/1);
-}
-
-Solution finish_exactly(const RunSpec& spec, const TrainingRows& rows, RowSpan excluded,
-                        const Weights& start, const FinishOptions& resources) {
-  assert(spec.settings.finish != Finish::kNone);
-  const Problem problem = make_problem(spec, spec.rule());
-  const std::array spans{RowSpan{0, excluded.first}, RowSpan{excluded.last, rows.row_count()}};
-  return solve(problem, start, [&](const PassRequest& request) -> SumFunction::result_type {
-    if (resources.is_cancelled && resources.is_cancelled()) return std::nullopt;
-    return sum_rows(request, problem, rows, spans, {resources.threads, resources.instruction_set});
-  });
 }
 
 std::string describe_finish(const RunSpec& spec, const Solution& solution) {

@@ -19,19 +19,12 @@ inline constexpr std::size_t kMaxHeldAnswers = 3;
 /// Returns the peak memory of the process that leads the finish of `spec`, beside its rows.
 [[nodiscard]] std::uint64_t estimate_finish_bytes(const RunSpec& spec);
 
-/// The resources of finish_exactly().
+/// The resources of a sum over rows.
 struct FinishOptions {
   unsigned threads = 1;
   InstructionSet instruction_set = best_instruction_set();
   CancelCheck is_cancelled{};  ///< Called on any thread, and stays true. May be empty.
 };
-
-/// Takes `start`, the result of SGD, to the minimum of the objective of `spec` on the training
-/// `rows` without those in `excluded`. The result does not depend on the threads.
-/// REQUIRES: spec.settings.finish is not Finish::kNone.
-[[nodiscard]] Solution finish_exactly(const RunSpec& spec, const TrainingRows& rows,
-                                      RowSpan excluded, const Weights& start,
-                                      const FinishOptions& resources);
 
 /// Returns one line for the user that says how the finish of `spec` ended, and with which λ.
 [[nodiscard]] std::string describe_finish(const RunSpec& spec, const Solution& solution);

@@ -69,8 +69,8 @@ std::string list_unweighted_features(const LinearModel& model, const RunConstant
 
 }  // namespace
 
-LinearModel to_linear_model(const Weights& weights, const RunSpec& spec, const Sigmoids& sigmoids,
-                            const FeatureIndex* order, unsigned threads) {
+LinearModel to_linear_model(const Weights& weights, const RunSpec& spec, const FeatureIndex* order,
+                            unsigned threads) {
   const RunConstants& constants = spec.constants;
   LinearModel model = make_empty_model(constants.labels);
   model.loss = spec.settings.loss;
@@ -120,9 +120,7 @@ LinearModel to_linear_model(const Weights& weights, const RunSpec& spec, const S
     return Result<void>();
   };
   parallel_for_ranges_ordered(kChunks, 1, threads, add_chunk).value();
-  model.sigmoids = sigmoids;
-  // A model that still lacks its calibration has no probability to compare with the threshold.
-  if (model.can_have_threshold()) model.threshold = spec.settings.threshold;
+  model.threshold = spec.settings.threshold;
   model.recipe = spec.recipe;
   if (!model.recipe.empty()) model.recipe = list_unweighted_features(model, constants);
   if (spec.settings.bias) model.intercept[0] += constants.labels.offset;
@@ -137,7 +135,7 @@ LinearModel to_linear_model(ModelState state, const RunSpec& spec, const UpdateR
                             const FeatureIndex* order, unsigned threads) {
   const Weights weights = state.weights(rule);
   state.sums.reset();
-  LinearModel model = to_linear_model(weights, spec, state.sigmoids, order, threads);
+  LinearModel model = to_linear_model(weights, spec, order, threads);
   model.settings->lambda = spec.final_lambda(state.solution.get());
   return model;
 }

@@ -4,7 +4,6 @@
 
 #include "sgd/data/training/feature_index.hpp"
 #include "sgd/job/run_spec.hpp"
-#include "sgd/learn/metrics/calibration.hpp"
 #include "sgd/learn/rule/solution.hpp"
 #include "sgd/learn/rule/weights.hpp"
 #include "sgd/model/feature_importance.hpp"
@@ -14,11 +13,9 @@ namespace hogwild::sgd {
 
 /// Converts the trained `weights` of a run to a model that can be saved, and omits features whose
 /// weights are all zero. `spec` describes the run, and supplies the scaling and feature numbering
-/// that are undone to restore the ids and units of the input data. `sigmoids` is the probability
-/// calibration, if one was fitted. `order` is optional; passing the run's feature order avoids
-/// rebuilding it.
+/// that are undone to restore the ids and units of the input data. `order` is optional; passing the
+/// run's feature order avoids rebuilding it.
 [[nodiscard]] LinearModel to_linear_model(const Weights& weights, const RunSpec& spec,
-                                          const Sigmoids& sigmoids = {},
                                           const FeatureIndex* order = nullptr,
                                           unsigned threads = 1);
 
@@ -27,7 +24,6 @@ namespace hogwild::sgd {
 struct ModelState {
   std::shared_ptr<const SumsSnapshot> sums{};  ///< Unused if there is a solution.
   std::shared_ptr<const Solution> solution{};  ///< The result of the exact finish, or null.
-  Sigmoids sigmoids{};
 
   /// Returns the weights of the model. `rule` is that of its run.
   [[nodiscard]] Weights weights(const UpdateRule& rule) const {

@@ -90,13 +90,13 @@ TargetScale RunSpec::target() const {
 double RunSpec::initial_updates() const {
   if (settings.init.empty()) return 0.0;
   if (!settings.init_rows()) return kInitialEpochs * static_cast<double>(constants.rows);
-  const double epochs = max_updates() / static_cast<double>(trained_rows());
+  const double epochs = max_updates() / static_cast<double>(constants.rows);
   return std::min(kMaxInitialUpdates,
                   prior_rows() * (epochs > 0.0 ? std::max(epochs, 1.0) : kMinDefaultEpochs));
 }
 
 std::uint64_t RunSpec::rows_learned() const {
-  const double weighted_rows = static_cast<double>(trained_rows()) * constants.mean_weight;
+  const double weighted_rows = static_cast<double>(constants.rows) * constants.mean_weight;
   constexpr double kMaxCount = 0x1p62;
   return static_cast<std::uint64_t>(std::clamp(std::nearbyint(weighted_rows), 1.0, kMaxCount)) +
          std::min(settings.init_rows().value_or(0), static_cast<std::uint64_t>(kMaxCount));

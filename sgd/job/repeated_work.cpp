@@ -25,7 +25,7 @@ std::uint64_t estimate_repeated_updates(const RunSpec& spec, const BlockCounts& 
                                         std::uint64_t updates) {
   const BlockCounts::Visits visits = counts.visits();
   if (visits.extra == 0) return 0;
-  const std::uint64_t rows = spec.trained_rows();
+  const std::uint64_t rows = spec.constants.rows;
   const double epochs_done =
       static_cast<double>(visits.first) / static_cast<double>(counts.blocks_per_epoch());
   const double surplus = static_cast<double>(updates) - epochs_done * static_cast<double>(rows);

@@ -9,8 +9,6 @@
 
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/data/training/training_rows.hpp"
-#include "sgd/job/exact_finish.hpp"
-#include "sgd/learn/solver/problem.hpp"
 #include "sgd/sampling/block_sampler.hpp"
 #include "sgd/sampling/partition_sampler.hpp"
 
@@ -24,20 +22,10 @@ constexpr std::uint32_t kMaxZeroBasedFeatureId = DeclaredSchema::kMaxFeatures - 
 }  // namespace
 
 std::vector<std::uint64_t> RunSpec::segment_rows() const {
-  if (constants.text_id == 0) return split_into_segments(trained_rows(), constants.rows);
+  if (constants.text_id == 0) return split_into_segments(constants.rows);
   std::vector<std::uint64_t> rows;
   for (const SegmentSummary& segment : constants.segments) rows.push_back(segment.rows);
   return rows;
-}
-
-bool RunSpec::is_cross_validated() const {
-  if (!is_calibrated() || settings.finish == Finish::kNone) return false;
-  return constants.rows < kEnoughCalibrationRows || !measure_problem(*this).is_costly();
-}
-
-std::uint64_t RunSpec::trained_rows() const {
-  if (!is_calibrated() || is_cross_validated()) return constants.rows;
-  return constants.rows - calibration_row_count(constants.rows);
 }
 
 std::vector<Partition> RunSpec::partitions() const {
@@ -51,28 +39,16 @@ std::vector<Partition> RunSpec::partitions() const {
       first_row += rows;
     }
   }
-  const std::uint64_t reserved = constants.rows - trained_rows();
-  if (reserved == 0) return partitions;
-  if (!is_built_from_summaries()) {
-    partitions.back().reserved_rows = reserved;
-    return partitions;
-  }
-  // These partitions may differ from each other, so each one gives its share.
-  for (std::uint64_t end = 0; Partition & partition : partitions) {
-    const std::uint64_t begin = std::exchange(end, end + partition.rows);
-    partition.reserved_rows = reserved * end / constants.rows - reserved * begin / constants.rows;
-    partition.rows -= partition.reserved_rows;
-  }
   return partitions;
 }
 
 std::uint64_t RunSpec::block_count() const {
   return settings.divides_rows() ? PartitionSampler::count_blocks(partitions())
-                                 : BlockSampler::count_blocks(trained_rows());
+                                 : BlockSampler::count_blocks(constants.rows);
 }
 
 double RunSpec::max_updates() const {
-  const double by_epochs = settings.epochs * static_cast<double>(trained_rows());
+  const double by_epochs = settings.epochs * static_cast<double>(constants.rows);
   const auto by_updates = static_cast<double>(settings.updates);
   if (by_epochs == 0.0 || by_updates == 0.0) return std::max(by_epochs, by_updates);
   return std::min(by_epochs, by_updates);
@@ -189,8 +165,8 @@ std::expected<void, std::string> validate_run_spec(const RunSpec& spec) {
       validate_model_size(spec.constants.preconditioner.size(), labels.output_count());
   if (!valid) return valid;
   if (const auto threshold = spec.settings.threshold) {
-    const bool has_probabilities = spec.settings.loss == Loss::kLogistic || spec.is_calibrated();
-    if (!labels.is_binary() || !has_probabilities || !is_valid_threshold(*threshold))
+    if (!labels.is_binary() || spec.settings.loss != Loss::kLogistic ||
+        !is_valid_threshold(*threshold))
       return std::unexpected(kThresholdRequirement);
   }
   return validate_class_weights(spec.settings.class_weight, labels, parse_class_names(spec.recipe));

@@ -32,7 +32,7 @@
 #include "sgd/data/training/standardization.hpp"
 #include "sgd/job/settings.hpp"
 #include "sgd/job/statement.hpp"
-#include "sgd/learn/metrics/calibration.hpp"
+#include "sgd/learn/metrics/probability.hpp"
 #include "sgd/learn/rule/solution.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
@@ -55,7 +55,7 @@ struct SegmentSummary {
 /// The properties of a run that are derived from its training data: size, labels, and the order and
 /// scaling of the features. They are fixed when the run is created, and equal on all members.
 struct RunConstants {
-  std::uint64_t rows = 0;               ///< training rows, including calibration rows
+  std::uint64_t rows = 0;               ///< training rows
   std::int32_t scale_exponent = 0;      ///< all values are multiplied by 2 to this power
   std::uint64_t train_fingerprint = 0;  ///< a hash of the training data
   std::uint64_t test_fingerprint = 0;   ///< a hash of the test data, or 0 if there are none
@@ -133,33 +133,21 @@ struct RunSpec {
   /// The least free memory of any process with rows, when the job was planned.
   std::uint64_t memory_bytes = UINT64_MAX;
 
-  /// Returns the number of rows in one epoch: the training rows minus those reserved for
-  /// calibrating probabilities.
-  [[nodiscard]] std::uint64_t trained_rows() const;
   /// Returns the share of the training rows on which λ is chosen, or 0 if it needs none.
   [[nodiscard]] double validation_share() const;
   /// Returns true if the job was stated with test rows.
   [[nodiscard]] bool has_test_rows() const {
     return constants.test_fingerprint != 0 || settings.has_private_test;
   }
-  /// Returns true if the final model gets sigmoids that turn its scores into probabilities.
-  [[nodiscard]] bool is_calibrated() const {
-    return settings.probabilities && settings.loss != Loss::kLogistic;
-  }
-  /// Returns true if the calibration reserves no rows, and instead repeats the exact finish on
-  /// folds. That is worth its passes if they are cheap, or if rows are scarce.
-  [[nodiscard]] bool is_cross_validated() const;
-  /// Returns the rule by which a model with the `fitted` sigmoids, if any, predicts a class.
-  [[nodiscard]] DecisionRule decision_rule(const Sigmoids& fitted = {}) const {
-    return {resolve_sigmoids(settings.loss, fitted, 1), settings.threshold};
-  }
+  /// Returns the rule by which the model predicts a class.
+  [[nodiscard]] DecisionRule decision_rule() const { return DecisionRule(settings.threshold); }
   /// Returns the λ of the final model, given the result of the exact finish or null.
   [[nodiscard]] double final_lambda(const Solution* solution) const {
     return settings.lambda * (solution != nullptr ? solution->lambda_ratio : 1.0);
   }
   /// Converts a number of updates (trained rows) to a fractional number of epochs.
   [[nodiscard]] double to_epochs(std::uint64_t updates) const {
-    return static_cast<double>(updates) / static_cast<double>(trained_rows());
+    return static_cast<double>(updates) / static_cast<double>(constants.rows);
   }
   /// Returns true if no member has read all rows, so that the constants were merged from
   /// DataSummary objects. This is the case with --shard, and with --split on text. Each member then
@@ -167,7 +155,7 @@ struct RunSpec {
   [[nodiscard]] bool is_built_from_summaries() const {
     return settings.is_sharded || constants.text_id != 0;
   }
-  /// Returns the partitions of the run, which together hold each of the trained_rows() once.
+  /// Returns the partitions of the run, which together hold each training row once.
   [[nodiscard]] std::vector<Partition> partitions() const;
   /// Returns the row count of each segment, a range of rows that --split assigns to one member.
   [[nodiscard]] std::vector<std::uint64_t> segment_rows() const;

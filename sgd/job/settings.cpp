@@ -108,7 +108,6 @@ void for_each_setting(auto& settings, const auto& visit) {
   visit("init", settings.init);
   visit("bias", settings.bias);
   visit("keep-state", settings.keeps_state);
-  visit("probabilities", settings.probabilities);
   visit("threshold", settings.threshold);
   visit("epochs", settings.epochs);
   visit("max-time", settings.max_time_s);

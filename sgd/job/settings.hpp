@@ -60,7 +60,6 @@ struct RunSettings {
   double lambda = 1e-4;               ///< the L2 strength, for the standardized features
   double l1 = 0;                      ///< the L1 strength, for the standardized features
   bool bias = false;                  ///< true to fit an intercept
-  bool probabilities = false;         ///< true to calibrate probabilities
   std::optional<double> threshold{};  ///< see LinearModel::threshold
   ClassWeightSetting class_weight{};
   DeclaredSchema schema{};  ///< the feature count and labels that the user declared

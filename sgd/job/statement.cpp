@@ -99,8 +99,7 @@ std::string JobConflict::describe(std::string_view source) const {
   if (name == "task") return "the labels are read as " + values + "; expected the same --loss";
   if (name == "text" && is_one_sided) {
     return "text is read with --split " + sides +
-           "; expected the same --split, --train, --test, --init, --class-weight and "
-           "--probabilities on all nodes";
+           "; expected the same --split, --train, --test, --init and --class-weight on all nodes";
   }
   if (name == "text") return "the --train files here differ from those " + there;
   if (name == "train") {

@@ -23,7 +23,6 @@ constexpr std::uint32_t kVersion = 2;
 constexpr std::uint32_t kByteOrder = 0x01020304;
 constexpr std::uint32_t kMultilabelFlag = 1;
 constexpr std::uint32_t kInterceptFlag = 2;
-constexpr std::uint32_t kSigmoidFlag = 4;
 constexpr std::uint32_t kRecipeFlag = 8;
 constexpr std::uint32_t kRowsFlag = 16;
 constexpr std::uint32_t kStateFlag = 32;
@@ -34,8 +33,6 @@ constexpr std::uint32_t kArrayColumnsFlag = 512;
 constexpr std::uint32_t kThresholdFlag = 1024;  // the highest flag
 constexpr std::uint32_t kNoLoss = 255;
 constexpr std::uint32_t kMaxFeatureId = 0x7fffffff;
-
-static_assert(sizeof(Sigmoid) == 2 * sizeof(double), "two numbers of the file");
 
 /// The fixed-size start of a binary model file.
 struct BinaryHeader {
@@ -57,7 +54,6 @@ BinaryHeader make_binary_header(const LinearModel& model) {
   return {.flags =
               (model.is_multilabel ? kMultilabelFlag : 0U) |
               (model.intercept.empty() ? 0U : kInterceptFlag) |
-              (model.sigmoids.empty() ? 0U : kSigmoidFlag) |
               (model.threshold ? kThresholdFlag : 0U) | (model.recipe.empty() ? 0U : kRecipeFlag) |
               (model.rows == 0 ? 0U : kRowsFlag) | (model.state.feature.empty() ? 0U : kStateFlag) |
               (model.settings ? kSettingsFlag : 0U) |
@@ -169,10 +165,6 @@ static void code(Codec& codec, LinearModel& model) {
   codec.check([&] { return has_valid_labels(model) && header.outputs == model.output_count(); });
   codec.raw(model.intercept, header.has(kInterceptFlag) ? header.outputs : 0);
   codec.check([&] { return std::ranges::all_of(model.intercept, is_finite); });
-  codec.raw(model.sigmoids, header.has(kSigmoidFlag) ? header.outputs : 0);
-  for (const Sigmoid& each : model.sigmoids) {
-    codec.check([&] { return is_finite(each.slope) && is_finite(each.offset); });
-  }
   if (header.has(kThresholdFlag)) {
     codec.fixed(codec.is_reading() ? model.threshold.emplace() : *model.threshold);
     codec.check([&] { return model.can_have_threshold() && is_valid_threshold(*model.threshold); });

@@ -13,7 +13,7 @@ namespace hogwild::sgd {
 //   u8[8]   magic 89 'H' 'W' 'M' 0d 0a 1a 0a    (a transfer in text mode would damage it)
 //   u32     version, 2
 //   u32     0x01020304, the byte order mark
-//   u32     flags: 1 multilabel, 2 intercepts, 4 sigmoids, 8 recipe, 16 row count,
+//   u32     flags: 1 multilabel, 2 intercepts, 8 recipe, 16 row count,
 //           32 TrainingState, 64 ObjectiveSettings, 128 their λ is automatic, 256 class names,
 //           512 array width, 1024 threshold
 //   u32     loss: 0 hinge, 1 logistic, 2 squared hinge, 3 squared, 4 Huber, 255 unknown
@@ -21,7 +21,6 @@ namespace hogwild::sgd {
 //           the number F of features with weights
 //   f32[L]  labels
 //   f64[K]  intercepts, if flagged
-//   f64[2K] slope and offset of each output's sigmoid, if flagged
 //   f64     threshold, if flagged
 //   u64, u8[] length and text of the recipe, if flagged
 //   u64     number of rows that the model was trained on, if flagged

@@ -3,7 +3,7 @@
 // sgd/model/ holds the trained model as users see it: its files, its predictions and its
 // explanation. Feature ids and units are those of the user's data, and not those of training.
 //
-//   LinearModel         is a sparse model with its labels, probability sigmoids and feature recipe.
+//   LinearModel         is a sparse model with its labels and feature recipe.
 //                       model_file.hpp reads and writes it in LIBLINEAR's text format, and
 //                       binary_model.hpp in a compact format with a checksum.
 //   Predictor           scores rows in parallel, and writes one line per row in input order. If the
@@ -49,7 +49,7 @@ struct PredictionStats {
 /// Selects what a Predictor writes for each row: the label alone, or also scores or probabilities.
 enum class PredictionFormat : std::uint8_t { kLabels, kScores, kProbabilities };
 
-/// Checks that `model` can predict probabilities, which needs the logistic loss or fitted sigmoids.
+/// Checks that `model` can predict probabilities, which needs the logistic loss.
 /// Returns an error message if it cannot.
 [[nodiscard]] std::expected<void, std::string> validate_probability_support(
     const LinearModel& model);
@@ -129,7 +129,6 @@ class Predictor {
   const LinearModel& model_;
   PredictionFormat format_;
   char separator_;
-  Sigmoids sigmoids_;  ///< Empty if the model has no probabilities.
   std::size_t output_count_;
   /// Maps a feature to its index in model_.feature. It is empty if the ids are too sparse for a
   /// table, and binary search is then used.

@@ -77,10 +77,7 @@ double Run::cluster_rate() const {
 
 std::optional<ModelState> Run::try_copy_model() {
   ModelState model;
-  if (phase() >= Phase::kConfirmed) {
-    model.solution = final_record()->result.solution;
-    model.sigmoids = final_record()->result.sigmoids;
-  }
+  if (phase() >= Phase::kConfirmed) model.solution = final_record()->result.solution;
   if (!model.solution) model.sums = run_->try_copy_sums();
   return model.solution || model.sums ? std::optional(std::move(model)) : std::nullopt;
 }

@@ -30,8 +30,6 @@ struct Partition {
   std::uint64_t rows = 0;       ///< May be 0 for a segment of text.
   /// The shard that a reader must hold. Without it, every member with training rows is a reader.
   std::optional<ShardKey> shard{};
-  /// The number of further rows, right after the others, that only calibrate the probabilities.
-  std::uint64_t reserved_rows = 0;
   std::uint64_t bytes =
       0;  ///< The size of a segment of text, which is known before its rows; else 0.
 

@@ -116,9 +116,9 @@ pandas.DataFrame(rows, columns=["age", "plan", "zip", "clicked"]).to_parquet("cl
 
 def test_the_wheel_trains_on_a_dataframe_and_passes_the_checks_of_a_recent_scikit_learn(scripts):
     checks = """
-from hogwild import HogwildClassifier, HogwildClassifierCV, HogwildRegressor
+from hogwild import HogwildClassifier, HogwildRegressor
 from sklearn.utils.estimator_checks import check_estimator
-for estimator in HogwildClassifier, HogwildClassifierCV, HogwildRegressor:
+for estimator in HogwildClassifier, HogwildRegressor:
     check_estimator(estimator())
 """
     check_output(scripts / "python", "-I", "-W", "ignore", "-c", checks, PATH="")  # the wheel's own program

@@ -5,11 +5,11 @@ sgd_learning_tests = files(
   'data/dense_layout_test.cpp', 'data/labels_test.cpp', 'data/line_reader_test.cpp', 'data/load_test.cpp',
   'data/parse_values_test.cpp', 'data/recipe_test.cpp', 'data/standardization_test.cpp', 'data/table_loader_test.cpp',
   'data/table_stream_test.cpp', 'data/tokenizer_test.cpp', 'data/train_test_split_test.cpp', 'data/training_rows_test.cpp',
-  'learn/calibration_test.cpp', 'learn/class_weight_test.cpp', 'learn/convergence_test.cpp', 'learn/dense_rows_test.cpp',
+  'learn/class_weight_test.cpp', 'learn/convergence_test.cpp', 'learn/dense_rows_test.cpp',
   'learn/evaluation_report_test.cpp', 'learn/kernels_test.cpp', 'learn/local_model_test.cpp', 'learn/mean_loss_test.cpp',
   'learn/metrics_test.cpp', 'learn/pending_delta_test.cpp', 'learn/round_barrier_test.cpp', 'learn/row_queue_test.cpp',
   'learn/shared_sums_test.cpp', 'learn/solver_test.cpp', 'learn/target_scale_test.cpp', 'learn/weights_test.cpp',
-  'learn/worker_test.cpp',
+  'learn/probability_test.cpp', 'learn/worker_test.cpp',
   'model/binary_model_test.cpp', 'model/feature_importance_test.cpp', 'model/model_file_test.cpp',
   'model/prediction_table_test.cpp', 'model/predictor_test.cpp')
 sgd_learning_tests += files('learn/tsan_timed_lock.cpp')

@@ -116,22 +116,21 @@ BOOST_AUTO_TEST_CASE(the_death_of_any_node_in_any_sum_costs_at_most_five_sums) {
   }
 }
 
-BOOST_AUTO_TEST_CASE(a_successor_continues_the_finish_and_the_calibration_of_a_hinge) {
+BOOST_AUTO_TEST_CASE(a_successor_continues_the_finish_of_a_hinge) {
   SimOptions options = make_finished_job(Division::kSplit);
   options.chunk_bytes = sgd::kMaxChunkBytes;
   options.configure = [configure = options.configure](sgd::RunSettings& settings) {
     configure(settings);
     settings.loss = sgd::Loss::kHinge;
-    settings.probabilities = true;
   };
   StartedCluster undisturbed(options);
   const sgd::RunResult expected = require_finish(undisturbed);
   const std::size_t sums = undisturbed.started_sums();
-  for (std::size_t number = 2; number <= sums; number += sums / 10) {
+  for (std::size_t number = 2; number <= sums; number += 1 + sums / 10) {
     StartedCluster cluster(options);
     await_sum(cluster, number);
     cluster.crash(*cluster.leader());
-    BOOST_TEST(require_finish(cluster).sigmoids.at(0).slope == expected.sigmoids.at(0).slope,
+    BOOST_TEST(require_finish(cluster).objective == expected.objective,
                boost::test_tools::tolerance(1e-3));
     BOOST_TEST(cluster.started_sums() <= sums + 5);
   }

@@ -221,10 +221,8 @@ std::string NodeBackend::model_tag() const {
   if (run.spec() == nullptr) return "";
   if (run.phase() < sgd::Phase::kConfirmed) return hex(run.replica()->digest());
   const sgd::FinalRecord& record = *run.final_record();
-  // The exact finish and the calibration change the model but not the digest, so the tag marks
-  // them.
-  return hex(record.digest) + (record.result.solution ? "-" + hex(record.id()) : "") +
-         (record.result.sigmoids.empty() ? "" : "-p");
+  // The exact finish changes the model but not the digest, so the tag marks it.
+  return hex(record.digest) + (record.result.solution ? "-" + hex(record.id()) : "");
 }
 
 // ── Server-sent events ──

@@ -44,14 +44,11 @@ http::ModelSummary NodeBackend::describe_model_interface() const {
   if (!model_interface_ || model_interface_->first != spec.id) {
     sgd::LinearModel model = sgd::make_empty_model(spec.constants.labels);
     model.loss = spec.settings.loss;
+    model.threshold = spec.settings.threshold;
     const auto recipe = sgd::parse_recipe(spec.recipe, "recipe");
     model_interface_.emplace(spec.id, describe_interface(model, recipe ? &*recipe : nullptr));
   }
-  http::ModelSummary summary = model_interface_->second;
-  summary.has_probabilities |=
-      run.phase() >= sgd::Phase::kConfirmed && !run.final_record()->result.sigmoids.empty();
-  if (summary.has_probabilities) summary.threshold = spec.settings.threshold;
-  return summary;
+  return model_interface_->second;
 }
 
 void NodeBackend::predict(http::PredictionQuery query,

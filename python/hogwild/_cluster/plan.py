@@ -73,7 +73,7 @@ def make_plan(estimator: Any, label_name: str, summaries: list[ShardSummary]) ->
         label_options.append(_options.make_labels_option(encoding))
 
     epochs = _options.resolve_epochs(estimator)
-    options = [*_options.make_learning_options(estimator, _options.resolve_alphas(estimator), epochs), *label_options]
+    options = [*_options.make_learning_options(estimator, _options.resolve_alpha(estimator), epochs), *label_options]
     if summaries[0].sample is not None:
         trial = _train_on_sample(estimator, _pool_samples(summaries, encoding, label_name), encoding)
         recipe, feature_names = _complete_categories(trial, summaries)

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "sgd/data/dataset/dataset.hpp"
+#include "sgd/data/dataset/holdout.hpp"
 #include "sgd/data/dataset/spill.hpp"
 
 namespace hogwild::sgd {
@@ -73,9 +74,9 @@ class DatasetBuilder : public RowSink {
 /// Thread safety: take() may be called concurrently if both sinks allow it.
 class TrainTestSplitter : public RowSink {
  public:
-  /// Sends `test_fraction` of the rows to `test`, and the rest to `train`.
-  /// REQUIRES: 0 < test_fraction < 1; both sinks outlive this object.
-  TrainTestSplitter(double test_fraction, RowSink& train, RowSink& test);
+  /// Sends the rows that `holdout` selects to `test`, and the rest to `train`.
+  /// REQUIRES: both sinks outlive this object.
+  TrainTestSplitter(Holdout holdout, RowSink& train, RowSink& test);
 
   /// Divides a batch that starts at source row `first_row` between the two sinks. Its rows are
   /// forwarded once all earlier batches have arrived.
@@ -86,14 +87,16 @@ class TrainTestSplitter : public RowSink {
   [[nodiscard]] std::uint64_t test_rows() const { return test_rows_; }
 
  private:
+  /// Returns true if the first row that is not yet in is_test_row_ is a test row.
+  [[nodiscard]] bool choose_next_row();
   /// Returns, for the `count` source rows from `first` on, whether each is a test row.
   [[nodiscard]] std::vector<bool> choose_test_rows(std::uint64_t first, std::size_t count);
 
-  /// One row in the fixed-point unit of share_ and deficit_, in which percentages are exact.
+  /// One row in the fixed-point unit of deficit_, in which percentages are exact.
   static constexpr std::int64_t kWholeRow = 1'000'000'000;
 
   // Fixed after construction.
-  std::int64_t share_;  ///< the test fraction
+  Holdout holdout_;
   RowSink& train_;
   RowSink& test_;
 

@@ -501,8 +501,7 @@ void standardize(TrainingRows& rows, const Standardization& standardization, uns
     rows = copy_standardized(rows, make_index_range(0, rows.row_count()), standardization, threads);
     return;
   }
-  const std::vector<std::uint64_t> segments =
-      split_into_segments(rows.row_count(), rows.row_count());
+  const std::vector<std::uint64_t> segments = split_into_segments(rows.row_count());
   const auto make = [=](std::size_t i, const CancelCheck&) {
     const auto selected = make_index_range(i * segments.front(), segments[i]);
     return TrainingRows::build_segment(spill, [&](const TempFileFactory& create_file) {

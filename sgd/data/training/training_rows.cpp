@@ -220,11 +220,11 @@ bool TrainingRows::is_loaded(std::uint64_t row) const {
                : !verifier_ || verifier_->is_verified[row / kChecksumBlockRows];
 }
 
-std::vector<std::uint64_t> split_into_segments(std::uint64_t rows, std::uint64_t total_rows) {
+std::vector<std::uint64_t> split_into_segments(std::uint64_t rows) {
   // Each segment takes a memory mapping, and Linux allows 65,530 per process by default.
-  const std::uint64_t size = std::max(
-      std::clamp<std::uint64_t>(std::bit_floor(total_rows / 256), kChecksumBlockRows, 1U << 20U),
-      std::bit_ceil(total_rows / 16'384 + 1));
+  const std::uint64_t size =
+      std::max(std::clamp<std::uint64_t>(std::bit_floor(rows / 256), kChecksumBlockRows, 1U << 20U),
+               std::bit_ceil(rows / 16'384 + 1));
   std::vector<std::uint64_t> segments(rows / size, size);
   if (rows % size != 0) segments.push_back(rows % size);
   return segments;

@@ -256,11 +256,10 @@ class TrainingRows {
   bool is_transient_ = false;                    ///< true for a segment that is dropped after use
 };
 
-/// Splits the first `rows` rows of a set of `total_rows` into segments, and returns the number of
-/// rows in each. All but the last have the same size, a power of two that depends only on
-/// `total_rows`. A large set has a few hundred segments, and never more than 16,384.
-[[nodiscard]] std::vector<std::uint64_t> split_into_segments(std::uint64_t rows,
-                                                             std::uint64_t total_rows);
+/// Splits `rows` rows into segments, and returns the number of rows in each. All but the last have
+/// the same size, a power of two. A large set has a few hundred segments, and never more than
+/// 16,384.
+[[nodiscard]] std::vector<std::uint64_t> split_into_segments(std::uint64_t rows);
 
 /// The largest row norm that counts as 1. Unit rows that are printed with few digits are slightly
 /// off.

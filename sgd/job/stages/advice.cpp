@@ -72,8 +72,6 @@ std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& r
     remedy += fmt::format(", also because {:.0f}% of the rows were set aside for choosing lambda",
                           100 * spec.validation_share());
   }
-  if (is_cut_short && spec.is_cross_validated())
-    add("the probabilities may be too confident, because no time was left to cross-validate them");
   if (is_far_from_optimum(result) && !result.solution->is_cancelled) {
     add(result.solution->is_lambda_at_bound
             ? "the search for lambda ended at the limit of its range, so a better model may exist: "

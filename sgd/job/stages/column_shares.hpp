@@ -27,8 +27,6 @@ class ColumnContributions {
 
   /// Returns the number of sums in the moments, or 0 unless the run has two or more named columns.
   [[nodiscard]] std::size_t moment_count() const;
-  /// Returns the number of rows that a sample should have, or 0 if there are no moments.
-  [[nodiscard]] std::uint64_t sample_rows() const { return sample_rows_; }
   /// Estimates the moments of the shuffled rows in `span` from a sample, and adds them to
   /// `moments`. The caller will add `total_rows` rows in all, which determines the size of the
   /// sample. REQUIRES: `rows` are loaded, and `moments` has moment_count() elements.

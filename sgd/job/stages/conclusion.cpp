@@ -1,7 +1,6 @@
 #include "sgd/job/stages/conclusion.hpp"
 
 #include <algorithm>
-#include <array>
 #include <cmath>
 #include <memory>
 #include <utility>
@@ -26,7 +25,7 @@ std::uint64_t choose_replay_bytes(const RunSpec& spec) {
 /// remembers. If that does not lead to `last`, because totals are missing or that leader had
 /// another `start`, the solver resumes without them.
 Solution resume_solver(const Problem& problem, const Weights& start, const SumFunction& sum,
-                       const PassRequest* first, const SumRequest& last) {
+                       const SumRequest& last) {
   bool has_caught_up = false;
   auto next = last.earlier_totals.begin();
   const auto replay = [&](const PassRequest& pass) -> SumFunction::result_type {
@@ -38,7 +37,7 @@ Solution resume_solver(const Problem& problem, const Weights& start, const SumFu
     return has_caught_up ? sum(pass) : std::nullopt;
   };
   if (last.earlier_totals.size() + 1 == last.passes()) {
-    Solution solution = solve(problem, start, replay, first);
+    Solution solution = solve(problem, start, replay);
     if (has_caught_up) return solution;
   }
   return solve(problem, start, sum, last.pass.get());
@@ -61,9 +60,7 @@ class Conclusion {
     if (spec_.settings.finish != Finish::kNone && !request_.skips_finish) finish();
     const auto is_finite = [](double value) { return std::isfinite(value); };
     if (is_finite(compute_penalty()) && std::ranges::all_of(model_->weights.bias, is_finite)) {
-      if (spec_.is_calibrated()) calibrate();
-      report_.is_checked = !options_.needs_train_metrics && passes_quick_check();
-      if (!report_.is_checked) measure_all_partitions();
+      measure_all_partitions();
     } else {
       report_.is_checked = report_.has_diverged = true;
     }
@@ -81,22 +78,19 @@ class Conclusion {
     return answer_sum(request, spec_, rule_, rows_, spec_.partitions(), options_.resources);
   }
 
-  /// Takes the current model to the minimum for all rows, or for those outside the current fold of
-  /// `folds`. Continues from the request `resume` of another leader, if that is not null. Returns
-  /// null if no pass succeeds.
-  [[nodiscard]] std::shared_ptr<const Solution> fit(
-      const SumRequest* resume, const std::optional<CrossValidation>& folds = {}) {
+  /// Takes the current model to the minimum. Continues from the request `resume` of another leader,
+  /// if that is not null. Returns null if no pass succeeds.
+  [[nodiscard]] std::shared_ptr<const Solution> fit(const SumRequest* resume) {
     const std::uint64_t max_replay_bytes = resume == nullptr ? choose_replay_bytes(spec_) : 0;
     std::uint64_t total_bytes = 0;
     SumRequest next;
     const auto sum_pass = [&](const PassRequest& pass) -> SumFunction::result_type {
-      report_.is_out_of_time = !folds && options_.is_out_of_time && options_.is_out_of_time();
+      report_.is_out_of_time = options_.is_out_of_time && options_.is_out_of_time();
       if (report_.is_out_of_time) return std::nullopt;
       if (options_.on_pass) options_.on_pass(pass.progress.passes);
       // Only a sum on the network may outlive this call, and so needs a copy of the weights.
       const std::shared_ptr<const PassRequest> borrowed(std::shared_ptr<void>(), &pass);
       next.pass = options_.sum ? std::make_shared<const PassRequest>(pass) : borrowed;
-      next.cross_validation = folds;
       auto total = sum(std::exchange(next, {}));
       if (!total) return std::nullopt;
       total_bytes += std::span(total->pass).size_bytes();
@@ -105,67 +99,24 @@ class Conclusion {
       return std::move(total->pass);
     };
     const Problem problem = make_problem(spec_, rule_);
-    const auto first =
-        folds ? std::make_unique<PassRequest>(make_fold_request(problem, *model_, folds->fold))
-              : nullptr;
-    Solution solution =
-        resume != nullptr ? resume_solver(problem, model_->weights, sum_pass, first.get(), *resume)
-                          : solve(problem, model_->weights, sum_pass, first.get());
+    Solution solution = resume != nullptr
+                            ? resume_solver(problem, model_->weights, sum_pass, *resume)
+                            : solve(problem, model_->weights, sum_pass);
     return total_bytes > 0 ? std::make_shared<const Solution>(std::move(solution)) : nullptr;
   }
 
   void finish() {
-    if (const auto finished = resume_ != nullptr ? resume_->finished_model() : nullptr) {
-      if (finished->passes > 0) report_.solution = model_ = finished;
-      if (report_.solution && !model_->is_cancelled) return;
-      resume_ = nullptr;  // Its calibration belongs to a model that will still change.
+    const SumRequest* resume = options_.resume;
+    if (resume != nullptr && resume->model) {
+      if (resume->model->passes > 0) report_.solution = model_ = resume->model;
+      if (is_finished()) return;
+      resume = nullptr;
     }
-    if (const auto solution = fit(resume_)) report_.solution = model_ = solution;
+    if (const auto solution = fit(resume)) report_.solution = model_ = solution;
   }
 
   [[nodiscard]] bool is_finished() const {
     return report_.solution && !report_.solution->is_cancelled;
-  }
-
-  void calibrate() {
-    if (resume_ != nullptr && resume_->model == model_) report_.sigmoids = resume_->sigmoids;
-    if (!report_.sigmoids.empty()) return;
-    const auto scores = spec_.is_cross_validated() ? cross_validate() : score({.model = model_});
-    if (scores) report_.sigmoids = fit_sigmoids(*scores, spec_.constants.labels);
-  }
-
-  [[nodiscard]] std::optional<LabeledScores> score(SumRequest request) const {
-    request.kind = SumKind::kScores;
-    auto total = sum(std::move(request));
-    return total ? std::optional(std::move(total->scores)) : std::nullopt;
-  }
-
-  /// Scores each fold with a model of the other folds, as LIBSVM does, until there are enough
-  /// scores. Returns nullopt if a sum fails.
-  [[nodiscard]] std::optional<LabeledScores> cross_validate() {
-    constexpr std::uint64_t kMaxScores = 1U << 20U;  // They travel with each request.
-    const std::uint64_t enough_scores =
-        std::min(kMaxScores, kEnoughCalibrationRows * spec_.layout().outputs());
-    const SumRequest* resume = resume_ != nullptr && resume_->cross_validation ? resume_ : nullptr;
-    CrossValidation state = resume != nullptr ? *resume->cross_validation : CrossValidation{model_};
-    for (; state.fold < kFoldCount && state.scores.scores.size() < enough_scores; ++state.fold) {
-      const auto fitted = fit_fold(state, std::exchange(resume, nullptr));
-      if (!fitted) return std::nullopt;
-      const auto scores = score({.model = fitted, .cross_validation = state});
-      if (!scores) return std::nullopt;
-      state.scores.append(*scores);
-    }
-    return std::move(state.scores);
-  }
-
-  /// Returns the model that scores the current fold of `state`, or null if a sum fails.
-  [[nodiscard]] std::shared_ptr<const Solution> fit_fold(const CrossValidation& state,
-                                                         const SumRequest* resume) {
-    // A model that was cut short is unlike any refit, and has no time for one.
-    if (!is_finished()) return model_;
-    if (resume != nullptr && resume->model) return resume->model;
-    const auto fitted = fit(resume, state);
-    return fitted && !fitted->is_cancelled ? fitted : nullptr;
   }
 
   [[nodiscard]] double compute_penalty() const {
@@ -179,25 +130,11 @@ class Conclusion {
     return has_diverged(model, baseline, spec_);
   }
 
-  /// Returns true if a divergence can be ruled out without a pass over all rows.
-  [[nodiscard]] bool passes_quick_check() const {
-    constexpr std::uint64_t kQuickCheckRows = 10'000;
-    if (report_.solution) return report_.solution->has_converged;
-    if (spec_.trained_rows() <= kQuickCheckRows) return false;
-    const auto sample =
-        answer_sum({.kind = SumKind::kMetrics, .model = model_}, spec_, rule_, rows_,
-                   std::array{Partition{.rows = kQuickCheckRows}}, options_.resources);
-    return sample &&
-           !is_worse_than(sample->training.mean_zero_loss(),
-                          std::max(sample->training.mean_loss(), options_.recent_train_loss));
-  }
-
   void measure_all_partitions() {
-    const auto total =
-        sum({.kind = SumKind::kMetrics, .model = model_, .sigmoids = report_.sigmoids});
+    const auto total = sum({.kind = SumKind::kMetrics, .model = model_});
     if (!total) return;
     const TrainingSums& training = total->training;
-    const auto rows = static_cast<double>(spec_.trained_rows());
+    const auto rows = static_cast<double>(spec_.constants.rows);
     report_ = merge_test_results(std::move(report_), total->private_tests);
     report_.train_loss = training.mean_loss();
     report_.column_shares =
@@ -229,7 +166,6 @@ class Conclusion {
   const UpdateRule& rule_;
   const JobRows& rows_;
   const EvaluationOptions& options_;
-  const SumRequest* resume_ = options_.resume;
   std::shared_ptr<const Solution> model_;  ///< The model of SGD, until the finish replaces it.
   EvaluationReport report_;
 };

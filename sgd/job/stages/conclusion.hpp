@@ -6,13 +6,9 @@
 
 namespace hogwild::sgd {
 
-/// The means of evaluate_state(), and the work that it may save.
+/// The means of evaluate_state().
 struct EvaluationOptions {
   FinishOptions resources{};
-  /// False if the objective and the training metrics may stay unknown. The check for divergence
-  /// then reads all rows only if a sample of them or `recent_train_loss` looks suspicious.
-  bool needs_train_metrics = true;
-  double recent_train_loss = 0;  ///< HistoryPoint::train_loss of the last epoch.
   /// Returns true once --max-time is reached, which ends the exact finish. May be empty.
   CancelCheck is_out_of_time{};
   SumOverPartitions sum{};             ///< Empty if this process sums all partitions itself.
@@ -22,8 +18,8 @@ struct EvaluationOptions {
 
 /// Measures the state in `request` on the test rows. `rule` is the update rule of the job `spec`.
 ///
-/// A final request first concludes the job with sums over all partitions: it runs the exact finish,
-/// calibrates the probabilities and checks for divergence. The report shows each of these steps
+/// A final request first concludes the job with sums over all partitions: it runs the exact finish
+/// and checks for divergence. The report shows each of these steps
 /// only if it was done. A sum without a total therefore leads to an incomplete outcome, whereas
 /// missing or unreadable test rows only leave the test metrics unknown.
 ///

@@ -28,7 +28,7 @@ bool is_short_run(std::uint64_t updates, const RunSpec& spec) {
   const bool has_full_length = spec.settings.finish == Finish::kNone && spec.max_updates() > 0 &&
                                static_cast<double>(updates) >= spec.max_updates();
   if (spec.settings.max_time_s > 0 && !has_full_length) return updates < kMaxShortRunUpdates;
-  return updates < std::clamp(spec.trained_rows(), kMinShortRunUpdates, kMaxShortRunUpdates);
+  return updates < std::clamp(spec.constants.rows, kMinShortRunUpdates, kMaxShortRunUpdates);
 }
 
 }  // namespace

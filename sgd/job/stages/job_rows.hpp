@@ -14,10 +14,4 @@ struct JobRows {
   const InitialWeights* initial = nullptr;  ///< The --init model.
 };
 
-/// Returns the rows at the end of the training set that are reserved for calibrating probabilities,
-/// and so are not trained on. The range may be empty.
-[[nodiscard]] inline RowSpan calibration_rows(const RunSpec& spec) {
-  return {spec.trained_rows(), spec.constants.rows};
-}
-
 }  // namespace hogwild::sgd

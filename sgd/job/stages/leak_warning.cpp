@@ -70,12 +70,10 @@ double find_relative_error(const RunSpec& spec, const EvaluationReport& result) 
 }  // namespace
 
 std::optional<std::string> describe_leak(const RunSpec& spec, const LinearModel& model,
-                                         const FeatureInfo& info,
-                                         std::span<const ColumnShare> shares,
-                                         const std::function<EvaluationReport()>& evaluate) {
-  const auto column = find_deciding_column(model, info, shares);
+                                         const FeatureInfo& info, const EvaluationReport& result) {
+  const auto column = find_deciding_column(model, info, result.column_shares);
   const auto feature = find_deciding_feature(model, spec.constants);
-  if ((!column && !feature) || !(find_relative_error(spec, evaluate()) < kMaxRelativeError))
+  if ((!column && !feature) || !(find_relative_error(spec, result) < kMaxRelativeError))
     return std::nullopt;
   constexpr std::string_view kFinding =
       "alone predicts nearly every label; if it is not available at prediction time, leave it out";

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <functional>
 #include <optional>
 #include <string>
 
@@ -13,10 +12,10 @@ namespace hogwild::sgd {
 /// Returns a warning if one of several columns of a table or an array decides the scores of
 /// `model`, and these are nearly always right. Such a column is often derived from the label.
 ///
-/// `evaluate` returns the metrics on the test rows, or else on training rows. It is called only if
-/// one column decides. The warning quotes the name of that column.
-[[nodiscard]] std::optional<std::string> describe_leak(
-    const RunSpec& spec, const LinearModel& model, const FeatureInfo& info,
-    std::span<const ColumnShare> shares, const std::function<EvaluationReport()>& evaluate);
+/// `result` is its final evaluation. The warning quotes the name of that column.
+[[nodiscard]] std::optional<std::string> describe_leak(const RunSpec& spec,
+                                                       const LinearModel& model,
+                                                       const FeatureInfo& info,
+                                                       const EvaluationReport& result);
 
 }  // namespace hogwild::sgd

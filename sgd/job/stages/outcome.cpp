@@ -12,8 +12,7 @@ bool has_all_steps(const RunSpec& spec, const EvaluationReport& result, std::str
   // With --max-time, the user has asked for the model so far.
   const bool is_finished =
       reason == stop_reason::kMaxTime || (result.solution && !result.solution->is_cancelled);
-  return result.is_checked && (spec.settings.finish == Finish::kNone || is_finished) &&
-         (!spec.is_calibrated() || !result.sigmoids.empty());
+  return result.is_checked && (spec.settings.finish == Finish::kNone || is_finished);
 }
 
 /// Returns true if the run went on without the test rows that were meant to stop it.

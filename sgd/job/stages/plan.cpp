@@ -1,7 +1,5 @@
 #include "sgd/job/stages/plan.hpp"
 
-#include <fmt/core.h>
-
 #include <utility>
 
 #include "sgd/data/features/recipe.hpp"
@@ -15,12 +13,6 @@ std::expected<PlannedJob, std::string> plan_job(RunSpec spec,
                                                 const InitialWeights* initial) {
   spec.constants = std::move(statistics.constants);
   spec.settings.recipe = hash_text(strip_observations(spec.recipe));
-  constexpr std::uint64_t kMinCalibratedRows = 10;
-  if (spec.is_calibrated() && spec.constants.rows < kMinCalibratedRows) {
-    return std::unexpected(fmt::format(
-        "--probabilities: {} rows are too few for calibration; use {} or more, or --loss logistic",
-        spec.constants.rows, kMinCalibratedRows));
-  }
   apply_defaults(explicit_settings, statistics.nonzeros, spec, initial);
   if (auto valid = validate_run_spec(spec); !valid) return std::unexpected(valid.error());
   if (initial == nullptr) return PlannedJob{std::move(spec)};

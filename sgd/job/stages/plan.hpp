@@ -5,8 +5,8 @@
 //
 //   plan_job()          options and statistics to a RunSpec and the initial sums (this file)
 //   find_stop_reason()  progress and history to a reason to stop (stop_rule.hpp)
-//   evaluate_state()    sums and rows to metrics; at the end also the exact finish, the check for
-//                       divergence and the calibration (conclusion.hpp, divergence.hpp)
+//   evaluate_state()    sums and rows to metrics; at the end also the exact finish and the check
+//                       for divergence (conclusion.hpp, divergence.hpp)
 //   answer_sum()        one request of that conclusion to its sum over some rows (row_sums.hpp)
 //   advise()            the result to a warning for the user (advice.hpp)
 //

@@ -66,7 +66,7 @@ TrainingSums sum_training_metrics(const SumRequest& request, const RunSpec& spec
   const auto add_part = [&](const TrainingRows& segment, RowSpan span) {
     if (is_abandoned && is_abandoned()) return;
     const Evaluation part = evaluate(weights, segment, span, rule.loss, threads, rule.class_weight,
-                                     spec.decision_rule(request.sigmoids));
+                                     spec.decision_rule());
     columns.add_moments(segment, span, total_rows, sums.column_moments);
     sums.weight += part.weight;
     sums.loss += part.weight * part.mean_loss;
@@ -77,16 +77,6 @@ TrainingSums sum_training_metrics(const SumRequest& request, const RunSpec& spec
   };
   for (const RowSpan span : spans) for_each_loaded_part(rows, span, add_part);
   return sums;
-}
-
-/// Scores the rows of `partition` that the model of `request` was not trained on.
-LabeledScores score_unseen_rows(const SumRequest& request, const TrainingRows& rows,
-                                const Partition& partition) {
-  const Weights& weights = request.model->weights;
-  const std::uint64_t end = partition.first_row + partition.rows;
-  if (request.cross_validation)
-    return score_rows(weights, rows, {partition.first_row, end}, request.cross_validation->fold);
-  return score_rows(weights, rows, {end, end + partition.reserved_rows});
 }
 
 /// Returns a sample of the predictions for `rows`, whose targets are their labels minus `offset`.
@@ -115,7 +105,6 @@ void add_elements(std::vector<double> terms, std::vector<double>& sums) {
 
 void SumAnswer::add(SumAnswer other) {
   add_elements(std::move(other.pass), pass);
-  scores.append(other.scores);
   training.weight += other.training.weight;
   training.loss += other.training.loss;
   training.zero_loss += other.training.zero_loss;
@@ -150,15 +139,11 @@ std::optional<SumAnswer> answer_sum(const SumRequest& request, const RunSpec& sp
       answer.pass = sum_rows(*request.pass, make_problem(spec, rule), train, spans,
                              {resources.threads, resources.instruction_set, is_cancelled});
       break;
-    case SumKind::kScores:
-      for (const Partition& partition : partitions)
-        answer.scores.append(score_unseen_rows(request, train, partition));
-      break;
     case SumKind::kMetrics:
       answer.training =
           sum_training_metrics(request, spec, rule, train, spans, resources.threads, is_abandoned);
       if (spec.settings.has_private_test && rows.test != nullptr) {
-        answer.private_tests.push_back({.sigmoids = request.sigmoids});
+        answer.private_tests.emplace_back();
         measure_test_rows(request.model->weights, spec, rule, *rows.test, /*is_final=*/true,
                           resources.threads, answer.private_tests.back());
         if (answer.private_tests.back().metrics.rows == 0 && rows.test->row_count() > 0)
@@ -173,36 +158,16 @@ std::optional<SumAnswer> answer_sum(const SumRequest& request, const RunSpec& sp
   return std::nullopt;  // The reader has reported the error.
 }
 
-LabeledScores score_rows(const Weights& weights, const TrainingRows& rows, RowSpan span,
-                         std::optional<std::uint32_t> fold) {
-  LabeledScores scored;
-  std::uint64_t number = span.first;  // A segment counts its own rows from 0.
-  for_each_loaded_part(rows, span, [&](const TrainingRows& segment, RowSpan part) {
-    const auto keep = [&](std::uint64_t row, std::span<const double> scores) {
-      if (fold && !is_in_fold(number++, *fold)) return;
-      const std::size_t first = scored.scores.size();
-      scored.scores.insert(scored.scores.end(), scores.begin(), scores.end());
-      scored.is_positive.resize(scored.scores.size());
-      for (const std::uint32_t c : positive_outputs(segment, row))
-        scored.is_positive[first + c] = 1;
-    };
-    RowScorer(weights.w, weights.bias, {InstructionSet::kPortable})
-        .for_each_row(segment, part.first, part.last, keep);
-  });
-  return scored;
-}
-
 void measure_test_rows(const Weights& weights, const RunSpec& spec, const UpdateRule& rule,
                        const TrainingRows& test, bool is_final, unsigned threads,
                        EvaluationReport& report) try {
   EvaluationReport measured = report;
   test.verify_unchanged();
-  const DecisionRule decision = spec.decision_rule(report.sigmoids);
+  const DecisionRule decision = spec.decision_rule();
   set_test_results(evaluate(weights, test, rule.loss, threads, rule.class_weight, decision),
                    measured);
   if (is_final && !is_regression(rule.loss)) {
-    const Sigmoids sigmoids = resolve_sigmoids(rule.loss, report.sigmoids, weights.output_count());
-    measured.metrics = compute_metrics(weights, test, sigmoids, threads, decision);
+    measured.metrics = compute_metrics(weights, test, rule.loss, threads, decision);
   } else if (is_final && !spec.settings.has_private_test) {  // Private labels stay on their node.
     measured.metrics.predictions = sample_predictions(weights, test, spec.constants.labels.offset);
   }

@@ -22,36 +22,22 @@ namespace hogwild::sgd {
 enum class SumKind : std::uint8_t {
   kStatistics,  ///< The DataSummary, from which the job is planned. The loader computes it.
   kPass,        ///< One pass of the exact finish.
-  kScores,      ///< The scores of a fold, or else of the rows that are reserved for calibration.
   kMetrics,     ///< The TrainingSums, and the results on private test rows.
-};
-
-/// The state of the cross-validation that calibrates a model.
-struct CrossValidation {
-  std::shared_ptr<const Solution> model{};  ///< The model of all rows.
-  std::uint32_t fold = 0;
-  LabeledScores scores{};  ///< The scores of the earlier folds.
 };
 
 /// A request for one sum. It also holds all that another leader needs to resume from it.
 struct SumRequest {
   SumKind kind = SumKind::kPass;
   std::shared_ptr<const PassRequest> pass{};  ///< Only for kPass.
-  /// The model that the other kinds measure. It has no passes unless it comes from the finish.
+  /// The model that kMetrics measures. It has no passes unless it comes from the finish.
   std::shared_ptr<const Solution> model{};
-  Sigmoids sigmoids{};  ///< The calibration of `model`, if it has one.
-  std::optional<CrossValidation> cross_validation{};  ///< Set if the request fits or scores a fold.
   /// The totals of the passes just before this one, oldest first. A leader passes each total on to
   /// its successor. With all of them, the successor can repeat the solver's steps without any sum.
   std::vector<std::shared_ptr<const std::vector<double>>> earlier_totals{};
 
-  /// Returns the number of passes that the finish, or the fit of a fold, has requested so far.
+  /// Returns the number of passes that the finish has requested so far.
   [[nodiscard]] std::uint64_t passes() const {
     return model ? model->passes : pass->progress.passes;
-  }
-  /// Returns the model with which the finish has ended, or null if this is one of its passes.
-  [[nodiscard]] std::shared_ptr<const Solution> finished_model() const {
-    return cross_validation ? cross_validation->model : model;
   }
 };
 
@@ -71,7 +57,6 @@ struct TrainingSums {
 /// The answer to a SumRequest for some partitions. The fields of the other kinds are empty.
 struct SumAnswer {
   std::vector<double> pass{};
-  LabeledScores scores{};
   TrainingSums training{};
   std::vector<EvaluationReport> private_tests{};  ///< One for each shard that has test rows.
   std::vector<std::shared_ptr<const DataSummary>> summaries{};  ///< One for each answer.
@@ -94,13 +79,8 @@ using SumOverPartitions = std::function<std::optional<SumAnswer>(SumRequest)>;
                                                   const FinishOptions& resources,
                                                   const CancelCheck& is_abandoned = {});
 
-/// Returns the scores of `weights` for the training `rows` in `span`, with their labels. If `fold`
-/// is set, it skips the rows of the other folds.
-[[nodiscard]] LabeledScores score_rows(const Weights& weights, const TrainingRows& rows,
-                                       RowSpan span, std::optional<std::uint32_t> fold = {});
-
 /// Stores the results of `weights` on the `test` rows in `report`, unless the rows are unreadable.
-/// If `is_final`, they include the detailed metrics, for which it uses report.sigmoids.
+/// If `is_final`, they include the detailed metrics.
 void measure_test_rows(const Weights& weights, const RunSpec& spec, const UpdateRule& rule,
                        const TrainingRows& test, bool is_final, unsigned threads,
                        EvaluationReport& report);

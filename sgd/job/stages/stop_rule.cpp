@@ -33,7 +33,7 @@ bool meets_min_loss(const RunSettings& settings, const HistoryPoint& point) {
 std::optional<std::string_view> find_stop_reason(const RunSpec& spec, const JobProgress& progress,
                                                  std::span<const HistoryPoint> history) {
   const RunSettings& settings = spec.settings;
-  const std::uint64_t rows = spec.trained_rows();
+  const std::uint64_t rows = spec.constants.rows;
   if (settings.epochs > 0 && !progress.must_finish_epoch &&
       static_cast<double>(progress.updates) >= settings.epochs * static_cast<double>(rows)) {
     return stop_reason::kEpochs;

@@ -8,8 +8,7 @@
 //   metrics.hpp       compute_metrics() returns the detailed Metrics of a classifier for the final
 //                     report: precision, recall, confusion matrix, ROC AUC and log loss. The
 //                     predictor builds the same Metrics with a MetricsAccumulator.
-//   calibration.hpp   Sigmoid maps scores to probabilities, and fit_sigmoid() fits it to held-out
-//                     rows.
+//   probability.hpp   maps scores to probabilities, and decides by a threshold.
 //   history.hpp       HistoryPoint records one evaluation of a run.
 //   evaluation_report.hpp
 //                     EvaluationRequest and EvaluationReport, by which a Run (sgd/run/) asks its
@@ -25,7 +24,7 @@
 #include <span>
 
 #include "sgd/data/training/training_rows.hpp"
-#include "sgd/learn/metrics/calibration.hpp"
+#include "sgd/learn/metrics/probability.hpp"
 #include "sgd/learn/rule/loss.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
 #include "sgd/learn/rule/weights.hpp"

@@ -44,8 +44,6 @@ struct EvaluationReport {
   double micro_f1 = kUnknown;   ///< Only for multilabel data.
   double macro_f1 = kUnknown;   ///< Only for multilabel data.
   Metrics metrics{};            ///< Detailed metrics on the test data. Only in a final evaluation.
-  /// The probability calibration, fitted to held-out rows. Only in a final evaluation.
-  Sigmoids sigmoids{};
   double elapsed_s = 0.0;  ///< The duration of the run until it stopped. Only in a final record.
   /// True if a final evaluation found that training diverged. The run then fails.
   bool has_diverged = false;

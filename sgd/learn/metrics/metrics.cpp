@@ -4,7 +4,6 @@
 #include <bit>
 #include <cassert>
 #include <cmath>
-#include <memory>
 
 #include "sgd/base/mix64.hpp"
 #include "sgd/base/parallel.hpp"
@@ -53,8 +52,7 @@ std::vector<float> select_quantiles(const std::vector<double>& scores) {
 }
 
 /// Sets the metrics that follow from the scores of the `positive` and the `negative` rows.
-void measure_scores(std::vector<double> positive, std::vector<double> negative, Sigmoid sigmoid,
-                    Metrics& metrics) {
+void measure_scores(std::vector<double> positive, std::vector<double> negative, Metrics& metrics) {
   if (positive.empty() && negative.empty()) return;
   std::sort(positive.begin(), positive.end());
   std::sort(negative.begin(), negative.end());
@@ -85,16 +83,15 @@ void measure_scores(std::vector<double> positive, std::vector<double> negative, 
 }
 
 /// Adds one row to `accumulator`. May overwrite `score`.
-void add_row_metrics(const TrainingRows& rows, std::uint64_t row, const Sigmoids& sigmoids,
-                     DecisionRule decision, std::span<double> score,
-                     MetricsAccumulator& accumulator) {
+void add_row_metrics(const TrainingRows& rows, std::uint64_t row, Loss loss, DecisionRule decision,
+                     std::span<double> score, MetricsAccumulator& accumulator) {
   const auto positives = positive_outputs(rows, row);
   const auto unseen = [&](std::uint32_t output) {
     return rows.labels().unseen()[output - score.size()];
   };
   const auto add_probability = [&](std::size_t c, bool is_actual) {
-    if (sigmoids.empty()) return;
-    accumulator.add_probability((is_actual ? sigmoids[c] : sigmoids[c].complement())(score[c]));
+    if (loss != Loss::kLogistic) return;
+    accumulator.add_probability(sigmoid(is_actual ? score[c] : -score[c]));
   };
   if (score.size() == 1) {
     accumulator.add_prediction(positives.empty() ? 0 : 1, decision.is_positive(score[0]) ? 1 : 0);
@@ -117,8 +114,8 @@ void add_row_metrics(const TrainingRows& rows, std::uint64_t row, const Sigmoids
   const auto best = static_cast<std::uint32_t>(std::ranges::max_element(score) - score.begin());
   if (positives[0] >= score.size()) return accumulator.add_unseen_class(unseen(positives[0]), best);
   accumulator.add_prediction(positives[0], best);
-  if (sigmoids.empty()) return;
-  to_probabilities(sigmoids, false, score);
+  if (loss != Loss::kLogistic) return;
+  to_probabilities(score, false);
   accumulator.add_probability(score[positives[0]]);
 }
 
@@ -227,9 +224,8 @@ double Metrics::macro_f1() const {
   return mean_over_labels(*this, [](const LabelCounts& counts) { return compute_f1(counts); });
 }
 
-MetricsAccumulator::MetricsAccumulator(std::size_t labels, bool is_multilabel, Sigmoid sigmoid)
+MetricsAccumulator::MetricsAccumulator(std::size_t labels, bool is_multilabel)
     : is_multilabel_(is_multilabel),
-      sigmoid_(sigmoid),
       labels_(labels),
       confusion_(is_multilabel || labels > kMaxConfusionClasses ? 0 : labels * labels) {}
 
@@ -297,61 +293,29 @@ Metrics MetricsAccumulator::finish() && {
       metrics.confusion[row * labels + key.second] = count;
     }
   }
-  measure_scores(std::move(positive_scores_), std::move(negative_scores_), sigmoid_, metrics);
+  measure_scores(std::move(positive_scores_), std::move(negative_scores_), metrics);
   if (loss_count_ > 0) {
     metrics.log_loss = static_cast<double>(loss_) * kLogLossUnit / static_cast<double>(loss_count_);
   }
   return metrics;
 }
 
-Metrics compute_metrics(const Weights& weights, const TrainingRows& rows, const Sigmoids& sigmoids,
+Metrics compute_metrics(const Weights& weights, const TrainingRows& rows, Loss loss,
                         unsigned threads, DecisionRule decision) {
   assert(weights.output_count() == rows.output_count());
-  assert(sigmoids.empty() || sigmoids.size() == rows.output_count());
-  const MetricsAccumulator empty(std::max(2U, rows.output_count()), rows.labels().is_multilabel(),
-                                 sigmoids.empty() ? Sigmoid() : sigmoids[0]);
+  const MetricsAccumulator empty(std::max(2U, rows.output_count()), rows.labels().is_multilabel());
   MetricsAccumulator all = empty;
   const auto add = [&](std::size_t first, std::size_t last, OrderedTicket& turn) {
     MetricsAccumulator accumulator = empty;
     RowScorer(weights.w, weights.bias)
         .for_each_row(rows, first, last, [&](std::uint64_t row, std::span<double> scores) {
-          add_row_metrics(rows, row, sigmoids, decision, scores, accumulator);
+          add_row_metrics(rows, row, loss, decision, scores, accumulator);
         });
     if (turn.wait()) all += std::move(accumulator);
     return Result<void>();
   };
   parallel_for_ranges_ordered(rows.row_count(), 1024, threads, add).value();
   return std::move(all).finish();
-}
-
-void LabeledScores::append(const LabeledScores& other) {
-  scores.insert(scores.end(), other.scores.begin(), other.scores.end());
-  is_positive.insert(is_positive.end(), other.is_positive.begin(), other.is_positive.end());
-}
-
-Sigmoids fit_sigmoids(const LabeledScores& rows, const LabelEncoding& labels) {
-  const std::vector<double>& scores = rows.scores;
-  const std::size_t outputs = labels.output_count();
-  const std::size_t count = scores.size() / outputs;
-  if (count == 0) return {};
-  if (outputs > 1 && !labels.is_multilabel) {
-    std::vector<std::uint32_t> classes(count);
-    for (std::size_t i = 0; i < scores.size(); ++i) {
-      if (rows.is_positive[i] != 0) classes[i / outputs] = static_cast<std::uint32_t>(i % outputs);
-    }
-    return Sigmoids(outputs, {.slope = -fit_inverse_temperature(scores, classes)});
-  }
-  std::vector<double> column(count);
-  const auto is_positive = std::make_unique<bool[]>(count);
-  Sigmoids sigmoids;
-  for (std::uint32_t c = 0; c < outputs; ++c) {
-    for (std::size_t i = 0; i < count; ++i) {
-      column[i] = scores[i * outputs + c];
-      is_positive[i] = rows.is_positive[i * outputs + c] != 0;
-    }
-    sigmoids.push_back(fit_sigmoid(column, {is_positive.get(), count}));
-  }
-  return sigmoids;
 }
 
 }  // namespace hogwild::sgd

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "sgd/data/training/training_rows.hpp"
-#include "sgd/learn/metrics/calibration.hpp"
 #include "sgd/learn/metrics/evaluate.hpp"
+#include "sgd/learn/metrics/probability.hpp"
 #include "sgd/learn/rule/weights.hpp"
 
 namespace hogwild::sgd {
@@ -164,9 +164,8 @@ class MetricsAccumulator {
   static constexpr std::uint32_t kNoLabel = LabelEncoding::kNoOutput;
 
   MetricsAccumulator() = default;
-  /// Creates an empty accumulator for a model with `labels` classes or labels. `sigmoid`
-  /// maps the scores of add_score() to probabilities.
-  MetricsAccumulator(std::size_t labels, bool is_multilabel, Sigmoid sigmoid = {});
+  /// Creates an empty accumulator for a model with `labels` classes or labels.
+  MetricsAccumulator(std::size_t labels, bool is_multilabel);
 
   /// Adds a row, given the indices of its true and predicted class. `actual` may be kNoLabel.
   void add_prediction(std::uint32_t actual, std::uint32_t predicted);
@@ -194,7 +193,6 @@ class MetricsAccumulator {
 
  private:
   bool is_multilabel_ = false;
-  Sigmoid sigmoid_;
   std::uint64_t rows_ = 0;
   std::vector<LabelCounts> labels_;
   std::vector<std::uint64_t> confusion_;
@@ -208,24 +206,10 @@ class MetricsAccumulator {
 
 /// Computes the Metrics of a classifier on `rows`. The result does not depend on `threads`.
 ///
-/// `sigmoids` maps the scores of `weights` to probabilities. It may be empty, and the log loss is
-/// then NaN. Takes O(nonzeros·outputs) time, and 8 bytes per row with two classes.
+/// The log loss is NaN unless `loss` is logistic.
+/// Takes O(nonzeros·outputs) time, and 8 bytes per row with two classes.
 /// REQUIRES: all arguments have the same number of outputs.
-[[nodiscard]] Metrics compute_metrics(const Weights& weights, const TrainingRows& rows,
-                                      const Sigmoids& sigmoids, unsigned threads,
-                                      DecisionRule decision = {});
-
-/// The scores of some rows and their true outputs. Both have the shape (rows, outputs).
-struct LabeledScores {
-  std::vector<double> scores{};
-  std::vector<std::uint8_t> is_positive{};
-
-  void append(const LabeledScores& other);
-};
-
-/// Fits the sigmoids that turn scores into probabilities: by temperature scaling for several
-/// classes, and otherwise by Platt scaling. Each of `rows` must have been scored by a model that
-/// was not trained on it. Returns no sigmoids if there are no rows.
-[[nodiscard]] Sigmoids fit_sigmoids(const LabeledScores& rows, const LabelEncoding& labels);
+[[nodiscard]] Metrics compute_metrics(const Weights& weights, const TrainingRows& rows, Loss loss,
+                                      unsigned threads, DecisionRule decision = {});
 
 }  // namespace hogwild::sgd

@@ -172,8 +172,6 @@ class RowSummer {
       case Validation::kByPosition:
         return static_cast<double>(mix64(kMaxSearches * (part.offset + row) + turn)) <
                problem_.validation->share() * 0x1p64;
-      case Validation::kByFold:
-        return is_in_fold(part.offset + row, request_.fold);
     }
     std::unreachable();
   }

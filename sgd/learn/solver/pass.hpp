@@ -34,15 +34,7 @@ enum class Validation : std::uint8_t {
   kNone,
   kByContent,   ///< Those of Problem::validation, which SGD has skipped.
   kByPosition,  ///< The same share of the rows, by a hash of their numbers.
-  kByFold,      ///< The rows of PassRequest::fold.
 };
-
-/// The number of folds of a cross-validation.
-inline constexpr std::uint32_t kFoldCount = 5;
-/// Returns true if the training row with the number `row` belongs to `fold`.
-[[nodiscard]] constexpr bool is_in_fold(std::uint64_t row, std::uint32_t fold) {
-  return row % kFoldCount == fold;
-}
 
 /// Holds the state of the solver, apart from the weights, that a resumed solver needs.
 struct SolverProgress {
@@ -65,7 +57,6 @@ inline constexpr std::size_t kMaxDirections = 64;
 struct PassRequest {
   PassKind kind = PassKind::kGradient;
   Validation validation = Validation::kNone;
-  std::uint32_t fold = 0;       ///< Only for kByFold.
   Loss loss = Loss::kLogistic;  ///< That of the problem, or the logistic loss in place of a hinge.
   double width = 1.0;           ///< See RowLoss.
   /// The intercepts, followed by the weights in the order of Weights::w, for normalized targets.

@@ -18,8 +18,7 @@ static void code(Codec& codec, LambdaTrial& trial) {
 void code(Codec& codec, PassRequest& request) {
   SolverProgress& progress = request.progress;
   codec.bounded(request.kind, PassKind::kCensus);
-  codec.bounded(request.validation, Validation::kByFold);
-  codec.bounded(request.fold, kFoldCount - 1);
+  codec.bounded(request.validation, Validation::kByPosition);
   codec.bounded(request.loss, kLossNames.size() - 1);
   codec.flags(request.is_second_sample, progress.is_l2_final, progress.is_l2_at_bound,
               progress.has_validated);
@@ -40,9 +39,7 @@ bool is_valid(const PassRequest& request, const Problem& problem) {
   const bool has_targets = is_regression(problem.loss);
   if (request.loss != problem.loss && (has_targets || request.loss != Loss::kLogistic))
     return false;
-  const bool is_searching =
-      request.validation == Validation::kByContent || request.validation == Validation::kByPosition;
-  if (is_searching && !problem.validation) return false;
+  if (request.validation != Validation::kNone && !problem.validation) return false;
   if (request.kind == PassKind::kResiduals && !has_targets) return false;
   const std::size_t directions = request.directions.size() / size.features;
   if (request.directions.size() != directions * size.features || directions > kMaxDirections ||

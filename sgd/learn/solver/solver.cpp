@@ -380,19 +380,4 @@ Solution solve(const Problem& problem, const Weights& start, const SumFunction& 
       .run(start);
 }
 
-PassRequest make_fold_request(const Problem& problem, const Solution& model, std::uint32_t fold) {
-  const bool is_small = problem.size.is_small();
-  PassRequest request{.validation = Validation::kByFold,
-                      .fold = fold,
-                      .loss = problem.loss,
-                      .parameters = to_parameters(model.weights, problem),
-                      .progress = {.l2 = problem.l2 * model.lambda_ratio,
-                                   .is_l2_final = true,
-                                   .has_validated = problem.chooses_l2 && !is_small}};
-  // Only Newton's method gets so close to the minimum that nothing of the fold stays in the
-  // weights.
-  if (!is_small) std::ranges::fill(request.parameters, 0.0);
-  return request;
-}
-
 }  // namespace hogwild::sgd

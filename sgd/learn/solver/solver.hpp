@@ -35,9 +35,4 @@ inline constexpr double kGapTolerance = 1e-6;
 [[nodiscard]] Solution solve(const Problem& problem, const Weights& start, const SumFunction& sum,
                              const PassRequest* resume = nullptr);
 
-/// Returns the request from which solve() fits `model` again without the rows of `fold`. The fit
-/// keeps the λ of `model`, and rounds a hinge in the same way.
-[[nodiscard]] PassRequest make_fold_request(const Problem& problem, const Solution& model,
-                                            std::uint32_t fold);
-
 }  // namespace hogwild::sgd

@@ -123,7 +123,7 @@ std::uint64_t AsyncMode::max_rows_in_flight() const {
   if (trainer_count_ <= 1) return std::numeric_limits<std::uint64_t>::max();
   const auto known = static_cast<double>(run_.updates());
   const double cluster_limit =
-      std::min(2 * static_cast<double>(run_.spec().trained_rows()),
+      std::min(2 * static_cast<double>(run_.spec().constants.rows),
                is_regression(run_.spec().settings.loss)
                    ? max_regression_staleness(known)
                    : std::max(kMinUpdatesInFlight, kMaxInFlightFraction * known));

@@ -57,11 +57,6 @@ static void code(Codec& codec, ColumnShare& column) {
   codec.fixed(column.share);
 }
 
-static void code(Codec& codec, Sigmoid& sigmoid) {
-  codec.fixed(sigmoid.slope, sigmoid.offset);
-  codec.check([&] { return std::isfinite(sigmoid.slope) && std::isfinite(sigmoid.offset); });
-}
-
 static void code(Codec& codec, Metrics& metrics, const RunSpec& spec) {
   codec.counter(metrics.rows);
   if (metrics.rows == 0) return;
@@ -115,11 +110,6 @@ static void code(Codec& codec, std::shared_ptr<const Record>& shared, const auto
   code(codec, const_cast<Record&>(*shared), context...);  // A writing Codec only reads it.
 }
 
-static void code(Codec& codec, Sigmoids& sigmoids, const RunSpec& spec) {
-  codec.list(sigmoids, kMaxOutputs);
-  codec.check([&] { return sigmoids.empty() || sigmoids.size() == spec.layout().outputs(); });
-}
-
 void code(Codec& codec, EvaluationReport& result, const RunSpec& spec) {
   codec.fixed(result.test_loss, result.test_accuracy, result.objective, result.micro_f1,
               result.macro_f1, result.elapsed_s, result.test_rmse, result.test_r2,
@@ -128,7 +118,6 @@ void code(Codec& codec, EvaluationReport& result, const RunSpec& spec) {
   codec.flags(result.has_diverged, result.is_checked, has_solution);
   if (has_solution) code(codec, result.solution, spec);
   code(codec, result.metrics, spec);
-  code(codec, result.sigmoids, spec);
   codec.list(result.column_shares, kMaxColumnShares);
 }
 
@@ -205,23 +194,6 @@ void code(Codec& codec, PartitionSet& partitions) {
   });
 }
 
-static void code(Codec& codec, LabeledScores& rows, const RunSpec& spec) {
-  const std::size_t outputs = spec.layout().outputs();
-  codec.array(rows.scores, spec.constants.rows * outputs);
-  codec.raw(rows.is_positive, rows.scores.size());
-  codec.check([&] {
-    return rows.scores.size() % outputs == 0 &&
-           std::ranges::all_of(rows.scores, [](double score) { return std::isfinite(score); });
-  });
-}
-
-static void code(Codec& codec, CrossValidation& state, const RunSpec& spec) {
-  code(codec, state.model, spec);
-  codec.bounded(state.fold, kFoldCount - 1);
-  code(codec, state.scores, spec);
-  codec.check([&] { return spec.is_cross_validated(); });
-}
-
 void code(Codec& codec, SumRequest& request, const SumFormat& format) {
   codec.bounded(request.kind, SumKind::kMetrics);
   codec.check([&] { return (request.kind == SumKind::kStatistics) == (format.spec == nullptr); });
@@ -235,10 +207,7 @@ void code(Codec& codec, SumRequest& request, const SumFormat& format) {
     });
   } else {
     code(codec, request.model, spec);
-    code(codec, request.sigmoids, spec);
   }
-  codec.flags(request.cross_validation);
-  if (request.cross_validation) code(codec, *request.cross_validation, spec);
 }
 
 void code(Codec& codec, SumTask& task, const SumFormat& format) {
@@ -263,8 +232,6 @@ void code(Codec& codec, SumAnswer& answer, const SumRequest& request, const SumF
     case SumKind::kPass:
       return codec.raw(answer.pass,
                        count_sums(*request.pass, make_problem(*format.spec, *format.rule)));
-    case SumKind::kScores:
-      return code(codec, answer.scores, *format.spec);
     case SumKind::kMetrics:
       TrainingSums& sums = answer.training;
       codec.fixed(sums.weight, sums.loss, sums.zero_loss, sums.correct, sums.squared_error);

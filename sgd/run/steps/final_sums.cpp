@@ -13,10 +13,8 @@ void FinalSums::start(SumRequest request, Instant now) {
   const bool is_first = !std::exchange(has_started_, true);
   const bool is_pass = request.kind == SumKind::kPass;
   // The weights of an earlier leader would be lost without one more pass.
-  const bool is_resumed = is_first && run_.last_sum() && !run_.last_sum()->finished_model();
-  sum_ = {.is_pass = is_pass,
-          .is_time_limited = is_pass && !is_resumed && !request.cross_validation,
-          .started_at = now};
+  const bool is_resumed = is_first && run_.last_sum() && !run_.last_sum()->model;
+  sum_ = {.is_pass = is_pass, .is_time_limited = is_pass && !is_resumed, .started_at = now};
   run_.set_last_sum(std::make_shared<const SumRequest>(std::move(request)));
   collector_.start(run_.last_sum());
 }

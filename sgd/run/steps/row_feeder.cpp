@@ -21,7 +21,7 @@ constexpr double kNoRateLimit = std::numeric_limits<double>::infinity();
 RowFeeder::RowFeeder(RunContext& run, bool is_late_joiner)
     : run_(run),
       is_late_joiner_(is_late_joiner),
-      block_sampler_(run.spec().trained_rows(), run.spec().settings.seed,
+      block_sampler_(run.spec().constants.rows, run.spec().settings.seed,
                      sampling_key(run.local().id())) {
   if (const double own_limit = run.local().options().rate_limit; own_limit > 0) {
     rate_limit_ = own_limit;
@@ -85,7 +85,7 @@ void RowFeeder::return_blocks(const std::vector<RowRange>& blocks) {
 }
 
 std::uint32_t RowFeeder::block_rows() const {
-  return BlockSampler::rows_per_block(run_.spec().trained_rows());
+  return BlockSampler::rows_per_block(run_.spec().constants.rows);
 }
 
 std::optional<double> RowFeeder::fixed_share() const {
@@ -99,7 +99,7 @@ std::optional<double> RowFeeder::max_lead() const {
   const RunSpec& spec = run_.spec();
   if (spec.constants.shards.size() < 2) return std::nullopt;
   const double lead =
-      std::max(kMinLeadRows, kMaxLeadEpochs * static_cast<double>(spec.trained_rows()));
+      std::max(kMinLeadRows, kMaxLeadEpochs * static_cast<double>(spec.constants.rows));
   if (!run_.is_reproducible()) return lead;
   return lead + static_cast<double>(spec.settings.broadcast_interval.amount) *
                     static_cast<double>(spec.constants.shards.size());

@@ -79,7 +79,7 @@ std::optional<Wait> Termination::find_wait_for_barrier(Instant now) const {
 }
 
 // Returns nothing if this member must create the final record. That takes training rows, for the
-// exact finish, the calibration and the check for divergence.
+// exact finish and the check for divergence.
 std::optional<Wait> Termination::await_leader(Instant now, RunOutbox& out) {
   if (auto wait = run_.find_wait_for_rows()) return sums_.may_wait() ? wait : std::nullopt;
   const Peers& peers = run_.peers();

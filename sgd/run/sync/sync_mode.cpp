@@ -89,7 +89,7 @@ bool SyncMode::has_handed_over() const {
 SyncMode::BatchLimit SyncMode::compute_batch_limit(Instant now) const {
   const std::size_t trainers = std::max<std::size_t>(1, feeder_.trainers(now).size());
   const auto nodes = static_cast<double>(trainers);
-  const auto rows = static_cast<double>(run_.spec().trained_rows());
+  const auto rows = static_cast<double>(run_.spec().constants.rows);
   const auto updates = static_cast<double>(run_.updates());
   const double max_uncommitted = is_regression(run_.spec().settings.loss)
                                      ? max_regression_staleness(updates)

@@ -142,7 +142,7 @@ BOOST_AUTO_TEST_CASE(only_a_joiner_without_a_cluster_name_adopts_one) {
 // ── Values ──
 
 BOOST_AUTO_TEST_CASE(a_node_without_flags_has_the_documented_defaults) {
-  const auto defaults = http::parse_json(R"({"train":null,"loss":null,"lambda":[],"bias":true,
+  const auto defaults = http::parse_json(R"({"train":null,"loss":null,"lambda":null,"bias":true,
       "threads":3,"seed":null,"epochs":null,"http":"127.0.0.1:7421","cluster":"hogwild","mode":"async",
       "loss_interval":"1000ms","broadcast_interval":"5ms","expect":1,"bandwidth":"1Gbit","pin":"auto",
       "on_finish":"exit","upload":"none","log_level":1,"log_format":"text"})");
@@ -171,7 +171,7 @@ BOOST_AUTO_TEST_CASE(every_node_flag_sets_its_field) {
   BOOST_TEST((got.join == std::vector<HostPort>{{"a", 1}, {"b", 2}, {"::1", 3}}));
   BOOST_TEST((got.mode == NodeMode::kIdle && got.on_finish == OnFinish::kServe));
   BOOST_TEST((learn.train == "-" && learn.test == "t.svm" && learn.loss == sgd::Loss::kLogistic));
-  BOOST_TEST((learn.lambda == std::vector{0.0} && learn.threads == 2 && learn.seed == UINT64_MAX));
+  BOOST_TEST((learn.lambda == 0.0 && learn.threads == 2 && learn.seed == UINT64_MAX));
   BOOST_TEST((stop.epochs == 0.5 && stop.max_time == 60s && stop.updates == 1000U));
   BOOST_TEST((stop.min_loss == 0.22 && got.rate == 50.5 && got.join_timeout == 30s));
   BOOST_TEST((got.loss_interval.text() == "1000i" && got.broadcast_interval.text() == "200i"));
@@ -196,8 +196,7 @@ BOOST_AUTO_TEST_CASE(node_and_train_take_the_same_learning_options) {
         (learn.schema.features == 70 && learn.schema.labels == std::vector<float>{-1, 1, 2}));
     BOOST_TEST(learn.holdout_fraction().value() == 0.005);
   }
-  BOOST_TEST(
-      (parse_or_fail("train x --test y --lambda 1e-4,1").learn.lambda == std::vector{1e-4, 1.0}));
+  BOOST_TEST((parse_or_fail("train x --test y --lambda auto").learn.lambda == std::nullopt));
   for (const std::string test : {"./10", "sales%"}) {
     BOOST_TEST(!parse_or_fail("train x --test " + test).learn.holdout_fraction().has_value());
   }

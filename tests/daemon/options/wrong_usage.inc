@@ -86,10 +86,8 @@ $ node --lambda -1
 --lambda '-1': out of range, expected 0 to 1000000
 $ node --l1 2e6
 --l1 '2e6': out of range, expected 0 to 1000000
-$ train x --cv 3 --lambda 1,
---lambda '1,': expected a number
-$ train x --cv 3 --lambda 1,1.0
---lambda '1,1.0': 1 appears twice
+$ train x --cv 3 --lambda 1,2
+--lambda '1,2': expected a number
 $ node --class-weight 5
 --class-weight '5': expected balanced, or LABEL=WEIGHT such as -1=1,1=5 or yes=5 with weights above 0, at most 1e6
 $ node --labels 1,1
@@ -148,14 +146,6 @@ $ node --upload http://
 --upload 'http://': expected none or a URL such as https://transfer.sh: it has no host
 
 # Options that contradict each other
-$ train x --lambda 1,2
---lambda: several values need test rows to compare them; expected --test DATA or --cv K
-$ node --train x --test y --lambda 1,2
---lambda: nodes take one value; compare several with hogwild train --cv 5
-$ local async 2 --lambda 1,2
---lambda: nodes take one value; compare several with hogwild train --cv 5
-$ train x --cv 2 --init m
---init: expected one --lambda and no --cv with it
 $ node --test 10%
 --test 10%: a percentage needs training data; add --train
 $ node --shard-id 1 --train a.svm

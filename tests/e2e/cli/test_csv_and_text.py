@@ -52,7 +52,6 @@ def test_a_model_trained_on_converted_text_predicts_plain_text(swarm):
             1,
             "--model",
             model,
-            "--probabilities",
         )["result"]
         hogwild("predict", "--model", model, "--from", "text", "--data", test, "--report", report)
         assert json.loads(report.read_text())["measures"] == result["measures"]

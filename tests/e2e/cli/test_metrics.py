@@ -4,7 +4,6 @@ import json
 import math
 import random
 import re
-import statistics
 
 import pytest
 
@@ -63,15 +62,11 @@ def up_to_rounding(measures):
     return measures | {"log_loss": pytest.approx(measures["log_loss"], rel=1e-6), "calibration": calibration}
 
 
-def log_loss(labels, probabilities):
-    return -statistics.mean(math.log(p if label == 1 else 1 - p) for p, label in zip(probabilities, labels))
-
-
 def test_a_logistic_model_has_probabilities_and_its_metrics_match_scikit_learn(swarm, data, held_out, labels):
     report = fit(swarm, data, "--loss", "logistic")
     _, scores, _ = predict(swarm, held_out, "--scores")
     predictions, probabilities, reported = predict(swarm, held_out, "--probabilities")
-    assert [report["result"]["measures"], report["run"]["calibration_rows"]] == [up_to_rounding(reported), 0]
+    assert report["result"]["measures"] == up_to_rounding(reported)
     assert reported["log_loss"] == pytest.approx(report["result"]["test_loss"], abs=5e-7)
     for probability, score in zip(probabilities, scores):
         assert probability == pytest.approx(1 / (1 + math.exp(-score)), abs=5e-8)
@@ -98,9 +93,9 @@ def test_a_logistic_model_has_probabilities_and_its_metrics_match_scikit_learn(s
         assert [point[name] for point in reported["calibration"]] == pytest.approx(list(values))
 
 
-@pytest.mark.parametrize(("model", "loss"), [("m.model", "logistic"), ("m.bin", "squared-hinge")])
-def test_a_threshold_decides_in_train_predict_and_serve(swarm, data, held_out, model, loss):
-    result = fit(swarm, data, "--loss", loss, "--probabilities", "--threshold", 0.1, model=model)["result"]
+@pytest.mark.parametrize("model", ["m.model", "m.bin"])
+def test_a_threshold_decides_in_train_predict_and_serve(swarm, data, held_out, model):
+    result = fit(swarm, data, "--threshold", 0.1, model=model)["result"]
     predictions, probabilities, reported = predict(swarm, held_out, "--probabilities", model)
     assert any(0.1 < each < 0.3 for each in probabilities)
     assert list(predictions) == [1 if each > 0.1 else -1 for each in probabilities]
@@ -125,50 +120,12 @@ def test_a_node_that_joins_gets_the_threshold(swarm, data, held_out):
 
 def test_a_threshold_needs_two_classes_and_probabilities(swarm, held_out):
     for arguments in [[held_out, "--loss", "hinge"], [swarm.write("three.svm", "1 1:1\n2 2:1\n3 3:1\n")]]:
-        assert "two classes with probabilities" in hogwild("train", *arguments, "--threshold", 0.2, code=3).stderr
+        assert "need --loss logistic" in hogwild("train", *arguments, "--threshold", 0.2, code=3).stderr
 
 
-@pytest.mark.slow
-def test_a_hinge_model_is_calibrated_by_cross_validation(swarm, data, held_out, labels):
-    data = [*data, "--loss", "hinge"]
-    assert fit(swarm, data, "--epochs", 1)["result"]["measures"]["log_loss"] is None
-    for model in ["m", "m.bin"]:
-        report = fit(swarm, data, "--probabilities", model=model)
-    assert (report["run"]["rows"], report["run"]["calibration_rows"], report["result"]["updates"]) == (
-        8000,
-        0,
-        round(report["result"]["epochs"]) * 8000,
-    )
-    _, probabilities, reported = predict(swarm, held_out, "--probabilities")
-    assert predict(swarm, held_out, "--probabilities", "m.bin")[1:] == (
-        probabilities,
-        up_to_rounding(report["result"]["measures"]),
-    )
-    assert reported["log_loss"] == pytest.approx(log_loss(labels, probabilities), abs=5e-7)
-    positive_rate = labels.count(1) / 2000
-    # The uncalibrated probability 1 / (1 + e^-score) would exceed this bound.
-    assert reported["log_loss"] < 0.8 * log_loss(labels, [positive_rate] * 2000)
-    assert statistics.mean(probabilities) == pytest.approx(positive_rate, abs=0.02)
-
-
-def test_a_hinge_model_without_a_finish_is_calibrated_on_held_out_rows(swarm, data, held_out, labels):
-    data[1] = swarm.write("many.svm", generate_rows(30000, 1, 0.05))
-    report = fit(swarm, data, "--loss", "hinge", "--probabilities", "--solver", "sgd", "--epochs", 5)
-    assert (report["run"]["rows"], report["run"]["calibration_rows"], report["result"]["updates"]) == (
-        30000,
-        3000,
-        5 * 27000,
-    )
-    _, probabilities, reported = predict(swarm, held_out, "--probabilities")
-    positive_rate = labels.count(1) / 2000
-    assert reported["log_loss"] < 0.8 * log_loss(labels, [positive_rate] * 2000)
-    assert statistics.mean(probabilities) == pytest.approx(positive_rate, abs=0.02)
-
-
-def test_all_nodes_end_with_the_same_calibrated_model(swarm, data, held_out):
-    arguments = [*data, "--loss", "hinge", "--epochs", 5, "--on-finish", "serve"]
-    # The second node adopts --probabilities from the run.
-    nodes = swarm.start_together([*arguments, "--probabilities"], arguments)
+def test_all_nodes_end_with_the_same_probabilities(swarm, data, held_out):
+    arguments = [*data, "--epochs", 5, "--on-finish", "serve"]
+    nodes = swarm.start_together(arguments, arguments)
     result, _ = (node.await_finished()["result"] for node in nodes)
     (response,) = {node.text("/v1/predict?probabilities", "POST", generate_rows(50, 3, 0.5)) for node in nodes}
     assert re.search(r"\A(-?1 1:[\d.e-]+ -1:[\d.e-]+\n){50}\Z", response)
@@ -179,11 +136,3 @@ def test_all_nodes_end_with_the_same_calibrated_model(swarm, data, held_out):
     for key in ["majority_accuracy", "balanced_accuracy", "f1", "roc_auc", "log_loss"]:
         assert result[key] == reported[key]
     assert predict(swarm, held_out, "--probabilities", "node-1/model.liblinear")[2] == up_to_rounding(reported)
-
-
-@pytest.mark.parametrize("options", [[], ["--lambda", 0.01], ["--l1", 0.001]])
-def test_the_calibration_of_a_wide_model_leaves_its_weights_alone(swarm, options):
-    data = ["--train", "synth:rcv1?n=300", "--test", "20%", "--loss", "hinge", *options]
-    plain, calibrated = (fit(swarm, data, *more)["result"] for more in ([], ["--probabilities"]))
-    assert calibrated["test_loss"] == pytest.approx(plain["test_loss"], rel=0.01)
-    assert calibrated["measures"]["log_loss"] < 0.6

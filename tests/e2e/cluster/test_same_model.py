@@ -66,15 +66,6 @@ def test_sorted_text_gives_the_loss_of_train_even_if_a_node_dies_in_the_finish(s
     assert await_result(nodes)["test_loss"] == pytest.approx(expected["test_loss"], rel=0.02)
 
 
-@pytest.mark.parametrize("division", ["--split", "--shard"])
-def test_all_sorted_parts_contribute_to_the_calibration(swarm, division):
-    rows = make_trips(24_000, 1, lambda value: int(value > 3))
-    options = ["--loss", "hinge", "--probabilities", "--test", swarm.write("test.svm", rows[20_000:])]
-    result = await_result(start_divided(swarm, division, write_sorted_parts(swarm, rows[:20_000]), *options))
-    expected = trained("--train", swarm.directory / "part-*.svm", *options)["result"]
-    assert result["measures"]["log_loss"] == pytest.approx(expected["measures"]["log_loss"], rel=0.02)
-
-
 def compare_shards_with_train(swarm, parts, test_rows, *options):
     """Asserts that the shards `parts` give the test loss of `train`, and returns their result."""
     options = [*options, "--test", swarm.write("test.svm", test_rows)]
@@ -105,10 +96,3 @@ def test_shards_with_one_target_each_keep_its_digits(swarm):
     groups = [[f"{2460000.1 + i / 20} 1:{rng.gauss(i, 0.3)}\n" for _ in range(100)] for i in range(3)]
     parts = [swarm.write(f"part-{i}.svm", rows) for i, rows in enumerate(groups)]
     compare_shards_with_train(swarm, parts, groups[0] + groups[2])
-
-
-def test_small_shards_give_up_no_rows_for_probabilities(swarm):
-    rows = make_trips(1100, 1, lambda value: int(value > 3))
-    parts = write_sorted_parts(swarm, rows[:100])
-    result = compare_shards_with_train(swarm, parts, rows[100:], "--loss", "squared-hinge", "--probabilities")
-    assert result["measures"]["log_loss"] < 0.4

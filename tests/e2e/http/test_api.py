@@ -54,7 +54,7 @@ def test_predictions_match_the_predict_command(swarm):
 
 
 def test_the_first_prediction_after_the_run_uses_the_final_model(swarm):
-    node = swarm.start("node", *DATA, *ENDLESS, "--probabilities", "--on-finish", "serve")
+    node = swarm.start("node", *DATA, *ENDLESS, "--on-finish", "serve")
     node.await_training()
     node.text("/v1/predict", "POST", "1:1\n")
     node.stop_run()

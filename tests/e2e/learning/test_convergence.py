@@ -50,7 +50,7 @@ def test_the_report_has_the_documented_fields_and_predict_reproduces_its_accurac
 @needs_tool("liblinear-predict")
 def test_liblinear_makes_the_same_predictions_with_a_trained_model(swarm):
     model, rows = swarm.directory / "m", swarm.write("rows.svm", synthetic_rows(2000, "test"))
-    hogwild("train", TRAIN, *SGD, "--epochs", 2, "--probabilities", "--model", model)
+    hogwild("train", TRAIN, *SGD, "--epochs", 2, "--model", model)
     assert (
         shell(f"liblinear-predict -q {rows} {model} /dev/stdout")
         == hogwild("predict", "--model", model, "--data", rows).stdout

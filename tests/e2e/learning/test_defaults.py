@@ -330,24 +330,6 @@ def test_a_common_factor_of_the_class_weights_does_not_change_the_model(swarm, m
     assert_close(*scores, tolerance=0.01)
 
 
-def test_the_hinge_loss_has_calibrated_probabilities_on_iris(swarm, model):
-    header, *rows = IRIS.read_text().splitlines(keepends=True)
-    confidences, hits, losses = [], [], []
-    for fold in range(5):
-        test = rows[fold::5]
-        train = swarm.write("train.csv", [header, *(row for i, row in enumerate(rows) if i % 5 != fold)])
-        hogwild("train", train, "--loss", "hinge", "--probabilities", "--model", model)
-        lines = predict(model, swarm.write("test.csv", [header, *test]), "--probabilities")
-        for row, (predicted, *words) in zip(test, lines, strict=True):
-            label, probabilities = row.split(",")[0], dict(word.split(":") for word in words)
-            confidences.append(float(probabilities[predicted]))
-            hits.append(predicted == label)
-            losses.append(-math.log(float(probabilities[label])))
-    assert mean(hits) > 0.9
-    assert mean(confidences) == pytest.approx(mean(hits), abs=0.04)
-    assert mean(losses) < 0.2
-
-
 # ---- Initial model --------------------------------------------------------------------------------------------------
 
 
@@ -355,15 +337,13 @@ def test_the_hinge_loss_has_calibrated_probabilities_on_iris(swarm, model):
 def test_the_settings_of_the_model_are_kept_unless_they_are_given(swarm, model, loss):
     monday, tuesday, test = (write_csv(swarm, f"{day}.csv", "x,label", payments(3000, day)) for day in range(3))
     first = swarm.directory / "first"
-    settings = ["--class-weight", "balanced", "--lambda", 1e-3, "--l1", 1e-4, "--probabilities"]
+    settings = ["--class-weight", "balanced", "--lambda", 1e-3, "--l1", 1e-4]
     before = trained(monday, "--loss", loss, *settings, "--test", test, "--model", first)
     after = trained(tuesday, "--init", first, "--test", test, "--model", model)
     for report in [before, after]:
         kept = [report["settings"][key] for key in ["loss", "lambda", "l1", "class-weight"]]
         assert kept == [loss, 1e-3, 1e-4, "balanced"]
         assert report["result"]["measures"]["balanced_accuracy"] == pytest.approx(0.77, abs=0.04)
-    _, *words = predict(model, test, "--probabilities")[0]
-    assert sum(float(word.split(":")[1]) for word in words) == pytest.approx(1, abs=5e-8)
     changed = trained(tuesday, "--init", first, "--lambda", 0.01)
     assert (changed["settings"]["lambda"], changed["settings"]["class-weight"]) == (0.01, "balanced")
 

@@ -167,13 +167,6 @@ def test_a_weighted_regression_has_the_objective_of_the_normal_equations(swarm):
     assert report["result"]["objective"] / np.average(residuals**2 / 2, weights=weights) == pytest.approx(1, abs=1e-3)
 
 
-def test_the_report_can_leave_out_the_metrics_of_the_training_rows(swarm):
-    data = save(swarm, "train", *make_embeddings(4000, 150, 10))
-    full, brief = trained(data)["result"], trained(data, "--train-metrics=false")["result"]
-    omitted = {key for key in full if brief[key] is None and full[key] is not None}
-    assert omitted == {"objective", "train_accuracy", "train_loss"}
-
-
 # ---- Dense clusters -------------------------------------------------------------------------------------------------
 
 

@@ -29,7 +29,7 @@ def get_effects(names, label=""):
     return {each["name"]: each["effect"] for each in names["effects"] if each["label"] == label}
 
 
-@pytest.mark.parametrize("arguments", [[], ["--log-level", 0, "--train-metrics=false"]])
+@pytest.mark.parametrize("arguments", [[], ["--log-level", 0]])
 def test_columns_that_cancel_get_one_share_and_hide_no_other(swarm, arguments):
     def make_row(gauss):
         price, discount, age = gauss(400, 100), gauss(10, 2), gauss(45, 10)

@@ -51,17 +51,8 @@ def test_json_log_lines_include_the_rmse(data):
         assert_near_noise_level(json.loads(line)["test_rmse"])
 
 
-def test_the_lambda_search_selects_by_regression_error(swarm, data):
-    report = swarm.directory / "report.json"
-    stdout = hogwild("train", *data, "--loss", "squared", "--lambda", "1e-6,10", "--cv", "3", "--report", report).stdout
-    assert "RMSE" in stdout
-    written = json.loads(report.read_text())
-    assert written["settings"]["lambda"] == 1e-6
-    assert_near_noise_level(
-        written["train"]["search"]["settings"][0]["mae"] / 0.8
-    )  # for Gaussian noise, MAE = 0.8 RMSE
-    assert re.search(r"MAE +R2\n.* 0\.99\d\d  best", stdout)
-    assert_near_noise_level(written["result"]["measures"]["rmse"])
+def test_cross_validation_estimates_the_regression_error(data):
+    assert_near_noise_level(trained(*data, "--cv", 3)["train"]["cross_validation"]["rmse"]["mean"])
 
 
 @pytest.mark.parametrize("mode", ["async", "sync"])

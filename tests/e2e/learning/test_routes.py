@@ -56,7 +56,7 @@ def run_by_every_route(swarm, arguments, *node_arguments):
     ("data", "options", "tolerance", "advice"),
     [
         (table, "--label species --lambda 0.01 --class-weight Adelie=2", 1e-3, ""),
-        (table, "--label species --loss squared-hinge --probabilities", 0.01, ""),
+        (table, "--label species --loss squared-hinge", 0.01, ""),
         (table, "--label body_mass_g", 1e-3, ""),
         (sparse, "--loss logistic --l1 1e-4 --updates 100000", 0.01, ""),
         (sparse, f"{OVERFITS} --epochs 50", 0.01, "was lowest after epoch"),
@@ -89,13 +89,6 @@ def test_a_time_limit_that_is_reached_gives_the_model_so_far_and_says_so(swarm):
         result = report["result"]
         assert (result["outcome"], result["stop_reason"], result["exact_passes"]) == ("complete", "max_time", 0)
         assert "--max-time cut training short" in result["advice"]
-
-
-def test_a_model_that_is_cut_short_gets_probabilities_and_a_warning(swarm):
-    options = ["--loss", "hinge", "--probabilities", "--epochs", 10**6, "--max-time", "20ms"]
-    for report in run_by_every_route(swarm, [*sparse(swarm), *options]):
-        assert report["result"]["measures"]["log_loss"] > 0
-        assert "too confident" in report["result"]["advice"]
 
 
 @pytest.mark.parametrize(("prefix", "is_leak"), [("", True), ("a text that ends in ", False)])

@@ -26,7 +26,7 @@ from engines import (
 )
 from scipy import sparse
 
-from hogwild import HogwildClassifier, HogwildClassifierCV, HogwildRegressor, HogwildWarning
+from hogwild import HogwildClassifier, HogwildRegressor, HogwildWarning
 from support import LIMIT_SECONDS, wait_until
 
 pytestmark = pytest.mark.filterwarnings("error::hogwild.HogwildWarning")
@@ -301,9 +301,8 @@ def test_invalid_input_raises_the_errors_of_a_local_fit(nodes, table, distribute
         HogwildClassifier().fit(features, y[y == "stays"])
     with pytest.raises(ValueError, match="column_kinds names 'height'"):
         fit(table, column_kinds={"height": "numeric"})
-    for method in [HogwildClassifier().partial_fit, HogwildClassifierCV().fit]:
-        with pytest.raises(TypeError, match=r"pass X.compute\(\)"):
-            method(features, y)
+    with pytest.raises(TypeError, match=r"pass X.compute\(\)"):
+        HogwildClassifier().partial_fit(features, y)
 
 
 @engines

@@ -8,7 +8,7 @@ import re
 import pytest
 from customers import make_customers, np, pd, to_classes
 
-from hogwild import HogwildClassifier, HogwildClassifierCV, HogwildRegressor, HogwildWarning
+from hogwild import HogwildClassifier, HogwildRegressor, HogwildWarning
 from support import trained
 
 pa = pytest.importorskip("pyarrow")
@@ -294,10 +294,10 @@ def test_the_parameters_for_tables_reach_the_recipe():
 
 @pytest.mark.filterwarnings("ignore::sklearn.exceptions.ConvergenceWarning")
 def test_searches_and_pickles_take_tables(model):
-    from sklearn.model_selection import KFold
+    from sklearn.model_selection import GridSearchCV
 
-    for cv in 3, KFold(2):
-        assert HogwildClassifierCV(alphas=[1e-3, 1e3], cv=cv, random_state=0).fit(X, Y).alpha_ == 1e-3
+    search = GridSearchCV(HogwildClassifier(random_state=0), {"alpha": [1e3, 1e-3]}, cv=2)
+    assert search.fit(X, Y).best_estimator_.alpha_ == 1e-3
     again = pickle.loads(pickle.dumps(model))
     assert again.get_weights() == model.get_weights()
     np.testing.assert_array_equal(again.predict_proba(NEW_X), model.predict_proba(NEW_X))

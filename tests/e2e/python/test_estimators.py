@@ -16,7 +16,7 @@ from scipy import sparse
 from sklearn.datasets import dump_svmlight_file, make_classification
 from sklearn.linear_model import SGDClassifier
 
-from hogwild import HogwildClassifier, HogwildClassifierCV, HogwildRegressor, HogwildWarning
+from hogwild import HogwildClassifier, HogwildRegressor, HogwildWarning
 
 
 def make_three_classes():
@@ -39,7 +39,6 @@ def waiting_node(swarm, monkeypatch):
     [
         HogwildClassifier(),
         pytest.param(HogwildClassifier("hinge"), marks=pytest.mark.slow),
-        pytest.param(HogwildClassifierCV(), marks=pytest.mark.slow),
         pytest.param(HogwildRegressor("squared_error"), marks=pytest.mark.slow),
         pytest.param(HogwildRegressor("huber"), marks=pytest.mark.slow),
     ],
@@ -170,18 +169,6 @@ def test_a_fit_that_reaches_the_optimum_does_not_warn():
             assert model.fit(X, target).score(X, target) > 0.95
 
 
-def test_chooses_the_alpha_with_the_best_accuracy():
-    from sklearn.model_selection import KFold
-
-    alphas = [10, 1e-2, 1e-6]
-    for cv, folds in (4, 4), (KFold(2), 2):
-        model = HogwildClassifierCV(alphas=alphas, n_jobs=2, cv=cv, random_state=0).fit(ROWS, LABELS)
-        assert model.scores_.shape == (3, folds)
-        assert model.alpha_ == alphas[model.scores_.mean(axis=1).argmax()]
-        assert model.n_iter_ <= 20
-        assert model.score(ROWS, LABELS) > model.scores_.mean(axis=1)[0]
-
-
 def test_partial_fit_is_as_good_as_one_pass_over_all_rows():
     at_once = HogwildClassifier("log_loss", solver="sgd", max_iter=1, random_state=0).fit(ROWS, LABELS)
     model = HogwildClassifier("log_loss", random_state=0)
@@ -193,17 +180,17 @@ def test_partial_fit_is_as_good_as_one_pass_over_all_rows():
         model.partial_fit(ROWS[:2], ["a", "d"])
 
 
-def test_data_with_few_distinct_rows_is_learned_in_one_pass_and_cross_validated_correctly():
+def test_data_with_few_distinct_rows_is_learned_in_one_pass():
     rng = np.random.default_rng(0)
     X = rng.integers(0, 2, (9000, 4))
     y = X @ [2, -2, 1, 0] + rng.logistic(size=9000) > 0.5  # the best accuracy is 75 %
     assert HogwildClassifier(random_state=0).partial_fit(X, y).score(X, y) > 0.72
-    assert HogwildClassifierCV(random_state=0).fit(X, y).scores_.min() > 0.7
 
 
 def test_a_column_of_tiny_values_and_a_large_alpha_do_no_harm():
     X = np.c_[ROWS, ROWS[:, 0] * 1e-25]
-    assert HogwildClassifierCV(alphas=[1e-3, 1e4], random_state=0).fit(X, LABELS).score(X, LABELS) > 0.6
+    assert np.isfinite(HogwildClassifier(alpha=1e4).fit(X, LABELS).coef_).all()
+    assert HogwildClassifier(alpha=1e-3, random_state=0).fit(X, LABELS).score(X, LABELS) > 0.6
 
 
 def test_a_damaged_model_file_is_refused(tmp_path):
@@ -426,7 +413,7 @@ def test_an_invalid_parameter_raises_with_the_reason():
         HogwildClassifier("log").fit(ROWS, LABELS)
 
 
-@pytest.mark.parametrize("estimator_type", [HogwildClassifier, HogwildClassifierCV, HogwildRegressor])
+@pytest.mark.parametrize("estimator_type", [HogwildClassifier, HogwildRegressor])
 def test_every_parameter_is_validated(estimator_type):
     for name in estimator_type().get_params():
         for value in [object(), -1.5] + ([] if name in ("join", "key_file") else ["no"]):

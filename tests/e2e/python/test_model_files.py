@@ -75,8 +75,8 @@ def test_the_program_reads_a_model_of_a_table(target):
     ("target", "flags"),
     [
         *((target, []) for target in TARGETS),
-        ("two classes", ["--loss=hinge", "--probabilities", "--cross=plan:age", "--ngrams=2"]),
-        ("three classes", ["--loss=squared-hinge", "--probabilities", "--columns=zip=ignored"]),
+        ("two classes", ["--loss=hinge", "--cross=plan:age", "--ngrams=2"]),
+        ("three classes", ["--loss=squared-hinge", "--columns=zip=ignored"]),
         ("numbers", ["--loss=huber", "--columns=member=categorical"]),
     ],
 )
@@ -84,7 +84,7 @@ def test_python_reads_a_model_of_a_table(target, flags):
     X.assign(y=TARGETS[target]).to_csv("table.csv", index=False)
     hogwild("train", "table.csv", "--label=y", "--model=my.model", *flags)
     loaded = (HogwildRegressor if target == "numbers" else HogwildClassifier).load("my.model")
-    assert hasattr(loaded, "predict_proba") == (target != "numbers")
+    assert hasattr(loaded, "predict_proba") == (target != "numbers" and not flags)
     assert_predicts_as_the_program(loaded, "my.model", X)
 
 

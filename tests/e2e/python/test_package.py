@@ -11,7 +11,7 @@ import pytest
 import hogwild
 from support import clean_environment, run
 
-ESTIMATORS = ["HogwildClassifier", "HogwildClassifierCV", "HogwildRegressor"]
+ESTIMATORS = ["HogwildClassifier", "HogwildRegressor"]
 
 
 def run_python(*arguments):

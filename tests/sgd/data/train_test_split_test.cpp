@@ -33,10 +33,10 @@ struct SplitData {
 };
 
 /// Splits `dataset`, feeding its batches from several threads and thus out of order.
-SplitData hold_out(const Dataset& dataset, double test_fraction) {
+SplitData hold_out(const Dataset& dataset, Holdout holdout) {
   DatasetBuilder train;
   DatasetBuilder test;
-  TrainTestSplitter splitter(test_fraction, train, test);
+  TrainTestSplitter splitter(holdout, train, test);
   feed_dataset(dataset, 3, splitter);
   return {.train = std::move(train).finish("f", 1), .test = std::move(test).finish("f", 1)};
 }
@@ -58,6 +58,18 @@ BOOST_AUTO_TEST_CASE(split_holds_out_the_fraction_and_preserves_order_labels_and
     BOOST_TEST(side->fingerprint == parse_valid(expected).fingerprint);
     BOOST_TEST(side->feature_count == dataset.feature_count);
   }
+}
+
+BOOST_AUTO_TEST_CASE(the_folds_hold_each_row_once) {
+  const Dataset dataset = parse_valid(rows(1, 15'000));
+  std::vector<double> all;
+  for (unsigned index = 0; index < 7; ++index) {
+    const Dataset fold = hold_out(dataset, Fold{index, 7}).test;
+    BOOST_TEST((fold.row_count() == 1428U || fold.row_count() == 1429U));
+    all.insert(all.end(), fold.label.begin(), fold.label.end());
+  }
+  std::ranges::sort(all);
+  BOOST_TEST((all == dataset.label));
 }
 
 BOOST_AUTO_TEST_CASE(any_number_of_equal_rows_is_split_exactly_up_to_rounding) {

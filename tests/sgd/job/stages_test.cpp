@@ -170,8 +170,7 @@ BOOST_AUTO_TEST_CASE(the_time_limit_ends_the_finish_with_a_complete_result_and_a
   BOOST_TEST(!conclude({&set.rows}, {.is_out_of_time = [] { return false; }}).is_out_of_time);
 }
 
-BOOST_AUTO_TEST_CASE(a_calibration_needs_each_sum_and_resumes_from_any_of_them) {
-  spec.settings.probabilities = true;
+BOOST_AUTO_TEST_CASE(a_finish_needs_each_sum_and_resumes_from_any_of_them) {
   spec.settings.loss = Loss::kSquaredHinge;
   spec.initial_members = {PeerId(1), PeerId(2)};
   std::vector<SumRequest> requests;
@@ -184,9 +183,8 @@ BOOST_AUTO_TEST_CASE(a_calibration_needs_each_sum_and_resumes_from_any_of_them) 
     };
     return conclude({}, {.sum = sum, .resume = resume});
   };
-  const double slope = conclude_within(SIZE_MAX).sigmoids.at(0).slope;
+  const double minimum = conclude_within(SIZE_MAX).objective;
   std::vector<SumRequest> all = requests;
-  BOOST_TEST(std::ranges::count(all, SumKind::kScores, &SumRequest::kind) == 5);
   for (std::size_t done = 0; done < all.size(); ++done) {
     if (auto& totals = all[done].earlier_totals; !totals.empty()) {  // A successor collects them.
       const auto& earlier = all[done - 1].earlier_totals;
@@ -196,15 +194,8 @@ BOOST_AUTO_TEST_CASE(a_calibration_needs_each_sum_and_resumes_from_any_of_them) 
     const EvaluationReport resumed = conclude_within(SIZE_MAX, &all[done]);
     BOOST_TEST(done + requests.size() == all.size());
     BOOST_TEST_REQUIRE(!skips_a_step(resumed));
-    BOOST_TEST(resumed.sigmoids[0].slope == slope);
+    BOOST_TEST(resumed.objective == minimum);
   }
-}
-
-BOOST_AUTO_TEST_CASE(a_converged_finish_needs_no_pass_for_unreported_metrics) {
-  spec.settings.loss = Loss::kLogistic;
-  const EvaluationReport result = conclude({&set.rows}, {.needs_train_metrics = false});
-  BOOST_TEST(!skips_a_step(result));
-  BOOST_TEST(std::isnan(result.objective));
 }
 
 BOOST_AUTO_TEST_CASE(a_job_that_an_overflow_has_stopped_is_incomplete) {

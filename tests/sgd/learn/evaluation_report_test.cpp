@@ -42,9 +42,7 @@ EvaluationReport evaluate_part(const LabelEncoding& encoding, const LabelRule& f
   const Loss loss = encoding.is_regression() ? Loss::kSquared : Loss::kLogistic;
   EvaluationReport report;
   set_test_results(evaluate(weights, rows, loss, 1), report);
-  if (!encoding.is_regression())
-    report.metrics =
-        compute_metrics(weights, rows, resolve_sigmoids(loss, {}, rows.output_count()), 1);
+  if (!encoding.is_regression()) report.metrics = compute_metrics(weights, rows, loss, 1);
   return report;
 }
 

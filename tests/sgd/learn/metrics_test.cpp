@@ -77,7 +77,7 @@ BOOST_AUTO_TEST_CASE(binary_metrics_match_a_calculation_by_hand) {
   const Weights weights{.w = {-1.0, 0.0, 1.0, 2.0, 0, 0, 0, 0}, .bias = {0.0}};
   const TrainingRows rows =
       labelled_rows({0, 1, 2, 3, 3, 0}, RowLabels(std::vector<float>{-1, 1, 1, 1, -1, -1}));
-  const Metrics m = compute_metrics(weights, rows, Sigmoids(1), 1);
+  const Metrics m = compute_metrics(weights, rows, Loss::kLogistic, 1);
   BOOST_TEST(m.rows == 6U);
   BOOST_TEST((m.confusion == std::vector<std::uint64_t>{2, 1, 1, 2}));
   BOOST_TEST(m.accuracy() == 4.0 / 6);
@@ -99,7 +99,7 @@ BOOST_AUTO_TEST_CASE(predicting_the_majority_class_scores_no_better_than_chance)
   targets[0] = targets[1] = targets[2] = 1.0F;
   const TrainingRows rows =
       labelled_rows(std::vector<std::uint32_t>(100), RowLabels(std::move(targets)));
-  const Metrics m = compute_metrics(weights, rows, {}, 2);
+  const Metrics m = compute_metrics(weights, rows, Loss::kHinge, 2);
   BOOST_TEST(m.accuracy() == 0.97);
   BOOST_TEST(m.majority_accuracy() == 0.97);
   BOOST_TEST(m.balanced_accuracy() == 0.5);
@@ -188,7 +188,7 @@ BOOST_AUTO_TEST_CASE(the_confusion_matrix_counts_unseen_classes_as_errors) {
   for (std::size_t f = 0; f < 3; ++f) weights.w[f * 3 + f] = 1.0;
   const TrainingRows rows =
       labelled_rows({0, 1, 2, 2, 1}, RowLabels(3, false, {0, 1, 2, 3, 4, 5}, {0, 1, 2, 0, 3}, {7}));
-  const Metrics m = compute_metrics(weights, rows, {}, 1);
+  const Metrics m = compute_metrics(weights, rows, Loss::kHinge, 1);
   BOOST_TEST(
       (m.confusion == std::vector<std::uint64_t>{1, 0, 1, 0, 0, 1, 0, 0, 0, 0, 1, 0, 0, 1, 0, 0}));
   BOOST_TEST((m.unseen == std::vector<float>{7}));
@@ -220,12 +220,12 @@ BOOST_AUTO_TEST_CASE(an_unseen_class_has_the_loss_of_a_zero_score) {
 BOOST_AUTO_TEST_CASE(metrics_match_the_evaluation_and_neither_depends_on_the_thread_count) {
   const TrainingRows rows = toy_rows(20'000, 64, 0.2);
   const Weights weights = toy_weights(64);
-  const Metrics one = compute_metrics(weights, rows, Sigmoids(1), 1);
+  const Metrics one = compute_metrics(weights, rows, Loss::kLogistic, 1);
   const Evaluation evaluation = evaluate(weights, rows, Loss::kLogistic, 1);
   BOOST_TEST(one.accuracy() == evaluation.accuracy());
   BOOST_TEST(one.log_loss == evaluation.mean_loss, boost::test_tools::tolerance(1e-7));
   for (const unsigned threads : {2U, 3U, 7U}) {
-    BOOST_TEST((compute_metrics(weights, rows, Sigmoids(1), threads) == one));
+    BOOST_TEST((compute_metrics(weights, rows, Loss::kLogistic, threads) == one));
     const Evaluation many = evaluate(weights, rows, Loss::kLogistic, threads);
     BOOST_TEST(many.mean_loss == evaluation.mean_loss);
     BOOST_TEST(many.correct == evaluation.correct);

@@ -20,7 +20,6 @@ Snapshot full_snapshot() {
   snapshot.spec.id = 5;
   snapshot.spec.settings.lambda = 1e-5;
   snapshot.spec.settings.bias = true;
-  snapshot.spec.settings.probabilities = true;
   snapshot.spec.recipe = "hogwild recipe 2\ntexts 3\n";
   snapshot.spec.settings.recipe = hash_text(snapshot.spec.recipe);
   snapshot.spec.feature_names = std::string("age\0town=Ulm\0", 13);
@@ -61,7 +60,6 @@ Snapshot full_snapshot() {
                            .average_precision = 0.25,
                            .log_loss = 0.5,
                            .regression = {.rmse = 2.5, .mae = 2, .r2 = 0.25, .mean_rmse = 3}};
-  record.result.sigmoids = {{-1.0, 0.5}, {-2.0, 0.0}, {-3.0, -0.5}};
   record.history = snapshot.state.history;
   record.shards = {{{31, 60}, "a", 2.0, false}, {{32, 40}, "", 0.25, true}};
   snapshot.state.final_record = record;
@@ -189,7 +187,6 @@ BOOST_AUTO_TEST_CASE(a_snapshot_round_trips) {
   BOOST_TEST(got.state.final_record->result.micro_f1 == 0.75);
   BOOST_TEST(got.state.final_record->result.macro_f1 == 0.5);
   BOOST_CHECK(got.state.final_record->result.metrics == sent.state.final_record->result.metrics);
-  BOOST_CHECK(got.state.final_record->result.sigmoids == sent.state.final_record->result.sigmoids);
   BOOST_TEST(got.spec.layout().outputs() == 3U);
 }
 
@@ -351,7 +348,7 @@ BOOST_AUTO_TEST_CASE(the_update_rule_accounts_for_row_scaling) {
   spec.nonzeros = spec.constants.rows;
   BOOST_TEST(spec.extrapolate_nonzeros() == 50'000 + spec.constants.rows);
   BOOST_TEST(spec.rule().total_updates == 0.0);
-  BOOST_TEST(spec.rows_learned() == 50'000 + spec.trained_rows());
+  BOOST_TEST(spec.rows_learned() == 50'000 + spec.constants.rows);
   spec.settings.init.clear();
   BOOST_TEST(spec.rule().initial_updates == 0.0);
 }

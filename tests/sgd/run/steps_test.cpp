@@ -331,7 +331,7 @@ BOOST_FIXTURE_TEST_CASE(a_member_has_at_most_its_share_of_rows_in_flight, Cluste
   };
   const auto is_quarter_of = [&](std::int64_t rows, std::int64_t all) {
     return rows <= all / 4 &&
-           rows + BlockSampler::rows_per_block(run.spec().trained_rows()) > all / 4;
+           rows + BlockSampler::rows_per_block(run.spec().constants.rows) > all / 4;
   };
   const auto acknowledge_all = [&] {
     for (const PeerId id : {3, 7}) {

@@ -85,8 +85,8 @@ void check_rows(SimCluster& cluster, const SimNode& node) {
   std::uint64_t trained = 0;
   for (const auto& [file, counts] : visits)
     trained += file.rows - static_cast<std::uint64_t>(std::ranges::count(counts, 0U));
-  const bool has_full_epoch = spec.max_updates() >= static_cast<double>(spec.trained_rows());
-  guarantee(!has_full_epoch || trained >= spec.trained_rows(), node,
+  const bool has_full_epoch = spec.max_updates() >= static_cast<double>(spec.constants.rows);
+  guarantee(!has_full_epoch || trained >= spec.constants.rows, node,
             "succeeds on only " + std::to_string(trained) + " rows");
 }
 
@@ -94,8 +94,6 @@ void check_steps(const SimNode& node) {
   const sgd::RunSpec& spec = *node.core.run().spec();
   guarantee(spec.settings.finish == sgd::Finish::kNone || node.model->solution, node,
             "succeeds without the exact finish");
-  guarantee(!spec.is_calibrated() || !node.model->sigmoids.empty(), node,
-            "succeeds without the calibration");
 }
 
 }  // namespace

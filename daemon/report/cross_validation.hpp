@@ -1,0 +1,34 @@
+#pragma once
+
+#include <boost/describe/class.hpp>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "sgd/learn/metrics/evaluation_report.hpp"
+
+namespace hogwild::daemon {
+
+/// One metric on each fold of a cross-validation.
+struct FoldScores {
+  double mean = 0;
+  double stddev = 0;  ///< The sample standard deviation.
+  std::vector<double> folds{};
+};
+BOOST_DESCRIBE_STRUCT(FoldScores, (), (mean, stddev, folds))
+
+/// The result of --cv.
+struct CrossValidationReport {
+  FoldScores loss{};
+  std::optional<FoldScores> accuracy{};  ///< Only for classes.
+  std::optional<FoldScores> rmse{};      ///< Only for regression.
+};
+BOOST_DESCRIBE_STRUCT(CrossValidationReport, (), (loss, accuracy, rmse))
+
+/// Summarizes the final evaluations of two or more folds.
+[[nodiscard]] CrossValidationReport summarize_folds(std::span<const sgd::EvaluationReport> folds);
+/// Formats `report` as one line for the user.
+[[nodiscard]] std::string format_cross_validation(const CrossValidationReport& report);
+
+}  // namespace hogwild::daemon
