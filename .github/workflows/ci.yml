@@ -15,13 +15,8 @@ concurrency:
 jobs:
   # tests/run.sh installs what each tier needs. GitHub sets CI=true, which turns warnings and skipped tests into failures.
   test:
-    name: ${{ matrix.tier || 'default' }}
-    strategy:
-      fail-fast: false
-      matrix:
-        tier: ["", lint, sanitizers, system, release]
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 40
     container:
       image: debian:12
       # The tests create namespaces, mounts and control groups, and need a PID 1 that reaps orphans.
@@ -29,8 +24,6 @@ jobs:
     env:
       CCACHE_DIR: /var/cache/ccache
       CCACHE_MAXSIZE: 1G
-      E2E_USER: nobody
-      TIER: ${{ matrix.tier }}
     steps:
       - name: Install git
         run: |
@@ -41,36 +34,12 @@ jobs:
         with:
           persist-credentials: false
       - uses: actions/cache@v4
-        if: matrix.tier != 'lint'
         with:
           path: ${{ env.CCACHE_DIR }}
-          key: ccache-${{ matrix.tier || 'default' }}-${{ github.sha }}
-          restore-keys: ccache-${{ matrix.tier || 'default' }}-
+          key: ccache-${{ github.sha }}
+          restore-keys: ccache-
       - name: Test
-        run: sh tests/run.sh ${TIER:+"$TIER"}
-
-  # kubelab needs cgroups v1, which GitHub's runners do not have. They come with Docker, kind and kubectl.
-  kubernetes:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 60
-    env:
-      IMAGE: hogwild:test
-      KUBECONFIG: ${{ github.workspace }}/build/kubeconfig
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          persist-credentials: false
-      - name: Build the image
-        run: docker build -f manifests/Containerfile -t "$IMAGE" .
-      - name: Create a cluster
-        run: |
-          kind create cluster --config tests/e2e/kubernetes/kind.yaml --wait 5m
-          kind load docker-image "$IMAGE"
-      - name: Test
-        run: |
-          docker run --rm --init --network host --env CI --env IMAGE --env KUBECONFIG \
-            --volume "$PWD:$PWD" --workdir "$PWD" --volume "$(command -v kubectl):/usr/local/bin/kubectl:ro" \
-            debian:12 sh -ec 'apt-get update; apt-get install -y ca-certificates; sh tests/run.sh kubernetes'
+        run: .ci/run
 
   conda-forge:
     runs-on: ubuntu-24.04

@@ -7,6 +7,7 @@
 : "${repository:?}" "${build:?}"
 results=$build/test-results
 venv=$build/venv
+fail_fast=false
 
 # Lets all clones share one compiler cache, if ccache is installed.
 export CCACHE_BASEDIR="$repository" CCACHE_NOHASHDIR=1
@@ -25,6 +26,11 @@ record() {
   mkdir -p "$results/$1" && say "$2" >"$results/$1/status"
 }
 
+# Succeeds if a step has failed under --fail-fast.
+must_stop() {
+  "$fail_fast" && grep -qsvx 0 "$results"/*/status
+}
+
 # step NAME COMMAND...: runs the command and records its exit status. The command may write JUnit reports to $reports.
 step() {
   step_name=$1 reports=$results/$1 started=$(date +%s) status=0
@@ -34,6 +40,7 @@ step() {
   ("$@") || status=$?
   record "$step_name" "$status"
   say "== $step_name: exit status $status after $(($(date +%s) - started)) s"
+  if must_stop; then exit 0; fi # leaves the subshell of run_tier
 }
 
 # run_tier NAME [PYTEST_ARGUMENT...]: runs a tier. If its set-up fails, that counts as one failed test.

@@ -120,6 +120,19 @@ def test_in_a_pipe_the_example_runs_at_full_speed_and_reports_a_failed_upload_in
     assert labels == {"living": 26626, "other": 55489}
 
 
+@needs_wordnet
+@pytest.mark.smoke
+@pytest.mark.timing
+@pytest.mark.parametrize("mode", ["async", "sync"])
+def test_a_hundred_replicas_end_with_one_good_model(swarm, mode):
+    completed = run_example(swarm, mode, "100", "0")
+    assert completed.returncode == 0, completed.stdout + completed.stderr
+    folders = [swarm.directory / f"out/node-{number}" for number in range(1, 101)]
+    assert len({(folder / "model.bin").read_bytes() for folder in folders}) == 1
+    result = json.loads((folders[0] / "report.json").read_text())["result"]
+    assert result["test_accuracy"] == pytest.approx(0.951, abs=0.01)
+
+
 def copy_scripts(swarm, *tools):
     """Returns a checkout with only the scripts, and a PATH with only the basic tools and `tools`."""
     checkout, programs = swarm.directory / "checkout", swarm.directory / "programs"

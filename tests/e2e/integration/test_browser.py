@@ -166,6 +166,7 @@ def test_the_page_keeps_the_result_after_its_node_has_exited(swarm, browser):
     save_screenshots(page, "exited")
 
 
+@pytest.mark.smoke
 def test_the_page_shows_a_death_and_a_join_also_after_moving_to_the_new_node(swarm, browser):
     nodes = swarm.start_swarm(3, *ENDLESS)
     url = f"http://{nodes[0].http}/"

@@ -313,6 +313,7 @@ def test_an_interrupt_stops_all_nodes(nodes, table):
 
 
 @engines
+@pytest.mark.smoke
 def test_a_killed_worker_does_not_harm_the_model(nodes, table, caplog):
     with nodes.while_training(WORKERS, lambda pids: kill(get_parent(pids[0])), rate=8000):
         model = fit(table)

@@ -107,6 +107,7 @@ def test_a_host_can_rejoin_after_its_address_changes(lab):
     await_members(lab, [1, 2, 3, 4], alive=5)
 
 
+@pytest.mark.smoke
 def test_a_partition_is_detected_and_the_sides_merge_after_it_heals(lab):
     # tests/membership/swim_sim_test.cpp checks how long both take.
     start_hosts(lab, "--mode", "idle")

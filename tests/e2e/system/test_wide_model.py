@@ -70,6 +70,7 @@ def write_cache(swarm):
 
 
 @pytest.mark.timing
+@pytest.mark.smoke
 def test_evaluations_joins_downloads_and_predictions_do_not_stall_a_node(swarm):
     cache = write_cache(swarm)
     data = ["--train", cache, "--test", swarm.write("test.svm", "1 1:1\n0 200:1\n")]
