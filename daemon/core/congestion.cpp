@@ -1,6 +1,7 @@
 #include "daemon/core/congestion.hpp"
 
 #include <algorithm>
+#include <cassert>
 #include <cmath>
 #include <utility>
 
@@ -62,7 +63,9 @@ CongestionControl::CongestionControl(double max_bytes_per_second, Instant now)
       repairs_{.burst_seconds = 0.1, .refilled_at = now},
       control_{.burst_seconds = 0.1, .refilled_at = now},
       adapted_at_(now),
-      capacity_(max_rate_) {}
+      capacity_(max_rate_) {
+  assert(max_bytes_per_second > 0);
+}
 
 void CongestionControl::SendCredit::refill(double rate, Instant now) {
   bytes = std::min(bytes + seconds(now - refilled_at) * rate,

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cassert>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -37,6 +38,7 @@ struct MemberMeta {
 /// Encodes a node's metadata for its membership profile. Truncates a long version.
 /// REQUIRES: meta.keys.size() <= kMaxKeys, and meta.http.size() <= kMaxHttpBytes.
 [[nodiscard]] inline std::vector<std::byte> encode_meta(MemberMeta meta) {
+  assert(meta.keys.size() <= kMaxKeys && meta.http.size() <= MemberMeta::kMaxHttpBytes);
   meta.version = meta.version.substr(0, MemberMeta::kMaxVersionBytes);
   return sgd::encode(meta);
 }

@@ -2,6 +2,7 @@
 
 #include <array>
 #include <bitset>
+#include <cassert>
 #include <cstddef>
 #include <cstdint>
 #include <expected>
@@ -39,6 +40,7 @@ class ReplayWindow {
   /// the number of skipped numbers, up to kWidth.
   /// REQUIRES: is_new(number), and the message has been authenticated.
   void mark_seen(std::uint64_t number) {
+    assert(is_new(number));
     if (number >= next_ + kWidth) {
       seen_.reset();
       next_ = number;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <cassert>
 #include <utility>
 
 namespace hogwild::membership {
@@ -38,6 +39,7 @@ View::View(const SwimConfig& config, Profile self, Instant now)
 
 View::ApplyResult View::apply(const MemberUpdate& update, const ApplyContext& context,
                               Outbox& out) {
+  assert(update.profile.has_value() == (update.state == MemberState::kAlive));
   Member* member = table_.find(update.subject);
   if (member == nullptr) {
     // Only an alive update can add an unknown member, because only it carries a profile.
@@ -209,6 +211,7 @@ Duration View::ack_timeout(const Member& member, Duration max_timeout) const {
 
 void View::set_profile(Profile profile, Instant now) {
   Member& self = table_.self();
+  assert(profile.id == self.profile.id && profile.name == self.profile.name);
   if (has_left() || self.profile == profile) return;
   self.profile = std::move(profile);
   table_.set_state(self, self.state, std::min(self.incarnation, kMaxIncarnation - 1) + 1, now);

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cassert>
 #include <cstddef>
 #include <cstdint>
 #include <expected>
@@ -63,6 +64,7 @@ inline constexpr std::int64_t kMaxBlockDelta = 255;
 /// Returns the number of updates (trained rows) that a delta with these entries represents.
 /// REQUIRES: `entries` is not empty and is sorted by cell.
 [[nodiscard]] inline std::uint64_t count_updates(std::span<const CellDelta> entries) {
+  assert(!entries.empty());
   return entries.front().cell == SumsLayout::kUpdatesCell
              ? static_cast<std::uint64_t>(entries.front().value)
              : 0;
@@ -105,6 +107,7 @@ class DatagramBatch {
   [[nodiscard]] std::size_t total_bytes() const { return ends_.empty() ? 0 : ends_.back(); }
   /// Returns the datagram at `index`. REQUIRES: index < size().
   [[nodiscard]] std::span<const std::byte> operator[](std::size_t index) const {
+    assert(index < size());
     const std::size_t begin = index == 0 ? 0 : ends_[index - 1];
     return std::span(bytes_).subspan(begin, ends_[index] - begin);
   }

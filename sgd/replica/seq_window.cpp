@@ -36,6 +36,7 @@ std::vector<SeqRange> SeqWindow::missing_ranges(std::uint64_t last, std::size_t 
 }
 
 std::uint64_t SeqWindow::missing_count(std::uint64_t last) const {
+  assert(last >= highest());
   return last <= cumulative_ack_ ? 0 : last - cumulative_ack_ - out_of_order_count_;
 }
 

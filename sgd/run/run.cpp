@@ -76,6 +76,7 @@ double Run::cluster_rate() const {
 // ── Copies ──
 
 std::optional<ModelState> Run::try_copy_model() {
+  assert(joined());
   ModelState model;
   if (phase() >= Phase::kConfirmed) model.solution = final_record()->result.solution;
   if (!model.solution) model.sums = run_->try_copy_sums();
@@ -98,6 +99,7 @@ std::optional<SharedSnapshot> Run::try_copy_run(Instant now) {
 }
 
 std::optional<SharedSnapshot> Run::try_copy_checkpoint(Instant now) {
+  assert(joined());
   auto copy = try_copy_run(now);
   if (!copy) return std::nullopt;
   copy->state.has_vote = run_->quorum().has_vote();
@@ -116,6 +118,7 @@ std::optional<SharedSnapshot> Run::try_copy_checkpoint(Instant now) {
 }
 
 void Run::on_checkpoint_written(std::uint64_t ballot, bool is_saved, Instant now) {
+  assert(joined());
   if (run_->quorum().ballot() != ballot || !run_->quorum().is_ballot_pending()) return;
   run_->quorum().settle_ballot(is_saved);
   on_input(now);
@@ -173,6 +176,7 @@ Instant Run::drive_workers(WorkerChannel& workers, const LinkState& link, Instan
 }
 
 void Run::on_workers_stopped(WorkerChannel& workers, Instant now, RunOutbox& out) {
+  assert(is_training());
   check_workers(workers, now, out);
   if (lifecycle().state() == Lifecycle::State::kTraining) local_.lifecycle().stop_workers(now, out);
   if (!has_overflowed_) run_->mode().publish_rest(workers.pending, now, out);
@@ -237,6 +241,7 @@ void Run::on_delta(PeerId from, std::span<const std::byte> payload, Instant now,
 // ── Stopping and leaving ──
 
 void Run::request_stop(std::string reason, Instant now, RunOutbox& out) {
+  assert(joined());
   on_input(now);
   if (stop_order()) return run_->final_sums.cancel(now);
   if (!run_->find_missing_shards().empty()) reason = stop_reason::kDataMissing;

@@ -31,6 +31,7 @@
 // No call takes time in proportion to the size of the model, except for installing a snapshot into
 // a running replica. Such work is done in slices, or in a RunJob on another thread.
 
+#include <cassert>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -150,7 +151,10 @@ class Run {
   /// stopped, it cancels the exact finish instead. REQUIRES: joined().
   void request_stop(std::string reason, Instant now, RunOutbox& out);
   /// Makes the end of the run do without the rows that it would wait for. REQUIRES: joined().
-  void give_up_on_rows() { run_->final_sums.stop_waiting(); }
+  void give_up_on_rows() {
+    assert(joined());
+    run_->final_sums.stop_waiting();
+  }
   /// Reports that this node is getting on with a long task, such as loading or finishing. Call it
   /// about once per second then, so that the members that wait for it do not give up.
   void note_progress(Instant now) { local_.note_progress(now); }

@@ -4,6 +4,7 @@
 // `this` only to pass it on to its completion.
 #include <algorithm>
 #include <array>
+#include <cassert>
 #include <utility>
 
 #include "sgd/run/run.hpp"
@@ -13,6 +14,7 @@ namespace hogwild::sgd {
 // ── Fetching ──
 
 void Run::fetch_data(DataSplit split, std::uint64_t id, std::uint64_t stored_bytes, Instant now) {
+  assert(joined());
   fetcher_.start({to_transfer_kind(split), run_->spec().id, id, stored_bytes});
   on_input(now);
 }
@@ -153,6 +155,7 @@ void Run::on_fetched(RunReport report, PeerId /*from*/, Instant now, RunOutbox& 
 // ── Serving ──
 
 void Run::offer_data(DataSplit split, OfferedData data) {
+  assert(joined());
   donor_.offer(run_->spec().id, to_transfer_kind(split), std::move(data));
 }
 
@@ -185,16 +188,17 @@ bool Run::can_serve(TransferKind kind) const {
          (lifecycle().target_run() == 0 && (!final_record() || phase() >= Phase::kConfirmed));
 }
 
-// REQUIRES: can_serve(kind).
 std::size_t Run::estimate_bytes(TransferKind kind) const {
+  assert(can_serve(kind));
   const auto& record = final_record();
   const bool has_model = kind == TransferKind::kSnapshot ||
                          (kind == TransferKind::kReport && record && record->result.solution);
   return has_model ? sizeof(std::int32_t) * run_->spec().layout().sum_count() : 0;
 }
 
-// Returns null while the sums are still being copied. REQUIRES: can_serve(kind).
+// Returns null while the sums are still being copied.
 Run::Encoder Run::try_make_encoder(TransferKind kind, Instant now) {
+  assert(can_serve(kind));
   if (kind == TransferKind::kReport) {
     return [report = RunReport{history(), final_record()}, spec = run_->shared_spec()] {
       return encode(report, *spec);

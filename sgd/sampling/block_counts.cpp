@@ -1,6 +1,7 @@
 #include "sgd/sampling/block_counts.hpp"
 
 #include <algorithm>
+#include <cassert>
 #include <limits>
 
 namespace hogwild::sgd {
@@ -44,8 +45,9 @@ void BlockCounts::evict_oldest_epoch() {
   closed_ = std::max(closed_, first_);
 }
 
-// REQUIRES: epoch >= first_. If a member is very far ahead, this evicts the oldest epochs.
+// If a member is very far ahead, this evicts the oldest epochs.
 BlockCounts::Epoch& BlockCounts::find_or_add_epoch(std::uint64_t epoch) {
+  assert(epoch >= first_);
   while (epoch - first_ >= epochs_.size()) {
     if (epochs_.size() == max_stored_epochs()) evict_oldest_epoch();
     epochs_.push_back({std::vector<std::uint8_t>(blocks_)});
@@ -83,6 +85,7 @@ std::optional<std::uint64_t> BlockCounts::add(std::uint64_t index, std::uint64_t
 }
 
 bool BlockCounts::is_leftover(std::uint64_t epoch, std::uint64_t position) const {
+  assert(has_epoch(epoch));
   return epochs_[epoch - first_].counters[position] % 16U == 0;
 }
 

@@ -114,6 +114,7 @@ bool PartitionSampler::has_due_block() const {
 
 std::vector<std::uint64_t> assign_owners(std::span<const Partition> partitions,
                                          const MemberSpeeds& members) {
+  assert(!members.empty() || partitions.empty());
   std::vector<std::uint64_t> sizes;
   for (const Partition& partition : partitions)
     sizes.push_back(partition.bytes > 0 ? partition.bytes : partition.rows);

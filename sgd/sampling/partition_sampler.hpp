@@ -26,7 +26,7 @@ using MemberSpeeds = std::map<std::uint64_t, std::uint32_t>;
 /// joins or leaves. The statistics, SGD and the finish all use this assignment, so a member reads
 /// only one share. Source: rendezvous hashing (Thaler and Ravishankar, 1998) with bounded loads
 /// (Mirrokni, Thorup and Zadimoghaddam, 2018).
-/// REQUIRES: `members` is not empty.
+/// REQUIRES: `members` is not empty if there are partitions.
 [[nodiscard]] std::vector<std::uint64_t> assign_owners(std::span<const Partition> partitions,
                                                        const MemberSpeeds& members);
 

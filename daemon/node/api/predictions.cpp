@@ -1,5 +1,6 @@
 // POST /v1/predict on a node, whose model changes while it trains.
 
+#include <cassert>
 #include <chrono>
 #include <utility>
 
@@ -39,6 +40,7 @@ struct CachedModel {
 
 // A recipe for text has a line per word, so it is parsed only once per run.
 http::ModelSummary NodeBackend::describe_model_interface() const {
+  assert(context_.run().joined());
   const sgd::Run& run = context_.run();
   const sgd::RunSpec& spec = *run.spec();
   if (!model_interface_ || model_interface_->first != spec.id) {

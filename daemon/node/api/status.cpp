@@ -1,6 +1,7 @@
 // Converts the state of a node, its members and its traffic to the response types of the HTTP API.
 
 #include <algorithm>
+#include <cassert>
 #include <cmath>
 #include <limits>
 #include <numeric>
@@ -216,8 +217,8 @@ std::optional<http::RoundsInfo> NodeBackend::rounds_info() const {
   return info;
 }
 
-// REQUIRES: the node has joined a run.
 http::RunOverview NodeBackend::run_overview() const {
+  assert(context_.run().joined());
   const sgd::Run& run = context_.run();
   const sgd::RunSpec& spec = *run.spec();
   http::RunOverview overview;

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cassert>
 #include <filesystem>
 
 #include "daemon/load/partitions.hpp"
@@ -359,11 +360,13 @@ bool DataLoader::retry_download() {
 }
 
 std::shared_ptr<const TrainingData> DataLoader::run_data() const {
+  assert(context_.run().joined());
   const bool is_changed = context_.run().spec()->constants.is_standardized();
   return data_ && data_->standardized && is_changed ? data_->standardized : data_;
 }
 
 std::shared_ptr<const sgd::FeatureIndex> DataLoader::feature_order() const {
+  assert(context_.run().joined());
   const sgd::RunContext& run = *context_.run().joined();
   if (run.spec().is_built_from_summaries() || !run.can_train()) return nullptr;
   return {data_, &data_->train->feature_index};

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cassert>
 #include <cmath>
 #include <ranges>
 #include <tuple>
@@ -247,6 +248,7 @@ void RunResults::on_exported() {
 }
 
 void RunResults::step(Instant now) {
+  assert(context_.run().phase() == sgd::Phase::kDone);
   if (is_reported_ || !is_exported_) return;
   if (is_uploading() && !upload_started_at_) {  // Show the result without waiting for the upload.
     upload_started_at_ = now;

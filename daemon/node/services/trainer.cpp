@@ -1,6 +1,7 @@
 #include "daemon/node/services/trainer.hpp"
 
 #include <algorithm>
+#include <cassert>
 #include <cmath>
 #include <utility>
 
@@ -23,6 +24,7 @@ Trainer::Trainer(NodeContext& context, const Transport& transport)
 
 // The run is not replaced while it has workers, so its rule and its sums outlive the session.
 void Trainer::start(std::shared_ptr<const TrainingData> data) {
+  assert(context_.run().joined());
   data_ = std::move(data);
   should_stop_ = false;
   const LearnOptions& learn = context_.options.learn;

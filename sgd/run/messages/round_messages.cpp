@@ -1,6 +1,7 @@
 #include "sgd/run/messages/round_messages.hpp"
 
 #include <algorithm>
+#include <cassert>
 #include <utility>
 
 namespace hogwild::sgd {
@@ -70,6 +71,7 @@ Bytes encode_round_report(RunId run, const RoundReport& report) {
 }
 
 std::optional<RoundCommit> CommitAssembler::add(PeerId from, const RoundMessage& message) {
+  assert(message.fragment_index < message.fragment_count);
   if (message.fragment_count == 1) return message.commit;
   const std::pair key(from, message.commit.number);
   if (key != key_ || fragments_.size() != message.fragment_count) {

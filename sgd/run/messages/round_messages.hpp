@@ -79,7 +79,7 @@ class CommitAssembler {
  public:
   /// Stores one fragment from member `from`. Returns the whole commit if no fragment is missing any
   /// more.
-  /// REQUIRES: message.fragment_count > 0.
+  /// REQUIRES: `message` is a decoded fragment of a commit, not a report.
   [[nodiscard]] std::optional<RoundCommit> add(PeerId from, const RoundMessage& message);
 
  private:

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <cassert>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -145,6 +146,7 @@ class LocalMember {
   /// Returns the shard of the member `id`, if any. REQUIRES: it is a live peer, or this member with
   /// data.
   [[nodiscard]] std::optional<ShardKey> find_shard(PeerId id) const {
+    assert(id == id_ ? data_ != nullptr : peers_.contains(id));
     return id == id_ ? data_->shard() : peers_.find(id)->heartbeat.shard;
   }
   /// Returns the settings of a run that this member creates, before apply_defaults().

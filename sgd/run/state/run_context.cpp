@@ -181,6 +181,7 @@ bool RunContext::try_take_task(Instant now, RunOutbox& out) {
 // ── Stopping ──
 
 void RunContext::request_stop(std::string reason, Instant now, RunOutbox& out) {
+  assert(reason.size() <= StopOrder::kMaxReasonBytes);
   if (stop_order()) return;
   lifecycle().adopt_stop({updates(), local_.id(), std::move(reason)}, now, out);
 }

@@ -149,7 +149,7 @@ class RunContext {
   /// Makes elapsed_s() count from `now`. Call it on each tick until the run has an update.
   void restart_clock(Instant now) { start_ = now; }
   /// Returns elapsed_s() at the time when this member stopped training.
-  /// REQUIRES: phase() >= Phase::kStopped.
+  /// REQUIRES: note_stopped() has been called.
   [[nodiscard]] double stopped_at_s() const { return stopped_at_s_.value(); }
   /// Records the time at which this member stopped training. Only the first call counts.
   void note_stopped(Instant time);

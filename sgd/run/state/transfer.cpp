@@ -1,6 +1,7 @@
 #include "sgd/run/state/transfer.hpp"
 
 #include <algorithm>
+#include <cassert>
 #include <cstring>
 #include <memory>
 #include <utility>
@@ -218,6 +219,7 @@ void Fetcher::Transfer::on_busy(Instant now) {
 }
 
 void Fetcher::start_from(PeerId donor, const ChunkRequest& first) {
+  assert(is_part_of_sum(first.kind));
   transfers_.insert_or_assign(first.kind, Transfer{.next = first, .donor = donor});
   last_token_ = random_();
 }

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <cassert>
 #include <utility>
 
 #include "sgd/job/stages/outcome.hpp"
@@ -16,7 +17,7 @@ namespace {
 struct RunPriority {
   /// REQUIRES: `heartbeat` has a running section.
   explicit RunPriority(const Heartbeat& heartbeat)
-      : run(heartbeat.run), phase(heartbeat.phase), updates(heartbeat.running->updates) {}
+      : run(heartbeat.run), phase(heartbeat.phase), updates(heartbeat.running.value().updates) {}
   explicit RunPriority(const RunContext& own)
       : run(own.spec().id), phase(own.phase()), updates(own.updates()) {}
 
@@ -480,6 +481,9 @@ Bootstrap::Step Bootstrap::resume_unless_replaced() const {
   return Resume{};
 }
 
-Snapshot Bootstrap::take_checkpoint() { return *std::exchange(checkpoint_, std::nullopt); }
+Snapshot Bootstrap::take_checkpoint() {
+  assert(checkpoint_);
+  return *std::exchange(checkpoint_, std::nullopt);
+}
 
 }  // namespace hogwild::sgd

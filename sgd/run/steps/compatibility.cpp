@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cassert>
 
 namespace hogwild::sgd {
 namespace {
@@ -56,6 +57,7 @@ std::optional<JobConflict> find_run_conflict(JobStatement job, const RunSpec& sp
 std::expected<void, std::string> validate_compatibility(const LocalMember& local,
                                                         const RunSpec& spec,
                                                         const StateSnapshot& state) {
+  assert(local.data());
   if (const auto conflict = find_run_conflict(local.job(), spec, state))
     return std::unexpected(conflict->describe("in the run"));
   const auto shard = local.data()->shard();

@@ -1,8 +1,12 @@
 #include "sgd/run/steps/departure.hpp"
 
+#include <cassert>
+
 namespace hogwild::sgd {
 
 DepartureOutcome decide_departure(const RunContext& run, Instant now) {
+  assert(run.lifecycle().presence() == Lifecycle::Presence::kLeaving &&
+         !run.lifecycle().has_workers());
   const Peers& peers = run.peers();
   const bool has_timed_out =
       now - run.lifecycle().leaving_since() > run.timeouts().extended(kLeaveTimeout);

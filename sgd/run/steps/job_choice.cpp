@@ -1,6 +1,7 @@
 #include "sgd/run/steps/job_choice.hpp"
 
 #include <algorithm>
+#include <cassert>
 #include <optional>
 #include <vector>
 
@@ -31,8 +32,8 @@ std::vector<StatedJob> list_stated_jobs(const LocalMember& local) {
 }
 
 /// Returns the fullest of the `stated` jobs, if all of them and this member agree with it.
-/// REQUIRES: `stated` is not empty.
 JobChoice find_common_job(const std::vector<StatedJob>& stated, const LocalMember& local) {
+  assert(!stated.empty());
   const StatedJob& fullest =
       *std::ranges::max_element(stated, {}, [](const StatedJob& one) { return one.job->size(); });
   for (const StatedJob& other : stated) {

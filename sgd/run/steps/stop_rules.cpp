@@ -1,6 +1,7 @@
 #include "sgd/run/steps/stop_rules.hpp"
 
 #include <algorithm>
+#include <cassert>
 #include <string>
 #include <utility>
 
@@ -32,6 +33,7 @@ void StopRules::on_evaluated(Evaluator::Outcome outcome, Instant now, RunOutbox&
 
 bool StopRules::on_heartbeat(PeerId from, const RunningSection& heartbeat, Instant now,
                              RunOutbox& out) {
+  assert(run_.peers().contains(from));
   const std::size_t known = run_.evaluator().history().size();
   if (run_.final_record() || heartbeat.history_size <= known) return true;
   const std::uint64_t first_recent_row = heartbeat.history_size - heartbeat.recent_rows.size();
@@ -46,6 +48,7 @@ bool StopRules::on_heartbeat(PeerId from, const RunningSection& heartbeat, Insta
 
 void StopRules::copy_rows(std::uint64_t first, const std::vector<HistoryPoint>& rows, Instant now,
                           RunOutbox& out) {
+  assert(first <= run_.evaluator().history().size());
   Evaluator& evaluator = run_.evaluator();
   for (std::size_t i = evaluator.history().size() - first; i < rows.size(); ++i) {
     if (!evaluator.append(rows[i], run_.replica().sums().copy_scalars(), out)) return;

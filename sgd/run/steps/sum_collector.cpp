@@ -91,6 +91,7 @@ void SumCollector::cancel() {
 
 std::optional<SumAnswer> SumCollector::on_tick(const std::vector<PeerId>& readers, Instant now,
                                                RunOutbox& out) {
+  assert(sum_);
   owners_.set_readers(readers);
   review_pending_tasks(now);
   // The total of a reproducible run must not depend on the speed of the members.
@@ -105,11 +106,13 @@ std::optional<SumAnswer> SumCollector::on_tick(const std::vector<PeerId>& reader
 }
 
 bool SumCollector::lacks_reader() const {
+  assert(sum_);
   return std::ranges::any_of(sum_->unassigned,
                              [this](std::uint32_t index) { return owners_.owner(index) == 0; });
 }
 
 std::vector<PeerId> SumCollector::list_awaited_members() const {
+  assert(sum_);
   std::set<PeerId> members;
   for (const auto& task : sum_->tasks) {
     if (task->state == Task::State::kPending || sum_->first_failure_at.contains(task->member))
@@ -126,7 +129,10 @@ std::vector<PeerId> SumCollector::list_failing_members() const {
   return members;
 }
 
-std::chrono::nanoseconds SumCollector::failing_time() const { return sum_->failing_time; }
+std::chrono::nanoseconds SumCollector::failing_time() const {
+  assert(sum_);
+  return sum_->failing_time;
+}
 
 // ── Assigning partitions ──
 

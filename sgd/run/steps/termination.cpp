@@ -1,6 +1,7 @@
 #include "sgd/run/steps/termination.hpp"
 
 #include <algorithm>
+#include <cassert>
 #include <functional>
 #include <utility>
 
@@ -9,6 +10,7 @@
 namespace hogwild::sgd {
 
 void Termination::on_heartbeat(const Heartbeat& heartbeat, Instant now, RunOutbox& out) {
+  assert(heartbeat.ending && heartbeat.run == run_.spec().id);
   run_.lifecycle().adopt_stop(heartbeat.ending->stop, now, out);
   if (heartbeat.ending->is_finish_cancelled) sums_.cancel(now);
   if (heartbeat.phase == Phase::kDone && done_origins_.size() < kMaxRunMembers)
@@ -111,6 +113,7 @@ std::optional<Wait> Termination::await_leader(Instant now, RunOutbox& out) {
 }
 
 std::optional<Wait> Termination::await_record(Instant now, RunOutbox& out) {
+  assert(run_.phase() == Phase::kStopped && !run_.final_record());
   if (run_.stop_order()->reason == stop_reason::kDataMissing) sums_.stop_waiting();
   if (run_.is_evaluating()) return sums_.on_tick(now, out);
   if (!run_.lifecycle().has_left()) {
@@ -208,6 +211,7 @@ bool Termination::needs_report_from(const Heartbeat& heartbeat) const {
 // leader dies before any other member has the state. The remaining members then create a new
 // record.
 std::optional<Wait> Termination::await_final_state(bool is_fetching, Instant now, RunOutbox& out) {
+  assert(run_.phase() == Phase::kStopped && run_.final_record());
   confirm_if_equal(now, out);
   if (run_.phase() == Phase::kConfirmed) return std::nullopt;
   if (run_.has_final_state())
@@ -239,6 +243,7 @@ bool Termination::has_majority() const {
 }
 
 std::optional<Wait> Termination::await_confirmations(Instant now, RunOutbox& out) {
+  assert(run_.phase() == Phase::kConfirmed);
   const Peers& peers = run_.peers();
   const std::uint64_t record = run_.final_record()->id();
   const auto waited = now - run_.lifecycle().state_since();
@@ -285,6 +290,7 @@ std::optional<Wait> Termination::await_confirmations(Instant now, RunOutbox& out
 
 // A member that is still loading would otherwise find no run, and never get the model.
 std::optional<Wait> Termination::find_wait_to_exit(Instant now) const {
+  assert(run_.phase() == Phase::kDone);
   const Peers& peers = run_.peers();
   const WaitTimer& waits = run_.local().waits();
   const auto late = peers.filter([&](const Peer& peer) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cassert>
 #include <ranges>
 #include <set>
 
@@ -39,7 +40,9 @@ Rounds::Rounds(PeerId self, RoundOptions options, Replica& replica, const Timeou
       contribution_{.committed_at = now},
       // A new member waits one extra timeout for the first commit before it may take over.
       coordinator_{.since = now + timeouts.leader_timeout(), .last_commit_at = now},
-      next_deadline_(now) {}
+      next_deadline_(now) {
+  assert(replica.mode() == ApplyMode::kOnCommit);
+}
 
 void Rounds::create_run(Instant now, RunOutbox& out) {
   commit_ = {.number = 1,
