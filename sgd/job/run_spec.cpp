@@ -175,7 +175,7 @@ std::expected<void, std::string> validate_run_spec(const RunSpec& spec) {
 bool is_consistent(const RunSpec& spec) {
   return spec.id != 0 && spec.settings.recipe == hash_text(strip_observations(spec.recipe)) &&
          spec.constants.labels.is_regression() == is_regression(spec.settings.loss) &&
-         validate_run_spec(spec).has_value();
+         std::ranges::is_sorted(spec.initial_members) && validate_run_spec(spec).has_value();
 }
 
 void code(Codec& codec, TargetStats& stats) {

@@ -1,6 +1,7 @@
 #include "sgd/run/state/peers.hpp"
 
 #include <algorithm>
+#include <cassert>
 #include <utility>
 
 namespace hogwild::sgd {
@@ -49,6 +50,7 @@ Peers::Changes Peers::set_members(const std::vector<MemberView>& members, Instan
 }
 
 void Peers::enter_run(RunId run, std::vector<PeerId> initial_members) {
+  assert(std::ranges::is_sorted(initial_members));
   run_ = run;
   initial_members_ = std::move(initial_members);
 }

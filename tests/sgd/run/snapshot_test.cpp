@@ -284,6 +284,7 @@ BOOST_AUTO_TEST_CASE(an_inconsistent_snapshot_is_rejected) {
   BOOST_TEST(is_refused([](Snapshot& s) { s.spec.constants.scale_exponent = INT32_MIN; }));
   BOOST_TEST(is_refused([](Snapshot& s) { s.spec.settings.l1 = -1; }));
   BOOST_TEST(is_refused([](Snapshot& s) { s.spec.settings.loss_interval.amount = 1ULL << 50U; }));
+  BOOST_TEST(is_refused([](Snapshot& s) { s.spec.initial_members = {12, 11}; }));
   // A synchronous run needs a commit.
   BOOST_TEST(is_refused([](Snapshot& s) { s.spec.settings.mode = "sync"; }));
   BOOST_TEST(is_refused([](Snapshot& s) { s.state.elapsed_s = 1e300; }));
