@@ -4,6 +4,8 @@
 #include <map>
 #include <stdexcept>
 
+#include "sgd/sampling/block_sampler.hpp"
+
 namespace hogwild::sim {
 namespace {
 
@@ -54,20 +56,26 @@ std::map<SimFile, std::vector<std::uint32_t>> count_visits(SimCluster& cluster, 
   return visits;
 }
 
-bool is_at_limit(const sgd::Run& run) {
-  return static_cast<double>(run.replica()->sums().updates()) >= run.spec()->max_updates();
+bool is_at_limit(const sgd::Run& run, double lost_updates = 0) {
+  return static_cast<double>(run.replica()->sums().updates()) + lost_updates >=
+         run.spec()->max_updates();
 }
 
-/// Returns true if a process has reached the limit of the run `id`, and has died without a result.
-/// Its stop order may have arrived without its last deltas, which nobody can send again.
-bool has_crashed_at_limit(SimCluster& cluster, sgd::RunId id) {
+/// Returns one send window for each process that has reached the limit of the run `spec`, and has
+/// died without a result. Its stop order may have arrived without its last deltas, which nobody can
+/// send again.
+double max_lost_updates(SimCluster& cluster, const sgd::RunSpec& spec) {
+  // The window is largest with two trainers; see RowFeeder::max_overshoot().
+  const double window = std::max<double>(sgd::BlockSampler::rows_per_block(spec.constants.rows),
+                                         0.02 * spec.max_updates());
+  double lost = 0;
   for (std::size_t i = 0; i < cluster.size(); ++i) {
     const sgd::Run& run = cluster.run(i);
     if (std::ranges::count(cluster.up_nodes(), i) > 0 || run.has_left() || run.final_record())
       continue;
-    if (run.spec() != nullptr && run.spec()->id == id && is_at_limit(run)) return true;
+    if (run.spec() != nullptr && run.spec()->id == spec.id && is_at_limit(run)) lost += window;
   }
-  return false;
+  return lost;
 }
 
 void check_rows(SimCluster& cluster, const SimNode& node) {
@@ -75,7 +83,7 @@ void check_rows(SimCluster& cluster, const SimNode& node) {
   const sgd::RunSpec& spec = *run.spec();
   const std::string& reason = run.final_record()->stop.reason;
   if (reason != "epochs" && reason != "updates") return;  // The user has asked for an earlier end.
-  guarantee(is_at_limit(run) || has_crashed_at_limit(cluster, spec.id), node,
+  guarantee(is_at_limit(run, max_lost_updates(cluster, spec)), node,
             "succeeds with too few updates");
   const auto visits = count_visits(cluster, spec.id);
   guarantee(spec.settings.is_sharded ? visits.size() >= spec.settings.expect : visits.size() == 1,
