@@ -373,8 +373,9 @@ class LocalCluster {
     node.log.is_watched = node.log.has_viewer = true;
     node.log.prints_notes = index == 0;
     node.log.prefix = node.name + " | ";
-    node.gossip.port = static_cast<std::uint16_t>(kDefaultGossipPort + 2 * index);
-    node.http.port = static_cast<std::uint16_t>(kDefaultHttpPort + 2 * index);
+    const unsigned first = options_.first_port;
+    node.gossip.port = static_cast<std::uint16_t>(first == 0 ? 0 : first + 2 * index);
+    node.http.port = static_cast<std::uint16_t>(first == 0 ? 0 : first + 2 * index + 1);
     if (index > 0) node.join = {{"127.0.0.1", nodes_[0].ports.gossip}};
     // The first node is already listening, but it competes for the CPUs with all starting nodes.
     node.join_warning_delay = seconds(30);

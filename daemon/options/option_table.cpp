@@ -202,6 +202,10 @@ constexpr OptionSpec kOptions[] = {
      "127.0.0.1:7421 for node, 127.0.0.1:8080 for serve",
      "Listen address for the web page, the HTTP API and metrics. Port 0 picks a free port.",
      member_target<&Options::http>()},
+    {"first-port", "PORT", kLocalCommand | kDemoCommand, "7420", {},
+     "Gossip port of the first node. Its HTTP port and the ports of the other nodes follow. "
+     "Port 0 picks free ports.",
+     member_target<&Options::first_port>(), ValueRange{0, 60000}},
     {"join", "HOST[:PORT]", kNodeCommand, {}, "none",
      "Join a cluster through this node; any live member works, by its gossip address or its "
      "http:// address. Retries until --join-timeout, and resolves the name on each attempt.",

@@ -285,6 +285,7 @@ struct Options : NodeOptions {
   std::string reason;           ///< The stop reason. If empty, the node uses its default.
   // local, demo
   unsigned node_count = 4;  ///< The number of nodes to start.
+  unsigned first_port = 0;  ///< The gossip port of the first node, or 0 for any free ports.
   // keygen: the key file for each step of a key rotation. At most one may be set.
   /// The key file to append a new key to.
   std::filesystem::path add_to;

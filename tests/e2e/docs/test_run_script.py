@@ -106,10 +106,8 @@ def test_only_the_example_is_uploaded_by_default(swarm):
 
 @needs_wordnet
 def test_in_a_pipe_the_example_runs_at_full_speed_and_reports_a_failed_upload_in_one_line(swarm):
-    completed = run_example(swarm, "async", "4", "1", UPLOAD="", https_proxy=UNREACHABLE)
-    # `hogwild local` takes the first free ports from 7420, where a parallel test may still probe a node that it killed.
-    warnings = [line for line in completed.stderr.splitlines() if "reason=other_cluster" not in line]
-    assert (completed.returncode, warnings) == (0, []), completed.stdout
+    completed = run_example(swarm, "async", "4", "1", UPLOAD="", https_proxy=UNREACHABLE, HOGWILD_FIRST_PORT="0")
+    assert (completed.returncode, completed.stderr) == (0, ""), completed.stdout
     assert "slowed down" not in completed.stdout
     accuracy = float(re.search(r"(?m)^accuracy +([\d.]+) %", completed.stdout).group(1))
     assert accuracy == pytest.approx(95.1, abs=0.5)

@@ -131,7 +131,7 @@ def test_an_unreachable_server_does_not_fail_the_run_and_the_statistics_are_prin
 
 def test_the_result_is_shown_during_the_upload_and_a_failure_afterwards(swarm):
     with Target(["stall", *[403] * len(FILES)]) as target:
-        command = [HOGWILD, "local", "async", 2, 0, *DATA, "--epochs", 1, "--out", swarm.directory]
+        command = [HOGWILD, "local", "async", 2, 0, *DATA, "--epochs", 1, "--out", swarm.directory, "--first-port", 0]
         terminal = swarm.enter(Terminal([*command, "--upload", target.url], columns=500))  # no line is wrapped
         assert target.stalled.wait(LIMIT_SECONDS)
         terminal.await_text("model identical on both nodes")
@@ -140,9 +140,7 @@ def test_the_result_is_shown_during_the_upload_and_a_failure_afterwards(swarm):
         assert terminal.end() == 0, terminal.read()
     screen = strip_ansi_escapes(terminal.read())
     assert re.search(rf"\nThe upload to {target.url} failed \(.* 403 .*report\.html\.\n{TABLE_HEADING}", screen)
-    # A parallel test may still probe the default ports, which `hogwild local` uses.
-    log_lines = [line for line in screen.splitlines() if "event=" in line and "reason=other_cluster" not in line]
-    assert (screen.count("model identical"), log_lines) == (1, []), screen
+    assert (screen.count("model identical"), screen.count("event=")) == (1, 0), screen
 
 
 def await_uploader(target, nodes):
