@@ -47,6 +47,9 @@ def test_another_protocol_version_is_refused_and_both_sides_log_it(swarm):
     other.await_log(r"event=join_fails .*speaks version \d+ of the protocol, this node version 99")
     node.await_log("event=traffic_refused .*other_version")
     assert node.status()["cluster"]["members"]["alive"] == 1
+    # A separate node, because on a busy machine the timeout may pass before the refusal arrives.
+    impatient = [*IDLE, "--join", node.gossip, "--join-timeout", "2s"]
+    swarm.launch("impatient", *impatient, program=[OTHER], env={"E2E_PROTOCOL": "99"}).assert_ends(4)
 
 
 @pytest.mark.parametrize("direction", ["refuses", "is refused"])
