@@ -61,7 +61,15 @@ def endless(data):
     return ["train", data, *SGD, "--epochs", "1000000"]
 
 
-def test_a_signal_terminates_each_command_and_leaves_no_file(swarm, data, model):
+@pytest.fixture(
+    params=[pytest.param(LIMIT_SECONDS, id="eventually"), pytest.param(2, id="at-once", marks=pytest.mark.timing)]
+)
+def exit_seconds(request):
+    """Returns the time that a process may take to exit after a signal."""
+    return request.param
+
+
+def test_a_signal_terminates_each_command_and_leaves_no_file(swarm, data, model, exit_seconds):
     hogwild("train", data, "--model", model, *SGD, "--epochs", 1)
     for number in [SIGINT, SIGTERM, SIGHUP]:
         for command in [
@@ -72,11 +80,11 @@ def test_a_signal_terminates_each_command_and_leaves_no_file(swarm, data, model)
             process = swarm.spawn(*command.split(), cwd=swarm.directory)
             print(2 * ROWS, file=process.stdin, flush=True)  # overfills the pipe, so blocks until it is read
             process.send_signal(number)
-            assert process.wait(LIMIT_SECONDS) == 128 + number, command
+            assert process.wait(exit_seconds) == 128 + number, command
     assert sorted(os.listdir(swarm.directory)) == ["data.svm", "model"]
 
 
-def test_ctrl_c_saves_the_current_model_and_reports_what_was_saved(swarm, model, endless):
+def test_ctrl_c_saves_the_current_model_and_reports_what_was_saved(swarm, model, endless, exit_seconds):
     for arguments, message in [
         (["train", "-", "--model", model], "nothing was saved"),
         (endless, "the model was not saved"),
@@ -88,11 +96,11 @@ def test_ctrl_c_saves_the_current_model_and_reports_what_was_saved(swarm, model,
         else:
             wait_until(lambda lines=process.stdout: " 100.00 " in lines.readline(), "100 epochs are done")
         process.send_signal(SIGINT)
-        assert message in process.communicate(timeout=LIMIT_SECONDS)[1]
+        assert message in process.communicate(timeout=exit_seconds)[1]
         assert [process.returncode, model.exists()] == [130, "so far" in message]
 
 
-@pytest.mark.system
+@pytest.mark.timing
 @needs_root
 @pytest.mark.parametrize("number", [SIGINT, SIGTERM])
 def test_pid_1_of_a_container_can_be_stopped_by_a_signal(endless, number):
@@ -104,7 +112,7 @@ def test_pid_1_of_a_container_can_be_stopped_by_a_signal(endless, number):
     ) as outer:
         outer.stdout.readline()  # wait until training has started
         os.kill(int(pathlib.Path(f"/proc/{outer.pid}/task/{outer.pid}/children").read_text()), number)
-        assert outer.wait(LIMIT_SECONDS) == 128 + number
+        assert outer.wait(2) == 128 + number
 
 
 @pytest.mark.parametrize("command", [["train"], ["node", *ANY_PORTS]])
