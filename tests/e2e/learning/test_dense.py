@@ -140,7 +140,9 @@ def test_the_default_run_is_as_accurate_as_the_best_of_several_strengths(swarm, 
     data = [save(swarm, "train", X, y), "--test", save(swarm, "test", *test), "--seed", 1, "--threads", 1]
     report = trained(*data)
     assert report["settings"]["loss"] == "logistic"
-    assert report["result"]["exact_passes"] < 100  # These passes are cheap, so the search looks far.
+    # The search takes more passes if they are cheap, so limit the multiplications: those of 20 costly passes.
+    pass_cost = 2 * X.size * (classes if classes > 2 else 1)
+    assert report["result"]["exact_passes"] * pass_cost < 20 * 3e7  # see ProblemSize::relative_cost()
     assert report["result"]["test_accuracy"] > best - 0.003
     for loss in "hinge", "squared-hinge":
         assert trained(*data, "--loss", loss)["result"]["test_accuracy"] > best - 0.015
