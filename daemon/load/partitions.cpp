@@ -27,12 +27,6 @@ DataResult<TrainingData> open_shard(LearnOptions learn, sgd::LoadProgress* progr
   data->loss = find_stated_loss(learn, data->recipe);
   auto summary = sgd::summarize_rows(*data->train, data->test_fingerprint, data->held_out.get(),
                                      /*guesses_task=*/!data->loss);
-  // The run adds the declared features again, so those without values need not be sent.
-  auto& features = summary.columns.features;
-  const std::size_t measured = std::max<std::size_t>(1, summary.columns.entries.size());
-  while (learn.schema.features > 0 && features.size() > measured &&
-         features.back().root_mean_square == 0.0F)
-    features.pop_back();
   summary.fingerprint += learn.shard_id.value_or(0);
   if (const auto recipe = sgd::parse_recipe(data->recipe, {}))
     summary.ranges = sgd::list_ranges(*recipe);

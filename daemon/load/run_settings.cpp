@@ -16,7 +16,7 @@ sgd::RunSettings make_run_settings(const NodeOptions& options, const std::string
   settings.lambda = learn.lambda.value_or(sgd::kAutomaticLambda);
   settings.l1 = learn.l1.value_or(0);
   settings.class_weight = learn.class_weight;
-  settings.schema = learn.schema;
+  settings.labels = learn.labels;
   settings.init = init_fingerprint;
   settings.bias = learn.bias;
   settings.keeps_state = learn.keep_state;

@@ -168,7 +168,7 @@ DataResult<void> validate_classes(const LearnOptions& learn, const TrainingData&
   auto valid =
       sgd::validate_class_weights(learn.class_weight, labels, sgd::parse_class_names(data.recipe));
   if (!valid) return data_failure(kUsage, valid.error());
-  if (labels.is_multilabel || !learn.schema.labels.empty()) return {};
+  if (labels.is_multilabel || !learn.labels.empty()) return {};
   valid = sgd::validate_class_count(labels.labels.size(), data.train->rows.row_count());
   if (!valid) return bad_data({.file = learn.train, .reason = valid.error()});
   return {};
@@ -311,7 +311,7 @@ DataResult<TrainingData> load_training_data(const LearnOptions& learn,
                     .warnings = std::move(input->warnings),
                     .read_handlers = learn.read_handlers};
   sgd::TrainingSet& train = *data.train;
-  if (auto declared = sgd::apply_schema(learn.schema, train); !declared) {
+  if (auto declared = sgd::declare_labels(learn.labels, train); !declared) {
     return data_failure(kBadData, learn.train + " has " + declared.error());
   }
   if (auto added = sgd::add_features(learn.extra_features, train); !added) {
@@ -337,7 +337,7 @@ DataResult<TrainingData> load_training_data(const LearnOptions& learn,
 DataResult<TrainingData> load_full_training_data(const LearnOptions& learn,
                                                  sgd::LoadProgress* progress) {
   auto data = load_training_data(learn, progress);
-  if (!data || !learn.schema.labels.empty() || data->train->labels.is_regression()) return data;
+  if (!data || !learn.labels.empty() || data->train->labels.is_regression()) return data;
   const std::vector<float> labels = sgd::find_present_labels(*data->train);
   if (labels.size() > 1) return data;
   return data_failure(

@@ -207,9 +207,9 @@ DataResult<std::shared_ptr<const WarmStartModel>> load_warm_start_model(
     }
     if (learn.recipe_text.empty()) adopt_recipe(model->recipe, learn);
   }
-  if (learn.schema.labels.empty()) {
-    learn.schema.labels = model->labels;
-    std::ranges::sort(learn.schema.labels);
+  if (learn.labels.empty()) {
+    learn.labels = model->labels;
+    std::ranges::sort(learn.labels);
   }
   learn.init_input = model->input();
   learn.extra_features.clear();

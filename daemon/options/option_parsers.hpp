@@ -292,8 +292,8 @@ inline ParseResult<void> add_class_weight(const OptionSpec&, std::string_view te
 /// Parses --labels, a list of numbers or class names, into `values`. Names are sorted and numbered
 /// from 1, as the CSV and text readers do.
 inline ParseResult<void> set_labels(const OptionSpec&, std::string_view text, Options& values) {
-  std::vector<float>& labels = values.learn.schema.labels;
-  if (auto numbers = sgd::DeclaredSchema::parse_labels(text); numbers && !numbers->empty()) {
+  std::vector<float>& labels = values.learn.labels;
+  if (auto numbers = sgd::parse_label_list(text); numbers && !numbers->empty()) {
     if (std::max(-numbers->front(), numbers->back()) > sgd::kMaxClassLabel)
       return std::unexpected("expected classes from -16777215 to 16777215");
     labels = std::move(*numbers);

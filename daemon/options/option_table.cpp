@@ -137,11 +137,6 @@ constexpr OptionSpec kOptions[] = {
      "Weight the --init model as at most this many rows. Use it if the data drifts over time: "
      "smaller values forget old rows faster.",
      member_target<&Options::learn, &LearnOptions::forget>()},
-    {"features", "D", kLearning, {}, "from the training data",
-     "Number of features. Set it if later data may have features that the training data does not, "
-     "or to get models of equal size. A larger feature id is an error.",
-     member_target<&Options::learn, &LearnOptions::schema, &sgd::DeclaredSchema::features>(),
-     ValueRange{1, sgd::DeclaredSchema::kMaxFeatures}},
     {"labels", "A,B[,...]", kLearning | kDataConvertCommand, {}, "from the training data",
      "Allowed labels. Set them if later data may have labels that the training data does not. Any "
      "other label is an error.",

@@ -256,7 +256,7 @@ void validate_learning(const Options& options, UsageErrors& errors) {
   validate_recipe(options, learn.train, errors);
   for (const auto& [name, is_set] : {std::pair("threshold", learn.threshold.has_value()),
                                      {"class-weight", !learn.class_weight.empty()},
-                                     {"labels", !learn.schema.labels.empty()}}) {
+                                     {"labels", !learn.labels.empty()}}) {
     errors.add_if(is_set && learn.label_kind() == sgd::LabelKind::kRegression,
                   "--{} and --loss {}: this loss is for regression, which has no classes; use only "
                   "one of them",

@@ -120,7 +120,7 @@ struct LearnOptions {
   /// Returns how labels are interpreted. Without a loss or an option for classes, that is guessed.
   [[nodiscard]] sgd::LabelKind label_kind() const {
     if (loss && sgd::is_regression(*loss)) return sgd::LabelKind::kRegression;
-    const bool has_classes = loss || threshold || !class_weight.empty() || !schema.labels.empty() ||
+    const bool has_classes = loss || threshold || !class_weight.empty() || !labels.empty() ||
                              !recipe_options.classes.empty();
     return has_classes ? sgd::LabelKind::kClasses : sgd::LabelKind::kGuess;
   }
@@ -139,8 +139,8 @@ struct LearnOptions {
   std::optional<double> lambda{};
   std::optional<double> l1{};  ///< The L1 regularization strength.
   sgd::ClassWeightSetting class_weight;
-  sgd::DeclaredSchema schema{};  ///< The values of --features and --labels.
-  std::filesystem::path init;    ///< The model to warm-start from; may be empty.
+  std::vector<float> labels{};  ///< The values of --labels, ascending; may be empty.
+  std::filesystem::path init;   ///< The model to warm-start from; may be empty.
   /// The maximum number of training rows that the `init` model counts as (--forget). A lower value
   /// lets new rows change that model faster.
   std::optional<std::uint64_t> forget{};

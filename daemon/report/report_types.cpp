@@ -17,8 +17,8 @@ namespace {
 namespace json = boost::json;
 
 /// The settings for which 0 means "not set".
-constexpr std::array<std::string_view, 5> kOptionalSettings{"epochs", "max-time", "updates",
-                                                            "min-loss", "features"};
+constexpr std::array<std::string_view, 4> kOptionalSettings{"epochs", "max-time", "updates",
+                                                            "min-loss"};
 
 /// Converts the text of a setting to the JSON type that fits it.
 json::value setting_to_json(std::string_view name, const std::string& text) {

@@ -240,7 +240,7 @@ Result<std::pair<TrainingSet, Dataset>> load_with_holdout(const DataSource& sour
       set->labels.is_regression() ? std::set<float>() : distinct_labels(held_out);
   for (const float label : find_present_labels(*set)) labels.insert(label);
   if (labels.size() > 1) {
-    const auto declared = apply_schema({.labels = {labels.begin(), labels.end()}}, *set);
+    const auto declared = declare_labels({labels.begin(), labels.end()}, *set);
     if (!declared) return file_error(source.name(), declared.error());
   }
   return std::pair(std::move(*set), std::move(held_out));

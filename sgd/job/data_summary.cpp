@@ -40,7 +40,7 @@ bool are_valid_classes(const std::vector<ClassCount>& classes) {
 
 bool has_valid_features(const ColumnSummary& columns) {
   const auto is_valid_size = [](FeatureSize size) {
-    return size.id < DeclaredSchema::kMaxFeatures && size.root_mean_square >= 0 &&
+    return size.id < kMaxFeatures && size.root_mean_square >= 0 &&
            std::isfinite(size.root_mean_square) && std::isfinite(size.extreme);
   };
   const auto is_valid_entry = [](EntryStats stats) {
@@ -106,7 +106,7 @@ static void code(Codec& codec, ColumnSummary& columns) {
   codec.counter(columns.nonzeros);
   codec.fixed(columns.mean_weight, columns.max_norm);
   codec.zigzag(columns.scale_exponent, kMaxScaleExponent);
-  codec.array(columns.features, DeclaredSchema::kMaxFeatures);
+  codec.array(columns.features, kMaxFeatures);
   codec.array(columns.entries, columns.features.size());
   codec.list(columns.sketches, columns.entries.size());
   codec.check([&] {
@@ -135,10 +135,10 @@ static void code(Codec& codec, LabelSummary& labels) {
 void code(Codec& codec, DataSummary& summary) {
   code(codec, summary.columns);
   code(codec, summary.labels);
-  codec.bounded(summary.array_columns, DeclaredSchema::kMaxFeatures);
+  codec.bounded(summary.array_columns, kMaxFeatures);
   codec.fixed(summary.fingerprint, summary.test_fingerprint);
   codec.list(summary.segments, kMaxTextSegments);
-  codec.list(summary.ranges, DeclaredSchema::kMaxFeatures);
+  codec.list(summary.ranges, kMaxFeatures);
   // Unlike a shard, a segment may have no rows.
   codec.check([&] {
     return summary.segments.empty() ? summary.rows() > 0 && !summary.columns.features.empty()

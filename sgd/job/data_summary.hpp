@@ -92,9 +92,9 @@ void code(Codec& codec, DataSummary& summary);
 }
 
 /// Returns derive_constants() for the rows of all `summaries`, which may have any order, and with
-/// the features and labels that the settings declare. `kind` says how to read the labels.
+/// the labels that the settings declare. `kind` says how to read the labels.
 ///
-/// Returns an error if the summaries are incompatible, or have undeclared features or labels.
+/// Returns an error if the summaries are incompatible, or have undeclared labels.
 /// REQUIRES: the summaries cover each partition exactly once.
 [[nodiscard]] std::expected<RunConstants, std::string> merge_summaries(
     std::span<const DataSummary> summaries, const RunSettings& settings = {},

@@ -17,7 +17,7 @@ namespace {
 
 constexpr double kMaxRunSeconds = 1e9;  // about 30 years
 /// The largest 0-based feature id.
-constexpr std::uint32_t kMaxZeroBasedFeatureId = DeclaredSchema::kMaxFeatures - 1;
+constexpr std::uint32_t kMaxZeroBasedFeatureId = kMaxFeatures - 1;
 
 }  // namespace
 
@@ -210,10 +210,10 @@ static void code(Codec& codec, RunConstants& constants) {
   codec.raw(constants.positive_shares, constants.labels.output_count());
   code(codec, constants.target_stats);
   codec.fixed(constants.labels.offset, constants.mean_weight);
-  codec.array(constants.preconditioner, DeclaredSchema::kMaxFeatures);
+  codec.array(constants.preconditioner, kMaxFeatures);
   const std::size_t features = constants.preconditioner.size();
   codec.raw(constants.feature_ids, features);
-  codec.bounded(constants.array_columns, DeclaredSchema::kMaxFeatures);
+  codec.bounded(constants.array_columns, kMaxFeatures);
   bool is_standardized = constants.is_standardized();
   codec.flags(is_standardized);
   codec.raw(constants.feature_scale, is_standardized ? features : 0);
@@ -236,7 +236,7 @@ void code(Codec& codec, RunSpec& spec) {
   codec.array(spec.initial_members, kMaxInitialMembers);
   codec.array(spec.recipe, Codec::kAnySize);
   codec.array(spec.feature_names, Codec::kAnySize);
-  codec.array(spec.prior_preconditioner, DeclaredSchema::kMaxFeatures);
+  codec.array(spec.prior_preconditioner, kMaxFeatures);
   codec.check([&] {
     const auto is_valid_entry = [](float preconditioner) {
       return preconditioner >= 0 && std::isfinite(preconditioner);

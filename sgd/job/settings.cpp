@@ -53,7 +53,7 @@ std::string format_setting(Finish finish) {
 }
 std::string format_setting(const Interval& interval) { return interval.text(); }
 std::string format_setting(const ClassWeightSetting& weights) { return weights.to_string(); }
-std::string format_setting(const DeclaredSchema& schema) { return schema.format_labels(); }
+std::string format_setting(const std::vector<float>& labels) { return format_label_list(labels); }
 
 template <typename Enum>
 bool parse_enum_setting(std::string_view text, const auto& names, Enum& value) {
@@ -89,8 +89,8 @@ bool parse_setting(std::string_view text, Interval& value) {
 bool parse_setting(std::string_view text, ClassWeightSetting& weights) {
   return assign_if_parsed(ClassWeightSetting::parse(text), weights);
 }
-bool parse_setting(std::string_view text, DeclaredSchema& schema) {
-  return assign_if_parsed(DeclaredSchema::parse_labels(text), schema.labels);
+bool parse_setting(std::string_view text, std::vector<float>& labels) {
+  return assign_if_parsed(parse_label_list(text), labels);
 }
 
 /// Calls `visit(name, field)` for each setting. The field's type selects the overloads of
@@ -103,8 +103,7 @@ void for_each_setting(auto& settings, const auto& visit) {
   visit("automatic-lambda", settings.is_lambda_automatic);
   visit("l1", settings.l1);
   visit("class-weight", settings.class_weight);
-  visit("features", settings.schema.features);
-  visit("labels", settings.schema);
+  visit("labels", settings.labels);
   visit("init", settings.init);
   visit("bias", settings.bias);
   visit("keep-state", settings.keeps_state);

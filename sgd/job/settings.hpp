@@ -62,7 +62,7 @@ struct RunSettings {
   bool bias = false;                  ///< true to fit an intercept
   std::optional<double> threshold{};  ///< see LinearModel::threshold
   ClassWeightSetting class_weight{};
-  DeclaredSchema schema{};  ///< the feature count and labels that the user declared
+  std::vector<float> labels{};  ///< the labels that the user declared, ascending; may be empty
   /// Identifies the --init model as `FINGERPRINT:ROWS`, or as `FINGERPRINT` if its row count is
   /// unknown. Empty if training starts from zero weights.
   std::string init{};

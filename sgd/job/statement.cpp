@@ -29,7 +29,7 @@ std::string format_fingerprint(std::uint64_t fingerprint) {
 /// Formats the `value` of the setting `name` as on the command line.
 std::string display_setting(const std::string& name, const std::string& value) {
   // For these options, 0 means "not set" and is not a valid value on the command line.
-  constexpr std::array kLimits{"epochs", "updates", "max-time", "min-loss", "features"};
+  constexpr std::array kLimits{"epochs", "updates", "max-time", "min-loss"};
   const bool is_limit = std::ranges::find(kLimits, name) != kLimits.end();
   const bool is_automatic = name == "lambda" && value.starts_with('-');
   if (value.empty() || (is_limit && value == "0") || is_automatic) return "not set";

@@ -82,7 +82,8 @@ bool are_targets(const LabelSummary& labels, LabelKind kind) {
   return labels.may_be_targets && (!labels.may_be_classes || look_like_targets(counts));
 }
 
-/// Returns the encoding that infer_label_encoding() and apply_schema() give for the rows of `all`.
+/// Returns the encoding that infer_label_encoding() and declare_labels() give for the rows of
+/// `all`.
 std::expected<LabelEncoding, std::string> choose_encoding(const DataSummary& all,
                                                           const RunSettings& settings,
                                                           LabelKind kind) {
@@ -98,37 +99,21 @@ std::expected<LabelEncoding, std::string> choose_encoding(const DataSummary& all
     const auto [min, max] = std::ranges::minmax(labels.targets, {}, &WeightedValue::value);
     return LabelEncoding::regression(choose_label_offset(min.value, max.value));
   }
-  const DeclaredSchema& schema = settings.schema;
-  std::set<float> classes(schema.labels.begin(), schema.labels.end());
+  std::set<float> classes(settings.labels.begin(), settings.labels.end());
   for (const ClassCount& count : labels.classes) classes.insert(static_cast<float>(count.label));
-  if (!schema.labels.empty() && classes.size() > schema.labels.size())
-    return std::unexpected("a shard has a label that is not in --labels " + schema.format_labels());
+  if (!settings.labels.empty() && classes.size() > settings.labels.size())
+    return std::unexpected("a shard has a label that is not in --labels " +
+                           format_label_list(settings.labels));
   if (classes.size() < 2) {
     return std::unexpected(
         "all rows have the same label; add rows of another class, or list all classes with "
         "--labels");
   }
-  if (!labels.is_multilabel && schema.labels.empty()) {
+  if (!labels.is_multilabel && settings.labels.empty()) {
     if (auto valid = validate_class_count(classes.size(), all.rows()); !valid)
       return std::unexpected(valid.error());
   }
   return LabelEncoding{{classes.begin(), classes.end()}, labels.is_multilabel};
-}
-
-/// Appends the ids below `count` that `columns` lacks. Fails if it has another id.
-std::expected<void, std::string> add_declared_features(std::uint32_t count,
-                                                       ColumnSummary& columns) {
-  if (count == 0) return {};
-  std::vector<bool> occurs(count);
-  for (const FeatureSize& feature : columns.features) {
-    if (feature.id >= count)
-      return std::unexpected("a shard has features beyond --features " + std::to_string(count));
-    occurs[feature.id] = true;
-  }
-  for (std::uint32_t id = 0; id < count; ++id) {
-    if (!occurs[id]) columns.features.push_back({id});
-  }
-  return {};
 }
 
 /// Returns the segments of all summaries, in the order of the files.
@@ -236,7 +221,6 @@ std::expected<RunConstants, std::string> merge_summaries(std::span<const DataSum
     return std::unexpected("no row has a feature; expected some to learn from");
 
   auto valid = validate_widths(parts, all.array_columns);
-  if (valid) valid = add_declared_features(settings.schema.features, all.columns);
   if (!valid) return std::unexpected(valid.error());
   const auto encoding = choose_encoding(all, settings, kind);
   if (!encoding) return std::unexpected(encoding.error());

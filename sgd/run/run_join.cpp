@@ -17,7 +17,7 @@ namespace {
 std::size_t estimate_snapshot_bytes(const RunPlan& plan) {
   constexpr std::size_t kBytesPerCell = 12;
   const auto& constants = plan.data->constants;
-  std::size_t cells = plan.settings.schema.features;
+  std::size_t cells = 0;
   if (constants) cells = constants->feature_ids.size() * constants->labels.output_count();
   for (const auto& summary : plan.summaries)
     cells +=

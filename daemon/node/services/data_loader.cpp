@@ -239,7 +239,7 @@ LearnOptions DataLoader::merged_learn_options(const sgd::RunSpec& spec) const {
   learn.loss = spec.settings.loss;
   learn.bias = spec.settings.bias;
   learn.label_offset = spec.constants.labels.offset;
-  learn.schema = spec.settings.schema;
+  learn.labels = spec.settings.labels;
   learn.recipe_text = spec.recipe;
   learn.is_recipe_from_run = true;
   return learn;

@@ -16,6 +16,8 @@
 
 namespace hogwild::sgd {
 
+/// The maximum number of features, and thus the largest feature id.
+inline constexpr std::uint32_t kMaxFeatures = 0x7fffffffU;
 /// The maximum number of outputs of a model, and thus of distinct classes or labels.
 inline constexpr std::uint32_t kMaxOutputs = 65'536;
 /// The largest magnitude of a class label. Beyond it, distinct integers may be equal floats.

@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "sgd/base/parallel.hpp"
+#include "sgd/data/dataset/labels.hpp"
 #include "sgd/data/io/input_file.hpp"
 
 static_assert(std::endian::native == std::endian::little, "arrays are used where they are mapped");
@@ -22,7 +23,6 @@ namespace hogwild::sgd {
 namespace {
 
 constexpr std::size_t kRowStep = 4096;
-constexpr std::uint32_t kMaxFeatures = 0x7fffffffU;
 
 /// The header at the start of a CSR file.
 struct CsrHeader {

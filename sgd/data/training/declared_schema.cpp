@@ -6,7 +6,6 @@
 #include <cmath>
 #include <cstddef>
 #include <iterator>
-#include <ranges>
 #include <utility>
 
 #include "sgd/base/decimal.hpp"
@@ -14,32 +13,13 @@
 
 namespace hogwild::sgd {
 
-namespace {
-
-std::expected<void, std::string> add_missing(const auto& features, TrainingSet& set) {
-  std::vector<std::uint32_t> all;
-  std::ranges::copy_if(features, std::back_inserter(all), [&](std::uint32_t feature) {
-    return set.feature_index.to_index(feature) == FeatureIndex::kNoIndex;
-  });
-  if (all.empty()) return {};
-  all.insert(all.begin(), set.feature_index.features().begin(), set.feature_index.features().end());
-  const auto valid = validate_model_size(all.size(), set.labels.output_count());
-  if (!valid) return valid;
-  set.feature_index = FeatureIndex::from_features(all);
-  set.mean_square.resize(all.size(), 0.0);
-  set.rows.reshape(set.feature_index.size());
-  return {};
-}
-
-}  // namespace
-
-std::string DeclaredSchema::format_labels() const {
+std::string format_label_list(std::span<const float> labels) {
   std::string text;
   for (const float label : labels) text += (text.empty() ? "" : ",") + format_label(label);
   return text;
 }
 
-std::optional<std::vector<float>> DeclaredSchema::parse_labels(std::string_view text) {
+std::optional<std::vector<float>> parse_label_list(std::string_view text) {
   std::vector<float> labels;
   if (text.empty()) return labels;
   for (bool has_more = true; has_more;) {
@@ -64,31 +44,38 @@ std::vector<float> find_present_labels(const TrainingSet& set) {
   return seen;
 }
 
-std::expected<void, std::string> apply_schema(const DeclaredSchema& schema, TrainingSet& set) {
+std::expected<void, std::string> declare_labels(const std::vector<float>& declared,
+                                                TrainingSet& set) {
   LabelEncoding labels = set.labels;
-  if (!schema.labels.empty()) {
-    labels.labels = schema.labels;
+  if (!declared.empty()) {
+    labels.labels = declared;
     for (const float label : find_present_labels(set)) {
-      if (std::ranges::binary_search(schema.labels, label)) continue;
+      if (std::ranges::binary_search(declared, label)) continue;
       return std::unexpected(
           fmt::format("label {}; expected one of {}, the labels of --labels or of the --init model",
-                      format_label(label), schema.format_labels()));
+                      format_label(label), format_label_list(declared)));
     }
   }
-  if (const std::uint32_t last = set.feature_index.id_count();
-      schema.features != 0 && last > schema.features) {
-    return std::unexpected(fmt::format("feature {}, and --features is {}", last, schema.features));
-  }
-  const auto valid = validate_model_size(std::max(schema.features, set.rows.feature_count()),
-                                         labels.output_count());
+  const auto valid = validate_model_size(set.rows.feature_count(), labels.output_count());
   if (!valid) return valid;
   if (labels != set.labels) set.relabel(std::move(labels));
-  return add_missing(std::views::iota(0U, schema.features), set);
+  return {};
 }
 
 std::expected<void, std::string> add_features(std::span<const std::uint32_t> features,
                                               TrainingSet& set) {
-  return add_missing(features, set);
+  std::vector<std::uint32_t> all;
+  std::ranges::copy_if(features, std::back_inserter(all), [&](std::uint32_t feature) {
+    return set.feature_index.to_index(feature) == FeatureIndex::kNoIndex;
+  });
+  if (all.empty()) return {};
+  all.insert(all.begin(), set.feature_index.features().begin(), set.feature_index.features().end());
+  const auto valid = validate_model_size(all.size(), set.labels.output_count());
+  if (!valid) return valid;
+  set.feature_index = FeatureIndex::from_features(all);
+  set.mean_square.resize(all.size(), 0.0);
+  set.rows.reshape(set.feature_index.size());
+  return {};
 }
 
 }  // namespace hogwild::sgd

@@ -12,34 +12,22 @@
 
 namespace hogwild::sgd {
 
-/// The features and labels that the user declares in advance with --features and --labels.
-///
-/// Declaring them fixes the size of the model, so that it can accommodate rows that arrive later,
-/// for example on another node with --shard.
-struct DeclaredSchema {
-  std::uint32_t features = 0;   ///< the model has ids 1 to `features`; 0: infer from rows
-  std::vector<float> labels{};  ///< ascending; empty: infer from the rows
+/// Returns `labels` as a comma-separated list, such as "-1,1".
+[[nodiscard]] std::string format_label_list(std::span<const float> labels);
 
-  /// The largest feature count that may be declared.
-  static constexpr std::uint32_t kMaxFeatures = 0x7fffffffU;
-
-  /// Returns the labels as a comma-separated list, such as "-1,1".
-  [[nodiscard]] std::string format_labels() const;
-  /// Parses a comma-separated list of 2 to kMaxOutputs distinct finite numbers, and sorts it.
-  /// Returns an empty list for empty text, and nullopt for invalid text.
-  [[nodiscard]] static std::optional<std::vector<float>> parse_labels(std::string_view text);
-  friend bool operator==(const DeclaredSchema&, const DeclaredSchema&) = default;
-};
+/// Parses a comma-separated list of 2 to kMaxOutputs distinct finite numbers, and sorts it.
+/// Returns an empty list for empty text, and nullopt for invalid text.
+[[nodiscard]] std::optional<std::vector<float>> parse_label_list(std::string_view text);
 
 /// Returns the labels that occur in at least one row of `set`, in ascending order. This excludes
 /// the placeholder second class of data with only one label. Empty for regression.
 [[nodiscard]] std::vector<float> find_present_labels(const TrainingSet& set);
 
-/// Extends `set` to all labels and features of `schema`. Declared features that occur in no row get
-/// the last indices, in id order. Fails and leaves `set` unchanged if a row has an undeclared label
-/// or feature, or if the model would be too large.
-[[nodiscard]] std::expected<void, std::string> apply_schema(const DeclaredSchema& schema,
-                                                            TrainingSet& set);
+/// Extends `set` to the ascending labels `declared`, so that its model suits rows that arrive
+/// later. An empty list keeps the labels of the rows. Fails and leaves `set` unchanged if a row has
+/// an undeclared label, or if the model would be too large.
+[[nodiscard]] std::expected<void, std::string> declare_labels(const std::vector<float>& declared,
+                                                              TrainingSet& set);
 
 /// Gives each of the 0-based `features` that `set` lacks a new index after the existing ones. Fails
 /// if the model would be too large. REQUIRES: `features` is ascending.

@@ -13,7 +13,7 @@
 // The result depends only on the input rows, not on threads, memory limits or the file format. All
 // nodes that load the same data therefore agree on row numbers and feature indices, bit for bit.
 //
-// Two optional steps follow. apply_schema() adds the features and labels that the user declared.
+// Two optional steps follow. declare_labels() adds the labels that the user declared.
 // standardize() centres and rescales columns whose scale would slow SGD down. prepare_scoring()
 // gives test rows the feature indices, scale and label encoding of a training set.
 //

@@ -21,13 +21,11 @@ std::expected<void, std::string> validate_training_data(const LocalMember& local
       data.constants->preconditioner.size() != constants.preconditioner.size()) {
     return std::unexpected("the run starts from a model; expected --init with the same model here");
   }
-  if (data.constants->preconditioner.size() != constants.preconditioner.size() ||
-      data.constants->labels != constants.labels) {
-    const DeclaredSchema& schema = spec.settings.schema;
+  if (data.constants->labels != constants.labels) {
+    const std::vector<float>& labels = spec.settings.labels;
     return std::unexpected(
         "the run has " +
-        (schema.features == 0 ? "no --features" : "--features " + std::to_string(schema.features)) +
-        " and " + (schema.labels.empty() ? "no --labels" : "--labels " + schema.format_labels()) +
+        (labels.empty() ? "no --labels" : "--labels " + format_label_list(labels)) +
         "; expected the same here");
   }
   if (data.constants->train_fingerprint != constants.train_fingerprint ||

@@ -187,13 +187,12 @@ BOOST_AUTO_TEST_CASE(node_and_train_take_the_same_learning_options) {
     const LearnOptions learn =
         parse_or_fail(command +
                       " x --loss squared-hinge --l1 1e-5 --init m --class-weight -1=2 "
-                      "--class-weight 1=0.5 --features 70 --labels 2,-1,1 --pin on --test 0.5%")
+                      "--class-weight 1=0.5 --labels 2,-1,1 --pin on --test 0.5%")
             .learn;
     BOOST_TEST((learn.train == "x" && learn.init == "m" && learn.l1 == 1e-5));
     BOOST_TEST((learn.loss == sgd::Loss::kSquaredHinge && learn.pin == Pinning::kOn));
     BOOST_TEST(learn.class_weight.to_string() == "-1=2,1=0.5");
-    BOOST_TEST(
-        (learn.schema.features == 70 && learn.schema.labels == std::vector<float>{-1, 1, 2}));
+    BOOST_TEST((learn.labels == std::vector<float>{-1, 1, 2}));
     BOOST_TEST(learn.holdout_fraction().value() == 0.005);
   }
   BOOST_TEST((parse_or_fail("train x --test y --lambda auto").learn.lambda == std::nullopt));

@@ -92,8 +92,6 @@ $ node --class-weight 5
 --class-weight '5': expected balanced, or LABEL=WEIGHT such as -1=1,1=5 or yes=5 with weights above 0, at most 1e6
 $ node --labels 1,1
 --labels '1,1': expected two or more different classes such as -1,1 or no,yes
-$ node --features 0
---features '0': out of range, expected 1 to 2147483647
 $ node --epochs 0
 --epochs '0': out of range, expected above 0, up to 1000000
 $ node --threads 0

@@ -109,13 +109,11 @@ def test_shards_with_different_ids_may_have_the_same_rows(swarm):
     assert [shard["rows"] for shard in report["result"]["shards"]] == [3000, 3000]
 
 
-def test_shards_may_declare_features_and_labels(swarm):
+def test_shards_may_declare_labels(swarm):
     rows = [f"{1 + i % 2} {1 + i % 2}:1 {3 + i % 7}:0.5\n" for i in range(400)]
-    nodes = start_shards(swarm, [rows], "--epochs", 1, "--features", 25, "--labels", "1,2,3")
+    nodes = start_shards(swarm, [rows], "--epochs", 1, "--labels", "1,2,3")
     report = swarm.assert_same_result(nodes, accuracy=None)
-    assert (report["run"]["features"], report["run"]["labels"]) == (25, 3)
-    narrow = swarm.launch("narrow", "--shard", "--train", swarm.directory / "part-0.svm", "--features", 5)
-    narrow.assert_ends(3, "has feature 9, and --features is 5")
+    assert report["run"]["labels"] == 3
 
 
 @pytest.mark.parametrize(

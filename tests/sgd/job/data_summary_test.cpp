@@ -147,25 +147,22 @@ BOOST_AUTO_TEST_CASE(a_summary_round_trips_and_invalid_values_are_rejected) {
   BOOST_TEST(!decode<DataSummary>(encode(bad)));
 }
 
-BOOST_AUTO_TEST_CASE(a_later_shard_may_use_declared_features_and_labels) {
-  const DeclaredSchema schema{.features = 12, .labels = {-1, 1, 7}};
+BOOST_AUTO_TEST_CASE(a_later_shard_may_use_declared_labels) {
+  const std::vector<float> labels{-1, 1, 7};
   std::vector<DataSummary> summaries;
   for (const std::string& text : {kFirst, kSecond}) {
     TrainingSet set = parse_training_set(text);
-    BOOST_TEST_REQUIRE(apply_schema(schema, set).has_value());
+    BOOST_TEST_REQUIRE(declare_labels(labels, set).has_value());
     summaries.push_back(summarize_rows(set, 9));
   }
-  const RunConstants constants = merge_summaries(summaries, {.schema = schema}).value();
-  BOOST_TEST(constants.preconditioner.size() == 12U);
+  const RunConstants constants = merge_summaries(summaries, {.labels = labels}).value();
   BOOST_TEST(constants.labels.output_count() == 3U);
-  const auto later = remap_shard(parse_training_set("7 11:0.5 12:0.25\n"), constants);
+  const auto later = remap_shard(parse_training_set("7 1:0.5\n"), constants);
   BOOST_TEST_REQUIRE(later.has_value());
-  BOOST_TEST((to_plain_rows(*later) == std::vector<PlainRow>{{{7.0F}, {{11, 0.5F}, {12, 0.25F}}}}));
+  BOOST_TEST((to_plain_rows(*later) == std::vector<PlainRow>{{{7.0F}, {{1, 0.5F}}}}));
   BOOST_TEST(!remap_shard(parse_training_set("7 13:0.5\n"), constants));
   BOOST_TEST(!remap_shard(parse_training_set("8 1:0.5\n"), constants));
-  BOOST_TEST(merge_summaries(summaries, {.schema = {.features = 8}}).error() ==
-             "a shard has features beyond --features 8");
-  BOOST_TEST(merge_summaries(summaries, {.schema = {.labels = {1, 7}}}).error() ==
+  BOOST_TEST(merge_summaries(summaries, {.labels = {1, 7}}).error() ==
              "a shard has a label that is not in --labels 1,7");
 }
 

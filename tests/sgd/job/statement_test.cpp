@@ -49,10 +49,9 @@ BOOST_AUTO_TEST_CASE(a_joiner_requires_its_given_options_and_its_rows) {
 
 BOOST_AUTO_TEST_CASE(long_values_differ_even_if_only_their_ends_do) {
   RunSettings settings;
-  for (int label = 0; label < 2'000; ++label)
-    settings.schema.labels.push_back(static_cast<float>(label));
+  for (int label = 0; label < 2'000; ++label) settings.labels.push_back(static_cast<float>(label));
   const JobStatement job = state_job(settings, {}, kRows);
-  settings.schema.labels.back() += 1;
+  settings.labels.back() += 1;
   BOOST_TEST(conflicting_option(job, state_job(settings, {}, kRows)) == "--labels");
 }
 

@@ -114,7 +114,7 @@ BOOST_AUTO_TEST_CASE(a_stated_job_round_trips_in_one_datagram_even_with_long_val
   settings.init = "0123456789abcdef:18446744073709551615";
   settings.recipe = "0123456789abcdef";
   for (int label = 0; label < 100; ++label) {
-    settings.schema.labels.push_back(static_cast<float>(label));
+    settings.labels.push_back(static_cast<float>(label));
     settings.class_weight.by_label.insert(settings.class_weight.by_label.end(),
                                           {std::to_string(label), 2.5F});
   }

@@ -250,13 +250,13 @@ BOOST_AUTO_TEST_CASE(a_run_report_round_trips) {
 BOOST_AUTO_TEST_CASE(a_snapshot_holds_the_largest_values_that_options_and_data_can_give) {
   BOOST_TEST(!is_refused([](Snapshot& s) {
     RunSettings& settings = s.spec.settings;
-    settings.schema.labels.resize(kMaxOutputs);
-    std::iota(settings.schema.labels.begin(), settings.schema.labels.end(), -kMaxClassLabel);
+    settings.labels.resize(kMaxOutputs);
+    std::iota(settings.labels.begin(), settings.labels.end(), -kMaxClassLabel);
     settings.seed = settings.updates = UINT64_MAX;
     settings.loss_interval = settings.broadcast_interval = {true, UINT64_MAX};
     settings.lambda = settings.l1 = 1e6;
     settings.epochs = std::numeric_limits<double>::denorm_min();
-    s.spec.constants.feature_ids[0] = DeclaredSchema::kMaxFeatures - 1;
+    s.spec.constants.feature_ids[0] = kMaxFeatures - 1;
     s.state.history.resize(kMaxHistoryPoints);
     s.state.stop->reason.resize(StopOrder::kMaxReasonBytes);
     Metrics& metrics = s.state.final_record->result.metrics;  // Test rows may have any labels.
