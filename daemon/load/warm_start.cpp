@@ -133,8 +133,6 @@ std::string_view find_conflicting_option(const std::string& text, const LearnOpt
     return "--hash";
   if (recipe_options.ngrams != unset.ngrams && recipe_options.ngrams != recipe->ngrams)
     return "--ngrams";
-  if (recipe_options.weight != unset.weight && recipe_options.weight != recipe->weight)
-    return "--weight";
   for (const sgd::DeclaredColumn& declared : recipe_options.columns) {
     const auto column = std::ranges::find(recipe->columns, declared.name, &sgd::RecipeColumn::name);
     const bool is_known = column != recipe->columns.end();

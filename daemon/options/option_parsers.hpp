@@ -57,8 +57,6 @@ inline constexpr std::array<std::string_view, 2> kEnumNames<OutputFormat>{"text"
 template <>
 inline constexpr std::array kEnumNames<sgd::InputFormat> = sgd::kInputFormatNames;
 template <>
-inline constexpr std::array kEnumNames<sgd::TermWeight> = sgd::kTermWeightNames;
-template <>
 inline constexpr std::array kEnumNames<sgd::Quoting> = sgd::kQuotingNames;
 template <>
 inline constexpr std::array kEnumNames<sgd::ColumnKind> = sgd::kColumnKindNames;

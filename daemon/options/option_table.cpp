@@ -78,11 +78,6 @@ constexpr OptionSpec kOptions[] = {
     {"ngrams", "N", kRecipeFitting, "1", {},
      "Use word n-grams of up to N words as features.",
      hidden_target<parse_value<unsigned>, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::ngrams>(), ValueRange{1, 5}},
-    {"weight", "SCHEME", kRecipeFitting, "tf-idf", {},
-     "Term weighting for text. tf-idf: rare words weigh more. counts: term frequency. binary: 1 if "
-     "present. Each text is then normalized to unit length.",
-     {set_option<parse_value<sgd::TermWeight>, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::weight>,
-      sgd::kTermWeightNames}},
     {"delimiter", "C", kRecipeFitting | kPredictCommand, {}, "detected per file: , or ; or | or tab",
      "CSV field delimiter: a single character, or tab.",
      hidden_target<parse_delimiter, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::csv, &sgd::CsvOptions::delimiter>()},

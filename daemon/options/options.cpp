@@ -240,8 +240,7 @@ void validate_recipe(const Options& options, const std::string& data, UsageError
   // For an unsupported file format, the loader gives a more helpful error.
   const std::string prefix = sgd::read_file_prefix(sgd::list_files(data).front(), 512);
   if (!sgd::describe_unsupported_format(prefix).empty()) return;
-  for (const auto* name :
-       {"fit", "hash", "ngrams", "weight", "label", "columns", "cross", "splines"}) {
+  for (const auto* name : {"fit", "hash", "ngrams", "label", "columns", "cross", "splines"}) {
     // A variable may be meant for an earlier command, such as the one that converted this data.
     const std::string source = options.option_source(name);
     errors.add_if(!source.empty() && source != environment_variable_name(name), "{}: {}", source,

@@ -40,16 +40,11 @@ namespace hogwild::sgd {
 /// The input formats that need a Recipe: `LABEL<TAB>TEXT` lines, or CSV.
 enum class InputFormat : std::uint8_t { kText, kCsv };
 
-/// Selects how the terms of a text are weighted, before the text is scaled to unit norm.
-enum class TermWeight : std::uint8_t { kTfIdf, kCounts, kBinary };
-
 /// Selects how a CSV column is used. A kWeight column holds the sample weight of each row.
 enum class ColumnKind : std::uint8_t { kNumeric, kCategorical, kText, kIgnored, kWeight, kDate };
 
 /// The names of the InputFormat values in options, recipe files and messages.
 inline constexpr std::array<std::string_view, 2> kInputFormatNames{"text", "csv"};
-/// The names of the TermWeight values in options, recipe files and messages.
-inline constexpr std::array<std::string_view, 3> kTermWeightNames{"tf-idf", "counts", "binary"};
 /// The names of the ColumnKind values in options, recipe files and messages.
 inline constexpr std::array<std::string_view, 6> kColumnKindNames{"numeric", "categorical", "text",
                                                                   "ignored", "weight",      "date"};
@@ -152,7 +147,6 @@ struct RecipeOptions {
   InputFormat format = InputFormat::kText;
   unsigned hash_bits = 18;  ///< Words and crosses are hashed into 2^hash_bits features.
   unsigned ngrams = 1;      ///< The maximum number of consecutive words in a term.
-  TermWeight weight = TermWeight::kTfIdf;
   CsvOptions csv{};
   std::string label_column{};  ///< CSV only. If empty, the column "label", if it exists.
   bool needs_labels = false;   ///< If true, rows without a label are left out.
@@ -189,7 +183,6 @@ struct Recipe {
   InputFormat format = InputFormat::kText;
   unsigned hash_bits = 18;  ///< 1 to 24.
   unsigned ngrams = 1;      ///< 1 to 5; the maximum number of words in a term.
-  TermWeight weight = TermWeight::kTfIdf;
   // The syntax of the training data, which decides if that of a later file is ambiguous.
   char delimiter = ',';
   char decimal_separator = '.';

@@ -72,7 +72,6 @@ class RecipeReader {
     if (key == "form") return choose(kInputFormatNames, recipe_.format);
     if (key == "hash") return take_count(recipe_.hash_bits, 24);
     if (key == "ngrams") return take_count(recipe_.ngrams, 5);
-    if (key == "weight") return choose(kTermWeightNames, recipe_.weight);
     if (key == "label") return take_name(recipe_.label_column);
     if (key == "label-unit") return take_name(recipe_.label_unit);
     // Earlier versions wrote this line. The intercept of their models includes the offset.
@@ -286,10 +285,9 @@ bool Recipe::is_plain_matrix() const {
 }
 
 std::string format_recipe(const Recipe& recipe) {
-  std::string text =
-      fmt::format("{}\nform {}\nhash {}\nngrams {}\nweight {}\ndelimiter {}", kFirstLine,
-                  enum_name(kInputFormatNames, recipe.format), recipe.hash_bits, recipe.ngrams,
-                  enum_name(kTermWeightNames, recipe.weight), int{recipe.delimiter});
+  std::string text = fmt::format("{}\nform {}\nhash {}\nngrams {}\ndelimiter {}", kFirstLine,
+                                 enum_name(kInputFormatNames, recipe.format), recipe.hash_bits,
+                                 recipe.ngrams, int{recipe.delimiter});
   if (recipe.decimal_separator == ',') text += "\ndecimal ,";
   if (!recipe.label_column.empty()) text += "\nlabel " + escape_name(recipe.label_column);
   if (recipe.quoting) text += "\nquoting " + enum_name(kQuotingNames, *recipe.quoting);

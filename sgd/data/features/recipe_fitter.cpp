@@ -210,7 +210,7 @@ class RecipeFitter::SampledColumns {
 RecipeFitter::RecipeFitter(RecipeOptions options, std::string name)
     : options_(std::move(options)),
       name_(std::move(name)),
-      recipe_{options_.format, options_.hash_bits, options_.ngrams, options_.weight} {
+      recipe_{options_.format, options_.hash_bits, options_.ngrams} {
   assert(options_.hash_bits >= 1 && options_.hash_bits <= 24 && options_.ngrams >= 1);
 }
 
@@ -362,7 +362,7 @@ Result<void> RecipeFitter::find_crosses() {
 // so that nodes that read only some of the rows get the same features as a process that reads all.
 Result<TableStats> RecipeFitter::observe_sample(const TableSample& sample, unsigned threads) {
   ConversionOptions options = conversion_options();
-  options.lists_terms = recipe_.weight == TermWeight::kTfIdf;
+  options.lists_terms = true;
   options.lists_categories = true;
   options.lists_numbers = options_.has_splines;
   const RowConverter converter(recipe_, options);

@@ -154,7 +154,7 @@ bool has_column(const Recipe& recipe, ColumnKind kind) {
 std::vector<float> compute_idf(const Recipe& recipe) {
   const bool has_text =
       recipe.format == InputFormat::kText || has_column(recipe, ColumnKind::kText);
-  if (!has_text || recipe.weight != TermWeight::kTfIdf) return {};
+  if (!has_text) return {};
   const auto idf = [texts = static_cast<double>(recipe.document_count)](double frequency) {
     return static_cast<float>(std::log((1.0 + texts) / (1.0 + frequency)) + 1.0);
   };
@@ -614,7 +614,6 @@ class RowConverter::ChunkConversion {
     const std::vector<float>& idf = converter_.idf_;
     double squares = 0.0;
     for (auto& [bucket, weight] : terms_) {
-      if (recipe_.weight == TermWeight::kBinary) weight = 1.0F;
       if (!idf.empty()) weight *= idf[bucket];
       squares += static_cast<double>(weight * weight);
     }

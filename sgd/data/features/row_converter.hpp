@@ -103,8 +103,8 @@ class RowConverter {
   const Recipe& recipe_;
   ConversionOptions options_;
   FeatureLayout layout_;
-  std::vector<float> idf_;      ///< Per hash bucket. Empty unless texts are weighted by tf-idf.
-  std::vector<bool> is_known_;  ///< Per feature. Empty unless categories are checked.
+  std::vector<float> idf_;                 ///< Per hash bucket. Empty if the recipe has no text.
+  std::vector<bool> is_known_;             ///< Per feature. Empty unless categories are checked.
   std::vector<CategoryTable> categories_;  ///< Parallel to Recipe::columns.
 };
 

@@ -316,7 +316,7 @@ const std::initializer_list<std::string_view> kRecipeTokens = {
     " ", "\n", "0", "9", "-", "e300", "e-300", "%", "%0a", " lenient", " empty", " hour"};
 const std::initializer_list<std::string_view> kRecipeLines = {
     "", "form text\n", "hash 1\n", "header false\n", "label-position 4\n", "cross 1 1\n",
-    "cross 0 2\n", "column weight 0 0 w\n", "column date 0 1e-300 e month\n", "weight counts\n",
+    "cross 0 2\n", "column weight 0 0 w\n", "column date 0 1e-300 e month\n",
     "range 0 -1e308 1e308 0\n", "range 1 -3e6 3e6 0\n", "unweighted 2147483647\n",
     "knots 0 -1e300 0 1e-320 7\n", "categories 2 =~ =~%20\n"};
 // clang-format on
