@@ -1,6 +1,4 @@
 #include <fmt/format.h>
-#include <fmt/ranges.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <boost/json.hpp>
@@ -27,27 +25,20 @@
 namespace hogwild::daemon {
 namespace {
 
-/// Writes the row weights to the `.weight` file next to `text`, and commits both files.
-sgd::WriteResult commit_with_weights(OutputFile& text, const sgd::Dataset& dataset) {
-  const std::string path = text.path().string() + std::string(sgd::kWeightSuffix);
-  if (text.path() == "-") {
-    if (!dataset.weight.empty()) {
-      print_prose(stderr,
-                  "row weights are omitted on standard output; write to a file to keep them");
-    }
-    return text.commit();
+/// Checks that the rows of `dataset` would have the same weights when read back from the svmlight
+/// file `output`.
+std::expected<void, std::string> validate_svmlight_weights(const sgd::Dataset& dataset,
+                                                           const std::string& output) {
+  if (!dataset.weight.empty()) {
+    return std::unexpected(
+        "the rows have weights, which svmlight text cannot hold; convert them to a cache (.hwd)");
   }
-  if (dataset.weight.empty()) {  // A stale weight file would be applied to the new rows.
-    const auto committed = text.commit();
-    if (!committed || !sgd::has_weight_file(text.path()) || ::unlink(path.c_str()) == 0)
-      return committed;
-    return file_error(path, "cannot remove the stale weight file");
+  if (output != "-" && sgd::has_weight_file(output)) {
+    return std::unexpected(
+        fmt::format("{}{} would give weights to the new rows; remove it, or choose another output",
+                    output, sgd::kWeightSuffix));
   }
-  const auto weights = OutputFile::open(path);
-  if (!weights) return std::unexpected(weights.error());
-  auto written = (*weights)->write(fmt::format("{}\n", fmt::join(dataset.weight, "\n")));
-  if (written) written = text.commit();
-  return written ? (*weights)->commit() : written;
+  return {};
 }
 
 /// Prints the output of `data info`. Reads only the labels and row offsets, not the entries.
@@ -212,9 +203,12 @@ int run_data(const Options& options) {
     return report_error("data", written.error(), kFailed);
   }
   if (!has_output) return print_info(*dataset, options.format == OutputFormat::kJson);
+  if (const auto valid = validate_svmlight_weights(*dataset, (*output)->path()); !valid) {
+    return report_error("data", valid.error(), kFailed);
+  }
   auto written = sgd::write_svmlight(*dataset, options.learn.threads,
                                      [&](std::string_view text) { return (*output)->write(text); });
-  if (written) written = commit_with_weights(**output, *dataset);
+  if (written) written = (*output)->commit();
   if (written && *fit) written = (*fit)->commit();
   return written ? kDone : report_error("data", written.error(), kFailed);
 }

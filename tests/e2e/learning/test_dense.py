@@ -114,7 +114,8 @@ def test_bad_arrays_are_explained(swarm):
 def test_arrays_give_the_model_and_the_predictions_of_the_same_rows_as_text(swarm):
     X, y = make_embeddings(600, 40, 3)
     arrays, text = save(swarm, "a", np.maximum(X, 0), y, 1 + y), swarm.directory / "rows.svm"
-    hogwild("data", "convert", arrays, text)
+    hogwild("data", "convert", save(swarm, "unweighted", np.maximum(X, 0), y), text)
+    np.savetxt(f"{text}.weight", 1 + y)
     models = [swarm.directory / name for name in ("arrays.model", "text.model")]
     for data, model in zip((arrays, text), models):
         hogwild("train", data, "--loss", "logistic", "--seed", 1, "--threads", 1, "--model", model)
