@@ -23,10 +23,15 @@ constexpr std::pair<std::string_view, std::string_view> kGroups[] = {
     {"http-token-file", "HTTP"}, {"log-level", "Logging"},
     {"add-to", "Other"}};
 /// The options for tuning and testing, which --help leaves to the manual.
-constexpr std::string_view kTuningOptions[] = {
-    "instructions",        "pin",       "shard-id",         "loss-interval",
-    "broadcast-interval",  "bandwidth", "metrics-per-peer", "exit-with-parent",
-    "checkpoint-interval", "fault"};
+constexpr std::string_view kTuningOptions[] = {"instructions",
+                                               "pin",
+                                               "shard-id",
+                                               "loss-interval",
+                                               "broadcast-interval",
+                                               "bandwidth",
+                                               "exit-with-parent",
+                                               "checkpoint-interval",
+                                               "fault"};
 /// A command with at most this many options lists them without group headings.
 constexpr int kMaxUngroupedOptions = 15;
 /// The commands that `hogwild -h` explains. It only names the others.

@@ -243,8 +243,6 @@ struct NodeOptions {
   [[nodiscard]] std::string http_url() const {
     return (http_cert.empty() ? "http://" : "https://") + http.text();
   }
-  /// True to add a series for each peer to /metrics.
-  bool metrics_per_peer = false;
   FaultSpec fault;
   /// The options that the user set explicitly. Only these must match a run that the node joins.
   ExplicitOptions explicit_options;

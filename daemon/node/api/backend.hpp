@@ -174,7 +174,6 @@ class NodeBackend final : public http::Backend {
   void add_round_metrics(http::MetricsWriter& out) const;
   void add_training_metrics(http::MetricsWriter& out) const;
   void add_delta_metrics(http::MetricsWriter& out) const;
-  void add_peer_metrics(http::MetricsWriter& out) const;
   /// Returns the longest time since the last datagram from any live peer, in seconds.
   [[nodiscard]] double max_staleness_s() const;
   [[nodiscard]] http::HistoryRow to_history_row(const sgd::HistoryPoint& point) const;

@@ -175,34 +175,6 @@ void NodeBackend::add_delta_metrics(http::MetricsWriter& out) const {
   }
 }
 
-void NodeBackend::add_peer_metrics(http::MetricsWriter& out) const {
-  const std::vector<http::DeltaPeer> peers = deltas().peers;
-  using Total = std::uint64_t http::DeltaPeer::*;
-  const auto add = [&](std::string_view name, std::string_view help, Total sent, Total received) {
-    out.counter(name, help);
-    for (const http::DeltaPeer& peer : peers) {
-      out.sample(peer.*sent, {{"peer", peer.name}, {"id", peer.id}, {"direction", "sent"}});
-      out.sample(peer.*received, {{"peer", peer.name}, {"id", peer.id}, {"direction", "received"}});
-    }
-  };
-  const auto add_one = [&](const auto& value) {
-    for (const http::DeltaPeer& peer : peers) {
-      out.sample(peer.*value, {{"peer", peer.name}, {"id", peer.id}});
-    }
-  };
-  add("hogwild_peer_delta_datagrams_total", "Delta datagrams, by peer.",
-      &http::DeltaPeer::datagrams_sent_total, &http::DeltaPeer::datagrams_received_total);
-  add("hogwild_peer_delta_bytes_total", "Bytes of delta datagrams, by peer.",
-      &http::DeltaPeer::bytes_sent_total, &http::DeltaPeer::bytes_received_total);
-  out.counter("hogwild_peer_delta_lost_total", "Delta datagrams detected as lost, by origin.");
-  add_one(&http::DeltaPeer::lost_total);
-  out.counter("hogwild_peer_delta_repaired_total",
-              "Missing delta datagrams that were received later, by origin.");
-  add_one(&http::DeltaPeer::repaired_total);
-  out.gauge("hogwild_peer_delta_staleness_seconds", "Time since the last datagram, by peer.");
-  add_one(&http::DeltaPeer::staleness_seconds);
-}
-
 void NodeBackend::metrics(http::MetricsWriter& out) const {
   out.gauge("hogwild_build_info", "Always 1; the version is in the label.")
       .sample(1, {{"version", version()}});
@@ -214,7 +186,6 @@ void NodeBackend::metrics(http::MetricsWriter& out) const {
   add_round_metrics(out);
   add_training_metrics(out);
   add_delta_metrics(out);
-  if (context_.options.metrics_per_peer) add_peer_metrics(out);
   server_.metrics().write_to(out);
   out.counter("hogwild_uploads_total", "Files uploaded, by result.")
       .samples("result",

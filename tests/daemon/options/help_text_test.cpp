@@ -89,16 +89,10 @@ BOOST_AUTO_TEST_CASE(short_help_names_only_arguments_that_the_command_has) {
 }
 
 BOOST_AUTO_TEST_CASE(full_help_lists_every_command_and_each_option_once_except_those_for_tuning) {
-  const std::set<std::string_view> tuning{"bandwidth",
-                                          "broadcast-interval",
-                                          "checkpoint-interval",
-                                          "exit-with-parent",
-                                          "fault",
-                                          "instructions",
-                                          "loss-interval",
-                                          "metrics-per-peer",
-                                          "pin",
-                                          "shard-id"};
+  const std::set<std::string_view> tuning{
+      "bandwidth", "broadcast-interval", "checkpoint-interval", "exit-with-parent",
+      "fault",     "instructions",       "loss-interval",       "pin",
+      "shard-id"};
   for (const CommandSpec& command : command_table()) {
     BOOST_TEST(format_general_help(kFull, 80).contains("\n  " + std::string(command.name)));
     BOOST_TEST(format_general_help(kShort, 200).contains(" " + std::string(command.name)));
