@@ -95,7 +95,6 @@ void NodeCore::on_datagram(Endpoint from, std::span<const std::byte> datagram, I
   swim_.record_contact(sender, now);
   PeerTraffic& peer = peers_[sender];
   ++peer.datagrams_received_total;
-  peer.bytes_received_total += datagram.size();
   peer.last_received = now;
   ++traffic_.delta_datagrams_received_total;
   traffic_.delta_bytes_received_total += datagram.size();
@@ -462,7 +461,6 @@ void NodeCore::send_to_peer(sgd::PeerId peer, EncodedBatch datagrams, NodeOutbox
   const std::size_t count =
       (datagrams.size + datagrams.segment_bytes - 1) / datagrams.segment_bytes;
   traffic.datagrams_sent_total += count;
-  traffic.bytes_sent_total += datagrams.size;
   traffic_.delta_datagrams_sent_total += count;
   traffic_.delta_bytes_sent_total += datagrams.size;
   send(receiver->profile.gossip, Channel::kReplication, datagrams, out);

@@ -149,8 +149,6 @@ struct RefusedBy {
 struct PeerTraffic {
   std::uint64_t datagrams_sent_total = 0;
   std::uint64_t datagrams_received_total = 0;
-  std::uint64_t bytes_sent_total = 0;
-  std::uint64_t bytes_received_total = 0;
   Instant last_received{};
   DeliveryReceipt receipt;   ///< Reports to the peer how many of its datagrams arrived here.
   DeliveryTracker delivery;  ///< Measures how many of this node's datagrams reach the peer.

@@ -105,8 +105,6 @@ class Backend : public PredictionBackend {
   /// Returns the throughput of each node and the events of the run, for `GET
   /// /v1/training/timeline`.
   [[nodiscard]] virtual Timeline timeline() const = 0;
-  /// Returns counters of the model updates (deltas) exchanged with each peer, for `GET /v1/deltas`.
-  [[nodiscard]] virtual Deltas deltas() const = 0;
   /// Returns the log lines that match `query`, oldest first, for `GET /v1/logs`.
   [[nodiscard]] virtual Logs logs(const LogQuery& query) const = 0;
   /// Returns the effective settings and their sources, for `GET /v1/config`.

@@ -177,7 +177,6 @@ constexpr std::pair<std::string_view, std::string_view> kFieldDescriptions[] = {
     {"waiting_ratio",
      "The fraction of time in which workers wait for the network. Above 0.2, more nodes will not "
      "help."},
-    {"staleness_seconds", "Time since the peer's last datagram."},
     {"state_digest", "A checksum of the replica. It is equal on all finished nodes of a run."},
     {"started_at", "The start of the run, from which t_seconds in the history is measured."},
     {"stragglers_total", "Contributions that arrived after their round."},
@@ -357,7 +356,6 @@ void add_node_schemas(json::object& schemas) {
   schemas["Members"] = make_schema<MemberList>();
   schemas["History"] = make_schema<History>();
   schemas["Timeline"] = make_schema<Timeline>();
-  schemas["Deltas"] = make_schema<Deltas>();
   schemas["Logs"] = make_schema<Logs>();
   schemas["Report"] = make_schema<ReportStatus>();
   // The schemas of event data, named after the event types. The "status" event uses Status.

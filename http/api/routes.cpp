@@ -302,7 +302,6 @@ constexpr Route kRoutes[] = {
      {"format", "since"}, get_history, "History"},
     {"GET", "/v1/training/timeline", "rows per second by node, and events",
      {}, get_timeline, "Timeline"},
-    {"GET", "/v1/deltas", "delta traffic by peer", {"format"}, get<&Backend::deltas>, "Deltas"},
     {"GET", "/v1/model", "the current model: digest, classes and input columns",
      {"format"}, get_model_summary, "Model", kShared},
     {"GET", "/v1/model.liblinear", "the model in LIBLINEAR's format",

@@ -60,14 +60,13 @@ std::string format_leaves(const Described auto& value) {
 /// The number of id digits shown. It is enough for `DELETE /v1/members/{id}`.
 constexpr std::size_t kShortIdDigits = 8;
 
-/// Formats `values` as a table with one column per struct member. The long id column goes last.
+/// Formats `values` as a table with one column per struct member.
 template <Described Row>
 std::string format_rows(const std::vector<Row>& values) {
   TableRow columns;
   [&]<class... Member>(boost::mp11::mp_list<Member...>) {
     (columns.emplace_back(Member::name), ...);
   }(Members<Row>());
-  if (columns.front() == "id") std::ranges::rotate(columns, columns.begin() + 1);
   std::vector<TableRow> rows;
   for (const Row& each : values) {
     const json::value row = to_json(each);
@@ -246,7 +245,6 @@ std::string format_outcome(std::optional<std::string_view> outcome,
 std::string format_text(const NodeStatus& status) { return format_leaves(status); }
 std::string format_text(const ModelSummary& model) { return format_leaves(model); }
 std::string format_text(const History& history) { return format_rows(history.points); }
-std::string format_text(const Deltas& deltas) { return format_rows(deltas.peers); }
 std::string format_text(const ReportStatus& report) { return format_rows(report.files); }
 
 std::string format_text(const MemberList& list) {

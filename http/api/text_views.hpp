@@ -16,8 +16,6 @@ namespace hogwild::http {
 [[nodiscard]] std::string format_text(const MemberList& list);
 /// Formats the history as a table with one row per evaluation.
 [[nodiscard]] std::string format_text(const History& history);
-/// Formats the traffic of model updates (deltas) as a table with one row per peer.
-[[nodiscard]] std::string format_text(const Deltas& deltas);
 /// Formats the model summary as one line per field.
 [[nodiscard]] std::string format_text(const ModelSummary& model);
 /// Returns the text of the log lines, one per line.

@@ -410,38 +410,6 @@ struct History {
 };
 BOOST_DESCRIBE_STRUCT(History, (), (points))
 
-/// A list of (label, count) pairs, which is written as a JSON object.
-using LabeledCounts = std::vector<std::pair<std::string, std::uint64_t>>;
-
-/// Counters of the deltas (batches of model updates) exchanged with one peer: an entry of `GET
-/// /v1/deltas`.
-struct DeltaPeer {
-  std::string id;
-  std::string name;
-  std::uint64_t datagrams_sent_total = 0;
-  std::uint64_t datagrams_received_total = 0;
-  std::uint64_t bytes_sent_total = 0;
-  std::uint64_t bytes_received_total = 0;
-  /// Deltas of the peer that were detected as missing.
-  std::uint64_t lost_total = 0;
-  /// Missing deltas of the peer that were recovered later.
-  std::uint64_t repaired_total = 0;
-  /// Deltas of the peer that arrived more than once.
-  std::uint64_t duplicate_total = 0;
-  LabeledCounts rejected_total;             ///< The number of rejected datagrams, by reason.
-  std::optional<double> staleness_seconds;  ///< The time since the peer's last datagram.
-};
-BOOST_DESCRIBE_STRUCT(DeltaPeer, (),
-                      (id, name, datagrams_sent_total, datagrams_received_total, bytes_sent_total,
-                       bytes_received_total, lost_total, repaired_total, duplicate_total,
-                       rejected_total, staleness_seconds))
-
-/// The response of `GET /v1/deltas`: the traffic of model updates (deltas) with each peer.
-struct Deltas {
-  std::vector<DeltaPeer> peers;
-};
-BOOST_DESCRIBE_STRUCT(Deltas, (), (peers))
-
 /// A column that a model reads: an entry of `columns` in `GET /v1/model`.
 struct InputColumn {
   std::string name;

@@ -74,7 +74,6 @@ async function createFileList() {
 const detailRefreshers = [
   addEvaluations(() => latest.history),
   addDetails("log", "Log", async () => element("pre", {}, await (await request("v1/logs?level=2&format=text")).text())),
-  addDetails("traffic", "Traffic by node", async () => createRowTable((await fetchJson("v1/deltas")).peers)),
   addDetails("status", "Status of this node", () => createFieldTable(latest.status)),
   addDetails("settings", "Settings", createSettingsTable),
   addDetails("files", "Files", createFileList),

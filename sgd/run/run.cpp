@@ -206,7 +206,7 @@ void Run::on_datagram(PeerId from, std::span<const std::byte> payload, Instant n
   if (has_left()) return;
   switch (payload.empty() ? MessageType{} : static_cast<MessageType>(payload.front())) {
     case MessageType::kDelta:
-      return on_delta(from, payload, now, out);
+      return on_delta(payload, now, out);
     case MessageType::kHeartbeat:
       if (const auto heartbeat = decode<Heartbeat>(payload))
         return on_heartbeat(from, *heartbeat, now, out);
@@ -227,14 +227,14 @@ void Run::on_datagram(PeerId from, std::span<const std::byte> payload, Instant n
       if (run_ && peers().contains(from)) run_->mode().on_round_message(from, payload, now, out);
       return;
   }
-  local_.peers().record_rejection(from, Rejection::kBadMessage);
+  local_.peers().record_rejection(Rejection::kBadMessage);
   out.events.push_back(notice::InvalidObject{from, "datagram"});
 }
 
-void Run::on_delta(PeerId from, std::span<const std::byte> payload, Instant now, RunOutbox& out) {
+void Run::on_delta(std::span<const std::byte> payload, Instant now, RunOutbox& out) {
   if (!run_) return;  // a snapshot or a retransmission will deliver it later
   const auto origin = run_->replica().apply(payload, now);
-  if (!origin) return local_.peers().record_rejection(from, origin.error());
+  if (!origin) return local_.peers().record_rejection(origin.error());
   if (*origin != 0) run_->mode().on_delta(*origin, now, out);
 }
 

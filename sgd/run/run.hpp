@@ -303,7 +303,7 @@ class Run {
   void start_input_job(std::size_t bytes, RunJob job, Instant now, RunOutbox& out);
 
   // run.cpp: members, workers and datagrams.
-  void on_delta(PeerId from, std::span<const std::byte> payload, Instant now, RunOutbox& out);
+  void on_delta(std::span<const std::byte> payload, Instant now, RunOutbox& out);
   void drop_resigned_members();
   void check_workers(const WorkerChannel& workers, Instant now, RunOutbox& out);
   void complete_leave_if_due(Instant now, RunOutbox& out);

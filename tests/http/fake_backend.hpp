@@ -22,7 +22,6 @@ class FakeBackend : public Backend {
   MemberList members() const override { return members_value; }
   History history() const override { return {history_value}; }
   Timeline timeline() const override { return timeline_value; }
-  Deltas deltas() const override { return {deltas_value}; }
   ModelSummary model_summary() const override { return model_value; }
   void metrics(MetricsWriter& out) const override { out.gauge("a", "A.").sample(1.0); }
   Health health() const override { return health_value; }
@@ -70,7 +69,6 @@ class FakeBackend : public Backend {
   MemberList members_value;
   std::vector<HistoryRow> history_value;
   Timeline timeline_value;
-  std::vector<DeltaPeer> deltas_value;
   ModelSummary model_value;
   Health health_value;
   std::vector<LogLine> logs_value;

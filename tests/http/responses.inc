@@ -16,12 +16,6 @@ name  state  for  note  rtt_ms  gossip  http  id
 === new: /v1/training/history?format=text
 t_seconds  updates  train_loss  test_loss  test_accuracy  epoch  test_rmse  test_r2  nonzeros_per_second
 
-=== new: /v1/deltas?format=json
-{"peers":[]}
-
-=== new: /v1/deltas?format=text
-name  datagrams_sent_total  datagrams_received_total  bytes_sent_total  bytes_received_total  lost_total  repaired_total  duplicate_total  rejected_total  staleness_seconds  id
-
 === new: /v1/model?format=json
 {"state_digest":null,"updates":null,"features":null,"nonzero_weights":null,"norm":null,"file":null,"digest":null,"rows":null,"loaded_at":null,"reload_error":null,"task":null,"loss":null,"classes":[],"positive_class":null,"has_probabilities":false,"threshold":null,"input_format":null,"label_column":null,"columns":[]}
 
@@ -206,14 +200,6 @@ t_seconds  updates  train_loss  test_loss  test_accuracy  epoch  test_rmse  test
       0.5     1000         0.5       0.25          0.875    0.5          -        -                    -
         1     2000           -          -              1      -          -        -                    -
 
-=== sync: /v1/deltas?format=json
-{"peers":[{"id":"1f","name":"b","datagrams_sent_total":1,"datagrams_received_total":2,"bytes_sent_total":3,"bytes_received_total":4,"lost_total":5,"repaired_total":6,"duplicate_total":7,"rejected_total":{"range":8,"digest":9},"staleness_seconds":0.5},{"id":"2f","name":"c","datagrams_sent_total":0,"datagrams_received_total":0,"bytes_sent_total":0,"bytes_received_total":0,"lost_total":0,"repaired_total":0,"duplicate_total":0,"rejected_total":{},"staleness_seconds":null}]}
-
-=== sync: /v1/deltas?format=text
-name  datagrams_sent_total  datagrams_received_total  bytes_sent_total  bytes_received_total  lost_total  repaired_total  duplicate_total  rejected_total    staleness_seconds  id
-b                        1                         2                 3                     4           5               6                7  range=8,digest=9                0.5  1f
-c                        0                         0                 0                     0           0               0                0  -                                 -  2f
-
 === sync: /v1/model?format=json
 {"state_digest":"d1","updates":10,"features":20,"nonzero_weights":15,"norm":1.25,"file":null,"digest":null,"rows":null,"loaded_at":null,"reload_error":null,"task":"classification","loss":null,"classes":["no","yes"],"positive_class":null,"has_probabilities":false,"threshold":null,"input_format":"csv","label_column":null,"columns":[{"name":"age","kind":"numeric","mean":41.5,"categories":[]},{"name":"city","kind":"categorical","mean":null,"categories":[]}]}
 
@@ -376,13 +362,6 @@ name         state  for  note  rtt_ms  gossip       http         id
 === odd: /v1/training/history?format=text
 t_seconds               updates  train_loss  test_loss  test_accuracy  epoch  test_rmse  test_r2  nonzeros_per_second
   1234568  18446744073709551615      1e-300          -              0      1          -        -                    -
-
-=== odd: /v1/deltas?format=json
-{"peers":[{"id":"\u001b[2J\"\\\n\t�\u009bé","name":"\u001b[2J\"\\\n\t�\u009bé","datagrams_sent_total":1,"datagrams_received_total":2,"bytes_sent_total":3,"bytes_received_total":4,"lost_total":5,"repaired_total":6,"duplicate_total":7,"rejected_total":{"\u001b[2J\"\\\n\t�\u009bé":8},"staleness_seconds":0.00001}]}
-
-=== odd: /v1/deltas?format=text
-name         datagrams_sent_total  datagrams_received_total  bytes_sent_total  bytes_received_total  lost_total  repaired_total  duplicate_total  rejected_total  staleness_seconds  id
-?[2J"\??�?é                     1                         2                 3                     4           5               6                7  ?[2J"\??�?é=8               1e-05  ?[2J"\??�?é
 
 === odd: /v1/model?format=json
 {"state_digest":null,"updates":null,"features":null,"nonzero_weights":null,"norm":100000.5,"file":null,"digest":null,"rows":null,"loaded_at":null,"reload_error":null,"task":null,"loss":null,"classes":[],"positive_class":null,"has_probabilities":false,"threshold":null,"input_format":null,"label_column":null,"columns":[]}

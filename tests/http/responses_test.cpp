@@ -77,8 +77,6 @@ void fill(FakeBackend& node) {
                         {{"h:9", "other_key", "it has another key", WallTime{}}},
                         WallTime{std::chrono::milliseconds(1'795'410'800'000)}};
   node.history_value = {{0.5, 1000, 0.5, 0.25, 0.875, 0.5}, {1, 2000, {}, {}, 1, {}}};
-  node.deltas_value = {{"1f", "b", 1, 2, 3, 4, 5, 6, 7, {{"range", 8}, {"digest", 9}}, 0.5},
-                       {"2f", "c", 0, 0, 0, 0, 0, 0, 0, {}, {}}};
   node.model_value = {"d1", 10, 20, 15, 1.25};
   node.model_value.task = "classification";
   node.model_value.classes = {"no", "yes"};
@@ -114,7 +112,6 @@ void fill_with_edge_cases(FakeBackend& node) {
   member.since = WallTime{std::chrono::milliseconds(-1)};
   node.members_value = {{member}, odd, {}, {}};
   node.history_value = {{1234567.5, UINT64_MAX, 1e-300, INFINITY, -0.0, 1}};
-  node.deltas_value = {{odd, odd, 1, 2, 3, 4, 5, 6, 7, {{odd, 8}}, 1e-5}};
   node.model_value.norm = 100000.5;
   node.logs_value = {{UINT64_MAX, WallTime{}, 3, odd}};
   node.config_value.add("reason", odd.c_str(), odd);
@@ -133,7 +130,7 @@ std::string render_all_responses(const std::string& name, FakeBackend& node) {
   std::string text;
   const auto begin = [&](const std::string& what) { text += "\n=== " + name + ": " + what + "\n"; };
   for (const std::string path :
-       {"status", "members", "training/history", "deltas", "model", "logs", "report", "config"}) {
+       {"status", "members", "training/history", "model", "logs", "report", "config"}) {
     for (const std::string format : {"json", "text"}) {
       const std::string target = "/v1/" + path + "?format=" + format;
       if (name == "new" && target == "/v1/status?format=text") continue;  // "odd" covers it.
@@ -188,7 +185,6 @@ BOOST_AUTO_TEST_CASE(json_round_trips_through_from_json) {
   check(FinishedEvent{node.status(), node.report()});
   check(node.members());
   check(node.history());
-  check(node.deltas());
   check(node.config());
 }
 

@@ -77,8 +77,8 @@ struct Node : FakeBackend {
   AccessPolicy access{"t", {}};
 };
 
-const Texts kTables{"/v1/status", "/v1/members", "/v1/training/history", "/v1/deltas",
-                    "/v1/model",  "/v1/logs",    "/v1/report",           "/v1/config"};
+const Texts kTables{"/v1/status", "/v1/members", "/v1/training/history", "/v1/model", "/v1/logs",
+                    "/v1/report", "/v1/config"};
 const Texts kOtherPaths{"/",
                         "/livez",
                         "/readyz",

@@ -41,10 +41,13 @@
 
 namespace hogwild::daemon {
 
+/// A list of (label, count) pairs: the samples of one metric.
+using LabeledCounts = std::vector<std::pair<std::string, std::uint64_t>>;
+
 /// Pairs each count with the name of its reason. `counts` is indexed by the enum `Reason`.
 template <typename Reason>
-[[nodiscard]] http::LabeledCounts label_by_reason(std::span<const std::uint64_t> counts) {
-  http::LabeledCounts labelled;
+[[nodiscard]] LabeledCounts label_by_reason(std::span<const std::uint64_t> counts) {
+  LabeledCounts labelled;
   for (const std::uint64_t count : counts) {
     labelled.emplace_back(to_string(static_cast<Reason>(labelled.size())), count);
   }
@@ -112,8 +115,6 @@ class NodeBackend final : public http::Backend {
   [[nodiscard]] http::History history() const override;
   /// Returns the throughput of each node and the events of the run.
   [[nodiscard]] http::Timeline timeline() const override;
-  /// Returns counters of the model updates (deltas) exchanged with each peer.
-  [[nodiscard]] http::Deltas deltas() const override;
   /// Describes the current model, its input and its output.
   [[nodiscard]] http::ModelSummary model_summary() const override;
   /// Writes all Prometheus metrics of the node to `out`.
@@ -194,8 +195,6 @@ class NodeBackend final : public http::Backend {
     std::string evidence;
   };
   std::map<std::uint64_t, Transition> last_transitions_;  ///< Keyed by the member's short id.
-  /// Maps a member's short id to the origin of its deltas. Entries outlive the member.
-  mutable std::map<std::uint64_t, sgd::OriginId> origins_;
   /// Caches the fingerprint of the test set and the share of its largest class.
   mutable std::pair<std::uint64_t, double> majority_accuracy_{0, 0.0};
   std::size_t published_points_ = 0;                       ///< History points already sent.

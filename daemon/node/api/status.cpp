@@ -356,39 +356,6 @@ http::History NodeBackend::history() const {
   return history;
 }
 
-http::Deltas NodeBackend::deltas() const {
-  http::Deltas deltas;
-  for (const auto& [id, traffic] : context_.core->peer_traffic()) {
-    const membership::Member* member = context_.members().find(id);
-    http::DeltaPeer peer;
-    peer.id = member == nullptr ? membership::short_id_to_string(id)
-                                : membership::to_string(member->profile.id);
-    peer.name = context_.core->member_name(sgd::PeerId(id));
-    peer.datagrams_sent_total = traffic.datagrams_sent_total;
-    peer.datagrams_received_total = traffic.datagrams_received_total;
-    peer.bytes_sent_total = traffic.bytes_sent_total;
-    peer.bytes_received_total = traffic.bytes_received_total;
-    const sgd::Run& run = context_.run();
-    peer.rejected_total =
-        label_by_reason<sgd::Rejection>(run.peers().rejections_from(sgd::PeerId(id)));
-    std::erase_if(peer.rejected_total, [](const auto& entry) { return entry.second == 0; });
-    if (const sgd::Heartbeat* heartbeat = run.peers().find_heartbeat(sgd::PeerId(id)))
-      origins_[id] = heartbeat->origin();
-    if (const auto origin = origins_.find(id); origin != origins_.end() && run.replica()) {
-      const sgd::ReplicaCounters counters = run.replica()->origin_counters(origin->second);
-      peer.lost_total = counters.lost_total;
-      peer.repaired_total = counters.repaired_total;
-      peer.duplicate_total = counters.duplicate_total;
-    }
-    if (traffic.datagrams_received_total > 0) {
-      peer.staleness_seconds =
-          duration<double>(NodeContext::Clock::now() - traffic.last_received).count();
-    }
-    deltas.peers.push_back(std::move(peer));
-  }
-  return deltas;
-}
-
 double NodeBackend::max_staleness_s() const {
   double max_s = 0;
   for (const auto& [id, traffic] : context_.core->peer_traffic()) {

@@ -194,15 +194,6 @@ bool Peers::has_fresh_owner(OriginId origin, Instant now) const {
   return owner != nullptr && is_fresh(*owner, now);
 }
 
-void Peers::record_rejection(PeerId from, Rejection reason) {
-  const auto at = static_cast<std::size_t>(reason);
-  ++rejections_[at];
-  if (Peer* peer = find(from)) ++peer->rejections[at];
-}
-
-RejectionCounts Peers::rejections_from(PeerId id) const {
-  const Peer* peer = find(id);
-  return peer == nullptr ? RejectionCounts{} : peer->rejections;
-}
+void Peers::record_rejection(Rejection reason) { ++rejections_[static_cast<std::size_t>(reason)]; }
 
 }  // namespace hogwild::sgd

@@ -55,8 +55,6 @@ struct Peer {
   /// The start of the current series of failed TCP requests.
   std::optional<Instant> failing_since;
   Instant retry_at{};  ///< Until this time, the peer's heartbeats cause no attempt to join its run.
-  /// The number of rejected messages from the peer, by reason.
-  RejectionCounts rejections{};
   /// The shortest round-trip time that was measured to the peer.
   std::chrono::nanoseconds best_round_trip = std::chrono::nanoseconds::max();
   /// The sequence number for which the peer awaits an Ack; 0 if there is none.
@@ -187,12 +185,10 @@ class Peers {
   /// Returns true if the member that publishes as `origin` is alive and has a recent heartbeat.
   [[nodiscard]] bool has_fresh_owner(OriginId origin, Instant now) const;
 
-  /// Counts a rejected message from `from`. Pass 0 if the sender is unknown.
-  void record_rejection(PeerId from, Rejection reason);
+  /// Counts a rejected message.
+  void record_rejection(Rejection reason);
   /// Returns the number of rejected messages from all members since the process started, by reason.
   [[nodiscard]] const RejectionCounts& rejections() const { return rejections_; }
-  /// Returns the number of rejected messages from member `id`, by reason; zeros if it is not alive.
-  [[nodiscard]] RejectionCounts rejections_from(PeerId id) const;
 
  private:
   void measure_round_trip(Peer& peer, const Heartbeat& heartbeat, Instant now);

@@ -226,7 +226,7 @@ bool AntiEntropy::try_install(const StateSnapshot& state, PeerId donor, Instant 
   }
   behind_since_.reset();
   if (!replica.install(state.replica)) {
-    run_.peers().record_rejection(0, Rejection::kBadSnapshot);
+    run_.peers().record_rejection(Rejection::kBadSnapshot);
     return false;
   }
   run_.local().ticks().note_change();

@@ -232,7 +232,7 @@ void SyncMode::on_round_message(PeerId from, std::span<const std::byte> payload,
                                 RunOutbox& out) {
   step_rounds(now, out, [&](RunOutbox& round_outbox) {
     if (!rounds_.on_datagram(from, payload, now, round_outbox))
-      run_.peers().record_rejection(from, Rejection::kBadMessage);
+      run_.peers().record_rejection(Rejection::kBadMessage);
   });
 }
 

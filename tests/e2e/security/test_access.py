@@ -140,7 +140,6 @@ def test_secrets_appear_in_no_log_response_or_file(swarm, proc_file):
         "/metrics",
         "/v1/report",
         "/v1/training/timeline",
-        "/v1/deltas",
     ]:
         places[path] = node.request(path)[2]
     places[proc_file] = pathlib.Path(f"/proc/{node.process.pid}/{proc_file}").read_text(errors="replace")

@@ -159,7 +159,7 @@ struct SingleNode {
     out = {};
   }
   [[nodiscard]] std::uint64_t rejected(Rejection reason) const {
-    return run.peers().rejections_from(kFaulty)[static_cast<std::size_t>(reason)];
+    return run.peers().rejections()[static_cast<std::size_t>(reason)];
   }
   [[nodiscard]] std::size_t origins() const { return run.replica()->version_vector().size(); }
 
@@ -230,7 +230,7 @@ BOOST_FIXTURE_TEST_CASE(a_snapshot_that_does_not_decode_is_reported, SingleNode)
   BOOST_TEST(count_events<notice::InvalidObject>(events) > 0U);
 }
 
-BOOST_FIXTURE_TEST_CASE(malformed_messages_change_nothing_and_count_against_their_sender, Creator) {
+BOOST_FIXTURE_TEST_CASE(malformed_messages_change_nothing_and_are_counted, Creator) {
   publish(0, 1);
   publish(1, -1);
   for (const int type : {2, 3, 5, 200}) {
@@ -239,7 +239,6 @@ BOOST_FIXTURE_TEST_CASE(malformed_messages_change_nothing_and_count_against_thei
   BOOST_TEST(rejected(Rejection::kBadHeader) == 1U);
   BOOST_TEST(rejected(Rejection::kValueOutOfRange) == 1U);
   BOOST_TEST(rejected(Rejection::kBadMessage) == 4U);
-  BOOST_CHECK(run.peers().rejections() == run.peers().rejections_from(kFaulty));
   BOOST_TEST(run.replica()->digest() == 0U);
   BOOST_TEST(run.history().empty());
 }
