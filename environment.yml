@@ -15,6 +15,7 @@ dependencies:
   - nodejs  # npm fetches Chart.js, which conda-forge does not have
   - bzip2
   - eigen
+  - fast_float
   - fmt
   - libboost-devel >=1.81
   - liblzma-devel

@@ -112,6 +112,7 @@ list_missing_packages() {
   has_command ninja || say ninja-build
   has_command pkg-config || say pkg-config
   compiles bzlib.h || say libbz2-dev
+  compiles fast_float/fast_float.h || say libfast-float-dev
   for pair in eigen3:libeigen3-dev fmt:libfmt-dev liblzma:liblzma-dev libutf8proc:libutf8proc-dev libzstd:libzstd-dev \
     libxxhash:libxxhash-dev openssl:libssl-dev spdlog:libspdlog-dev tomlplusplus:libtomlplusplus-dev zlib:zlib1g-dev; do
     pkg-config --exists "${pair%:*}" 2>/dev/null || say "${pair#*:}"

@@ -86,20 +86,12 @@ struct Decimal {
   DecimalState state = DecimalState::kOk;
 };
 
-/// Parses a float at `text` with std::from_chars; this is the slow path of read_decimal().
+/// Parses a float at `text` with fast_float. read_decimal() calls it for the less common forms.
 ///
 /// Accepts [+|-] digits [. digits] [e[+|-]digits], and also ".5" and "1.". Rounds to nearest, ties
 /// to even. Underflow gives 0, overflow gives kTooLarge, and "inf" and "nan" give kNotANumber.
 /// REQUIRES: text <= end; 24 readable non-digit bytes follow `end`.
-[[nodiscard, gnu::cold]] Decimal read_decimal_slow(const char* text, const char* end);
-
-/// Parses a float at `text` like read_decimal_slow(), but in about 5 ns if it has at most 7 integer
-/// digits, at most 15 fraction digits and no exponent.
-///
-/// The result is exact: a mantissa m < 2⁵³ and 10^k are both doubles, and rounding m/10^k first to
-/// double and then to float is harmless unless the double lies halfway between two floats. That
-/// case takes the slow path. REQUIRES: text <= end; 24 readable non-digit bytes follow `end`.
-[[nodiscard]] Decimal read_plain_decimal(const char* text, const char* end);
+[[nodiscard]] Decimal read_general_decimal(const char* text, const char* end);
 
 /// The powers of ten that a float represents exactly, indexed by exponent.
 inline constexpr float kPowerOfTen[] = {1e0F, 1e1F, 1e2F, 1e3F, 1e4F, 1e5F,
@@ -125,7 +117,7 @@ inline constexpr float kPowerOfTen[] = {1e0F, 1e1F, 1e2F, 1e3F, 1e4F, 1e5F,
   } else if (is_digit(text[0]) && ends_token(text[1])) {
     return {.end = text + 1, .value = static_cast<float>(text[0] - '0')};
   }
-  return read_plain_decimal(text, end);
+  return read_general_decimal(text, end);
 }
 
 /// Rounds `value` to six significant digits, exactly as printing it with %g and parsing it would.

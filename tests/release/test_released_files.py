@@ -15,7 +15,15 @@ from release_support import assert_trains, check_output, create_venv
 from support import REPOSITORY
 from support.markdown import parse_sections
 
-BUNDLED_PACKAGES = ["libc6-dev", "libssl-dev", "libeigen3-dev", "liblzma-dev", "libutf8proc-dev", "libjs-chart.js"]
+BUNDLED_PACKAGES = [
+    "libc6-dev",
+    "libssl-dev",
+    "libeigen3-dev",
+    "libfast-float-dev",
+    "liblzma-dev",
+    "libutf8proc-dev",
+    "libjs-chart.js",
+]
 
 
 @pytest.fixture(scope="module")
