@@ -179,7 +179,7 @@ def main():
     add_jobs(parser, JOBS)
     options = parser.parse_args()
     with scratch_directory() as directory:
-        train = make_cache(options.hogwild, "synth:rcv1", directory / "train.hwd")
+        train = make_cache(options.hogwild, "synth:rcv1?n=23149", directory / "train.hwd")
 
         def start_swarm(count, *flags, folder=""):
             return Swarm(options.hogwild, directory / folder, count, "--train", train, *LEARNER, *flags)

@@ -179,7 +179,7 @@ int run_data(const Options& options) {
     format = format.value_or(recipe->format);
     recipe_context.recipe = std::move(*recipe);
   }
-  const auto source = sgd::parse_data_source(options.data, format, sgd::DataSplit::kTest);
+  const auto source = sgd::parse_data_source(options.data, format);
   if (!source) return report_error("data", source.error(), kUsage);
   const bool has_output = options.command != kDataInfoCommand;
   const auto output = OutputFile::open(has_output ? options.output : std::filesystem::path(),
