@@ -278,7 +278,7 @@ constexpr OptionSpec kOptions[] = {
      "https_proxy and no_proxy.",
      parsed_target<parse_upload_url, &Options::upload>()},
     {"upload-model", {}, kNodes | kReportCommand, {}, "off",
-     "Also upload the model and all other files in --out.",
+     "Also upload model.bin and all_logs.txt.",
      member_target<&Options::upload_model>()},
     {"ca-file", kFileValue, kNodes | kReportCommand | kClients | kWatchCommand,
      {}, "SSL_CERT_FILE, or the system trust store",

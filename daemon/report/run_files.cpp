@@ -32,9 +32,9 @@ std::uint64_t take_csv_count(std::string_view& line) {
   return http::parse_integer<std::uint64_t>(http::take_until(line, ','), 0, UINT64_MAX).value_or(0);
 }
 
-constexpr std::string_view kRunFiles[] = {"model.liblinear", "model.bin",       "weights.csv",
-                                          "val_stats.csv",   "train_stats.csv", "filtered_logs.txt",
-                                          "all_logs.txt",    "report.html",     "report.json"};
+constexpr std::string_view kRunFiles[] = {"model.bin",         "val_stats.csv", "train_stats.csv",
+                                          "filtered_logs.txt", "all_logs.txt",  "report.html",
+                                          "report.json"};
 
 NodeReport read_earlier_report(const std::filesystem::path& directory) {
   return http::from_json<NodeReport>(
@@ -71,7 +71,7 @@ bool has_report_of(const std::filesystem::path& directory, std::string_view stat
 std::expected<void, std::string> archive_earlier_files(const std::filesystem::path& directory) {
   keep_crash_logs(directory);
   const auto files = list_run_files(directory);
-  const bool has_model = !files.empty() && files.front().name.starts_with("model.");
+  const bool has_model = !files.empty() && files.front().name == "model.bin";
   const bool is_incomplete = read_earlier_report(directory).result.outcome == "incomplete";
   const std::filesystem::path earlier =
       directory / (is_incomplete ? "earlier/incomplete" : "earlier");

@@ -265,7 +265,7 @@ class LinearModel(BaseEstimator):
         path : str or path-like
             File written by `save`, by the program or by LIBLINEAR, in the binary or the text format.
         weights_csv : str or path-like, default=None
-            The ``weights.csv`` of the same run. It has the names of hashed features, such as words, which a model
+            The ``--weights-csv`` file of the same run. It names hashed features, such as words, which a model
             file lacks. Without it, `coef_names_` shows these features by number, as ``#123``.
 
         Returns

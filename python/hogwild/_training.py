@@ -29,7 +29,7 @@ class TrainingResult(NamedTuple):
 
     @classmethod
     def read(cls, directory: str | os.PathLike, advice: str | None) -> "TrainingResult":
-        """Read the files that a node writes to its ``--out`` directory."""
+        """Read ``model.bin``, ``report.json`` and any ``weights.csv`` from `directory`."""
         model = parse_model(Path(directory, "model.bin").read_bytes())
         weights = Path(directory, "weights.csv")
         names = read_feature_names(weights) if model.recipe and weights.exists() else {}
@@ -107,6 +107,8 @@ def train(
             command = ["node", f"--join={join}", "--expect=1", f"--join-timeout={JOIN_TIMEOUT_S}s"]
             command += [f"--out={directory}", "--http=127.0.0.1:0", "--log-level=2"]
             command += [f"--key-file={key_file}", "--gossip=0.0.0.0:0"] if key_file else ["--gossip=127.0.0.1:0"]
+            if data.is_table:
+                command.append(f"--weights-csv={directory}/weights.csv")
         if initial_model is not None:
             command.append(f"--init={share_file(initial_model.content)}")
         run_program([*command, *options, f"--train={data.path}", *data.options, "--exit-with-parent"], fds, log)

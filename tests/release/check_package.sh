@@ -44,13 +44,13 @@ inside getent passwd hogwild | grep -q nologin || fail 'the user hogwild is miss
 inside setpriv --reuid=hogwild --regid=hogwild --init-groups timeout 5 hogwild node --config /etc/hogwild/hogwild.toml \
   --train 'synth:rcv1?n=2000' --test 'synth:rcv1?n=500&part=test' --on-finish exit --http 127.0.0.1:0 --gossip 127.0.0.1:0 \
   >"$work/node" 2>&1 || { cat "$work/node"; fail "the service's command failed"; }
-[ -f "$root/var/lib/hogwild/out/model.liblinear" ] || fail 'no model in /var/lib/hogwild/out'
+[ -f "$root/var/lib/hogwild/out/model.bin" ] || fail 'no model in /var/lib/hogwild/out'
 
 echo '# a line of the administrator' >>"$root/etc/hogwild/hogwild.toml"
 inside dpkg --no-triggers -i /tmp/next.deb >/dev/null
 [ "$(inside dpkg-query -W -f '${Version}' hogwild)" = 99.0 ] || fail 'the upgrade did not install version 99.0'
 grep -q 'a line of the administrator' "$root/etc/hogwild/hogwild.toml" || fail 'the upgrade changed the configuration'
-[ -f "$root/var/lib/hogwild/out/model.liblinear" ] || fail 'the upgrade deleted the model'
+[ -f "$root/var/lib/hogwild/out/model.bin" ] || fail 'the upgrade deleted the model'
 
 inside dpkg --no-triggers -r hogwild >/dev/null
 [ ! -e "$root/usr/bin/hogwild" ] || fail 'the program is still there after removal'

@@ -91,12 +91,9 @@ ModelWriter::Failures write_result_files(const NodeOptions& options, const sgd::
                                          Logging& log, const std::atomic<bool>& is_leaving) {
   ModelWriter writer(model, /*threads=*/1);
   writer.add_model(options.out / "model.bin");
-  if (sgd::validate_liblinear_size(model.feature_count, model.output_count()))
-    writer.add_model(options.out / "model.liblinear");
   if (!options.model.empty()) writer.add_model(options.model);
-  std::string weights = sgd::to_weights_csv(model, feature_info);
-  if (!options.weights.empty()) writer.add_text(options.weights, weights);
-  writer.add_text(options.out / "weights.csv", std::move(weights));
+  if (!options.weights.empty())
+    writer.add_text(options.weights, sgd::to_weights_csv(model, feature_info));
   writer.add_text(options.out / "val_stats.csv", format_val_stats_csv(history));
   writer.add_text(options.out / "train_stats.csv", format_train_stats_csv(history));
   const auto warn = [&](const std::string& reason) {

@@ -24,7 +24,7 @@ const auto kReport = http::from_json<NodeReport>(json::parse(R"json({
   "nodes":[{"id":"a","name":"node-1","state":"alive","gossip":"127.0.0.1:7420"}],
   "members":[{"time":"t","name":"<b>","event":"member_failed","evidence":"no answer & no ack",
               "t_seconds":0.3}],
-  "links":{"weights.csv":"https://x.example/w","val_stats.csv":"javascript:alert(1)"}})json"));
+  "links":{"model.bin":"https://x.example/w","val_stats.csv":"javascript:alert(1)"}})json"));
 const std::vector<sgd::HistoryPoint> kHistory{{0.1, 500, 0.9, 0.5, 0.5, 0.8},
                                               {0.2, 1000, sgd::kUnknown, 0.75, 0.3, 0.9},
                                               {0.5, 2500, 0.2, 0.875, 0.2096, 0.9441}};
@@ -34,7 +34,7 @@ const sgd::Metrics kMetrics{.rows = 100,
                             .confusion = {96, 1, 2, 1},
                             .roc_auc = 0.875,
                             .average_precision = 0.5};
-const std::vector<http::ReportFile> kFiles = {{"weights.csv"}, {"val_stats.csv"}};
+const std::vector<http::ReportFile> kFiles = {{"model.bin"}, {"val_stats.csv"}};
 
 /// Returns the JSON from which the scripts in `page` build the report.
 json::value extract_content(std::string_view page) {
@@ -52,7 +52,7 @@ BOOST_AUTO_TEST_CASE(page_has_the_result_and_the_history_and_loads_nothing) {
   const json::value content = extract_content(page);
   BOOST_TEST(content.at_pointer("/report/result/state_digest") == "d68b576db87ffb56");
   BOOST_TEST(content.at_pointer("/history/2/test_loss") == 0.2096);
-  BOOST_TEST(content.at("files") == json::array({"weights.csv", "val_stats.csv"}));
+  BOOST_TEST(content.at("files") == json::array({"model.bin", "val_stats.csv"}));
 }
 
 BOOST_AUTO_TEST_CASE(no_name_can_end_its_script_element_or_fill_a_placeholder) {

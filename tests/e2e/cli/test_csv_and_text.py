@@ -73,7 +73,7 @@ def test_a_model_trained_on_converted_text_predicts_plain_text(swarm):
     data = ["--train", rows, "--epochs", 3, "--on-finish", "serve"]
     for node in swarm.start_together([*data, "--recipe", recipe], data):
         node.await_finished()
-        assert (node.out / "model.liblinear").read_text().endswith(recipe.read_text())
+        assert node.export("model.liblinear").read_text().endswith(recipe.read_text())
     other = swarm.write("other", recipe.read_text().replace("ngrams 1", "ngrams 2"))
     swarm.launch("wrong", "--train", rows, "--recipe", other, "--join", node.gossip).await_log("has other settings")
 
@@ -117,7 +117,8 @@ def test_nodes_train_on_a_table_and_respond_with_class_names(swarm):
     nodes = swarm.start_swarm(2, "--epochs", 5, "--on-finish", "serve", data=data)
     nodes[0].await_finished()
     # A node without data downloads the training rows, the held-out rows and the recipe.
-    nodes.append(swarm.start("node-3", "--join", nodes[0].gossip, "--on-finish", "serve"))
+    weights = swarm.directory / "weights.csv"
+    nodes.append(swarm.start("node-3", "--join", nodes[0].gossip, "--on-finish", "serve", "--weights-csv", weights))
     statuses = [node.await_finished() for node in nodes]
     assert len({status["replica"]["state_digest"] for status in statuses}) == 1
     assert statuses[0]["training"]["test_accuracy"] > 0.9
@@ -127,8 +128,8 @@ def test_nodes_train_on_a_table_and_respond_with_class_names(swarm):
             BOTH_CLASSES, node.text("/v1/predict?from=csv", "POST", "price,review\n80,a good one\n,slow and bad\n")
         )
     assert nodes[0].request("/v1/predict?from=text", "POST", body="a good one\n")[0] == 400
-    # On all nodes, weights.csv names the columns and words. Only the local report has words of the data too.
-    (table,) = {(node.out / "weights.csv").read_text() for node in nodes}
+    # On all nodes, the weight table names the columns and words. Only the local report has words of the data too.
+    (table,) = {weights.read_text(), *(node.text("/v1/model.csv") for node in nodes)}
     assert table.startswith("id,weight,name,label,effect,mean,deviation\n"), table[:100]
     assert re.search(r"\n\d+,\d\S+,review:good,positive,\d", table)
     assert re.search(r"\n\d+,-\S+,review:slow,positive,-\d", table)
@@ -136,7 +137,7 @@ def test_nodes_train_on_a_table_and_respond_with_class_names(swarm):
         effect["name"] for effect in nodes[2].json("/v1/report")["effects"]
     }
     files_with_words = {file.name for file in nodes[0].out.iterdir() if b"slow" in file.read_bytes()}
-    assert files_with_words == {"weights.csv", "report.html"}
+    assert files_with_words == {"report.html"}
     assert trained(*data)["run"]["rows"] == statuses[0]["run"]["rows"], "`train` holds out different rows"
 
 
@@ -152,7 +153,7 @@ def test_local_nodes_read_a_table_once(swarm):
     completed = hogwild(
         "predict",
         "--model",
-        out / "node-2" / "model.liblinear",
+        out / "node-2" / "model.bin",
         "--data",
         swarm.write("new.csv", "review,price\na good one,80\nslow and bad,\n"),
     )

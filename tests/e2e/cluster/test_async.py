@@ -31,13 +31,12 @@ def test_four_nodes_with_several_threads_end_with_the_same_model_and_each_writes
     assert re.search("event=training_started threads=[23] ", (nodes[0].out / "all_logs.txt").read_text())
     for node in nodes:
         assert sorted(os.listdir(node.out)) == FILES
-        validation, training, weights = (
-            (node.out / f"{name}.csv").read_text().splitlines() for name in ["val_stats", "train_stats", "weights"]
+        validation, training = (
+            (node.out / f"{name}.csv").read_text().splitlines() for name in ["val_stats", "train_stats"]
         )
-        assert [validation[0], training[0], weights[0]] == [
+        assert [validation[0], training[0]] == [
             "t_seconds,updates,loss,accuracy",
             "t_seconds,updates,loss,accuracy,batch",
-            "id,weight",
         ]
         assert {"run", "settings", "result", "nodes", "members", "links"} <= set(node.report())
         result = node.report()["result"]
@@ -146,7 +145,7 @@ def test_signalled_nodes_leave_without_a_model_and_the_others_end_with_the_same_
         node.signal(number)
         node.assert_ends(128 + number)
         assert node.report()["node"]["state"] == "left"
-        assert not (node.out / "model.liblinear").exists()
+        assert not (node.out / "model.bin").exists()
     for node in nodes[:2]:
         node.await_members(left=2)
     nodes[0].await_updates(EPOCH)

@@ -1,6 +1,5 @@
 """A run resumes when all nodes stop, by a signal or a crash, and restart with the same --state."""
 
-import os
 import re
 import resource
 import shutil
@@ -112,10 +111,10 @@ def test_a_result_that_could_not_be_written_is_written_after_a_restart(swarm):
     (swarm.directory / "node/model.bin/obstacle").mkdir(parents=True)
     node = start_with_state(swarm, "node", *TRAINING, "--epochs", 0.5, "--checkpoint-interval", "1h")
     node.assert_ends(1, "export_failed")
-    os.remove(node.await_log(r"event=model_rescued file=(\S+)")[1])
+    rescued = shutil.move(node.await_log(r"event=model_rescued file=(\S+)")[1], swarm.directory / "rescued.bin")
     again = start_with_state(swarm, "node", *TRAINING, "--epochs", 0.5)
     again.assert_ends(0, "event=run_resumed")
-    assert (again.out / "model.liblinear").read_bytes() == (node.out / "model.liblinear").read_bytes()
+    assert (again.out / "model.bin").read_bytes() == rescued.read_bytes()
 
 
 def test_a_locked_mismatched_or_corrupt_checkpoint_is_refused(swarm):

@@ -72,22 +72,22 @@ def test_a_node_shows_human_readable_progress(swarm):
 def test_an_interrupted_single_node_saves_its_current_model(swarm):
     screen = interrupt(start_on_terminal(swarm, *DATA, *ENDLESS, "--on-finish", "serve"), r"\x1b\[Ktraining  epoch")
     assert re.search(rf"stop reason: interrupted(?s:.*)files +{swarm.directory}/out", screen)
-    assert (swarm.directory / "out/model.liblinear").exists()
+    assert (swarm.directory / "out/model.bin").exists()
 
 
 def test_an_interrupted_cluster_member_reports_that_it_left_without_a_model(swarm):
     out = swarm.directory / "out"
     out.mkdir()
-    swarm.write("out/model.liblinear", "of an earlier run")
+    swarm.write("out/model.bin", "of an earlier run")
     other = swarm.start("node-2", *IDLE)
     screen = interrupt(
         start_on_terminal(swarm, *DATA, *ENDLESS, "--expect", 2, "--join", other.gossip),
         r"\x1b\[Ktraining  epoch.* 2 nodes",
     )
     assert re.search(rf"node-1 left before the run was over.*\n.*{out}", screen)
-    assert (out / "earlier" / "model.liblinear").read_text() == "of an earlier run"
-    assert not (out / "model.liblinear").exists()
-    assert "model.liblinear" not in (out / "report.html").read_text()
+    assert (out / "earlier" / "model.bin").read_text() == "of an earlier run"
+    assert not (out / "model.bin").exists()
+    assert "model.bin" not in (out / "report.html").read_text()
 
 
 def test_an_interrupted_idle_node_does_not_report_leaving_a_run(swarm):

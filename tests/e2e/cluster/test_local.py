@@ -129,10 +129,12 @@ def test_nodes_train_and_the_result_is_shown(swarm, mode, name):
         r"seconds +epoch +rows +rows/s +train_loss +test_loss +accuracy\n(.*\n)*( +[\d.]+[kM]?){7}%",
         completed.stdout,
     )
-    models = {(swarm.directory / mode / f"node-{i}" / "model.liblinear").read_bytes() for i in [1, 2, 3]}
+    models = {(swarm.directory / mode / f"node-{i}" / "model.bin").read_bytes() for i in [1, 2, 3]}
     assert len(models) == 1
     for file in [model, weights]:
-        assert file.read_bytes() == (swarm.directory / mode / "node-1" / file.name).read_bytes()
+        exported = file.with_stem("exported")
+        hogwild("export", swarm.directory / mode / "node-1" / "model.bin", exported)
+        assert file.read_bytes() == exported.read_bytes()
     assert_no_processes_remain(swarm)
 
 
@@ -209,7 +211,7 @@ def test_two_concurrent_runs_do_not_collide(swarm):
     assert [len(found) for found in ports] == [2, 2]
     assert not ports[0] & ports[1]
     assert f"the results of this run go to {swarm.directory}/out-2" in second.stdout
-    models = [(swarm.directory / out / "node-1" / "model.liblinear").read_bytes() for out in ["out", "out-2"]]
+    models = [(swarm.directory / out / "node-1" / "model.bin").read_bytes() for out in ["out", "out-2"]]
     assert models[0] != models[1]
 
 
@@ -273,9 +275,7 @@ def test_a_key_encrypts_the_run_and_the_printed_command_adds_a_node(swarm):
     local.stop_run()
     assert late.wait() == 0, log.read_text()
     assert local.end() == 0, local.screen
-    models = {
-        (swarm.directory / name / "model.liblinear").read_bytes() for name in ["out/node-1", "out/node-2", "late"]
-    }
+    models = {(swarm.directory / name / "model.bin").read_bytes() for name in ["out/node-1", "out/node-2", "late"]}
     assert len(models) == 1
 
 

@@ -63,7 +63,7 @@ def test_rows_have_equal_weight_regardless_of_shard_size_and_node_speed(swarm):
         [*common, "--train", swarm.write("small.svm", rows[2500:]), "--rate", 6000],
     )
     swarm.assert_same_result(nodes, accuracy=None)
-    weight = dict(csv.reader((nodes[0].out / "weights.csv").read_text().splitlines()))
+    weight = dict(csv.reader(nodes[0].export("weights.csv").read_text().splitlines()))
     weights = [abs(float(weight.get(str(row + 1), 0))) for row in range(3000)]
     assert statistics.median(weights[2500:]) == pytest.approx(statistics.median(weights[:2500]), rel=0.1)
 

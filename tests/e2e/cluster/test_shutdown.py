@@ -151,11 +151,11 @@ def test_an_output_directory_is_locked_and_may_be_renamed_during_the_run(swarm):
     hogwild("stop", node.http)
     node.assert_ends()
     assert node.report()["result"]["stop_reason"] == "requested"
-    for name in ["model.liblinear", "all_logs.txt", "filtered_logs.txt"]:
+    for name in ["model.bin", "all_logs.txt", "filtered_logs.txt"]:
         assert (node.out / name).stat().st_size > 0, name
 
 
-@pytest.mark.parametrize("name", ["model.bin", "model.liblinear", "weights.csv", "report.json"])
+@pytest.mark.parametrize("name", ["model.bin", "val_stats.csv", "report.json"])
 def test_one_unwritable_file_does_not_prevent_writing_the_others(swarm, name):
     (swarm.directory / name / name / "obstacle").mkdir(parents=True)
     model = swarm.directory / f"{name}.model"
@@ -187,7 +187,7 @@ def test_a_full_disk_fails_only_the_affected_node(swarm):
     second = swarm.launch("second", *train, "--join", first.gossip, program=["prlimit", "--fsize=50000", HOGWILD])
     second.assert_ends(1, "File too large")
     first.assert_ends()
-    assert [(node.out / "model.liblinear").exists() for node in (first, second)] == [True, False]
+    assert [(node.out / "model.bin").exists() for node in (first, second)] == [True, False]
 
 
 @pytest.mark.slow

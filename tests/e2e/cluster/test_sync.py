@@ -76,7 +76,7 @@ def test_equal_seeds_give_identical_models(swarm):
     swarm.assert_same_result(first)
     swarm.assert_same_result(second)
     assert first[0].digest() == second[0].digest()
-    assert (first[0].out / "model.liblinear").read_bytes() == (second[0].out / "model.liblinear").read_bytes()
+    assert (first[0].out / "model.bin").read_bytes() == (second[0].out / "model.bin").read_bytes()
 
 
 def test_a_run_survives_two_coordinator_failures_and_admits_a_joiner_without_data(swarm):

@@ -51,7 +51,7 @@ def test_a_run_takes_its_settings_from_the_environment(swarm):
     assert completed.returncode == 0, completed.stdout + completed.stderr
     assert re.search(r"= 2\.\d\d epochs in .*, stop reason: epochs", completed.stdout)
     assert re.search(r"digest +[0-9a-f]+, model identical on both nodes", completed.stdout)
-    assert (swarm.directory / "out" / "node-2" / "model.liblinear").is_file()
+    assert (swarm.directory / "out" / "node-2" / "model.bin").is_file()
 
 
 @needs_wordnet

@@ -37,7 +37,7 @@ def test_a_finished_node_serves_its_status_and_model_until_sigterm(swarm):
     assert status["replica"]["state_digest"] == node.json("/v1/model")["state_digest"]
     assert isinstance(status["run"]["seed"], str)
     _, headers, model = node.request("/v1/model.liblinear")
-    assert model == (node.out / "model.liblinear").read_text()
+    assert model == node.export("model.liblinear").read_text()
     assert node.request("/v1/model.liblinear", headers={"If-None-Match": headers["ETag"]})[0] == 304
     node.signal(SIGTERM)
     node.assert_ends()

@@ -39,21 +39,21 @@ def test_a_busy_server_is_retried_and_the_report_is_sent_last_with_all_links(swa
         assert sorted(target.stored) == FILES
         assert len(target.requests) == len(FILES) + 1
         assert target.requests[-1] == "/report.json"
-        for name in ["model.liblinear", "weights.csv", "val_stats.csv", "train_stats.csv"]:
+        for name in ["model.bin", "val_stats.csv", "train_stats.csv"]:
             assert target.stored[name] == (node.out / name).read_bytes()
         sent = json.loads(target.stored["report.json"])
         assert set(sent["links"]) == set(FILES) - {"report.json"}
         assert node.report()["links"]["report.json"] == f"{target.url}/link/report.json"
-        assert f"{target.url}/link/weights.csv" in target.stored["report.html"].decode()
+        assert f"{target.url}/link/model.bin" in target.stored["report.html"].decode()
 
 
 def test_a_rejected_file_is_reported_and_the_others_are_uploaded(swarm):
     with Target([403]) as target:
         node = train(swarm, "--upload", target.url, "--upload-model", "--on-finish", "exit")
         report = node.report()
-        assert set(report["links"]) == set(FILES) - {"model.liblinear"}
-        assert list(report["upload"]["errors"]) == ["model.liblinear"]
-        assert "403" in report["upload"]["errors"]["model.liblinear"]
+        assert set(report["links"]) == set(FILES) - {"model.bin"}
+        assert list(report["upload"]["errors"]) == ["model.bin"]
+        assert "403" in report["upload"]["errors"]["model.bin"]
         assert re.search(TABLE_HEADING, node.stdout)
 
 
@@ -71,11 +71,11 @@ def test_the_report_command_retries_a_failed_upload(swarm):
         links = node.report()["links"]
         assert set(links) == set(FILES)
         printed = hogwild("report", node.out)
-        assert links["weights.csv"] in printed.stdout
-        assert links["weights.csv"] in (node.out / "report.html").read_text()
+        assert links["model.bin"] in printed.stdout
+        assert links["model.bin"] in (node.out / "report.html").read_text()
     with Target([403] * len(FILES)) as target:
         completed = hogwild("report", node.out, "--upload", target.url, "--upload-model", code=1)
-        assert "model.liblinear was not sent" in completed.stderr
+        assert "model.bin was not sent" in completed.stderr
     hogwild("report", swarm.directory, code=3)
     hogwild("report", swarm.write("report.json", "{}").parent, code=3)
 
@@ -92,7 +92,7 @@ def test_a_proxy_from_the_environment_is_used_and_reported(swarm):
             env=clean_environment(http_proxy=proxy.url),
         )
         assert f"through the proxy {proxy.url[7:]}" in completed.stderr
-        assert proxy.requests[0] == "http://upload.invalid/x/model.liblinear"
+        assert proxy.requests[0] == "http://upload.invalid/x/model.bin"
 
 
 @needs_tool("openssl")

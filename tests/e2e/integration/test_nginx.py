@@ -46,7 +46,7 @@ def test_every_file_arrives_and_its_link_is_printed(swarm, url):
     swarm.assert_same_result(nodes, accuracy=0.5)
     stored = swarm.directory / "files" / "run"
     assert sorted(path.name for path in stored.iterdir()) == FILES
-    assert (stored / "model.liblinear").read_bytes() == (nodes[0].out / "model.liblinear").read_bytes()
+    assert (stored / "model.bin").read_bytes() == (nodes[0].out / "model.bin").read_bytes()
     [uploader] = [node for node in nodes if node.report()["links"]]
     assert set(uploader.report()["links"]) == set(FILES)
     for name in FILES:

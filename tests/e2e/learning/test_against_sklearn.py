@@ -55,7 +55,7 @@ def score(swarm, name, seed, loss, node_count):
     else:
         nodes = swarm.start_swarm(node_count, "--loss", loss, data=("--train", train))
         swarm.assert_same_result(nodes, accuracy=None)
-        model = nodes[0].out / "model.liblinear"
+        model = nodes[0].out / "model.bin"
     return float(
         re.search(r"(?:accuracy|RMSE) ([\d.e+-]+)", hogwild("predict", "--model", model, "--data", test).stderr)[1]
     )

@@ -56,7 +56,7 @@ def test_divided_rows_give_the_true_model_as_train_does(swarm, parts, model, div
     expected = predict(swarm, model, rows)
     assert expected == pytest.approx([SHOPS[shop] + 10 * math.sin(x) for shop, x in rows], abs=0.3)
     assert predict(swarm, nodes[0].out / "model.bin", rows) == pytest.approx(expected, abs=0.02)
-    assert {row["name"] for row in read_csv(nodes[0].out / "weights.csv")} >= {f"shop={shop}" for shop in SHOPS}
+    assert {row["name"] for row in read_csv(nodes[0].export("weights.csv"))} >= {f"shop={shop}" for shop in SHOPS}
 
 
 @pytest.mark.parametrize("route", ["converted", "--split", "--shard"])

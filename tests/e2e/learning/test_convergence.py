@@ -106,7 +106,7 @@ def test_two_nodes_reach_the_same_objective_as_one(swarm, mode, flags):
     result = swarm.assert_same_result(nodes)["result"]
     assert result["objective"] / alone["result"]["objective"] == pytest.approx(1, abs=0.05)
     # Subtract the header line and the intercept.
-    assert result["nonzero_weights"] == len((nodes[0].out / "weights.csv").read_text().splitlines()) - 2
+    assert result["nonzero_weights"] == len(nodes[0].export("weights.csv").read_text().splitlines()) - 2
     if "--l1" in flags:
         assert result["nonzero_weights"] < alone["run"]["features"] // 2
 

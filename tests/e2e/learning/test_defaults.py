@@ -382,8 +382,7 @@ def test_four_nodes_end_with_the_model_of_train(swarm, model, kind, mode):
     alone = trained(data, "--model", model)
     out = swarm.directory / mode
     hogwild("local", mode, 4, "--train", data, "--out", out)
-    for name in ["model.bin", "model.liblinear"]:
-        assert len({(out / f"node-{i}" / name).read_bytes() for i in range(1, 5)}) == 1, name
+    assert len({(out / f"node-{i}" / "model.bin").read_bytes() for i in range(1, 5)}) == 1
     assert_close(predict_scores(out / "node-1/model.bin", data), predict_scores(model, data), tolerance=1e-3)
     result = json.loads((out / "node-1/report.json").read_text())["result"]
     assert result["objective"] / alone["result"]["objective"] == pytest.approx(1, abs=1e-3)

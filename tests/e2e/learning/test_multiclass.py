@@ -49,7 +49,7 @@ def train_together(swarm, count, is_multilabel, accuracy):
     report = swarm.assert_same_result(nodes, accuracy)
     assert (report["run"]["labels"], report["run"]["multilabel"]) == (5, is_multilabel)
     return report["result"], hogwild(
-        "predict", "--model", nodes[0].out / "model.liblinear", "--data", swarm.directory / "test.svm"
+        "predict", "--model", nodes[0].out / "model.bin", "--data", swarm.directory / "test.svm"
     ).stderr
 
 
@@ -71,7 +71,7 @@ def test_nodes_end_with_the_same_model_of_five_classes(swarm):
     result, stderr = train_together(swarm, 2, False, accuracy=0.85)
     assert "micro_f1" not in result
     assert f"accuracy {100 * result['test_accuracy']:.4f}%" in stderr
-    rows = (swarm.nodes[0].out / "weights.csv").read_text().splitlines()
+    rows = swarm.nodes[0].export("weights.csv").read_text().splitlines()
     assert rows[0] == "id,weight,label"
     assert {row.split(",")[2] for row in rows[1:]} == set(map(str, LABELS))
 

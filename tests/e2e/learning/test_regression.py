@@ -102,7 +102,7 @@ def test_shards_train_one_regression_model(swarm):
     shards = [swarm.write("a.svm", rows[:500]), swarm.write("b.svm", rows[500:])]
     nodes = swarm.start_together(*(["--shard", "--train", shard, "--loss", "squared"] for shard in shards))
     swarm.assert_same_result(nodes, accuracy=None)
-    predicted = hogwild("predict", "--model", nodes[0].out / "model.liblinear", "--data", shards[1]).stderr
+    predicted = hogwild("predict", "--model", nodes[0].out / "model.bin", "--data", shards[1]).stderr
     assert float(re.search(r"RMSE ([\d.]+)", predicted)[1]) == pytest.approx(10, abs=1)
 
 

@@ -291,7 +291,7 @@ def test_a_cluster_continues_training_from_a_model(swarm, trainer):
         swarm.start("node-3", "--expect", 3, "--join", first.gossip),
     ]
     swarm.assert_same_result(nodes)
-    trainer.model = first.out / "model.liblinear"
+    trainer.model = first.export("model.liblinear")
     assert trainer.model_row_count() == 6000
     assert "\nstate " in trainer.model.read_text()
     assert len({(node.out / "model.bin").read_bytes() for node in nodes}) == 1

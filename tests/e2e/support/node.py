@@ -13,7 +13,7 @@ import shutil
 import subprocess
 import tempfile
 
-from .process import DATA, HOGWILD, IDLE, LIMIT_SECONDS, NOBODY, clean_environment, shell, wait_until
+from .process import DATA, HOGWILD, IDLE, LIMIT_SECONDS, NOBODY, clean_environment, hogwild, shell, wait_until
 
 
 class Node:
@@ -179,6 +179,12 @@ class Node:
         """Returns the digest of the model, from report.json."""
         return self.report()["result"]["digest"]
 
+    def export(self, name):
+        """Converts model.bin to the format that the file name `name` selects. Returns a path outside `out`."""
+        path = self.out.with_name(f"{self.out.name}-{name}")
+        hogwild("export", self.out / "model.bin", path)
+        return path
+
 
 class Server(Node):
     """A `hogwild serve` process on a free loopback port. Only the methods for HTTP, signals and the log apply to it."""
@@ -322,7 +328,7 @@ class Swarm:
         result = report["result"]
         assert re.fullmatch(r"[0-9a-f]{16}", result["digest"])
         assert [node.digest() for node in nodes] == [result["digest"]] * len(nodes)
-        for name in ["model.liblinear", "weights.csv", "val_stats.csv"]:
+        for name in ["model.bin", "val_stats.csv"]:
             versions = len({(node.out / name).read_bytes() for node in nodes})
             assert versions == 1, f"{name} differs"
         if accuracy is not None:

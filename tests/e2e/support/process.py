@@ -38,12 +38,10 @@ FILES = [
     "all_logs.txt",
     "filtered_logs.txt",
     "model.bin",
-    "model.liblinear",
     "report.html",
     "report.json",
     "train_stats.csv",
     "val_stats.csv",
-    "weights.csv",
 ]
 
 
