@@ -1,12 +1,12 @@
 // Sends mutated requests over real connections. For any input, every response must be complete and
 // have an expected status (never 500), and the server must go on serving other clients.
+#include <boost/test/unit_test.hpp>
 #include <expected>
 #include <set>
 #include <string>
 
 #include "tests/http/running_server.hpp"
 #include "tests/support/fuzz.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::http {
 namespace {

@@ -1,10 +1,9 @@
 #include "http/api/prometheus.hpp"
 
+#include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <map>
 #include <sstream>
-
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::http {
 namespace {

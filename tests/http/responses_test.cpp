@@ -1,4 +1,5 @@
 #include <boost/json.hpp>
+#include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <cstdlib>
 #include <fstream>
@@ -7,7 +8,6 @@
 #include "http/api/text_views.hpp"
 #include "http/util/json.hpp"
 #include "tests/http/fake_backend.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::http {
 namespace {

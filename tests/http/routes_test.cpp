@@ -3,9 +3,9 @@
 #include <zlib.h>
 
 #include <boost/json.hpp>
+#include <boost/test/unit_test.hpp>
 
 #include "tests/http/fake_backend.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::http {
 namespace {

@@ -1,6 +1,6 @@
 #include "http/api/sse.hpp"
 
-#include "tests/support/unit_test.hpp"
+#include <boost/test/unit_test.hpp>
 
 namespace hogwild::http {
 namespace {

@@ -1,11 +1,11 @@
 #include <boost/json.hpp>
+#include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <random>
 
 #include "http/util/format.hpp"
 #include "http/util/json.hpp"
 #include "http/util/strings.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::http {
 namespace {

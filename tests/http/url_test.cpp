@@ -1,10 +1,9 @@
 #include "http/url.hpp"
 
+#include <boost/test/unit_test.hpp>
 #include <cstdlib>
 #include <map>
 #include <random>
-
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::http {
 namespace {

@@ -1,5 +1,6 @@
 // Tests of the small components: RTT estimate, suspicion timer, local health, broadcast queue,
 // tombstones, probe order, relays and counters.
+#include <boost/test/unit_test.hpp>
 #include <set>
 
 #include "membership/prober.hpp"
@@ -10,7 +11,6 @@
 #include "membership/view/member_table.hpp"
 #include "membership/view/suspicion.hpp"
 #include "tests/membership/test_members.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::membership {
 

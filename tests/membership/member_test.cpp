@@ -1,11 +1,11 @@
 // Tests of endpoints, ids, profiles and the member table.
 #include "membership/types/member.hpp"
 
+#include <boost/test/unit_test.hpp>
 #include <utility>
 
 #include "membership/view/member_table.hpp"
 #include "tests/membership/test_members.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::membership {
 

@@ -1,11 +1,11 @@
 #pragma once
 
 #include <algorithm>
+#include <boost/test/unit_test.hpp>
 #include <utility>
 #include <vector>
 
 #include "tests/membership/test_members.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::membership {
 

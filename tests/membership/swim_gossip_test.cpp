@@ -1,7 +1,8 @@
 // Tests of which updates a single node applies, refutes and gossips.
 
+#include <boost/test/unit_test.hpp>
+
 #include "tests/membership/one_node.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::membership {
 

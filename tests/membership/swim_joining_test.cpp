@@ -1,8 +1,8 @@
 // Tests of how a single node joins, admits other members, reconciles views, and leaves.
+#include <boost/test/unit_test.hpp>
 #include <set>
 
 #include "tests/membership/one_node.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::membership {
 

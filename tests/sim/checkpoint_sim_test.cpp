@@ -1,9 +1,9 @@
 // Tests runs that resume from checkpoints.
+#include <boost/test/unit_test.hpp>
 #include <set>
 
 #include "tests/sim/sim_checks.hpp"
 #include "tests/support/seeds.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sim {
 

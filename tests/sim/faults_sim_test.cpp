@@ -2,6 +2,7 @@
 //
 // HOGWILD_SIM_SEEDS=N runs N seeds. HOGWILD_SIM_SEED=S runs only the seed S, to replay a failure.
 #include <algorithm>
+#include <boost/test/unit_test.hpp>
 #include <map>
 #include <random>
 #include <vector>
@@ -9,7 +10,6 @@
 #include "tests/sim/sim_checks.hpp"
 #include "tests/support/function_ref.hpp"
 #include "tests/support/seeds.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sim {
 

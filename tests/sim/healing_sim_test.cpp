@@ -2,13 +2,13 @@
 // and work that was done twice does not end the run early.
 #include <algorithm>
 #include <array>
+#include <boost/test/unit_test.hpp>
 #include <limits>
 #include <vector>
 
 #include "tests/sim/sim_checks.hpp"
 #include "tests/support/labels.hpp"
 #include "tests/support/seeds.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sim {
 

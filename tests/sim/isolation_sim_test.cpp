@@ -1,6 +1,7 @@
 // Tests runs that meet other runs.
+#include <boost/test/unit_test.hpp>
+
 #include "tests/sim/sim_checks.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sim {
 

@@ -1,9 +1,9 @@
 // Tests how a run starts, and how later members obtain its settings, its state and its data.
+#include <boost/test/unit_test.hpp>
 #include <numeric>
 
 #include "tests/sim/sim_checks.hpp"
 #include "tests/support/seeds.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sim {
 

@@ -1,10 +1,10 @@
 // Tests members that leave an unfinished run, on request or because they have failed.
 #include <algorithm>
+#include <boost/test/unit_test.hpp>
 #include <random>
 
 #include "tests/sim/sim_checks.hpp"
 #include "tests/support/seeds.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sim {
 

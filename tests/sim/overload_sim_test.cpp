@@ -5,6 +5,7 @@
 // With 100 seeds or more, the largest clusters have 100 nodes. --log_level=message prints the
 // statistics of each run.
 #include <algorithm>
+#include <boost/test/unit_test.hpp>
 #include <functional>
 #include <iomanip>
 #include <random>
@@ -13,7 +14,6 @@
 #include "tests/sim/sim_checks.hpp"
 #include "tests/support/labels.hpp"
 #include "tests/support/seeds.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sim {
 

@@ -1,8 +1,8 @@
 // Tests the simulator's own model of cores, links and buffers, which the overload tests rely on.
 #include <array>
+#include <boost/test/unit_test.hpp>
 
 #include "tests/sim/sim_checks.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sim {
 

@@ -1,8 +1,9 @@
 // Tests that a run survives any number of processes, because replicas retire old origins.
 
+#include <boost/test/unit_test.hpp>
+
 #include "tests/sim/sim_checks.hpp"
 #include "tests/support/seeds.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sim {
 

@@ -1,11 +1,11 @@
 // Tests that a run on private shards (--shard) counts each shard once, and reports what was
 // missing.
 #include <algorithm>
+#include <boost/test/unit_test.hpp>
 #include <random>
 
 #include "tests/sim/sim_checks.hpp"
 #include "tests/support/seeds.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sim {
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <boost/test/unit_test.hpp>
 #include <chrono>
 #include <map>
 #include <ranges>
@@ -8,7 +9,6 @@
 #include "tests/sgd/run/toy_run.hpp"
 #include "tests/sim/sim_cluster.hpp"
 #include "tests/support/function_ref.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sim {
 

@@ -1,12 +1,12 @@
 // Tests --split and --shard: each node reads only its share, and no row is missed when nodes join
 // or leave.
 #include <algorithm>
+#include <boost/test/unit_test.hpp>
 #include <random>
 
 #include "tests/sim/sim_checks.hpp"
 #include "tests/support/function_ref.hpp"
 #include "tests/support/seeds.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sim {
 

@@ -1,10 +1,10 @@
 // Tests the sums over all partitions with which a run concludes, and failures during them.
+#include <boost/test/unit_test.hpp>
 #include <random>
 
 #include "tests/sim/sim_checks.hpp"
 #include "tests/support/labels.hpp"
 #include "tests/support/seeds.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sim {
 

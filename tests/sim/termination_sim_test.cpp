@@ -1,10 +1,10 @@
 // Tests how a run is evaluated, stopped and finished, including by members that crash or are slow.
 #include <algorithm>
+#include <boost/test/unit_test.hpp>
 #include <vector>
 
 #include "tests/sim/sim_checks.hpp"
 #include "tests/support/labels.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sim {
 

@@ -1,7 +1,8 @@
 // Tests how fast joiners download the run's data.
 
+#include <boost/test/unit_test.hpp>
+
 #include "tests/sim/sim_checks.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sim {
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <boost/test/unit_test.hpp>
 #include <chrono>
 #include <cstdint>
 #include <cstdio>
@@ -10,8 +11,6 @@
 #include <random>
 #include <string>
 #include <string_view>
-
-#include "tests/support/unit_test.hpp"
 
 // If a sanitizer is linked in, this registers a callback that runs before it aborts the process.
 extern "C" [[gnu::weak]] void __sanitizer_set_death_callback(void (*callback)());

@@ -3,7 +3,7 @@
 // Decorators that move a test case from the default tier to Meson's suite `slow`, which the system
 // tier runs. tests/meson.build lists the labels of each program.
 
-#include "tests/support/unit_test.hpp"
+#include <boost/test/unit_test.hpp>
 
 namespace hogwild {
 

@@ -1,10 +1,10 @@
 #include <algorithm>
+#include <boost/test/unit_test.hpp>
 #include <deque>
 #include <string>
 #include <utility>
 
 #include "daemon/core/node_core.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::daemon {
 namespace {

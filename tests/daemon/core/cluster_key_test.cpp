@@ -5,12 +5,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <boost/test/unit_test.hpp>
 #include <fstream>
 #include <string>
 
 #include "http/util/strings.hpp"
 #include "tests/daemon/files.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::daemon {
 

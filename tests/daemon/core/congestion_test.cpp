@@ -1,13 +1,12 @@
 #include "daemon/core/congestion.hpp"
 
 #include <algorithm>
+#include <boost/test/unit_test.hpp>
 #include <chrono>
 #include <cstdint>
 #include <deque>
 #include <limits>
 #include <random>
-
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -1,5 +1,6 @@
 #include "daemon/core/secure_channel.hpp"
 
+#include <boost/test/unit_test.hpp>
 #include <random>
 #include <set>
 #include <string>
@@ -7,7 +8,6 @@
 #include "daemon/core/member_meta.hpp"
 #include "membership/types/member.hpp"
 #include "tests/support/fuzz.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::daemon {
 namespace {

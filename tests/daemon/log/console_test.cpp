@@ -1,6 +1,6 @@
 #include "daemon/log/console.hpp"
 
-#include "tests/support/unit_test.hpp"
+#include <boost/test/unit_test.hpp>
 
 namespace hogwild::daemon {
 namespace {

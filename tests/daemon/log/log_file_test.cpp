@@ -2,11 +2,11 @@
 
 #include <unistd.h>
 
+#include <boost/test/unit_test.hpp>
 #include <string>
 
 #include "tests/daemon/files.hpp"
 #include "tests/support/labels.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::daemon {
 namespace {

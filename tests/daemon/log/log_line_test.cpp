@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <array>
 #include <boost/json.hpp>
+#include <boost/test/unit_test.hpp>
 #include <chrono>
 #include <limits>
 #include <random>
 #include <string>
 
 #include "daemon/log/load_display.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <boost/test/unit_test.hpp>
 #include <chrono>
 #include <sstream>
 #include <string>
@@ -14,7 +15,6 @@
 #include "tests/support/labels.hpp"
 #include "tests/support/stopped_clock.hpp"
 #include "tests/support/temporary_directory.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -3,6 +3,7 @@
 #include <malloc.h>
 
 #include <boost/asio/io_context.hpp>
+#include <boost/test/unit_test.hpp>
 #include <chrono>
 #include <cstring>
 #include <string>
@@ -12,7 +13,6 @@
 #include "tests/http/raw_sockets.hpp"
 #include "tests/support/labels.hpp"
 #include "tests/support/stopped_clock.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::daemon {
 

@@ -1,9 +1,8 @@
 #include "daemon/net/udp_socket.hpp"
 
+#include <boost/test/unit_test.hpp>
 #include <string>
 #include <vector>
-
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::daemon {
 

@@ -1,7 +1,8 @@
 #include "daemon/node/services/checkpoint_file.hpp"
 
+#include <boost/test/unit_test.hpp>
+
 #include "tests/support/temporary_directory.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::daemon {
 BOOST_AUTO_TEST_SUITE(checkpoint_file)

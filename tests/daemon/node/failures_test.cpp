@@ -1,4 +1,5 @@
 // Tests the parts with which a node survives a failure, or explains it to the other nodes.
+#include <boost/test/unit_test.hpp>
 #include <cerrno>
 #include <chrono>
 #include <string>
@@ -7,7 +8,6 @@
 
 #include "daemon/load/read_retry.hpp"
 #include "daemon/node/context/failure_report.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::daemon {
 

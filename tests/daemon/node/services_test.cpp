@@ -1,6 +1,7 @@
 // Tests each service of a node in isolation, on a NodeContext whose core has no peers.
 #include <fmt/format.h>
 
+#include <boost/test/unit_test.hpp>
 #include <chrono>
 #include <string>
 #include <vector>
@@ -14,7 +15,6 @@
 #include "tests/support/function_ref.hpp"
 #include "tests/support/stopped_clock.hpp"
 #include "tests/support/temporary_directory.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::daemon {
 

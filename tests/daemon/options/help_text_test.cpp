@@ -1,6 +1,7 @@
 #include "daemon/options/help_text.hpp"
 
 #include <algorithm>
+#include <boost/test/unit_test.hpp>
 #include <iomanip>
 #include <set>
 #include <sstream>
@@ -8,7 +9,6 @@
 #include <vector>
 
 #include "http/util/strings.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::daemon {
 namespace {

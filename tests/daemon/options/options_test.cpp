@@ -344,8 +344,9 @@ BOOST_AUTO_TEST_CASE(column_names_may_contain_commas) {
 
 /// Test cases: a line that begins with $ is a command, and the next line is a prefix of its error.
 constexpr std::string_view kWrongUsage =
+#include <boost/test/unit_test.hpp>
+
 #include "tests/daemon/options/wrong_usage.inc"
-#include "tests/support/unit_test.hpp"
     ;
 
 BOOST_AUTO_TEST_CASE(usage_errors_say_what_was_expected) {

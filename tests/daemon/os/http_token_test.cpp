@@ -2,10 +2,10 @@
 
 #include <sys/stat.h>
 
+#include <boost/test/unit_test.hpp>
 #include <cstdlib>
 
 #include "tests/daemon/files.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -4,11 +4,11 @@
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/local/datagram_protocol.hpp>
+#include <boost/test/unit_test.hpp>
 #include <cstdlib>
 #include <string>
 
 #include "tests/support/temporary_directory.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::daemon {
 BOOST_AUTO_TEST_SUITE(process)

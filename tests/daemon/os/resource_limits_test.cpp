@@ -1,5 +1,6 @@
 #include <sched.h>
 
+#include <boost/test/unit_test.hpp>
 #include <map>
 #include <thread>
 #include <vector>
@@ -7,7 +8,6 @@
 #include "daemon/os/cpu_limits.hpp"
 #include "daemon/os/memory_limits.hpp"
 #include "tests/support/temporary_directory.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::daemon {
 namespace {

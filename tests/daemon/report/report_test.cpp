@@ -1,11 +1,11 @@
 #include <boost/json.hpp>
+#include <boost/test/unit_test.hpp>
 #include <vector>
 
 #include "daemon/os/exit_code.hpp"
 #include "daemon/report/html_report.hpp"
 #include "daemon/report/run_files.hpp"
 #include "tests/daemon/files.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::daemon {
 namespace {

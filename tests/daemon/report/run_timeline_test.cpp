@@ -1,11 +1,11 @@
 #include "daemon/report/run_timeline.hpp"
 
+#include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <string>
 #include <vector>
 
 #include "http/util/json.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -1,13 +1,13 @@
 #include "daemon/training/local_trainer.hpp"
 
 #include <algorithm>
+#include <boost/test/unit_test.hpp>
 #include <vector>
 
 #include "daemon/training/worker_pool.hpp"
 #include "sgd/learn/metrics/evaluate.hpp"
 #include "tests/sgd/learn/unbalanced_set.hpp"
 #include "tests/support/labels.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::daemon {
 

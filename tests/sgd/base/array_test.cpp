@@ -1,10 +1,10 @@
 #include "sgd/base/array.hpp"
 
+#include <boost/test/unit_test.hpp>
 #include <cstdint>
 #include <vector>
 
 #include "sgd/data/dataset/spill.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 namespace {

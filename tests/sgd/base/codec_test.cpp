@@ -1,8 +1,7 @@
 #include "sgd/base/codec.hpp"
 
 #include <array>
-
-#include "tests/support/unit_test.hpp"
+#include <boost/test/unit_test.hpp>
 
 namespace hogwild::sgd {
 

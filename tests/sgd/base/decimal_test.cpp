@@ -1,5 +1,6 @@
 #include "sgd/base/decimal.hpp"
 
+#include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <iterator>
 #include <random>
@@ -8,7 +9,6 @@
 
 #include "sgd/base/text_buffer.hpp"
 #include "tests/sgd/data/datasets.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 namespace {

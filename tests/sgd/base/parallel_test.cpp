@@ -1,9 +1,8 @@
 #include "sgd/base/parallel.hpp"
 
+#include <boost/test/unit_test.hpp>
 #include <latch>
 #include <new>
-
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

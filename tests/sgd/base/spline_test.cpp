@@ -1,9 +1,8 @@
 #include "sgd/base/spline.hpp"
 
+#include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <vector>
-
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

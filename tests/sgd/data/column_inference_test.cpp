@@ -2,11 +2,10 @@
 
 #include <fmt/format.h>
 
+#include <boost/test/unit_test.hpp>
 #include <functional>
 #include <string>
 #include <vector>
-
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

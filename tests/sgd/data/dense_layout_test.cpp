@@ -1,4 +1,5 @@
 // The layout of training rows follows from their density, and changes nothing but speed and memory.
+#include <boost/test/unit_test.hpp>
 #include <map>
 #include <string>
 #include <vector>
@@ -6,7 +7,6 @@
 #include "sgd/data/training/standardization.hpp"
 #include "tests/sgd/data/arrays.hpp"
 #include "tests/sgd/data/caches.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

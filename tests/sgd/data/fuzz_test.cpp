@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <boost/test/unit_test.hpp>
 #include <charconv>
 #include <cmath>
 #include <cstddef>
@@ -27,7 +28,6 @@
 #include "tests/sgd/data/datasets.hpp"
 #include "tests/sgd/data/files.hpp"
 #include "tests/sgd/data/tables.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 namespace {

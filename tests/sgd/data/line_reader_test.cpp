@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <array>
+#include <boost/test/unit_test.hpp>
 #include <cstddef>
 #include <expected>
 #include <random>
@@ -19,7 +20,6 @@
 #include "tests/sgd/data/datasets.hpp"
 #include "tests/sgd/data/files.hpp"
 #include "tests/support/labels.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -5,6 +5,7 @@
 #include <openssl/evp.h>
 
 #include <array>
+#include <boost/test/unit_test.hpp>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
@@ -20,7 +21,6 @@
 #include "tests/sgd/data/datasets.hpp"
 #include "tests/sgd/data/files.hpp"
 #include "tests/support/labels.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -1,12 +1,12 @@
 #include "sgd/data/features/parse_values.hpp"
 
+#include <boost/test/unit_test.hpp>
 #include <string>
 #include <string_view>
 #include <utility>
 
 #include "sgd/base/text_buffer.hpp"
 #include "tests/sgd/data/datasets.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 namespace {

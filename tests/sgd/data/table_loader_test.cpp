@@ -5,9 +5,9 @@
 
 #include <algorithm>
 #include <array>
+#include <boost/test/unit_test.hpp>
 
 #include "tests/sgd/data/tables.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

@@ -3,10 +3,10 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <boost/test/unit_test.hpp>
 #include <numeric>
 
 #include "tests/sgd/data/tables.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

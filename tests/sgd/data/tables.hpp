@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <boost/test/unit_test.hpp>
 #include <cstdint>
 #include <numeric>
 #include <optional>
@@ -15,7 +16,6 @@
 #include "sgd/data/features/tokenizer.hpp"
 #include "tests/sgd/data/datasets.hpp"
 #include "tests/sgd/data/files.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

@@ -1,9 +1,8 @@
 #include "sgd/data/features/tokenizer.hpp"
 
+#include <boost/test/unit_test.hpp>
 #include <string>
 #include <string_view>
-
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

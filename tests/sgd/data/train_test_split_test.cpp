@@ -1,6 +1,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <boost/test/unit_test.hpp>
 #include <cstddef>
 #include <iterator>
 #include <string>
@@ -10,7 +11,6 @@
 #include "sgd/data/dataset/dataset_builder.hpp"
 #include "sgd/data/features/table_loader.hpp"
 #include "tests/sgd/data/datasets.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

@@ -1,6 +1,7 @@
 #include "sgd/job/data_summary.hpp"
 
 #include <algorithm>
+#include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <map>
 #include <string>
@@ -10,7 +11,6 @@
 #include "sgd/job/summary_collector.hpp"
 #include "tests/sgd/data/datasets.hpp"
 #include "tests/sgd/replica/decoding.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

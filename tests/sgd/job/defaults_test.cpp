@@ -1,11 +1,10 @@
 #include "sgd/job/defaults.hpp"
 
+#include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <cstdint>
 #include <functional>
 #include <vector>
-
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

@@ -1,6 +1,6 @@
 #include "sgd/job/repeated_work.hpp"
 
-#include "tests/support/unit_test.hpp"
+#include <boost/test/unit_test.hpp>
 
 namespace hogwild::sgd {
 

@@ -1,3 +1,4 @@
+#include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <memory>
 #include <string>
@@ -12,7 +13,6 @@
 #include "sgd/job/stages/stop_rule.hpp"
 #include "sgd/job/summary_collector.hpp"
 #include "tests/sgd/learn/toy_rows.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 namespace {

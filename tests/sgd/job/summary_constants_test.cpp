@@ -1,5 +1,6 @@
 // Checks that the constants from merged summaries are those of the same rows as one data set.
 #include <algorithm>
+#include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <random>
 #include <string>
@@ -8,7 +9,6 @@
 #include "sgd/base/decimal.hpp"
 #include "sgd/job/summary_collector.hpp"
 #include "tests/sgd/data/datasets.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

@@ -1,4 +1,5 @@
 // Tests the convergence of many nodes, independently of CPU scheduling and of a real network.
+#include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <numeric>
 
@@ -7,7 +8,6 @@
 #include "tests/sgd/learn/unbalanced_set.hpp"
 #include "tests/support/labels.hpp"
 #include "tests/support/seeds.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

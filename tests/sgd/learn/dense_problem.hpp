@@ -1,6 +1,7 @@
 #pragma once
 
 #include <Eigen/Core>
+#include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <cstdint>
 #include <random>
@@ -9,7 +10,6 @@
 #include "sgd/learn/solver/mean_loss.hpp"
 #include "sgd/learn/solver/solver.hpp"
 #include "tests/sgd/learn/toy_rows.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

@@ -1,5 +1,6 @@
 // The learner must compute the same from dense rows as from the same rows in the sparse layout,
 // which the other tests compare with the definitions.
+#include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <vector>
 
@@ -9,7 +10,6 @@
 #include "sgd/learn/solver/mean_loss.hpp"
 #include "sgd/learn/solver/solver.hpp"
 #include "tests/sgd/learn/dense_problem.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

@@ -1,11 +1,11 @@
 #include "sgd/learn/metrics/evaluation_report.hpp"
 
+#include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <functional>
 #include <vector>
 
 #include "tests/sgd/learn/toy_rows.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

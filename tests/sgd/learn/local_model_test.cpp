@@ -1,10 +1,10 @@
 #include "sgd/learn/workers/local_model.hpp"
 
+#include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <optional>
 
 #include "tests/sgd/learn/busy_stripe.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

@@ -1,12 +1,12 @@
 #include "sgd/learn/solver/mean_loss.hpp"
 
 #include <algorithm>
+#include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <functional>
 #include <set>
 
 #include "tests/sgd/learn/dense_problem.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

@@ -1,11 +1,11 @@
 #include "sgd/learn/metrics/metrics.hpp"
 
 #include <array>
+#include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <random>
 
 #include "tests/sgd/learn/toy_rows.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -1,10 +1,10 @@
 #include "sgd/learn/workers/pending_delta.hpp"
 
+#include <boost/test/unit_test.hpp>
 #include <chrono>
 #include <thread>
 
 #include "tests/sgd/learn/busy_stripe.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

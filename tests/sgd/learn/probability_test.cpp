@@ -1,9 +1,8 @@
 #include "sgd/learn/metrics/probability.hpp"
 
+#include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <vector>
-
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 namespace {

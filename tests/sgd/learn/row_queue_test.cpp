@@ -1,11 +1,11 @@
 #include "sgd/learn/workers/row_queue.hpp"
 
 #include <atomic>
+#include <boost/test/unit_test.hpp>
 #include <thread>
 #include <vector>
 
 #include "sgd/learn/workers/worker_control.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

@@ -1,10 +1,9 @@
 #include "sgd/learn/rule/shared_sums.hpp"
 
+#include <boost/test/unit_test.hpp>
 #include <optional>
 #include <random>
 #include <vector>
-
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

@@ -1,6 +1,7 @@
 #include "sgd/learn/solver/solver.hpp"
 
 #include <algorithm>
+#include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <utility>
 #include <vector>
@@ -8,7 +9,6 @@
 #include "sgd/learn/solver/minimizer.hpp"
 #include "tests/sgd/learn/dense_problem.hpp"
 #include "tests/support/labels.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

@@ -1,8 +1,7 @@
 #include "sgd/learn/rule/target_scale.hpp"
 
+#include <boost/test/unit_test.hpp>
 #include <vector>
-
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

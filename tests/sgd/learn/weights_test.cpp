@@ -1,6 +1,7 @@
 #include "sgd/learn/rule/weights.hpp"
 
 #include <algorithm>
+#include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <limits>
 #include <random>
@@ -9,7 +10,6 @@
 #include "sgd/learn/metrics/evaluate.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
 #include "tests/sgd/learn/toy_rows.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

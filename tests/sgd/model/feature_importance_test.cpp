@@ -1,9 +1,9 @@
 #include "sgd/model/feature_importance.hpp"
 
+#include <boost/test/unit_test.hpp>
 #include <cmath>
 
 #include "tests/sgd/model/dense_model.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -1,8 +1,9 @@
 #include "sgd/model/prediction_table.hpp"
 
+#include <boost/test/unit_test.hpp>
+
 #include "tests/sgd/data/tables.hpp"
 #include "tests/sgd/model/dense_model.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -1,12 +1,12 @@
 #pragma once
 
+#include <boost/test/unit_test.hpp>
 #include <cstddef>
 #include <cstdint>
 #include <random>
 #include <span>
 
 #include "sgd/replica/wire.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

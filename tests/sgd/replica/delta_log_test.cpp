@@ -1,9 +1,9 @@
 #include "sgd/replica/delta_log.hpp"
 
 #include <algorithm>
+#include <boost/test/unit_test.hpp>
 
 #include "sgd/replica/wire.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

@@ -1,9 +1,8 @@
 #include "sgd/replica/seq_window.hpp"
 
+#include <boost/test/unit_test.hpp>
 #include <random>
 #include <set>
-
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

@@ -1,5 +1,6 @@
 #include "sgd/run/steps/bootstrap.hpp"
 
+#include <boost/test/unit_test.hpp>
 #include <chrono>
 #include <map>
 #include <optional>
@@ -7,7 +8,6 @@
 #include <vector>
 
 #include "tests/sgd/run/toy_member.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

@@ -1,5 +1,6 @@
 #include "sgd/run/state/evaluator.hpp"
 
+#include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <memory>
 #include <string>
@@ -7,7 +8,6 @@
 #include <vector>
 
 #include "sgd/learn/rule/update_rule.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

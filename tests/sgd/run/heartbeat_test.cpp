@@ -1,12 +1,12 @@
 #include "sgd/run/messages/heartbeat.hpp"
 
 #include <array>
+#include <boost/test/unit_test.hpp>
 #include <string>
 
 #include "sgd/run/steps/compatibility.hpp"
 #include "tests/sgd/replica/decoding.hpp"
 #include "tests/sgd/run/toy_run.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

@@ -1,7 +1,8 @@
 #include "sgd/run/state/leader.hpp"
 
+#include <boost/test/unit_test.hpp>
+
 #include "sgd/run/state/timeouts.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

@@ -1,11 +1,11 @@
 #include "sgd/run/state/lifecycle.hpp"
 
+#include <boost/test/unit_test.hpp>
 #include <chrono>
 #include <utility>
 #include <vector>
 
 #include "tests/sgd/run/toy_member.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

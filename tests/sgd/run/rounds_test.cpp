@@ -1,12 +1,12 @@
 #include "sgd/run/sync/rounds.hpp"
 
 #include <array>
+#include <boost/test/unit_test.hpp>
 #include <memory>
 #include <set>
 
 #include "tests/sgd/replica/decoding.hpp"
 #include "tests/support/print_ids.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

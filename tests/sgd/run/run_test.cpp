@@ -1,6 +1,7 @@
 // Tests one Run, alone or with a faulty peer whose messages are well formed but false.
 #include "sgd/run/run.hpp"
 
+#include <boost/test/unit_test.hpp>
 #include <chrono>
 #include <memory>
 #include <optional>
@@ -10,7 +11,6 @@
 
 #include "tests/sgd/run/toy_member.hpp"
 #include "tests/support/function_ref.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

@@ -1,11 +1,11 @@
 #include "sgd/run/async/send_window.hpp"
 
+#include <boost/test/unit_test.hpp>
 #include <chrono>
 #include <vector>
 
 #include "tests/sgd/run/toy_member.hpp"
 #include "tests/support/print_ids.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

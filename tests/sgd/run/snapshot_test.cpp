@@ -1,5 +1,6 @@
 #include "sgd/run/messages/snapshot.hpp"
 
+#include <boost/test/unit_test.hpp>
 #include <limits>
 #include <memory>
 #include <numeric>
@@ -7,7 +8,6 @@
 
 #include "tests/sgd/replica/decoding.hpp"
 #include "tests/support/print_ids.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

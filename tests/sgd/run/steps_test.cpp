@@ -1,4 +1,5 @@
 // Tests the steps of a run without Run, using made-up heartbeats and states.
+#include <boost/test/unit_test.hpp>
 #include <chrono>
 #include <string>
 #include <utility>
@@ -6,7 +7,6 @@
 
 #include "tests/sgd/run/toy_member.hpp"
 #include "tests/support/function_ref.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

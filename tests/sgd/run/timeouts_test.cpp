@@ -1,8 +1,7 @@
 #include "sgd/run/state/timeouts.hpp"
 
+#include <boost/test/unit_test.hpp>
 #include <chrono>
-
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

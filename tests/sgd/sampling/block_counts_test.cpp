@@ -1,7 +1,8 @@
 #include "sgd/sampling/block_counts.hpp"
 
+#include <boost/test/unit_test.hpp>
+
 #include "tests/sgd/replica/decoding.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

@@ -1,6 +1,7 @@
 #include "sgd/sampling/block_sampler.hpp"
 
 #include <algorithm>
+#include <boost/test/unit_test.hpp>
 #include <map>
 #include <random>
 #include <set>
@@ -8,7 +9,6 @@
 
 #include "tests/sgd/sampling/sampler_cluster.hpp"
 #include "tests/support/seeds.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

@@ -1,4 +1,5 @@
 // Tests the quality of the model when BlockSampler assigns the rows, using delayed information.
+#include <boost/test/unit_test.hpp>
 #include <vector>
 
 #include "sgd/data/load.hpp"
@@ -6,7 +7,6 @@
 #include "tests/sgd/sampling/sampler_cluster.hpp"
 #include "tests/support/labels.hpp"
 #include "tests/support/seeds.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sgd {
 

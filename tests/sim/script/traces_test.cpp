@@ -1,5 +1,6 @@
 // Runs the scripts in tests/sim/traces/. Each file gives two test cases of the suite `traces`.
 #include <algorithm>
+#include <boost/test/unit_test.hpp>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
@@ -8,7 +9,6 @@
 
 #include "tests/sim/script/script_runner.hpp"
 #include "tests/support/seeds.hpp"
-#include "tests/support/unit_test.hpp"
 
 namespace hogwild::sim {
 namespace {
