@@ -31,7 +31,6 @@
 #include "daemon/training/worker_pool.hpp"
 #include "http/api/text_views.hpp"
 #include "http/util/json.hpp"
-#include "sgd/data/data_source.hpp"
 #include "sgd/job/export_model.hpp"
 #include "sgd/job/stages/advice.hpp"
 #include "sgd/job/stages/conclusion.hpp"
@@ -260,15 +259,28 @@ DataResult<TrainingOutcome> train(const TrainJob& job) {
   return trained;
 }
 
-/// Runs the whole job once for each fold of --cv, which then holds its test rows.
+/// Runs the whole `job` again with `fold` as its test rows, and returns the final metrics.
+DataResult<sgd::EvaluationReport> evaluate_fold(const TrainJob& job, sgd::Fold fold) {
+  TrainJob part(job.options);
+  part.progress_format = ProgressFormat::kNone;
+  part.learn.fold = fold;
+  part.learn.loss = job.spec.settings.loss;  // Fewer rows might suggest another task.
+  for (const auto stage : {load_data, prepare_run}) {
+    if (const StageResult done = stage(part); !done) return std::unexpected(done.error());
+  }
+  auto trained = train(part);
+  if (!trained) return std::unexpected(trained.error());
+  if (Interruption::is_requested()) return data_failure(Interruption::cause(), "training failed");
+  if (trained->evaluation.has_diverged)
+    return data_failure(kFailed, std::string(sgd::kDivergedWarning));
+  trained->evaluation.solution.reset();  // Frees the weights.
+  return std::move(trained->evaluation);
+}
+
+/// Evaluates each fold of --cv, if that is given.
 StageResult cross_validate(TrainJob& job) {
   const unsigned count = job.options.folds;
   if (count == 0) return {};
-  for (const std::string& file : sgd::list_source_files(job.learn.train)) {
-    if (std::error_code error; file == "-" || std::filesystem::is_other(file, error))
-      return data_failure(kUsage,
-                          "--cv reads the rows for each fold; use a file instead of a pipe");
-  }
   if (job.spec.constants.rows < count) {
     return data_failure(
         kBadData, fmt::format("{}: {} rows for --cv {}; expected at least as many rows as folds",
@@ -276,19 +288,14 @@ StageResult cross_validate(TrainJob& job) {
   }
   std::vector<sgd::EvaluationReport> results;
   for (unsigned index = 0; index < count; ++index) {
-    const auto fail = [index](const DataFailure& failure) {
-      return data_failure(failure.exit_code,
-                          fmt::format("--cv, fold {}: {}", index + 1, failure.message.text));
-    };
-    TrainJob fold{job.options, ProgressFormat::kNone};
-    fold.learn.fold = {index, count};
-    for (const auto stage : {load_data, prepare_run}) {
-      if (const StageResult done = stage(fold); !done) return fail(done.error());
-    }
-    auto trained = train(fold);
-    if (!trained) return fail(trained.error());
-    trained->evaluation.solution.reset();  // Only the metrics are needed.
-    results.push_back(std::move(trained->evaluation));
+    const std::string name = fmt::format("fold {} of {}", index + 1, count);
+    const bool has_status_line =
+        job.progress_format == ProgressFormat::kText && draw_status_line("training  " + name);
+    auto result = evaluate_fold(job, {index, count});
+    if (has_status_line) redraw_line(stderr);
+    if (!result)
+      return data_failure(result.error().exit_code, name + ": " + result.error().message.text);
+    results.push_back(std::move(*result));
   }
   job.cross_validation = summarize_folds(results);
   return {};
@@ -393,7 +400,7 @@ int run_train(const Options& options) {
   const auto fail = [](const DataFailure& failure) {
     return report_error("train", failure.message, failure.exit_code);
   };
-  TrainJob job{options};
+  TrainJob job(options);
   for (const auto stage : {open_outputs, load_data, prepare_run, cross_validate}) {
     if (const StageResult done = stage(job); !done) return fail(done.error());
   }

@@ -29,13 +29,15 @@ enum class ProgressFormat : std::uint8_t { kNone, kText, kJson };
 
 /// The inputs of `hogwild train`: its options, data and open output files, set up before training.
 struct TrainJob {
+  explicit TrainJob(const Options& given) : options(given) {}
+
   const Options& options;
   ProgressFormat progress_format = select_progress_format(options);
   LearnOptions learn = options.learn;                        ///< Updated from the --init model.
   std::unique_ptr<OutputFile> model{}, weights{}, report{};  ///< Null unless requested.
   std::shared_ptr<const WarmStartModel> initial{};           ///< The --init model, or null.
   TrainingData data{};
-  sgd::RunSpec spec{};                              ///< The settings and the constants of the run.
+  sgd::RunSpec spec;                                ///< The settings and the constants of the run.
   sgd::SettingValues explicit_settings{};           ///< The settings that the user set explicitly.
   std::optional<sgd::SumsSnapshot> initial_sums{};  ///< Empty without --init.
   std::optional<CrossValidationReport> cross_validation{};

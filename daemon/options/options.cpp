@@ -250,8 +250,27 @@ void validate_recipe(const Options& options, const std::string& data, UsageError
   }
 }
 
+void validate_cross_validation(const Options& options, UsageErrors& errors) {
+  const LearnOptions& learn = options.learn;
+  for (const auto& [name, is_set] : {std::pair("init", !learn.init.empty()),
+                                     {"min-loss", options.stop.min_loss > 0.0},
+                                     {"early-stopping", options.stop.early_stopping > 0U}}) {
+    errors.add_if(
+        is_set,
+        "--cv and --{}: a model could depend on the rows that test it; use only one of them", name);
+  }
+  const auto is_pipe = [](const std::string& file) {
+    std::error_code error;
+    return file == "-" || std::filesystem::is_other(file, error);
+  };
+  errors.add_if(
+      is_pipe(learn.recipe) || std::ranges::any_of(sgd::list_source_files(learn.train), is_pipe),
+      "--cv reads its input again for each fold; use a file instead of a pipe");
+}
+
 void validate_learning(const Options& options, UsageErrors& errors) {
   const LearnOptions& learn = options.learn;
+  if (options.folds > 0) validate_cross_validation(options, errors);
   validate_recipe(options, learn.train, errors);
   for (const auto& [name, is_set] : {std::pair("threshold", learn.threshold.has_value()),
                                      {"class-weight", !learn.class_weight.empty()},

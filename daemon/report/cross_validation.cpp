@@ -3,27 +3,41 @@
 #include <fmt/format.h>
 
 #include <cmath>
-#include <numeric>
 
 #include "http/util/format.hpp"
+#include "sgd/data/training/value_sketch.hpp"
 
 namespace hogwild::daemon {
+namespace {
+
+/// Summarizes one `metric` of the folds. The pooled value is their power mean with the exponent
+/// `power`, in which each fold counts by its `weight`.
+FoldScores summarize_metric(std::span<const sgd::EvaluationReport> folds,
+                            double sgd::EvaluationReport::*metric,
+                            double (*weight)(const sgd::EvaluationReport&), double power = 1) {
+  FoldScores scores;
+  sgd::Moments powers;
+  sgd::Moments values;
+  for (const sgd::EvaluationReport& fold : folds) {
+    scores.folds.push_back(fold.*metric);
+    powers.add_group(std::pow(fold.*metric, power), 0, weight(fold));
+    values.add_group(fold.*metric, 0, 1);
+  }
+  scores.pooled = std::pow(powers.mean(), 1 / power);
+  scores.stddev = values.deviation();
+  return scores;
+}
+
+}  // namespace
 
 CrossValidationReport summarize_folds(std::span<const sgd::EvaluationReport> folds) {
-  const auto summarize = [folds](double sgd::EvaluationReport::*metric) {
-    FoldScores scores;
-    for (const sgd::EvaluationReport& fold : folds) scores.folds.push_back(fold.*metric);
-    const auto count = static_cast<double>(folds.size());
-    scores.mean = std::accumulate(scores.folds.begin(), scores.folds.end(), 0.0) / count;
-    double squares = 0.0;
-    for (const double score : scores.folds) squares += std::pow(score - scores.mean, 2);
-    scores.stddev = std::sqrt(squares / (count - 1));
-    return scores;
-  };
-  const FoldScores loss = summarize(&sgd::EvaluationReport::test_loss);
+  using Report = sgd::EvaluationReport;
+  const auto weight = [](const Report& fold) { return fold.test_weight; };
+  const auto rows = [](const Report& fold) { return static_cast<double>(fold.metrics.rows); };
+  const FoldScores loss = summarize_metric(folds, &Report::test_loss, weight);
   if (folds.front().metrics.is_regression())
-    return {.loss = loss, .rmse = summarize(&sgd::EvaluationReport::test_rmse)};
-  return {.loss = loss, .accuracy = summarize(&sgd::EvaluationReport::test_accuracy)};
+    return {.loss = loss, .rmse = summarize_metric(folds, &Report::test_rmse, rows, /*power=*/2)};
+  return {.loss = loss, .accuracy = summarize_metric(folds, &Report::test_accuracy, rows)};
 }
 
 std::string format_cross_validation(const CrossValidationReport& report) {
@@ -32,7 +46,7 @@ std::string format_cross_validation(const CrossValidationReport& report) {
     return report.rmse ? http::format_rounded(score) : http::format_percent(score);
   };
   return fmt::format("{} {} on {} folds (standard deviation {})", report.rmse ? "RMSE" : "accuracy",
-                     format(scores.mean), scores.folds.size(), format(scores.stddev));
+                     format(scores.pooled), scores.folds.size(), format(scores.stddev));
 }
 
 }  // namespace hogwild::daemon

@@ -12,11 +12,11 @@ namespace hogwild::daemon {
 
 /// One metric on each fold of a cross-validation.
 struct FoldScores {
-  double mean = 0;
-  double stddev = 0;  ///< The sample standard deviation.
+  double pooled = 0;  ///< The value for the test rows of all folds together.
+  double stddev = 0;  ///< The standard deviation between the folds.
   std::vector<double> folds{};
 };
-BOOST_DESCRIBE_STRUCT(FoldScores, (), (mean, stddev, folds))
+BOOST_DESCRIBE_STRUCT(FoldScores, (), (pooled, stddev, folds))
 
 /// The result of --cv.
 struct CrossValidationReport {

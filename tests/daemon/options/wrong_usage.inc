@@ -88,6 +88,12 @@ $ node --l1 2e6
 --l1 '2e6': out of range, expected 0 to 1000000
 $ train x --cv 3 --lambda 1,2
 --lambda '1,2': expected a number
+$ train - --cv 2
+--cv reads its input again for each fold; use a file instead of a pipe
+$ train x --cv 2 --init m
+--cv and --init: a model could depend on the rows that test it; use only one of them
+$ train x --cv 2 --test y --early-stopping 3
+--cv and --early-stopping: a model could depend on the rows that test it; use only one of them
 $ node --class-weight 5
 --class-weight '5': expected balanced, or LABEL=WEIGHT such as -1=1,1=5 or yes=5 with weights above 0, at most 1e6
 $ node --labels 1,1

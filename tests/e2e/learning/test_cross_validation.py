@@ -36,11 +36,30 @@ def test_each_fold_is_evaluated_by_a_model_trained_on_the_other_folds(train):
     report = fit(train, "--cv", 5, "--lambda", 1e-6)
     accuracy = report["train"]["cross_validation"]["accuracy"]
     assert len(accuracy["folds"]) == 5
-    assert accuracy["mean"] == pytest.approx(statistics.mean(accuracy["folds"]))
-    assert accuracy["stddev"] == pytest.approx(statistics.stdev(accuracy["folds"]))
+    assert accuracy["pooled"] == pytest.approx(statistics.mean(accuracy["folds"]))
+    assert accuracy["stddev"] == pytest.approx(statistics.pstdev(accuracy["folds"]))
     # The model memorizes noise, so it would score much higher if it had been trained on the fold.
-    assert report["result"]["train_accuracy"] > accuracy["mean"] + 0.05
+    assert report["result"]["train_accuracy"] > accuracy["pooled"] + 0.05
     assert report["result"]["digest"] == fit(train, "--lambda", 1e-6)["result"]["digest"]
+
+
+def test_leaving_one_out_gives_the_error_of_least_squares(swarm):
+    rng = random.Random(1)
+    points = [(x, 2 * x + rng.gauss(0, 5)) for x in range(1, 21)]
+    squares = []
+    for x, y in points:
+        slope, intercept = statistics.linear_regression(*zip(*(point for point in points if point[0] != x)))
+        squares.append((slope * x + intercept - y) ** 2)
+    rows = swarm.write("line.svm", [f"{y} 1:{x}\n" for x, y in points])
+    rmse = fit(rows, "--cv", 20, "--lambda", 0)["train"]["cross_validation"]["rmse"]
+    assert rmse["pooled"] == pytest.approx(math.sqrt(statistics.mean(squares)), rel=1e-3)
+
+
+def test_folds_keep_the_task_that_all_rows_suggest(swarm):
+    rows = swarm.write("classes.svm", [f"{1 + i // 10} {1 + i // 10}:1\n" for i in range(392)])
+    report = fit(rows, "--cv", 2)  # in each half, the last label occurs once, as in a regression
+    assert report["settings"]["loss"] == "logistic"
+    assert report["train"]["cross_validation"]["accuracy"]["pooled"] > 0.99
 
 
 def test_classes_that_alternate_reach_every_fold(swarm):
@@ -59,5 +78,5 @@ def test_cross_validated_losses_match_scikit_learn(train, l2):
     theirs = LogisticRegression(C=1 / (l2 * 900), tol=1e-8, max_iter=1000)
     losses = -cross_val_score(theirs, *load_svmlight_file(str(train)), cv=10, scoring="neg_log_loss")
     # scikit-learn uses different folds, so allow two standard errors of the difference.
-    error = math.hypot(ours["stddev"], statistics.stdev(losses)) / math.sqrt(10)
-    assert ours["mean"] == pytest.approx(statistics.mean(losses), abs=2 * error)
+    error = math.hypot(ours["stddev"], statistics.pstdev(losses)) / math.sqrt(10)
+    assert ours["pooled"] == pytest.approx(statistics.mean(losses), abs=2 * error)

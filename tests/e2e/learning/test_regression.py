@@ -52,7 +52,7 @@ def test_json_log_lines_include_the_rmse(data):
 
 
 def test_cross_validation_estimates_the_regression_error(data):
-    assert_near_noise_level(trained(*data, "--cv", 3)["train"]["cross_validation"]["rmse"]["mean"])
+    assert_near_noise_level(trained(*data, "--cv", 3)["train"]["cross_validation"]["rmse"]["pooled"])
 
 
 @pytest.mark.parametrize("mode", ["async", "sync"])
