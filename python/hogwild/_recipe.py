@@ -48,7 +48,7 @@ class Recipe:
     @classmethod
     def for_numbers(cls, means: Mapping[str, float], label: str) -> "Recipe":
         """Create a recipe whose feature i is column i minus its mean. `means` is keyed by column name."""
-        lines = ["hogwild recipe 2", "form csv", f"label {escape_name(label)}", f"label-position {len(means)}"]
+        lines = ["hogwild recipe 3", "form csv", f"label {escape_name(label)}", f"label-position {len(means)}"]
         lines += [f"column numeric {float(mean)!r} 1 {escape_name(name)}" for name, mean in means.items()]
         return cls("\n".join([*lines, "texts 1", "observed", ""]).encode())
 

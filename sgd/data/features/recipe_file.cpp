@@ -25,7 +25,7 @@
 namespace hogwild::sgd {
 namespace {
 
-constexpr std::string_view kFirstLine = "hogwild recipe 2";
+constexpr std::string_view kFirstLine = "hogwild recipe 3";
 /// The line after which a recipe records what training has seen.
 constexpr std::string_view kObservations = "\nobserved\n";
 constexpr std::array<std::string_view, kCalendarParts.size()> kCalendarPartNames{"hour", "weekday",
@@ -74,8 +74,6 @@ class RecipeReader {
     if (key == "ngrams") return take_count(recipe_.ngrams, 5);
     if (key == "label") return take_name(recipe_.label_column);
     if (key == "label-unit") return take_name(recipe_.label_unit);
-    // Earlier versions wrote this line. The intercept of their models includes the offset.
-    if (key == "label-offset") return !take_word().empty();
     if (key == "column") return take_column(recipe_.columns.emplace_back());
     if (key == "cross") return take_cross();
     if (key == "categories") return take_categories();

@@ -20,7 +20,7 @@ Snapshot full_snapshot() {
   snapshot.spec.id = 5;
   snapshot.spec.settings.lambda = 1e-5;
   snapshot.spec.settings.bias = true;
-  snapshot.spec.recipe = "hogwild recipe 2\ntexts 3\n";
+  snapshot.spec.recipe = "hogwild recipe 3\ntexts 3\n";
   snapshot.spec.settings.recipe = hash_text(snapshot.spec.recipe);
   snapshot.spec.feature_names = std::string("age\0town=Ulm\0", 13);
   snapshot.spec.settings.train_source = "synth:rcv1";
