@@ -125,14 +125,14 @@ void train_single_output(const TrainingRows& rows, RowRange range, const WindowP
         params.bias[0] + bias_increment(stats.bias[0], params.bias_step[0], lookahead);
     float slope[kGroup];
     float loss[kGroup];
-    std::uint32_t is_error[kGroup];
+    float error[kGroup];
     for (std::uint32_t r = 0; r < kGroup; ++r) {
       const float score = dot[r] / (denominator + row_growth * static_cast<float>(r)) + bias;
       if constexpr (is_regression(kLoss)) {
         const float residual = (target[r] - params.centre) * params.inverse_unit - score;
         slope[r] = row_weight * residual_slope(kLoss, residual, params.max_slope);
         loss[r] = residual_loss_float(kLoss, residual);
-        is_error[r] = 0;
+        error[r] = 0.0F;
         target[r] = 1.0F;  // the slope already has the sign of the residual
         continue;
       }
@@ -140,7 +140,7 @@ void train_single_output(const TrainingRows& rows, RowRange range, const WindowP
       const float class_weight = target[r] > 0.0F ? weight.positive : weight.negative;
       slope[r] = row_weight * margin_slope(kLoss, margin, class_weight, params.max_slope);
       loss[r] = class_weight * margin_loss(kLoss, margin);
-      is_error[r] = margin > 0.0F ? 0 : 1;
+      error[r] = margin > 0.0F ? 0.0F : 1.0F;
     }
     for (std::uint32_t r = 0; sample_weights != nullptr && r < size; ++r) {
       const float sample_weight = sample_weights[first + r] * params.inverse_mean_weight;
@@ -149,6 +149,7 @@ void train_single_output(const TrainingRows& rows, RowRange range, const WindowP
                                      denominator + row_growth * static_cast<float>(r));
       }
       loss[r] *= sample_weight;
+      error[r] *= sample_weight;
     }
     for (std::uint32_t r = 0; params.validation != nullptr && r < size; ++r) {
       if (params.validation->contains(rows, first + r)) slope[r] = 0.0F;
@@ -157,18 +158,18 @@ void train_single_output(const TrainingRows& rows, RowRange range, const WindowP
     float loss_sum = 0.0F;
     float squared_gradients = 0.0F;
     float bias_slopes = 0.0F;
-    std::uint32_t errors = 0;
+    float errors = 0.0F;
     for (std::uint32_t r = 0; r < size; ++r) {
       loss_sum += loss[r];
       squared_gradients += slope[r] * slope[r];
       bias_slopes += target[r] * slope[r];
-      errors += is_error[r];
+      errors += error[r];
       step[r] = lookahead * target[r] * slope[r];
     }
     stats.updates += size;
     stats.weight += update_weight * size;
     stats.nonzeros += groups.count_entries({first, size});
-    stats.errors[0] += errors;
+    stats.errors[0] += static_cast<double>(errors);
     stats.loss[0] += static_cast<double>(loss_sum);
     stats.squared_gradients[0] += static_cast<double>(squared_gradients);
     stats.bias[0] += static_cast<double>(bias_slopes);
@@ -257,7 +258,7 @@ inline void compute_row_steps(const TrainingRows& rows, const Groups& groups, st
       stats.loss[c] += static_cast<double>(sample_weight * class_weight * margin_loss(kLoss, m));
     stats.squared_gradients[c] += static_cast<double>(slope * slope);
     stats.bias[c] += static_cast<double>(target[c] * slope);
-    stats.errors[c] += (is_multiclass ? is_wrong : !(m > 0.0F)) ? 1U : 0U;
+    stats.errors[c] += (is_multiclass ? is_wrong : !(m > 0.0F)) ? double{sample_weight} : 0.0;
     step[c] = lookahead * target[c] * slope;
   }
   stats.updates += 1;

@@ -122,7 +122,7 @@ struct WindowStats {
   std::uint64_t updates = 0;              ///< The number of rows processed.
   std::uint64_t nonzeros = 0;             ///< The number of stored feature values in these rows.
   double weight = 0.0;                    ///< The sum of the rows' end-of-run decay factors.
-  std::vector<std::uint64_t> errors;      ///< The number of misclassified rows.
+  std::vector<double> errors;             ///< The misclassified rows, by their sample weights.
   std::vector<double> squared_gradients;  ///< The sum of the squared derivatives of the loss.
   std::vector<double> loss;               ///< The sum of the losses.
   std::vector<double> bias;               ///< The summed negative gradient of the intercept.

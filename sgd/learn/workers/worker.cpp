@@ -210,7 +210,7 @@ void Worker::merge_scalars() {
   for (std::uint32_t c = 0; c < remainders_.size(); ++c) {
     Remainders& remainder = remainders_[c];
     remainder.loss += std::min(stats_.loss[c], kMaxWindowLoss);
-    remainder.errors += static_cast<double>(stats_.errors[c]);
+    remainder.errors += stats_.errors[c];
     merge_scalar(SumsLayout::loss_cell(c), kLossUnit, remainder.loss);
     merge_scalar(SumsLayout::errors_cell(c), 1.0, remainder.errors);
     merge_norm_and_bias(c, stats_.squared_gradients[c] / design_effect_);
@@ -253,7 +253,7 @@ void Worker::clear_stats() {
   stats_.updates = 0;
   stats_.nonzeros = 0;
   stats_.weight = 0.0;
-  std::fill(stats_.errors.begin(), stats_.errors.end(), 0);
+  std::fill(stats_.errors.begin(), stats_.errors.end(), 0.0);
   for (auto* sums : {&stats_.squared_gradients, &stats_.loss, &stats_.bias}) {
     std::fill(sums->begin(), sums->end(), 0.0);
   }

@@ -62,8 +62,9 @@ std::optional<Evaluator::Outcome> Evaluator::complete(const EvaluationReport& re
       errors += increase(SumsLayout::errors_cell(c));
     }
     point.train_loss = loss_scale_ * loss / updates;
+    // Sample weights average 1 over all rows, but may exceed that between two points.
     if (!spec_.constants.labels.is_regression())
-      point.train_accuracy = 1.0 - errors / (updates * width);
+      point.train_accuracy = std::max(0.0, 1.0 - errors / (updates * width));
   } else if (!history_.empty()) {
     point.train_loss = history_.back().train_loss;
     point.train_accuracy = history_.back().train_accuracy;
