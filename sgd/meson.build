@@ -28,7 +28,7 @@ sgd_rows_sources = files(
 sgd_learn_sources = files(
   'job/initial_gradients.cpp', 'job/stages/column_shares.cpp',
   'learn/kernels/dense_products.cpp', 'learn/kernels/kernels.cpp', 'learn/kernels/row_products.cpp',
-  'learn/metrics/evaluate.cpp', 'learn/metrics/metrics.cpp',
+  'learn/metrics/evaluate.cpp', 'learn/metrics/metric_sums.cpp', 'learn/metrics/metrics.cpp',
   'learn/rule/shared_sums.cpp', 'learn/rule/target_scale.cpp', 'learn/rule/validation_rows.cpp',
   'learn/rule/weights.cpp',
   'learn/solver/census.cpp', 'learn/solver/evidence.cpp', 'learn/solver/kronecker_hessian.cpp',

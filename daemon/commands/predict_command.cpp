@@ -1,6 +1,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <boost/json.hpp>
 #include <expected>
 #include <memory>
@@ -44,12 +45,11 @@ sgd::Metrics report_classification_metrics(sgd::PredictionStats&& stats,
                  {"accuracy", nullptr},
                  {"unknown_labels", stats.unknown_labels},
                  {"measures", nullptr}});
-  if (stats.labelled == 0) return {};
-  sgd::Metrics metrics = std::move(stats.metrics).finish();
-  const std::uint64_t rows = metrics.is_multilabel ? stats.rows : stats.labelled;
-  const double accuracy = static_cast<double>(stats.correct) / static_cast<double>(rows);
-  std::string summary =
-      fmt::format("accuracy {:.4f}% ({}/{})", 100.0 * accuracy, stats.correct, rows);
+  if (stats.labelled == 0 || stats.metrics.rows == 0) return {};
+  sgd::Metrics metrics = sgd::compute_metrics(std::move(stats.metrics));
+  const double accuracy = metrics.accuracy();
+  std::string summary = fmt::format("accuracy {:.4f}% ({:.10g}/{:.10g})", 100.0 * accuracy,
+                                    metrics.correct, metrics.weight);
   if (metrics.is_multilabel) {
     const sgd::F1Scores f1 = sgd::compute_f1(metrics.labels);
     summary += fmt::format(", micro-F1 {:.4f}, macro-F1 {:.4f}", f1.micro, f1.macro);
@@ -61,18 +61,16 @@ sgd::Metrics report_classification_metrics(sgd::PredictionStats&& stats,
   const std::vector<float> labels = predictor.ascending_labels();
   if (!use_json_errors)
     print_prose(stderr, summary + '\n' + format_metrics(metrics, labels, classes));
-  report["labelled_rows"] = rows;
+  report["labelled_rows"] = metrics.rows;
   report["accuracy"] = accuracy;
-  report["measures"] = http::to_json(make_metrics_report(metrics, labels));
+  report["measures"] = http::to_json(make_metrics_report(metrics, labels, classes));
   return metrics;
 }
 
 /// Prints the regression metrics on standard error, adds them to `report`, and returns them.
 sgd::Metrics report_regression_metrics(const sgd::PredictionStats& stats,
                                        boost::json::object& report) {
-  sgd::Metrics metrics{.rows = stats.regression.rows(),
-                       .regression = stats.regression.scores(),
-                       .predictions = stats.sample.values()};
+  sgd::Metrics metrics = sgd::compute_metrics(stats.metrics);
   if (!use_json_errors) print_prose(stderr, format_metrics(metrics, {}));
   report["labelled_rows"] = metrics.rows;
   report["measures"] = http::to_json(make_metrics_report(metrics, {}));
@@ -116,7 +114,8 @@ PredictionResult to_prediction_failure(const sgd::DataError& error) {
   return std::unexpected(sgd::PredictionError{.is_data_error = true, .message = error.message()});
 }
 
-/// Predicts the numeric rows of `source`. Streams svmlight files, and loads other sources first.
+/// Predicts the numeric rows of `source`. Streams svmlight files without weights, and loads other
+/// sources first.
 PredictionResult predict_rows(const sgd::DataSource& source, const sgd::Predictor& predictor,
                               const LearnOptions& learn, const sgd::ByteSink& write,
                               LoadDisplay& display) {
@@ -132,7 +131,8 @@ PredictionResult predict_rows(const sgd::DataSource& source, const sgd::Predicto
     const auto note = sgd::describe_input_assumption(predictor.model().input(), given);
     if (note) report_data_warning(source.name() + ": " + *note);
   };
-  if (source.kind == sgd::DataSource::Kind::kSvmlight) {
+  if (source.kind == sgd::DataSource::Kind::kSvmlight &&
+      std::ranges::none_of(sgd::list_files(source.path), sgd::has_weight_file)) {
     if (const auto valid = validate({}); !valid) return to_prediction_failure(valid.error());
     sgd::PredictionStats sum;
     const std::vector<std::string> paths = sgd::list_files(source.path);
@@ -254,6 +254,8 @@ int run_predict(const Options& options) {
     if (const auto valid = sgd::validate_probability_support(*model); !valid) {
       return report_error("predict", options.model.string() + ": " + valid.error(), kBadData);
     }
+    if (sgd::has_shifted_probabilities(*model))
+      report_data_warning(options.model.string() + ": " + sgd::kShiftedProbabilitiesWarning);
   }
   const auto report = OutputFile::open_optional(options.report);
   if (!report) return report_error("predict", report.error(), kFailed);

@@ -217,6 +217,9 @@ NodeReport make_report(const TrainJob& job, const TrainingOutcome& trained,
   report.node.state = trained.stop_reason == sgd::stop_reason::kInterrupted ? "left" : "finished";
   report.train = describe_command(job, trained, result);
   ReportedResult& reported = report.result;
+  // Unlike the report of a node, this one is never uploaded, so it may name a class.
+  reported.measures = make_metrics_report(
+      trained.evaluation.metrics, job.spec.constants.labels.labels, result.feature_info.classes);
   reported.outcome = result.outcome.name();
   reported.outcome_reason = result.outcome.reason();
   reported.digest = sgd::compute_model_digest(result.model);

@@ -80,7 +80,7 @@ bool is_worse_than_baseline(const sgd::Weights& weights, const sgd::UpdateRule& 
   constexpr std::uint64_t kSampleRows = 100;
   if (rows.row_count() < kSampleRows) return false;
   const auto sample_loss = [&](const sgd::Weights& model) {
-    return sgd::evaluate(model, rows, {0, kSampleRows}, rule.loss, 1).mean_loss;
+    return sgd::sum_metrics(model, rows, {0, kSampleRows}, {rule.loss}).loss;
   };
   return sample_loss(weights) >
          2 * sample_loss({.w = std::vector<double>(weights.w.size()),

@@ -117,7 +117,8 @@ constexpr OptionSpec kOptions[] = {
      member_target<&Options::learn, &LearnOptions::l1>(), ValueRange{0, 1e6}},
     {"class-weight", "L=W", kLearning, {}, "1 for each class",
      "Multiply the loss of rows with label L by W (1=5, or no=1,yes=5). Increase W if the recall "
-     "of a class is too low. balanced gives all classes the same total weight.",
+     "of a class is too low. balanced gives all classes the same total weight. Unlike "
+     "--threshold, this distorts the probabilities.",
      OptionTarget{add_class_weight, {}, true}},
     {"init", {"MODEL", ValueKind::kFile}, kLearning, {}, "zeros",
      "Continue training this model on new data (warm start). It is weighted by the rows it was "
@@ -311,8 +312,8 @@ constexpr OptionSpec kOptions[] = {
      "Print LABEL:PROBABILITY per class after the label. The model needs the logistic loss.",
      member_target<&Options::probabilities>()},
     {"threshold", "P", kLearning | kPredictCommand | kExportCommand, {}, "the model's, or 0.5",
-     "Predict the second of two classes if its probability exceeds P. A lower value trades "
-     "precision for recall. The model stores it, and needs the logistic loss.",
+     "Predict the second of two classes if its probability exceeds P. Lower P to find more of "
+     "that class, or raise it for the first. The model stores it, and needs the logistic loss.",
      member_target<&Options::learn, &LearnOptions::threshold>(), ValueRange{0, 1, true}},
     // HTTP.
     {"http-token-file", kFileValue, kNodes | kClients,

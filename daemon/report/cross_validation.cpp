@@ -11,16 +11,15 @@ namespace hogwild::daemon {
 namespace {
 
 /// Summarizes one `metric` of the folds. The pooled value is their power mean with the exponent
-/// `power`, in which each fold counts by its `weight`.
+/// `power`, in which each fold counts by the weight of its rows.
 FoldScores summarize_metric(std::span<const sgd::EvaluationReport> folds,
-                            double sgd::EvaluationReport::*metric,
-                            double (*weight)(const sgd::EvaluationReport&), double power = 1) {
+                            double sgd::EvaluationReport::*metric, double power = 1) {
   FoldScores scores;
   sgd::Moments powers;
   sgd::Moments values;
   for (const sgd::EvaluationReport& fold : folds) {
     scores.folds.push_back(fold.*metric);
-    powers.add_group(std::pow(fold.*metric, power), 0, weight(fold));
+    powers.add_group(std::pow(fold.*metric, power), 0, fold.metrics.weight);
     values.add_group(fold.*metric, 0, 1);
   }
   scores.pooled = std::pow(powers.mean(), 1 / power);
@@ -32,12 +31,10 @@ FoldScores summarize_metric(std::span<const sgd::EvaluationReport> folds,
 
 CrossValidationReport summarize_folds(std::span<const sgd::EvaluationReport> folds) {
   using Report = sgd::EvaluationReport;
-  const auto weight = [](const Report& fold) { return fold.test_weight; };
-  const auto rows = [](const Report& fold) { return static_cast<double>(fold.metrics.rows); };
-  const FoldScores loss = summarize_metric(folds, &Report::test_loss, weight);
+  const FoldScores loss = summarize_metric(folds, &Report::test_loss);
   if (folds.front().metrics.is_regression())
-    return {.loss = loss, .rmse = summarize_metric(folds, &Report::test_rmse, rows, /*power=*/2)};
-  return {.loss = loss, .accuracy = summarize_metric(folds, &Report::test_accuracy, rows)};
+    return {.loss = loss, .rmse = summarize_metric(folds, &Report::test_rmse, /*power=*/2)};
+  return {.loss = loss, .accuracy = summarize_metric(folds, &Report::test_accuracy)};
 }
 
 std::string format_cross_validation(const CrossValidationReport& report) {

@@ -42,7 +42,7 @@ std::string format_label_table(const sgd::Metrics& metrics, std::span<const std:
                                  "predicted", "precision", "recall", "F1");
   for (std::size_t i = 0; i < labels.size(); ++i) {
     const sgd::LabelCounts& counts = metrics.labels[i];
-    text += fmt::format("{:>{}} {:>10} {:>10} {:>9.4f} {:>9.4f} {:>9.4f}\n", labels[i], width,
+    text += fmt::format("{:>{}} {:>10.9g} {:>10.9g} {:>9.4f} {:>9.4f} {:>9.4f}\n", labels[i], width,
                         counts.actual, counts.predicted, sgd::compute_precision(counts),
                         sgd::compute_recall(counts), sgd::compute_f1(counts));
   }
@@ -59,50 +59,56 @@ std::string format_confusion_matrix(const sgd::Metrics& metrics,
   for (std::size_t i = 0; i < labels.size(); ++i) {
     text += fmt::format("{:>{}}", labels[i], width);
     for (std::size_t j = 0; j < labels.size(); ++j) {
-      text += fmt::format(" {:>{}}", metrics.confusion[i * labels.size() + j], width);
+      text += fmt::format(" {:>{}.8g}", metrics.confusion[i * labels.size() + j], width);
     }
     text += '\n';
   }
   return text;
 }
 
-/// Returns the results for each edge of the probability bins that has rows above it.
+/// Returns the results for each edge of the probability bins at which some row is positive.
 std::vector<ThresholdReport> list_thresholds(const sgd::Metrics& metrics, bool has_probabilities) {
-  sgd::LabelCounts counts{.actual = metrics.labels[1].actual};
+  const std::size_t positive = metrics.positive_class();
+  const std::size_t bins = metrics.probability_bins.size();
+  sgd::LabelCounts counts{.actual = metrics.labels[positive].actual};
   std::vector<ThresholdReport> thresholds;
-  for (std::size_t i = metrics.probability_bins.size(); i-- > 1;) {
-    counts.predicted += metrics.probability_bins[i].rows;
-    counts.true_positives += metrics.probability_bins[i].positives;
+  for (std::size_t taken = 1; taken < bins; ++taken) {
+    const auto& rows = metrics.probability_bins[positive == 1 ? bins - taken : taken - 1].rows;
+    counts += {.predicted = rows[0] + rows[1], .true_positives = rows[positive]};
     if (counts.predicted == 0) continue;
-    const double edge = sgd::kProbabilityBinEdges[i];
+    const double edge = sgd::kProbabilityBinEdges[positive == 1 ? bins - taken : taken];
     thresholds.push_back({has_probabilities ? edge : std::log(edge / (1 - edge)), counts.predicted,
                           sgd::compute_precision(counts), sgd::compute_recall(counts)});
   }
-  std::ranges::reverse(thresholds);
+  if (positive == 1) std::ranges::reverse(thresholds);
   return thresholds;
 }
 
-std::vector<CalibrationReport> list_calibration(std::span<const sgd::ProbabilityBin> bins) {
+std::vector<CalibrationReport> list_calibration(std::span<const sgd::ProbabilityBin> bins,
+                                                std::size_t positive) {
   std::array<sgd::ProbabilityBin, 10> tenths;
   for (std::size_t i = 0; i < bins.size(); ++i)
     tenths[static_cast<std::size_t>(10 * sgd::kProbabilityBinEdges[i])] += bins[i];
   std::vector<CalibrationReport> points;
   for (const sgd::ProbabilityBin& bin : tenths) {
-    if (bin.rows == 0) continue;
-    const auto rows = static_cast<double>(bin.rows);
-    points.push_back(
-        {bin.rows, bin.probability_sum / rows, static_cast<double>(bin.positives) / rows});
+    const double rows = bin.rows[0] + bin.rows[1];
+    if (rows == 0) continue;
+    const double mean = bin.probability_sum / rows;
+    points.push_back({rows, positive == 1 ? mean : 1 - mean, bin.rows[positive] / rows});
   }
+  if (positive == 0) std::ranges::reverse(points);
   return points;
 }
 
 }  // namespace
 
 std::optional<MetricsReport> make_metrics_report(const sgd::Metrics& metrics,
-                                                 std::span<const float> model_labels) {
+                                                 std::span<const float> model_labels,
+                                                 std::span<const std::string> names) {
   if (metrics.rows == 0) return std::nullopt;
   MetricsReport report;
   report.rows = metrics.rows;
+  report.weight = metrics.weight;
   if (metrics.is_regression()) {
     report.rmse = metrics.regression.rmse;
     report.mae = metrics.regression.mae;
@@ -123,15 +129,18 @@ std::optional<MetricsReport> make_metrics_report(const sgd::Metrics& metrics,
     report.balanced_accuracy = metrics.balanced_accuracy();
   }
   if (metrics.is_binary()) {
-    report.positive = label_reports[1].label;
-    report.precision = label_reports[1].precision;
-    report.recall = label_reports[1].recall;
-    report.f1 = label_reports[1].f1;
+    const std::size_t positive = metrics.positive_class();
+    report.positive_class = sgd::format_label(labels[positive], names);
+    report.positive = label_reports[positive].label;
+    report.precision = label_reports[positive].precision;
+    report.recall = label_reports[positive].recall;
+    report.f1 = label_reports[positive].f1;
     report.roc_auc = metrics.roc_auc;
     report.average_precision = metrics.average_precision;
     const bool has_probabilities = std::isfinite(metrics.log_loss);
     report.thresholds = list_thresholds(metrics, has_probabilities);
-    if (has_probabilities) report.calibration = list_calibration(metrics.probability_bins);
+    if (has_probabilities)
+      report.calibration = list_calibration(metrics.probability_bins, positive);
   }
   report.log_loss = metrics.log_loss;
   report.macro_precision = metrics.macro_precision();
@@ -170,7 +179,8 @@ std::string format_metrics(const sgd::Metrics& metrics, std::span<const float> m
                         http::format_percent(metrics.balanced_accuracy(), "%"),
                         labels[most_frequent_label(metrics)],
                         http::format_percent(metrics.majority_accuracy(), "%"));
-    text += metrics.is_binary() ? fmt::format("; average precision {}; ROC AUC {}",
+    text += metrics.is_binary() ? fmt::format("; average precision of {}: {}; ROC AUC {}",
+                                              labels[metrics.positive_class()],
                                               http::format_fixed(metrics.average_precision, 4),
                                               http::format_fixed(metrics.roc_auc, 4))
                                 : fmt::format("; macro-F1 {:.4f}", metrics.macro_f1());

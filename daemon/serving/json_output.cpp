@@ -40,7 +40,7 @@ class PredictionWriter {
   }
 
  private:
-  void append_labels(std::span<const std::size_t> labels, std::string& out) const {
+  void append_labels(std::span<const std::uint32_t> labels, std::string& out) const {
     if (model_.is_multilabel) out += '[';
     for (std::string_view comma; const std::size_t label : labels) {
       out += std::exchange(comma, ",");

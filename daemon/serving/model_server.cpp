@@ -110,6 +110,7 @@ int ModelServer::run() {
               {"http", options_.http_url()},
               {"version", version()},
               {"process", ::getpid()}});
+  warn_of_shifted_probabilities();
   wait_for_signal();
   notify_systemd("READY=1\nSTATUS=" + options_.http_url());
   feed_watchdog();
@@ -210,6 +211,7 @@ void ModelServer::finish_model_reload(sgd::Result<LoadedModel> loaded) {
     // Freeing a large model takes time, too.
     post_task(loader_, [old = std::exchange(model_, std::move(*loaded))] {});
     log_.event(LogLevel::kMinimal, "model_reloaded", {{"digest", *model_.summary.digest}});
+    warn_of_shifted_probabilities();
   } else {
     ++failed_reloads_total_;
     // The reason may quote the file, which clients may not read.
@@ -219,6 +221,12 @@ void ModelServer::finish_model_reload(sgd::Result<LoadedModel> loaded) {
   }
   is_reloading_ = false;
   if (is_reload_pending_) start_model_reload();
+}
+
+// Only JSON responses have room for warnings, so the log has this one too.
+void ModelServer::warn_of_shifted_probabilities() {
+  if (sgd::has_shifted_probabilities(model_.served->model()))
+    log_.warning("probabilities_shifted", {{"reason", sgd::kShiftedProbabilitiesWarning}});
 }
 
 // Runs on the network thread, so that systemd restarts a server whose event loop hangs.

@@ -65,6 +65,7 @@ class ModelServer final : public http::PredictionBackend {
   void reload_files();
   void start_model_reload();
   void finish_model_reload(sgd::Result<LoadedModel> loaded);
+  void warn_of_shifted_probabilities();
   void feed_watchdog();
 
   Options options_;

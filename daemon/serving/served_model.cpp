@@ -160,9 +160,11 @@ ServedModel::Answer ServedModel::predict_json(const std::string& body) const {
   if (const auto valid = validate_row_count(rows->size()); !valid) {
     return std::unexpected(valid.error());
   }
-  const auto input = recipe_ ? convert_json_records(*rows, *converter_)
-                             : convert_json_features(*rows, model_.input());
+  auto input = recipe_ ? convert_json_records(*rows, *converter_)
+                       : convert_json_features(*rows, model_.input());
   if (!input) return std::unexpected(input.error());
+  if (sgd::has_shifted_probabilities(model_))
+    input->warnings.emplace_back(sgd::kShiftedProbabilitiesWarning);
   return predict_as_json(*input, predictor(/*with_probabilities=*/false), class_names());
 }
 

@@ -14,13 +14,14 @@ function addChart(parent, attributes, description) {
 /// Returns the line on which a perfect model has its points.
 const makeDiagonal = (from, to) => ({colour: "soft", borderWidth: 1, borderDash: [4, 4], pointHoverRadius: 0, points: [{x: from, y: from}, {x: to, y: to}]});
 
-/// Draws precision and recall by threshold. `positive` is the quoted name of the positive class.
-function drawThresholdChart({thresholds, calibration}, positive, threshold) {
+/// Draws precision and recall by threshold. Like --threshold, the axis refers to the second class, whichever is positive.
+function drawThresholdChart({thresholds, calibration, positive, labels}, quoteClass, threshold) {
+  const second = quoteClass(labels[1].label);
   const makeSeries = (label, colour) => ({label, colour, borderWidth: 2, clip: 2, points: thresholds.map((row) => ({x: row.threshold, y: row[label]}))});
   addChart($("quality"), {id: "thresholds", class: "card"}, {
-    title: `Precision and recall of ${positive}`,
+    title: `Precision and recall of ${quoteClass(positive)}`,
     series: [makeSeries("precision", "accent"), makeSeries("recall", "train")],
-    xAxis: calibration ? {...kShareAxis, name: "threshold of the probability; see --threshold"} : {name: "threshold of the score"},
+    xAxis: calibration ? {...kShareAxis, name: `--threshold: the probability of ${second}`} : {name: `threshold of the score of ${second}`},
     markers: isKnown(threshold) ? [{x: threshold, label: `this model: ${threshold}`, colour: "soft"}] : [],
     yAxis: kShareAxis,
     formatTick: formatShare,
@@ -28,7 +29,7 @@ function drawThresholdChart({thresholds, calibration}, positive, threshold) {
   });
 }
 
-function drawCalibrationChart({calibration, rows: total}, positive) {
+function drawCalibrationChart({calibration, weight: total}, positive) {
   const radii = calibration.map(({rows}) => 2 + 8 * Math.sqrt(rows / total));
   const points = calibration.map(({probability, observed, rows}) => ({x: probability, y: observed, note: formatCountOf(rows, "row")}));
   addChart($("quality"), {id: "calibration", class: "card"}, {

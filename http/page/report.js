@@ -53,19 +53,19 @@ function makeResultTiles({measures, test_accuracy: accuracy}, quoteClass) {
       {id: "f1", title: "Micro-F1", value: formatPercent(measures.micro_f1, 1), note: `macro-F1: ${formatPercent(measures.macro_f1, 1)}`},
     ];
   }
-  const largest = labels.find(({rows}) => rows === Math.round(majority * measures.rows));  // Not all classes may be listed.
+  const largest = labels.find(({rows}) => rows / measures.weight === majority);  // Not all classes may be listed.
   const first = {id: "accuracy", title: "Accuracy", value: formatPercent(accuracy),
                  note: `always predicting ${largest ? quoteClass(largest.label) : "the largest class"}: ${formatPercent(majority)}`};
   if (!isKnown(measures.positive)) {
     return [first, {id: "balanced", title: "Balanced accuracy", value: formatPercent(measures.balanced_accuracy), note: "the mean recall of the classes"}];
   }
-  const {label, rows, predicted, precision, recall} = labels[1];
-  const found = formatCount(Math.round(recall * rows));
+  const {label, rows, predicted, precision, recall} = labels.find((each) => each.label === measures.positive);
+  const found = formatCount(recall * rows);
   return [
     first,
     {id: "recall", title: `Recall of ${quoteClass(label)}`, value: formatPercent(recall, 1), note: `finds ${found} of ${formatCountOf(rows, "row")}`},
     {id: "precision", title: `Precision of ${quoteClass(label)}`, value: formatPercent(precision, 1), note: `right in ${found} of ${formatCountOf(predicted, "prediction")}`},
-    {id: "ranking", title: "Average precision", value: formatNumber(measures.average_precision, 3), note: `guessing: ${formatNumber(rows / measures.rows, 3)}`},
+    {id: "ranking", title: "Average precision", value: formatNumber(measures.average_precision, 3), note: `guessing: ${formatNumber(rows / measures.weight, 3)}`},
   ];
 }
 
@@ -79,7 +79,7 @@ function renderModel({result, settings}, run, {classes = [], effects = [], predi
   renderEffects(effects, isRegressionRun(run));
   if (!canDrawCharts) return;
   if (measures?.thresholds) {
-    drawThresholdChart(measures, quoteClass(measures.positive), measures.calibration ? settings.threshold ?? 0.5 : 0);
+    drawThresholdChart(measures, quoteClass, measures.calibration ? settings.threshold ?? 0.5 : 0);
   }
   if (measures?.calibration) drawCalibrationChart(measures, quoteClass(measures.positive));
   if (predictions.length > 0) drawPredictionChart(predictions, label || "value", measures.rows);

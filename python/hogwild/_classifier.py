@@ -15,6 +15,7 @@ from ._base import LinearModel, generate_init, warn_if_unconverged
 from ._classes import ClassEncoding, find_classes
 from ._cluster.dispatch import import_dask_engine, is_dask, per_partition
 from ._data import Rows
+from ._messages import warn
 from ._model import Model
 from ._options import make_class_options
 from ._training import TrainingResult
@@ -47,7 +48,7 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         Fraction of `alpha` that goes to the L1 term, from 0 to 1. Used only with ``penalty="elasticnet"``.
     class_weight : dict or "balanced", default=None
         Weight of each class, as ``{class: weight}``. "balanced" weights classes by their inverse frequency in y,
-        where each sample counts by its weight.
+        where each sample counts by its weight. Unlike `threshold`, class weights distort the probabilities.
     threshold : float, default=None
         Probability above which `predict` returns the second of two classes. `fit` stores it in the model.
     solver : {"auto", "sgd"}, default="auto"
@@ -182,6 +183,10 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         """Return the scores with one column for each class, also if there are two."""
         return np.hstack([-scores, scores]) if scores.shape[1] == 1 else scores
 
+    def _warn_of_shifted_probabilities(self) -> None:
+        if self._model.settings and self._model.settings.shifts_probabilities:
+            warn("class_weight inflates the probabilities of the classes that it favours")
+
     def _are_outputs_exclusive(self) -> bool:
         """Return True if the probabilities are a softmax, and False if each is a sigmoid."""
         return len(self.classes_) > 2 and not self._model.is_multilabel
@@ -269,6 +274,7 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         probabilities : ndarray of shape (n_samples, n_classes)
             Probability of each class, in the order of `classes_`.
         """
+        self._warn_of_shifted_probabilities()
         log_odds = self._to_log_odds(self._compute_scores(X))
         return softmax(log_odds, axis=1) if self._are_outputs_exclusive() else expit(log_odds)
 
@@ -287,6 +293,7 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         log_probabilities : ndarray of shape (n_samples, n_classes)
             Natural logarithm of each class's probability, in the order of `classes_`.
         """
+        self._warn_of_shifted_probabilities()
         log_odds = self._to_log_odds(self._compute_scores(X))
         return log_softmax(log_odds, axis=1) if self._are_outputs_exclusive() else log_expit(log_odds)
 

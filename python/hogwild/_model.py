@@ -44,6 +44,12 @@ class Settings(NamedTuple):
     class_weights: str  # as for --class-weight
     is_l2_automatic: bool
 
+    @property
+    def shifts_probabilities(self) -> bool:
+        """Whether some class has a weight other than 1."""
+        weights = re.findall(r"=([-+.e\d]+)(?:,|$)", self.class_weights)
+        return self.class_weights == "balanced" or any(weight != "1" for weight in weights)
+
 
 @dataclass(frozen=True, eq=False)
 class Model:

@@ -193,6 +193,8 @@ class _HogwildModel(Model, _HogwildParams, MLReadable, MLWritable):
         for field in outputs.values():
             if field.name in dataset.columns:
                 raise ValueError(f"the DataFrame already has a column {field.name!r}; drop or rename it")
+        if "predict_proba" in outputs:
+            self._estimator._warn_of_shifted_probabilities()
         features = FeatureColumns((self.getFeaturesCol(),), is_table=False)
         if self._features.is_table:
             used = set(self._estimator._list_used_columns())

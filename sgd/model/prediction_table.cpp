@@ -130,12 +130,14 @@ std::expected<TablePrediction, PredictionError> predict_table(const LinearModel&
                            OrderedTicket& turn) -> std::expected<void, PredictionError> {
     auto converted = converter.convert(chunk);
     if (!converted) return to_prediction_error(converted.error());
+    converted->rows.name = chunk.file->name;
     std::string lines;
-    PredictionStats stats = predictor.predict(converted->rows, 1, make_string_sink(lines)).value();
+    auto stats = predictor.predict(converted->rows, 1, make_string_sink(lines));
+    if (!stats) return std::unexpected(stats.error());
     if (joiner) lines = joiner->join(chunk, lines);
     if (!turn.wait()) return {};
     if (std::exchange(is_first, false) && joiner) lines.insert(0, joiner->format_header());
-    result.stats += std::move(stats);
+    result.stats += std::move(*stats);
     observed.merge(std::move(converted->stats));
     const WriteResult written = write(lines);
     if (!written) return std::unexpected(PredictionError{.message = written.error()});

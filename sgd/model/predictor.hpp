@@ -25,22 +25,20 @@
 
 #include "sgd/data/dataset/dataset.hpp"
 #include "sgd/data/io/line_reader.hpp"
-#include "sgd/learn/metrics/metrics.hpp"
+#include "sgd/learn/metrics/metric_sums.hpp"
+#include "sgd/learn/metrics/probability.hpp"
 #include "sgd/model/model_file.hpp"
 
 namespace hogwild::sgd {
 
 /// The statistics of a prediction pass, which compare the predictions with the rows' true labels.
 struct PredictionStats {
-  std::uint64_t rows = 0;              ///< All rows that were predicted.
-  std::uint64_t labelled = 0;          ///< Rows that have a true label.
-  std::uint64_t correct = 0;           ///< Rows whose predicted labels equal their true labels.
-  std::uint64_t unknown_labels = 0;    ///< Occurrences of labels that the model does not know.
-  MetricsAccumulator metrics{};        ///< Covers the labelled rows, or all rows if multilabel.
-  RegressionAccumulator regression{};  ///< Covers the labelled rows of a regression.
-  PredictionSample sample{};           ///< Drawn from the same rows.
-  std::uint32_t feature_count = 0;     ///< The highest one-based id in streamed svmlight text.
-  std::uint64_t nonzeros = 0;          ///< The entries of streamed svmlight text.
+  std::uint64_t rows = 0;            ///< All rows that were predicted.
+  std::uint64_t labelled = 0;        ///< Rows that have a true label.
+  std::uint64_t unknown_labels = 0;  ///< Occurrences of labels that the model does not know.
+  MetricSums metrics{};              ///< Covers the labelled rows, or all rows if multilabel.
+  std::uint32_t feature_count = 0;   ///< The highest one-based id in streamed svmlight text.
+  std::uint64_t nonzeros = 0;        ///< The entries of streamed svmlight text.
 
   /// Adds the statistics of further rows that were predicted with the same model.
   PredictionStats& operator+=(PredictionStats&& other);
@@ -53,6 +51,9 @@ enum class PredictionFormat : std::uint8_t { kLabels, kScores, kProbabilities };
 /// Returns an error message if it cannot.
 [[nodiscard]] std::expected<void, std::string> validate_probability_support(
     const LinearModel& model);
+
+/// Returns true if `model` has probabilities that need kShiftedProbabilitiesWarning.
+[[nodiscard]] bool has_shifted_probabilities(const LinearModel& model);
 
 /// An error that stopped Predictor::predict(). The output of earlier chunks of rows was written.
 struct PredictionError {
@@ -67,7 +68,7 @@ using PredictionResult = std::expected<PredictionStats, PredictionError>;
 struct RowPrediction {
   /// The predicted labels, as indices of LinearModel::labels: exactly one for classes, any number
   /// for a multilabel model, and none for regression.
-  std::span<const std::size_t> labels;
+  std::span<const std::uint32_t> labels;
   std::span<const double> scores;         ///< One per output.
   std::span<const double> probabilities;  ///< One per label; empty if the model has none.
 };
@@ -97,8 +98,8 @@ class Predictor {
             std::span<const std::string> names = {}, char separator = '\0');
 
   /// Predicts `rows` with `threads` threads, and passes the lines to `write` in row order. The
-  /// output does not depend on `threads`. Returns an error if `write` fails. Takes
-  /// O(nonzeros·outputs) time.
+  /// output does not depend on `threads`. Returns an error if a weight is invalid or `write`
+  /// fails. Takes O(nonzeros·outputs) time.
   [[nodiscard]] PredictionResult predict(const Dataset& rows, unsigned threads,
                                          const ByteSink& write) const;
   /// Predicts the rows of svmlight text, and passes the lines to `write` in row order. Each thread

@@ -57,6 +57,12 @@ void NodeBackend::predict(http::PredictionQuery query,
                           std::move_only_function<void(http::PredictResult)> completion) {
   const std::string tag = model_tag();
   if (tag.empty()) return completion(std::unexpected(no_model_error()));
+  const sgd::RunSettings& settings = context_.run().spec()->settings;
+  if (query.with_probabilities && settings.loss == sgd::Loss::kLogistic &&
+      sgd::shifts_probabilities(settings.class_weight) &&
+      !std::exchange(has_warned_of_probabilities_, true)) {
+    context_.log.warning("probabilities_shifted", {{"reason", sgd::kShiftedProbabilitiesWarning}});
+  }
   auto reservation = waiting_bytes_.reserve(query);
   if (!reservation) return completion(std::unexpected(std::move(reservation.error())));
   waiting_predictions_.push_back(

@@ -49,9 +49,9 @@ void fill_result_metrics(const sgd::Metrics& metrics, const sgd::RunSpec& run,
   result.majority_accuracy = metrics.majority_accuracy();
   result.balanced_accuracy = metrics.balanced_accuracy();
   if (!metrics.is_binary()) return;
-  result.f1 = sgd::compute_f1(metrics.labels[1]);
-  result.positive =
-      sgd::format_label(run.constants.labels.positive(), sgd::parse_class_names(run.recipe));
+  result.f1 = sgd::compute_f1(metrics.labels[metrics.positive_class()]);
+  result.positive = sgd::format_label(run.constants.labels.labels[metrics.positive_class()],
+                                      sgd::parse_class_names(run.recipe));
   result.roc_auc = if_finite(metrics.roc_auc);
 }
 

@@ -357,9 +357,7 @@ double choose_label_offset(double min, double max) {
   return std::abs(middle) > kMaxOffsetInRanges * (max - min) ? middle : 0.0;
 }
 
-Result<RowLabels> encode_labels(const Dataset& dataset, const LabelEncoding& encoding) {
-  auto rows = encode_without_weights(dataset, encoding);
-  if (!rows || dataset.weight.empty()) return rows;
+Result<void> validate_weights(const Dataset& dataset) {
   for (std::uint64_t row = 0; const float weight : dataset.weight) {
     if (weight < 0.0F || !std::isfinite(weight)) {
       return row_error(dataset, row,
@@ -368,6 +366,13 @@ Result<RowLabels> encode_labels(const Dataset& dataset, const LabelEncoding& enc
     }
     ++row;
   }
+  return {};
+}
+
+Result<RowLabels> encode_labels(const Dataset& dataset, const LabelEncoding& encoding) {
+  auto rows = encode_without_weights(dataset, encoding);
+  if (!rows || dataset.weight.empty()) return rows;
+  if (const auto valid = validate_weights(dataset); !valid) return std::unexpected(valid.error());
   rows->set_weights(dataset.weight);
   if (rows->mean_weight() > 0.0) return rows;
   return file_error(dataset.name,

@@ -167,6 +167,9 @@ class RowLabels {
 [[nodiscard]] Result<LabelEncoding> infer_label_encoding(
     const Dataset& dataset, std::optional<LabelKind> kind = LabelKind::kClasses);
 
+/// Returns an error for the first row of `dataset` whose weight is negative or not finite.
+[[nodiscard]] Result<void> validate_weights(const Dataset& dataset);
+
 /// Converts the labels and weights of `dataset` to the form that the learner reads, in the same
 /// order. `encoding` says which output of the model each label value belongs to.
 ///

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cmath>
 
 #include "sgd/job/stages/stop_rule.hpp"
 
@@ -38,6 +39,21 @@ std::string diagnose_length(const RunSpec& spec, const EvaluationReport& result,
   if (has_reached_limit && previous.train_loss - last.train_loss > min_fall)
     return "the training loss still falls: more --epochs may give a better model";
   return {};
+}
+
+/// Returns an option that makes a classifier predict its rare classes more often, or "".
+std::string suggest_for_rare_classes(const RunSpec& spec, const Metrics& metrics) {
+  if (!metrics.is_binary() || spec.settings.loss != Loss::kLogistic)
+    return "--class-weight balanced may find the rare classes";
+  const LabelCounts& rare = metrics.labels[metrics.positive_class()];
+  if (rare.predicted >= rare.actual) return {};
+  // A threshold at the share of the second class maximizes the balanced accuracy.
+  const double rare_share = rare.actual / metrics.weight;
+  const int decimals = rare_share > 0.0 && rare_share < 0.01
+                           ? static_cast<int>(std::ceil(-std::log10(rare_share)))
+                           : 2;
+  return fmt::format("--threshold {:.{}f} may find the rare class",
+                     metrics.labels[1].actual / metrics.weight, decimals);
 }
 
 }  // namespace
@@ -83,7 +99,7 @@ std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& r
                     metrics.is_regression() ? "mean" : "largest class"));
     if (remedy.empty() && !metrics.is_regression() &&
         metrics.majority_accuracy() > kMinDominantClassShare) {
-      remedy = "--class-weight balanced may find the rare classes";
+      remedy = suggest_for_rare_classes(spec, metrics);
     }
   }
   if (!remedy.empty()) add(remedy);

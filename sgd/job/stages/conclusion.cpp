@@ -65,9 +65,9 @@ class Conclusion {
       report_.is_checked = report_.has_diverged = true;
     }
     if (rows_.test != nullptr && !spec_.settings.has_private_test) {
-      measure_test_rows(model_->weights, spec_, rule_, *rows_.test, /*is_final=*/true,
-                        options_.resources.threads, report_);
-      report_.metrics.score_quantiles = {};  // They serve only to merge private results.
+      set_test_results(sum_test_metrics(model_->weights, spec_, rule_, *rows_.test,
+                                        /*is_final=*/true, options_.resources.threads),
+                       report_);
     }
     return std::move(report_);
   }
@@ -134,18 +134,15 @@ class Conclusion {
     const auto total = sum({.kind = SumKind::kMetrics, .model = model_});
     if (!total) return;
     const TrainingSums& training = total->training;
-    const auto rows = static_cast<double>(spec_.constants.rows);
-    report_ = merge_test_results(std::move(report_), total->private_tests);
-    report_.train_loss = training.mean_loss();
+    const Metrics metrics = compute_metrics(training.metrics);
+    set_test_results(total->private_test, report_);
+    report_.train_loss = metrics.mean_loss;
     report_.column_shares =
         ColumnContributions(spec_, model_->weights).compute_shares(training.column_moments);
     report_.objective = compute_penalty() + report_.train_loss;
-    if (is_regression(rule_.loss)) {
-      report_.train_rmse = std::sqrt(training.squared_error / rows);
-    } else {
-      report_.train_accuracy = training.correct / rows;
-    }
-    std::optional baseline = training.mean_zero_loss();
+    report_.train_accuracy = metrics.accuracy();
+    if (metrics.is_regression()) report_.train_rmse = metrics.regression.rmse;
+    std::optional baseline = metrics.rows > 0 ? training.zero_loss / metrics.weight : 0.0;
     if (rows_.initial != nullptr && is_worse_than(*baseline, report_.train_loss))
       baseline = measure_initial_objective();
     report_.is_checked = baseline.has_value();
@@ -158,7 +155,7 @@ class Conclusion {
     start->weights.bias = rows_.initial->weights.bias;
     const auto total = sum({.kind = SumKind::kMetrics, .model = start});
     if (!total) return std::nullopt;
-    return objective(start->weights, rule_, total->training.mean_loss());
+    return objective(start->weights, rule_, compute_metrics(total->training.metrics).mean_loss);
   }
 
   const EvaluationRequest& request_;
@@ -178,8 +175,9 @@ EvaluationReport evaluate_state(const EvaluationRequest& request, const RunSpec&
   if (request.is_final) return Conclusion(request, spec, rule, rows, options).run();
   EvaluationReport report{.number = request.number};
   if (rows.test != nullptr) {
-    measure_test_rows(compute_weights(*request.sums, rule), spec, rule, *rows.test,
-                      /*is_final=*/false, options.resources.threads, report);
+    set_test_results(sum_test_metrics(compute_weights(*request.sums, rule), spec, rule, *rows.test,
+                                      /*is_final=*/false, options.resources.threads),
+                     report);
   }
   return report;
 }

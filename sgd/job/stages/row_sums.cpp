@@ -2,13 +2,11 @@
 
 #include <algorithm>
 #include <atomic>
-#include <cmath>
 #include <iterator>
 #include <utility>
 
 #include "sgd/base/parallel.hpp"
 #include "sgd/job/stages/column_shares.hpp"
-#include "sgd/learn/kernels/row_products.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -65,34 +63,14 @@ TrainingSums sum_training_metrics(const SumRequest& request, const RunSpec& spec
   for (const RowSpan span : spans) total_rows += span.count();
   const auto add_part = [&](const TrainingRows& segment, RowSpan span) {
     if (is_abandoned && is_abandoned()) return;
-    const Evaluation part = evaluate(weights, segment, span, rule.loss, threads, rule.class_weight,
-                                     spec.decision_rule());
+    const MetricSums part = sum_metrics(
+        weights, segment, span, {rule.loss, threads, rule.class_weight, spec.decision_rule()});
     columns.add_moments(segment, span, total_rows, sums.column_moments);
-    sums.weight += part.weight;
-    sums.loss += part.weight * part.mean_loss;
+    sums.metrics += part;
     sums.zero_loss += part.weight * zero_model_loss(segment, span, zero_rule);
-    sums.correct += static_cast<double>(part.correct);
-    if (part.regression)
-      sums.squared_error += static_cast<double>(part.rows) * std::pow(part.regression->rmse, 2);
   };
   for (const RowSpan span : spans) for_each_loaded_part(rows, span, add_part);
   return sums;
-}
-
-/// Returns a sample of the predictions for `rows`, whose targets are their labels minus `offset`.
-std::vector<PredictedValue> sample_predictions(const Weights& weights, const TrainingRows& rows,
-                                               double offset) {
-  const std::uint64_t count = std::min<std::uint64_t>(rows.row_count(), PredictionSample::kMaxSize);
-  RowScorer scorer(weights.w, weights.bias);
-  std::vector<PredictedValue> values;
-  for (std::uint64_t i = 0; i < count; ++i) {
-    const std::uint64_t first = i * rows.row_count() / count;  // Equal steps could hit a period.
-    const std::uint64_t row = first + mix64(i) % (rows.row_count() / count);
-    double score = 0.0;
-    scorer.score(rows, row, 1, &score);
-    values.push_back({offset + double{rows.target(row)}, offset + score});
-  }
-  return values;
 }
 
 /// Adds `terms` to `sums`, element by element. Missing elements count as 0.
@@ -105,13 +83,10 @@ void add_elements(std::vector<double> terms, std::vector<double>& sums) {
 
 void SumAnswer::add(SumAnswer other) {
   add_elements(std::move(other.pass), pass);
-  training.weight += other.training.weight;
-  training.loss += other.training.loss;
+  training.metrics += other.training.metrics;
   training.zero_loss += other.training.zero_loss;
-  training.correct += other.training.correct;
-  training.squared_error += other.training.squared_error;
   add_elements(std::move(other.training.column_moments), training.column_moments);
-  std::ranges::move(other.private_tests, std::back_inserter(private_tests));
+  private_test += other.private_test;
   std::ranges::move(other.summaries, std::back_inserter(summaries));
 }
 
@@ -143,11 +118,10 @@ std::optional<SumAnswer> answer_sum(const SumRequest& request, const RunSpec& sp
       answer.training =
           sum_training_metrics(request, spec, rule, train, spans, resources.threads, is_abandoned);
       if (spec.settings.has_private_test && rows.test != nullptr) {
-        answer.private_tests.emplace_back();
-        measure_test_rows(request.model->weights, spec, rule, *rows.test, /*is_final=*/true,
-                          resources.threads, answer.private_tests.back());
-        if (answer.private_tests.back().metrics.rows == 0 && rows.test->row_count() > 0)
-          return std::nullopt;
+        answer.private_test = sum_test_metrics(request.model->weights, spec, rule, *rows.test,
+                                               /*is_final=*/true, resources.threads);
+        if (answer.private_test.rows == 0 && rows.test->row_count() > 0) return std::nullopt;
+        answer.private_test.summarize();
       }
       break;
   }
@@ -158,23 +132,19 @@ std::optional<SumAnswer> answer_sum(const SumRequest& request, const RunSpec& sp
   return std::nullopt;  // The reader has reported the error.
 }
 
-void measure_test_rows(const Weights& weights, const RunSpec& spec, const UpdateRule& rule,
-                       const TrainingRows& test, bool is_final, unsigned threads,
-                       EvaluationReport& report) try {
-  EvaluationReport measured = report;
+MetricSums sum_test_metrics(const Weights& weights, const RunSpec& spec, const UpdateRule& rule,
+                            const TrainingRows& test, bool is_final, unsigned threads) try {
   test.verify_unchanged();
-  const DecisionRule decision = spec.decision_rule();
-  set_test_results(evaluate(weights, test, rule.loss, threads, rule.class_weight, decision),
-                   measured);
-  if (is_final && !is_regression(rule.loss)) {
-    measured.metrics = compute_metrics(weights, test, rule.loss, threads, decision);
-  } else if (is_final && !spec.settings.has_private_test) {  // Private labels stay on their node.
-    measured.metrics.predictions = sample_predictions(weights, test, spec.constants.labels.offset);
+  MetricSums sums =
+      sum_metrics(weights, test, {0, test.row_count()},
+                  {rule.loss, threads, rule.class_weight, spec.decision_rule(), is_final});
+  test.verify_unchanged();
+  for (auto& [key, values] : sums.sample) {
+    for (double& value : values) value += spec.constants.labels.offset;
   }
-  test.verify_unchanged();
-  report = std::move(measured);
+  return sums;
 } catch (const UnreadableRows&) {
-  return;  // The reader has reported the error, and the model is still worth having.
+  return {};  // The reader has reported the error, and the model is still worth having.
 }
 
 }  // namespace hogwild::sgd

@@ -43,22 +43,16 @@ struct SumRequest {
 
 /// The sums from which the objective and the training metrics of a model follow.
 struct TrainingSums {
-  double weight = 0;
-  double loss = 0;       ///< Weighted.
-  double zero_loss = 0;  ///< The weighted loss of a model whose weights are all 0.
-  double correct = 0;
-  double squared_error = 0;
+  MetricSums metrics{};
+  double zero_loss = 0;                  ///< The weighted loss of a model whose weights are all 0.
   std::vector<double> column_moments{};  ///< See ColumnContributions.
-
-  [[nodiscard]] double mean_loss() const { return weight > 0 ? loss / weight : 0; }
-  [[nodiscard]] double mean_zero_loss() const { return weight > 0 ? zero_loss / weight : 0; }
 };
 
 /// The answer to a SumRequest for some partitions. The fields of the other kinds are empty.
 struct SumAnswer {
   std::vector<double> pass{};
   TrainingSums training{};
-  std::vector<EvaluationReport> private_tests{};  ///< One for each shard that has test rows.
+  MetricSums private_test{};
   std::vector<std::shared_ptr<const DataSummary>> summaries{};  ///< One for each answer.
 
   /// Adds `other`, which answers the same request for other partitions.
@@ -79,10 +73,10 @@ using SumOverPartitions = std::function<std::optional<SumAnswer>(SumRequest)>;
                                                   const FinishOptions& resources,
                                                   const CancelCheck& is_abandoned = {});
 
-/// Stores the results of `weights` on the `test` rows in `report`, unless the rows are unreadable.
-/// If `is_final`, they include the detailed metrics.
-void measure_test_rows(const Weights& weights, const RunSpec& spec, const UpdateRule& rule,
-                       const TrainingRows& test, bool is_final, unsigned threads,
-                       EvaluationReport& report);
+/// Returns the sums of `weights` on the `test` rows, or empty sums if the rows are unreadable.
+/// If `is_final`, they include the details.
+[[nodiscard]] MetricSums sum_test_metrics(const Weights& weights, const RunSpec& spec,
+                                          const UpdateRule& rule, const TrainingRows& test,
+                                          bool is_final, unsigned threads);
 
 }  // namespace hogwild::sgd

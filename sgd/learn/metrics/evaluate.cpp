@@ -13,59 +13,54 @@
 namespace hogwild::sgd {
 namespace {
 
-/// The partial results for one chunk of rows.
-struct ScoreSums {
-  std::uint64_t correct = 0;
-  double loss = 0.0;
-  double weight = 0.0;  ///< The total sample weight of the rows.
-  RegressionAccumulator regression{};
-
-  void add_loss(double row_loss, double row_weight) {
-    loss += row_weight * row_loss;
-    weight += row_weight;
-  }
-};
-
-/// Evaluates chunks of rows, and treats two classes as a single label. Not thread-safe.
-class RowEvaluator {
+/// Scores one chunk of rows, and passes their losses and predictions to a MetricSums.
+class ChunkEvaluator {
  public:
-  RowEvaluator(const Weights& weights, const TrainingRows& rows, Loss loss,
-               std::span<const ClassWeight> class_weight, DecisionRule decision)
-      : weights_(weights),
-        rows_(rows),
-        loss_(loss),
-        class_weight_(class_weight),
-        decision_(decision),
-        is_multiclass_(rows.output_count() > 1 && !rows.labels().is_multilabel()),
-        counts_(is_multiclass_ ? 0 : rows.output_count() + rows.labels().unseen().size()) {}
+  ChunkEvaluator(const Weights& weights, const TrainingRows& rows, const MetricOptions& options)
+      : weights_(weights), rows_(rows), options_(options) {
+    class_weight_.resize(rows.output_count());
+  }
 
-  ScoreSums evaluate(std::uint64_t first, std::uint64_t last) {
-    ScoreSums chunk{.regression = RegressionAccumulator(weights_.bias[0])};
-    const auto add_row = [&](std::uint64_t row, std::span<const double> scores) {
+  MetricSums run(std::uint64_t first, std::uint64_t last) && {
+    const auto add_row = [&](std::uint64_t row, std::span<double> scores) {
       score_ = scores;
-      const auto weight =
-          static_cast<double>(rows_.weights().empty() ? 1.0F : rows_.weights()[row]);
-      if (is_regression(loss_)) {
-        const auto target = static_cast<double>(rows_.target(row));
-        const double unit = weights_.unit;
-        chunk.add_loss(unit * unit * residual_loss(loss_, (target - score_[0]) / unit), weight);
-        chunk.regression.add(target, score_[0]);
-        return;
-      }
-      const auto positives = positive_outputs(rows_, row);
-      chunk.add_loss(is_multiclass_ ? multiclass_loss(positives) : binary_losses(positives),
-                     weight);
-      chunk.correct +=
-          (is_multiclass_ ? is_best_class(positives) : count_predictions(positives)) ? 1U : 0U;
+      const double weight = rows_.weight(row);
+      if (weight == 0.0) return;
+      is_regression(loss_) ? add_value(row, weight) : add_labels(row, weight);
     };
     RowScorer(weights_.w, weights_.bias).for_each_row(rows_, first, last, add_row);
-    return chunk;
+    return std::move(sums_);
   }
 
-  /// Returns the counts of each output, followed by each unseen label. Empty for multiclass data.
-  [[nodiscard]] std::span<const LabelCounts> counts() const { return counts_; }
-
  private:
+  void add_value(std::uint64_t row, double weight) {
+    const auto target = static_cast<double>(rows_.target(row));
+    const double unit = weights_.unit;
+    sums_.loss += weight * (unit * unit * residual_loss(loss_, (target - score_[0]) / unit));
+    sums_.add_value(target, score_[0], weight);
+    if (options_.is_detailed) sums_.add_to_sample(target, score_[0], weight);
+  }
+
+  void add_labels(std::uint64_t row, double weight) {
+    const auto positives = positive_outputs(rows_, row);
+    const bool is_multiclass = score_.size() > 1 && !sums_.is_multilabel;
+    sums_.loss += weight * (is_multiclass ? multiclass_loss(positives) : binary_losses(positives));
+    row_.weight = weight;
+    row_.actual.clear();
+    row_.unseen.clear();
+    if (score_.size() == 1) {
+      row_.actual.push_back(positives.empty() ? 0 : 1);
+    } else {
+      for (const std::uint32_t c : positives) {
+        c < score_.size() ? row_.actual.push_back(c)
+                          : row_.unseen.push_back(rows_.labels().unseen()[c - score_.size()]);
+      }
+    }
+    options_.decision.predict(score_, sums_.is_multilabel, row_.predicted);
+    sums_.add_labels(row_);
+    if (options_.is_detailed) sums_.add_scores(row_, score_, loss_ == Loss::kLogistic);
+  }
+
   /// Returns the multiclass loss of the current row: the softmax loss, or the hinge loss described
   /// at one_vs_rest_weight(). A class that did not occur in training has the score 0.
   [[nodiscard]] double multiclass_loss(std::span<const std::uint32_t> positives) const {
@@ -106,43 +101,22 @@ class RowEvaluator {
     return sum;
   }
 
-  /// Returns true if the output with the highest score is the row's class.
-  [[nodiscard]] bool is_best_class(std::span<const std::uint32_t> positives) const {
-    const auto best = std::max_element(score_.begin(), score_.end()) - score_.begin();
-    return positives.size() == 1 && positives[0] == static_cast<std::uint64_t>(best);
-  }
-
-  /// Adds the current row to the label counts. Returns true if every output is correct.
-  bool count_predictions(std::span<const std::uint32_t> positives) {
-    std::size_t predicted = 0;
-    for (std::size_t c = 0; c < score_.size(); ++c) {
-      const bool is_predicted = decision_.is_positive(score_[c]);
-      predicted += is_predicted ? 1U : 0U;
-      counts_[c].predicted += is_predicted ? 1U : 0U;
-    }
-    std::size_t true_positives = 0;
-    for (const std::uint32_t c : positives) {
-      const bool is_found = c < score_.size() && decision_.is_positive(score_[c]);
-      true_positives += is_found ? 1U : 0U;
-      counts_[c].actual += 1;
-      counts_[c].true_positives += is_found ? 1U : 0U;
-    }
-    return true_positives == predicted && true_positives == positives.size();
-  }
-
   // Fixed after construction.
   const Weights& weights_;
   const TrainingRows& rows_;
-  Loss loss_;
-  std::span<const ClassWeight> class_weight_;
-  DecisionRule decision_;
-  bool is_multiclass_;  ///< True if all outputs share one loss.
+  const MetricOptions& options_;
+  Loss loss_ = options_.loss;
+  std::vector<ClassWeight> class_weight_{options_.class_weight.begin(),
+                                         options_.class_weight.end()};
   double one_vs_rest_weight_ =
       one_vs_rest_weight(weights_.w.size() / weights_.output_count(), weights_.output_count());
-  // The scores of the current row.
-  std::span<const double> score_;
+  // The current row.
+  std::span<double> score_;
+  ClassifiedRow row_;
   // Accumulated over all rows.
-  std::vector<LabelCounts> counts_;
+  MetricSums sums_ =
+      MetricSums::create(is_regression(loss_) ? 0 : std::max(2U, rows_.output_count()),
+                         rows_.labels().is_multilabel());
 };
 
 }  // namespace
@@ -153,78 +127,21 @@ std::span<const std::uint32_t> positive_outputs(const TrainingRows& rows, std::u
   return {&kOnlyOutput, rows.target(row) > 0.0F ? 1U : 0U};
 }
 
-double compute_f1(const LabelCounts& counts) {
-  const std::uint64_t sum = counts.actual + counts.predicted;  // 2·tp + fp + fn
-  return sum == 0 ? 0.0
-                  : 2.0 * static_cast<double>(counts.true_positives) / static_cast<double>(sum);
-}
-
-F1Scores compute_f1(std::span<const LabelCounts> labels) {
-  assert(!labels.empty());
-  LabelCounts all;
-  double sum = 0.0;
-  for (const LabelCounts& counts : labels) {
-    all += counts;
-    sum += compute_f1(counts);
-  }
-  return {.micro = compute_f1(all), .macro = sum / static_cast<double>(labels.size())};
-}
-
-RegressionAccumulator& RegressionAccumulator::operator+=(const RegressionAccumulator& other) {
-  if (rows_ == 0) return *this = other;
-  rows_ += other.rows_;
-  abs_residual_sum_ += other.abs_residual_sum_;
-  squared_residual_sum_ += other.squared_residual_sum_;
-  label_sum_ += other.label_sum_;
-  squared_label_sum_ += other.squared_label_sum_;
-  return *this;
-}
-
-RegressionScores RegressionAccumulator::scores() const {
-  if (rows_ == 0) return {};
-  const auto rows = static_cast<double>(rows_);
-  const double mean = label_sum_ / rows;
-  const double variance = std::max(0.0, squared_label_sum_ / rows - mean * mean);
-  return {.rmse = std::sqrt(squared_residual_sum_ / rows),
-          .mae = abs_residual_sum_ / rows,
-          .r2 = variance > 0.0 ? 1.0 - squared_residual_sum_ / rows / variance : 0.0,
-          .mean_rmse = std::sqrt(variance),
-          .mean_target = origin_ + mean};
-}
-
-Evaluation evaluate(const Weights& weights, const TrainingRows& rows, Loss loss, unsigned threads,
-                    std::span<const ClassWeight> class_weight, DecisionRule decision) {
-  return evaluate(weights, rows, {0, rows.row_count()}, loss, threads, class_weight, decision);
-}
-
-Evaluation evaluate(const Weights& weights, const TrainingRows& rows, RowSpan span, Loss loss,
-                    unsigned threads, std::span<const ClassWeight> class_weight,
-                    DecisionRule decision) {
+MetricSums sum_metrics(const Weights& weights, const TrainingRows& rows, RowSpan span,
+                       const MetricOptions& options) {
   assert(span.first <= span.last && span.last <= rows.row_count());
   assert(weights.output_count() == rows.output_count());
-  assert(class_weight.empty() || class_weight.size() == rows.output_count());
-  const std::vector<ClassWeight> ones(class_weight.empty() ? rows.output_count() : 0);
-  if (class_weight.empty()) class_weight = ones;
+  assert(options.class_weight.empty() || options.class_weight.size() == rows.output_count());
   // Chunks are smaller if rows have many outputs, so that the threads stay balanced.
   const std::uint64_t step = std::max<std::uint64_t>(48, 4096 / rows.output_count());
-  ScoreSums all;
-  std::vector<LabelCounts> counts(rows.output_count() + rows.labels().unseen().size());
+  MetricSums total;
   const auto add = [&](std::size_t first, std::size_t last, OrderedTicket& turn) {
-    RowEvaluator evaluator(weights, rows, loss, class_weight, decision);
-    const ScoreSums chunk = evaluator.evaluate(span.first + first, span.first + last);
-    if (!turn.wait()) return Result<void>();
-    all.correct += chunk.correct;
-    all.loss += chunk.loss;
-    all.weight += chunk.weight;
-    all.regression += chunk.regression;
-    for (std::size_t c = 0; c < evaluator.counts().size(); ++c) counts[c] += evaluator.counts()[c];
+    const MetricSums chunk =
+        ChunkEvaluator(weights, rows, options).run(span.first + first, span.first + last);
+    if (turn.wait()) total += chunk;
     return Result<void>();
   };
-  parallel_for_ranges_ordered(span.count(), step, threads, add).value();
-  Evaluation total{.rows = span.count(), .correct = all.correct, .weight = all.weight};
-  if (all.weight > 0.0) total.mean_loss = all.loss / all.weight;
-  if (is_regression(loss)) total.regression = all.regression.scores();
-  if (rows.labels().is_multilabel()) total.f1 = compute_f1(counts);
+  parallel_for_ranges_ordered(span.count(), step, options.threads, add).value();
   return total;
 }
 
@@ -243,7 +160,7 @@ double zero_model_loss(const TrainingRows& rows, RowSpan span, const UpdateRule&
   double all_negative = 0.0;
   for (const ClassWeight weight : class_weight)
     all_negative += static_cast<double>(weight.negative);
-  // These are the losses of RowEvaluator if all scores are 0.
+  // These are the losses of ChunkEvaluator if all scores are 0.
   const bool is_multiclass = outputs > 1 && !rows.labels().is_multilabel();
   const double output_loss = is_regression(rule.loss) ? 0.0 : loss_value(rule.loss, 0.0);
   const double multiclass_loss =

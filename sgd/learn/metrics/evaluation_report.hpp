@@ -2,12 +2,11 @@
 
 #include <cstdint>
 #include <memory>
-#include <span>
 #include <string>
 #include <vector>
 
+#include "sgd/learn/metrics/evaluate.hpp"
 #include "sgd/learn/metrics/history.hpp"
-#include "sgd/learn/metrics/metrics.hpp"
 #include "sgd/learn/rule/shared_sums.hpp"
 #include "sgd/learn/rule/solution.hpp"
 
@@ -43,7 +42,7 @@ struct EvaluationReport {
   double objective = kUnknown;  ///< The regularized training loss. Only in a final evaluation.
   double micro_f1 = kUnknown;   ///< Only for multilabel data.
   double macro_f1 = kUnknown;   ///< Only for multilabel data.
-  Metrics metrics{};            ///< Detailed metrics on the test data. Only in a final evaluation.
+  Metrics metrics{};            ///< On the test rows. Detailed only in a final evaluation.
   double elapsed_s = 0.0;  ///< The duration of the run until it stopped. Only in a final record.
   /// True if a final evaluation found that training diverged. The run then fails.
   bool has_diverged = false;
@@ -51,7 +50,6 @@ struct EvaluationReport {
   /// The result of the exact finish, or null. If it is set, it is the model that was evaluated, in
   /// place of the state in the request. Only in a final evaluation.
   std::shared_ptr<const Solution> solution{};
-  double test_weight = 0.0;  ///< The total sample weight of the test rows.
   // The metrics on all training rows. Only in a final evaluation.
   double train_loss = kUnknown;
   double train_accuracy = kUnknown;
@@ -61,18 +59,7 @@ struct EvaluationReport {
   bool is_out_of_time = false;
 };
 
-/// Stores `evaluation`, the result of evaluate() on the test rows, in `report`. For regression,
-/// this includes report.metrics.
-void set_test_results(const Evaluation& evaluation, EvaluationReport& report);
-
-/// Returns `own` with the test results of all reports together, as if one member had evaluated all
-/// their rows. The reports are final evaluations of the same model on different rows. Reports
-/// without test rows are ignored.
-///
-/// The results are exact up to rounding, except for the ROC AUC, which is within 0.001, and
-/// the average precision, which is estimated in the same way.
-/// REQUIRES: the reports belong to one run, as their decoding checks.
-[[nodiscard]] EvaluationReport merge_test_results(EvaluationReport own,
-                                                  std::span<const EvaluationReport> others);
+/// Stores the metrics of the `test` rows in `report`. They stay unknown if there are no rows.
+void set_test_results(MetricSums test, EvaluationReport& report);
 
 }  // namespace hogwild::sgd

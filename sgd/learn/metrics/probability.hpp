@@ -4,9 +4,13 @@
 
 #include <algorithm>
 #include <cmath>
+#include <cstdint>
 #include <numeric>
 #include <optional>
 #include <span>
+#include <vector>
+
+#include "sgd/learn/rule/class_weight.hpp"
 
 namespace hogwild::sgd {
 
@@ -29,6 +33,14 @@ inline void to_probabilities(std::span<double> scores, bool is_multilabel) {
   for (double& probability : scores) probability /= sum;
 }
 
+/// Returns true if a model that is trained with `weights` needs kShiftedProbabilitiesWarning.
+[[nodiscard]] inline bool shifts_probabilities(const ClassWeightSetting& weights) {
+  return weights.is_balanced ||
+         std::ranges::any_of(weights.by_label, [](const auto& each) { return each.second != 1; });
+}
+inline constexpr const char* kShiftedProbabilitiesWarning =
+    "--class-weight inflates the probabilities of the classes that it favours";
+
 /// Returns true if `probability` is in the range of --threshold.
 [[nodiscard]] constexpr bool is_valid_threshold(double probability) {
   return probability > 0.0 && probability <= 1.0;
@@ -37,7 +49,7 @@ inline void to_probabilities(std::span<double> scores, bool is_multilabel) {
 inline constexpr const char* kThresholdRequirement =
     "--threshold: expected a model of two classes with probabilities, which need --loss logistic";
 
-/// Decides from a score whether the positive class, or a label, is predicted.
+/// Decides from the scores of a row which labels are predicted.
 class DecisionRule {
  public:
   /// Creates the rule that the score must exceed 0.
@@ -46,7 +58,21 @@ class DecisionRule {
   explicit DecisionRule(std::optional<double> threshold)
       : min_score_(threshold ? std::log(*threshold / (1.0 - *threshold)) : 0.0) {}
 
-  [[nodiscard]] bool is_positive(double score) const { return score > min_score_; }
+  /// Sets `labels` to the ascending indices of the predicted labels. A single score decides between
+  /// the classes 0 and 1. Among more classes the highest score wins, and ties go to the first.
+  void predict(std::span<const double> scores, bool is_multilabel,
+               std::vector<std::uint32_t>& labels) const {
+    labels.resize(is_multilabel ? 0 : 1);
+    if (is_multilabel) {
+      for (std::uint32_t c = 0; c < scores.size(); ++c) {
+        if (scores[c] > min_score_) labels.push_back(c);
+      }
+    } else if (scores.size() == 1) {
+      labels[0] = scores[0] > min_score_ ? 1 : 0;
+    } else {
+      labels[0] = static_cast<std::uint32_t>(std::ranges::max_element(scores) - scores.begin());
+    }
+  }
 
  private:
   double min_score_ = 0.0;

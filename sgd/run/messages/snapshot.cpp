@@ -25,6 +25,17 @@ bool matches_labels(const Metrics& metrics, const RunSpec& spec) {
          std::ranges::all_of(metrics.unseen, [](float label) { return std::isfinite(label); });
 }
 
+bool has_valid_size(const std::vector<ProbabilityBin>& bins) {
+  return bins.empty() || bins.size() == kProbabilityBinEdges.size();
+}
+
+/// One entry of MetricSums::unseen, as it is sent.
+struct UnseenCount {
+  float label;
+  std::uint32_t predicted;
+  double weight;
+};
+
 }  // namespace
 
 std::uint64_t FinalRecord::id() const {
@@ -43,13 +54,31 @@ std::uint64_t FinalRecord::missing_rows() const {
 
 // These functions are static, because Codec would not find them in an unnamed namespace.
 
-static void code(Codec& codec, LabelCounts& counts) {
-  codec.counter(counts.actual, counts.predicted, counts.true_positives);
+static void code(Codec& codec, WeightedValue& score) {
+  codec.fixed(score.value, score.weight);
+  codec.check([&] { return !std::isnan(score.value) && score.weight > 0; });
 }
 
-static void code(Codec& codec, ProbabilityBin& bin) {
-  codec.counter(bin.rows, bin.positives);
-  codec.fixed(bin.probability_sum);
+static void code(Codec& codec, MetricSums& sums, const LabelEncoding& encoding) {
+  const MetricSums empty = MetricSums::create(encoding.labels.size(), encoding.is_multilabel);
+  codec.counter(sums.rows);
+  if (sums.rows == 0) return;
+  if (codec.is_reading()) sums.is_multilabel = empty.is_multilabel;
+  codec.fixed(sums.weight, sums.loss, sums.correct, sums.log_loss, sums.log_loss_weight,
+              sums.absolute_error, sums.squared_error, sums.target_mean, sums.target_scatter);
+  codec.raw(sums.labels, empty.labels.size());
+  codec.raw(sums.confusion, empty.confusion.size());
+  for (auto& scores : sums.scores) codec.list(scores, MetricSums::kMaxSummaryScores);
+  codec.array(sums.probability_bins, kProbabilityBinEdges.size());
+  codec.check([&] { return sums.weight > 0 && has_valid_size(sums.probability_bins); });
+  std::vector<UnseenCount> unseen;
+  for (const auto& [key, weight] : sums.unseen) unseen.push_back({key.first, key.second, weight});
+  codec.array(unseen, Codec::kAnySize);
+  for (const UnseenCount& count : unseen) {
+    codec.check([&] { return std::isfinite(count.label) && count.predicted < sums.labels.size(); });
+    if (codec.is_reading() && codec.ok())
+      sums.unseen[{count.label, count.predicted}] = count.weight;
+  }
 }
 
 static void code(Codec& codec, ColumnShare& column) {
@@ -61,24 +90,15 @@ static void code(Codec& codec, Metrics& metrics, const RunSpec& spec) {
   codec.counter(metrics.rows);
   if (metrics.rows == 0) return;
   codec.flags(metrics.is_multilabel);
-  codec.list(metrics.labels, Codec::kAnySize);
+  codec.array(metrics.labels, Codec::kAnySize);
   codec.array(metrics.unseen, Codec::kAnySize);
-  codec.list(metrics.confusion, kMaxConfusionClasses * kMaxConfusionClasses);
+  codec.array(metrics.confusion, kMaxConfusionClasses * kMaxConfusionClasses);
   codec.fixed(metrics.roc_auc, metrics.average_precision, metrics.log_loss, metrics.regression.rmse,
               metrics.regression.mae, metrics.regression.r2, metrics.regression.mean_rmse,
-              metrics.regression.mean_target);
-  for (std::vector<float>& quantiles : metrics.score_quantiles) {
-    codec.array(quantiles, kMaxScoreQuantiles);
-    codec.check([&] {
-      return std::ranges::none_of(quantiles, [](float score) { return std::isnan(score); });
-    });
-  }
-  codec.list(metrics.probability_bins, kProbabilityBinEdges.size());
-  codec.check([&] {
-    return metrics.probability_bins.empty() ||
-           metrics.probability_bins.size() == kProbabilityBinEdges.size();
-  });
-  codec.array(metrics.predictions, PredictionSample::kMaxSize);
+              metrics.weight, metrics.correct, metrics.mean_loss);
+  codec.array(metrics.probability_bins, kProbabilityBinEdges.size());
+  codec.check([&] { return has_valid_size(metrics.probability_bins); });
+  codec.array(metrics.predictions, kMaxSampledPredictions);
   codec.check([&] { return matches_labels(metrics, spec); });
 }
 
@@ -113,7 +133,7 @@ static void code(Codec& codec, std::shared_ptr<const Record>& shared, const auto
 void code(Codec& codec, EvaluationReport& result, const RunSpec& spec) {
   codec.fixed(result.test_loss, result.test_accuracy, result.objective, result.micro_f1,
               result.macro_f1, result.elapsed_s, result.test_rmse, result.test_r2,
-              result.test_weight, result.train_loss, result.train_accuracy, result.train_rmse);
+              result.train_loss, result.train_accuracy, result.train_rmse);
   bool has_solution = result.solution != nullptr;
   codec.flags(result.has_diverged, result.is_checked, has_solution);
   if (has_solution) code(codec, result.solution, spec);
@@ -234,10 +254,11 @@ void code(Codec& codec, SumAnswer& answer, const SumRequest& request, const SumF
                        count_sums(*request.pass, make_problem(*format.spec, *format.rule)));
     case SumKind::kMetrics:
       TrainingSums& sums = answer.training;
-      codec.fixed(sums.weight, sums.loss, sums.zero_loss, sums.correct, sums.squared_error);
+      code(codec, sums.metrics, format.spec->constants.labels);
+      codec.fixed(sums.zero_loss);
       codec.array(sums.column_moments, Codec::kAnySize);
-      return codec.list(answer.private_tests, format.spec->settings.has_private_test ? 1 : 0,
-                        *format.spec);
+      if (format.spec->settings.has_private_test)
+        code(codec, answer.private_test, format.spec->constants.labels);
   }
 }
 

@@ -29,6 +29,8 @@ const std::vector<sgd::HistoryPoint> kHistory{{0.1, 500, 0.9, 0.5, 0.5, 0.8},
                                               {0.2, 1000, sgd::kUnknown, 0.75, 0.3, 0.9},
                                               {0.5, 2500, 0.2, 0.875, 0.2096, 0.9441}};
 const sgd::Metrics kMetrics{.rows = 100,
+                            .weight = 100,
+                            .correct = 97,
                             .is_multilabel = false,
                             .labels = {{97, 98, 96}, {3, 2, 1}},
                             .confusion = {96, 1, 2, 1},
@@ -99,7 +101,7 @@ BOOST_AUTO_TEST_CASE(metrics_are_formatted_as_tables) {
              "       -1        96         1\n"
              "        1         2         1\n"
              "balanced accuracy 66.15%; always predicting -1 gives 97.00%; average precision "
-             "0.5000; ROC AUC 0.8750\n");
+             "of 1: 0.5000; ROC AUC 0.8750\n");
   BOOST_TEST(format_metrics({}, {}) == "");
 }
 

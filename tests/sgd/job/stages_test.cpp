@@ -232,8 +232,12 @@ BOOST_AUTO_TEST_CASE(the_advice_on_overfitting_names_the_best_epoch) {
 }
 
 BOOST_AUTO_TEST_CASE(advice_reports_a_model_that_is_no_better_than_a_constant) {
+  spec.settings.loss = Loss::kHinge;
   const auto judge = [&](LabelCounts first, LabelCounts second) {
-    return find_advice({}, {.rows = 100, .labels = {first, second}});
+    return find_advice({}, {.rows = 100,
+                            .weight = 100,
+                            .correct = first.true_positives + second.true_positives,
+                            .labels = {first, second}});
   };
   const std::string guesses = "the model is no better than always predicting the ";
   BOOST_TEST(judge({60, 60, 50}, {40, 40, 30}).empty());

@@ -148,7 +148,7 @@ BOOST_AUTO_TEST_CASE(the_loss_and_its_derivatives_are_the_same_in_both_layouts) 
       BOOST_TEST(max_difference(actual.gradient, expected.gradient) < 1e-12);
     }
     const Weights weights = toy_weights(dense.feature_count(), dense.output_count());
-    const Evaluation result = evaluate(weights, dense, loss, 2);
+    const Metrics result = evaluate(weights, dense, loss, 2);
     BOOST_TEST(result.correct == evaluate(weights, sparse, loss, 1).correct);
     BOOST_TEST(std::abs(result.mean_loss - evaluate(weights, sparse, loss, 1).mean_loss) < 1e-12);
   }

@@ -20,10 +20,10 @@ constexpr std::size_t kTestRows = 6000;
 /// Returns the labels of the row with a given number and value of its only feature.
 using LabelRule = std::function<std::vector<float>(std::size_t row, float x)>;
 
-/// Returns the final evaluation of a fixed model on the rows [first, last) of a generated test set.
+/// Returns the sums of a fixed model on the rows [first, last) of a generated test set.
 /// The feature and the sample weight grow with the row number, so that the parts differ.
-EvaluationReport evaluate_part(const LabelEncoding& encoding, const LabelRule& find_labels,
-                               std::size_t first, std::size_t last) {
+MetricSums evaluate_part(const LabelEncoding& encoding, const LabelRule& find_labels,
+                         std::size_t first, std::size_t last) {
   Dataset metadata;
   std::vector<Entries> entries;
   for (std::size_t row = first; row < last; ++row) {
@@ -40,10 +40,7 @@ EvaluationReport evaluate_part(const LabelEncoding& encoding, const LabelRule& f
                               ? Weights{.w = {2.0}, .bias = {0.1}}
                               : Weights{.w = {-2.0, 0.0, 2.0}, .bias = {0.0, 0.5, 0.0}};
   const Loss loss = encoding.is_regression() ? Loss::kSquared : Loss::kLogistic;
-  EvaluationReport report;
-  set_test_results(evaluate(weights, rows, loss, 1), report);
-  if (!encoding.is_regression()) report.metrics = compute_metrics(weights, rows, loss, 1);
-  return report;
+  return sum_metrics(weights, rows, {0, rows.row_count()}, {.loss = loss, .is_detailed = true});
 }
 
 void check_close(double merged, double whole, double limit = 1e-9) {
@@ -54,20 +51,23 @@ void check_close(double merged, double whole, double limit = 1e-9) {
   }
 }
 
-/// Checks that the merged reports of three parts equal the report on all rows. The merging member
-/// has no test rows itself.
+/// Checks that the summarized sums of three parts add up to the results on all rows.
 void check_merge(const LabelEncoding& encoding, const LabelRule& find_labels) {
-  const EvaluationReport whole = evaluate_part(encoding, find_labels, 0, kTestRows);
-  const std::vector parts{evaluate_part(encoding, find_labels, 0, 40), EvaluationReport{},
+  EvaluationReport whole;
+  set_test_results(evaluate_part(encoding, find_labels, 0, kTestRows), whole);
+  MetricSums total;
+  for (MetricSums part : {evaluate_part(encoding, find_labels, 0, 40), MetricSums{},
                           evaluate_part(encoding, find_labels, 40, 4500),
-                          evaluate_part(encoding, find_labels, 4500, kTestRows)};
-  const EvaluationReport merged = merge_test_results({.number = 7, .has_diverged = true}, parts);
-  BOOST_TEST(merged.number == 7U);
-  BOOST_TEST(merged.has_diverged);
-  for (const auto field :
-       {&EvaluationReport::test_loss, &EvaluationReport::test_accuracy,
-        &EvaluationReport::test_rmse, &EvaluationReport::test_r2, &EvaluationReport::micro_f1,
-        &EvaluationReport::macro_f1, &EvaluationReport::test_weight}) {
+                          evaluate_part(encoding, find_labels, 4500, kTestRows)}) {
+    part.summarize();
+    total += part;
+  }
+  EvaluationReport merged;
+  set_test_results(total, merged);
+  BOOST_TEST(merged.metrics.predictions.empty());
+  for (const auto field : {&EvaluationReport::test_loss, &EvaluationReport::test_accuracy,
+                           &EvaluationReport::test_rmse, &EvaluationReport::test_r2,
+                           &EvaluationReport::micro_f1, &EvaluationReport::macro_f1}) {
     check_close(merged.*field, whole.*field);
   }
   BOOST_TEST(merged.metrics.rows == kTestRows);
@@ -78,7 +78,7 @@ void check_merge(const LabelEncoding& encoding, const LabelRule& find_labels) {
   check_close(merged.metrics.roc_auc, whole.metrics.roc_auc, 1e-3);
   check_close(merged.metrics.average_precision, whole.metrics.average_precision, 1e-3);
   BOOST_CHECK(std::ranges::equal(merged.metrics.probability_bins, whole.metrics.probability_bins,
-                                 {}, &ProbabilityBin::positives, &ProbabilityBin::positives));
+                                 {}, &ProbabilityBin::rows, &ProbabilityBin::rows));
   check_close(merged.metrics.regression.mae, whole.metrics.regression.mae);
   check_close(merged.metrics.regression.mean_rmse, whole.metrics.regression.mean_rmse);
 }
@@ -111,7 +111,9 @@ BOOST_AUTO_TEST_CASE(regression_results_merge) {
 }
 
 BOOST_AUTO_TEST_CASE(without_test_rows_the_results_stay_unknown) {
-  BOOST_TEST(std::isnan(merge_test_results({}, std::vector<EvaluationReport>(2)).test_loss));
+  EvaluationReport report;
+  set_test_results({}, report);
+  BOOST_TEST(std::isnan(report.test_loss));
 }
 
 BOOST_AUTO_TEST_SUITE_END()

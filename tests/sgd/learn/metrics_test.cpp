@@ -5,6 +5,7 @@
 #include <cmath>
 #include <random>
 
+#include "sgd/learn/metrics/evaluate.hpp"
 #include "tests/sgd/learn/toy_rows.hpp"
 
 namespace hogwild::sgd {
@@ -30,10 +31,20 @@ TrainingRows labelled_rows(const std::vector<std::uint32_t>& feature, RowLabels 
 
 Metrics measure_two_classes(const std::vector<double>& positive,
                             const std::vector<double>& negative) {
-  MetricsAccumulator accumulator(2, false);
-  for (const double score : positive) accumulator.add_score(true, score);
-  for (const double score : negative) accumulator.add_score(false, score);
-  return std::move(accumulator).finish();
+  MetricSums sums = MetricSums::create(2, false);
+  for (const std::uint32_t label : {0U, 1U}) {
+    const ClassifiedRow row{.actual = {label}, .predicted = {0}};
+    for (double score : label == 1 ? positive : negative) {
+      sums.add_labels(row);
+      sums.add_scores(row, {&score, 1}, /*has_probabilities=*/true);
+    }
+  }
+  return compute_metrics(sums);
+}
+
+Metrics measure(const Weights& weights, const TrainingRows& rows, Loss loss, unsigned threads) {
+  return compute_metrics(sum_metrics(weights, rows, {0, rows.row_count()},
+                                     {.loss = loss, .threads = threads, .is_detailed = true}));
 }
 
 BOOST_AUTO_TEST_CASE(rows_with_equal_scores_share_one_precision) {
@@ -43,14 +54,17 @@ BOOST_AUTO_TEST_CASE(rows_with_equal_scores_share_one_precision) {
 }
 
 BOOST_AUTO_TEST_CASE(a_sample_of_predictions_is_small_and_covers_all_chunks) {
-  PredictionSample all;
+  MetricSums all;
   for (int chunk = 0; chunk < 20; ++chunk) {
-    PredictionSample part;
-    for (int row = 0; row < 3000; ++row) part.add(chunk, 0.0);
+    MetricSums part;
+    for (int row = 0; row < 3000; ++row) {
+      part.add_value(chunk, 0.0, 1.0);
+      part.add_to_sample(chunk, 0.0, 1.0);
+    }
     all += part;
   }
-  const std::vector<PredictedValue> values = all.values();
-  BOOST_TEST(values.size() <= PredictionSample::kMaxSize);
+  const std::vector<PredictedValue> values = compute_metrics(all).predictions;
+  BOOST_TEST(values.size() <= kMaxSampledPredictions);
   for (int chunk = 0; chunk < 20; ++chunk)
     BOOST_TEST(std::ranges::count(values, PredictedValue{1.0 * chunk, 0.0}) >= 10);
 }
@@ -77,9 +91,9 @@ BOOST_AUTO_TEST_CASE(binary_metrics_match_a_calculation_by_hand) {
   const Weights weights{.w = {-1.0, 0.0, 1.0, 2.0, 0, 0, 0, 0}, .bias = {0.0}};
   const TrainingRows rows =
       labelled_rows({0, 1, 2, 3, 3, 0}, RowLabels(std::vector<float>{-1, 1, 1, 1, -1, -1}));
-  const Metrics m = compute_metrics(weights, rows, Loss::kLogistic, 1);
+  const Metrics m = measure(weights, rows, Loss::kLogistic, 1);
   BOOST_TEST(m.rows == 6U);
-  BOOST_TEST((m.confusion == std::vector<std::uint64_t>{2, 1, 1, 2}));
+  BOOST_TEST((m.confusion == std::vector<double>{2, 1, 1, 2}));
   BOOST_TEST(m.accuracy() == 4.0 / 6);
   BOOST_TEST(evaluate(weights, rows, Loss::kHinge, 1).accuracy() == 4.0 / 6);
   BOOST_TEST(m.majority_accuracy() == 0.5);
@@ -99,7 +113,7 @@ BOOST_AUTO_TEST_CASE(predicting_the_majority_class_scores_no_better_than_chance)
   targets[0] = targets[1] = targets[2] = 1.0F;
   const TrainingRows rows =
       labelled_rows(std::vector<std::uint32_t>(100), RowLabels(std::move(targets)));
-  const Metrics m = compute_metrics(weights, rows, Loss::kHinge, 2);
+  const Metrics m = measure(weights, rows, Loss::kHinge, 2);
   BOOST_TEST(m.accuracy() == 0.97);
   BOOST_TEST(m.majority_accuracy() == 0.97);
   BOOST_TEST(m.balanced_accuracy() == 0.5);
@@ -139,17 +153,17 @@ BOOST_AUTO_TEST_CASE(unseen_classes_count_as_in_scikit_learn) {
   };
   for (const Case& test_case : cases) {
     const LabelEncoding encoding{.labels = test_case.labels};
-    MetricsAccumulator accumulator(test_case.labels.size(), false);
+    MetricSums sums = MetricSums::create(test_case.labels.size(), false);
     for (std::size_t i = 0; i < test_case.actual.size(); ++i) {
       const std::uint32_t predicted = encoding.find_output(test_case.predicted[i]);
       const std::uint32_t actual = encoding.find_output(test_case.actual[i]);
       if (actual == LabelEncoding::kNoOutput) {
-        accumulator.add_unseen_class(test_case.actual[i], predicted);
+        sums.add_labels({.unseen = {test_case.actual[i]}, .predicted = {predicted}});
       } else {
-        accumulator.add_prediction(actual, predicted);
+        sums.add_labels({.actual = {actual}, .predicted = {predicted}});
       }
     }
-    const Metrics m = std::move(accumulator).finish();
+    const Metrics m = compute_metrics(sums);
     const std::array<double, 5> found{m.accuracy(), m.balanced_accuracy(), m.macro_precision(),
                                       m.macro_recall(), m.macro_f1()};
     for (std::size_t i = 0; i < found.size(); ++i) {
@@ -163,19 +177,12 @@ BOOST_AUTO_TEST_CASE(unseen_classes_count_as_in_scikit_learn) {
 BOOST_AUTO_TEST_CASE(unseen_labels_of_multilabel_rows_count_as_false_negatives) {
   // True and predicted label sets: {3, 17} and {3, 17}; {3, 99} and {17}; {} and {4}; {99} and {}.
   // f1_score: 4/9 and 1/3; precision and recall, macro: 0.375.
-  MetricsAccumulator accumulator(3, true);
-  for (const auto& [actual, predicted] :
-       std::vector<std::pair<std::vector<bool>, std::vector<bool>>>{
-           {{true, false, true}, {true, false, true}},
-           {{true, false, false}, {false, false, true}},
-           {{false, false, false}, {false, true, false}},
-           {{false, false, false}, {false, false, false}}}) {
-    accumulator.add_row();
-    for (std::size_t i = 0; i < 3; ++i) accumulator.add_label(i, actual[i], predicted[i]);
-  }
-  accumulator.add_unseen_label(99);
-  accumulator.add_unseen_label(99);
-  const Metrics m = std::move(accumulator).finish();
+  MetricSums sums = MetricSums::create(3, true);
+  sums.add_labels({.actual = {0, 2}, .predicted = {0, 2}});
+  sums.add_labels({.actual = {0}, .unseen = {99}, .predicted = {2}});
+  sums.add_labels({.predicted = {1}});
+  sums.add_labels({.unseen = {99}});
+  const Metrics m = compute_metrics(sums);
   BOOST_TEST(compute_f1(m.labels).micro == 4.0 / 9, boost::test_tools::tolerance(1e-15));
   BOOST_TEST(m.macro_f1() == 1.0 / 3, boost::test_tools::tolerance(1e-15));
   BOOST_TEST(m.macro_precision() == 0.375);
@@ -188,9 +195,8 @@ BOOST_AUTO_TEST_CASE(the_confusion_matrix_counts_unseen_classes_as_errors) {
   for (std::size_t f = 0; f < 3; ++f) weights.w[f * 3 + f] = 1.0;
   const TrainingRows rows =
       labelled_rows({0, 1, 2, 2, 1}, RowLabels(3, false, {0, 1, 2, 3, 4, 5}, {0, 1, 2, 0, 3}, {7}));
-  const Metrics m = compute_metrics(weights, rows, Loss::kHinge, 1);
-  BOOST_TEST(
-      (m.confusion == std::vector<std::uint64_t>{1, 0, 1, 0, 0, 1, 0, 0, 0, 0, 1, 0, 0, 1, 0, 0}));
+  const Metrics m = measure(weights, rows, Loss::kHinge, 1);
+  BOOST_TEST((m.confusion == std::vector<double>{1, 0, 1, 0, 0, 1, 0, 0, 0, 0, 1, 0, 0, 1, 0, 0}));
   BOOST_TEST((m.unseen == std::vector<float>{7}));
   BOOST_TEST(m.rows == 5U);
   BOOST_TEST(m.accuracy() == 0.6);
@@ -220,22 +226,20 @@ BOOST_AUTO_TEST_CASE(an_unseen_class_has_the_loss_of_a_zero_score) {
 BOOST_AUTO_TEST_CASE(metrics_match_the_evaluation_and_neither_depends_on_the_thread_count) {
   const TrainingRows rows = toy_rows(20'000, 64, 0.2);
   const Weights weights = toy_weights(64);
-  const Metrics one = compute_metrics(weights, rows, Loss::kLogistic, 1);
-  const Evaluation evaluation = evaluate(weights, rows, Loss::kLogistic, 1);
+  const Metrics one = measure(weights, rows, Loss::kLogistic, 1);
+  const Metrics evaluation = evaluate(weights, rows, Loss::kLogistic, 1);
   BOOST_TEST(one.accuracy() == evaluation.accuracy());
   BOOST_TEST(one.log_loss == evaluation.mean_loss, boost::test_tools::tolerance(1e-7));
   for (const unsigned threads : {2U, 3U, 7U}) {
-    BOOST_TEST((compute_metrics(weights, rows, Loss::kLogistic, threads) == one));
-    const Evaluation many = evaluate(weights, rows, Loss::kLogistic, threads);
+    BOOST_TEST((measure(weights, rows, Loss::kLogistic, threads) == one));
+    const Metrics many = evaluate(weights, rows, Loss::kLogistic, threads);
     BOOST_TEST(many.mean_loss == evaluation.mean_loss);
     BOOST_TEST(many.correct == evaluation.correct);
   }
 }
 
 BOOST_AUTO_TEST_CASE(zero_probability_for_the_true_label_gives_a_finite_log_loss) {
-  MetricsAccumulator accumulator(2, false);
-  accumulator.add_probability(0.0);
-  BOOST_TEST(std::move(accumulator).finish().log_loss == 52 * std::log(2.0),
+  BOOST_TEST(measure_two_classes({-1000}, {}).log_loss == 52 * std::log(2.0),
              boost::test_tools::tolerance(1e-7));
 }
 

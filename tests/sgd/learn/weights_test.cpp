@@ -91,7 +91,7 @@ BOOST_AUTO_TEST_CASE(the_mean_loss_uses_sample_weights) {
   TrainingRows rows = toy_rows(100, 64, 0.1);
   const Weights weights = toy_weights(64);
   const auto compute_loss = [&](std::uint64_t first, std::uint64_t last) {
-    return evaluate(weights, rows, {first, last}, Loss::kHinge, 1).mean_loss;
+    return compute_metrics(sum_metrics(weights, rows, {first, last}, {Loss::kHinge})).mean_loss;
   };
   const double first = compute_loss(0, 50);
   const double second = compute_loss(50, 100);
@@ -218,7 +218,7 @@ BOOST_AUTO_TEST_CASE(the_highest_score_wins_and_ties_go_to_the_first_class) {
 
 BOOST_AUTO_TEST_CASE(a_row_of_an_unseen_class_counts_as_an_error) {
   const Weights weights{.w = {1, 2, 3}, .bias = {0, 0, 0}};
-  const Evaluation evaluation = evaluate(weights, one_row(1, {}), Loss::kHinge, 1);
+  const Metrics evaluation = evaluate(weights, one_row(1, {}), Loss::kHinge, 1);
   BOOST_TEST(evaluation.correct == 0U);
   // The unseen class scores 0, which is 3 below the best class.
   BOOST_TEST(evaluation.mean_loss == 4.0);
@@ -226,7 +226,7 @@ BOOST_AUTO_TEST_CASE(a_row_of_an_unseen_class_counts_as_an_error) {
   large.w.resize(3 * kMaxSmallModelParameters);  // It also has the one-vs-rest term.
   BOOST_TEST(evaluate(large, one_row(1, {}), Loss::kHinge, 1).mean_loss ==
              4.0 + (2.0 + 3.0 + 4.0) / 4);
-  BOOST_TEST(!evaluation.f1.has_value());
+  BOOST_TEST(!evaluation.is_multilabel);
 }
 
 BOOST_AUTO_TEST_CASE(f1_matches_its_definition) {
@@ -260,27 +260,26 @@ BOOST_AUTO_TEST_CASE(multilabel_evaluation_matches_evaluating_each_output_separa
   }
   for (const Loss loss : {Loss::kHinge, Loss::kLogistic}) {
     double loss_sum = 0.0;
-    std::uint64_t right = 0;
+    double right = 0;
     for (std::uint32_t c = 0; c < kOutputs; ++c) {
       Weights alone{.w = {}, .bias = {weights.bias[c]}};
       for (std::uint32_t j = 0; j < 64; ++j) alone.w.push_back(weights.w[j * kOutputs + c]);
       rows.reshape(RowLabels(sign[c]), 64);
-      const Evaluation output = evaluate(alone, rows, loss, 1);
+      const Metrics output = evaluate(alone, rows, loss, 1);
       loss_sum += output.mean_loss;
       right += output.correct;
     }
     rows.reshape(RowLabels(kOutputs, true, start, positive), 64);
-    const Evaluation all = evaluate(weights, rows, loss, 1);
+    const Metrics all = evaluate(weights, rows, loss, 1);
     BOOST_TEST(std::abs(all.mean_loss - loss_sum) < 1e-12 * loss_sum);
-    BOOST_TEST_REQUIRE(all.f1.has_value());
     // Micro-F1 follows from fp + fn, which is kOutputs·rows minus the correct decisions.
-    const double wrong = static_cast<double>(kOutputs * 1000 - right);
-    BOOST_TEST(std::abs(all.f1->micro - 1.0 / (1.0 + wrong / (2.0 * hits))) < 1e-12);
+    const double wrong = kOutputs * 1000 - right;
+    BOOST_TEST(std::abs(compute_f1(all.labels).micro - 1.0 / (1.0 + wrong / (2.0 * hits))) < 1e-12);
     for (const unsigned threads : {2U, 3U, 7U}) {
-      const Evaluation many = evaluate(weights, rows, loss, threads);
+      const Metrics many = evaluate(weights, rows, loss, threads);
       BOOST_TEST(many.mean_loss == all.mean_loss);
       BOOST_TEST(many.correct == all.correct);
-      BOOST_TEST((many.f1 == all.f1));
+      BOOST_TEST((many.labels == all.labels));
     }
   }
 }
@@ -294,7 +293,8 @@ BOOST_AUTO_TEST_CASE(a_multilabel_row_is_correct_only_if_all_its_outputs_are) {
   for (const auto& other : {std::vector<std::uint32_t>{}, {0}, {2}, {0, 1, 2}, {1}, {1, 2}}) {
     BOOST_TEST(evaluate_one(other).correct == 0U);
   }
-  BOOST_TEST((evaluate_one({0, 1}).f1 == F1Scores{.micro = 2.0 / 4.0, .macro = 1.0 / 3.0}));
+  BOOST_TEST((compute_f1(evaluate_one({0, 1}).labels) ==
+              F1Scores{.micro = 2.0 / 4.0, .macro = 1.0 / 3.0}));
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -27,9 +27,7 @@ struct Outcome {
   std::string lines{};
   PredictionResult stats{};
 
-  [[nodiscard]] Metrics metrics() const {
-    return MetricsAccumulator(stats.value().metrics).finish();
-  }
+  [[nodiscard]] Metrics metrics() const { return compute_metrics(stats.value().metrics); }
 };
 
 /// Runs a Predictor on a Dataset or on svmlight text, and returns its output and statistics.

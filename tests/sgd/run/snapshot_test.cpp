@@ -52,6 +52,9 @@ Snapshot full_snapshot() {
   record.result.micro_f1 = 0.75;
   record.result.macro_f1 = 0.5;
   record.result.metrics = {.rows = 9,
+                           .weight = 9,
+                           .correct = 4,
+                           .mean_loss = 0.5,
                            .is_multilabel = false,
                            .labels = {{5, 4, 3}, {1, 3, 1}, {2, 2, 0}, {1, 0, 0}},
                            .unseen = {9.5F},
@@ -154,18 +157,25 @@ BOOST_AUTO_TEST_CASE(the_messages_of_a_sum_must_fit_the_run_and_the_request) {
   BOOST_TEST(!decode<SumAnswer>(answer, request, wider));
 }
 
-BOOST_AUTO_TEST_CASE(an_evaluation_report_keeps_what_is_needed_to_merge_it) {
-  const Snapshot snapshot = full_snapshot();
-  EvaluationReport sent = snapshot.state.final_record->result;
-  sent.test_weight = 12.5;
-  sent.metrics.regression.mean_target = 3;
-  sent.metrics.score_quantiles = {{{-1.0F, 0.5F}, {2.0F}}};
-  sent.metrics.probability_bins.assign(kProbabilityBinEdges.size(), {3, 1, 0.5});
-  const auto got = decode<EvaluationReport>(encode(sent, snapshot.spec), snapshot.spec).value();
-  BOOST_TEST(got.test_weight == 12.5);
-  BOOST_CHECK(got.metrics == sent.metrics);
-  sent.metrics.score_quantiles[1] = {std::numeric_limits<float>::quiet_NaN()};
-  BOOST_TEST(!decode<EvaluationReport>(encode(sent, snapshot.spec), snapshot.spec));
+BOOST_AUTO_TEST_CASE(metric_sums_arrive_unchanged_unless_they_do_not_fit_the_run) {
+  const SumFormat format{std::make_shared<const RunSpec>(full_snapshot().spec)};
+  const SumRequest request{.kind = SumKind::kMetrics};
+  const auto send = [&](const MetricSums& sums) {
+    return decode<SumAnswer>(encode(SumAnswer{.training = {sums}}, request, format), request,
+                             format);
+  };
+  MetricSums sums = MetricSums::create(3, format.spec->constants.labels.is_multilabel);
+  sums.add_labels({.actual = {1}, .predicted = {1}, .weight = 2.5});
+  sums.add_labels({.unseen = {9}, .predicted = {2}});
+  sums.scores[1] = {{0.5, 2}};
+  sums.probability_bins.assign(kProbabilityBinEdges.size(), {{3, 1}, 0.5});
+  BOOST_CHECK(send(sums).value().training.metrics == sums);
+  std::vector invalid(4, sums);
+  invalid[0].scores[1] = {{kUnknown, 1}};
+  invalid[1].unseen[{9.0F, 3U}] = 1;
+  invalid[2].labels.pop_back();
+  invalid[3].probability_bins.pop_back();
+  for (const MetricSums& each : invalid) BOOST_TEST(!send(each));
 }
 
 BOOST_AUTO_TEST_CASE(a_snapshot_round_trips) {

@@ -1,0 +1,235 @@
+#include "sgd/learn/metrics/metric_sums.hpp"
+
+#include <algorithm>
+#include <bit>
+#include <cmath>
+#include <numbers>
+
+#include "sgd/base/mix64.hpp"
+#include "sgd/learn/metrics/probability.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+constexpr double kInfinity = std::numeric_limits<double>::infinity();
+
+template <typename T>
+void add_elements(const std::vector<T>& terms, std::vector<T>& sums) {
+  sums.resize(std::max(sums.size(), terms.size()));
+  for (std::size_t i = 0; i < terms.size(); ++i) sums[i] += terms[i];
+}
+
+/// Adds a group of targets whose `weight` is already part of sums.weight. Plain sums of squares
+/// would cancel for targets far from 0. Source: Chan, Golub and LeVeque, 1979.
+void add_targets(double mean, double scatter, double weight, MetricSums& sums) {
+  const double distance = mean - sums.target_mean;
+  const double share = weight / sums.weight;
+  sums.target_mean += share * distance;
+  sums.target_scatter += scatter + (sums.weight - weight) * share * distance * distance;
+}
+
+/// Replaces ranges of `scores` by their medians, so that at most `count` remain. The ranges narrow
+/// towards both ends, which decide the average precision, as in Dunning's t-digest.
+void reduce_to_quantiles(std::vector<WeightedValue>& scores, std::size_t count) {
+  if (scores.size() <= count) return;
+  std::ranges::sort(scores, {}, &WeightedValue::value);
+  const double total = measure_moments(scores).weight();
+  std::vector<WeightedValue> quantiles;
+  double below = 0.0;
+  auto next = scores.begin();
+  for (std::size_t i = 1; i <= count; ++i) {
+    const double angle = std::numbers::pi * static_cast<double>(i) / static_cast<double>(count);
+    const double limit = i < count ? total * (1 - std::cos(angle)) / 2 : kInfinity;
+    const auto first = next;
+    for (; next != scores.end() && below + next->weight / 2 <= limit; ++next) below += next->weight;
+    if (const std::span range(first, next); !range.empty())
+      quantiles.push_back({find_weighted_median(range), measure_moments(range).weight()});
+  }
+  scores = std::move(quantiles);
+}
+
+/// Sets the ROC AUC and the average precision from the `scores` of the two classes.
+void measure_ranking(std::array<std::vector<WeightedValue>, 2> scores, Metrics& metrics) {
+  const std::size_t positive = metrics.positive_class();
+  for (std::vector<WeightedValue>& list : scores) {
+    for (WeightedValue& score : list) score.value *= positive == 1 ? 1 : -1;
+    std::ranges::sort(list, {}, &WeightedValue::value);
+  }
+  const auto highest = [](const auto& list) {
+    return list.empty() ? -kInfinity : list.back().value;
+  };
+  const auto take_ties = [](auto& list, double score) {
+    double weight = 0.0;
+    for (; !list.empty() && list.back().value == score; list.pop_back())
+      weight += list.back().weight;
+    return weight;
+  };
+  double positives = 0.0;
+  double negatives = 0.0;
+  double ordered_pairs = 0.0;
+  double precision_sum = 0.0;
+  while (!scores[0].empty() || !scores[1].empty()) {
+    const double score = std::max(highest(scores[0]), highest(scores[1]));
+    const double tied_positives = take_ties(scores[positive], score);
+    const double tied_negatives = take_ties(scores[1 - positive], score);
+    ordered_pairs += tied_negatives * (positives + tied_positives / 2);
+    positives += tied_positives;
+    negatives += tied_negatives;
+    precision_sum += tied_positives * positives / (positives + negatives);
+  }
+  if (positives > 0.0) metrics.average_precision = precision_sum / positives;
+  if (positives * negatives > 0.0) metrics.roc_auc = ordered_pairs / (positives * negatives);
+}
+
+/// Sets the label counts and the confusion matrix, in which unseen labels follow the known labels.
+void list_labels(const MetricSums& sums, Metrics& metrics) {
+  metrics.labels = sums.labels;
+  for (const auto& [key, weight] : sums.unseen) {
+    if (metrics.unseen.empty() || metrics.unseen.back() != key.first) {
+      metrics.unseen.push_back(key.first);
+      metrics.labels.emplace_back();
+    }
+    metrics.labels.back().actual += weight;
+  }
+  const std::size_t known = sums.labels.size();
+  const std::size_t labels = metrics.labels.size();
+  if (sums.confusion.empty() || labels > kMaxConfusionClasses) return;
+  metrics.confusion.resize(labels * labels);
+  for (std::size_t i = 0; i < known; ++i)
+    std::copy_n(&sums.confusion[i * known], known, &metrics.confusion[i * labels]);
+  for (std::size_t row = known; const auto& [key, weight] : sums.unseen) {
+    if (metrics.unseen[row - known] != key.first) ++row;
+    metrics.confusion[row * labels + key.second] = weight;
+  }
+}
+
+}  // namespace
+
+MetricSums MetricSums::create(std::size_t label_count, bool is_multilabel) {
+  const bool has_confusion = !is_multilabel && label_count <= kMaxConfusionClasses;
+  return {.is_multilabel = is_multilabel,
+          .labels = std::vector<LabelCounts>(label_count),
+          .confusion = std::vector<double>(has_confusion ? label_count * label_count : 0)};
+}
+
+void MetricSums::add_labels(const ClassifiedRow& row) {
+  ++rows;
+  weight += row.weight;
+  for (const std::uint32_t c : row.predicted) labels[c].predicted += row.weight;
+  std::size_t hits = 0;
+  for (const std::uint32_t c : row.actual) {
+    const bool is_hit =
+        is_multilabel ? std::ranges::binary_search(row.predicted, c) : row.predicted[0] == c;
+    hits += is_hit ? 1U : 0U;
+    labels[c] += {.actual = row.weight, .true_positives = is_hit ? row.weight : 0.0};
+    if (!confusion.empty()) confusion[c * labels.size() + row.predicted[0]] += row.weight;
+  }
+  for (const float label : row.unseen)
+    unseen[{label, is_multilabel ? 0 : row.predicted[0]}] += row.weight;
+  if (hits == row.predicted.size() && hits == row.actual.size() + row.unseen.size())
+    correct += row.weight;
+}
+
+void MetricSums::add_scores(const ClassifiedRow& row, std::span<double> outputs,
+                            bool has_probabilities) {
+  if (!is_multilabel && row.actual.empty()) return;
+  const auto add_log_loss = [&](double probability) {
+    log_loss -=
+        row.weight * std::log(std::fmax(probability, std::numeric_limits<double>::epsilon()));
+    log_loss_weight += row.weight;
+  };
+  if (is_multilabel) {
+    if (!has_probabilities) return;
+    for (const std::uint32_t c : row.actual) outputs[c] = -outputs[c];
+    for (const double score : outputs) add_log_loss(sigmoid(-score));
+  } else if (outputs.size() == 1) {
+    const double score = std::isnan(outputs[0]) ? -kInfinity : outputs[0];
+    const double probability = sigmoid(score);
+    scores[row.actual[0]].push_back({score, row.weight});
+    const auto upper_edges = std::span(kProbabilityBinEdges).subspan(1);
+    const auto index = std::ranges::lower_bound(upper_edges, probability) - upper_edges.begin();
+    probability_bins.resize(kProbabilityBinEdges.size());
+    ProbabilityBin& bin = probability_bins[static_cast<std::size_t>(index)];
+    bin.rows[row.actual[0]] += row.weight;
+    bin.probability_sum += row.weight * probability;
+    if (has_probabilities) add_log_loss(row.actual[0] == 1 ? probability : sigmoid(-score));
+  } else if (has_probabilities) {
+    to_probabilities(outputs, /*is_multilabel=*/false);
+    add_log_loss(outputs[row.actual[0]]);
+  }
+}
+
+void MetricSums::add_value(double target, double prediction, double row_weight) {
+  const double residual = target - prediction;
+  ++rows;
+  weight += row_weight;
+  absolute_error += row_weight * std::abs(residual);
+  squared_error += row_weight * residual * residual;
+  add_targets(target, 0.0, row_weight, *this);
+}
+
+// Source: priority sampling (Duffield, Lund and Thorup, 2007).
+void MetricSums::add_to_sample(double target, double prediction, double row_weight) {
+  const std::uint64_t hash = mix64(rows + std::bit_cast<std::uint64_t>(target + prediction));
+  sample.push_back({static_cast<double>(hash) / row_weight, {target, prediction}});
+}
+
+MetricSums& MetricSums::operator+=(const MetricSums& other) {
+  constexpr std::size_t kMaxExactScores = std::size_t{1} << 22U;  // 64 MiB for each class
+  if (other.rows == 0) return *this;
+  rows += other.rows;
+  weight += other.weight;
+  loss += other.loss;
+  is_multilabel = other.is_multilabel;
+  correct += other.correct;
+  add_elements(other.labels, labels);
+  add_elements(other.confusion, confusion);
+  for (const auto& [key, count] : other.unseen) unseen[key] += count;
+  log_loss += other.log_loss;
+  log_loss_weight += other.log_loss_weight;
+  for (const std::size_t c : {0U, 1U}) {
+    scores[c].insert(scores[c].end(), other.scores[c].begin(), other.scores[c].end());
+    if (scores[c].size() > kMaxExactScores) reduce_to_quantiles(scores[c], kMaxExactScores / 16);
+  }
+  add_elements(other.probability_bins, probability_bins);
+  absolute_error += other.absolute_error;
+  squared_error += other.squared_error;
+  add_targets(other.target_mean, other.target_scatter, other.weight, *this);
+  sample.insert(sample.end(), other.sample.begin(), other.sample.end());
+  if (sample.size() > kMaxSampledPredictions) {
+    std::ranges::nth_element(sample, sample.begin() + kMaxSampledPredictions, {},
+                             [](const auto& row) { return row.first; });
+    sample.resize(kMaxSampledPredictions);
+  }
+  return *this;
+}
+
+void MetricSums::summarize() {
+  sample.clear();
+  for (std::vector<WeightedValue>& list : scores) {
+    reduce_to_quantiles(list, kMaxSummaryScores);
+    std::ranges::sort(list, {}, &WeightedValue::value);  // Hides the order of the rows.
+  }
+}
+
+Metrics compute_metrics(MetricSums sums) {
+  if (sums.rows == 0) return {};
+  Metrics metrics{.rows = sums.rows,
+                  .weight = sums.weight,
+                  .correct = sums.correct,
+                  .mean_loss = sums.loss / sums.weight,
+                  .is_multilabel = sums.is_multilabel,
+                  .probability_bins = std::move(sums.probability_bins)};
+  list_labels(sums, metrics);
+  if (metrics.is_binary()) measure_ranking(std::move(sums.scores), metrics);
+  if (sums.log_loss_weight > 0.0) metrics.log_loss = sums.log_loss / sums.log_loss_weight;
+  metrics.regression = {
+      .rmse = std::sqrt(sums.squared_error / sums.weight),
+      .mae = sums.absolute_error / sums.weight,
+      .r2 = sums.target_scatter > 0.0 ? 1.0 - sums.squared_error / sums.target_scatter : 0.0,
+      .mean_rmse = std::sqrt(sums.target_scatter / sums.weight)};
+  for (const auto& [key, value] : sums.sample) metrics.predictions.push_back(value);
+  return metrics;
+}
+
+}  // namespace hogwild::sgd
