@@ -104,6 +104,7 @@ void Tokenizer::split(std::string_view text) {
   words_.resize(std::max(words_.size(), 3 * text.size() + 8));
   char* out = words_.data();
   starts_.assign(1, out);
+  paired_characters_.clear();
   while (!text.empty()) {
     char* const word = out;
     std::size_t length = take_ascii_letters(text, out);
@@ -147,10 +148,12 @@ void Tokenizer::split_into_pairs(std::string_view& text, char*& out) {
     const Character next = decode_character(text);
     if (next.role != Character::Role::kUnspaced) break;
     if (length > 0) write({previous.data(), previous.size() + next.bytes});
-    previous = text.substr(0, next.bytes);
+    previous = paired_characters_.emplace_back(text.substr(0, next.bytes));
     text.remove_prefix(next.bytes);
   }
-  if (length == 1) write(previous);
+  if (length != 1) return;
+  write(previous);
+  paired_characters_.pop_back();
 }
 
 }  // namespace hogwild::sgd

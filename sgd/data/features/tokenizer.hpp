@@ -62,9 +62,17 @@ class Tokenizer {
   /// Creates a tokenizer whose terms have 1 to `ngrams` words, joined by spaces.
   explicit Tokenizer(unsigned ngrams) : ngrams_(ngrams) {}
 
-  /// Calls visit(term) for each term of `text`. The term is valid only during the call.
+  /// Calls visit(term) for each n-gram of `text`, and for each character of its pairs, since many
+  /// Chinese words have only one. The term is valid only during the call.
   template <typename Visit>
   void for_each(std::string_view text, Visit visit) {
+    for_each_ngram(text, visit);
+    for (const std::string_view character : paired_characters_) visit(character);
+  }
+
+  /// Calls visit(term) for each n-gram of `text`. The term is valid only during the call.
+  template <typename Visit>
+  void for_each_ngram(std::string_view text, Visit visit) {
     split(text);
     const std::size_t words = starts_.size() - 1;
     for (std::size_t length = 1; length <= std::min<std::size_t>(ngrams_, words); ++length) {
@@ -82,6 +90,7 @@ class Tokenizer {
   unsigned ngrams_;
   std::string words_;                ///< Each word ends in a space, so an n-gram is a substring.
   std::vector<const char*> starts_;  ///< The start of each word in words_, and then the end.
+  std::vector<std::string_view> paired_characters_;  ///< Views of the text.
 };
 
 }  // namespace hogwild::sgd

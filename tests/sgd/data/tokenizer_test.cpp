@@ -51,11 +51,12 @@ BOOST_AUTO_TEST_CASE(combining_marks_continue_a_word_but_do_not_start_one) {
   BOOST_TEST(list_terms("हिन्दी cafe\u0301 \u0301ab") == "हिन्दी|cafe\u0301|ab|");
 }
 
-BOOST_AUTO_TEST_CASE(scripts_without_spaces_give_pairs_of_characters) {
-  BOOST_TEST(list_terms("我喜欢猫") == "我喜|喜欢|欢猫|");
-  BOOST_TEST(list_terms("好。很好") == "好|很好|");
-  BOOST_TEST(list_terms("新iPhoneです") == "新|iphone|です|");
-  BOOST_TEST(list_terms("ไทย") == "ไท|ทย|");
+BOOST_AUTO_TEST_CASE(scripts_without_spaces_give_pairs_and_single_characters) {
+  BOOST_TEST(list_terms("我喜欢猫") == "我喜|喜欢|欢猫|我|喜|欢|猫|");
+  BOOST_TEST(list_terms("好。很好") == "好|很好|很|好|");
+  BOOST_TEST(list_terms("新iPhoneです") == "新|iphone|です|で|す|");
+  BOOST_TEST(list_terms("ไทย") == "ไท|ทย|ไ|ท|ย|");
+  BOOST_TEST(list_terms("喜欢猫", 2) == "喜欢|欢猫|喜欢 欢猫|喜|欢|猫|");
   BOOST_TEST(list_terms("한국어 사전") == "한국어|사전|");  // Korean has spaces.
 }
 
