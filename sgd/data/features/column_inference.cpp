@@ -138,6 +138,8 @@ class ColumnInference {
 
  private:
   using TextSet = boost::unordered_flat_set<std::string_view, std::hash<std::string_view>>;
+  using TextCounts =
+      boost::unordered_flat_map<std::string_view, std::size_t, std::hash<std::string_view>>;
 
   /// Returns the unit of the first number. After plain numbers, "12o" is a typo and not a unit.
   [[nodiscard]] std::string detect_unit() const {
@@ -184,9 +186,10 @@ class ColumnInference {
     return dates_.emplace(std::move(year_first));
   }
 
-  const TextSet& distinct() {
+  /// Returns the distinct values, each with its number of rows.
+  const TextCounts& distinct() {
     if (distinct_.empty()) {
-      for (const SampledValue& value : values_) distinct_.insert(value.text);
+      for (const SampledValue& value : values_) ++distinct_[value.text];
     }
     return distinct_;
   }
@@ -197,6 +200,20 @@ class ColumnInference {
   bool are_values_rare() {
     return distinct().size() >= kMinValuesForPatterns &&
            distinct().size() * kMinRowsPerCategory > values_.size();
+  }
+
+  /// Returns true if the values seem to come from a short list, so that new rows will repeat them.
+  bool has_few_repeated_values() {
+    // Texts repeat too, as with several ratings of each, but there are far more texts than repeats.
+    constexpr std::size_t kMaxValuesPerRepeat = 5;
+    constexpr std::size_t kMinRowsPerNewValue = 20;
+    const std::size_t count = distinct().size();
+    if (are_values_rare() || count > kMaxValuesPerRepeat * values_.size() / count) return false;
+    // Values that occur once estimate the rate of new values (Good, 1953). The most frequent value
+    // is left out, because it may stand for no text, as "no comment" does.
+    const auto rows = distinct() | std::views::values;
+    const auto singles = static_cast<std::size_t>(std::ranges::count(rows, 1U));
+    return kMinRowsPerNewValue * singles <= values_.size() - std::ranges::max(rows);
   }
 
   bool is_mostly_valid(const Reading& reading) {
@@ -266,6 +283,7 @@ class ColumnInference {
     constexpr std::size_t kMaxCategoryTerms =
         8;  // Scripts without spaces have a term per character.
     constexpr std::size_t kMinTermRepeats = 3;
+    if (has_few_repeated_values()) return false;
     std::size_t spaces = 0;
     for (const SampledValue& value : values_) {
       spaces += static_cast<std::size_t>(std::ranges::count(value.text, ' '));
@@ -274,8 +292,8 @@ class ColumnInference {
     boost::unordered_flat_map<std::size_t, std::size_t> counts;
     std::size_t terms = 0;
     Tokenizer tokenizer(1);
-    for (const std::string_view value : distinct()) {
-      tokenizer.for_each(value, [&](std::string_view term) {
+    for (const auto& [value, rows] : distinct()) {
+      tokenizer.for_each_ngram(value, [&](std::string_view term) {
         ++counts[std::hash<std::string_view>()(term)];
         ++terms;
       });
@@ -384,7 +402,7 @@ class ColumnInference {
   Reading numbers_{values_, column_};
   // Computed on first use.
   std::optional<Reading> dates_;
-  TextSet distinct_;
+  TextCounts distinct_;
 };
 
 }  // namespace

@@ -31,6 +31,7 @@ struct InferredColumn {
 ///   categorical  it has codes of equal length with leading zeros, such as 02134, or repeating
 ///                integers and a name such as user_id
 ///   numeric      99 % of its values are numbers, or 90 % if they hardly repeat; likewise date
+///   categorical  it has a few values that repeat, however long they are
 ///   text         its values are long, or their words repeat while the values do not
 ///   ignored      no value repeats
 ///   categorical  in all other cases

@@ -73,7 +73,16 @@ BOOST_AUTO_TEST_CASE(short_titles_are_text_but_repeated_phrases_are_categories) 
              "text");
   BOOST_TEST(infer_kind([](int i) { return i % 2 == 0 ? "New York" : "San Jose"; }) ==
              "categorical");
-  BOOST_TEST(infer_kind([](int) { return "这家餐厅的菜非常好吃服务也很好"; }) == "text");
+  BOOST_TEST(infer_kind([](int i) { return fmt::format("这家餐厅的菜非常好吃服务也很好{}", i); }) ==
+             "text");
+}
+
+BOOST_AUTO_TEST_CASE(a_few_long_values_are_categories_but_texts_with_duplicates_are_not) {
+  const auto phrase = [](int i) { return fmt::format("energy efficiency class {}", i); };
+  BOOST_TEST(infer_kind([&](int i) { return phrase(i % 25); }) == "categorical");
+  BOOST_TEST(infer_kind([&](int i) { return phrase(i < 195 ? i % 5 : i); }) == "categorical");
+  BOOST_TEST(infer_kind([&](int i) { return phrase(i / 5); }) == "text");
+  BOOST_TEST(infer_kind([&](int i) { return phrase(i < 190 ? 0 : i); }) == "text");
 }
 
 BOOST_AUTO_TEST_CASE(ambiguous_dates_are_month_first_with_a_note) {
