@@ -212,6 +212,7 @@ Result<std::pair<TrainingSet, Dataset>> load_with_holdout(const DataSource& sour
         static_cast<std::uint64_t>(fraction * static_cast<double>(spill.memory_bytes));
     return spill;
   };
+  if (options.recipe_context != nullptr) options.recipe_context->options.holdout = holdout;
   SourceLoader loader(source, threads, options);
   std::optional<TrainingSetBuilder> train;
   std::optional<DatasetBuilder> test;

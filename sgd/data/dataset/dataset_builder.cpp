@@ -1,7 +1,6 @@
 #include "sgd/data/dataset/dataset_builder.hpp"
 
 #include <algorithm>
-#include <cmath>
 #include <cstddef>
 #include <functional>
 #include <tuple>
@@ -108,24 +107,11 @@ Dataset DatasetBuilder::finish(std::string name, unsigned threads) && {
 }
 
 TrainTestSplitter::TrainTestSplitter(Holdout holdout, RowSink& train, RowSink& test)
-    : holdout_(holdout), train_(train), test_(test) {}
-
-bool TrainTestSplitter::choose_next_row() {
-  const std::uint64_t row = is_test_row_.size();
-  if (const Fold* fold = std::get_if<Fold>(&holdout_)) return fold->contains(row);
-  const std::int64_t share = std::llround(std::get<double>(holdout_) * kWholeRow);
-  // The chance is numerator/denominator. It reaches 1 or 0 before the deficit reaches a whole row.
-  const std::int64_t numerator = share + std::min<std::int64_t>(deficit_, 0);
-  const std::int64_t denominator = kWholeRow - std::abs(deficit_);
-  const auto random = static_cast<std::int64_t>(mix64(~row) % kWholeRow);
-  const bool is_chosen = random * denominator < numerator * kWholeRow;
-  deficit_ += share - (is_chosen ? kWholeRow : 0);
-  return is_chosen;
-}
+    : train_(train), test_(test), selector_(holdout) {}
 
 std::vector<bool> TrainTestSplitter::choose_test_rows(std::uint64_t first, std::size_t count) {
   const std::lock_guard lock(mutex_);
-  while (is_test_row_.size() < first + count) is_test_row_.push_back(choose_next_row());
+  while (is_test_row_.size() < first + count) is_test_row_.push_back(selector_.select_next());
   const auto begin = is_test_row_.begin() + static_cast<std::ptrdiff_t>(first);
   return {begin, begin + static_cast<std::ptrdiff_t>(count)};
 }

@@ -67,10 +67,7 @@ class DatasetBuilder : public RowSink {
 
 /// A RowSink that routes each row to either a training sink or a test sink.
 ///
-/// Only a row's index decides, so all formats and nodes split alike. Each row has the same chance
-/// to be held out, and every prefix of the rows has its share of test rows, rounded up or down.
-/// Sorted and periodic rows therefore give a fair sample too. Rows keep their source line numbers.
-/// Source: sequential sample selection (Chromy, 1979).
+/// Rows keep their source line numbers.
 /// Thread safety: take() may be called concurrently if both sinks allow it.
 class TrainTestSplitter : public RowSink {
  public:
@@ -87,22 +84,16 @@ class TrainTestSplitter : public RowSink {
   [[nodiscard]] std::uint64_t test_rows() const { return test_rows_; }
 
  private:
-  /// Returns true if the first row that is not yet in is_test_row_ is a test row.
-  [[nodiscard]] bool choose_next_row();
   /// Returns, for the `count` source rows from `first` on, whether each is a test row.
   [[nodiscard]] std::vector<bool> choose_test_rows(std::uint64_t first, std::size_t count);
 
-  /// One row in the fixed-point unit of deficit_, in which percentages are exact.
-  static constexpr std::int64_t kWholeRow = 1'000'000'000;
-
   // Fixed after construction.
-  Holdout holdout_;
   RowSink& train_;
   RowSink& test_;
 
   std::mutex mutex_;               ///< guards all members below
   std::vector<bool> is_test_row_;  ///< by source row, as far as batches have asked
-  std::int64_t deficit_ = 0;       ///< the test rows that are due but not chosen; within ±1 row
+  HoldoutSelector selector_;
   /// (train, test) batches, keyed by first source row. A batch waits for all earlier batches,
   /// because they determine the indices of its rows in each split.
   std::multimap<std::uint64_t, std::pair<Dataset, Dataset>> pending_;

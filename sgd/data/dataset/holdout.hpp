@@ -1,5 +1,7 @@
 #pragma once
 
+#include <algorithm>
+#include <cmath>
 #include <cstdint>
 #include <variant>
 
@@ -22,5 +24,38 @@ struct Fold {
 
 /// Selects the training rows that become test rows: a fraction between 0 and 1, or a fold.
 using Holdout = std::variant<double, Fold>;
+
+/// Decides for one row after the other whether it is held out.
+///
+/// Only a row's index decides, so all formats and nodes split alike. Each row has the same chance
+/// to be held out, and every prefix of the rows has its share of test rows, rounded up or down.
+/// Sorted and periodic rows therefore give a fair sample too.
+/// Source: sequential sample selection (Chromy, 1979).
+class HoldoutSelector {
+ public:
+  explicit HoldoutSelector(Holdout holdout) : holdout_(holdout) {}
+
+  /// Returns true if the next row is a test row.
+  [[nodiscard]] bool select_next() {
+    const std::uint64_t row = next_row_++;
+    if (const Fold* fold = std::get_if<Fold>(&holdout_)) return fold->contains(row);
+    const std::int64_t share = std::llround(std::get<double>(holdout_) * kWholeRow);
+    // The chance is numerator/denominator. It is 1 or 0 before the deficit reaches a whole row.
+    const std::int64_t numerator = share + std::min<std::int64_t>(deficit_, 0);
+    const std::int64_t denominator = kWholeRow - std::abs(deficit_);
+    const auto random = static_cast<std::int64_t>(mix64(~row) % kWholeRow);
+    const bool is_chosen = random * denominator < numerator * kWholeRow;
+    deficit_ += share - (is_chosen ? kWholeRow : 0);
+    return is_chosen;
+  }
+
+ private:
+  /// One row in the fixed-point unit of deficit_, in which percentages are exact.
+  static constexpr std::int64_t kWholeRow = 1'000'000'000;
+
+  Holdout holdout_;
+  std::uint64_t next_row_ = 0;
+  std::int64_t deficit_ = 0;  ///< the test rows that are due but not chosen; within ±1 row
+};
 
 }  // namespace hogwild::sgd

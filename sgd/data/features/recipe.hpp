@@ -31,6 +31,7 @@
 #include <vector>
 
 #include "sgd/base/error.hpp"
+#include "sgd/data/dataset/holdout.hpp"
 #include "sgd/data/dataset/labels.hpp"
 #include "sgd/data/features/csv_reader.hpp"
 #include "sgd/data/features/parse_values.hpp"
@@ -156,6 +157,7 @@ struct RecipeOptions {
   std::vector<DeclaredColumn> columns{};  ///< Overrides inferred kinds.
   std::vector<std::string> crosses{};     ///< Pairs of columns, as `A:B`.
   bool has_splines = false;               ///< If true, numeric columns get knots.
+  std::optional<Holdout> holdout{};       ///< The test rows, whose words must stay unknown.
 };
 
 /// A fitted description of how CSV or text input is converted into rows.
@@ -177,6 +179,10 @@ struct RecipeOptions {
 /// the term. Lines of text get the features of scikit-learn's HashingVectorizer(alternate_sign=
 /// False, norm=None) and TfidfTransformer(), apart from the exceptions that Tokenizer lists.
 ///
+/// A term with df = 0 does not count in the norm that divides the other terms. So it has no effect
+/// unless the model has a weight for it. It is not dropped, because it may occur in training rows
+/// outside the sample: later in the file, on another node, or under --init.
+///
 /// A weight column sets the row's sample weight, and may be absent from later data. Unnamed columns
 /// are ignored. Numeric labels are used as they are. Class names are sorted and numbered from 1.
 struct Recipe {
@@ -196,7 +202,7 @@ struct Recipe {
   std::vector<RecipeColumn> columns{};  ///< CSV only; excludes the label column.
   std::vector<std::pair<std::size_t, std::size_t>> crosses{};  ///< Pairs of indices of `columns`.
 
-  std::uint64_t document_count = 0;  ///< N, the number of sampled records.
+  std::uint64_t document_count = 0;  ///< N, the number of sampled training rows.
   /// The (hash bucket, df) pairs, sorted by bucket. Buckets that are not listed have df = 0.
   std::vector<std::pair<std::uint32_t, std::uint32_t>> document_frequency{};
   /// In a model, the ascending features that occurred in training but have no weight. It tells a

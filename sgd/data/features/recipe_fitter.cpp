@@ -368,6 +368,9 @@ Result<TableStats> RecipeFitter::observe_sample(const TableSample& sample, unsig
   const RowConverter converter(recipe_, options);
   TableStats stats;
   std::vector<std::uint32_t> frequency;
+  std::uint64_t documents = 0;
+  // After a gap in the sample, the numbers of the rows are unknown, so other rows are skipped.
+  HoldoutSelector held_out(options_.holdout.value_or(0.0));
   std::vector<ColumnValues> values(recipe_.columns.size());
   const auto observe = [&](std::size_t index, std::size_t, OrderedTicket& ticket) -> Result<void> {
     auto converted = converter.convert(sample.chunks[index]);
@@ -377,8 +380,12 @@ Result<TableStats> RecipeFitter::observe_sample(const TableSample& sample, unsig
     if (!converted || !ticket.wait()) return {};
     stats.merge(std::move(converted->stats));
     for (std::size_t i = 0; i < values.size(); ++i) append_values(converted->values[i], values[i]);
-    if (!converted->terms.empty()) frequency.resize(std::size_t{1} << recipe_.hash_bits);
-    for (const std::uint32_t bucket : converted->terms) ++frequency[bucket];
+    for (const std::vector<std::uint32_t>& terms : converted->terms) {
+      if (held_out.select_next()) continue;
+      ++documents;
+      if (!terms.empty()) frequency.resize(std::size_t{1} << recipe_.hash_bits);
+      for (const std::uint32_t bucket : terms) ++frequency[bucket];
+    }
     return {};
   };
   const Result<void> observed =
@@ -393,13 +400,13 @@ Result<TableStats> RecipeFitter::observe_sample(const TableSample& sample, unsig
     column.categories = choose_categories(values[i]);
     column.has_all_categories = sample.is_complete && column.categories.size() < kMaxCategories;
   });
-  recipe_.document_count = std::max<std::uint64_t>(1, stats.rows);
+  recipe_.document_count = std::max<std::uint64_t>(1, documents);
   recipe_.document_frequency.clear();
   for (std::uint32_t bucket = 0; bucket < frequency.size(); ++bucket) {
     if (frequency[bucket] == 0) continue;
     // Terms of two columns may share a bucket.
     recipe_.document_frequency.emplace_back(bucket,
-                                            std::min<std::uint64_t>(frequency[bucket], stats.rows));
+                                            std::min<std::uint64_t>(frequency[bucket], documents));
   }
   return stats;
 }

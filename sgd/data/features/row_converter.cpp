@@ -150,16 +150,20 @@ bool has_column(const Recipe& recipe, ColumnKind kind) {
   return std::ranges::count(recipe.columns, kind, &RecipeColumn::kind) > 0;
 }
 
-/// Returns the inverse document frequency of each hash bucket, or nothing if it is not needed.
-std::vector<float> compute_idf(const Recipe& recipe) {
+/// Returns the inverse document frequency of a term that is in `frequency` of the sampled texts.
+float compute_idf(const Recipe& recipe, double frequency) {
+  const auto texts = static_cast<double>(recipe.document_count);
+  return static_cast<float>(std::log((1.0 + texts) / (1.0 + frequency)) + 1.0);
+}
+
+/// Returns the idf of each hash bucket of the sample, and 0 for the others. Is empty without text.
+std::vector<float> tabulate_idf(const Recipe& recipe) {
   const bool has_text =
       recipe.format == InputFormat::kText || has_column(recipe, ColumnKind::kText);
   if (!has_text) return {};
-  const auto idf = [texts = static_cast<double>(recipe.document_count)](double frequency) {
-    return static_cast<float>(std::log((1.0 + texts) / (1.0 + frequency)) + 1.0);
-  };
-  std::vector<float> table(std::size_t{1} << recipe.hash_bits, idf(0.0));
-  for (const auto& [bucket, frequency] : recipe.document_frequency) table[bucket] = idf(frequency);
+  std::vector<float> table(std::size_t{1} << recipe.hash_bits);
+  for (const auto& [bucket, frequency] : recipe.document_frequency)
+    table[bucket] = compute_idf(recipe, frequency);
   return table;
 }
 
@@ -408,6 +412,7 @@ class RowConverter::ChunkConversion {
     hashed_.clear();
     is_sorted_ = true;
     if (has_weight_) out_.rows.weight.push_back(1.0F);
+    if (options_.lists_terms) out_.terms.emplace_back();
     for (BoundColumn* bound : categorical_) {
       bound->value_hash = hash_chunk(fields[bound->field]);
       converter_.categories_[bound->index].prefetch(bound->value_hash);
@@ -599,7 +604,7 @@ class RowConverter::ChunkConversion {
     if (is_novel) count(out_.stats.unexpected[bound.index].novel, bound.field);
   }
 
-  /// Adds the weighted terms of `text`, scaled to unit norm.
+  /// Adds the weighted terms of `text`, scaled as Recipe describes.
   void add_text(const BoundColumn& bound, std::string_view text) {
     const std::string& name = bound.column->name;
     terms_.clear();
@@ -613,16 +618,17 @@ class RowConverter::ChunkConversion {
     sorter_.sort_and_sum(terms_);
     const std::vector<float>& idf = converter_.idf_;
     double squares = 0.0;
-    for (auto& [bucket, weight] : terms_) {
-      if (!idf.empty()) weight *= idf[bucket];
-      squares += static_cast<double>(weight * weight);
+    for (const auto [bucket, count] : terms_) squares += std::pow(double{count * idf[bucket]}, 2);
+    const auto length = static_cast<float>(std::sqrt(squares));
+    for (auto& [bucket, value] : terms_) {
+      const bool is_sampled = idf[bucket] > 0.0F;
+      value *= is_sampled ? idf[bucket] : unsampled_idf_;
+      value /= is_sampled ? length : std::sqrt(length * length + value * value);
     }
-    const auto scale = static_cast<float>(1.0 / std::sqrt(squares));
-    for (HashedEntry& term : terms_) term.value *= scale;
     is_sorted_ &= hashed_.empty();
     hashed_.insert(hashed_.end(), terms_.begin(), terms_.end());
-    if (!options_.lists_terms) return;
-    for (const HashedEntry term : terms_) out_.terms.push_back(term.bucket);
+    if (!options_.lists_terms || !is_row_trained_on()) return;
+    for (const HashedEntry term : terms_) out_.terms.back().push_back(term.bucket);
   }
 
   void add_weight(const BoundColumn& bound, std::string_view value) {
@@ -665,6 +671,7 @@ class RowConverter::ChunkConversion {
   const Recipe& recipe_ = converter_.recipe_;
   const ConversionOptions& options_ = converter_.options_;
   const FeatureLayout& layout_ = converter_.layout_;
+  const float unsampled_idf_ = compute_idf(recipe_, 0.0);
   const TableChunk& chunk_;
   const TableFile& file_ = *chunk_.file;
   const FeatureNames* names_;
@@ -739,7 +746,7 @@ std::vector<std::string> choose_categories(const ColumnValues& values) {
 }
 
 RowConverter::RowConverter(const Recipe& recipe, const ConversionOptions& options)
-    : recipe_(recipe), options_(options), layout_(recipe), idf_(compute_idf(recipe)) {
+    : recipe_(recipe), options_(options), layout_(recipe), idf_(tabulate_idf(recipe)) {
   for (const RecipeColumn& column : recipe.columns) categories_.emplace_back(column.categories);
   if (!options.model_features || !has_column(recipe, ColumnKind::kCategorical)) return;
   is_known_.resize(layout_.first_hashed + (std::size_t{1} << recipe.hash_bits));

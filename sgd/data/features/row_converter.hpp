@@ -69,7 +69,8 @@ struct ConvertedChunk {
   Dataset rows{};  ///< A batch for a RowSink.
   TableStats stats{};
   NameVotes names{};
-  std::vector<std::uint32_t> terms{};  ///< For each text, the hash buckets of its distinct terms.
+  /// For each row, the hash buckets of the distinct terms of each text; none if its weight is 0.
+  std::vector<std::vector<std::uint32_t>> terms{};
   std::vector<ColumnValues> values{};  ///< Parallel to Recipe::columns, or empty.
 };
 
