@@ -3,10 +3,11 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <Eigen/Cholesky>
 #include <algorithm>
 #include <cmath>
 #include <numeric>
-#include <optional>
+#include <utility>
 
 #include "sgd/data/features/feature_names.hpp"
 
@@ -110,65 +111,98 @@ struct ContributionMoments {
   std::span<Number> sums;      ///< (outputs, columns)
 };
 
-/// One or more columns that get a share together.
-struct ColumnGroup {
-  std::vector<std::string> names;  ///< Empty after the group was merged into another.
-  std::vector<double> covariance;  ///< With each group.
+/// The indices of one or more columns that get a share together.
+using ColumnGroup = std::vector<Eigen::Index>;
 
-  [[nodiscard]] double covariance_with_score() const {
-    return std::accumulate(covariance.begin(), covariance.end(), 0.0);
+/// Tells from the covariances of the contributions how well columns can replace each other.
+class Redundancy {
+ public:
+  explicit Redundancy(const Eigen::MatrixXd& covariance)
+      : spread_(covariance.diagonal().cwiseMax(0.0).cwiseSqrt()) {
+    constexpr double kEpsilon = 1e-8;  // Constant columns and copies must not divide by zero.
+    const Eigen::VectorXd scale = spread_.cwiseMax(kEpsilon * spread_.maxCoeff()).cwiseInverse();
+    correlation_ = scale.asDiagonal() * covariance * scale.asDiagonal();
+    correlation_.diagonal().setConstant(1.0 + kEpsilon);
+    precision_ = correlation_.ldlt().solve(Eigen::MatrixXd::Identity(scale.size(), scale.size()));
   }
+
+  /// Returns the variance of the scores that the columns outside `group` cannot reproduce.
+  [[nodiscard]] double compute_loss(const ColumnGroup& group) const {
+    const Eigen::MatrixXd block = precision_(group, group);
+    const Eigen::VectorXd spread = spread_(group);
+    return std::max(0.0, spread.dot(block.ldlt().solve(spread)));
+  }
+
+  /// Groups the columns that matter together but hardly alone. Each other column is its own group.
+  [[nodiscard]] std::vector<ColumnGroup> group_columns() const {
+    constexpr double kMaxRelativeLossAlone = 0.05;
+    ColumnGroup alone(static_cast<std::size_t>(spread_.size()));
+    std::iota(alone.begin(), alone.end(), 0);
+    std::vector<ColumnGroup> groups;
+    // Similar columns that do matter alone may still include copies.
+    for (const double min_inflation : {kSimilarInflation, kCopyInflation}) {
+      for (ColumnGroup rest = std::exchange(alone, {}); !rest.empty();) {
+        const ColumnGroup group = take_collinear(rest, min_inflation);
+        double loss_alone = 0.0;
+        for (const Eigen::Index i : group) loss_alone += compute_loss({i});
+        if (loss_alone < kMaxRelativeLossAlone * compute_loss(group)) {
+          groups.push_back(group);
+        } else {
+          alone.insert(alone.end(), group.begin(), group.end());
+        }
+      }
+    }
+    for (const Eigen::Index i : alone) groups.push_back({i});
+    return groups;
+  }
+
+ private:
+  // The variance inflation factors at which the other columns explain 80 % and 99 % of a column.
+  static constexpr double kSimilarInflation = 5.0;
+  static constexpr double kCopyInflation = 100.0;
+
+  /// Returns true if both columns are replaceable, and are correlated as copies are, or partially
+  /// correlated as a total and its parts are.
+  [[nodiscard]] bool are_collinear(Eigen::Index i, Eigen::Index j, double min_inflation) const {
+    constexpr double kMinCorrelation = 0.7;
+    if (std::min(precision_(i, i), precision_(j, j)) < min_inflation) return false;
+    const double partial = precision_(i, j) / std::sqrt(precision_(i, i) * precision_(j, j));
+    return std::max(std::abs(correlation_(i, j)), std::abs(partial)) > kMinCorrelation;
+  }
+
+  /// Removes the last of `columns` and all that collinear pairs connect to it, and returns them.
+  ColumnGroup take_collinear(ColumnGroup& columns, double min_inflation) const {
+    ColumnGroup group{columns.back()};
+    columns.pop_back();
+    for (std::size_t next = 0; next < group.size(); ++next) {
+      for (const Eigen::Index other : std::exchange(columns, {}))
+        (are_collinear(group[next], other, min_inflation) ? group : columns).push_back(other);
+    }
+    std::ranges::sort(group);
+    return group;
+  }
+
+  Eigen::VectorXd spread_;
+  Eigen::MatrixXd correlation_;
+  Eigen::MatrixXd precision_;  ///< The inverse of correlation_.
 };
 
-/// Returns the group whose contribution has the most negative correlation with that of group `i`.
-std::optional<std::size_t> find_opposite_group(std::span<const ColumnGroup> groups, std::size_t i) {
-  std::optional<std::size_t> opposite;
-  double lowest = 0.0;
-  for (std::size_t j = 0; j < groups.size(); ++j) {
-    if (j == i || !(groups[j].covariance[j] > 0.0)) continue;
-    const double correlation = groups[i].covariance[j] / std::sqrt(groups[j].covariance[j]);
-    if (correlation < lowest) opposite = j;
-    lowest = std::min(lowest, correlation);
-  }
-  return opposite;
-}
-
-/// Merges one group that others cancel with its opposite. Such a group varies much more than the
-/// score does, or against it. Returns false if there is none.
-bool merge_cancelled_group(std::span<ColumnGroup> groups, double score_variance) {
-  constexpr double kMaxRelativeVariance = 2.0;
-  constexpr double kMinShare = -0.05;
-  for (std::size_t i = 0; i < groups.size(); ++i) {
-    const bool is_cancelled = groups[i].covariance[i] > kMaxRelativeVariance * score_variance ||
-                              groups[i].covariance_with_score() < kMinShare * score_variance;
-    const auto opposite = is_cancelled ? find_opposite_group(groups, i) : std::nullopt;
-    if (!opposite) continue;
-    const auto [to, from] = std::minmax(i, *opposite);
-    for (std::string& name : std::exchange(groups[from].names, {}))
-      groups[to].names.push_back(std::move(name));
-    for (std::size_t j = 0; j < groups.size(); ++j)
-      groups[to].covariance[j] += std::exchange(groups[from].covariance[j], 0.0);
-    for (ColumnGroup& group : groups)
-      group.covariance[to] += std::exchange(group.covariance[from], 0.0);
-    return true;
-  }
-  return false;
-}
-
-std::vector<ColumnShare> rank_groups(std::vector<ColumnGroup> groups) {
+std::vector<ColumnShare> rank_columns(std::span<const std::string> names,
+                                      const Eigen::MatrixXd& covariance) {
   constexpr double kMinListedShare = 0.005;
-  double score_variance = 0.0;
-  for (const ColumnGroup& group : groups) score_variance += group.covariance_with_score();
-  if (!std::isfinite(score_variance) || score_variance <= 0.0) return {};
-  while (merge_cancelled_group(groups, score_variance)) {
-  }
-  double total = 0.0;  // It omits the small negative shares, so that the others add up to 1.
-  for (const ColumnGroup& group : groups) total += std::max(0.0, group.covariance_with_score());
+  if (!covariance.allFinite() || covariance.sum() <= 0.0) return {};
+  const Redundancy redundancy(covariance);
   std::vector<ColumnShare> shares;
-  for (const ColumnGroup& group : groups) {
-    const double share = group.covariance_with_score() / total;
-    if (share >= kMinListedShare) shares.push_back({format_group_name(group.names), share});
+  double total = 0.0;
+  for (const ColumnGroup& group : redundancy.group_columns()) {
+    std::vector<std::string> members;
+    for (const Eigen::Index i : group) members.push_back(names[static_cast<std::size_t>(i)]);
+    shares.push_back({format_group_name(members), redundancy.compute_loss(group)});
+    total += shares.back().share;
   }
+  for (ColumnShare& column : shares) column.share /= total;
+  std::erase_if(shares,
+                [](const ColumnShare& column) { return !(column.share >= kMinListedShare); });
   std::ranges::sort(shares, std::ranges::greater{}, &ColumnShare::share);
   shares.resize(std::min(shares.size(), kMaxColumnShares));
   return shares;
@@ -217,9 +251,10 @@ void ColumnContributions::add_moments(const TrainingRows& rows, RowSpan span,
   if (names_.empty()) return;
   const std::size_t columns = names_.size();
   const std::size_t outputs = weights_.output_count();
-  const std::uint64_t stride = std::max<std::uint64_t>(1, total_rows / sample_rows_);
-  const std::uint64_t count = std::min(span.count(), span.count() / stride + 1);
-  const double scale = static_cast<double>(span.count()) / static_cast<double>(count);
+  const auto count = static_cast<double>(span.count());
+  const auto stride = static_cast<double>(total_rows / sample_rows_);
+  double span_weight = 0.0;
+  for (std::uint64_t i = 0; i < span.count(); ++i) span_weight += rows.weight(span.first + i);
   const ContributionMoments total(moments, columns);
   std::vector<double> contributions(outputs * columns);
   const auto add_feature = [&](std::uint32_t index, float value) {
@@ -227,11 +262,17 @@ void ColumnContributions::add_moments(const TrainingRows& rows, RowSpan span,
       contributions[c * columns + column_[index]] +=
           weights_.w[index * outputs + c] * double{value};
   };
-  rows.verify(span.first, count);
-  for (std::uint64_t row = span.first; row < span.first + count; ++row) {
+  for (std::uint64_t row = span.first; row < span.first + span.count(); ++row) {
+    if (rows.weight(row) == 0.0) continue;
+    // A row is sampled if the shuffle put it in the first places. Heavier rows get more of them.
+    const double relative_weight = rows.weight(row) * count / span_weight;
+    const double places =
+        stride <= 1.0 ? count : std::min(count, std::ceil(relative_weight * count / stride));
+    if (static_cast<double>(row - span.first) >= places) continue;
+    rows.verify(row, 1);
     std::ranges::fill(contributions, 0.0);
     rows.guard([&] { rows.for_each_nonzero(row, add_feature); });
-    const double weight = scale * rows.weight(row);
+    const double weight = rows.weight(row) * count / places;
     total.weight += weight;
     for (std::size_t first = 0; first < contributions.size(); first += columns) {
       for (std::size_t i = 0; i < columns; ++i) {
@@ -247,19 +288,14 @@ void ColumnContributions::add_moments(const TrainingRows& rows, RowSpan span,
 std::vector<ColumnShare> ColumnContributions::compute_shares(
     std::span<const double> moments) const {
   if (moments.empty() || moments.size() != moment_count()) return {};
-  const std::size_t columns = names_.size();
-  const ContributionMoments total(moments, columns);
-  std::vector<ColumnGroup> groups;
-  for (std::size_t i = 0; i < columns; ++i) {
-    groups.push_back({{names_[i]}, std::vector<double>(columns)});
-    for (std::size_t j = 0; j <= i; ++j) {
-      double product = total.products[i * columns + j];
-      for (std::size_t first = 0; first < total.sums.size(); first += columns)
-        product -= total.sums[first + i] * total.sums[first + j] / total.weight;
-      groups[i].covariance[j] = groups[j].covariance[i] = product / total.weight;
-    }
-  }
-  return rank_groups(std::move(groups));
+  const ContributionMoments total(moments, names_.size());
+  const Eigen::Index columns = std::ssize(names_);
+  using MatrixView = Eigen::Map<const Eigen::MatrixXd>;  // Column-major, so it transposes.
+  const MatrixView products(total.products.data(), columns, columns);
+  const MatrixView sums(total.sums.data(), columns, std::ssize(total.sums) / columns);
+  Eigen::MatrixXd scatter = products.selfadjointView<Eigen::Upper>();
+  scatter -= sums.lazyProduct(sums.transpose()) / total.weight;
+  return rank_columns(names_, scatter / total.weight);
 }
 
 }  // namespace hogwild::sgd

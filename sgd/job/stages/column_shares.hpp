@@ -2,10 +2,14 @@
 
 // Measures how much each column of a table matters to a model.
 //
-// A row's score is the sum of one contribution per column. A column's share is
-// cov(its contribution, score) / var(score) (Pratt 1987). The variances of the contributions alone
-// would need no rows, but they put two nearly equal columns with opposite weights above all others.
-// Such columns have no meaningful share each, so they get one together.
+// A row's score is the sum of one contribution per column. If a column is left out, the others make
+// up for it as far as they are correlated with it. So a column's share is proportional to the
+// variance of its contribution that a regression on the other contributions leaves unexplained. For
+// numeric columns and least squares, that is the rise of the squared error without the column.
+// Copies of a column would each get nothing, so they are left out together, and get one share.
+//
+// The plain variance of a contribution would put two nearly equal columns with opposite weights
+// above all others, and its covariance with the score can be negative for a useful column.
 //
 // The covariances are a sum over all partitions, because one node's rows may be unlike the rest.
 

@@ -23,8 +23,7 @@ struct EvaluationRequest {
   bool skips_finish = false;  ///< True if a final evaluation must leave out the exact finish.
 };
 
-/// The share of the variance of a model's scores that is due to one column of a table, or to
-/// several columns whose effects cancel.
+/// The relative cost of leaving out one column of a table, or several that replace each other.
 struct ColumnShare {
   std::string name{};
   double share = 0.0;

@@ -30,25 +30,47 @@ def get_effects(names, label=""):
 
 
 @pytest.mark.parametrize("arguments", [[], ["--log-level", 0]])
-def test_columns_that_cancel_get_one_share_and_hide_no_other(swarm, arguments):
+def test_columns_that_cancel_hide_no_other(swarm, arguments):
     def make_row(gauss):
         price, discount, age = gauss(400, 100), gauss(10, 2), gauss(45, 10)
         return price, price - discount, age, discount - 0.6 * age + gauss(0, 0.2)
 
     names = explain(swarm, generate_table("list,paid,age,label", make_row), *arguments)
-    shares = {tuple(sorted(name.split(" and "))): share for name, share in get_effects(names).items()}
-    assert shares == pytest.approx({("age",): 0.9, ("list", "paid"): 0.1}, abs=0.02)
+    assert get_effects(names) == pytest.approx({"age": 36 / 44, "list": 4 / 44, "paid": 4 / 44}, abs=0.02)
     assert get_effects(names, "less")["higher age"] == pytest.approx(6, rel=0.05)
 
 
-def test_columns_that_move_together_divide_their_share(swarm):
+@pytest.mark.parametrize("slope", [1, -0.7])
+def test_a_share_is_the_cost_of_leaving_the_column_out(swarm, slope):
     def make_row(gauss):
         a, c = gauss(0, 1), gauss(0, 1)
         b = 0.8 * a + gauss(0, 0.6)
-        return a, b, c, a + b - 1.2 * c + gauss(0, 0.1)
+        return a, b, c, a + slope * b - 1.2 * c + gauss(0, 0.1)
 
     shares = get_effects(explain(swarm, generate_table("a,b,c,label", make_row)))
-    assert shares == pytest.approx({"a": 1.8 / 5.04, "b": 1.8 / 5.04, "c": 1.44 / 5.04}, abs=0.03)
+    costs = {"a": 0.36, "b": 0.36 * slope**2, "c": 1.44}
+    assert shares == pytest.approx({name: cost / sum(costs.values()) for name, cost in costs.items()}, abs=0.03)
+
+
+@pytest.mark.parametrize(
+    ("noise", "slope", "expected"),
+    [(0, 0, {"ad": 4 / 6, "b": 1 / 6}), (0.1, 0, {"ad": 4 / 6, "b": 1 / 6}), (0, 1, {"abd": 5 / 6})],
+    ids=["copy", "noisy copy", "total"],
+)
+def test_columns_that_replace_each_other_get_one_share(swarm, noise, slope, expected):
+    def make_row(gauss):
+        a, b, c = gauss(0, 1), gauss(0, 1), gauss(0, 1)
+        return a, b, c, a + slope * b + gauss(0, noise), 2 * a + b + c + gauss(0, 0.1)
+
+    shares = get_effects(explain(swarm, generate_table("a,b,c,d,label", make_row)))
+    groups = {"".join(sorted(name.split(" and "))): share for name, share in shares.items()}
+    assert groups == pytest.approx(expected | {"c": 1 / 6}, abs=0.03)
+
+
+def test_a_heavy_row_counts_in_the_shares_like_many_rows(swarm):
+    lines = generate_table("a,b,n,label", lambda gauss: (a := gauss(0, 1), 0, 1, a + gauss(0, 0.1)), 100_000)
+    names = explain(swarm, [*lines, "0,1,50000,2\n", "0,-1,50000,-2\n"], "--columns", "n=weight")
+    assert get_effects(names) == pytest.approx({"a": 0.2, "b": 0.8}, abs=0.03)
 
 
 @pytest.mark.parametrize("values", [("plain", "vip"), (1.5, 2.5)])
