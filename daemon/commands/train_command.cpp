@@ -312,8 +312,7 @@ TrainResult make_result(const TrainJob& job, const TrainingOutcome& trained) {
     result.model.class_names = job.initial->model.class_names;
   result.feature_info = sgd::make_feature_info(result.model, job.spec);
   result.column_shares = trained.evaluation.column_shares;
-  result.leak_warning =
-      sgd::describe_leak(job.spec, result.model, result.feature_info, trained.evaluation);
+  result.leak_warning = sgd::describe_leak(job.spec, result.model, trained.evaluation);
   result.outcome =
       sgd::derive_outcome(job.spec, trained.evaluation,
                           {.is_interrupted = trained.stop_reason == sgd::stop_reason::kInterrupted,

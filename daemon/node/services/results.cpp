@@ -209,7 +209,7 @@ void RunResults::write_model(sgd::ModelState state) {
        &log = context_.log, &is_leaving = context_.is_leaving]() mutable {
         const sgd::LinearModel model = sgd::to_linear_model(std::move(state), *spec, *rule);
         const sgd::FeatureInfo feature_info = sgd::make_feature_info(model, *spec);
-        const auto leak = sgd::describe_leak(*spec, model, feature_info, result);
+        const auto leak = sgd::describe_leak(*spec, model, result);
         if (leak && options.log.prints_notes)
           log.log_sensitive(LogLevel::kMinimal, "data_warning", "reason", *leak);
         ModelWriter::Failures failures;

@@ -5,17 +5,15 @@
 
 #include "sgd/job/run_spec.hpp"
 #include "sgd/learn/metrics/evaluation_report.hpp"
-#include "sgd/model/feature_importance.hpp"
+#include "sgd/model/model_file.hpp"
 
 namespace hogwild::sgd {
 
-/// Returns a warning if one of several columns of a table or an array decides the scores of
-/// `model`, and these are nearly always right. Such a column is often derived from the label.
-///
-/// `result` is its final evaluation. The warning quotes the name of that column.
+/// Returns a warning if `model` is nearly always right, which often means that some of its input is
+/// derived from the label. `result` is its final evaluation. The warning names the leading columns.
 [[nodiscard]] std::optional<std::string> describe_leak(const RunSpec& spec,
                                                        const LinearModel& model,
-                                                       const FeatureInfo& info,
+
                                                        const EvaluationReport& result);
 
 }  // namespace hogwild::sgd

@@ -6,6 +6,7 @@ import itertools
 import json
 import math
 import random
+import re
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -91,14 +92,19 @@ def test_a_time_limit_that_is_reached_gives_the_model_so_far_and_says_so(swarm):
         assert "--max-time cut training short" in result["advice"]
 
 
-@pytest.mark.parametrize(("prefix", "is_leak"), [("", True), ("a text that ends in ", False)])
-def test_train_and_nodes_warn_of_a_column_that_leaks_the_label(swarm, prefix, is_leak):
-    rows = (f"{i % 7},{prefix}{'won' if i % 3 else 'lost'},{i % 3 > 0}\n" for i in range(300))
-    path = swarm.write("deals.csv", ["x,status,label\n", *rows])
-    node = swarm.launch("alone", "--train", path)
+@pytest.mark.parametrize("loss", ["logistic", "squared"])
+@pytest.mark.parametrize(
+    ("kinds", "leaks"),
+    [("reason=ignored", {"status"}), ("status=ignored", {"reason"}), ("reason=text", {"status", "reason"})],
+)
+def test_train_and_nodes_warn_of_columns_that_leak_the_label(swarm, kinds, leaks, loss):
+    outcomes = ["lost,it was too dear {},0", "won,they signed at once {},1"]
+    rows = (f"{i % 7},{outcomes[i % 3 > 0].format(100 + i)}\n" for i in range(300))
+    job = [swarm.write("deals.csv", ["x,status,reason,label\n", *rows]), "--columns", kinds, "--loss", loss]
+    node = swarm.launch("alone", "--train", *job)
     node.assert_ends()
-    for warnings in node.log, " ".join(trained(path)["train"]["data_warnings"]):
-        assert ("leave it out with --columns 'status=ignored'" in warnings) == is_leak
+    for warnings in node.log, " ".join(trained(*job)["train"]["data_warnings"]):
+        assert set(re.findall("x|status|reason", re.search("perfectly, above all by (.*?);", warnings)[1])) == leaks
 
 
 def write_days(swarm, name, days, padding):

@@ -29,7 +29,7 @@ from scipy import sparse
 from hogwild import HogwildClassifier, HogwildRegressor, HogwildWarning
 from support import LIMIT_SECONDS, wait_until
 
-pytestmark = pytest.mark.filterwarnings("error::hogwild.HogwildWarning")
+pytestmark = pytest.mark.filterwarnings("error::hogwild.HogwildWarning", "ignore:the labels are predicted almost")
 engines = pytest.mark.engines
 
 WORKERS = 3
@@ -272,7 +272,7 @@ def test_only_the_columns_in_use_are_read(nodes, dd):
 
 @engines
 def test_warnings_reach_the_client(nodes, table, recwarn):
-    with pytest.warns(HogwildWarning, match='column "outcome" alone predicts'):
+    with pytest.warns(HogwildWarning, match='above all by (column )?"outcome";'):
         model = fit(table.assign(outcome=table["status"]))
     model.predict(table.partitions[0].assign(outcome="new")).compute()
     expected = 'such as "new" (on the worker tcp:'

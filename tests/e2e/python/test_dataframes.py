@@ -14,7 +14,7 @@ from support import trained
 pa = pytest.importorskip("pyarrow")
 pl = pytest.importorskip("polars")
 
-pytestmark = pytest.mark.filterwarnings("error::hogwild.HogwildWarning")
+pytestmark = pytest.mark.filterwarnings("error::hogwild.HogwildWarning", "ignore:the labels are predicted almost")
 
 X, SCORE = make_customers()
 Y = to_classes(SCORE)
@@ -186,7 +186,7 @@ def test_a_column_keeps_its_type_although_the_sample_misses_its_values(column):
     ],
 )
 def test_fit_warns_of_a_column_that_leaks_the_label(estimator, table, y):
-    with pytest.warns(HogwildWarning, match='^column "copy" alone predicts nearly every label'):
+    with pytest.warns(HogwildWarning, match='above all by (column )?"copy";'):
         estimator.fit(table, y)
 
 
