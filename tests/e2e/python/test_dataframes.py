@@ -93,7 +93,7 @@ TYPED_VALUES = {
     "syntax of CSV": (['a "b"', "a,b", "a\r\nb"], "categorical"),
     "mixed objects": (pd.Series([1, "a", 2.5], dtype=object), "categorical"),
     "bytes": ([b"a", b"b", None], "categorical"),
-    "sentences": (['one, "two"\nthree and four', "five and six and seven", "just a few more words"], "text"),
+    "sentences": (['one, "two"\nthree and four', "five and six and seven", "just a few more words"], "categorical"),
     "nullable integers": (pd.array([1, 2, None], "Int64"), "numeric"),
     "nullable booleans": (pd.array([True, False, None], "boolean"), "numeric"),
     "floats that differ late": ([1e9 + 1e-3, 1e9 + 2e-3, np.nan], "numeric"),
