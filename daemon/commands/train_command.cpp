@@ -252,7 +252,7 @@ DataResult<TrainingOutcome> train(const TrainJob& job) {
   if (!learn.fold) limits.is_interrupted = Interruption::begin_training();
   LocalTrainer trainer(rows, job.spec.rule(), limits, job.spec.settings.seed,
                        sgd::get_kernels(learn.instructions),
-                       choose_worker_count(rows, learn.threads), learn.pin,
+                       choose_worker_count(rows, job.spec, /*nodes=*/1, learn.threads), learn.pin,
                        job.initial_sums ? &*job.initial_sums : nullptr);
   auto trained = run_epochs(job, trainer);
   if (trained) conclude(job, trainer.rule(), *trained);

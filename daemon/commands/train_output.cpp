@@ -81,12 +81,13 @@ ProgressFormat select_progress_format(const Options& options) {
 void print_start(const TrainJob& job) {
   if (job.progress_format != ProgressFormat::kText) return;
   const sgd::TrainingSet& train = *job.data.train;
-  print_prose(
-      stdout,
-      fmt::format("{} rows, {} nonzeros, {} features, loaded in {:.3f} s; seed {}, {}",
-                  train.rows.row_count(), train.rows.nonzero_count(), train.rows.feature_count(),
-                  job.data.load_s, job.spec.settings.seed,
-                  format_count(choose_worker_count(train.rows, job.learn.threads), "thread")));
+  print_prose(stdout,
+              fmt::format("{} rows, {} nonzeros, {} features, loaded in {:.3f} s; seed {}, {}",
+                          train.rows.row_count(), train.rows.nonzero_count(),
+                          train.rows.feature_count(), job.data.load_s, job.spec.settings.seed,
+                          format_count(choose_worker_count(train.rows, job.spec, /*nodes=*/1,
+                                                           job.learn.threads),
+                                       "thread")));
   print_prose(stdout, describe_objective(job));
   if (const auto threshold = job.spec.settings.threshold) {
     const std::string positive =

@@ -142,8 +142,8 @@ constexpr OptionSpec kOptions[] = {
      "repeats the whole job K times, so it suits data that are too small for --test.",
      member_target<&Options::folds>(), ValueRange{2, 1000}},
     {"threads", "T", kThreaded, {}, "the available CPUs (affinity mask, cgroup quota)",
-     "Maximum number of worker threads. Small data sets and small requests use one. Using more "
-     "threads than CPUs is slower, and in training gives worse models.",
+     "Maximum number of worker threads. Small data sets and small requests use one, and SGD uses "
+     "fewer if more would make the model worse. Using more threads than CPUs is slower.",
      member_target<&Options::learn, &LearnOptions::threads>(), ValueRange{1, 1024}},
     {"instructions", "SET", kLearning, "auto", {},
      "The instruction set of the training loops: auto, portable or avx2. auto uses the "

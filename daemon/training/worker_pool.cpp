@@ -2,15 +2,25 @@
 
 #include <algorithm>
 #include <cassert>
+#include <cmath>
 
 #include "daemon/os/cpu_limits.hpp"
 
 namespace hogwild::daemon {
 
-unsigned choose_worker_count(const sgd::TrainingRows& rows, unsigned max_workers) {
+// The look-ahead multiplies a worker's steps by the number of workers in the cluster, and steps
+// shrink like 1/√t after t rows. So the workers that a run can bear grow with the root of its rows.
+// More workers overshoot, and leave noise in the weights that takes many passes to remove.
+unsigned choose_worker_count(const sgd::TrainingRows& rows, const sgd::RunSpec& spec,
+                             std::size_t nodes, unsigned max_workers) {
   constexpr std::uint64_t kMinWorkPerWorker = 500'000;  // Multiplications per epoch.
-  const std::uint64_t wanted = rows.nonzero_count() * rows.output_count() / kMinWorkPerWorker;
-  return static_cast<unsigned>(std::clamp<std::uint64_t>(wanted, 1, max_workers));
+  constexpr double kRowsPerSquaredWorker = 1'000;
+  auto run_rows = static_cast<double>(spec.constants.rows);
+  if (spec.max_updates() > 0) run_rows = std::min(run_rows, spec.max_updates());
+  const std::uint64_t stable =
+      static_cast<std::uint64_t>(std::sqrt(run_rows / kRowsPerSquaredWorker)) / nodes;
+  const std::uint64_t busy = rows.nonzero_count() * rows.output_count() / kMinWorkPerWorker;
+  return static_cast<unsigned>(std::clamp<std::uint64_t>(std::min(stable, busy), 1, max_workers));
 }
 
 WorkerPool::WorkerPool(const sgd::WorkerContext& context, std::function<void()> on_all_exited,

@@ -7,14 +7,16 @@
 #include <thread>
 #include <vector>
 
+#include "sgd/job/run_spec.hpp"
 #include "sgd/learn/workers/worker.hpp"
 
 namespace hogwild::daemon {
 
-/// Returns the number of worker threads to use for `rows`, from 1 to `max_workers`. On small data,
-/// a worker's unmerged updates go stale, especially if it is descheduled. A single worker is then
-/// equally fast and more accurate.
-[[nodiscard]] unsigned choose_worker_count(const sgd::TrainingRows& rows, unsigned max_workers);
+/// Returns the number of worker threads to use for `rows`, from 1 to `max_workers`, on one of the
+/// `nodes` nodes that train the run `spec`. It leaves out workers that would have too little work
+/// to save time, or that would make the model worse.
+[[nodiscard]] unsigned choose_worker_count(const sgd::TrainingRows& rows, const sgd::RunSpec& spec,
+                                           std::size_t nodes, unsigned max_workers);
 
 /// Runs each sgd::Worker on its own thread. The pool can be restarted after join(), and the workers
 /// keep their local models and rounding residuals from one start to the next.

@@ -28,7 +28,12 @@ void Trainer::start(std::shared_ptr<const TrainingData> data) {
   data_ = std::move(data);
   should_stop_ = false;
   const LearnOptions& learn = context_.options.learn;
-  const unsigned workers = choose_worker_count(data_->train->rows, learn.threads);
+  const sgd::RunSpec& spec = *context_.run().spec();
+  const auto others = context_.run().peers().filter(
+      [](const sgd::Peer& peer) { return peer.heartbeat.rows != sgd::RowState::kNone; });
+  // Some initial members may still be unknown, and other members may have joined since.
+  const std::size_t nodes = std::max(spec.initial_members.size(), others.size() + 1);
+  const unsigned workers = choose_worker_count(data_->train->rows, spec, nodes, learn.threads);
   context_.run_on(
       context_.protocol_thread,
       [this, &run = *context_.run().joined(), data = data_, instructions = learn.instructions,

@@ -34,19 +34,26 @@ BOOST_AUTO_TEST_CASE(the_worst_of_fifty_runs_of_two_threads_is_near_the_median, 
   BOOST_TEST(objectives.back() < 1.05 * objectives[25]);
 }
 
-BOOST_AUTO_TEST_CASE(small_data_get_one_worker) {
-  const auto workers = [](std::uint32_t rows, unsigned max_workers) {
-    constexpr std::uint64_t kNonzerosPerRow = 8;
-    sgd::RowMatrix matrix(rows, rows * kNonzerosPerRow);
+BOOST_AUTO_TEST_CASE(workers_are_limited_by_the_work_of_the_node_and_the_rows_of_the_run) {
+  constexpr std::uint32_t kRows = 64'000;
+  sgd::RunSpec spec;
+  spec.constants.rows = kRows;
+  const auto workers = [&](std::uint64_t row_length, std::size_t nodes, unsigned max_workers) {
+    sgd::RowMatrix matrix(kRows, kRows * row_length);
     std::ranges::fill(matrix.all_features(), 0U);
     std::ranges::fill(matrix.all_values(), 1.0F);
-    for (std::uint32_t row = 0; row <= rows; ++row) matrix.starts()[row] = row * kNonzerosPerRow;
-    return choose_worker_count(sgd::TrainingRows(std::move(matrix), std::vector(rows, 1.0F), 1000),
-                               max_workers);
+    for (std::uint32_t row = 0; row <= kRows; ++row) matrix.starts()[row] = row * row_length;
+    const sgd::TrainingRows rows(std::move(matrix), std::vector(kRows, 1.0F), 1000);
+    return choose_worker_count(rows, spec, nodes, max_workers);
   };
-  BOOST_TEST(workers(1'000, 4) == 1U);
-  BOOST_TEST(workers(130'000, 4) == 2U);
-  BOOST_TEST(workers(400'000, 4) == 4U);
+  BOOST_TEST(workers(1, 1, 64) == 1U);
+  BOOST_TEST(workers(16, 1, 64) == 2U);
+  BOOST_TEST(workers(80, 1, 4) == 4U);
+  BOOST_TEST(workers(80, 1, 64) == 8U);
+  BOOST_TEST(workers(80, 4, 64) == 2U);
+  BOOST_TEST(workers(80, 100, 64) == 1U);
+  spec.settings.updates = kRows / 4;
+  BOOST_TEST(workers(80, 1, 64) == 4U);
 }
 
 BOOST_AUTO_TEST_SUITE_END()

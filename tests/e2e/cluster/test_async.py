@@ -8,7 +8,20 @@ import re
 
 import pytest
 
-from support import DATA, ENDLESS, FILES, IDLE, SGD, SIGINT, SIGKILL, SIGTERM, TEST, TRAIN, synthetic_rows
+from support import (
+    DATA,
+    ENDLESS,
+    FILES,
+    IDLE,
+    SGD,
+    SIGINT,
+    SIGKILL,
+    SIGTERM,
+    TEST,
+    THREADED_DATA,
+    TRAIN,
+    synthetic_rows,
+)
 
 EPOCH = 20000  # the number of rows in TRAIN
 
@@ -22,13 +35,13 @@ def test_workers_get_rows_without_waiting_for_the_next_broadcast(swarm, argument
 
 
 def test_four_nodes_with_several_threads_end_with_the_same_model_and_each_writes_all_files(swarm):
-    nodes = swarm.start_swarm(4, *SGD, "--loss", "hinge", "--epochs", 5, "--threads", 3)
+    nodes = swarm.start_swarm(4, *SGD, "--loss", "hinge", "--epochs", 5, "--threads", 3, data=THREADED_DATA)
     report = swarm.assert_same_result(nodes)
-    assert report["result"]["updates"] >= 5 * EPOCH
+    assert report["result"]["updates"] >= 5 * 64000
     assert report["result"]["stop_reason"] == "epochs"
     assert {node["name"] for node in report["nodes"]} == {node.name for node in nodes}
-    assert [report["settings"][name] for name in ["epochs", "max-time", "bias", "lambda"]] == [5, None, True, 1 / EPOCH]
-    assert re.search("event=training_started threads=[23] ", (nodes[0].out / "all_logs.txt").read_text())
+    assert [report["settings"][name] for name in ["epochs", "max-time", "bias", "lambda"]] == [5, None, True, 1.56e-5]
+    assert re.search("event=training_started threads=2 ", (nodes[0].out / "all_logs.txt").read_text())
     for node in nodes:
         assert sorted(os.listdir(node.out)) == FILES
         validation, training = (
@@ -120,7 +133,7 @@ def test_each_json_log_line_is_an_object(swarm):
 
 
 def test_a_run_survives_the_loss_of_half_its_nodes_including_the_first(swarm):
-    first, *survivors, last = swarm.start_swarm(4, *ENDLESS, "--threads", 3)
+    first, *survivors, last = swarm.start_swarm(4, *ENDLESS, "--threads", 3, data=THREADED_DATA)
     for node in swarm.nodes:
         node.await_alive(4)
         node.await_own_updates()
@@ -137,7 +150,7 @@ def test_a_run_survives_the_loss_of_half_its_nodes_including_the_first(swarm):
 
 
 def test_signalled_nodes_leave_without_a_model_and_the_others_end_with_the_same_model(swarm):
-    nodes = swarm.start_swarm(4, *ENDLESS, "--threads", 3)
+    nodes = swarm.start_swarm(4, *ENDLESS, "--threads", 3, data=THREADED_DATA)
     for node in nodes:
         node.await_alive(4)
         node.await_own_updates()

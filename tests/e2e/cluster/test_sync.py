@@ -5,11 +5,11 @@ import time
 
 import pytest
 
-from support import DATA, ENDLESS, SGD, SIGKILL, trained, wait_until
+from support import DATA, ENDLESS, SGD, SIGKILL, THREADED_DATA, trained, wait_until
 
 
-def start_sync(swarm, count, *arguments):
-    return swarm.start_swarm(count, "--mode", "sync", *arguments)
+def start_sync(swarm, count, *arguments, data=DATA):
+    return swarm.start_swarm(count, "--mode", "sync", *arguments, data=data)
 
 
 def await_round(node, number):
@@ -41,12 +41,12 @@ def test_status_members_logs_and_metrics_show_the_rounds_and_their_coordinator(s
 
 
 def test_four_nodes_with_several_threads_agree_and_match_the_accuracy_of_a_single_process(swarm):
-    nodes = start_sync(swarm, 4, *SGD, "--epochs", 5, "--threads", 3)
+    nodes = start_sync(swarm, 4, *SGD, "--epochs", 5, "--threads", 3, data=THREADED_DATA)
     accuracy = swarm.assert_same_result(nodes)["result"]["test_accuracy"]
     for node in nodes:
         assert "event=coordinator " in (node.out / "all_logs.txt").read_text()
     assert accuracy == pytest.approx(
-        trained(*DATA, *SGD, "--epochs", 5, "--threads", 1)["result"]["test_accuracy"], abs=0.01
+        trained(*THREADED_DATA, *SGD, "--epochs", 5, "--threads", 1)["result"]["test_accuracy"], abs=0.01
     )
 
 
@@ -80,7 +80,7 @@ def test_equal_seeds_give_identical_models(swarm):
 
 
 def test_a_run_survives_two_coordinator_failures_and_admits_a_joiner_without_data(swarm):
-    nodes = start_sync(swarm, 4, *ENDLESS, "--threads", 3)
+    nodes = start_sync(swarm, 4, *ENDLESS, "--threads", 3, data=THREADED_DATA)
     for node in nodes:
         node.await_own_updates()
     status = await_round(nodes[0], 20)

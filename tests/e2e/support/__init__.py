@@ -24,6 +24,7 @@ from .process import (
     SIGKILL,
     SIGTERM,
     TEST,
+    THREADED_DATA,
     TRAIN,
     cache,
     clean_environment,

@@ -144,6 +144,7 @@ def cache(source, name):
 TRAIN = cache("synth:rcv1?n=20000&part=train", "train.hwd")
 TEST = cache("synth:rcv1?n=2000&part=test", "test.hwd")
 DATA = ("--train", TRAIN, "--test", TEST)
+THREADED_DATA = ("--train", "synth:rcv1?n=64000&part=train", "--test", TEST)  # enough for two workers on four nodes
 
 
 def free_port():
