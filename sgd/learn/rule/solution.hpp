@@ -14,8 +14,8 @@ struct Solution {
   /// unless the solver chose the strength.
   double lambda_ratio = 1.0;
   std::uint64_t passes = 0;  ///< The number of sums over the rows, of any kind.
-  /// A proven upper bound on (objective − minimum)/objective, below 1. There is none for a loss
-  /// that is not smooth, or without regularization.
+  /// A proven upper bound on (objective − minimum)/objective, if it is tight enough to inform.
+  /// There is none for a loss that is not smooth, or without regularization.
   std::optional<double> gap{};
   bool has_converged = false;  ///< False if the passes ran out, or in either of the next two cases.
   bool is_cancelled = false;

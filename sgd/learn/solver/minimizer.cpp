@@ -4,6 +4,7 @@
 #include <cmath>
 #include <limits>
 #include <utility>
+#include <vector>
 
 #include "sgd/learn/metrics/history.hpp"
 #include "sgd/learn/solver/solver.hpp"
@@ -24,11 +25,16 @@ void Minimizer::restart(Eigen::VectorXd parameters) {
   point_ = loss_.evaluate(std::move(parameters));
 }
 
+// The promise of Newton's method is the distance to the minimum. L-BFGS only predicts its next
+// step: far from the minimum it may crawl for a hundred steps, whose promises vary tenfold. So the
+// last third of the steps must have gained little too. If the error falls like 1/steps², as it does
+// on badly conditioned problems, that gain is about the error that remains.
 bool Minimizer::minimize(double min_gain, std::uint64_t max_passes) {
   constexpr double kMisleadingRatio = 50;
   const std::uint64_t last_pass = passes() + max_passes;
   const ProblemSize& size = problem_.size;
   const double max_gap = std::max(kGapTolerance, size.is_small() ? 0.0 : min_gain);
+  std::vector objectives{objective(point_)};  // At the start, and after each step.
   for (double least_gain = std::numeric_limits<double>::infinity();;) {
     const double unit = scale();
     const double relative_gap = gap() / unit;
@@ -43,13 +49,16 @@ bool Minimizer::minimize(double min_gain, std::uint64_t max_passes) {
     least_gain = std::min(least_gain, gain);
     was_misled_ |= size.is_dense() &&
                    gain > std::max(ProblemSize::kInvisibleGain, kMisleadingRatio * least_gain);
-    if (gain <= choose_tolerance(min_gain, relative_gap)) return true;
-    if (passes() >= last_pass) return gain <= ProblemSize::kInvisibleGain;
+    const double recent_gain = (objectives[2 * objectives.size() / 3] - objectives.back()) / unit;
+    const bool is_near = size.is_small() || relative_gap <= kNearGap || recent_gain <= kNearGap;
+    if (is_near && gain <= choose_tolerance(min_gain, relative_gap)) return true;
+    if (passes() >= last_pass) return is_near && gain <= ProblemSize::kInvisibleGain;
     if (is_stale) {
       hessian_age_.reset();
       continue;
     }
     if (!search_line(std::move(step), change)) return gain <= ProblemSize::kInvisibleGain;
+    objectives.push_back(objective(point_));
   }
 }
 

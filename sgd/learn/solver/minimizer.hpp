@@ -9,6 +9,8 @@ namespace hogwild::sgd {
 
 /// An objective below this is rounding noise, since normalized losses start near 1.
 inline constexpr double kNegligibleLoss = 1e-14;
+/// An objective is near its minimum if it is at most this fraction above it.
+inline constexpr double kNearGap = 0.01;
 
 /// Walks towards the minimum of the objective for one λ and one loss. When either changes, it
 /// continues from its point, with what it has learned about the curvature.
@@ -25,9 +27,9 @@ class Minimizer {
   /// Continues from `parameters` and forgets the curvature, because the loss function has changed.
   void restart(Eigen::VectorXd parameters);
 
-  /// Takes steps until the next one promises less than the fraction `min_gain` of scale(), or the
-  /// optimality gap proves that none is needed. Returns false if `max_passes` run out while steps
-  /// still matter.
+  /// Takes steps until the next one promises less than the fraction `min_gain` of scale() and the
+  /// objective has levelled off, or the optimality gap proves that no step is needed. Returns false
+  /// if `max_passes` run out while steps still matter.
   bool minimize(double min_gain, std::uint64_t max_passes);
 
   [[nodiscard]] const LossPoint& point() const { return point_; }

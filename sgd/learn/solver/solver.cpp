@@ -16,9 +16,9 @@ namespace {
 /// λ and the width of a Huber loss are final once a revision changes them by less than this factor.
 constexpr double kMinRevisionFactor = 1.1;
 constexpr int kMaxRevisions = 30;
-/// The limits of the passes for each value that is tried, and for the final one.
+/// The limits of the passes for each value that is tried, and for a minimum that must be reached.
 constexpr std::uint64_t kMaxTrialPasses = 30;
-constexpr std::uint64_t kMaxFinalPasses = 200;
+constexpr std::uint64_t kMaxPasses = 200;
 
 bool differs(double a, double b, double factor = kMinRevisionFactor) {
   return a > factor * b || b > factor * a;
@@ -110,7 +110,8 @@ class Solver {
       if (!progress_.is_l2_final) choose_l2();
       solution.has_converged = converge() && !progress_.is_l2_at_bound;
       const double objective = std::max(minimizer_.objective(point()), kNegligibleLoss);
-      if (const double gap = minimizer_.gap() / objective; gap < 1.0) solution.gap = gap;
+      // A larger bound says nothing, because it can be a hundred times the true distance.
+      if (const double gap = minimizer_.gap() / objective; gap <= kNearGap) solution.gap = gap;
     } catch (const PassCancelled&) {
       solution.is_cancelled = true;
       if (best_trial_) return_to_best_trial();
@@ -227,10 +228,13 @@ class Solver {
   }
 
   LambdaTrial run_trial(std::int32_t step) {
-    const std::uint64_t last_pass = progress_.passes + kMaxTrialPasses;
+    // The errors of SGD must be gone after the first trial, or later trials win by removing them.
+    const bool follows_sgd = progress_.trials.empty() && count_searches(problem_) == 1;
+    const std::uint64_t max_passes = follows_sgd ? kMaxPasses : kMaxTrialPasses;
+    const std::uint64_t last_pass = progress_.passes + max_passes;
     // Without a step, the trial would only repeat the losses of its neighbour.
     minimizer_.minimize(kGapTolerance, /*max_passes=*/1);
-    approach_minimum();
+    minimizer_.minimize(choose_trial_gain(), max_passes);
     return {.step = step,
             .loss = point().validation_loss,
             .training_loss = point().loss,
@@ -331,7 +335,7 @@ class Solver {
     // Validation rows have judged a rounded hinge. A sharp one takes many passes, and predicts
     // worse.
     if (!minimizer_.is_smooth() && !progress_.has_validated) sharpen_hinge();
-    return minimizer_.minimize(choose_final_gain(), kMaxFinalPasses);
+    return minimizer_.minimize(choose_final_gain(), kMaxPasses);
   }
 
   [[nodiscard]] double choose_final_gain() const {
