@@ -1,4 +1,4 @@
-"""Regenerates the plots and tables of docs/experiments.md and the README from the results of `machines`.
+"""Regenerates the plots and tables of docs/experiments.md from the results of `machines`.
 
 It measures nothing. A table stands between the lines <!-- table NAME --> and <!-- end -->. If a plot or a table lacks
 a result, it stays as it is, and the exit code is 1.
@@ -14,7 +14,7 @@ from bench.experiments.store import RESULTS, NotMeasuredError, Store
 from bench.experiments.tables import TABLES
 from bench.harness import REPOSITORY, RunError, make_parser
 
-DOCUMENTS = "README.md", "docs/experiments.md"
+DOCUMENTS = ("docs/experiments.md",)
 TABLE = re.compile(r"(?s)<!-- table (\w+) -->.*?<!-- end -->")
 
 

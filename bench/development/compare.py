@@ -1,6 +1,6 @@
 """The speed of two hogwild programs on the published jobs.
 
-svmlight, clicks, reviews             the files of the README's table for one machine
+svmlight, clicks, reviews             files on one machine
 fashion, table, wide, small           its arrays; both programs use the Python package of this checkout
 serve-text, serve-batch, serve-table  16 clients that send one text, 100 texts, or one row of a table per request;
                                       times are per 1,000 requests, and the CPU time is the server's

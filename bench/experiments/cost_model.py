@@ -28,7 +28,7 @@ class Job(NamedTuple):
 
     @property
     def summed_weights(self) -> int:
-        """The number of weights that the leader exchanges with all members in all passes."""
+        """The number of weights that the coordinator exchanges with all members in all passes."""
         return self.passes * self.weights * (self.machines - 1)
 
     @property
@@ -67,7 +67,7 @@ class CostModel:
         fits = [nnls(terms[:, phase] / totals, (durations / totals)[:, phase]) for phase in range(3)]
         self.cpu_seconds = np.array([factors for factors, _ in fits])
 
-        # All links carry equally many deltas. The leader's link has the sums of N - 1 members, and the others of one.
+        # All links carry equally many deltas. The coordinator's link has the sums of N - 1 members, and the others of one.
         largest = store[Run(data)]
         job = Job.from_result(largest)
         surplus = max(largest["link_bytes"]) - statistics.median(largest["link_bytes"])
@@ -86,5 +86,5 @@ class CostModel:
             "SGD": sgd,
             "deltas": deltas + seconds_per_byte * self.delta_bytes * job.paired_weights / job.machines,
             "passes": passes,
-            "the leader's sums": sums + seconds_per_byte * self.sum_bytes * job.summed_weights,
+            "the coordinator's sums": sums + seconds_per_byte * self.sum_bytes * job.summed_weights,
         }

@@ -111,7 +111,7 @@ def draw_curves(store: Store) -> Figure:
     caption = (
         f"{CURVE_NODES} machines, --solver sgd, {first['rows']:,} images of Fashion-MNIST.\n{describe_machines(first)}"
     )
-    titles = ["no fault", "one node at a quarter of the speed", "leader killed at the dotted line"]
+    titles = ["no fault", "one node at a quarter of the speed", "coordinator killed at the dotted line"]
     figure, panels = make_panels(titles, caption, sharex=True, sharey=True)
     for panel, fault in zip(panels, FAULTS):
         for mode, line, colour in zip(MODES, [".-", ".--"], [BLUE, ORANGE]):

@@ -106,7 +106,7 @@ class Measurement:
         passes = re.search(r"(\d+) exact pass", output)
         return {
             "passes": int(passes[1]) if passes else 0,
-            "training_seconds": float(re.search(r"trained in ([\d.]+) s", output)[1]),
+            "training_seconds": sum(map(float, re.findall(r"(?:Hogwild!|exact pass\w*) ([\d.]+) s", output))),
         }
 
     def read_node_reports(self) -> dict:

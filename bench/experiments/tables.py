@@ -16,16 +16,6 @@ def describe_data(result: dict) -> str:
     return f"{FORMATS[name]}: {result['rows']:,} {name}, {result['file_bytes'] / 1e6:,.0f} MB"
 
 
-def format_summary(store: Store) -> str:
-    rows = []
-    for data in DATA_NAMES:
-        one, many = store[train(data)], store[Run(data)]
-        times = [f"{one['seconds']:.1f} s", f"{many['seconds']:.1f} s", f"**{one['seconds'] / many['seconds']:.1f}**"]
-        rows.append([describe_data(one), *times, f"{one['test_loss']:.4f}", f"{many['test_loss']:.4f}"])
-    names = ["from the files to the model", "1 machine", "8 machines", "speed-up", "test loss on 1", "on 8"]
-    return format_table(names, rows)
-
-
 def format_speed(store: Store) -> str:
     def format_range(run: Run) -> str:
         times = [result["seconds"] for result in store.find_all(run)]
@@ -120,7 +110,6 @@ def format_estimate(store: Store) -> str:
 
 
 TABLES = {
-    "summary": format_summary,
     "speed": format_speed,
     "memory": format_memory,
     "handicaps": format_handicaps,

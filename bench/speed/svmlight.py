@@ -63,7 +63,7 @@ def measure_error(*commands: Command) -> float:
     """Run the commands, and return the error in percent, from the accuracy that the last command prints."""
     for command in commands:
         completed = run(command)
-    return 100 - float(re.search(r"accuracy ([\d.]+)", completed.stdout + completed.stderr)[1])
+    return 100 - float(re.search(r"(?m)^accuracy +([\d.]+)", completed.stdout + completed.stderr)[1])
 
 
 def prepare_vowpal_wabbit(bits: int, train: Path, test: Path) -> Trainer:

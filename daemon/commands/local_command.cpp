@@ -139,6 +139,13 @@ struct ListenPorts {
 
 std::string format_node_name(std::size_t index) { return fmt::format("node-{}", index + 1); }
 
+/// Returns `path` relative to the working directory if it lies in there, and otherwise unchanged.
+std::string shorten_path(const std::string& path) {
+  std::error_code error;
+  const std::string prefix = std::filesystem::current_path(error).string() + '/';
+  return !error && path.starts_with(prefix) ? path.substr(prefix.size()) : path;
+}
+
 /// Prints a shell command for the user to paste. If it is too wide for the terminal, its `end` goes
 /// on a continuation line.
 void suggest_command(std::string_view label, std::string_view start, std::string_view end) {
@@ -165,17 +172,16 @@ class LocalCluster {
       return report_error("local", locked.error(), kFailed);
     }
     apply_cluster_defaults();
-    print_prose(stdout, fmt::format("Starting {}, {}, {} each, train: {}, test: {}",
-                                    format_count(nodes_.size(), "node"),
-                                    options_.mode == NodeMode::kSync ? "sync" : "async",
-                                    format_count(thread_count(0), "thread"), options_.learn.train,
-                                    options_.learn.test.empty() ? "none" : options_.learn.test));
+    print_prose(
+        stdout,
+        fmt::format("Starting {}, {}, {} each, on {}", format_count(nodes_.size(), "node"),
+                    options_.mode == NodeMode::kSync ? "sync" : "async",
+                    format_count(thread_count(0), "thread"), shorten_path(options_.learn.train)));
     if (!options_.upload.empty()) {
-      print_prose(
-          stdout,
-          fmt::format(
-              "At the end, statistics and logs{} are sent to {} (--upload none turns this off)",
-              options_.upload_model ? " and the model" : ", not the model,", options_.upload));
+      print_prose(stdout, fmt::format("{} will go to {}, unless --upload is none",
+                                      options_.upload_model ? "The model, statistics and logs"
+                                                            : "Statistics and logs",
+                                      options_.upload));
     }
     if (const int code = share_data(); code != kDone) return finish(code);
     if (const int code = start_nodes(); code != kDone) return finish(code);
@@ -262,6 +268,7 @@ class LocalCluster {
           directory.string() + ": cannot create a file there; set TMPDIR to another directory",
           kFailed);
     }
+    const auto start = std::chrono::steady_clock::now();
     children_.start([&] { return load_rows(train, test, recipe); });
     const auto exited = children_.wait();
     if (!exited) return kFailed;
@@ -269,6 +276,8 @@ class LocalCluster {
       return report_error("local", "the process that loads the data was killed", kFailed);
     if (exited->exit_code != kDone) return exited->exit_code;
     LearnOptions& learn = options_.learn;
+    const std::chrono::duration<double> time = std::chrono::steady_clock::now() - start;
+    options_.original_input = {learn.train, learn.test, time.count()};
     std::string recipe_path;
     for (const auto& [file, path] : {std::pair(train, &learn.train), std::pair(test, &learn.test),
                                      std::pair(recipe, &recipe_path)}) {
@@ -291,9 +300,8 @@ class LocalCluster {
     const auto data = read_input_data(loaded, display.progress());
     display.finish();
     if (!data) return report_error("local", data.error().message, data.error().exit_code);
-    if (options_.log.level > 0) {
-      for (const SensitiveText& note : data->notes) print_prose(stdout, note.text);
-    }
+    for (const SensitiveText& note : options_.log.level > 0 ? data->notes : data->warnings)
+      print_prose(stdout, note.text);
     const std::uint64_t outputs = data->train.labels.output_count();
     const std::uint64_t features = data->train.rows.feature_count();
     auto written = make_sink(recipe_file)(data->recipe);
@@ -392,10 +400,12 @@ class LocalCluster {
                        node.ports.http);
   }
 
-  /// Lists the nodes. At log level 0, one is enough to reach the run.
+  /// Lists the nodes. At log level 0 and on one screen, one address is enough to reach the run.
   void print_nodes() const {
     constexpr std::size_t kMaxPrintedNodes = 8;
-    const std::size_t count = options_.log.level > 0 ? nodes_.size() : 1;
+    const bool is_one_screen = options_.log.level == 1 && terminal_size(STDOUT_FILENO);
+    if (is_one_screen && options_.rate) return;  // The suggestions have an address.
+    const std::size_t count = options_.log.level == 0 || is_one_screen ? 1 : nodes_.size();
     for (std::size_t i = 0; i < count; ++i) {
       if (i == kMaxPrintedNodes && count > kMaxPrintedNodes + 1) {
         print_to(stdout, "...\n");
@@ -426,15 +436,14 @@ class LocalCluster {
     // With a rate limit, the run is slow enough for the user to interact with it.
     const std::string url = format_url(survivor);
     const std::string curl = options_.http_cert.empty() ? "curl" : "curl --insecure";
-    print_to(stdout, "\nLook at it:     {} in a browser\n", url);
+    print_to(stdout, "Look at it:     {} in a browser\n", url);
     suggest_command("Ask a node:", curl, url + "/v1/status");
     if (is_text_input_) {
-      suggest_command("Classify text:", curl + " --data-binary 'a small bird that sings at night'",
+      suggest_command("Classify text:", curl + " -d 'a bird'",
                       shell_quote(url + "/v1/predict?from=text"));
     }
     suggest_join();
     if (!is_sync) suggest_command("Kill a node:", "kill -9", std::to_string(nodes_.back().pid));
-    print_to(stdout, "\n");
   }
 
   /// Suggests killing the coordinator `name`, unless the other suggestions depend on that node.

@@ -127,7 +127,7 @@ class TerminalView {
     print_prose(stdout, fmt::format("{} left before the run was over; {}", name_,
                                     has_result ? "it has written the model so far"
                                                : "any other nodes continue"));
-    print_to(stdout, "files      {}\n", directory_.string());
+    print_to(stdout, "files     {}\n", directory_.string());
   }
 
  private:

@@ -22,7 +22,7 @@
 #include "daemon/os/output_file.hpp"
 #include "daemon/os/version.hpp"
 #include "daemon/report/html_report.hpp"
-#include "daemon/report/metrics_report.hpp"
+#include "daemon/report/result_text.hpp"
 #include "http/util/json.hpp"
 #include "sgd/base/strings.hpp"
 #include "sgd/data/features/recipe.hpp"
@@ -36,63 +36,65 @@
 namespace hogwild::daemon {
 namespace {
 
-/// Prints the classification metrics on standard error, adds them to `report`, and returns them.
-sgd::Metrics report_classification_metrics(sgd::PredictionStats&& stats,
-                                           const sgd::Predictor& predictor,
-                                           std::span<const std::string> classes,
-                                           boost::json::object& report) {
-  report.insert({{"labelled_rows", 0},
-                 {"accuracy", nullptr},
-                 {"unknown_labels", stats.unknown_labels},
-                 {"measures", nullptr}});
-  if (stats.labelled == 0 || stats.metrics.rows == 0) return {};
-  sgd::Metrics metrics = sgd::compute_metrics(std::move(stats.metrics));
-  const double accuracy = metrics.accuracy();
-  std::string summary = fmt::format("accuracy {:.4f}% ({:.10g}/{:.10g})", 100.0 * accuracy,
-                                    metrics.correct, metrics.weight);
-  if (metrics.is_multilabel) {
-    const sgd::F1Scores f1 = sgd::compute_f1(metrics.labels);
-    summary += fmt::format(", micro-F1 {:.4f}, macro-F1 {:.4f}", f1.micro, f1.macro);
-  }
-  if (stats.unknown_labels > 0) {
-    summary += fmt::format("; {} labels are unknown to the model and count as wrong",
-                           stats.unknown_labels);
-  }
-  const std::vector<float> labels = predictor.ascending_labels();
-  if (!use_json_errors)
-    print_prose(stderr, summary + '\n' + format_metrics(metrics, labels, classes));
-  report["labelled_rows"] = metrics.rows;
-  report["accuracy"] = accuracy;
-  report["measures"] = http::to_json(make_metrics_report(metrics, labels, classes));
-  return metrics;
-}
-
-/// Prints the regression metrics on standard error, adds them to `report`, and returns them.
-sgd::Metrics report_regression_metrics(const sgd::PredictionStats& stats,
-                                       boost::json::object& report) {
-  sgd::Metrics metrics = sgd::compute_metrics(stats.metrics);
-  if (!use_json_errors) print_prose(stderr, format_metrics(metrics, {}));
-  report["labelled_rows"] = metrics.rows;
-  report["measures"] = http::to_json(make_metrics_report(metrics, {}));
-  return metrics;
-}
-
-/// Renders the page of `hogwild train --report` for the labelled rows that `summary` describes.
-std::string render_prediction_report(const Options& options, const sgd::LinearModel& model,
-                                     const sgd::Metrics& metrics,
-                                     const boost::json::value& summary) {
+/// Returns the report on the `metrics` of the labelled rows. `classes` names the labels.
+NodeReport make_prediction_report(const Options& options, const sgd::Predictor& predictor,
+                                  const sgd::Metrics& metrics,
+                                  const std::vector<std::string>& classes) {
+  const sgd::LinearModel& model = predictor.model();
   NodeReport report;
   report.node.state = "finished";
   report.version = version();
   report.settings =
       boost::json::object{{"loss", sgd::to_string(model.loss.value_or(sgd::Loss::kHinge))},
                           {"threshold", http::to_json(model.threshold)}};
-  report.result.measures = http::from_json<MetricsReport>(summary.at("measures"));
-  if (!model.is_regression()) report.result.test_accuracy = summary.at("accuracy").as_double();
-  DataNames names = explain_model(model, {}, /*shares=*/{}, metrics);
-  names.model = options.model;
-  names.test = options.data;
-  return render_html_report(report, /*history=*/{}, /*files=*/{}, names);
+  report.result.measures = make_metrics_report(metrics, predictor.ascending_labels(), classes);
+  if (!report.result.measures) return report;
+  report.result.test_accuracy = if_finite(metrics.accuracy());
+  report.result.test_rmse = report.result.measures->rmse;
+  report.data = explain_model(model, {}, /*shares=*/{}, metrics);
+  report.data->classes = classes;
+  report.data->model = options.model;
+  report.data->test = options.data;
+  return report;
+}
+
+/// Prints the metrics of the labelled rows on standard error, and writes them to `file` unless that
+/// is null. Returns the exit code.
+int report_metrics(const Options& options, const sgd::Predictor& predictor,
+                   sgd::PredictionStats stats, const std::vector<std::string>& classes,
+                   OutputFile* file) {
+  const sgd::Metrics metrics = stats.labelled > 0 && stats.metrics.rows > 0
+                                   ? sgd::compute_metrics(std::move(stats.metrics))
+                                   : sgd::Metrics();
+  const NodeReport report = make_prediction_report(options, predictor, metrics, classes);
+  if (metrics.rows > 0 && !use_json_errors) {
+    http::Summary summary = summarize_result(report, {});
+    if (stats.unknown_labels > 0)
+      summary.push_back(
+          {"warning", fmt::format("{} labels are unknown to the model and count as wrong",
+                                  stats.unknown_labels)});
+    print_summary(stderr, summary);
+    print_prose(stderr, format_details(report));
+  }
+  if (const std::string& label = options.learn.recipe_options.label_column;
+      !label.empty() && metrics.rows == 0)
+    report_data_warning(fmt::format("--label: no row has a value in a column \"{}\"", label));
+  if (file == nullptr) return kDone;
+  const bool is_page = is_html_path(options.report);
+  if (is_page && metrics.rows == 0)
+    return report_error("predict", "--report: no row has a label, which the page needs; use .json",
+                        kBadData);
+  const boost::json::object fields = {{"version", report.version},
+                                      {"model", options.model.string()},
+                                      {"data", options.data},
+                                      {"rows", stats.rows},
+                                      {"labelled_rows", metrics.rows},
+                                      {"accuracy", http::to_json(report.result.test_accuracy)},
+                                      {"unknown_labels", stats.unknown_labels},
+                                      {"measures", http::to_json(report.result.measures)}};
+  const auto written =
+      file->commit(is_page ? render_html_report(report) : http::format_json_value(fields) + "\n");
+  return written ? kDone : report_error("predict", written.error(), kFailed);
 }
 
 /// Returns the kind of table that the ending of the --output `path` promises, if any.
@@ -294,26 +296,7 @@ int run_predict(const Options& options) {
   if (const auto written = (*output)->commit(); !written) {
     return report_error("predict", written.error(), kFailed);
   }
-  boost::json::object summary = {{"version", std::string(version())},
-                                 {"model", options.model.string()},
-                                 {"data", options.data},
-                                 {"rows", stats->rows}};
-  const sgd::Metrics metrics =
-      model->is_regression()
-          ? report_regression_metrics(*stats, summary)
-          : report_classification_metrics(std::move(*stats), predictor, classes, summary);
-  if (!label.empty() && summary["labelled_rows"].to_number<std::uint64_t>() == 0) {
-    report_data_warning(fmt::format("--label: no row has a value in a column \"{}\"", label));
-  }
-  if (*report == nullptr) return kDone;
-  const bool is_page = is_html_path(options.report);
-  if (is_page && metrics.rows == 0)
-    return report_error("predict", "--report: no row has a label, which the page needs; use .json",
-                        kBadData);
-  const auto reported =
-      (*report)->commit(is_page ? render_prediction_report(options, *model, metrics, summary)
-                                : http::format_json_value(summary) + "\n");
-  return reported ? kDone : report_error("predict", reported.error(), kFailed);
+  return report_metrics(options, predictor, std::move(*stats), classes, report->get());
 }
 
 }  // namespace hogwild::daemon

@@ -31,10 +31,8 @@
 #include "daemon/training/worker_pool.hpp"
 #include "http/api/text_views.hpp"
 #include "http/util/json.hpp"
-#include "sgd/job/export_model.hpp"
 #include "sgd/job/stages/advice.hpp"
 #include "sgd/job/stages/conclusion.hpp"
-#include "sgd/job/stages/leak_warning.hpp"
 #include "sgd/job/stages/plan.hpp"
 #include "sgd/job/stages/stop_rule.hpp"
 #include "sgd/model/binary_model.hpp"
@@ -151,8 +149,8 @@ StageResult prepare_run(TrainJob& job) {
     print_prose(stderr,
                 fmt::format("hogwild train: {}: {}", job.learn.train, data.feature_warning.text));
   }
-  for (const SensitiveText& note : data.notes) {
-    if (job.progress_format == ProgressFormat::kText) print_prose(stdout, note.text);
+  for (const SensitiveText& note : job.prints_text(1) ? data.notes : data.warnings) {
+    if (job.prints_text(0)) print_prose(stdout, note.text);
   }
   const auto model_fits = validate_model_path(job.options.model, train.feature_index.id_count(),
                                               train.labels.output_count());
@@ -173,36 +171,33 @@ StageResult prepare_run(TrainJob& job) {
 
 // ── Training ──
 
-/// Appends the latest evaluation to the history.
-void record_evaluation(TrainingOutcome& trained, double train_loss) {
-  const sgd::EvaluationReport& evaluation = trained.evaluation;
-  trained.history.push_back({.t_seconds = trained.progress.train_s,
-                             .updates = trained.progress.updates,
-                             .train_loss = train_loss,
-                             .test_loss = evaluation.test_loss,
-                             .test_accuracy = evaluation.test_accuracy,
-                             .test_rmse = evaluation.test_rmse,
-                             .test_r2 = evaluation.test_r2});
+/// Replaces the status line of a terminal by `text`.
+void show_status(const TrainJob& job, std::string_view text) {
+  if (job.prints_text(1)) draw_status_line(text);
 }
 
 /// Trains until the job should stop, or until it is interrupted.
-DataResult<TrainingOutcome> run_epochs(const TrainJob& job, LocalTrainer& trainer) {
+DataResult<TrainingOutcome> run_epochs(const TrainJob& job, LocalTrainer& trainer,
+                                       EvaluationTable& table) {
   TrainingOutcome trained;
   LocalProgress& progress = trained.progress;
   const auto train_and_evaluate = [&] {
-    const LocalProgress before = std::exchange(progress, trainer.train_to_next_evaluation());
+    progress = trainer.train_to_next_evaluation();
     trained.sums = std::make_shared<const sgd::SumsSnapshot>(trainer.snapshot());
     trained.evaluation =
         sgd::evaluate_state({.sums = trained.sums}, job.spec, trainer.rule(), to_job_rows(job.data),
                             {.resources = {job.learn.threads}});
-    record_evaluation(trained, progress.train_loss);
-    print_evaluation(job, trained, before);
+    trained.history.push_back(
+        sgd::make_history_point(trained.evaluation, progress.train_s, progress.updates));
+    trained.history.back().train_loss = progress.train_loss;
+    print_evaluation(job, trained, table);
     trained.stop_reason =
-        sgd::find_stop_reason(job.spec, {progress.updates, progress.train_s}, trained.history)
+        sgd::find_stop_reason(job.spec, {progress.updates, trainer.elapsed_s()}, trained.history)
             .value_or("");
   };
   while (!progress.is_done && trained.stop_reason.empty() && !Interruption::is_requested())
     Interruption::catch_failure(train_and_evaluate);
+  show_status(job, "");
   if (progress.has_overflowed) {
     return data_failure(
         kFailed, fmt::format("{}: values are too large (rows have norms up to {:.3g}, "
@@ -216,30 +211,23 @@ DataResult<TrainingOutcome> run_epochs(const TrainJob& job, LocalTrainer& traine
 }
 
 /// Runs the final evaluation, which includes the exact finish.
-void conclude(const TrainJob& job, const sgd::UpdateRule& rule, TrainingOutcome& trained) {
+void conclude(const TrainJob& job, const LocalTrainer& trainer, TrainingOutcome& trained) {
   const sgd::EvaluationRequest request{
       .is_final = true, .sums = trained.sums, .skips_finish = Interruption::is_requested()};
-  bool has_status_line = false;
   const auto show_pass = [&](std::uint64_t pass) {
-    if (job.progress_format == ProgressFormat::kText)
-      has_status_line |= draw_status_line(fmt::format("finishing  exact pass {}", pass));
+    show_status(job, fmt::format("finishing  exact pass {}", pass));
   };
   const sgd::EvaluationOptions options{
       .resources = {job.learn.threads, job.learn.instructions, Interruption::is_requested},
-      .is_out_of_time = make_time_check(job.spec.settings.max_time_s, trained.progress.train_s),
+      .is_out_of_time = [&] { return trainer.is_out_of_time(); },
       .on_pass = show_pass};
-  const auto start = std::chrono::steady_clock::now();
   sgd::JobRows rows = to_job_rows(job.data);
   // After SIGTERM there may be no time for another pass, and after a failure it may fail again.
   if (Interruption::is_requested() && Interruption::cause() != kInterrupted) rows.train = nullptr;
-  Interruption::catch_failure(
-      [&] { trained.evaluation = sgd::evaluate_state(request, job.spec, rule, rows, options); });
-  if (has_status_line) redraw_line(stderr);
-  if (trained.evaluation.solution) {
-    trained.progress.train_s +=
-        std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
-    record_evaluation(trained, /*train_loss=*/sgd::kUnknown);
-  }
+  Interruption::catch_failure([&] {
+    trained.evaluation = sgd::evaluate_state(request, job.spec, trainer.rule(), rows, options);
+  });
+  show_status(job, "");
   if (trained.evaluation.is_out_of_time) trained.stop_reason = sgd::stop_reason::kMaxTime;
   if (Interruption::is_requested()) trained.stop_reason = sgd::stop_reason::kInterrupted;
 }
@@ -254,8 +242,14 @@ DataResult<TrainingOutcome> train(const TrainJob& job) {
                        sgd::get_kernels(learn.instructions),
                        choose_worker_count(rows, job.spec, /*nodes=*/1, learn.threads), learn.pin,
                        job.initial_sums ? &*job.initial_sums : nullptr);
-  auto trained = run_epochs(job, trainer);
-  if (trained) conclude(job, trainer.rule(), *trained);
+  EvaluationTable table(sgd::is_regression(job.spec.settings.loss));
+  auto trained = run_epochs(job, trainer, table);
+  if (trained) conclude(job, trainer, *trained);
+  if (trained && trained->evaluation.solution) {
+    trained->history.push_back(sgd::make_history_point(trained->evaluation, trainer.elapsed_s(),
+                                                       trained->progress.updates));
+    print_evaluation(job, *trained, table);
+  }
   return trained;
 }
 
@@ -289,10 +283,9 @@ StageResult cross_validate(TrainJob& job) {
   std::vector<sgd::EvaluationReport> results;
   for (unsigned index = 0; index < count; ++index) {
     const std::string name = fmt::format("fold {} of {}", index + 1, count);
-    const bool has_status_line =
-        job.progress_format == ProgressFormat::kText && draw_status_line("training  " + name);
+    show_status(job, "training  " + name);
     auto result = evaluate_fold(job, {index, count});
-    if (has_status_line) redraw_line(stderr);
+    show_status(job, "");
     if (!result)
       return data_failure(result.error().exit_code, name + ": " + result.error().message.text);
     results.push_back(std::move(*result));
@@ -302,23 +295,6 @@ StageResult cross_validate(TrainJob& job) {
 }
 
 // ── After training ──
-
-TrainResult make_result(const TrainJob& job, const TrainingOutcome& trained) {
-  const sgd::ModelState state{trained.sums, trained.evaluation.solution};
-  TrainResult result;
-  result.model = sgd::to_linear_model(state, job.spec, job.spec.rule(),
-                                      &job.data.train->feature_index, job.learn.threads);
-  if (job.initial && result.model.recipe.empty())
-    result.model.class_names = job.initial->model.class_names;
-  result.feature_info = sgd::make_feature_info(result.model, job.spec);
-  result.column_shares = trained.evaluation.column_shares;
-  result.leak_warning = sgd::describe_leak(job.spec, result.model, trained.evaluation);
-  result.outcome =
-      sgd::derive_outcome(job.spec, trained.evaluation,
-                          {.is_interrupted = trained.stop_reason == sgd::stop_reason::kInterrupted,
-                           .stop_reason = trained.stop_reason});
-  return result;
-}
 
 /// Returns the path that gets a result with `outcome` in place of the open `file`. An incomplete
 /// result goes beside an existing file, which is then closed unchanged.
@@ -348,10 +324,9 @@ ModelWriter::Failures write_outputs(ModelWriter& writer) {
   return failures;
 }
 
-/// Writes the output files and returns the exit code.
-int save(TrainJob& job, const TrainingOutcome& trained, const TrainResult& result) {
+/// Writes the output files, prints the result, and returns the exit code.
+int save(TrainJob& job, const TrainResult& result) {
   const sgd::Outcome& outcome = result.outcome;
-  const bool has_outputs = job.model || job.weights || job.report;
   ModelWriter writer(result.model, job.learn.threads);
   const std::string model = job.model ? choose_path(job.model, outcome).string() : "";
   if (!model.empty()) writer.add_model(model, std::move(job.model));
@@ -361,15 +336,18 @@ int save(TrainJob& job, const TrainingOutcome& trained, const TrainResult& resul
                     std::move(job.weights));
   }
   if (job.report) {
-    std::string text = is_html_path(job.options.report)
-                           ? make_html_report(job, trained, result)
-                           : http::format_json(make_report(job, trained, result)) + "\n";
+    std::string text = is_html_path(job.options.report) ? render_html_report(result.report)
+                                                        : http::format_json(result.report) + "\n";
     writer.add_text(job.options.report, std::move(text), std::move(job.report));
   }
   const ModelWriter::Failures failures = write_outputs(writer);
+  print_result(job, result.report,
+               {failures.lacks_model ? failures.rescue_copy.value_or("").string() : model,
+                failures.messages.empty() ? job.options.report.string() : ""});
   const int cause = outcome.is_incomplete() ? Interruption::cause() : kDone;
   const int code = choose_exit_code(outcome, failures.messages.empty() ? cause : kFailed);
-  if (trained.evaluation.has_diverged) report_error("train", sgd::kDivergedWarning, code);
+  if (result.report.result.diverged && !job.prints_text(0))
+    report_error("train", sgd::kDivergedWarning, code);
   if (failures.lacks_model) return code;
   if (outcome.is_incomplete()) {
     const std::string saved =
@@ -379,9 +357,6 @@ int save(TrainJob& job, const TrainingOutcome& trained, const TrainResult& resul
   }
   if (code != kDone && job.initial && !model.empty()) {  // A retry would count the rows twice.
     return report_error("train", model + " has the new model", code);
-  }
-  if (job.progress_format == ProgressFormat::kText && !has_outputs) {
-    print_prose(stdout, "the model was not saved; --model FILE saves it");
   }
   return code;
 }
@@ -400,16 +375,16 @@ int run_train(const Options& options) {
     return report_error("train", failure.message, failure.exit_code);
   };
   TrainJob job(options);
-  for (const auto stage : {open_outputs, load_data, prepare_run, cross_validate}) {
+  const auto start = std::chrono::steady_clock::now();
+  for (const auto stage : {open_outputs, load_data, prepare_run}) {
     if (const StageResult done = stage(job); !done) return fail(done.error());
   }
+  job.reading_s = std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
+  if (const StageResult done = cross_validate(job); !done) return fail(done.error());
   print_start(job);
   const auto trained = train(job);
   if (!trained) return fail(trained.error());
-  const TrainResult result = make_result(job, *trained);
-  if (use_json_errors) print_json_warnings(job, *trained, result);
-  print_result(job, *trained, result);
-  return save(job, *trained, result);
+  return save(job, make_result(job, *trained));
 }
 
 }  // namespace hogwild::daemon

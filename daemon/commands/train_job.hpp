@@ -11,7 +11,7 @@
 #include "daemon/load/warm_start.hpp"
 #include "daemon/os/output_file.hpp"
 #include "daemon/report/cross_validation.hpp"
-#include "daemon/report/report_types.hpp"
+#include "daemon/report/result_text.hpp"
 #include "daemon/training/local_trainer.hpp"
 #include "sgd/job/stages/outcome.hpp"
 #include "sgd/learn/metrics/evaluation_report.hpp"
@@ -23,13 +23,18 @@ namespace hogwild::daemon {
 
 /// The format in which `hogwild train` prints its progress on standard output.
 enum class ProgressFormat : std::uint8_t { kNone, kText, kJson };
-/// Returns the progress format for `options`: kNone at log level 0 or if an output file is standard
-/// output, otherwise the value of --log-format.
+
+/// Returns the value of --log-format, or kNone if an output file is standard output.
 [[nodiscard]] ProgressFormat select_progress_format(const Options& options);
 
 /// The inputs of `hogwild train`: its options, data and open output files, set up before training.
 struct TrainJob {
   explicit TrainJob(const Options& given) : options(given) {}
+
+  /// Returns true if the job prints text for the log level `level`.
+  [[nodiscard]] bool prints_text(int level) const {
+    return progress_format == ProgressFormat::kText && options.log.level >= level;
+  }
 
   const Options& options;
   ProgressFormat progress_format = select_progress_format(options);
@@ -41,6 +46,7 @@ struct TrainJob {
   sgd::SettingValues explicit_settings{};           ///< The settings that the user set explicitly.
   std::optional<sgd::SumsSnapshot> initial_sums{};  ///< Empty without --init.
   std::optional<CrossValidationReport> cross_validation{};
+  double reading_s = 0;  ///< The wall time for loading the data and planning the job.
 };
 
 /// The state of the training of `hogwild train`, with its evaluation and the progress so far.
@@ -52,31 +58,25 @@ struct TrainingOutcome {
   std::string_view stop_reason{};            ///< Empty while training goes on.
 };
 
-/// The exported model of `hogwild train`, with its feature names and the outcome of the job.
+/// The exported model of `hogwild train`, with its feature names, the outcome and the report.
 struct TrainResult {
   sgd::LinearModel model;
   sgd::FeatureInfo feature_info;
-  std::vector<sgd::ColumnShare> column_shares;
   sgd::Outcome outcome;
-  std::optional<std::string> leak_warning;
+  NodeReport report;
 };
 
-/// Prints a summary of the data and settings before training, if the progress format is text.
+/// Describes the data and the settings before training, if the progress format is text.
 void print_start(const TrainJob& job);
-/// Prints the progress and the losses in `trained` as a table row or a JSON event, in the job's
-/// progress format. `before` is the progress at the previous evaluation.
-void print_evaluation(const TrainJob& job, const TrainingOutcome& trained,
-                      const LocalProgress& before);
-/// Prints the final summary of `hogwild train` on standard output, in the job's progress format.
-void print_result(const TrainJob& job, const TrainingOutcome& trained, const TrainResult& result);
-/// Prints the warnings and the advice as JSON events on standard error, as a node logs them.
-void print_json_warnings(const TrainJob& job, const TrainingOutcome& trained,
-                         const TrainResult& result);
-/// Renders the page that `hogwild train --report FILE.html` writes. It quotes names from the data.
-[[nodiscard]] std::string make_html_report(const TrainJob& job, const TrainingOutcome& trained,
-                                           const TrainResult& result);
-/// Builds the report that `hogwild train --report` writes.
-[[nodiscard]] NodeReport make_report(const TrainJob& job, const TrainingOutcome& trained,
-                                     const TrainResult& result);
+
+/// Shows the latest evaluation of `trained`: in the status line of a terminal, as the next row of
+/// `table`, or as a JSON event.
+void print_evaluation(const TrainJob& job, const TrainingOutcome& trained, EvaluationTable& table);
+
+/// Exports the model of `trained`, and builds the report.
+[[nodiscard]] TrainResult make_result(const TrainJob& job, const TrainingOutcome& trained);
+
+/// Prints `report` in the job's progress format. JSON warnings go to standard error.
+void print_result(const TrainJob& job, const NodeReport& report, const ResultPaths& paths);
 
 }  // namespace hogwild::daemon

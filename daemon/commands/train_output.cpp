@@ -1,31 +1,34 @@
-// The terminal output of `hogwild train`, and its reports in JSON and HTML.
+// The terminal output of `hogwild train`, and its report.
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <boost/json.hpp>
-#include <cmath>
 #include <cstdio>
 
 #include "daemon/commands/train_job.hpp"
 #include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
+#include "daemon/log/load_display.hpp"
 #include "daemon/os/messages.hpp"
-#include "daemon/report/html_report.hpp"
-#include "daemon/report/metrics_report.hpp"
+#include "daemon/report/result_events.hpp"
 #include "daemon/training/worker_pool.hpp"
 #include "http/util/json.hpp"
 #include "sgd/job/defaults.hpp"
-#include "sgd/job/exact_finish.hpp"
-#include "sgd/job/stages/advice.hpp"
+#include "sgd/job/export_model.hpp"
+#include "sgd/job/stages/leak_warning.hpp"
 #include "sgd/job/stages/stop_rule.hpp"
 #include "sgd/model/binary_model.hpp"
 
 namespace hogwild::daemon {
 namespace {
 
-/// Returns the model's main test metric as a log field: RMSE for regression, otherwise accuracy.
-LogField primary_metric_field(const sgd::EvaluationReport& evaluation) {
-  if (evaluation.metrics.is_regression()) return {"test_rmse", evaluation.test_rmse};
-  return {"test_accuracy", evaluation.test_accuracy};
+/// Returns the sink that prints the events of `job` as JSON.
+EventSink make_json_sink(const TrainJob& job) {
+  return [&job](LogLevel level, std::string_view event, std::span<const LogField> fields) {
+    if (job.progress_format == ProgressFormat::kJson &&
+        static_cast<int>(level) <= job.options.log.level)
+      print_json_event(stdout, level, event, {fields.begin(), fields.end()});
+  };
 }
 
 /// Returns the loss and the regularization that the run starts with, for the user.
@@ -44,60 +47,57 @@ std::string describe_objective(const TrainJob& job) {
 }
 
 /// Returns the warnings about the training and test data.
-boost::json::array list_data_warnings(const TrainingData& data, const TrainResult& result) {
+boost::json::array list_data_warnings(const TrainingData& data, const DataNames& names) {
   boost::json::array warnings;
   for (const SensitiveText& warning : data.warnings) warnings.emplace_back(warning.text);
   if (!data.feature_warning.text.empty()) warnings.emplace_back(data.feature_warning.text);
-  if (result.leak_warning) warnings.emplace_back(*result.leak_warning);
+  if (names.leak_warning) warnings.emplace_back(*names.leak_warning);
   return warnings;
 }
 
 /// Returns NodeReport::train.
 boost::json::object describe_command(const TrainJob& job, const TrainingOutcome& trained,
-                                     const TrainResult& result) {
+                                     const DataNames& names) {
   const LearnOptions& learn = job.learn;
   return {{"data", learn.train},
           {"test", learn.test},
           {"init", learn.init.string()},
           {"threads", learn.threads},
           {"instructions", sgd::to_string(learn.instructions)},
-          {"load_seconds", job.data.load_s},
           {"nonzeros", trained.progress.nonzeros},
           {"unknown_test_labels", job.data.unknown_test_labels},
-          {"data_warnings", list_data_warnings(job.data, result)},
+          {"data_warnings", list_data_warnings(job.data, names)},
           {"cross_validation", http::to_json(job.cross_validation)}};
 }
 
 }  // namespace
 
 ProgressFormat select_progress_format(const Options& options) {
-  if (options.log.level == 0 || options.model == "-" || options.weights == "-" ||
-      options.report == "-") {
+  if (options.model == "-" || options.weights == "-" || options.report == "-") {
     return ProgressFormat::kNone;
   }
   return options.log.format == LogFormat::kJson ? ProgressFormat::kJson : ProgressFormat::kText;
 }
 
 void print_start(const TrainJob& job) {
-  if (job.progress_format != ProgressFormat::kText) return;
+  if (!job.prints_text(1)) return;
   const sgd::TrainingSet& train = *job.data.train;
-  print_prose(stdout,
-              fmt::format("{} rows, {} nonzeros, {} features, loaded in {:.3f} s; seed {}, {}",
-                          train.rows.row_count(), train.rows.nonzero_count(),
-                          train.rows.feature_count(), job.data.load_s, job.spec.settings.seed,
-                          format_count(choose_worker_count(train.rows, job.spec, /*nodes=*/1,
-                                                           job.learn.threads),
-                                       "thread")));
+  const std::string classes = train.labels.output_count() == 1
+                                  ? ""
+                                  : fmt::format(", {} {}", train.labels.labels.size(),
+                                                train.labels.is_multilabel ? "labels" : "classes");
+  print_prose(stdout, fmt::format("{} rows, {} nonzeros, {} features{}; seed {}, {}",
+                                  train.rows.row_count(), train.rows.nonzero_count(),
+                                  train.rows.feature_count(), classes, job.spec.settings.seed,
+                                  format_count(choose_worker_count(train.rows, job.spec,
+                                                                   /*nodes=*/1, job.learn.threads),
+                                               "thread")));
   print_prose(stdout, describe_objective(job));
   if (const auto threshold = job.spec.settings.threshold) {
     const std::string positive =
         sgd::format_label(train.labels.positive(), sgd::parse_class_names(job.spec.recipe));
     print_prose(stdout,
                 fmt::format("predicts \"{}\" if its probability exceeds {}", positive, *threshold));
-  }
-  if (train.labels.output_count() > 1) {
-    print_prose(stdout, fmt::format("{} {}", train.labels.labels.size(),
-                                    train.labels.is_multilabel ? "labels" : "classes"));
   }
   if (job.data.unknown_test_labels > 0) {
     print_prose(stdout,
@@ -117,128 +117,57 @@ void print_start(const TrainJob& job) {
   }
 }
 
-void print_evaluation(const TrainJob& job, const TrainingOutcome& trained,
-                      const LocalProgress& before) {
-  const LocalProgress& progress = trained.progress;
+void print_evaluation(const TrainJob& job, const TrainingOutcome& trained, EvaluationTable& table) {
+  log_last_evaluation(job.spec, trained.history, make_json_sink(job));
+  if (!job.prints_text(1)) return;
+  const http::HistoryRow row = make_history_row(job.spec, trained.history.back());
+  if (job.prints_text(2) || !terminal_size(STDOUT_FILENO)) {
+    print_to(stdout, "{}", table.format({&row, 1}));
+    std::fflush(stdout);
+  } else if (row.exact_passes == 0) {
+    draw_status_line(fmt::format("training  epoch {:.0f}, {}", *row.epoch, format_quality(row)));
+  }
+}
+
+TrainResult make_result(const TrainJob& job, const TrainingOutcome& trained) {
   const sgd::EvaluationReport& evaluation = trained.evaluation;
-  if (job.progress_format == ProgressFormat::kJson) {
-    print_json_event(stdout, LogLevel::kEvaluations, "evaluation",
-                     {{"t_seconds", progress.train_s},
-                      {"epoch", job.spec.to_epochs(progress.updates)},
-                      {"updates", progress.updates},
-                      {"train_loss", progress.train_loss},
-                      {"test_loss", evaluation.test_loss},
-                      primary_metric_field(evaluation)});
-  }
-  if (job.progress_format != ProgressFormat::kText) return;
-  const auto row = make_history_row(trained.history.back(), job.spec.to_epochs(progress.updates));
-  http::HistoryRow previous;
-  previous.t_seconds = before.train_s;
-  previous.updates = before.updates;
-  const auto f1 = if_finite(evaluation.micro_f1);
-  print_to(stdout, "{}",
-           format_evaluation_row(row, previous, sgd::is_regression(job.spec.settings.loss), f1));
-  std::fflush(stdout);
+  const bool is_interrupted = trained.stop_reason == sgd::stop_reason::kInterrupted;
+  TrainResult result;
+  auto& [model, feature_info, outcome, report] = result;
+  model = sgd::to_linear_model({trained.sums, evaluation.solution}, job.spec, job.spec.rule(),
+                               &job.data.train->feature_index, job.learn.threads);
+  if (job.initial && model.recipe.empty()) model.class_names = job.initial->model.class_names;
+  feature_info = sgd::make_feature_info(model, job.spec);
+  outcome = sgd::derive_outcome(job.spec, evaluation, {is_interrupted, trained.stop_reason});
+
+  report = make_job_report(job.spec, trained.progress.updates, evaluation, trained.history,
+                           trained.stop_reason);
+  report.node.state = is_interrupted ? "left" : "finished";
+  report.history = make_history_rows(job.spec, trained.history);
+  report.data = explain_model(model, feature_info, evaluation.column_shares, evaluation.metrics);
+  report.data->train = job.learn.train;
+  report.data->test = job.learn.test;
+  report.data->leak_warning = sgd::describe_leak(job.spec, model, evaluation);
+  report.train = describe_command(job, trained, *report.data);
+  report.result.outcome = outcome.name();
+  report.result.outcome_reason = outcome.reason();
+  report.result.digest = sgd::compute_model_digest(model);
+  report.result.nonzero_weights = model.nonzero_weights();
+  report.result.reading_seconds = job.reading_s;
+  return result;
 }
 
-void print_result(const TrainJob& job, const TrainingOutcome& trained, const TrainResult& result) {
-  const sgd::EvaluationReport& evaluation = trained.evaluation;
-  const sgd::Solution* const solution = evaluation.solution.get();
-  const double objective = evaluation.objective;
-  const double seconds = trained.progress.train_s;
-  const bool has_test = job.data.test.has_value();
-  if (job.progress_format == ProgressFormat::kJson) {
-    print_json_event(
-        stdout, LogLevel::kEvaluations, "result",
-        {{"objective", objective},
-         {"lambda", result.model.settings->lambda},
-         {"optimality_gap", solution && solution->gap ? *solution->gap : sgd::kUnknown},
-         {"diverged", evaluation.has_diverged},
-         {"train_accuracy", evaluation.train_accuracy},
-         primary_metric_field(evaluation),
-         {"t_seconds", seconds},
-         {"digest", sgd::compute_model_digest(result.model)},
-         {"outcome", result.outcome.name()},
-         {"outcome_reason", result.outcome.reason().value_or("")}});
+void print_result(const TrainJob& job, const NodeReport& report, const ResultPaths& paths) {
+  if (use_json_errors) {
+    for (const boost::json::value& warning : report.train.at("data_warnings").as_array())
+      report_data_warning(warning.get_string());
+    if (report.result.advice && !report.result.diverged)
+      print_json_event(stderr, LogLevel::kMinimal, "advice", {{"hint", *report.result.advice}});
   }
-  if (job.progress_format != ProgressFormat::kText || !evaluation.is_checked) return;
-  if (solution) print_prose(stdout, sgd::describe_finish(job.spec, *solution));
-  std::string summary;
-  if (result.model.is_regression()) {
-    summary += fmt::format("objective {}, train RMSE {}", http::format_rounded(objective),
-                           http::format_rounded(evaluation.train_rmse));
-  } else {
-    summary += fmt::format("objective {:.6f}, train accuracy {}", objective,
-                           http::format_percent(evaluation.train_accuracy, "%"));
-    if (has_test)
-      summary += fmt::format(", test accuracy {}",
-                             highlight(http::format_percent(evaluation.test_accuracy, "%")));
-  }
-  if (!std::isnan(evaluation.micro_f1)) {
-    summary +=
-        fmt::format(", micro-F1 {:.4f}, macro-F1 {:.4f}", evaluation.micro_f1, evaluation.macro_f1);
-  }
-  if (job.spec.settings.l1 > 0) {
-    summary += fmt::format(", {} of {} weights are nonzero", result.model.nonzero_weights(),
-                           job.spec.layout().sum_count());
-  }
-  print_highlighted(fmt::format("{}; trained in {:.4f} s", summary, seconds));
-  if (job.cross_validation) {
-    print_prose(stdout, format_cross_validation(*job.cross_validation));
-  } else if (!has_test) {
-    print_prose(stdout,
-                fmt::format("{} on new rows is unknown without test data; --test 10% measures it",
-                            result.model.is_regression() ? "the error" : "the accuracy"));
-  }
-  const auto advice = sgd::advise(job.spec, evaluation, trained.history, trained.stop_reason);
-  if (advice && !evaluation.has_diverged) print_prose(stdout, *advice);
-  const auto& labels = job.data.train->labels.labels;
-  if (has_test)
-    print_prose(stdout, format_metrics(evaluation.metrics, labels, result.feature_info.classes));
-  print_prose(stdout,
-              sgd::format_feature_importance(
-                  sgd::rank_features(result.model, result.feature_info, result.column_shares),
-                  result.model.is_regression()));
-  if (result.leak_warning) print_prose(stdout, *result.leak_warning);
-}
-
-void print_json_warnings(const TrainJob& job, const TrainingOutcome& trained,
-                         const TrainResult& result) {
-  for (const boost::json::value& warning : list_data_warnings(job.data, result))
-    report_data_warning(warning.get_string());
-  const auto advice =
-      sgd::advise(job.spec, trained.evaluation, trained.history, trained.stop_reason);
-  if (advice && !trained.evaluation.has_diverged)
-    print_json_event(stderr, LogLevel::kMinimal, "advice", {{"hint", *advice}});
-}
-
-NodeReport make_report(const TrainJob& job, const TrainingOutcome& trained,
-                       const TrainResult& result) {
-  NodeReport report = make_job_report(job.spec, trained.progress.updates, trained.evaluation);
-  report.node.state = trained.stop_reason == sgd::stop_reason::kInterrupted ? "left" : "finished";
-  report.train = describe_command(job, trained, result);
-  ReportedResult& reported = report.result;
-  // Unlike the report of a node, this one is never uploaded, so it may name a class.
-  reported.measures = make_metrics_report(
-      trained.evaluation.metrics, job.spec.constants.labels.labels, result.feature_info.classes);
-  reported.outcome = result.outcome.name();
-  reported.outcome_reason = result.outcome.reason();
-  reported.digest = sgd::compute_model_digest(result.model);
-  reported.nonzero_weights = result.model.nonzero_weights();
-  reported.elapsed_seconds = trained.progress.train_s;
-  reported.stop_reason = trained.stop_reason;
-  reported.advice = sgd::advise(job.spec, trained.evaluation, trained.history, trained.stop_reason);
-  return report;
-}
-
-std::string make_html_report(const TrainJob& job, const TrainingOutcome& trained,
-                             const TrainResult& result) {
-  const NodeReport report = make_report(job, trained, result);
-  DataNames names = explain_model(result.model, result.feature_info, result.column_shares,
-                                  trained.evaluation.metrics);
-  names.train = job.learn.train;
-  names.test = job.learn.test;
-  return render_html_report(report, trained.history, /*files=*/{}, names);
+  log_result(report, /*directory=*/{}, make_json_sink(job));
+  if (job.prints_text(2)) print_prose(stdout, format_details(report));
+  if (job.prints_text(1)) print_to(stdout, "\n");
+  if (job.prints_text(0)) print_summary(stdout, summarize_result(report, paths));
 }
 
 }  // namespace hogwild::daemon

@@ -19,19 +19,17 @@
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/messages.hpp"
-#include "daemon/report/metrics_report.hpp"
+#include "daemon/report/result_text.hpp"
 #include "http/api/sse.hpp"
 #include "http/api/text_views.hpp"
 #include "http/client/client.hpp"
 #include "http/util/json.hpp"
-#include "sgd/model/feature_importance.hpp"
 
 namespace hogwild::daemon {
 namespace {
 
 namespace json = boost::json;
 using http::format_fixed;
-using http::format_percent;
 using http::from_json;
 using http::to_display;
 
@@ -40,102 +38,8 @@ constexpr std::chrono::seconds kEventTimeout{5};
 /// How long to keep retrying while no node responds, unless all nodes are known to be gone.
 constexpr std::chrono::seconds kUnreachableTimeout{60};
 
-// ── Output ──
-
-constexpr std::size_t kLabelWidth = 11;
-
-/// Prints one entry of the result, in two columns.
-void print_field(std::string_view label, std::string_view text) {
-  print_prose(stdout, fmt::format("{:{}}{}", label, kLabelWidth, text), kLabelWidth);
-}
-
-/// Prints an entry that consists of numbers, some of them highlighted.
-void print_score(std::string_view label, std::string_view text) {
-  print_highlighted(fmt::format("{:{}}{}", label, kLabelWidth, text), kLabelWidth);
-}
-
-/// Prints the model's accuracy or RMSE, and related metrics.
-void print_quality(const http::NodeStatus& status, const http::ResultInfo& result) {
-  const http::TrainingInfo& training = status.training;
-  const std::string objective = format_fixed(result.objective, 5);
-  if (!training.test_loss) {
-    print_field(http::primary_metric_name(to_display(status.run.loss)),
-                fmt::format("{}   (objective {})",
-                            status.run.has_test_data == false ? http::kNoTestData : "not measured",
-                            objective));
-  } else if (result.rmse) {
-    print_score("RMSE",
-                fmt::format("{}   (MAE {}, R2 {}, always predicting the mean {}, objective {})",
-                            highlight(to_display(result.rmse)), to_display(result.mae),
-                            format_fixed(result.r2, 4), to_display(result.mean_rmse), objective));
-  } else {
-    print_score("accuracy", fmt::format("{}   (test loss {}, objective {})",
-                                        highlight(format_percent(training.test_accuracy)),
-                                        format_fixed(training.test_loss, 5), objective));
-  }
-  if (result.balanced_accuracy) {
-    print_field("metrics",
-                fmt::format("balanced accuracy {}{}", format_percent(result.balanced_accuracy),
-                            result.roc_auc ? ", ROC AUC " + format_fixed(result.roc_auc, 4) : ""));
-    print_field("baseline", fmt::format("{} by always predicting the largest class",
-                                        format_percent(result.majority_accuracy)));
-  }
-  if (result.advice) print_field(result.diverged ? "FAILED" : "advice", *result.advice);
-}
-
-/// Prints the result of a run as reported by the node `from`. `seconds` is the training time.
-void print_run_result(const HostPort& from, const http::FinishedEvent& end,
-                      std::optional<double> seconds) {
-  const auto& [status, report] = end;
-  const http::TrainingInfo& training = status.training;
-  const auto result = status.result.value_or(http::ResultInfo());
-  print_to(stdout, "\n");
-  if (result.outcome_reason)
-    print_field("outcome", http::format_outcome(result.outcome, result.outcome_reason));
-  print_quality(status, result);
-  print_field("updates",
-              fmt::format("{} = {} epochs in {} s, stop reason: {}",
-                          to_display(training.updates_total), format_fixed(training.epoch, 2),
-                          format_fixed(seconds, 3), to_display(training.stop_reason)));
-  if (result.finish) print_field("finish", *result.finish);
-  // Before a run ends, the members confirm that their models are bit-identical.
-  const bool has_reached_all = result.unreached.empty();
-  const std::string nodes = format_count(result.nodes, "node");
-  print_field("digest", fmt::format("{}, model {}{}{}", to_display(result.digest),
-                                    result.nodes == 1   ? "on " + nodes
-                                    : !has_reached_all  ? "identical on " + nodes
-                                    : result.nodes == 2 ? "identical on both nodes"
-                                                        : "identical on all " + nodes,
-                                    has_reached_all ? "" : "; not reached: ",
-                                    fmt::join(result.unreached, ", ")));
-  if (has_reached_all && !result.lost.empty())
-    print_field("lost", fmt::to_string(fmt::join(result.lost, ", ")));
-  if (report.directory) {
-    print_field("files", fmt::format("{}{}", *report.directory,
-                                     from.is_loopback() ? "" : " on " + status.node.name));
-  }
-}
-
-/// Prints the features that matter most to the final model.
-void print_effects(const http::FinishedEvent& end) {
-  const auto& [status, report] = end;
-  std::vector<sgd::FeatureImportance> effects;
-  for (const auto& [name, label, effect] : report.effects) effects.push_back({name, label, effect});
-  const bool is_regression = http::primary_metric_name(to_display(status.run.loss)) == "RMSE";
-  print_prose(stdout, sgd::format_feature_importance(effects, is_regression));
-}
-
-/// Prints the links to the uploaded files. If the upload failed, prints why, then `statistics`.
-void print_upload(const http::ReportStatus& report, std::string_view statistics) {
-  for (const http::ReportFile& file : report.files) {
-    if (file.link) print_field("link", fmt::format("{}  {}", file.name, *file.link));
-  }
-  if (!report.upload || !report.upload->error) return;
-  print_prose(stdout,
-              fmt::format("\nThe upload to {} failed ({}); the report is in {}/report.html.\n{}",
-                          report.upload->url, *report.upload->error, report.directory.value_or("."),
-                          statistics));
-}
+/// The evaluations that a terminal shows after a failed upload, so that all fits on one screen.
+constexpr std::size_t kMaxRowsOnScreen = 4;
 
 /// Returns the address at which this process can reach a member's HTTP server. Returns nullopt if
 /// the member listens only on the loopback interface of another machine.
@@ -159,10 +63,9 @@ std::string describe_departure(const http::MemberStatus& member) {
                      to_display(member.failure));
 }
 
-std::string first_line(const std::string& text) { return text.substr(0, text.find('\n')); }
-
-/// Formats the live status line that a terminal shows below the table of evaluations.
-std::string format_live_line(const http::NodeStatus& status) {
+/// Formats the live status line of a terminal. `history` has the evaluations so far.
+std::string format_live_line(const http::NodeStatus& status,
+                             std::span<const http::HistoryRow> history) {
   if (status.node.waiting_for) return status.node.name + " waits for " + *status.node.waiting_for;
   const http::TrainingInfo& training = status.training;
   std::string text = to_display(status.node.state);
@@ -171,6 +74,7 @@ std::string format_live_line(const http::NodeStatus& status) {
   if (training.updates_per_second > 0)
     text += "  " + http::format_si(*training.updates_per_second) + " rows/s";
   text += "  " + format_count(status.cluster.members.alive, "node");
+  if (!history.empty()) text += "  " + format_quality(history.back());
   if (training.eta_seconds) text += "  " + http::format_elapsed(*training.eta_seconds) + " left";
   return text;
 }
@@ -194,9 +98,9 @@ class RunWatcher {
       for (std::size_t i = 0; i < nodes_.size(); ++i) {  // follow() may append to nodes_.
         has_responded_ = false;
         const http::FetchError failure = follow(HostPort(nodes_[i]));
-        if (has_result_) {
+        if (end_) {
           follow_upload();
-          return exit_code_;
+          return print_result();
         }
         if (has_responded_) last_response = Clock::now();
         is_any_node_up = is_any_node_up || has_responded_ || !failure.is_node_down;
@@ -218,6 +122,12 @@ class RunWatcher {
 
  private:
   using Clock = std::chrono::steady_clock;
+
+  /// Returns the size of the terminal if a live line takes the place of the table of evaluations.
+  /// From log level 2 on, log lines scroll through the terminal instead.
+  [[nodiscard]] std::optional<TerminalSize> find_live_terminal() const {
+    return options_.log.level < 2 ? terminal_size(STDOUT_FILENO) : std::nullopt;
+  }
 
   /// Builds a request to `node`. Discovered members are addressed by IP, which certificates often
   /// omit. So with --ca-file, the host name is verified only for nodes that the user named.
@@ -242,21 +152,19 @@ class RunWatcher {
     const auto handle = [&](std::string_view type, std::string_view data) {
       const json::value event = http::parse_json(data);
       if (event.is_null() || has_ended_) return;
-      // At log level 2 and above, log lines scroll through the terminal, so omit the live line.
-      const auto size = options_.log.level < 2 ? terminal_size(STDOUT_FILENO) : std::nullopt;
+      const auto size = find_live_terminal();
       if (size) redraw_line(stdout);
       if (!std::exchange(has_responded_, true)) catch_up(node);
-      if (size && type == "status" && !has_result_) {
+      if (size && type == "status" && !end_) {
         const auto status = from_json<http::NodeStatus>(event);
         const std::optional<double> loaded = status.node.loaded_ratio;
-        live_ = loaded ? "loading " + format_progress_bar(*loaded) : format_live_line(status);
+        live_ =
+            loaded ? "loading " + format_progress_bar(*loaded) : format_live_line(status, history_);
         is_waiting_ = status.node.wait_reason.has_value();
       }
       if (type == "evaluation" && std::exchange(is_waiting_, false)) live_ = "training";
       handle_event(node, type, event);
-      if (size && !has_ended_) {
-        print_to(stdout, "{}", first_line(http::clip_to_screen(live_, size->columns - 1, 1)));
-      }
+      if (size && !has_ended_) print_to(stdout, "{:.{}}", live_, size->columns - 1);
       if (std::fflush(stdout) != 0) exit_on_broken_pipe();
     };
     auto request = make_request(node, "/v1/events");
@@ -270,18 +178,38 @@ class RunWatcher {
     return {node.text() + " has ended", true};
   }
 
-  /// Moves to the node that uploads, if the outcome of its upload has not been printed yet.
+  /// Moves to the node that uploads, if the outcome of its upload is not known yet.
   void follow_upload() {
     if (!awaited_uploader_) return;
     const http::MemberStatus uploader = members_[*awaited_uploader_];
     has_ended_ = false;
     if (const auto address = reachable_http_address(uploader)) follow(*address);
     if (!awaited_uploader_) return;
-    print_prose(
-        stdout,
-        fmt::format("\nNo links: {} had to upload the files, and cannot be reached. If its log has "
-                    "no links, run hogwild report DIR --upload URL on any node.\n{}",
-                    uploader.name.empty() ? "another node" : uploader.name, deferred_table_));
+    upload_error_ = fmt::format(
+        "{} cannot be reached. If its log has no links, run hogwild report DIR --upload URL",
+        uploader.name.empty() ? "the node that uploads" : uploader.name);
+  }
+
+  /// Prints the summary, and above it the evaluations if their upload failed. Returns the exit
+  /// code.
+  int print_result() {
+    const bool is_live = find_live_terminal().has_value();
+    if (is_live) redraw_line(stdout);
+    http::Summary& summary = end_->status.summary;
+    if (upload_error_) summary.push_back({"upload", *upload_error_});
+    // Only level 1 in a pipe has printed the table in one piece.
+    if (upload_error_ && (is_live || options_.log.level != 1)) {
+      EvaluationTable table(http::is_regression_loss(to_display(end_->status.run.loss)));
+      print_to(stdout, "{}",
+               table.format(is_live ? thin_history(history_, kMaxRowsOnScreen) : history_));
+    }
+    if (options_.log.level >= 2)
+      print_prose(stdout, fmt::to_string(fmt::join(end_->report.details, "\n")));
+    print_to(stdout, "\n");
+    print_summary(stdout, summary);
+    const auto& result = end_->status.result;
+    if (!result || result->outcome != "incomplete") return kDone;
+    return result->diverged ? kDiverged : kIncomplete;
   }
 
   /// Fetches the members and evaluations from before the event stream was opened.
@@ -312,20 +240,23 @@ class RunWatcher {
   void handle_event(const HostPort& node, std::string_view type, const json::value& event) {
     if (type == "evaluation") handle_evaluation(node, from_json<http::HistoryRow>(event));
     if (type == "member") handle_member(from_json<http::MemberStatus>(event), true);
-    if (type == "coordinator") handle_coordinator(from_json<http::LeaderEvent>(event).coordinator);
+    if (type == "coordinator")
+      handle_coordinator(from_json<http::CoordinatorEvent>(event).coordinator);
     if (type == "uploading" || type == "finished")
       handle_finished(node, from_json<http::FinishedEvent>(event));
     if (type == "status") handle_status(node, from_json<http::NodeStatus>(event));
   }
 
   void handle_status(const HostPort& node, const http::NodeStatus& status) {
-    if (has_result_ && status.node.id != awaited_uploader_) {  // Another process has its address.
+    if (end_ && status.node.id != awaited_uploader_) {  // Another process has its address.
       has_ended_ = true;
       return;
     }
     has_run_ = status.run.id.has_value();
     handle_coordinator(status.cluster.coordinator);
     if (status.result) {
+      // The summary is not complete until the model is written.
+      if (!status.result->digest && status.node.state == http::NodeState::kFinishing) return;
       const auto report = get<http::ReportStatus>(node, "/v1/report");
       if (report.complete || report.upload) handle_finished(node, {status, report});
       return;
@@ -337,22 +268,22 @@ class RunWatcher {
     if (!is_persistent || !wait_reason ||
         wait_reason == std::exchange(printed_wait_reason_, *wait_reason))
       return;
-    print_prose(stdout, format_live_line(status));
+    print_prose(stdout, format_live_line(status, history_));
   }
 
   void handle_evaluation(const HostPort& node, const http::HistoryRow& row) {
-    if (row.updates <= last_row_.updates) return;
-    const bool is_first = last_row_.updates == 0;
-    const bool is_regression =
-        row.test_rmse || (is_first && !row.test_loss &&
-                          http::primary_metric_name(to_display(
-                              get<http::NodeStatus>(node, "/v1/status").run.loss)) == "RMSE");
-    const std::string line = format_evaluation_row(row, last_row_, is_regression);
-    if (options_.log.level > 0) print_to(stdout, "{}", line);
-    // At level 0 the table is not printed, and at level 2 and above, log lines interrupt it.
-    if (options_.log.level != 1) deferred_table_ += line;
-    last_row_ = row;
-    seconds_ = row.t_seconds;
+    const auto progress = [](const http::HistoryRow& each) {
+      return std::pair(each.updates, each.exact_passes);
+    };
+    if (!history_.empty() && progress(row) <= progress(history_.back())) return;
+    history_.push_back(row);
+    if (options_.log.level == 0 || find_live_terminal()) return;
+    if (!table_) table_.emplace(row.test_rmse || (!row.test_accuracy && has_regression_loss(node)));
+    print_to(stdout, "{}", table_->format({&row, 1}));
+  }
+
+  [[nodiscard]] bool has_regression_loss(const HostPort& node) const {
+    return http::is_regression_loss(to_display(get<http::NodeStatus>(node, "/v1/status").run.loss));
   }
 
   void handle_member(const http::MemberStatus& member, bool should_announce) {
@@ -363,7 +294,7 @@ class RunWatcher {
     }
     const auto [known, is_new] = members_.try_emplace(member.id, member);
     const bool was_live = is_live_member(std::exchange(known->second, member));
-    if (has_result_) return;  // Nodes are expected to leave after the run.
+    if (end_ || member.change == "finished") return;  // Nodes are expected to leave after the run.
     if (!should_announce || options_.log.level == 0 || (was_live == is_live && !is_new)) return;
     if (is_live && !has_run_) return;  // Do not announce the initial members.
     const auto live = std::ranges::count_if(
@@ -377,8 +308,9 @@ class RunWatcher {
                                         : "continue"));
   }
 
+  /// Announces the result of an election.
   void handle_coordinator(const std::optional<http::CoordinatorInfo>& coordinator) {
-    if (!coordinator || has_result_ || options_.log.level == 0) return;
+    if (!coordinator || !coordinator->term || end_ || options_.log.level == 0) return;
     const std::string previous = std::exchange(coordinator_id_, coordinator->id);
     if (previous == coordinator->id) return;
     print_to(stdout, "{} {} the coordinator\n", coordinator->name,
@@ -386,21 +318,25 @@ class RunWatcher {
     if (on_coordinator_) on_coordinator_(coordinator->name);
   }
 
-  /// Prints the result once, and the outcome of the upload as soon as that is known.
+  /// Keeps the first result, and adds the outcome of the upload as soon as that is known.
   void handle_finished(const HostPort& node, const http::FinishedEvent& end) {
     handle_coordinator(end.status.cluster.coordinator);
-    if (!std::exchange(has_result_, true)) {
-      print_run_result(node, end, seconds_);
-      if (options_.log.level > 0) print_effects(end);
+    if (!end_) {
+      end_ = end;
       awaited_uploader_ = end.report.uploader;
+      if (!node.is_loopback() && end.report.directory)
+        end_->status.summary.push_back({"files", "on " + end.status.node.name});
     }
-    if (const auto& result = end.status.result; result && result->outcome == "incomplete")
-      exit_code_ = result->diverged ? kDiverged : kIncomplete;
+    const auto upload = end.report.upload.value_or(http::UploadStatus());
     if (!end.report.complete) {
-      live_ = "uploading to " + end.report.upload.value_or(http::UploadStatus()).url;
+      live_ = (history_.empty() ? "" : format_quality(history_.back()) + "  ") + "uploading to " +
+              upload.url;
       return;
     }
-    print_upload(end.report, deferred_table_);
+    for (const http::ReportFile& file : end.report.files) {
+      if (file.link) end_->status.summary.push_back(describe_link(file.name, *file.link));
+    }
+    if (upload.error) upload_error_ = "failed: " + *upload.error;
     if (awaited_uploader_ == end.status.node.id) awaited_uploader_.reset();
     has_ended_ = true;
   }
@@ -412,17 +348,16 @@ class RunWatcher {
   CoordinatorHandler on_coordinator_;
   std::string coordinator_id_;  ///< The id of the last coordinator that was announced.
   bool has_run_ = false;
-  bool has_responded_ = false;  ///< True once the current node has sent an event.
-  bool has_result_ = false;     ///< True once the result is printed; uploads may continue.
-  bool has_ended_ = false;      ///< True once the current node has nothing more to report.
-  /// The id of the member that uploads, until the outcome of its upload is printed.
+  bool has_responded_ = false;              ///< True once the current node has sent an event.
+  std::optional<http::FinishedEvent> end_;  ///< The result; its upload may continue.
+  bool has_ended_ = false;  ///< True once the current node has nothing more to report.
+  /// The id of the member that uploads, until the outcome of its upload is known.
   std::optional<std::string> awaited_uploader_;
-  int exit_code_ = kDone;       ///< Valid once there is a result.
-  std::string deferred_table_;  ///< The evaluation table, unless it was printed intact.
-  http::HistoryRow last_row_;
-  std::optional<double> seconds_;  ///< The training time at the last evaluation.
-  std::string live_;               ///< The live line below the table.
-  bool is_waiting_ = false;        ///< True if the last status had a wait reason.
+  std::optional<std::string> upload_error_;
+  std::vector<http::HistoryRow> history_;
+  std::optional<EvaluationTable> table_;  ///< Set once a row is printed.
+  std::string live_;                      ///< The live line of a terminal.
+  bool is_waiting_ = false;               ///< True if the last status had a wait reason.
   std::optional<std::string> last_wait_reason_;
   std::string printed_wait_reason_;
 };

@@ -140,7 +140,6 @@ DataResult<TrainingData> open_partitions(const LearnOptions& learn,
 DataResult<TrainingData> convert_partitions(const TrainingData& opened, const LearnOptions& learn,
                                             const sgd::RunConstants& constants,
                                             sgd::LoadProgress* progress) {
-  const auto start = std::chrono::steady_clock::now();
   TrainingData data{.segments = opened.segments,
                     .held_out = opened.held_out,
                     .read_handlers = learn.read_handlers,
@@ -167,7 +166,6 @@ DataResult<TrainingData> convert_partitions(const TrainingData& opened, const Le
     data.feature_warning =
         sgd::describe_outliers(constants.outliers, constants.feature_ids, learn.recipe_text);
   }
-  data.load_s = std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
   return data;
 }
 

@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <chrono>
 #include <cmath>
 #include <cstddef>
 #include <iterator>
@@ -30,16 +29,6 @@
 
 namespace hogwild::daemon {
 namespace {
-
-using Clock = std::chrono::steady_clock;
-
-/// Returns the error in `done` if there is one. Otherwise returns `data` with load_s set.
-DataResult<TrainingData> finish_load(TrainingData data, const DataResult<void>& done,
-                                     Clock::time_point start) {
-  if (!done) return std::unexpected(done.error());
-  data.load_s = std::chrono::duration<double>(Clock::now() - start).count();
-  return data;
-}
 
 /// A parsed data source, with the options for loading it.
 struct OpenedSource {
@@ -302,7 +291,6 @@ DataResult<InputData> read_input_data(const LearnOptions& learn, sgd::LoadProgre
 
 DataResult<TrainingData> load_training_data(const LearnOptions& learn,
                                             sgd::LoadProgress* progress) {
-  const Clock::time_point start = Clock::now();
   auto input = read_input_data(learn, progress);
   if (!input) return std::unexpected(input.error());
   TrainingData data{.train = std::move(input->train),
@@ -331,7 +319,8 @@ DataResult<TrainingData> load_training_data(const LearnOptions& learn,
   } else if (done && input->test) {
     done = add_test_rows(std::move(*input->test), train, learn.threads, data);
   }
-  return finish_load(std::move(data), done, start);
+  if (!done) return std::unexpected(done.error());
+  return data;
 }
 
 DataResult<TrainingData> load_full_training_data(const LearnOptions& learn,
@@ -371,7 +360,6 @@ DataResult<void> load_test_rows(const LearnOptions& learn, const sgd::TrainingSe
 
 DataResult<TrainingData> load_fetched_data(const FetchedData& fetched, const LearnOptions& learn,
                                            const sgd::RunSpec& spec, sgd::LoadProgress* progress) {
-  const Clock::time_point start = Clock::now();
   const sgd::RunConstants& constants = spec.constants;
   TrainingData data{.read_handlers = learn.read_handlers};
   if (fetched.train_cache.empty()) {
@@ -403,7 +391,7 @@ DataResult<TrainingData> load_fetched_data(const FetchedData& fetched, const Lea
     if (local != constants) return mismatched_data("training data");
   }
   add_standardized_copy(*data.constants, learn.threads, data, /*is_lazy=*/spec.settings.is_split);
-  return finish_load(std::move(data), done, start);
+  return data;
 }
 
 void derive_constants(const sgd::RunSettings& settings, TrainingData& data) {

@@ -116,7 +116,6 @@ struct TrainingData {
   std::uint64_t unknown_test_entries = 0;  ///< Test values of features that no training row has.
   std::uint64_t unknown_test_labels = 0;   ///< Test labels that no training row has.
   std::string test_source{};  ///< `synth:…` if any node can generate the test data, or empty.
-  double load_s = 0;          ///< The wall time spent on loading.
   std::shared_ptr<const sgd::InitialWeights> initial{};  ///< From --init; null means zero weights.
   /// The serialized conversion of CSV or text input to features (the recipe), or empty.
   std::string recipe{};

@@ -21,10 +21,6 @@ namespace {
 
 using http::get_env;
 
-bool should_use_colour(int descriptor) {
-  return terminal_size(descriptor) && get_env("NO_COLOR").empty();
-}
-
 constexpr int kRetryDelayMs = 10;
 
 /// Returns a non-blocking descriptor for standard error, or STDERR_FILENO if that is a regular file
@@ -36,16 +32,10 @@ int reopen_stderr_nonblocking() {
   return reopened >= 0 ? reopened : STDERR_FILENO;
 }
 
-/// Returns the number of UTF-8 characters in `text`, without those of colour codes.
+/// Returns the number of UTF-8 characters in `text`.
 std::size_t count_columns(std::string_view text) {
-  std::size_t columns = 0;
-  while (!text.empty()) {
-    for (const char c : http::take_until(text, '\x1b')) {
-      if ((c & 0xc0) != 0x80) ++columns;
-    }
-    static_cast<void>(http::take_until(text, 'm'));
-  }
-  return columns;
+  return static_cast<std::size_t>(
+      std::ranges::count_if(text, [](char c) { return (c & 0xc0) != 0x80; }));
 }
 
 }  // namespace
@@ -61,10 +51,6 @@ std::optional<TerminalSize> terminal_size(int descriptor) {
     size.rows = reported.ws_row;
   }
   return size;
-}
-
-std::string highlight(const std::string& text) {
-  return should_use_colour(STDOUT_FILENO) ? "\x1b[1;32m" + text + "\x1b[m" : text;
 }
 
 std::string wrap_text(std::string_view text, std::size_t columns, std::size_t indent) {
@@ -94,9 +80,11 @@ void print_prose(std::FILE* stream, std::string_view text, std::size_t indent) {
   print_to(stream, "{}", wrap_text(text, size ? size->columns : SIZE_MAX, indent));
 }
 
-void print_highlighted(std::string_view text, std::size_t indent) {
-  const auto size = terminal_size(STDOUT_FILENO);
-  std::fputs(wrap_text(text, size ? size->columns : SIZE_MAX, indent).c_str(), stdout);
+void print_highlighted(std::FILE* stream, std::string_view text, std::size_t indent) {
+  const bool is_bold = terminal_size(::fileno(stream)) && get_env("NO_COLOR").empty();
+  if (is_bold) std::fputs("\x1b[1m", stream);
+  print_prose(stream, text, indent);
+  if (is_bold) std::fputs("\x1b[m", stream);
 }
 
 void redraw_line(std::FILE* stream, std::string_view text) {

@@ -21,20 +21,16 @@ struct TerminalSize {
 /// nullopt for files, pipes, and terminals that cannot move the cursor (TERM is `dumb` or unset).
 [[nodiscard]] std::optional<TerminalSize> terminal_size(int descriptor);
 
-/// Returns `text` in bold green if standard output is a terminal and NO_COLOR is not set.
-[[nodiscard]] std::string highlight(const std::string& text);
-
 /// Breaks the lines of `text` at spaces so that they fit into `columns`, and indents each
-/// continuation by `indent`. Never breaks a word, such as a path, and ignores colour codes. Every
-/// line of the result ends with a newline.
+/// continuation by `indent`. Never breaks a word, such as a path. Every line of the result ends
+/// with a newline.
 [[nodiscard]] std::string wrap_text(std::string_view text, std::size_t columns, std::size_t indent);
 
 /// Prints `text` and ends its last line. Wraps it with wrap_text() if `stream` is a terminal, so do
 /// not use it for data, or for commands to paste.
 void print_prose(std::FILE* stream, std::string_view text, std::size_t indent = 2);
-/// Prints `text` to standard output like print_prose(), but keeps the colours of highlight().
-/// REQUIRES: `text` quotes no data.
-void print_highlighted(std::string_view text, std::size_t indent = 2);
+/// Prints `text` like print_prose(), in bold if `stream` is a terminal and NO_COLOR is not set.
+void print_highlighted(std::FILE* stream, std::string_view text, std::size_t indent);
 
 /// Replaces the current line of the terminal at `stream` by `text`, or erases it.
 void redraw_line(std::FILE* stream, std::string_view text = {});

@@ -9,12 +9,10 @@
 namespace hogwild::daemon {
 
 void print_json_event(std::FILE* stream, LogLevel level, std::string_view event,
-                      std::initializer_list<LogField> fields) {
-  print_to(stream, "{}\n",
-           format_json_line({.time = wall_now(),
-                             .level = level,
-                             .event = event,
-                             .fields = {fields.begin(), fields.size()}}));
+                      const std::vector<LogField>& fields) {
+  print_to(
+      stream, "{}\n",
+      format_json_line({.time = wall_now(), .level = level, .event = event, .fields = fields}));
   std::fflush(stream);
 }
 

@@ -2,8 +2,8 @@
 
 #include <cstdio>
 #include <exception>
-#include <initializer_list>
 #include <string_view>
+#include <vector>
 
 #include "daemon/log/log_line.hpp"
 
@@ -11,7 +11,7 @@ namespace hogwild::daemon {
 
 /// Prints an event as one line of JSON, in the format of a node's log, and flushes `stream`.
 void print_json_event(std::FILE* stream, LogLevel level, std::string_view event,
-                      std::initializer_list<LogField> fields);
+                      const std::vector<LogField>& fields);
 
 /// Returns the message for the user that stands for `error`.
 [[nodiscard]] const char* describe_exception(const std::exception& error);

@@ -10,6 +10,7 @@
 #include "daemon/node/node.hpp"
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/exit_code.hpp"
+#include "daemon/report/result_events.hpp"
 #include "sgd/job/defaults.hpp"
 #include "sgd/job/stages/conclusion.hpp"
 
@@ -51,7 +52,8 @@ void Node::on_member_event(membership::MemberEvent event) {
       {http::format_iso_8601(wall_now()), member, std::string(name), event.evidence});
   if (is_join_or_failure || event.type == Type::kLeft)
     timeline_.record_event(name.substr(std::string_view("member_").size()), member, event.evidence);
-  backend_->publish_member(event, name);
+  const bool has_finished = event.type == Type::kLeft && !failure && context_.run().final_record();
+  backend_->publish_member(event, has_finished ? "finished" : name);
   seeds_.save_members();
   if (event.type == Type::kLeft || event.type == Type::kFailed)
     last_data_failure_ = failure && failure->exit_code == kBadData ? failure : std::nullopt;
@@ -283,7 +285,14 @@ void Node::handle(const sgd::notice::StopOrdered& notice) {
 void Node::handle(const sgd::notice::StateConfirmed& notice) {
   context_.log.event(LogLevel::kMembership, "final_state_confirmed",
                      {{"digest", sgd::hex(context_.run().replica()->digest())},
-                      {"finisher", name_of(notice.leader)}});
+                      {"coordinator", name_of(notice.leader)}});
+  if (const sgd::Solution* solution = context_.run().solution()) {
+    context_.log.event(LogLevel::kEvaluations, "exact_finish",
+                       {{"passes", solution->passes},
+                        {"optimality_gap", solution->gap.value_or(sgd::kUnknown)},
+                        {"converged", solution->has_converged},
+                        {"lambda", context_.run().spec()->final_lambda(solution)}});
+  }
 }
 
 void Node::handle(const sgd::notice::FellBehind& notice) {
@@ -291,10 +300,10 @@ void Node::handle(const sgd::notice::FellBehind& notice) {
 }
 
 void Node::handle(const sgd::notice::LeaderBypassed& notice) {
-  context_.log.warning("leader_skipped",
+  context_.log.warning("coordinator_skipped",
                        {{"node", name_of(notice.leader)},
                         {"reason",
-                         "the leader made no progress on evaluating or finishing; this "
+                         "the coordinator made no progress on evaluating or finishing; this "
                          "node takes over"}});
 }
 
@@ -352,25 +361,11 @@ void Node::handle(const sgd::notice::CoordinatorLost& notice) {
 
 void Node::log_evaluation() {
   const auto& history = context_.run().history();
-  if (history.empty() || history.back().updates == logged_updates_) return;
-  const sgd::HistoryPoint& point = history.back();
-  logged_updates_ = point.updates;
-  const auto& resumed = context_.run().joined()->resumed();
-  const sgd::HistoryPoint first{.updates = resumed ? resumed->updates : 0};
-  const sgd::HistoryPoint& previous = history.size() > 1 ? history.end()[-2] : first;
-  const double seconds = point.t_seconds - previous.t_seconds;
-  const double updates = static_cast<double>(point.updates) - static_cast<double>(previous.updates);
-  const bool is_regression = sgd::is_regression(context_.run().spec()->settings.loss);
-  context_.log.event(LogLevel::kEvaluations, "evaluation",
-                     {{"t_seconds", point.t_seconds},
-                      {"epoch", context_.run().spec()->to_epochs(point.updates)},
-                      {"updates", point.updates},
-                      {"train_loss", point.train_loss},
-                      {"test_loss", point.test_loss},
-                      {is_regression ? "test_rmse" : "test_accuracy",
-                       is_regression ? point.test_rmse : point.test_accuracy},
-                      {"lambda", context_.run().spec()->settings.lambda},
-                      {"updates_per_second", seconds > 0 ? updates / seconds : 0.0}});
+  if (history.empty()) return;
+  const std::pair latest(history.back().updates, history.back().exact_passes);
+  if (latest == std::exchange(logged_evaluation_, latest)) return;
+  log_last_evaluation(*context_.run().spec(), history,
+                      [this](auto... event) { context_.log.event(event...); });
 }
 
 }  // namespace hogwild::daemon

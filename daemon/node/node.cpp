@@ -219,7 +219,8 @@ void Node::run_turn() {
   drain_outbox();
   checkpointer_.save_if_run_changed();
   check_shutdown(now);
-  if (is_tick_due) backend_->publish_leaders();  // This scans all members, so it is rate-limited.
+  if (is_tick_due)
+    backend_->publish_coordinator();  // This scans all members, so it is rate-limited.
   transport_.log_traffic(now);
   arm_timer();
 }

@@ -162,7 +162,8 @@ class Node {
   std::optional<Instant> timer_deadline_;    ///< Empty while timer_ is not armed.
   std::chrono::nanoseconds suspended_time_;  ///< The host's total suspend time, as last noticed.
   NodeOutbox spare_outbox_;  ///< Swapped with the outbox while draining, to reuse its memory.
-  std::uint64_t logged_updates_ = 0;  ///< The update count of the last logged evaluation.
+  /// The updates and the exact passes of the last logged evaluation.
+  std::pair<std::uint64_t, std::uint64_t> logged_evaluation_;
   Instant next_invalid_object_warning_at_{};
   /// The latest Evaluate command.
   struct {

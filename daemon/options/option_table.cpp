@@ -341,8 +341,9 @@ constexpr OptionSpec kOptions[] = {
      parsed_target<parse_stop_reason, &Options::reason>()},
     // Logs.
     {"log-level", "0..3", kLearning, "1", {},
-     "Log verbosity. 0: warnings, the result and links. 1: also evaluations, the coordinator, "
-     "and joins and deaths on the oldest node. 2: also all membership changes and elections. "
+     "Log verbosity. 0: warnings, the summary and links. 1: also the progress, the coordinator, "
+     "and joins and deaths on the oldest node. 2: also the details of the result, and all "
+     "membership changes and elections. "
      "3: also rounds, and every send and receive.",
      member_target<&Options::log, &LogOptions::level>(), ValueRange{0, 3}},
     {"log-format", "FORMAT", kNodeCommand | kTrainCommand | kPredictCommand | kServeCommand | kExportCommand, "text", {},

@@ -254,6 +254,13 @@ struct NodeOptions {
   std::vector<std::string> notices;
   /// Called once the node is listening, with its actual name, ports and `advertise` filled in.
   std::function<void(const NodeOptions&)> on_start{};
+  /// Describes the user's input if `hogwild local` has read it, so that `learn` names its copies.
+  struct OriginalInput {
+    std::string train;
+    std::string test;
+    double reading_s = 0;
+  };
+  std::optional<OriginalInput> original_input{};
   /// The finished run that this process has left for the next job, or 0.
   sgd::RunId replaced_run = 0;
 };

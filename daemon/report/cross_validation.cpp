@@ -1,10 +1,7 @@
 #include "daemon/report/cross_validation.hpp"
 
-#include <fmt/format.h>
-
 #include <cmath>
 
-#include "http/util/format.hpp"
 #include "sgd/data/training/value_sketch.hpp"
 
 namespace hogwild::daemon {
@@ -35,15 +32,6 @@ CrossValidationReport summarize_folds(std::span<const sgd::EvaluationReport> fol
   if (folds.front().metrics.is_regression())
     return {.loss = loss, .rmse = summarize_metric(folds, &Report::test_rmse, /*power=*/2)};
   return {.loss = loss, .accuracy = summarize_metric(folds, &Report::test_accuracy)};
-}
-
-std::string format_cross_validation(const CrossValidationReport& report) {
-  const FoldScores& scores = report.rmse ? *report.rmse : *report.accuracy;
-  const auto format = [&](double score) {
-    return report.rmse ? http::format_rounded(score) : http::format_percent(score);
-  };
-  return fmt::format("{} {} on {} folds (standard deviation {})", report.rmse ? "RMSE" : "accuracy",
-                     format(scores.pooled), scores.folds.size(), format(scores.stddev));
 }
 
 }  // namespace hogwild::daemon

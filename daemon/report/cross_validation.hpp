@@ -28,7 +28,5 @@ BOOST_DESCRIBE_STRUCT(CrossValidationReport, (), (loss, accuracy, rmse))
 
 /// Summarizes the final evaluations of two or more folds.
 [[nodiscard]] CrossValidationReport summarize_folds(std::span<const sgd::EvaluationReport> folds);
-/// Formats `report` as one line for the user.
-[[nodiscard]] std::string format_cross_validation(const CrossValidationReport& report);
 
 }  // namespace hogwild::daemon

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cassert>
 #include <chrono>
 #include <cmath>
 #include <cstring>
@@ -9,6 +10,7 @@
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/version.hpp"
 #include "sgd/data/features/recipe.hpp"
+#include "sgd/job/exact_finish.hpp"
 #include "sgd/job/stages/advice.hpp"
 
 namespace hogwild::daemon {
@@ -57,24 +59,27 @@ ReportedRun to_reported_run(const sgd::RunSpec& spec) {
           .row_scale = std::ldexp(1.0, constants.scale_exponent)};
 }
 
-ReportedResult to_reported_result(const sgd::RunSpec& spec, std::uint64_t updates,
-                                  const sgd::EvaluationReport& evaluation) {
-  ReportedResult result;
+http::ResultInfo to_reported_result(const sgd::RunSpec& spec, std::uint64_t updates,
+                                    const sgd::EvaluationReport& evaluation) {
+  http::ResultInfo result;
   result.updates = updates;
   result.epochs = spec.to_epochs(updates);
-  result.test_accuracy = evaluation.test_accuracy;
-  result.test_loss = evaluation.test_loss;
+  result.test_accuracy = if_finite(evaluation.test_accuracy);
+  result.test_rmse = if_finite(evaluation.test_rmse);
+  result.test_loss = if_finite(evaluation.test_loss);
   if (spec.constants.labels.is_multilabel) {
     result.micro_f1 = evaluation.micro_f1;
     result.macro_f1 = evaluation.macro_f1;
   }
-  result.measures = make_metrics_report(evaluation.metrics, spec.constants.labels.labels);
-  result.objective = evaluation.objective;
-  result.train_loss = evaluation.train_loss;
-  result.train_accuracy = evaluation.train_accuracy;
-  result.train_rmse = evaluation.train_rmse;
+  result.measures = make_metrics_report(evaluation.metrics, spec.constants.labels.labels,
+                                        sgd::parse_class_names(spec.recipe));
+  result.objective = if_finite(evaluation.objective);
+  result.train_loss = if_finite(evaluation.train_loss);
+  result.train_accuracy = if_finite(evaluation.train_accuracy);
+  result.train_rmse = if_finite(evaluation.train_rmse);
   if (evaluation.solution) {
     result.exact_passes = evaluation.solution->passes;
+    result.finish = sgd::describe_finish(spec, *evaluation.solution);
     result.optimality_gap = evaluation.solution->gap;
   }
   result.far_from_optimum = sgd::is_far_from_optimum(evaluation);
@@ -82,7 +87,46 @@ ReportedResult to_reported_result(const sgd::RunSpec& spec, std::uint64_t update
   return result;
 }
 
+void add_times(std::span<const sgd::HistoryPoint> history, http::ResultInfo& result) {
+  result.elapsed_seconds = history.back().t_seconds;
+  const bool has_finish = history.size() > 1 && history.back().exact_passes > 0;
+  result.sgd_seconds = history.end()[has_finish ? -2 : -1].t_seconds;
+  result.exact_seconds = *result.elapsed_seconds - *result.sgd_seconds;
+}
+
+std::vector<ReportedCurve> list_curves(const sgd::LinearModel& model, const sgd::Recipe& recipe) {
+  const std::size_t outputs = model.output_count();
+  std::vector<ReportedCurve> curves;
+  for (const auto& [name, knots, scores] : sgd::compute_curves(model, recipe)) {
+    const auto column = std::ranges::find(recipe.columns, name, &sgd::RecipeColumn::name);
+    for (std::size_t c = 0; c < outputs; ++c) {
+      ReportedCurve& curve = curves.emplace_back();
+      curve.column = name;
+      curve.unit = column->type.is_duration ? "seconds" : column->unit;
+      if (!model.is_regression()) curve.label = sgd::format_label(model.labels[c], recipe.classes);
+      for (std::size_t k = 0; k < knots.size(); ++k)
+        curve.points.push_back({knots[k], scores[k * outputs + c]});
+    }
+  }
+  return curves;
+}
+
 }  // namespace
+
+DataNames explain_model(const sgd::LinearModel& model, const sgd::FeatureInfo& info,
+                        std::span<const sgd::ColumnShare> shares, const sgd::Metrics& metrics) {
+  DataNames names{.classes = model.class_names};
+  for (const auto& [name, label, effect] : sgd::rank_features(model, info, shares))
+    names.effects.push_back({name, label, effect});
+  for (const auto& [actual, predicted] : metrics.predictions)
+    names.predictions.push_back({actual, predicted});
+  const auto recipe = sgd::parse_recipe(model.recipe, "recipe");
+  if (!recipe) return names;
+  names.classes = recipe->classes;
+  names.label = recipe->label_column;
+  names.curves = list_curves(model, *recipe);
+  return names;
+}
 
 json::object settings_to_json(const sgd::RunSettings& settings) {
   json::object result;
@@ -111,6 +155,12 @@ void NodeReport::add_node(ReportedNode member) {
   nodes.insert(position, std::move(member));
 }
 
+void NodeReport::remove_user_data() {
+  data.reset();
+  train = nullptr;
+  if (result.measures) result.measures->positive_class.reset();
+}
+
 std::optional<std::string> find_link(const std::optional<ReportedLinks>& links,
                                      std::string_view name) {
   for (const auto& [file, link] : links.value_or(ReportedLinks())) {
@@ -120,7 +170,9 @@ std::optional<std::string> find_link(const std::optional<ReportedLinks>& links,
 }
 
 NodeReport make_job_report(const sgd::RunSpec& spec, std::uint64_t updates,
-                           const sgd::EvaluationReport& evaluation) {
+                           const sgd::EvaluationReport& evaluation,
+                           std::span<const sgd::HistoryPoint> history,
+                           std::string_view stop_reason) {
   // Reports may be uploaded, so class names, which are user data, are replaced by class numbers.
   sgd::RunSettings settings = spec.settings;
   settings.class_weight =
@@ -131,7 +183,44 @@ NodeReport make_job_report(const sgd::RunSpec& spec, std::uint64_t updates,
   report.run = to_reported_run(spec);
   report.settings = settings_to_json(settings);
   report.result = to_reported_result(spec, updates, evaluation);
+  if (history.empty()) return report;
+  add_times(history, report.result);
+  report.result.stop_reason = stop_reason;
+  report.result.advice = sgd::advise(spec, evaluation, history, stop_reason);
   return report;
+}
+
+http::HistoryRow make_history_row(const sgd::RunSpec& spec, const sgd::HistoryPoint& point) {
+  return {.t_seconds = point.t_seconds,
+          .updates = point.updates,
+          .train_loss = if_finite(point.train_loss),
+          .test_loss = if_finite(point.test_loss),
+          .test_accuracy = if_finite(point.test_accuracy),
+          .epoch = spec.to_epochs(point.updates),
+          .test_rmse = if_finite(point.test_rmse),
+          .test_r2 = if_finite(point.test_r2),
+          .train_accuracy = if_finite(point.train_accuracy),
+          .exact_passes = point.exact_passes};
+}
+
+std::vector<http::HistoryRow> make_history_rows(const sgd::RunSpec& spec,
+                                                std::span<const sgd::HistoryPoint> history) {
+  std::vector<http::HistoryRow> rows;
+  for (const sgd::HistoryPoint& point : history) rows.push_back(make_history_row(spec, point));
+  return rows;
+}
+
+std::vector<http::HistoryRow> thin_history(std::span<const http::HistoryRow> rows,
+                                           std::size_t max_rows) {
+  assert(max_rows >= 3);
+  if (rows.size() <= max_rows) return {rows.begin(), rows.end()};
+  const std::size_t finished = rows.back().exact_passes > 0 ? 1 : 0;
+  const std::size_t steps = max_rows - finished - 1;
+  std::vector<http::HistoryRow> kept;
+  for (std::size_t i = 0; i <= steps; ++i)
+    kept.push_back(rows[i * (rows.size() - finished - 1) / steps]);
+  if (finished > 0) kept.push_back(rows.back());
+  return kept;
 }
 
 }  // namespace hogwild::daemon

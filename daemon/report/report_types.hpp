@@ -16,10 +16,12 @@
 #include <vector>
 
 #include "daemon/report/metrics_report.hpp"
+#include "http/api/text_views.hpp"
 #include "http/api/timeline.hpp"
 #include "sgd/job/run_spec.hpp"
 #include "sgd/job/stages/outcome.hpp"
 #include "sgd/learn/metrics/evaluation_report.hpp"
+#include "sgd/model/feature_importance.hpp"
 
 namespace hogwild::daemon {
 
@@ -80,32 +82,42 @@ BOOST_DESCRIBE_STRUCT(ReportedRun, (),
                       (id, rows, features, labels, multilabel, train_fingerprint, test_fingerprint,
                        row_scale, resumed_from, resumed_updates))
 
-/// The outcome of a run and the metrics of its model. This is the `result` object of report.json.
-struct ReportedResult : http::ResultSummary {
-  std::optional<std::string> state_digest;  ///< A checksum of the state, equal on nodes that agree.
-  std::optional<std::uint64_t> updates;  ///< The number of rows that the whole cluster trained on.
-  double epochs = sgd::kUnknown;
-  double test_accuracy = sgd::kUnknown;
-  double test_loss = sgd::kUnknown;
-  http::Omissible<double> micro_f1, macro_f1;  ///< Present only for multi-label data.
-  std::optional<MetricsReport> measures;       ///< Detailed test metrics. Empty without test data.
-  double train_loss = sgd::kUnknown;
-  double train_accuracy = sgd::kUnknown;
-  double train_rmse = sgd::kUnknown;
-  std::uint64_t exact_passes = 0;                ///< The passes of the exact finish.
-  bool far_from_optimum = false;                 ///< True if the exact passes did not converge.
-  std::optional<std::uint64_t> nonzero_weights;  ///< Empty if no model was written.
-  std::optional<double> elapsed_seconds;         ///< Empty if the node left before the end.
-  std::optional<std::string> stop_reason;
-  /// How many blocks of rows the finished epochs missed or repeated.
-  std::optional<http::SamplingInfo> sampling;
+/// A point of a chart.
+struct ChartPoint {
+  double x = 0;
+  double y = 0;
 };
-BOOST_DESCRIBE_STRUCT(ReportedResult, (),
-                      (outcome, outcome_reason, digest, state_digest, updates, epochs,
-                       test_accuracy, test_loss, micro_f1, macro_f1, measures, objective,
-                       train_loss, train_accuracy, train_rmse, exact_passes, far_from_optimum,
-                       optimality_gap, nonzero_weights, elapsed_seconds, stop_reason, advice,
-                       diverged, sampling, partial, unreached, lost, nodes, missing_rows, shards))
+BOOST_DESCRIBE_STRUCT(ChartPoint, (), (x, y))
+
+/// The amount that one column adds to one score of a model with --splines, at each knot.
+struct ReportedCurve {
+  std::string column;
+  std::string unit;
+  std::string label;  ///< The class that the score favours. Empty for a regression.
+  std::vector<ChartPoint> points;
+};
+BOOST_DESCRIBE_STRUCT(ReportedCurve, (), (column, unit, label, points))
+
+/// The part of a report that quotes the user's data. This is the `data` object of report.json.
+struct DataNames {
+  std::string train{};  ///< The value of --train. Empty if the rows came from a peer.
+  std::vector<std::string> classes{};  ///< The names of the labels 1, 2, …, if they have names.
+  std::vector<http::FeatureEffect> effects{};  ///< The most important columns and features.
+  std::string label{};                         ///< The name of the label's column, if it has one.
+  std::string test{};   ///< The value of --test, or the data of `hogwild predict`.
+  std::string model{};  ///< The model file of `hogwild predict`.
+  std::vector<ChartPoint> predictions{};  ///< Some true (x) and predicted values of a regression.
+  std::vector<ReportedCurve> curves{};
+  std::optional<std::string> leak_warning{};
+};
+BOOST_DESCRIBE_STRUCT(DataNames, (),
+                      (train, classes, effects, label, test, model, predictions, curves,
+                       leak_warning))
+
+/// Returns all that DataNames has on `model` and its test `metrics`, without the names of files.
+[[nodiscard]] DataNames explain_model(const sgd::LinearModel& model, const sgd::FeatureInfo& info,
+                                      std::span<const sgd::ColumnShare> shares,
+                                      const sgd::Metrics& metrics);
 
 /// Identifies the node that wrote a report. This is the `node` object of report.json.
 struct ReportingNode {
@@ -128,7 +140,9 @@ struct NodeReport {
   std::optional<ReportedRun> run;  ///< Empty if the node never joined a run.
   /// The run's settings, as an object that is keyed by flag name.
   boost::json::value settings;
-  ReportedResult result;
+  http::ResultInfo result;
+  std::vector<http::HistoryRow> history;  ///< All evaluations, oldest first.
+  std::optional<DataNames> data;          ///< Empty in a copy that is uploaded.
   /// The facts that only `hogwild train` reports. They may quote the data, so nodes leave it null.
   boost::json::value train;
   std::vector<ReportedNode> nodes;     ///< All known members, sorted by name.
@@ -139,27 +153,40 @@ struct NodeReport {
 
   /// Inserts `member` into `nodes`, which stays sorted by name in natural order.
   void add_node(ReportedNode member);
+  /// Removes all that may quote the user's data, as logs and uploads require.
+  void remove_user_data();
   /// Returns the setting with the flag name `name` as display text, or "-" if it is unset.
   [[nodiscard]] std::string setting(std::string_view name) const {
     return http::to_display(http::get_member(settings, name));
   }
+  [[nodiscard]] bool is_regression() const { return http::is_regression_loss(setting("loss")); }
   /// Returns true if the run had test data.
   [[nodiscard]] bool has_test_data() const {
     return (run && run->test_fingerprint) || result.measures ||
            http::get_member(settings, "private-test") == true;
   }
-  /// Returns the test RMSE, or std::nullopt unless the run is a regression with test data.
-  [[nodiscard]] std::optional<double> rmse() const {
-    return result.measures ? result.measures->rmse : std::nullopt;
-  }
 };
 BOOST_DESCRIBE_STRUCT(NodeReport, (),
-                      (node, version, run, settings, result, train, nodes, members, timeline, links,
-                       upload))
+                      (node, version, run, settings, result, history, data, train, nodes, members,
+                       timeline, links, upload))
 
 /// Builds the part of a report that all commands share: the version, the run `spec`, its settings,
-/// and the metrics after `updates` updates. `evaluation` is the final evaluation, or is empty.
+/// and the result after `updates` updates. `evaluation` is the final evaluation. It is empty, like
+/// `history`, if the job has not ended. The caller adds make_history_rows() if it needs them.
 [[nodiscard]] NodeReport make_job_report(const sgd::RunSpec& spec, std::uint64_t updates,
-                                         const sgd::EvaluationReport& evaluation);
+                                         const sgd::EvaluationReport& evaluation = {},
+                                         std::span<const sgd::HistoryPoint> history = {},
+                                         std::string_view stop_reason = {});
+
+/// Converts evaluations of the run `spec` to rows for reports, the API and terminals.
+[[nodiscard]] http::HistoryRow make_history_row(const sgd::RunSpec& spec,
+                                                const sgd::HistoryPoint& point);
+[[nodiscard]] std::vector<http::HistoryRow> make_history_rows(
+    const sgd::RunSpec& spec, std::span<const sgd::HistoryPoint> history);
+
+/// Returns at most `max_rows` evenly spaced `rows`, including the first row, the end of SGD and the
+/// finished model. REQUIRES: max_rows ≥ 3.
+[[nodiscard]] std::vector<http::HistoryRow> thin_history(std::span<const http::HistoryRow> rows,
+                                                         std::size_t max_rows);
 
 }  // namespace hogwild::daemon

@@ -6,30 +6,22 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cassert>
 #include <cerrno>
 #include <cmath>
 
 #include "daemon/os/messages.hpp"
 #include "daemon/os/output_file.hpp"
-#include "daemon/report/report_types.hpp"
+#include "daemon/report/html_report.hpp"
 #include "http/util/format.hpp"
 #include "http/util/json.hpp"
-#include "http/util/strings.hpp"
 #include "sgd/model/binary_model.hpp"
 
 namespace hogwild::daemon {
 namespace {
 
-std::string format_csv_number(double value) { return http::format_shortest(value, /*unknown=*/""); }
-
-/// Removes the first field from the CSV `line`, and returns it as a number, or NaN.
-double take_csv_number(std::string_view& line) {
-  return http::parse_finite_double(http::take_until(line, ',')).value_or(sgd::kUnknown);
-}
-
-/// Removes the first field from the CSV `line`, and returns it as a count, or 0.
-std::uint64_t take_csv_count(std::string_view& line) {
-  return http::parse_integer<std::uint64_t>(http::take_until(line, ','), 0, UINT64_MAX).value_or(0);
+std::string format_csv_number(std::optional<double> value) {
+  return http::format_shortest(value.value_or(NAN), /*unknown=*/"");
 }
 
 constexpr std::string_view kRunFiles[] = {"model.bin",         "val_stats.csv", "train_stats.csv",
@@ -91,8 +83,7 @@ std::expected<void, std::string> archive_earlier_files(const std::filesystem::pa
                          ": cannot move the files of an earlier run: " + error.message());
 }
 
-UploadPlan plan_upload(const std::filesystem::path& directory, bool with_model,
-                       ReportGenerator html, ReportGenerator json) {
+UploadPlan plan_upload(const std::filesystem::path& directory, bool with_model, NodeReport report) {
   UploadPlan upload;
   for (const auto& [name, bytes, link, error] : list_run_files(directory)) {
     const bool should_upload =
@@ -101,61 +92,58 @@ UploadPlan plan_upload(const std::filesystem::path& directory, bool with_model,
     upload.files.push_back({name, directory / name});
     upload.bytes += bytes;
   }
-  upload.files.push_back({.name = "report.html", .make_content = std::move(html)});
-  upload.files.push_back({.name = "report.json", .make_content = std::move(json)});
+  report.remove_user_data();
+  const auto render_html = [report, directory](const http::UploadOutcome& so_far) mutable {
+    record_upload(so_far, report);
+    return render_html_report(report, list_run_files(directory));
+  };
+  const auto render_json = [report](const http::UploadOutcome& so_far) mutable {
+    record_upload(so_far, report);
+    return http::format_json(report) + '\n';
+  };
+  upload.files.push_back({.name = "report.html", .make_content = render_html});
+  upload.files.push_back({.name = "report.json", .make_content = render_json});
   return upload;
 }
 
-std::string format_val_stats_csv(const std::vector<sgd::HistoryPoint>& history) {
+void record_upload(const http::UploadOutcome& outcome, NodeReport& report) {
+  assert(report.upload);
+  report.upload->errors = outcome.errors;
+  ReportedLinks links = outcome.links;
+  for (const auto& earlier : report.links.value_or(ReportedLinks())) {
+    if (!find_link(links, earlier.first)) links.push_back(earlier);
+  }
+  report.links = std::move(links);
+}
+
+std::string format_val_stats_csv(std::span<const http::HistoryRow> history) {
   const bool is_regression = std::ranges::any_of(
-      history, [](const sgd::HistoryPoint& point) { return std::isfinite(point.test_rmse); });
+      history, [](const http::HistoryRow& point) { return point.test_rmse.has_value(); });
   std::string text = "t_seconds,updates,loss,accuracy";
-  text += is_regression ? ",rmse,r2\n" : "\n";
-  for (const sgd::HistoryPoint& point : history) {
+  text += is_regression ? ",rmse,r2,exact_passes\n" : ",exact_passes\n";
+  for (const http::HistoryRow& point : history) {
     text += fmt::format("{},{},{},{}", format_csv_number(point.t_seconds), point.updates,
                         format_csv_number(point.test_loss), format_csv_number(point.test_accuracy));
     if (is_regression) {
       text += fmt::format(",{},{}", format_csv_number(point.test_rmse),
                           format_csv_number(point.test_r2));
     }
-    text += '\n';
+    text += fmt::format(",{}\n", point.exact_passes);
   }
   return text;
 }
 
-std::string format_train_stats_csv(const std::vector<sgd::HistoryPoint>& history) {
-  std::string text = "t_seconds,updates,loss,accuracy,batch\n";
+std::string format_train_stats_csv(std::span<const http::HistoryRow> history) {
+  std::string text = "t_seconds,updates,loss,accuracy,batch,exact_passes\n";
   std::uint64_t previous_updates = 0;
-  for (const sgd::HistoryPoint& point : history) {
-    text += fmt::format("{},{},{},{},{}\n", format_csv_number(point.t_seconds), point.updates,
-                        format_csv_number(point.train_loss),
-                        format_csv_number(point.train_accuracy), point.updates - previous_updates);
+  for (const http::HistoryRow& point : history) {
+    text +=
+        fmt::format("{},{},{},{},{},{}\n", format_csv_number(point.t_seconds), point.updates,
+                    format_csv_number(point.train_loss), format_csv_number(point.train_accuracy),
+                    point.updates - previous_updates, point.exact_passes);
     previous_updates = point.updates;
   }
   return text;
-}
-
-std::vector<sgd::HistoryPoint> parse_stats_csv(std::string_view val_stats,
-                                               std::string_view train_stats) {
-  std::vector<sgd::HistoryPoint> history;
-  for (std::string_view* text : {&val_stats, &train_stats})
-    static_cast<void>(http::take_until(*text, '\n'));  // Skip the header.
-  while (!val_stats.empty()) {
-    sgd::HistoryPoint& point = history.emplace_back();
-    std::string_view val = http::take_until(val_stats, '\n');
-    point.t_seconds = take_csv_number(val);
-    point.updates = take_csv_count(val);
-    point.test_loss = take_csv_number(val);
-    point.test_accuracy = take_csv_number(val);
-    point.test_rmse = take_csv_number(val);
-    point.test_r2 = take_csv_number(val);
-    std::string_view train = http::take_until(train_stats, '\n');
-    if (take_csv_number(train) != point.t_seconds || take_csv_count(train) != point.updates)
-      continue;
-    point.train_loss = take_csv_number(train);
-    point.train_accuracy = take_csv_number(train);
-  }
-  return history;
 }
 
 std::expected<void, std::string> validate_model_path(const std::filesystem::path& path,

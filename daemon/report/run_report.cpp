@@ -6,7 +6,6 @@
 #include <algorithm>
 
 #include "daemon/os/version.hpp"
-#include "sgd/job/stages/advice.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -46,16 +45,12 @@ std::vector<http::ShardInfo> list_shards(const sgd::FinalRecord& record) {
 }
 
 /// Adds the facts that only a cluster has to `result`.
-void add_cluster_result(const sgd::Run& run, ReportedResult& result) {
+void add_cluster_result(const sgd::Run& run, http::ResultInfo& result) {
   const sgd::Replica& replica = *run.replica();
   result.state_digest = sgd::hex(replica.digest());
   if (const auto& record = run.final_record()) {
-    result.elapsed_seconds = record->result.elapsed_s;
-    result.stop_reason = record->stop.reason;
-    result.advice = describe_absent_shards(*record);
-    if (!result.advice || result.diverged)
-      result.advice =
-          sgd::advise(*run.spec(), record->result, record->history, record->stop.reason);
+    if (const auto warning = describe_absent_shards(*record); warning && !result.diverged)
+      result.advice = warning;
     result.missing_rows = record->missing_rows();
     result.shards = list_shards(*record);
   }
@@ -83,8 +78,11 @@ NodeReport make_node_report(const sgd::Run& run) {
   NodeReport report;
   report.version = version();
   if (run.spec() == nullptr) return report;
-  report = make_job_report(*run.spec(), run.replica()->sums().updates(),
-                           run.final_record() ? run.final_record()->result : sgd::RunResult());
+  const std::uint64_t updates = run.replica()->sums().updates();
+  const auto& record = run.final_record();
+  report = record ? make_job_report(*run.spec(), updates, record->result, record->history,
+                                    record->stop.reason)
+                  : make_job_report(*run.spec(), updates);
   if (const auto& resumed = run.joined()->resumed()) {
     report.run->resumed_from = report.run->id;
     report.run->resumed_updates = resumed->updates;

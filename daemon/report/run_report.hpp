@@ -5,16 +5,16 @@
 //
 //   report_types     NodeReport, the content of report.json
 //   run_report       fills it in from the state of a run
-//   metrics_report   test metrics as JSON and as text tables
+//   metrics_report   the test metrics in it
+//   result_text      the report on a terminal: the summary, the details and the evaluations
+//   result_events    the report in the log
 //   run_timeline     the throughput of each node over time, and the events of the run
 //   html_report      report.html, a self-contained page that is built from the files of http/page/
 //   model_writer     writes a model, and retries or rescues it if that fails
 //   run_files        the output directory: locking, models, CSV statistics, and the upload list
 //
-// make_node_report() copies the facts of a run into a NodeReport, and the node adds its members,
-// the timeline and the upload links. That struct quotes nothing from the user's data, because it
-// may be uploaded. The page is rendered from it, the two CSV files and, for the local copy only,
-// DataNames. So `hogwild report` can render it again from a directory.
+// NodeReport is the one result: the terminal, the page, the log and the CSV files are all rendered
+// from it. So `hogwild report` needs only report.json.
 
 #include <optional>
 
@@ -28,7 +28,7 @@ namespace hogwild::daemon {
 [[nodiscard]] std::optional<http::SamplingInfo> to_sampling_info(const sgd::Replica& replica);
 
 /// Builds a report with the version, the run, its settings and its result. The caller fills in the
-/// node, the members, the timeline, the links and the upload.
+/// node, the history, the members, the timeline, the links and the upload.
 [[nodiscard]] NodeReport make_node_report(const sgd::Run& run);
 
 }  // namespace hogwild::daemon

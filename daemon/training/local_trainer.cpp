@@ -41,13 +41,6 @@ std::uint64_t max_updates(const LocalLimits& limits, std::uint64_t rows) {
 
 }  // namespace
 
-sgd::CancelCheck make_time_check(double max_time_s, double elapsed_s) {
-  if (max_time_s == 0) return {};
-  const auto deadline =
-      std::chrono::steady_clock::now() + std::chrono::duration<double>(max_time_s - elapsed_s);
-  return [deadline] { return std::chrono::steady_clock::now() >= deadline; };
-}
-
 LocalTrainer::LocalTrainer(const sgd::TrainingRows& rows, sgd::UpdateRule rule, LocalLimits limits,
                            std::uint64_t seed, const sgd::Kernels& kernels, unsigned threads,
                            Pinning pinning, const sgd::SumsSnapshot* initial)
@@ -85,15 +78,9 @@ void LocalTrainer::fill_queue(std::uint64_t epoch) {
 }
 
 void LocalTrainer::run_workers() {
-  const Clock::time_point start = Clock::now();
-  const double before_s = train_s_;
-  const auto update_train_time = [&] {
-    train_s_ = before_s + std::chrono::duration<double>(Clock::now() - start).count();
-  };
   pool_->start();
   const auto ended = std::async(std::launch::async, [this] { pool_->join(); });
   do {
-    update_train_time();
     if (should_stop()) {
       pool_->stop();
       ended.wait();
@@ -101,18 +88,20 @@ void LocalTrainer::run_workers() {
   } while (ended.wait_for(std::min(kInterruptPollInterval, seconds_left())) !=
            std::future_status::ready);
   pending_.publish_to(sums_);
-  update_train_time();
 }
 
 std::chrono::duration<double> LocalTrainer::seconds_left() const {
   const double limit =
       limits_.max_time_s > 0 ? limits_.max_time_s : std::numeric_limits<double>::infinity();
-  return std::chrono::duration<double>(std::max(0.0, limit - train_s_));
+  return std::chrono::duration<double>(std::max(0.0, limit - elapsed_s()));
+}
+
+double LocalTrainer::elapsed_s() const {
+  return std::chrono::duration<double>(Clock::now() - started_at_).count();
 }
 
 bool LocalTrainer::should_stop() const {
-  return seconds_left().count() == 0 ||
-         (limits_.is_interrupted != nullptr && limits_.is_interrupted->load());
+  return is_out_of_time() || (limits_.is_interrupted != nullptr && limits_.is_interrupted->load());
 }
 
 bool LocalTrainer::is_done() const {
@@ -137,7 +126,7 @@ LocalProgress LocalTrainer::train_to_next_evaluation() {
   } while (!is_done() && sums_.updates() / row_count_ < epoch);
 
   LocalProgress progress{
-      .train_s = train_s_, .updates = sums_.updates(), .nonzeros = pool_->nonzeros()};
+      .train_s = elapsed_s(), .updates = sums_.updates(), .nonzeros = pool_->nonzeros()};
   const auto increase = [&](std::uint32_t cell) {
     return static_cast<double>(sums_.scalar(cell) - before[cell]);
   };

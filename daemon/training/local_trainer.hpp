@@ -28,7 +28,7 @@ namespace hogwild::daemon {
 struct LocalLimits {
   double epochs = 0;          ///< Passes over the training rows; may be fractional.
   std::uint64_t updates = 0;  ///< Rows trained on, counting repeats.
-  double max_time_s = 0;      ///< Training time, excluding evaluations.
+  double max_time_s = 0;      ///< The wall time since the trainer was created.
   /// If not null, training ends soon after this flag becomes true.
   const std::atomic<bool>* is_interrupted = nullptr;
   bool evaluates_each_epoch = false;  ///< True if even small data are evaluated after each epoch.
@@ -42,13 +42,9 @@ struct LocalLimits {
           .evaluates_each_epoch = settings.stops_on_test_loss()};
 }
 
-/// Returns a check that holds once `max_time_s` have passed, of which `elapsed_s` have passed now.
-/// The check is empty if `max_time_s` is 0. Any thread may call it.
-[[nodiscard]] sgd::CancelCheck make_time_check(double max_time_s, double elapsed_s);
-
 /// The progress of a LocalTrainer after a call of train_to_next_evaluation().
 struct LocalProgress {
-  double train_s = 0;          ///< Total training time, excluding evaluations.
+  double train_s = 0;          ///< The wall time since the trainer was created.
   std::uint64_t updates = 0;   ///< Total rows trained on.
   std::uint64_t nonzeros = 0;  ///< Total nonzero values in those rows.
   /// The mean loss of the rows in the last call, each measured just before its update.
@@ -65,10 +61,9 @@ struct LocalProgress {
 /// instruction set, the same seed gives the same model, bit for bit. Not thread-safe.
 class LocalTrainer {
  public:
-  /// Prepares to train on `rows`. `rule` computes the weights from the accumulated
-  /// gradients, which start from `initial`, or from zero if it is null. `seed` determines the order
-  /// of the rows, and `kernels` are the inner loops for this CPU. `rows` and `kernels` must outlive
-  /// the trainer.
+  /// Prepares to train on `rows`. `rule` computes the weights from the accumulated gradients, which
+  /// start from `initial`, or from zero if it is null. `seed` determines the order of the rows, and
+  /// `kernels` are the inner loops for this CPU. `rows` and `kernels` must outlive the trainer.
   LocalTrainer(const sgd::TrainingRows& rows, sgd::UpdateRule rule, LocalLimits limits,
                std::uint64_t seed, const sgd::Kernels& kernels, unsigned threads, Pinning pinning,
                const sgd::SumsSnapshot* initial = nullptr);
@@ -83,6 +78,11 @@ class LocalTrainer {
   [[nodiscard]] sgd::SumsSnapshot snapshot() const { return sums_.snapshot(); }
   /// Returns the rule that computes the model's weights from the accumulated gradient sums.
   [[nodiscard]] const sgd::UpdateRule& rule() const { return rule_; }
+
+  /// Returns the wall time since the trainer was created. Any thread may call it.
+  [[nodiscard]] double elapsed_s() const;
+  /// Returns true once the time limit is reached. Any thread may call it.
+  [[nodiscard]] bool is_out_of_time() const { return seconds_left().count() == 0; }
 
  private:
   [[nodiscard]] std::uint64_t next_evaluation_epoch() const;
@@ -104,8 +104,8 @@ class LocalTrainer {
   sgd::RowQueue queue_;
   sgd::WorkerControl control_;
   std::uint64_t pushed_updates_ = 0;
-  double train_s_ = 0;
   std::optional<WorkerPool> pool_;  ///< Empty once training is done.
+  std::chrono::steady_clock::time_point started_at_ = std::chrono::steady_clock::now();
 };
 
 }  // namespace hogwild::daemon

@@ -107,19 +107,21 @@ constexpr std::pair<std::string_view, std::string_view> kFieldDescriptions[] = {
     {"blocks", "The number of blocks of rows per epoch."},
     {"change",
      "The last change that this node saw: joined, suspect, refuted, failed, returned, left, "
+     "finished (it left after the run had its result), "
      "name_in_use (this older member has the node's name, so the node exits) or expelled (the "
      "other members have removed the node, so it exits). In a member event it can also be changed "
      "(new metadata or address) or reaped (removed from the member list)."},
     {"checkpoint", "The saved state of the run; null without --state."},
     {"complete", "True if all output files of the run have been written."},
     {"contributors", "The number of members whose work the last round included."},
-    {"coordinator", "The member that coordinates the rounds; null in asynchronous runs."},
+    {"coordinator", "The member that evaluates and finishes the model, and commits any rounds."},
     {"digest", "A checksum of the model, or of the members and their states."},
     {"divergence",
      "The number of deltas that a live member has and this node has not applied yet."},
     {"epoch", "Passes of the whole cluster over the training rows."},
     {"epochs", "The number of finished epochs."},
-    {"evaluator", "The leader: the member that evaluates the model and ends the run."},
+    {"elapsed_seconds", "The wall time of training: sgd_seconds plus exact_seconds."},
+    {"summary", "The result in words. Programs should read result instead."},
     {"evidence", "The reason for the member's state."},
     {"exit_code", "The member's exit code if it has left because of a failure; otherwise null."},
     {"failure", "The reason that the member gave for its failure. It has no values from rows."},
@@ -168,7 +170,7 @@ constexpr std::pair<std::string_view, std::string_view> kFieldDescriptions[] = {
     {"resumed_from", "The id of the run whose checkpoint this run resumed."},
     {"roc_auc",
      "The area under the ROC curve, with ties counted as half; null unless there are two classes."},
-    {"roles", "The member's roles in the run: coordinator, evaluator."},
+    {"roles", "The member's roles in the run: coordinator, or none."},
     {"rounds", "The state of the synchronous rounds; null in asynchronous runs."},
     {"rows_missing", "With --shard: rows whose nodes are gone or not ready."},
     {"run",
@@ -198,6 +200,7 @@ std::string_view find_description(std::string_view name) {
 struct Property {
   const char* name;
   json::object (*make_schema)();
+  bool is_required;
 };
 
 json::object make_object_schema(std::initializer_list<Property> members) {
@@ -208,7 +211,7 @@ json::object make_object_schema(std::initializer_list<Property> members) {
     if (const auto text = find_description(member.name); !text.empty())
       schema["description"] = text;
     properties[member.name] = std::move(schema);
-    required.emplace_back(member.name);
+    if (member.is_required) required.emplace_back(member.name);
   }
   return {{"type", "object"}, {"required", required}, {"properties", properties}};
 }
@@ -241,9 +244,10 @@ json::object make_schema() {
     return make_nullable(make_schema<typename T::value_type>());
   } else if constexpr (Described<T>) {
     return []<class... Member>(boost::mp11::mp_list<Member...>) {
+      const T empty{};
       return make_object_schema({Property{
-          Member::name,
-          make_schema<std::remove_cvref_t<decltype(std::declval<T>().*Member::pointer)>>}...});
+          Member::name, make_schema<std::remove_cvref_t<decltype(empty.*Member::pointer)>>,
+          !is_omitted(empty.*Member::pointer)}...});
     }(Members<T>());
   } else if constexpr (MapLike<T>) {
     return {{"type", "object"},
@@ -360,7 +364,7 @@ void add_node_schemas(json::object& schemas) {
   schemas["Report"] = make_schema<ReportStatus>();
   // The schemas of event data, named after the event types. The "status" event uses Status.
   schemas["member"] = make_schema<MemberStatus>();
-  schemas["coordinator"] = make_schema<LeaderEvent>();
+  schemas["coordinator"] = make_schema<CoordinatorEvent>();
   schemas["evaluation"] = make_schema<HistoryRow>();
   schemas["uploading"] = make_schema<FinishedEvent>();
   schemas["finished"] = make_schema<FinishedEvent>();

@@ -107,7 +107,7 @@ class SummaryBuilder {
   void add_row(std::string_view label, std::vector<std::string> items) {
     std::erase(items, "");
     if (items.empty()) return;
-    std::string line = fmt::format("{:{}}{}", label, kLabelWidth, items.front());
+    std::string line = fmt::format("{:{}} {}", label, kLabelWidth - 1, items.front());
     for (const std::string& item : std::span(items).subspan(1)) {
       if (line.size() + 2 + item.size() < kSummaryWidth) {
         line += ", " + item;
@@ -136,14 +136,16 @@ std::string format_if_nonzero(std::string_view pattern, std::uint64_t count) {
 void add_cluster(SummaryBuilder& summary, const ClusterInfo& cluster,
                  const std::optional<RoundsInfo>& rounds) {
   const MemberCounts& members = cluster.members;
+  const auto& coordinator = cluster.coordinator;
   summary.add_row("cluster", {cluster.name, cluster.mode, format_display("{} alive", members.alive),
                               format_if_nonzero("{} suspect", members.suspect),
                               format_if_nonzero("{} dead", members.dead),
                               format_if_nonzero("{} left", members.left),
-                              cluster.evaluator ? cluster.evaluator->name + " evaluates" : ""});
-  if (const auto& leader = cluster.coordinator) {
-    summary.add_row("led by", {leader->name, format_display("term {}", leader->term),
-                               format_if_known("since {}", leader->since), leader->reason});
+                              coordinator ? "coordinator " + coordinator->name : ""});
+  if (coordinator && coordinator->term) {
+    summary.add_row("elected",
+                    {format_display("term {}", coordinator->term),
+                     format_if_known("since {}", coordinator->since), coordinator->reason});
   }
   if (!rounds) return;
   summary.add_row("rounds", {format_display("{} contributors", rounds->contributors),
@@ -204,32 +206,6 @@ void add_state(SummaryBuilder& summary, const NodeStatus& status) {
                   saved->age_seconds ? format_elapsed(*saved->age_seconds) + " ago" : "",
                   format_if_nonzero("{} failed", saved->failed_total)});
   }
-}
-
-void add_result(SummaryBuilder& summary, const ResultInfo& result,
-                const std::optional<std::string>& reason) {
-  if (result.rmse) {
-    summary.add_row("metrics",
-                    {format_display("RMSE {}", result.rmse), format_display("MAE {}", result.mae),
-                     "R2 " + format_fixed(result.r2, 4),
-                     format_display("always predicting the mean: RMSE {}", result.mean_rmse)});
-  }
-  if (result.balanced_accuracy) {
-    summary.add_row(
-        "metrics",
-        {"majority " + format_percent(result.majority_accuracy),
-         "balanced " + format_percent(result.balanced_accuracy),
-         result.f1 ? format_display("F1 {} of {}", format_fixed(result.f1, 4), result.positive)
-                   : "",
-         result.roc_auc ? "ROC AUC " + format_fixed(result.roc_auc, 4) : "",
-         result.log_loss ? "log loss " + format_fixed(result.log_loss, 4) : ""});
-  }
-  if (result.outcome_reason)
-    summary.add_row("outcome", {format_outcome(result.outcome, result.outcome_reason)});
-  summary.add_row("warning", {result.advice.value_or("")});
-  if (!reason) return;
-  summary.add_row("stopped",
-                  {*reason, result.partial ? "without " + join_with_commas(result.unreached) : ""});
 }
 
 }  // namespace
@@ -306,11 +282,12 @@ std::string format_history_csv(const History& history) {
   const auto field = [](std::optional<double> value) {
     return value ? format_shortest(*value) : "";
   };
-  std::string out = "t_seconds,updates,train_loss,test_loss,test_accuracy,test_rmse,test_r2\n";
+  std::string out =
+      "t_seconds,updates,train_loss,test_loss,test_accuracy,test_rmse,test_r2,exact_passes\n";
   for (const HistoryRow& row : history.points) {
-    out += fmt::format("{},{},{},{},{},{},{}\n", field(row.t_seconds), row.updates,
+    out += fmt::format("{},{},{},{},{},{},{},{}\n", field(row.t_seconds), row.updates,
                        field(row.train_loss), field(row.test_loss), field(row.test_accuracy),
-                       field(row.test_rmse), field(row.test_r2));
+                       field(row.test_rmse), field(row.test_r2), row.exact_passes);
   }
   return out;
 }
@@ -334,12 +311,15 @@ std::string format_status_summary(const NodeStatus& status, std::string_view sch
                    "hogwild " + node.version});
   summary.add_row("waiting", {format_if_known("for {}", node.waiting_for)});
   add_cluster(summary, status.cluster, status.rounds);
-  if (status.run.id) {
+  if (status.result) {
+    for (const auto& [label, text] : status.summary)
+      summary.add_row(to_printable(label), {to_printable(text)});
+  } else if (status.run.id) {
     add_training(summary, status.run, status.training);
     if (const auto& finishing = status.training.finishing)
       summary.add_row("finish", {format_finishing(*finishing)});
     add_state(summary, status);
-    add_result(summary, status.result.value_or(ResultInfo()), status.training.stop_reason);
+    summary.add_row("stopped", {status.training.stop_reason.value_or("")});
   } else {
     summary.add_row("run", {"none yet"});
   }

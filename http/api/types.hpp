@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "http/api/result.hpp"
 #include "http/util/format.hpp"
 #include "http/util/strings.hpp"
 
@@ -100,32 +101,25 @@ struct MemberCounts {
 };
 BOOST_DESCRIBE_STRUCT(MemberCounts, (), (alive, suspect, dead, left))
 
-/// The member that coordinates the rounds of a synchronous run.
+/// The member that leads a run: it evaluates and finishes the model, and commits any rounds. Only a
+/// synchronous run has elections, which the last three fields describe.
 struct CoordinatorInfo {
   std::string id;
   std::string name;
-  std::uint64_t term = 0;  ///< The election term, which increases when the coordinator changes.
-  std::optional<WallTime> since{};  ///< The time at which it became the coordinator.
-  std::string reason{};             ///< A human-readable reason why it was chosen.
+  std::optional<std::uint64_t> term{};  ///< Increases when the coordinator changes.
+  std::optional<WallTime> since{};      ///< The time at which it became the coordinator.
+  std::string reason{};                 ///< A human-readable reason why it was chosen.
 };
 BOOST_DESCRIBE_STRUCT(CoordinatorInfo, (), (id, name, term, since, reason))
-
-/// The leader of a run: the member that evaluates the model and ends the run.
-struct EvaluatorInfo {
-  std::string id;
-  std::string name;
-};
-BOOST_DESCRIBE_STRUCT(EvaluatorInfo, (), (id, name))
 
 /// The cluster as this node sees it: the `cluster` field of `GET /v1/status`.
 struct ClusterInfo {
   std::string name;
   std::string mode;  ///< "async", "sync" or "idle".
   MemberCounts members;
-  std::optional<CoordinatorInfo> coordinator;  ///< Unset in asynchronous runs.
-  std::optional<EvaluatorInfo> evaluator;
+  std::optional<CoordinatorInfo> coordinator;
 };
-BOOST_DESCRIBE_STRUCT(ClusterInfo, (), (name, mode, members, coordinator, evaluator))
+BOOST_DESCRIBE_STRUCT(ClusterInfo, (), (name, mode, members, coordinator))
 
 /// The settings and the size of the run: the `run` field of `GET /v1/status`. All members are unset
 /// until this node has created or joined a run.
@@ -152,16 +146,6 @@ struct RunOverview {
 BOOST_DESCRIBE_STRUCT(RunOverview, (),
                       (id, loss, lambda, features, rows, seed, rows_missing, resumed_from,
                        resumed_updates, started_at, has_test_data))
-
-/// Statistics on how evenly the cluster covered the training data in its finished epochs. Ideally,
-/// each block of rows is trained on once per epoch.
-struct SamplingInfo {
-  std::uint64_t epochs = 0;           ///< The number of finished epochs.
-  std::uint64_t blocks = 0;           ///< The number of blocks per epoch.
-  std::uint64_t missed_blocks = 0;    ///< Blocks that no node trained on in an epoch.
-  std::uint64_t repeated_blocks = 0;  ///< Blocks that were trained on more than once in an epoch.
-};
-BOOST_DESCRIBE_STRUCT(SamplingInfo, (), (epochs, blocks, missed_blocks, repeated_blocks))
 
 inline constexpr std::size_t kMaxStopReasonBytes = 200;
 /// Returns true if `text` is acceptable as a user's reason for stopping a run: 1 to 200 bytes of
@@ -272,56 +256,6 @@ struct CheckpointInfo {
 BOOST_DESCRIBE_STRUCT(CheckpointInfo, (),
                       (updates, age_seconds, bytes, write_seconds, written_total, failed_total))
 
-/// The contribution of one private shard (`--shard`) to a finished run.
-struct ShardInfo {
-  std::string fingerprint;          ///< A hash of the shard's rows, in hex.
-  std::optional<std::string> node;  ///< The last node that had the shard, if it is known.
-  std::uint64_t rows = 0;
-  double epochs = 0;    ///< The number of passes over the shard's rows.
-  bool absent = false;  ///< True if the run ended for lack of this shard.
-};
-BOOST_DESCRIBE_STRUCT(ShardInfo, (), (fingerprint, node, rows, epochs, absent))
-
-/// The fields that the status and report.json share in their `result` objects.
-struct ResultSummary {
-  std::optional<std::string> outcome;         ///< "complete", "partial" or "incomplete".
-  std::optional<std::string> outcome_reason;  ///< Why the outcome is not complete.
-  std::optional<std::string> digest;          ///< A checksum of the model, once it is exported.
-  bool partial = false;                ///< True if some members may have ended with another model.
-  std::vector<std::string> unreached;  ///< The names of those members.
-  std::vector<std::string> lost;       ///< The members that fell silent and did not return.
-  std::uint64_t nodes = 0;  ///< The number of nodes with the final model, including this node.
-  std::optional<double> objective;  ///< The regularized loss of the model on all training rows.
-  /// A proven bound on (objective − minimum)/objective, if exact passes finished the run.
-  std::optional<double> optimality_gap;
-  std::optional<std::string> advice;  ///< A warning about the model, with a suggested fix.
-  bool diverged = false;              ///< True if training diverged, so that the model is unusable.
-  std::uint64_t missing_rows = 0;     ///< The training rows that absent shards took with them.
-  std::vector<ShardInfo> shards;      ///< Empty without `--shard`.
-};
-
-/// The outcome of a finished run and the metrics of its model: the `result` field of the status.
-struct ResultInfo : ResultSummary {
-  std::optional<std::string> finish;  ///< A sentence on how exact passes ended, if there were any.
-  // The following metrics are those of the exported model on the test data.
-  /// The accuracy of a baseline that always predicts the most frequent class.
-  std::optional<double> majority_accuracy;
-  std::optional<double> balanced_accuracy;  ///< The mean of the recalls of all classes.
-  std::optional<double> f1;  ///< The F1 score of the positive class, if there are two classes.
-  std::optional<std::string> positive;  ///< The name of the positive class.
-  std::optional<double> roc_auc;
-  std::optional<double> log_loss;
-  std::optional<double> rmse;  ///< Set only for regression, like `mae`, `r2` and `mean_rmse`.
-  std::optional<double> mae;
-  std::optional<double> r2;
-  std::optional<double> mean_rmse;  ///< The RMSE of a baseline that always predicts the mean.
-};
-BOOST_DESCRIBE_STRUCT(ResultInfo, (),
-                      (outcome, outcome_reason, digest, partial, unreached, lost, nodes, objective,
-                       optimality_gap, finish, majority_accuracy, balanced_accuracy, f1, positive,
-                       roc_auc, log_loss, rmse, mae, r2, mean_rmse, advice, diverged, missing_rows,
-                       shards))
-
 /// The response of `GET /v1/status`: the state of the node, its cluster and its run.
 struct NodeStatus {
   NodeInfo node;
@@ -332,10 +266,13 @@ struct NodeStatus {
   NetworkInfo network;
   std::optional<RoundsInfo> rounds;          ///< Unset in asynchronous runs.
   std::optional<CheckpointInfo> checkpoint;  ///< Unset without `--state`.
-  std::optional<ResultInfo> result;          ///< Unset until the run has ended on this node.
+  /// Unset until the run has ended on this node. Its measures lack their tables.
+  std::optional<ResultInfo> result;
+  Summary summary;  ///< The result in words.
 };
 BOOST_DESCRIBE_STRUCT(NodeStatus, (),
-                      (node, cluster, run, training, replica, network, rounds, checkpoint, result))
+                      (node, cluster, run, training, replica, network, rounds, checkpoint, result,
+                       summary))
 
 /// One cluster member as this node sees it: an entry of `GET /v1/members`.
 struct MemberStatus {
@@ -355,7 +292,7 @@ struct MemberStatus {
   std::vector<std::string> keys{};
   std::vector<std::string> suspected_by{};  ///< The names of the members that suspect it.
   std::optional<std::string> evidence{};    ///< The reason for its state, as in the log.
-  std::vector<std::string> roles{};         ///< Its roles in the run: "coordinator", "evaluator".
+  std::vector<std::string> roles{};         ///< Its roles in the run: "coordinator", or none.
   std::optional<std::string> change{};      ///< Its last change, such as "joined" or "suspect".
   /// The number of rows that it trains on per second.
   std::optional<double> updates_per_second{};
@@ -399,10 +336,13 @@ struct HistoryRow {
   std::optional<double> test_r2{};
   /// The mean throughput since the start, estimated from the nonzeros per row of this node's data.
   std::optional<double> nonzeros_per_second{};
+  std::optional<double> train_accuracy{};
+  /// Above 0 only for the finished model. The row before it then describes the end of SGD.
+  std::uint64_t exact_passes = 0;
 };
 BOOST_DESCRIBE_STRUCT(HistoryRow, (),
                       (t_seconds, updates, train_loss, test_loss, test_accuracy, epoch, test_rmse,
-                       test_r2, nonzeros_per_second))
+                       test_r2, nonzeros_per_second, train_accuracy, exact_passes))
 
 /// The response of `GET /v1/training/history`: all evaluations of the run, oldest first.
 struct History {
@@ -530,18 +470,18 @@ struct ReportStatus {
   std::optional<UploadStatus> upload{};
   /// The id of the member that uploads its files. Only that member knows the links.
   std::optional<std::string> uploader{};
+  std::vector<std::string> details{};  ///< The lines that log level 2 shows above the summary.
 };
-BOOST_DESCRIBE_STRUCT(ReportStatus, (), (complete, directory, files, effects, upload, uploader))
+BOOST_DESCRIBE_STRUCT(ReportStatus, (),
+                      (complete, directory, files, effects, upload, uploader, details))
 
 // Event data for /v1/events. The other events carry a NodeStatus, a MemberStatus or a HistoryRow.
 
-/// The data of the `coordinator` event. It is sent when another member takes over running the
-/// synchronous rounds (coordinator), or evaluating the model and ending the run (evaluator).
-struct LeaderEvent {
+/// The data of the `coordinator` event, which is sent when another member takes that role.
+struct CoordinatorEvent {
   std::optional<CoordinatorInfo> coordinator;
-  std::optional<EvaluatorInfo> evaluator;
 };
-BOOST_DESCRIBE_STRUCT(LeaderEvent, (), (coordinator, evaluator))
+BOOST_DESCRIBE_STRUCT(CoordinatorEvent, (), (coordinator))
 
 /// The data of the `uploading` and `finished` events, which are sent when the run has ended.
 struct FinishedEvent {

@@ -13,12 +13,12 @@ function smoothTrainLoss(history) {
     sums.push({rows: sums[index].rows + rows, loss: sums[index].loss + rows * row.train_loss});
   });
   let [begin, end] = [0, 0];
-  return history.map(({updates, train_loss: loss}) => {
+  return history.map(({updates, train_loss: loss, exact_passes: passes}) => {
     const radius = Math.min(0.3 * updates, 0.1 * history.at(-1).updates);
     while (history[begin].updates < updates - radius) begin++;
     while (end < history.length && history[end].updates <= updates + radius) end++;
     const rows = sums[end].rows - sums[begin].rows;
-    return isKnown(loss) && rows > 0 ? (sums[end].loss - sums[begin].loss) / rows : loss;
+    return isKnown(loss) && rows > 0 && !passes ? (sums[end].loss - sums[begin].loss) / rows : loss;
   });
 }
 

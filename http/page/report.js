@@ -3,12 +3,12 @@
 "use strict";
 
 /// Returns the run of summary.js. A node that left early has no result, so its last evaluation is used.
-function toReportedRun({report, history}) {
-  const {result, settings, timeline} = report;
+function toReportedRun(report) {
+  const {result, settings, history, timeline} = report;
   const isFinished = isKnown(result.elapsed_seconds);
   const measures = result.measures ?? {};
   const last = history.at(-1) ?? {};
-  const seconds = isFinished ? result.elapsed_seconds : last.t_seconds;
+  const seconds = isFinished ? result.sgd_seconds : last.t_seconds;
   const updates = isFinished ? result.updates : last.updates;
   const nodes = result.nodes > 0 ? describeFinalNodes(result) : {value: `${report.nodes.length}`, note: "this node left before the end"};
   return {
@@ -53,9 +53,8 @@ function makeResultTiles({measures, test_accuracy: accuracy}, quoteClass) {
       {id: "f1", title: "Micro-F1", value: formatPercent(measures.micro_f1, 1), note: `macro-F1: ${formatPercent(measures.macro_f1, 1)}`},
     ];
   }
-  const largest = labels.find(({rows}) => rows / measures.weight === majority);  // Not all classes may be listed.
   const first = {id: "accuracy", title: "Accuracy", value: formatPercent(accuracy),
-                 note: `always predicting ${largest ? quoteClass(largest.label) : "the largest class"}: ${formatPercent(majority)}`};
+                 note: `always predicting ${quoteClass(measures.majority)}: ${formatPercent(majority)}`};
   if (!isKnown(measures.positive)) {
     return [first, {id: "balanced", title: "Balanced accuracy", value: formatPercent(measures.balanced_accuracy), note: "the mean recall of the classes"}];
   }
@@ -94,7 +93,7 @@ function renderReportHeader(report, names) {
   if (isDone && names.label) setContent(document.querySelector("h1"), `Predicting “${names.label}”`);
   setContent($("sources"), describeSources(report, names));
   setContent($("about"),
-    run && describeRun({...run, lossName: settings?.loss, lambda: settings?.lambda, mode: isCluster && settings?.mode, stopReason: result.stop_reason}));
+    run && describeRun({...run, lossName: settings?.loss, lambda: settings?.lambda, mode: isCluster && settings?.mode, stopReason: result.stop_reason, result}));
 }
 
 function renderReportedNodes({nodes, timeline}) {
@@ -113,7 +112,7 @@ function renderReportedFiles(names, links) {
   setContent($("files"), files.length > 0 && [element("h2", {}, "Files"), createFileLinks(files)]);
 }
 
-function addReportDetails({run, result, settings, members}, history) {
+function addReportDetails({run, result, settings, members, history}) {
   const {measures, shards, ...outcome} = result;
   const {labels, confusion, thresholds, calibration, ...metrics} = measures ?? {};  // renderClasses() shows the first two.
   $("details").hidden = false;
@@ -127,24 +126,25 @@ function addReportDetails({run, result, settings, members}, history) {
   if (members.length > 0) addDetails("changes", "Membership changes", () => createRowTable(members));
 }
 
-/// Shows the report. `names` holds the names from the user's data, or is null in an uploaded copy.
-function renderReport(content, names) {
-  const {report} = content;
-  const run = toReportedRun(content);
+/// Shows the content of report.json, and links to the `files` beside it.
+function renderReport(report, files) {
+  const names = report.data;  // null in an uploaded copy
+  const run = toReportedRun(report);
   renderReportHeader(report, names ?? {});
   renderProblems([
     ...report.nodes.filter(({failure}) => failure).slice(0, 3).map(describeFailure),
     ...describeResultProblems(report.result, report.timeline.events),
+    ...(names?.leak_warning ? [`Warning: ${names.leak_warning}.`] : []),
   ]);
-  addReportDetails(report, content.history);
+  addReportDetails(report);
   if (!run.nodes) $("accuracy").before($("charts"));  // On one machine, the course of training matters little.
   renderSummary(run);
   renderModel(report, run, names ?? {});
   renderReportedNodes(report);
-  renderReportedFiles(content.files, report.links);
+  renderReportedFiles(files.map(({name}) => name).filter((name) => name !== "report.html"), report.links);
   setContent($("privacy"), names ? "This file may quote names and values from your data. The copy that --upload sends does not."
                                  : "This copy quotes no names or values from the data. The local report.html also names the classes and the features.");
   $("details").addEventListener("toggle", () => renderCharts(run));
 }
 
-renderReport(JSON.parse($("content").textContent), JSON.parse($("data-names").textContent));
+renderReport(JSON.parse($("content").textContent), JSON.parse($("file-list").textContent));

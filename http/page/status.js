@@ -61,13 +61,13 @@ function describeLiveNodes({alive, suspect, dead}) {
 function toRun({cluster, run, training, result}, history, timeline, nowMs) {
   const evaluated = history.filter((row) => isKnown(row.test_loss));
   const lastSeconds = history.at(-1)?.t_seconds ?? 0;
-  const seconds = result ? lastSeconds : Math.max(lastSeconds, timeline.end_seconds, (nowMs - Date.parse(run.started_at)) / 1000);
+  const seconds = result ? result.sgd_seconds : Math.max(lastSeconds, timeline.end_seconds, (nowMs - Date.parse(run.started_at)) / 1000);
   return {
     isFinished: Boolean(result),
     lossName: run.loss,
     hasTestData: run.has_test_data !== false,
-    test: {accuracy: training.test_accuracy, loss: training.test_loss, rmse: training.test_rmse, r2: training.test_r2, mae: result?.mae},
-    baseline: {accuracy: result?.majority_accuracy ?? training.majority_accuracy, rmse: result?.mean_rmse},
+    test: {accuracy: training.test_accuracy, loss: training.test_loss, rmse: training.test_rmse, r2: training.test_r2, mae: result?.measures?.mae},
+    baseline: {accuracy: result?.measures?.majority_accuracy ?? training.majority_accuracy, rmse: result?.measures?.mean_rmse},
     history,
     marked: result ? history.at(-1) : evaluated.findLast((row) => row.test_loss === training.best_test_loss),
     timeline,
@@ -84,7 +84,7 @@ function renderNode({status, members, history, timeline, model, report, nowMs}) 
   const hasRun = run.id !== null;
   const summary = toRun(status, history, timeline, nowMs);
   setHeadline(formatHeadline(status), `${node.name} in cluster ${cluster.name}`);
-  setContent($("about"), hasRun && describeRun({...run, lossName: run.loss, mode: cluster.mode, stopReason: training.stop_reason}));
+  setContent($("about"), hasRun && describeRun({...run, lossName: run.loss, mode: cluster.mode, stopReason: training.stop_reason, result: status.result}));
   const progress = isKnown(training.eta_seconds) ? summary.seconds / (summary.seconds + training.eta_seconds) : node.loaded_ratio;
   $("progress").hidden = !isKnown(progress);
   $("progress").value = progress || 0;

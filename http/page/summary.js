@@ -10,12 +10,13 @@
 //   history      the evaluations, as in GET /v1/training/history
 //   marked       the last row of `history` if the run is finished, else that with the lowest test loss
 //   timeline     as in GET /v1/training/timeline
-//   updates      the number of rows trained on, which took `seconds`
+//   updates      the number of rows that SGD trained on, which took `seconds`
 //   rate         the current number of rows per second, or the mean of a finished run
 //   nodes        the tile on the nodes, as {value, note}, or null without a cluster
 "use strict";
 
 const kRegressionLosses = ["squared", "huber"];
+const formatPasses = (count) => `${count} exact ${count === 1 ? "pass" : "passes"}`;
 const isRegressionRun = ({test, lossName}) => isKnown(test.rmse) || kRegressionLosses.includes(lossName);
 
 /// Shows key figures, each of which is {id, title, value, note}.
@@ -26,6 +27,7 @@ function renderTiles(parent, tiles) {
 
 function describeMarked({marked, isFinished}, formatMetric) {
   if (!marked) return "";
+  if (marked.exact_passes > 0) return `the saved model, after ${formatPasses(marked.exact_passes)}`;
   return isFinished ? `the saved model, after epoch ${formatEpoch(marked.epoch)}`
                     : `lowest: ${formatMetric(marked)} in epoch ${formatEpoch(marked.epoch)}`;
 }
@@ -57,8 +59,7 @@ function makeQualityTiles(run) {
 /// rows are counted after that time.
 function markExactFinish(history) {
   const [before, last] = history.slice(-2);
-  const isFinish = last && last.updates === before.updates && !isKnown(last.train_loss) && last.t_seconds > before.t_seconds;
-  return isFinish ? [{x: before.t_seconds, label: "exact finish", colour: "soft"}] : [];
+  return last?.exact_passes > 0 ? [{x: before.t_seconds, label: "exact passes", colour: "soft"}] : [];
 }
 
 function renderCharts(run) {
@@ -115,7 +116,7 @@ function renderProblems(sentences) {
 }
 
 /// Returns the line below the headline, on the data and the settings of a run.
-function describeRun({rows, features, lossName, lambda, mode, stopReason}) {
+function describeRun({rows, features, lossName, lambda, mode, stopReason, result}) {
   return joinFacts([
     formatCountOf(rows, "row"),
     formatCountOf(features, "feature"),
@@ -123,5 +124,7 @@ function describeRun({rows, features, lossName, lambda, mode, stopReason}) {
     isKnown(lambda) && `λ ${lambda > 0 && lambda < 1e-4 ? Number(lambda.toPrecision(3)).toExponential() : formatNumber(lambda, 3)}`,
     mode,
     stopReason && `stop reason: ${stopReason.replaceAll("_", " ")}`,
+    isKnown(result?.sgd_seconds) && `reading ${formatDuration(result.reading_seconds)}, Hogwild! ${formatDuration(result.sgd_seconds)}`,
+    result?.exact_passes > 0 && `${formatPasses(result.exact_passes)} ${formatDuration(result.exact_seconds)}`,
   ]);
 }

@@ -95,8 +95,8 @@ class ProgramLog:
     def on_event(self, event: dict, message: str) -> None:
         """Handle any event. `message` is empty unless it has a reason or a hint."""
         name = event["event"]
-        if name == "evaluation" and self._on_progress:
-            self._on_progress(f"epoch {event['epoch']:.2f}, training loss {event['train_loss']}")
+        if name == "evaluation" and self._on_progress and not event["exact_passes"]:
+            self._on_progress(f"epoch {event['epoch']:.2f}, training loss {event.get('train_loss')}")
         elif name in _WARNING_EVENTS:
             self.on_warning(message)
         elif name == "advice" and event["level"] == 0:

@@ -77,7 +77,7 @@ std::optional<Wait> Run::tick_joining() const {
 }
 
 std::optional<Wait> Run::tick_training(Instant now, RunOutbox& out) {
-  if (run_->updates() == 0) run_->restart_clock(now);
+  run_->restart_clock(now);
   run_->stop_rules.on_tick(now, out);
   run_->mode().on_tick(now, out);
   return find_training_wait(now);

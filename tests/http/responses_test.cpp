@@ -24,11 +24,8 @@ void fill(FakeBackend& node) {
   node.status_value.node = {
       "1f", "a",   "0.1.0", NodeState::kTraining, "rain", WaitReason::kJoin, "h:3: down",
       12.5, "h:1", "h:2"};
-  node.status_value.cluster = {"hogwild",
-                               "sync",
-                               {4, 1, 2, 3},
-                               CoordinatorInfo{"2f", "b", 7, WallTime{}, "won term 7"},
-                               EvaluatorInfo{"3f", "c"}};
+  node.status_value.cluster = {
+      "hogwild", "sync", {4, 1, 2, 3}, CoordinatorInfo{"2f", "b", 7, WallTime{}, "won term 7"}};
   node.status_value.run = {"r1", "hinge", 1e-4, 47236,      200000, "18446744073709551615",
                            3000, "r0",    7,    WallTime{}, true};
   node.status_value.training = {
@@ -39,11 +36,10 @@ void fill(FakeBackend& node) {
   node.status_value.network = {1, 2, 3, 4, 5};
   node.status_value.rounds = RoundsInfo{4, true, 3, 0.02, 5, 6, "coordinator"};
   node.status_value.checkpoint = CheckpointInfo{300000, 1.5, 446136, 0.002, 3, 1};
-  const ResultSummary summary{
-      "incomplete", "rows_missing", "d1",   true,  {"d", "e"}, {"e", "f"}, 2,
-      0.25,         1e-7,           "wait", false, 400,        {}};
-  node.status_value.result =
-      ResultInfo{summary, "4 exact passes", 0.9, 0.8, 0.7, "yes", 0.6, 0.5, 12.5, 9, 0.75, 25};
+  node.status_value.result = from_json<ResultInfo>(parse_json(R"({
+      "outcome":"incomplete","outcome_reason":"rows_missing","digest":"d1","partial":true,
+      "unreached":["d","e"],"objective":0.25,"measures":{"rows":4,"weight":4,"rmse":12.5}})"));
+  node.status_value.summary = {{"RMSE", "12.5 on 4 test rows"}, {"outcome", "incomplete"}};
   node.status_value.result->shards = {{"00000000000000a1", "a", 600, 5, false},
                                       {"00000000000000b2", {}, 400, 0.5, true}};
   MemberStatus member{"0123456789abcdef",
@@ -59,7 +55,7 @@ void fill(FakeBackend& node) {
   member.keys = {"09ab", "ffff"};
   member.suspected_by = {"b", "c"};
   member.evidence = "no ack";
-  member.roles = {"coordinator", "evaluator"};
+  member.roles = {"coordinator"};
   member.change = "suspect";
   member.updates_per_second = 2.5;
   const MemberStatus other{"2f", "b", MemberState::kAlive, "g:1", {}, 0, {}, {}, false};
@@ -140,9 +136,10 @@ std::string render_all_responses(const std::string& name, FakeBackend& node) {
   }
   begin("csv");
   text += fetch_body(node, "/v1/training/history?format=csv");
-  const auto status = from_json<NodeStatus>(parse_json(fetch_body(node, "/v1/status")));
+  auto status = from_json<NodeStatus>(parse_json(fetch_body(node, "/v1/status")));
   begin("on a terminal");
   text += format_status_summary(status);
+  if (std::exchange(status.result, {})) text += format_status_summary(status);
   return text;
 }
 
@@ -169,7 +166,7 @@ BOOST_AUTO_TEST_CASE(responses_match_the_golden_file) {
 }
 
 BOOST_AUTO_TEST_CASE(events_reuse_the_json_of_the_endpoints) {
-  BOOST_TEST(format_json(LeaderEvent()) == R"({"coordinator":null,"evaluator":null})");
+  BOOST_TEST(format_json(CoordinatorEvent()) == R"({"coordinator":null})");
   BOOST_TEST(format_json(FinishedEvent()) == fmt::format(R"({{"status":{},"report":{}}})",
                                                          format_json(NodeStatus()),
                                                          format_json(ReportStatus())));

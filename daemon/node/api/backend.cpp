@@ -129,6 +129,9 @@ http::ReportStatus NodeBackend::report() const {
   report.effects = results_.effects();
   report.upload = results_.upload_status();
   if (const auto& id = results_.uploader_id()) report.uploader = membership::to_string(*id);
+  const std::string details = format_details(results_.build_short_report());
+  for (std::string_view rest = details; !rest.empty();)
+    report.details.emplace_back(http::take_until(rest, '\n'));
   if (!results_.directory()) return report;
   report.directory = results_.directory()->string();
   report.files = list_run_files(*report.directory);
@@ -256,12 +259,10 @@ void NodeBackend::publish_result() {
   server_.publish(end.report.complete ? "finished" : "uploading", format_json(end));
 }
 
-void NodeBackend::publish_leaders() {
-  const sgd::Run& run = context_.run();
-  const std::pair leaders(run.leader(), run.rounds() == nullptr ? 0 : run.rounds()->coordinator());
-  if (leaders == std::exchange(published_leaders_, leaders)) return;
-  const http::ClusterInfo now = cluster();
-  server_.publish("coordinator", format_json(http::LeaderEvent{now.coordinator, now.evaluator}));
+void NodeBackend::publish_coordinator() {
+  const sgd::PeerId current = coordinator();
+  if (current == std::exchange(published_coordinator_, current)) return;
+  server_.publish("coordinator", format_json(http::CoordinatorEvent{cluster().coordinator}));
 }
 
 // ── Actions ──

@@ -91,9 +91,8 @@ class NodeBackend final : public http::Backend {
   /// Sends the run's result to the clients of /v1/events: as an `uploading` event while files are
   /// outstanding, and as a `finished` event once all files are complete.
   void publish_result();
-  /// Sends a `coordinator` event to the clients of /v1/events if another member now evaluates the
-  /// model (the leader) or runs the synchronous rounds (the coordinator).
-  void publish_leaders();
+  /// Sends a `coordinator` event to the clients of /v1/events if another member has that role.
+  void publish_coordinator();
   /// Returns true if a web page is open that may not have polled the run's result yet. The node
   /// then delays its exit, for a few seconds at most.
   [[nodiscard]] bool is_page_awaiting_result(Instant now) const;
@@ -171,6 +170,8 @@ class NodeBackend final : public http::Backend {
   [[nodiscard]] std::optional<double> majority_accuracy() const;
   [[nodiscard]] http::TrainingInfo training() const;
   [[nodiscard]] http::ClusterInfo cluster() const;
+  /// Returns the member that commits the rounds, or in an asynchronous run the leader; or 0.
+  [[nodiscard]] sgd::PeerId coordinator() const;
   void add_membership_metrics(http::MetricsWriter& out) const;
   void add_round_metrics(http::MetricsWriter& out) const;
   void add_training_metrics(http::MetricsWriter& out) const;
@@ -197,9 +198,9 @@ class NodeBackend final : public http::Backend {
   std::map<std::uint64_t, Transition> last_transitions_;  ///< Keyed by the member's short id.
   /// Caches the fingerprint of the test set and the share of its largest class.
   mutable std::pair<std::uint64_t, double> majority_accuracy_{0, 0.0};
-  std::size_t published_points_ = 0;                       ///< History points already sent.
-  std::pair<sgd::PeerId, sgd::PeerId> published_leaders_;  ///< The leader and the coordinator.
-  std::shared_ptr<CachedModel> cached_model_;              ///< The model that serves predictions.
+  std::size_t published_points_ = 0;  ///< History points already sent.
+  sgd::PeerId published_coordinator_ = 0;
+  std::shared_ptr<CachedModel> cached_model_;  ///< The model that serves predictions.
   /// Counts pending jobs: each job holds a copy, so use_count() is the number of jobs plus one.
   using JobToken = std::shared_ptr<std::monostate>;
   JobToken export_jobs_ = std::make_shared<std::monostate>();

@@ -111,7 +111,9 @@ void NodeBackend::add_training_metrics(http::MetricsWriter& out) const {
   out.gauge("hogwild_r2", "Latest coefficient of determination of a regression.")
       .sample(info.test_r2, {{"set", "test"}});
   out.gauge("hogwild_mae", "Mean absolute error of the final regression model.")
-      .sample(status().result.value_or(http::ResultInfo{}).mae, {{"set", "test"}});
+      .sample(
+          status().result.value_or(http::ResultInfo{}).measures.value_or(http::MetricsReport{}).mae,
+          {{"set", "test"}});
   out.histogram("hogwild_evaluation_duration_seconds", "Durations of evaluations.",
                 evaluation_duration_);
   if (replica == nullptr) return;

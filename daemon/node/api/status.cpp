@@ -13,7 +13,6 @@
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/version.hpp"
 #include "daemon/report/run_report.hpp"
-#include "sgd/job/exact_finish.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -32,27 +31,6 @@ std::optional<double> estimate_nonzeros(double rows, const DataLoader& loader) {
   const auto& set = data->train->rows;
   return if_finite(rows * static_cast<double>(set.nonzero_count()) /
                    static_cast<double>(set.row_count()));
-}
-
-void fill_result_metrics(const sgd::Metrics& metrics, const sgd::RunSpec& run,
-                         http::ResultInfo& result) {
-  if (metrics.rows == 0) return;
-  if (metrics.is_regression()) {
-    result.rmse = if_finite(metrics.regression.rmse);
-    result.mae = if_finite(metrics.regression.mae);
-    result.r2 = if_finite(metrics.regression.r2);
-    result.mean_rmse = if_finite(metrics.regression.mean_rmse);
-    return;
-  }
-  result.log_loss = if_finite(metrics.log_loss);
-  if (metrics.is_multilabel) return;
-  result.majority_accuracy = metrics.majority_accuracy();
-  result.balanced_accuracy = metrics.balanced_accuracy();
-  if (!metrics.is_binary()) return;
-  result.f1 = sgd::compute_f1(metrics.labels[metrics.positive_class()]);
-  result.positive = sgd::format_label(run.constants.labels.labels[metrics.positive_class()],
-                                      sgd::parse_class_names(run.recipe));
-  result.roc_auc = if_finite(metrics.roc_auc);
 }
 
 std::optional<http::FinishingInfo> describe_finishing(const sgd::Run& run) {
@@ -91,7 +69,8 @@ double estimate_remaining_s(const sgd::Run& run, Instant now) {
 }  // namespace
 
 http::HistoryRow NodeBackend::to_history_row(const sgd::HistoryPoint& point) const {
-  http::HistoryRow row = make_history_row(point, context_.run().spec()->to_epochs(point.updates));
+  http::HistoryRow row = make_history_row(*context_.run().spec(), point);
+  if (point.exact_passes > 0) return row;
   row.nonzeros_per_second =
       estimate_nonzeros(static_cast<double>(point.updates) / point.t_seconds, loader_);
   return row;
@@ -164,6 +143,12 @@ http::TrainingInfo NodeBackend::training() const {
   return training;
 }
 
+sgd::PeerId NodeBackend::coordinator() const {
+  const sgd::Run& run = context_.run();
+  if (context_.lacks_coordinator()) return 0;
+  return run.rounds() != nullptr ? run.rounds()->coordinator() : run.leader();
+}
+
 http::ClusterInfo NodeBackend::cluster() const {
   const sgd::Run& run = context_.run();
   http::ClusterInfo cluster;
@@ -183,16 +168,13 @@ http::ClusterInfo NodeBackend::cluster() const {
     const bool is_dead = member.state == membership::MemberState::kDead;
     if (is_dead && live.contains(member.profile.name)) --cluster.members.dead;
   }
-  if (const auto* member = context_.members().find(run.leader().bits)) {
-    cluster.evaluator = {membership::to_string(member->profile.id), member->profile.name};
-  }
-  if (const sgd::Rounds* rounds = run.rounds();
-      rounds != nullptr && !context_.lacks_coordinator()) {
-    if (const auto* member = context_.members().find(rounds->coordinator().bits)) {
-      cluster.coordinator = {membership::to_string(member->profile.id), member->profile.name,
-                             rounds->last_commit().term, to_wall_time(rounds->coordinator_since()),
-                             rounds->coordinator_reason()};
-    }
+  const membership::Member* member = context_.members().find(coordinator().bits);
+  if (member == nullptr) return cluster;
+  cluster.coordinator = {membership::to_string(member->profile.id), member->profile.name};
+  if (const sgd::Rounds* rounds = run.rounds()) {
+    cluster.coordinator->term = rounds->last_commit().term;
+    cluster.coordinator->since = to_wall_time(rounds->coordinator_since());
+    cluster.coordinator->reason = rounds->coordinator_reason();
   }
   return cluster;
 }
@@ -279,11 +261,15 @@ http::NodeStatus NodeBackend::status() const {
   status.network.datagrams_repaired_total = run.replica()->counters().repaired_total;
   if (!run.outcome()) return status;
 
-  http::ResultInfo& result = status.result.emplace();
-  static_cast<http::ResultSummary&>(result) = make_node_report(run).result;
-  result.digest = results_.digest();
-  if (run.solution()) result.finish = sgd::describe_finish(*run.spec(), *run.solution());
-  fill_result_metrics(run.final_record()->result.metrics, *run.spec(), result);
+  const NodeReport report = results_.build_short_report();
+  status.summary = summarize_result(report, results_.paths());
+  status.result = report.result;
+  if (auto& measures = status.result->measures) {
+    measures->labels.reset();
+    measures->confusion.reset();
+    measures->thresholds.reset();
+    measures->calibration.reset();
+  }
   return status;
 }
 
@@ -317,11 +303,7 @@ http::MemberStatus NodeBackend::to_member_status(const membership::Member& membe
   }
   const sgd::Run& run = context_.run();
   const sgd::PeerId id(member.short_id());
-  if (run.rounds() != nullptr && run.rounds()->coordinator() == id &&
-      !context_.lacks_coordinator()) {
-    row.roles.emplace_back("coordinator");
-  }
-  if (run.leader() == id) row.roles.emplace_back("evaluator");
+  if (coordinator() == id) row.roles.emplace_back("coordinator");
   if (run.phase() != sgd::Phase::kTraining || context_.lacks_coordinator()) return row;
   if (member.is_self) {
     row.updates_per_second = run.local_rate();

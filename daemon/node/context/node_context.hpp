@@ -63,11 +63,12 @@ struct NodeContext {
   const membership::NodeId id;
   /// The time at which this node was created.
   const Instant started_at = Clock::now();
-  boost::asio::io_context io{1};         ///< The event loop of the network thread.
-  std::unique_ptr<NodeCore> core;        ///< Null until the sockets are open.
-  NodeOutbox outbox;                     ///< Messages and events that the core has queued.
-  int exit_code = 0;                     ///< The process's exit code, as known so far.
-  bool has_failed = false;               ///< True after fail().
+  boost::asio::io_context io{1};   ///< The event loop of the network thread.
+  std::unique_ptr<NodeCore> core;  ///< Null until the sockets are open.
+  NodeOutbox outbox;               ///< Messages and events that the core has queued.
+  int exit_code = 0;               ///< The process's exit code, as known so far.
+  double reading_s = 0;     ///< The wall time spent on downloading, reading and converting rows.
+  bool has_failed = false;  ///< True after fail().
   std::atomic<bool> is_leaving = false;  ///< True after leave(). Any thread may read it.
   bool is_closed = false;                ///< True after shutdown. Scheduled actions no longer run.
   bool has_next_job = false;             ///< True if the process goes on after this node has left.

@@ -154,7 +154,9 @@ void DataLoader::reject_data(const DataFailure& failure) {
 
 void DataLoader::on_loaded(std::expected<TrainingData, DataFailure> loaded,
                            sgd::LocalData description) {
-  loading_since_.reset();
+  const double load_s =
+      sgd::seconds_between(*std::exchange(loading_since_, {}), NodeContext::Clock::now());
+  context_.reading_s += load_s;
   if (!loaded) {
     if (!retry_download()) reject_data(loaded.error());
     return;
@@ -171,10 +173,11 @@ void DataLoader::on_loaded(std::expected<TrainingData, DataFailure> loaded,
   for (const SensitiveText& note : loaded->notes) {
     if (!context_.options.log.is_watched) {
       context_.log.log_sensitive(LogLevel::kEvaluations, "raw_data", "note", note);
-    } else if (context_.options.log.prints_notes) {
+    } else if (context_.options.log.prints_notes && context_.options.log.level > 0) {
       // On a terminal, the note overwrites the live status line.
       if (terminal_size(STDOUT_FILENO)) redraw_line(stdout);  // Erase the live line.
       print_prose(stdout, note.text);
+      std::fflush(stdout);  // Another process prints the summary, which must come last.
     }
   }
   if (loaded->train) {
@@ -184,7 +187,7 @@ void DataLoader::on_loaded(std::expected<TrainingData, DataFailure> loaded,
                         {"nonzeros", rows.nonzero_count()},
                         {"features", rows.feature_count()},
                         {"fingerprint", sgd::hex(loaded->train->fingerprint)},
-                        {"seconds", loaded->load_s}});
+                        {"seconds", load_s}});
     const auto model_fits = validate_model_path(
         context_.options.model, loaded->train->feature_index.id_count(), rows.output_count());
     if (!model_fits) return reject_data({kBadData, model_fits.error()});
@@ -221,6 +224,7 @@ void DataLoader::obtain_rows() {
   run_learn_options_ = merged_learn_options(spec);
   run_learn_options_.train = spec.settings.train_source;
   downloads_ = {};
+  downloads_began_at_ = NodeContext::Clock::now();
   if (run_learn_options_.train.empty()) start_download(sgd::DataSplit::kTrain);
   if (run_learn_options_.test.empty() && spec.constants.test_fingerprint != 0) {
     start_download(sgd::DataSplit::kTest);
@@ -327,6 +331,7 @@ void DataLoader::load_downloads() {
     if (download->path.empty()) return;  // This split is still incomplete.
     (split == sgd::DataSplit::kTrain ? fetched.train_cache : fetched.test_cache) = download->path;
   }
+  context_.reading_s += sgd::seconds_between(downloads_began_at_, NodeContext::Clock::now());
   start_loading([fetched, learn = run_learn_options_,
                  spec = context_.run().joined()->shared_spec()](sgd::LoadProgress* progress) {
     return load_fetched_data(fetched, learn, *spec, progress);

@@ -91,6 +91,7 @@ class DataLoader {
   std::jthread load_thread_;
   std::optional<Instant> loading_since_;
   std::array<std::optional<SplitDownload>, 2> downloads_;  ///< Indexed by split: train, test.
+  Instant downloads_began_at_;
   std::uint32_t bad_downloads_ = 0;  ///< How often downloaded data were invalid.
   LearnOptions run_learn_options_;   ///< The result of merged_learn_options().
   sgd::RunId offered_for_run_ = 0;

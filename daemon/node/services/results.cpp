@@ -16,7 +16,7 @@
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/output_file.hpp"
-#include "daemon/report/metrics_report.hpp"
+#include "daemon/report/result_events.hpp"
 #include "http/api/text_views.hpp"
 #include "http/util/strings.hpp"
 #include "sgd/job/export_model.hpp"
@@ -40,20 +40,6 @@ std::string format_upload_command(const NodeOptions& options) {
   return fmt::format("hogwild report {} --upload {}{}{}", options.out.string(), options.upload,
                      options.upload_model ? " --upload-model" : "",
                      options.ca_file.empty() ? "" : " --ca-file " + options.ca_file.string());
-}
-
-/// Formats the evaluations of a run as the table that `hogwild watch` prints.
-std::string format_evaluation_table(const sgd::Run& run) {
-  const bool is_regression = sgd::is_regression(run.spec()->settings.loss);
-  std::string table;
-  http::HistoryRow previous;
-  for (const sgd::HistoryPoint& point : run.history()) {
-    if (point.updates <= previous.updates) continue;
-    const http::HistoryRow row = make_history_row(point, run.spec()->to_epochs(point.updates));
-    table += format_evaluation_row(row, previous, is_regression);
-    previous = row;
-  }
-  return table;
 }
 
 /// Returns true if a result with `outcome` is written to `path`, the value of --model or
@@ -87,8 +73,8 @@ void warn_of_outcome(const sgd::Outcome& outcome, Logging& log) {
 /// disk is full, waits until there is room or `is_leaving` is set.
 ModelWriter::Failures write_result_files(const NodeOptions& options, const sgd::LinearModel& model,
                                          const sgd::FeatureInfo& feature_info,
-                                         const std::vector<sgd::HistoryPoint>& history,
-                                         Logging& log, const std::atomic<bool>& is_leaving) {
+                                         std::span<const http::HistoryRow> history, Logging& log,
+                                         const std::atomic<bool>& is_leaving) {
   ModelWriter writer(model, /*threads=*/1);
   writer.add_model(options.out / "model.bin");
   if (!options.model.empty()) writer.add_model(options.model);
@@ -107,11 +93,25 @@ ModelWriter::Failures write_result_files(const NodeOptions& options, const sgd::
 
 }  // namespace
 
-NodeReport RunResults::build_report(std::string state) const {
+NodeReport RunResults::build_short_report() const {
+  const NodeOptions& options = context_.options;
+  const auto input = options.original_input.value_or(
+      NodeOptions::OriginalInput{options.learn.train, options.learn.test});
   NodeReport report = make_node_report(context_.run());
-  report.node = {context_.options.name, std::move(state)};
   report.result.nonzero_weights = nonzero_weights_;
   report.result.digest = digest_;
+  report.result.reading_seconds = input.reading_s + context_.reading_s;
+  report.data = explanation_;
+  report.data->train = input.train;
+  report.data->test = input.test;
+  return report;
+}
+
+NodeReport RunResults::build_report(std::string state) const {
+  NodeReport report = build_short_report();
+  report.node = {context_.options.name, std::move(state)};
+  if (const sgd::RunSpec* spec = context_.run().spec())
+    report.history = make_history_rows(*spec, context_.run().history());
   for (const membership::Member& member : context_.members().all()) {
     ReportedNode node{membership::to_string(member.profile.id), member.profile.name,
                       std::string(membership::to_string(member.state)),
@@ -127,19 +127,6 @@ NodeReport RunResults::build_report(std::string state) const {
   if (is_exported_) report.links = upload_.links;
   if (upload_started_at_) report.upload = {context_.options.upload, upload_.errors};
   return report;
-}
-
-// Renders report.html from the same content as report.json.
-std::string RunResults::render_report_html(const NodeReport& report,
-                                           const std::optional<DataNames>& names) const {
-  return render_html_report(report, context_.run().history(), list_run_files(*out_), names);
-}
-
-DataNames RunResults::data_names() const {
-  DataNames names = explanation_;
-  names.train = context_.options.learn.train;
-  names.test = context_.options.learn.test;
-  return names;
 }
 
 std::expected<void, std::string> RunResults::lock_directory() {
@@ -209,22 +196,26 @@ void RunResults::write_model(sgd::ModelState state) {
        &log = context_.log, &is_leaving = context_.is_leaving]() mutable {
         const sgd::LinearModel model = sgd::to_linear_model(std::move(state), *spec, *rule);
         const sgd::FeatureInfo feature_info = sgd::make_feature_info(model, *spec);
-        const auto leak = sgd::describe_leak(*spec, model, result);
-        if (leak && options.log.prints_notes)
-          log.log_sensitive(LogLevel::kMinimal, "data_warning", "reason", *leak);
+        DataNames names = explain_model(model, feature_info, result.column_shares, result.metrics);
+        names.leak_warning = sgd::describe_leak(*spec, model, result);
+        ResultPaths paths;
         ModelWriter::Failures failures;
         if (has_files) {
           for (std::filesystem::path* path : {&options.model, &options.weights}) {
             if (!should_write_to(*path, outcome, began_unix_ms, log)) path->clear();
           }
-          failures = write_result_files(options, model, feature_info, history, log, is_leaving);
+          failures = write_result_files(options, model, feature_info,
+                                        make_history_rows(*spec, history), log, is_leaving);
+          paths = {options.model.empty() ? options.out / "model.bin" : options.model,
+                   options.out / "report.html"};
+          if (failures.lacks_model) paths.model = failures.rescue_copy.value_or("");
         }
         return std::tuple(failures, sgd::compute_model_digest(model), model.nonzero_weights(),
-                          explain_model(model, feature_info, result.column_shares, result.metrics));
+                          names, paths);
       },
       [this](auto exported) {
         ModelWriter::Failures failures;
-        std::tie(failures, digest_, nonzero_weights_, explanation_) = std::move(exported);
+        std::tie(failures, digest_, nonzero_weights_, explanation_, paths_) = std::move(exported);
         log_failures(failures);
         on_exported();
       },
@@ -345,19 +336,8 @@ void RunResults::start_upload() {
   auto options = http::make_upload_options(context_.options.upload, context_.options.ca_file,
                                            context_.members().self().short_id());
   if (!options) return on_upload_finished({.first_error = options.error()});
-  const auto report_with = [this](const http::UploadOutcome& outcome_so_far) {
-    upload_ = outcome_so_far;
-    return build_report("finished");
-  };
   context_.log.drain();  // The uploaded log must include all lines so far.
-  auto [files, bytes] = plan_upload(
-      *out_, context_.options.upload_model,
-      [this, report_with](const auto& outcome_so_far) {
-        return render_report_html(report_with(outcome_so_far), /*names=*/std::nullopt);
-      },
-      [report_with](const auto& outcome_so_far) {
-        return http::format_json(report_with(outcome_so_far)) + '\n';
-      });
+  auto [files, bytes] = plan_upload(*out_, context_.options.upload_model, build_report("finished"));
   context_.log.event(LogLevel::kMinimal, "uploading",
                      {{"to", context_.options.upload},
                       {"through", options->proxy ? options->proxy->server.text() : "no proxy"},
@@ -381,12 +361,14 @@ void RunResults::on_upload_finished(http::UploadOutcome outcome) {
                                                  {"reason", outcome.first_error},
                                                  {"files", context_.options.out.native()},
                                                  {"again", retry_command}};
-    if (context_.options.log.has_viewer) {  // The viewer prints the failure after the result.
+    if (context_.options.log.has_viewer) {  // The viewer prints the failure with the result.
       context_.log.event(LogLevel::kMinimal, "upload_failed", fields);
     } else {
       context_.log.warning("upload_failed", fields);
       context_.log.drain();
-      write_with_timeout(STDOUT_FILENO, format_evaluation_table(context_.run()));
+      const NodeReport report = build_report("finished");
+      write_with_timeout(STDOUT_FILENO,
+                         EvaluationTable(report.is_regression()).format(report.history));
     }
   }
   upload_ = std::move(outcome);
@@ -404,82 +386,37 @@ void RunResults::write_report(std::string_view state) {
         context_.set_failure(kFailed, written.error());
     }
   };
-  if (!is_exported_) {  // No model was exported, so write the statistics so far.
-    write("val_stats.csv", format_val_stats_csv(context_.run().history()));
-    write("train_stats.csv", format_train_stats_csv(context_.run().history()));
-  }
   const NodeReport content = build_report(std::string(state));
+  if (!is_exported_) {  // No model was exported, so write the statistics so far.
+    write("val_stats.csv", format_val_stats_csv(content.history));
+    write("train_stats.csv", format_train_stats_csv(content.history));
+  }
   write("report.json", http::format_json(content) + '\n');
-  write("report.html", render_report_html(content, data_names()));
+  write("report.html", render_html_report(content, list_run_files(*out_)));
 }
 
 void RunResults::print_result() {
   if (std::exchange(is_printed_, true)) return;
-  const sgd::Run& run = context_.run();
-  const sgd::FinalRecord& record = *run.final_record();
-  const sgd::Outcome outcome = *run.outcome();
-  const sgd::Metrics& metrics = record.result.metrics;
-  const bool is_regression = sgd::is_regression(run.spec()->settings.loss);
-  const std::string_view metric_name = is_regression ? "test_rmse" : "test_accuracy";
-  if (const sgd::Solution* solution = run.solution()) {
-    context_.log.event(LogLevel::kEvaluations, "exact_finish",
-                       {{"passes", solution->passes},
-                        {"optimality_gap", solution->gap.value_or(sgd::kUnknown)},
-                        {"converged", solution->has_converged},
-                        {"lambda", run.spec()->final_lambda(solution)}});
+  Logging& log = context_.log;
+  const NodeReport report = build_short_report();
+  const http::ResultInfo& result = report.result;
+  log_result(report, out_.value_or("").native(), [&](auto... event) { log.event(event...); });
+  if (!result.lost.empty()) {
+    log.event(LogLevel::kEvaluations, "nodes_lost",
+              {{"names", fmt::to_string(fmt::join(result.lost, ", "))}});
   }
-  context_.log.event(
-      LogLevel::kMinimal, "result",
-      {{metric_name, is_regression ? record.result.test_rmse : record.result.test_accuracy},
-       {"test_loss", record.result.test_loss},
-       {"objective", record.result.objective},
-       {"diverged", record.result.has_diverged},
-       {"updates", record.updates},
-       {"epochs", run.spec()->to_epochs(record.updates)},
-       {"seconds", record.result.elapsed_s},
-       {"stop_reason", record.stop.reason},
-       {"digest", digest_.value_or("")},
-       {"partial", !outcome.has_majority},
-       {"missing_rows", record.missing_rows()},
-       {"outcome", outcome.name()},
-       {"outcome_reason", outcome.reason().value_or("")},
-       {"files", out_ ? out_->string() : std::string()}});
-  if (!context_.options.log.has_viewer) warn_of_outcome(outcome, context_.log);
-  if (const auto& lost = run.confirmation().lost; !lost.empty()) {
-    context_.log.event(LogLevel::kEvaluations, "nodes_lost",
-                       {{"names", fmt::to_string(fmt::join(lost, ", "))}});
+  if (!report.has_test_data()) {
+    const std::string_view metric = http::primary_metric_name(report.setting("loss"));
+    log.event(LogLevel::kEvaluations, "advice",
+              {{"hint", fmt::format("the {} is {}", metric, http::kNoTestData)}});
   }
-  if (!run.spec()->has_test_rows()) {
-    context_.log.event(LogLevel::kEvaluations, "advice",
-                       {{"hint", fmt::format("{} is {}", metric_name, http::kNoTestData)}});
-  }
-  if (record.result.has_diverged &&
-      !context_.options.log.has_viewer) {  // A viewer prints it with the result.
-    context_.log.warning("diverged", {{"reason", sgd::kDivergedWarning}});
-  } else if (const auto advice = make_node_report(run).result.advice) {
-    context_.log.event(LogLevel::kMinimal, "advice", {{"hint", *advice}});
-  }
-  if (metrics.is_regression()) {
-    context_.log.event(LogLevel::kMinimal, "result_metrics",
-                       {{"mae", metrics.regression.mae},
-                        {"r2", metrics.regression.r2},
-                        {"mean_rmse", metrics.regression.mean_rmse}});
-  } else if (metrics.rows > 0 && !metrics.is_multilabel) {
-    std::vector<LogField> fields{{"majority_accuracy", metrics.majority_accuracy()},
-                                 {"balanced_accuracy", metrics.balanced_accuracy()},
-                                 {"macro_f1", metrics.macro_f1()}};
-    // These metrics are not defined for every model.
-    if (std::isfinite(metrics.roc_auc)) fields.push_back({"roc_auc", metrics.roc_auc});
-    if (std::isfinite(metrics.average_precision))
-      fields.push_back({"average_precision", metrics.average_precision});
-    if (std::isfinite(metrics.log_loss)) fields.push_back({"log_loss", metrics.log_loss});
-    context_.log.event(LogLevel::kMinimal, "result_metrics", fields);
-  }
-  if (run.spec()->constants.labels.is_multilabel) {
-    context_.log.event(
-        LogLevel::kMinimal, "result_labels",
-        {{"micro_f1", record.result.micro_f1}, {"macro_f1", record.result.macro_f1}});
-  }
+  if (result.advice && !result.diverged)
+    log.event(LogLevel::kMinimal, "advice", {{"hint", *result.advice}});
+  if (context_.options.log.has_viewer) return;  // Its summary has the warnings.
+  warn_of_outcome(*context_.run().outcome(), log);
+  if (result.diverged) log.warning("diverged", {{"reason", sgd::kDivergedWarning}});
+  if (const auto& leak = explanation_.leak_warning)
+    log.log_sensitive(LogLevel::kMinimal, "data_warning", "reason", *leak);
 }
 
 void RunResults::print_links() {

@@ -13,6 +13,7 @@
 #include "daemon/node/services/timeline_recorder.hpp"
 #include "daemon/report/html_report.hpp"
 #include "daemon/report/model_writer.hpp"
+#include "daemon/report/result_text.hpp"
 #include "daemon/report/run_files.hpp"
 #include "daemon/report/run_report.hpp"
 #include "http/client/uploader.hpp"
@@ -61,8 +62,10 @@ class RunResults {
   [[nodiscard]] bool is_reported() const { return is_reported_; }
   /// Returns true once all output files are complete, including the logs of a node that stays up.
   [[nodiscard]] bool has_all_files() const { return has_all_files_; }
-  /// Returns the digest of the model, once it is exported.
-  [[nodiscard]] const std::optional<std::string>& digest() const { return digest_; }
+  /// Returns the report without its long lists: the history, the members and the timeline.
+  [[nodiscard]] NodeReport build_short_report() const;
+  /// Returns the places of the model and of report.html, once they are written.
+  [[nodiscard]] const ResultPaths& paths() const { return paths_; }
   /// Returns the model's most important features. Empty until the model is exported.
   [[nodiscard]] const std::vector<http::FeatureEffect>& effects() const {
     return explanation_.effects;
@@ -99,9 +102,6 @@ class RunResults {
   void print_result();
   void print_links();
   [[nodiscard]] NodeReport build_report(std::string state) const;
-  [[nodiscard]] std::string render_report_html(const NodeReport& report,
-                                               const std::optional<DataNames>& names) const;
-  [[nodiscard]] DataNames data_names() const;
 
   NodeContext& context_;
   const TimelineRecorder& timeline_;
@@ -114,6 +114,7 @@ class RunResults {
   std::optional<http::Uploader> uploader_;  ///< Set while files are being sent.
   http::UploadOutcome upload_;
   DataNames explanation_;
+  ResultPaths paths_;
   std::optional<std::uint64_t> nonzero_weights_;  ///< Set when the model is exported.
   std::optional<std::string> digest_;             ///< Set when the model is exported.
   bool is_exporting_ = false;

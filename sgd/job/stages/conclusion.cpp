@@ -182,4 +182,17 @@ EvaluationReport evaluate_state(const EvaluationRequest& request, const RunSpec&
   return report;
 }
 
+HistoryPoint make_history_point(const EvaluationReport& report, double t_seconds,
+                                std::uint64_t updates) {
+  return {.t_seconds = t_seconds,
+          .updates = updates,
+          .train_loss = report.train_loss,
+          .train_accuracy = report.train_accuracy,
+          .test_loss = report.test_loss,
+          .test_accuracy = report.test_accuracy,
+          .test_rmse = report.test_rmse,
+          .test_r2 = report.test_r2,
+          .exact_passes = report.solution ? report.solution->passes : 0};
+}
+
 }  // namespace hogwild::sgd

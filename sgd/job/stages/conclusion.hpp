@@ -28,4 +28,9 @@ struct EvaluationOptions {
                                               const UpdateRule& rule, const JobRows& rows,
                                               const EvaluationOptions& options = {});
 
+/// Returns the point of the history for `report`, whose model was reached after `t_seconds` and
+/// `updates`. The caller adds the progressive training loss of SGD.
+[[nodiscard]] HistoryPoint make_history_point(const EvaluationReport& report, double t_seconds,
+                                              std::uint64_t updates);
+
 }  // namespace hogwild::sgd

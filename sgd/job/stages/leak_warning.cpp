@@ -86,8 +86,9 @@ std::optional<std::string> describe_leak(const RunSpec& spec, const LinearModel&
   if (!spec.recipe.empty()) features.clear();  // Their numbers mean nothing to the user.
   return fmt::format(
       "the labels are predicted almost perfectly{}; check for a leak, and leave out any input that "
-      "is unknown at prediction time",
-      name_sources(result.column_shares, features));
+      "is unknown at prediction time{}",
+      name_sources(result.column_shares, features),
+      result.column_shares.empty() ? "" : " (--columns NAME=ignored)");
 }
 
 }  // namespace hogwild::sgd

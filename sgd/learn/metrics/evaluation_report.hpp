@@ -42,7 +42,6 @@ struct EvaluationReport {
   double micro_f1 = kUnknown;   ///< Only for multilabel data.
   double macro_f1 = kUnknown;   ///< Only for multilabel data.
   Metrics metrics{};            ///< On the test rows. Detailed only in a final evaluation.
-  double elapsed_s = 0.0;  ///< The duration of the run until it stopped. Only in a final record.
   /// True if a final evaluation found that training diverged. The run then fails.
   bool has_diverged = false;
   bool is_checked = false;  ///< True if `has_diverged` was determined on training rows.

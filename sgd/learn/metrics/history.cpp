@@ -19,12 +19,14 @@ double next_milestone_epoch(double epoch) {
 bool can_add_history_point(std::span<const HistoryPoint> points, std::uint64_t updates) {
   if (points.size() < kMaxHistoryPoints / 2) return true;
   const std::uint64_t last = points.back().updates;
-  return points.size() < kMaxHistoryPoints && updates > last && updates - last >= last / 5000;
+  constexpr std::size_t kFinalPoints = 2;  // The end of SGD, and the finished model.
+  return points.size() + kFinalPoints < kMaxHistoryPoints && updates > last &&
+         updates - last >= last / 5000;
 }
 
 void code(Codec& codec, HistoryPoint& point) {
   codec.fixed(point.t_seconds);
-  codec.counter(point.updates);
+  codec.counter(point.updates, point.exact_passes);
   codec.fixed(point.train_loss, point.train_accuracy, point.test_loss, point.test_accuracy,
               point.test_rmse, point.test_r2);
 }

@@ -17,7 +17,7 @@ inline constexpr double kUnknown = std::numeric_limits<double>::quiet_NaN();
 /// One evaluation of the model during a run, which is one row of `val_stats.csv`. Metrics that were
 /// not measured are NaN.
 struct HistoryPoint {
-  double t_seconds = 0.0;     ///< time since the run's first update
+  double t_seconds = 0.0;     ///< wall time since training began
   std::uint64_t updates = 0;  ///< rows trained on so far, by all nodes together
   /// The progressive training loss since the previous point: the mean loss of each row, measured
   /// just before the model was updated with it.
@@ -29,6 +29,9 @@ struct HistoryPoint {
   double test_accuracy = kUnknown;
   double test_rmse = kUnknown;  ///< regression only
   double test_r2 = kUnknown;    ///< regression only
+  /// The passes of the exact finish. Only the last point can have any. It then describes the
+  /// finished model, on all training rows, and the point before it describes the end of SGD.
+  std::uint64_t exact_passes = 0;
 };
 
 /// The maximum number of points in the history of a run.

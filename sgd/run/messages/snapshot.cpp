@@ -132,8 +132,8 @@ static void code(Codec& codec, std::shared_ptr<const Record>& shared, const auto
 
 void code(Codec& codec, EvaluationReport& result, const RunSpec& spec) {
   codec.fixed(result.test_loss, result.test_accuracy, result.objective, result.micro_f1,
-              result.macro_f1, result.elapsed_s, result.test_rmse, result.test_r2,
-              result.train_loss, result.train_accuracy, result.train_rmse);
+              result.macro_f1, result.test_rmse, result.test_r2, result.train_loss,
+              result.train_accuracy, result.train_rmse);
   bool has_solution = result.solution != nullptr;
   codec.flags(result.has_diverged, result.is_checked, has_solution);
   if (has_solution) code(codec, result.solution, spec);

@@ -5,6 +5,7 @@
 #include <cmath>
 #include <utility>
 
+#include "sgd/job/stages/conclusion.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
 
 namespace hogwild::sgd {
@@ -47,13 +48,8 @@ std::optional<Evaluator::Outcome> Evaluator::complete(const EvaluationReport& re
   const auto increase = [&](std::uint32_t cell) {
     return static_cast<double>(scalars[cell] - scalars_[cell]);
   };
-  HistoryPoint point{.t_seconds = done.at_s,
-                     .updates = done.sums->updates(),
-                     .test_loss = report.test_loss,
-                     .test_accuracy = report.test_accuracy,
-                     .test_rmse = report.test_rmse,
-                     .test_r2 = report.test_r2};
-  if (const double updates = increase(SumsLayout::kUpdatesCell); updates > 0) {
+  HistoryPoint point = make_history_point(report, done.at_s, done.sums->updates());
+  if (const double updates = increase(SumsLayout::kUpdatesCell); updates > 0 && !report.solution) {
     const std::uint32_t width = spec_.constants.labels.output_count();
     double loss = 0.0;
     double errors = 0.0;
@@ -65,7 +61,7 @@ std::optional<Evaluator::Outcome> Evaluator::complete(const EvaluationReport& re
     // Sample weights average 1 over all rows, but may exceed that between two points.
     if (!spec_.constants.labels.is_regression())
       point.train_accuracy = std::max(0.0, 1.0 - errors / (updates * width));
-  } else if (!history_.empty()) {
+  } else if (!history_.empty() && !report.solution) {
     point.train_loss = history_.back().train_loss;
     point.train_accuracy = history_.back().train_accuracy;
   }
@@ -80,6 +76,10 @@ bool Evaluator::append(HistoryPoint point, std::vector<std::int64_t> scalars, Ru
   scalars_ = std::move(scalars);
   out.events.push_back(notice::HistoryChanged{});
   return true;
+}
+
+void Evaluator::drop_finished_point() {
+  if (!history_.empty() && history_.back().exact_passes > 0) history_.pop_back();
 }
 
 void Evaluator::set_history(std::vector<HistoryPoint> history, std::vector<std::int64_t> scalars,

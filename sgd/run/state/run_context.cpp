@@ -64,6 +64,7 @@ RunContext::RunContext(LocalMember& local, PreparedRun& run, SnapshotSource sour
                   [this](const HistoryPoint& point) { return point.updates > updates(); });
   }
   evaluator_.set_history(std::move(state.history), state.replica.sums.scalars, now);
+  if (!state.final_record) evaluator_.drop_finished_point();
 }
 
 // ── Partitions ──

@@ -144,10 +144,14 @@ class RunContext {
   [[nodiscard]] std::uint64_t finish_pass() const { return last_sum_ ? last_sum_->passes() : 0; }
 
   // ── Time ──
-  /// Returns the seconds since the run's first update, without pauses for missing data.
+  /// Returns the seconds since training began, without pauses for missing data.
   [[nodiscard]] double elapsed_s(Instant now) const;
-  /// Makes elapsed_s() count from `now`. Call it on each tick until the run has an update.
-  void restart_clock(Instant now) { start_ = now; }
+  /// Makes elapsed_s() count from `now`, unless training has begun. Call it on each tick.
+  void restart_clock(Instant now) {
+    if (!has_taken_rows_ && updates() == 0) start_ = now;
+  }
+  /// Records that this member's workers get rows, whose updates the state will have only later.
+  void note_rows_taken() { has_taken_rows_ = true; }
   /// Returns elapsed_s() at the time when this member stopped training.
   /// REQUIRES: note_stopped() has been called.
   [[nodiscard]] double stopped_at_s() const { return stopped_at_s_.value(); }
@@ -235,6 +239,7 @@ class RunContext {
   Instant entered_at_;
   Instant created_at_;  ///< The creation of the run. A joiner's estimate is somewhat later.
   Instant start_;       ///< The run's first update, moved forward by pauses.
+  bool has_taken_rows_ = false;
   std::optional<double> stopped_at_s_;
   std::optional<ResumeInfo> resumed_;
 

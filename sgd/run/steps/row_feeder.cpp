@@ -75,6 +75,7 @@ bool RowFeeder::update_partition(Instant now) {
 }
 
 std::optional<RowRange> RowFeeder::next_block() {
+  run_.note_rows_taken();
   return partition_sampler_ ? partition_sampler_->next(run_.replica().block_counts())
                             : block_sampler_.next(run_.replica().block_counts());
 }

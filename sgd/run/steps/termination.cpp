@@ -124,20 +124,28 @@ std::optional<Wait> Termination::await_record(Instant now, RunOutbox& out) {
     if (auto wait = await_leader(now, out)) return wait;
   }
   run_.replica().freeze();
-  run_.begin_evaluation(EvaluationKind::kFinal, now, out);
+  const bool needs_sgd_point =
+      run_.spec().settings.finish != Finish::kNone && !has_point_of_final_state();
+  run_.begin_evaluation(needs_sgd_point ? EvaluationKind::kEndOfSgd : EvaluationKind::kFinal, now,
+                        out);
   return std::nullopt;
+}
+
+bool Termination::has_point_of_final_state() const {
+  const auto& history = run_.evaluator().history();
+  return !history.empty() && history.back().updates == run_.updates();
 }
 
 void Termination::on_evaluated(const EvaluationReport& report, Evaluator::Outcome outcome,
                                Instant now, RunOutbox& out) {
   if (run_.final_record()) return;  // another member's record arrived in the meantime
   Evaluator& evaluator = run_.evaluator();
-  // A state that was already evaluated just before the stop gets no second history row, unless
-  // the exact finish has changed its model.
-  const auto& history = evaluator.history();
-  if (history.empty() || history.back().updates != outcome.point.updates || report.solution) {
+  evaluator.drop_finished_point();  // It belongs to a record that this member does not have.
+  if (report.solution) outcome.point.t_seconds = run_.elapsed_s(now);
+  if (report.solution || !has_point_of_final_state())
     evaluator.append(outcome.point, outcome.sums->scalars, out);
-  }
+  if (outcome.kind == EvaluationKind::kEndOfSgd)
+    return run_.begin_evaluation(EvaluationKind::kFinal, now, out);
   Replica& replica = run_.replica();
   feeder_.close_passed_epochs(now);
   FinalRecord record{.run = run_.spec().id,
@@ -154,7 +162,6 @@ void Termination::on_evaluated(const EvaluationReport& report, Evaluator::Outcom
       record.stop.reason != stop_reason::kOverflow)
     record.stop.reason = stop_reason::kMaxTime;
   if (run_.lifecycle().is_interrupted()) record.stop.reason = StopOrder::kInterrupted;
-  record.result.elapsed_s = run_.stopped_at_s();
   adopt(record, now, out);
 }
 

@@ -84,6 +84,7 @@ class Termination {
  private:
   [[nodiscard]] bool has_stopped(const Peer& peer) const;
   [[nodiscard]] bool have_all_stopped() const;
+  [[nodiscard]] bool has_point_of_final_state() const;
   [[nodiscard]] bool is_barrier_passed() const;
   [[nodiscard]] std::optional<Wait> find_wait_for_barrier(Instant now) const;
   [[nodiscard]] std::optional<Wait> await_leader(Instant now, RunOutbox& out);

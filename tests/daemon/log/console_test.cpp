@@ -17,8 +17,8 @@ BOOST_AUTO_TEST_CASE(lines_that_fit_keep_their_spaces) {
   BOOST_TEST(wrap_text("", 7, 2) == "");
 }
 
-BOOST_AUTO_TEST_CASE(width_counts_characters_and_no_colour_codes) {
-  BOOST_TEST(wrap_text("λλλ \x1b[1;32mtwo\x1b[m x", 7, 0) == "λλλ \x1b[1;32mtwo\x1b[m\nx\n");
+BOOST_AUTO_TEST_CASE(width_counts_characters_and_not_bytes) {
+  BOOST_TEST(wrap_text("λλλ two x", 7, 0) == "λλλ two\nx\n");
 }
 
 BOOST_AUTO_TEST_SUITE_END()

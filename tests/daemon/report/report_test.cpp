@@ -4,6 +4,7 @@
 
 #include "daemon/os/exit_code.hpp"
 #include "daemon/report/html_report.hpp"
+#include "daemon/report/result_text.hpp"
 #include "daemon/report/run_files.hpp"
 #include "tests/daemon/files.hpp"
 
@@ -20,22 +21,18 @@ const auto kReport = http::from_json<NodeReport>(json::parse(R"json({
   "settings":{"loss":"hinge","lambda":0.0001,"bias":false,"updates":null},
   "result":{"state_digest":"d68b576db87ffb56","updates":2500,"epochs":2.5,"test_accuracy":0.9441,
             "test_loss":0.2096,"objective":0.26025,"elapsed_seconds":0.5,"stop_reason":"epochs",
-            "partial":false},
+            "reading_seconds":0.25,"sgd_seconds":0.2,"exact_seconds":0.3,"exact_passes":7,
+            "outcome":"complete","digest":"0123456789abcdef","nodes":3,
+            "measures":{"rows":100,"weight":100,"majority":2,"majority_accuracy":0.97,"positive":1,
+                        "precision":0.5,"recall":0.25,"average_precision":0.4,"roc_auc":0.875}},
+  "data":{"classes":["fraud","ok"],
+          "effects":[{"name":"amount","label":""},{"name":"hour","label":""},{"name":"x","label":"ok"}]},
+  "history":[{"t_seconds":0.1,"updates":500},{"t_seconds":0.2,"updates":2500,"test_loss":0.3},
+             {"t_seconds":0.5,"updates":2500,"test_loss":0.25,"exact_passes":7}],
   "nodes":[{"id":"a","name":"node-1","state":"alive","gossip":"127.0.0.1:7420"}],
   "members":[{"time":"t","name":"<b>","event":"member_failed","evidence":"no answer & no ack",
               "t_seconds":0.3}],
   "links":{"model.bin":"https://x.example/w","val_stats.csv":"javascript:alert(1)"}})json"));
-const std::vector<sgd::HistoryPoint> kHistory{{0.1, 500, 0.9, 0.5, 0.5, 0.8},
-                                              {0.2, 1000, sgd::kUnknown, 0.75, 0.3, 0.9},
-                                              {0.5, 2500, 0.2, 0.875, 0.2096, 0.9441}};
-const sgd::Metrics kMetrics{.rows = 100,
-                            .weight = 100,
-                            .correct = 97,
-                            .is_multilabel = false,
-                            .labels = {{97, 98, 96}, {3, 2, 1}},
-                            .confusion = {96, 1, 2, 1},
-                            .roc_auc = 0.875,
-                            .average_precision = 0.5};
 const std::vector<http::ReportFile> kFiles = {{"model.bin"}, {"val_stats.csv"}};
 
 /// Returns the JSON from which the scripts in `page` build the report.
@@ -46,63 +43,54 @@ json::value extract_content(std::string_view page) {
 }
 
 BOOST_AUTO_TEST_CASE(page_has_the_result_and_the_history_and_loads_nothing) {
-  const std::string page = render_html_report(kReport, kHistory, kFiles, std::nullopt);
+  const std::string page = render_html_report(kReport, kFiles);
   BOOST_TEST((page.starts_with("<!doctype html>") && page.ends_with("</html>\n")));
   BOOST_TEST(page.contains("<h1>Finished: 94.41 % accuracy</h1>"));
   for (const char* reference : {"<script src", "stylesheet", "@import"})
     BOOST_TEST(!page.contains(reference), reference);
   const json::value content = extract_content(page);
-  BOOST_TEST(content.at_pointer("/report/result/state_digest") == "d68b576db87ffb56");
-  BOOST_TEST(content.at_pointer("/history/2/test_loss") == 0.2096);
-  BOOST_TEST(content.at("files") == json::array({"model.bin", "val_stats.csv"}));
+  BOOST_TEST(content.at_pointer("/result/state_digest") == "d68b576db87ffb56");
+  BOOST_TEST(content.at_pointer("/history/2/test_loss") == 0.25);
+  BOOST_TEST(page.contains(R"({"name":"val_stats.csv")"));
 }
 
 BOOST_AUTO_TEST_CASE(no_name_can_end_its_script_element_or_fill_a_placeholder) {
   const std::string hostile = "</script><!--<script>{{page.css}}\"\\";
   NodeReport report = kReport;
   report.node.name = hostile;
-  const DataNames names{hostile, {hostile}, {{hostile, hostile, 0.5}}};
-  const std::string page = render_html_report(report, kHistory, kFiles, names);
+  report.data = DataNames{hostile, {hostile}, {{hostile, hostile, 0.5}}};
+  const std::string page = render_html_report(report, kFiles);
   BOOST_TEST(!page.contains("<!--<script>"));
-  BOOST_TEST(extract_content(page).at_pointer("/report/node/name") == json::string(hostile));
-  BOOST_TEST(http::format_json(extract_data_names(page)) == http::format_json(names));
+  BOOST_TEST(extract_content(page).at_pointer("/node/name") == json::string(hostile));
+  BOOST_TEST(extract_content(page).at_pointer("/data/classes/0") == json::string(hostile));
 }
 
-BOOST_AUTO_TEST_CASE(a_page_without_names_gives_none_back) {
-  BOOST_TEST(!extract_data_names(render_html_report(kReport, kHistory, kFiles, std::nullopt)));
-  BOOST_TEST(!extract_data_names("<html>"));
-}
-
-BOOST_AUTO_TEST_CASE(a_long_history_is_thinned_but_keeps_the_last_evaluation) {
-  std::vector<sgd::HistoryPoint> history(50'000);
+BOOST_AUTO_TEST_CASE(a_thinned_history_keeps_the_end_of_sgd_and_the_finished_model) {
+  std::vector<http::HistoryRow> history(1002);
   for (std::size_t i = 0; i < history.size(); ++i) history[i].updates = i;
-  const json::value content = extract_content(render_html_report(kReport, history, {}, {}));
-  const json::array& rows = content.at("history").as_array();
-  BOOST_TEST(rows.size() <= 2002U);
-  BOOST_TEST(rows.back().at("updates") == 49'999);
+  history.back().exact_passes = 3;
+  std::vector<std::uint64_t> kept;
+  for (const http::HistoryRow& row : thin_history(history, 4)) kept.push_back(row.updates);
+  BOOST_TEST(kept == (std::vector<std::uint64_t>{0, 500, 1000, 1001}));
 }
 
-BOOST_AUTO_TEST_CASE(statistics_files_are_read_back_as_they_were_written) {
-  std::vector<sgd::HistoryPoint> history = kHistory;
-  history[0].test_rmse = 10;
-  history[0].test_r2 = 0.5;
-  const std::string val_stats = format_val_stats_csv(history);
-  const std::string train_stats = format_train_stats_csv(history);
-  BOOST_TEST(format_val_stats_csv(parse_stats_csv(val_stats, train_stats)) == val_stats);
-  BOOST_TEST(format_train_stats_csv(parse_stats_csv(val_stats, train_stats)) == train_stats);
+BOOST_AUTO_TEST_CASE(the_statistics_tell_the_finished_model_from_the_end_of_sgd) {
+  BOOST_TEST(format_val_stats_csv(kReport.history) ==
+             "t_seconds,updates,loss,accuracy,exact_passes\n"
+             "0.1,500,,,0\n0.2,2500,0.3,,0\n0.5,2500,0.25,,7\n");
 }
 
-BOOST_AUTO_TEST_CASE(metrics_are_formatted_as_tables) {
-  BOOST_TEST(format_metrics(kMetrics, std::vector{-1.0F, 1.0F}) ==
-             "    class       rows  predicted precision    recall        F1\n"
-             "       -1         97         98    0.9796    0.9897    0.9846\n"
-             "        1          3          2    0.5000    0.3333    0.4000\n"
-             "true/pred        -1         1\n"
-             "       -1        96         1\n"
-             "        1         2         1\n"
-             "balanced accuracy 66.15%; always predicting -1 gives 97.00%; average precision "
-             "of 1: 0.5000; ROC AUC 0.8750\n");
-  BOOST_TEST(format_metrics({}, {}) == "");
+BOOST_AUTO_TEST_CASE(the_summary_has_the_quality_the_times_and_the_files) {
+  std::string text;
+  for (const auto& row : summarize_result(kReport, {"m.bin", "r.html"}))
+    text += row.label + ": " + row.text + '\n';
+  BOOST_TEST(text ==
+             "accuracy: 94.41 % on 100 test rows (always \"ok\": 97.00 %)\n"
+             "\"fraud\": precision 0.500, recall 0.250, average precision 0.400; ROC AUC 0.875\n"
+             "matters: amount, hour\n"
+             "time: 0.750 s: reading 0.250 s, Hogwild! 0.200 s, 7 exact passes 0.300 s\n"
+             "model: m.bin, identical on all 3 nodes (01234567)\n"
+             "report: r.html\n");
 }
 
 BOOST_AUTO_TEST_CASE(nodes_are_sorted_by_name_in_natural_order) {
@@ -114,11 +102,9 @@ BOOST_AUTO_TEST_CASE(nodes_are_sorted_by_name_in_natural_order) {
 
 BOOST_AUTO_TEST_CASE(missing_or_corrupt_values_are_shown_as_unknown) {
   for (const char* report : {"null", "{}", R"({"run":1,"settings":[],"nodes":{},"result":"x"})"}) {
-    for (const char* stats : {"", "x", "a,b\n,,,\n1\n", "h\n\n\n,nan,inf,-inf,7,8\n"}) {
-      const std::string page = render_html_report(http::from_json<NodeReport>(json::parse(report)),
-                                                  parse_stats_csv(stats, stats), {}, {});
-      BOOST_TEST(page.contains("<h1>Not finished"));
-    }
+    const auto parsed = http::from_json<NodeReport>(json::parse(report));
+    BOOST_TEST(render_html_report(parsed).contains("<h1>Not finished"));
+    BOOST_TEST(summarize_result(parsed, {}).at(0).text == http::kNoTestData);
   }
 }
 

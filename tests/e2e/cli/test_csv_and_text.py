@@ -137,14 +137,14 @@ def test_nodes_train_on_a_table_and_respond_with_class_names(swarm):
         effect["name"] for effect in nodes[2].json("/v1/report")["effects"]
     }
     files_with_words = {file.name for file in nodes[0].out.iterdir() if b"slow" in file.read_bytes()}
-    assert files_with_words == {"report.html"}
+    assert files_with_words == {"report.html", "report.json"}
     assert trained(*data)["run"]["rows"] == statuses[0]["run"]["rows"], "`train` holds out different rows"
 
 
 def test_local_nodes_read_a_table_once(swarm):
     out = swarm.directory / "out"
     completed = hogwild(
-        "local", "async", "2", *write_reviews(swarm, 300), "--test", "20%", "--epochs", "5", "--out", out
+        "local", "async", "2", "2", *write_reviews(swarm, 300), "--test", "20%", "--epochs", "5", "--out", out
     )
     assert "text columns: review" in completed.stdout
     assert re.search(
@@ -163,7 +163,14 @@ def test_local_nodes_read_a_table_once(swarm):
 def test_a_server_answers_with_a_saved_model_and_its_class_names(swarm):
     model = swarm.directory / "m"
     completed = hogwild(
-        "train", *write_reviews(swarm, 300), "--model", model, "--weights-csv", swarm.directory / "w.csv"
+        "train",
+        *write_reviews(swarm, 300),
+        "--model",
+        model,
+        "--weights-csv",
+        swarm.directory / "w.csv",
+        "--log-level",
+        2,
     )
     assert "  review:good\n" in completed.stdout
     assert ",review:good,positive," in (swarm.directory / "w.csv").read_text()

@@ -134,5 +134,5 @@ def test_all_nodes_end_with_the_same_probabilities(swarm, data, held_out):
     reported = swarm.assert_same_result(nodes, accuracy=0.9)["result"]["measures"]
     assert [reported, reported["rows"]] == [nodes[1].report()["result"]["measures"], 2000]
     for key in ["majority_accuracy", "balanced_accuracy", "f1", "roc_auc", "log_loss"]:
-        assert result[key] == reported[key]
+        assert result["measures"][key] == reported[key]
     assert predict(swarm, held_out, "--probabilities", "node-1/model.bin")[2] == up_to_rounding(reported)

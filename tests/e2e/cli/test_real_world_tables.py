@@ -135,7 +135,7 @@ def test_a_table_without_a_header_is_predicted_with_or_without_its_label_column(
             new = tables.write_lines("new.csv", *lines)
             completed = tables.predict(new)
             assert completed.stdout == "1\n0\n"
-            assert ("accuracy 100.0000% (2/2)" in completed.stderr) == (lines is labeled)
+            assert ("100.00 % on 2 test rows" in completed.stderr) == (lines is labeled)
             tables.predict(new, "--output", result)
             assert result.read_text() == f"{lines[0]},1\n{lines[1]},0\n"
 
@@ -180,7 +180,7 @@ def test_two_numeric_columns_have_their_own_features_and_a_small_model(tables):
     # These two names hash to the same one of 2^18 buckets.
     rows = [f"{a},{b},{'up' if a > b else 'down'}" for a, b in tables.gaussians(500)]
     output, report = tables.train(tables.write_lines("t.csv", "feature_139,feature_266,label", *rows), "--test", "20%")
-    assert " 2 features," in output
+    assert " 2 features;" in output
     assert report["result"]["test_accuracy"] > 0.97
     assert tables.model.stat().st_size < 1000
 

@@ -166,7 +166,7 @@ def test_a_long_prediction_shows_a_bar_that_fits_the_terminal(swarm):
             assert len(line) < 50
             assert len(predictions.readlines()) == len(rows)
             assert terminal.end() == 0
-            assert re.search(r"\r\x1b\[K(accuracy|RMSE)", terminal.read())
+            assert re.search(r"\r\x1b\[K\x1b\[1m(accuracy|RMSE)", terminal.read())
 
 
 @pytest.mark.parametrize("columns", [80, 110])

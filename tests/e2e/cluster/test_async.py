@@ -48,8 +48,8 @@ def test_four_nodes_with_several_threads_end_with_the_same_model_and_each_writes
             (node.out / f"{name}.csv").read_text().splitlines() for name in ["val_stats", "train_stats"]
         )
         assert [validation[0], training[0]] == [
-            "t_seconds,updates,loss,accuracy",
-            "t_seconds,updates,loss,accuracy,batch",
+            "t_seconds,updates,loss,accuracy,exact_passes",
+            "t_seconds,updates,loss,accuracy,batch,exact_passes",
         ]
         assert {"run", "settings", "result", "nodes", "members", "links"} <= set(node.report())
         result = node.report()["result"]
@@ -63,7 +63,8 @@ def test_four_nodes_with_several_threads_end_with_the_same_model_and_each_writes
 
 def test_a_tiny_time_limit_still_trains_and_an_unknown_rmse_is_not_logged_as_zero(swarm):
     node = swarm.start("node-1", "--train", TRAIN, "--loss", "squared", *SGD, "--max-time", "1ms", "--rate", 1000)
-    node.assert_ends(0, "test_rmse=- ")
+    node.assert_ends(0, "event=result train_rmse=")
+    assert "test_rmse" not in node.log
     assert node.report()["result"]["updates"] > 0
 
 

@@ -53,7 +53,7 @@ def test_a_joiner_takes_over_evaluation_when_its_donor_dies(swarm):
     joiner = join(swarm, donor)
     joiner.await_own_updates()
     donor.signal(SIGKILL)
-    joiner.await_status(lambda s: s["cluster"]["evaluator"]["name"] == "joiner", "the joiner is the leader")
+    joiner.await_status(lambda s: s["cluster"]["coordinator"]["name"] == "joiner", "the joiner is the coordinator")
     finish(swarm, joiner, dead=[donor])
 
 

@@ -47,7 +47,7 @@ def test_train_writes_its_files_and_exits_with_1(swarm, outliers):
     assert (completed.stdout + completed.stderr).count(MESSAGE) == 1
     assert json.loads(report.read_text())["result"]["diverged"]
     hogwild("predict", "--model", model, "--data", outliers)
-    assert MESSAGE in hogwild("train", outliers, *DIVERGING, "--log-level", 0, code=1).stderr
+    assert MESSAGE in hogwild("train", outliers, *DIVERGING, "--report", "-", code=1).stderr
 
 
 def test_a_run_that_starts_from_a_bad_model_is_compared_with_that_model(swarm, outliers):

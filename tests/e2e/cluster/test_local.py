@@ -123,10 +123,10 @@ def test_nodes_train_and_the_result_is_shown(swarm, mode, name):
     model, weights = swarm.directory / name, swarm.directory / "weights.csv"
     completed = run_to_end(swarm, mode, "3", "--model", model, "--weights-csv", weights, out=mode)
     assert re.search(r"accuracy +9\d\.\d\d %", completed.stdout)
-    assert re.search(r"digest +[0-9a-f]+, model identical on all 3 nodes", completed.stdout)
+    assert re.search(r"model +\S+, identical on all 3 nodes", completed.stdout)
     assert re.search(ROW, completed.stdout)
     assert re.search(
-        r"seconds +epoch +rows +rows/s +train_loss +test_loss +accuracy\n(.*\n)*( +[\d.]+[kM]?){7}%",
+        r"seconds +epoch +rows +rows/s +train_loss +test_loss +accuracy +passes\n(.*\n)*( +[\d.]+[kM]?){7}%",
         completed.stdout,
     )
     models = {(swarm.directory / mode / f"node-{i}" / "model.bin").read_bytes() for i in [1, 2, 3]}
@@ -221,7 +221,7 @@ def test_a_signal_stops_all_nodes_and_sets_the_exit_code(swarm, number, code):
     local.await_text(ROW)
     os.killpg(local.process.pid, number)  # as a terminal does
     assert local.end() == code, local.screen
-    assert re.search(r"(?s)model so far.*stop reason: interrupted.* model\.bin ", local.screen)
+    assert re.search(r"(?s)model so far.*/model\.bin.*stopped   interrupted", local.screen)
     assert_no_processes_remain(swarm)
 
 
@@ -319,7 +319,7 @@ def test_watch_fails_over_to_another_node_when_the_watched_node_dies(swarm):
     rest += watch.stdout.read()
     assert watch.wait() == 0, watch.stderr.read()
     nodes[1].assert_ends()
-    assert f"digest     {nodes[1].digest()}, model identical on both nodes" in rest
+    assert f"identical on both nodes ({nodes[1].digest()[:8]})" in rest
     updates = [int(row.split()[2]) for row in rest.splitlines() if re.search(ROW, row)]
     assert updates == sorted(set(updates))
 
@@ -328,7 +328,7 @@ def test_watch_shows_a_finished_run_from_the_beginning(swarm):
     node = swarm.start_finished()
     completed = hogwild("watch", f"127.0.0.1:{free_port()}", node.http)
     assert re.search(ROW, completed.stdout)
-    assert re.search(r"updates +\d+ = 2\.\d\d epochs in \S+ s, stop reason: epochs", completed.stdout)
+    assert re.search(r"time .* Hogwild! \S+ s", completed.stdout)
 
 
 def test_an_idle_member_shows_the_speed_and_the_result(swarm):
@@ -338,7 +338,7 @@ def test_an_idle_member_shows_the_speed_and_the_result(swarm):
     watch = swarm.spawn("watch", idle.http)
     watch.stdout.readline()
     node.stop_run()
-    assert "stop reason: requested" in watch.communicate()[0]
+    assert "stopped   requested" in watch.communicate()[0]
     assert not idle.out.exists()
 
 

@@ -89,7 +89,7 @@ def test_a_run_without_one_of_its_shards_is_incomplete(swarm):
     second.signal(SIGKILL)
     first.await_status(lambda s: s["run"]["rows_missing"], "the shard is missing")
     first.stop_run()
-    assert "outcome    incomplete: rows missing" in hogwild("watch", first.http, code=5).stdout
+    assert "outcome   incomplete: rows missing" in hogwild("watch", first.http, code=5).stdout
     first.signal(SIGTERM)
     first.assert_ends(5)
     assert get_outcome(first.report()) == ("incomplete", "rows_missing")

@@ -19,7 +19,7 @@ from support import (
     synthetic_rows,
 )
 
-GENERATED_DOCUMENTS = "README.md", "docs/experiments.md"
+GENERATED_DOCUMENTS = ("docs/experiments.md",)
 
 
 @pytest.fixture

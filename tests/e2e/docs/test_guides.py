@@ -68,14 +68,14 @@ THIRD_PARTY_OPTIONS = {
     "--cpus-per-task",
 }  # curl, kubectl, systemctl, rclone, sbatch
 
-ROW = r"(?m)^ +\d+\.\d+ +\d+\.\d\d +\d+ "  # a row of the evaluation table
+PROGRESS = r"accuracy +\w|  loss \d"  # an evaluation in the progress line, or the summary
 # Prefixes of long-running commands, with the output that shows that the next command can start.
 LONG_RUNNING = {
-    "hogwild node --train train.svm --http": ROW,
+    "hogwild node --train train.svm --http": PROGRESS,
     "hogwild node": "https?://",
-    "hogwild demo": ROW,
+    "hogwild demo": PROGRESS,
     "hogwild serve": "https?://",
-    "hogwild watch": ROW,
+    "hogwild watch": PROGRESS,
     "curl -N": "data",
 }
 
@@ -184,7 +184,7 @@ class Reader:
             wait_until(has_matched_or_exited, expected)
         # On a busy machine, `hogwild status` adds a line about the bottleneck.
         screen = re.sub(r"(?m)^limit {5}.*\n.*\n", "", strip_ansi_escapes(terminal.read()))
-        assert re.search(expected, screen), screen
+        assert re.search(expected, screen) or re.search(expected, "\n".join(terminal.screen())), screen
 
     def stop_running_commands(self):
         for command, terminal in self.running:
@@ -232,7 +232,7 @@ class Reader:
         for command, terminal in self.running:
             assert terminal.end() == 0, f"{command}\n{terminal.read()}"
             nodes = "both" if int(count) == 2 else f"all {count}"
-            assert f"model identical on {nodes} nodes" in terminal.read(), command
+            assert f"identical on {nodes} nodes" in terminal.read(), command
 
 
 @pytest.fixture
@@ -262,8 +262,8 @@ def test_readme_example(swarm, reader):
     _, (_, expected) = parse_sections("README.md")["Try it"]
     reader.environment.update(TRAIN="", TEST="")
     example = swarm.enter(Terminal(["sh", REPOSITORY / "run.sh", "async", "4", "1"], **reader.environment))
-    reader.await_output(example, r"slowed down to 30 seconds.*\n.* async 4 1 \| cat")
-    reader.await_output(example, r"[\r\n] +\d+\.\d+ +[1-4]\.\d\d ")  # the model has seen every definition
+    reader.await_output(example, "slowed down to 30 s")
+    reader.await_output(example, r"epoch [1-4]\.")  # the model has seen every definition
     screen = join_continued_lines(strip_ansi_escapes(example.read()))
     commands = dict(re.findall(r"(?m)^(\w+ \w+(?: node)?): +(.*?)\r?$", screen))
     for title in ["Ask a node", "Classify text", "Add a node"]:
@@ -273,10 +273,10 @@ def test_readme_example(swarm, reader):
     reader.await_output(example, "joined; 5 nodes now")
     reader.run_command(f"sh -c '{commands['Kill a node']}'")
     reader.await_output(example, "node-4 died")
-    reader.await_output(reader.running[0][1], ROW)  # the new node has the state of the run
+    reader.await_output(reader.running[0][1], PROGRESS)  # the new node has the state of the run
     reader.run_command("hogwild stop")
     assert example.end() == 0, example.read()
-    screen = join_continued_lines(strip_ansi_escapes(example.read()))
+    screen = join_continued_lines("\n".join(line for line in example.screen() if not line.startswith("stopped")))
     assert re.search(to_screen_regex(join_continued_lines(expected)), screen)
     reader.stop_running_commands()
 
@@ -284,7 +284,7 @@ def test_readme_example(swarm, reader):
 @pytest.mark.system
 def test_readme_sections_with_fixed_ports(reader):
     def check_nodes():
-        reader.await_output(reader.screens["hogwild watch"], "model identical on both nodes")
+        reader.await_output(reader.screens["hogwild watch"], "identical on both nodes")
         assert "97.10 %" in reader.screens["curl localhost:7421/"].read()
 
     reader.run_guide("README.md", after={"Clusters": check_nodes}, skip={"Python"})

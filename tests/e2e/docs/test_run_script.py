@@ -9,6 +9,7 @@ import subprocess
 import pytest
 
 from support import HOGWILD, LIMIT_SECONDS, REPOSITORY, TEST, TRAIN, clean_environment
+from support.terminal import Terminal
 from support.wordnet import INSTALLED_WORDNET, needs_wordnet
 
 UNREACHABLE = "127.0.0.1:9"  # used as a proxy, so that no upload leaves this machine
@@ -38,19 +39,23 @@ def run_script(swarm, *arguments, script=REPOSITORY / "run.sh", **overrides):
     )
 
 
-def run_example(swarm, *arguments, **overrides):
-    """Runs the example in a copy of the scripts, because it writes its rows into the checkout."""
+def copy_example(swarm):
+    """Returns a copy of run.sh, because the example writes its rows into the checkout."""
     checkout, _ = copy_scripts(swarm)
     (checkout / "build").mkdir()
     (checkout / "build/wordnet").symlink_to(REPOSITORY / "build/wordnet")
-    return run_script(swarm, *arguments, script=checkout / "run.sh", TRAIN="", TEST="", **overrides)
+    return checkout / "run.sh"
+
+
+def run_example(swarm, *arguments, **overrides):
+    return run_script(swarm, *arguments, script=copy_example(swarm), TRAIN="", TEST="", **overrides)
 
 
 def test_a_run_takes_its_settings_from_the_environment(swarm):
-    completed = run_script(swarm, "sync", "2", "", HOGWILD_EPOCHS="2", HOGWILD_LAMBDA="1e-3")
+    completed = run_script(swarm, "sync", "2", "", HOGWILD_EPOCHS="2", HOGWILD_SOLVER="sgd")
     assert completed.returncode == 0, completed.stdout + completed.stderr
-    assert re.search(r"= 2\.\d\d epochs in .*, stop reason: epochs", completed.stdout)
-    assert re.search(r"digest +[0-9a-f]+, model identical on both nodes", completed.stdout)
+    assert re.search(r"for 2\.\d\d epochs", completed.stdout)
+    assert re.search(r"model +\S+, identical on both nodes", completed.stdout)
     assert (swarm.directory / "out" / "node-2" / "model.bin").is_file()
 
 
@@ -61,7 +66,7 @@ def test_its_defaults_do_not_override_user_settings(swarm):
     completed = run_example(swarm, UPLOAD="", https_proxy=UNREACHABLE, **settings)
     assert "Starting 4 nodes, sync" in completed.stdout
     # The example's limit of 5 epochs would have stopped the run earlier.
-    assert "stop reason: updates" in completed.stdout
+    assert "stopped   updates" in completed.stdout
     assert "transfer.sh" not in completed.stdout + completed.stderr
     report = json.loads((swarm.directory / "out/node-1/report.json").read_text())
     assert report["settings"]["loss"] == "logistic"
@@ -72,7 +77,7 @@ def test_the_example_takes_the_options_that_its_output_suggests(swarm):
     options = ["--epochs", "1", "--upload=none"]
     completed = run_example(swarm, "sync", "1", *options, UPLOAD=f"http://{UNREACHABLE}")
     assert completed.returncode == 0, completed.stdout + completed.stderr
-    assert re.search(r"= 1\.\d\d epochs", completed.stdout)
+    assert re.search(r"for 1\.\d\d epochs", completed.stdout)
     assert UNREACHABLE not in completed.stdout
 
 
@@ -112,10 +117,22 @@ def test_in_a_pipe_the_example_runs_at_full_speed_and_reports_a_failed_upload_in
     accuracy = float(re.search(r"(?m)^accuracy +([\d.]+) %", completed.stdout).group(1))
     assert accuracy == pytest.approx(95.1, abs=0.5)
     assert completed.stdout.count("test_loss") == 1  # the table of evaluations is not repeated
-    assert re.search(r"^The upload to https://transfer\.sh failed \(.*refused\); ", completed.stdout.splitlines()[-1])
+    assert re.search(r"^upload +failed: .*refused", completed.stdout.splitlines()[-1])
     nouns = swarm.directory / "checkout/build/wordnet-nouns.txt"
     labels = collections.Counter(line.split("\t")[0] for line in nouns.read_text().splitlines())
     assert labels == {"living": 26626, "other": 55489}
+
+
+@needs_wordnet
+@pytest.mark.parametrize("mode", ["async", "sync"])
+def test_the_example_fits_one_screen_with_the_statistics_of_a_failed_upload(swarm, monkeypatch, mode):
+    monkeypatch.chdir(copy_example(swarm).parent)
+    command = ["sh", "run.sh", mode, 4, 1, "--rate", 100000, "--first-port", 0]
+    terminal = swarm.enter(Terminal(command, BINARY=str(HOGWILD), https_proxy=UNREACHABLE))
+    assert terminal.end() == 0, terminal.read()
+    screen = "\n".join(terminal.screen()[-24:])
+    assert re.search(r"(?s)Look at it: .*kill -9 .* test_loss .*\naccuracy  9.*all 4 nodes.*\nupload +failed", screen)
+    assert all(len(line) <= 80 or "Add a node" in line for line in screen.splitlines())
 
 
 @needs_wordnet
@@ -150,7 +167,7 @@ def test_without_wordnet_the_example_prints_a_note_and_uses_synthetic_data(swarm
     checkout, programs = copy_scripts(swarm)
     completed = run_script(swarm, "async", "1", script=checkout / "run.sh", PATH=str(programs), TRAIN="", TEST="")
     assert completed.returncode == 0, completed.stdout + completed.stderr
-    assert re.search(r"(?s)wordnet-base is not available.*train: synth:rcv1.*\naccuracy +9", completed.stdout)
+    assert re.search(r"(?s)wordnet-base is not available.*on synth:rcv1.*\naccuracy +9", completed.stdout)
 
 
 def test_without_apt_and_conda_it_lists_the_missing_packages_and_how_to_install_them(swarm):

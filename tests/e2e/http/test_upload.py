@@ -24,7 +24,7 @@ from support import (
 from support.terminal import Terminal, strip_ansi_escapes
 from support.upload_server import SENT_FILES, Target
 
-TABLE_HEADING = r" +seconds +epoch +rows .* test_loss +accuracy\n"
+TABLE_HEADING = r" +seconds +epoch +rows .* test_loss +accuracy +passes\n"
 
 
 def train(swarm, *arguments):
@@ -134,13 +134,13 @@ def test_the_result_is_shown_during_the_upload_and_a_failure_afterwards(swarm):
         command = [HOGWILD, "local", "async", 2, 0, *DATA, "--epochs", 1, "--out", swarm.directory, "--first-port", 0]
         terminal = swarm.enter(Terminal([*command, "--upload", target.url], columns=500))  # no line is wrapped
         assert target.stalled.wait(LIMIT_SECONDS)
-        terminal.await_text("model identical on both nodes")
+        terminal.await_text(r"accuracy 9\S+ %  uploading to")
         assert "test_loss" not in terminal.read()  # level 0 shows no table
         target.released.set()
         assert terminal.end() == 0, terminal.read()
     screen = strip_ansi_escapes(terminal.read())
-    assert re.search(rf"\nThe upload to {target.url} failed \(.* 403 .*report\.html\.\n{TABLE_HEADING}", screen)
-    assert (screen.count("model identical"), screen.count("event=")) == (1, 0), screen
+    assert re.search(rf"(?s){TABLE_HEADING}.*\naccuracy  9.*\nupload +failed: [^\n]* 403 [^\n]*\n$", screen)
+    assert (screen.count("identical"), screen.count("event=")) == (1, 0), screen
 
 
 def await_uploader(target, nodes):
@@ -195,11 +195,13 @@ def test_a_watcher_prints_the_result_and_how_to_upload_it_if_the_uploader_dies(s
     target = swarm.enter(Target(["stall"]))
     nodes = swarm.start_swarm(2, *ENDLESS, "--upload", target.url)
     terminal = watch_and_stop(swarm, nodes[watched])
-    terminal.await_text("model identical on both nodes")
+    terminal.await_text("uploading to")
     uploader = await_uploader(target, nodes)
     uploader.signal(SIGKILL)
     assert terminal.end() == 0, terminal.read()
-    assert re.search(f"No links: {uploader.name} .* hogwild report DIR --upload URL", terminal.read())
+    assert re.search(
+        f"(?s)identical on both nodes.*upload +{uploader.name} .* hogwild report DIR --upload URL", terminal.read()
+    )
 
 
 def test_a_node_that_enters_a_finished_run_does_not_upload(swarm):

@@ -295,7 +295,7 @@ def test_a_followed_run_survives_a_restart_scaling_and_a_drain(namespace):
     assert "solver_type" in (namespace.directory / "model.liblinear").read_text()
     namespace.shell(STOP)
     assert follower.wait(TIMEOUT_SECONDS) == 0, output.read_text()
-    assert "model identical on all 3 nodes" in output.read_text()
+    assert "identical on all 3 nodes" in output.read_text()
     assert output.read_text().count("\naccuracy ") == 1, output.read_text()
 
     namespace.shell(down)

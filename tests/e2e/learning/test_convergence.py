@@ -38,8 +38,8 @@ def test_objective_and_error_are_near_the_optimum_on_the_built_in_data(bias, obj
 def test_the_report_has_the_documented_fields_and_predict_reproduces_its_accuracy(swarm):
     model = swarm.directory / "m"
     report = trained(TRAIN, "--test", "synth:rcv1", *SGD, "--epochs", 3, "--threads", 1, "--model", model)
-    assert {"load_seconds", "nonzeros", "threads"} < set(report["train"])
-    assert {"elapsed_seconds", "test_loss", "objective", "epochs"} < set(report["result"])
+    assert {"nonzeros", "threads"} < set(report["train"])
+    assert {"reading_seconds", "elapsed_seconds", "test_loss", "objective", "epochs"} < set(report["result"])
     assert report["result"]["updates"] == 60000
     assert report["result"]["test_accuracy"] > 0.9
     predicted = hogwild("predict", "--model", model, "--data", "synth:rcv1")

@@ -91,6 +91,8 @@ def test_a_signal_in_the_differences_of_many_columns_is_found(swarm, is_regressi
 
 def test_a_run_without_validation_rows_says_that_lambda_is_a_default(swarm):
     row = " ".join(f"{j}:1" for j in range(1, 601))
-    output = hogwild("train", swarm.write("equal.svm", [f"{i % 2} {row}\n" for i in range(10)])).stdout
+    output = hogwild(
+        "train", swarm.write("equal.svm", [f"{i % 2} {row}\n" for i in range(10)]), "--log-level", 2
+    ).stdout
     assert "is a default" in output
     assert "was chosen" not in output

@@ -30,12 +30,12 @@ def assert_near_noise_level(rmse):
 def test_prices_are_learned_and_predicted(swarm, data):
     report, model = swarm.directory / "report.json", swarm.directory / "model"
     for loss in ["squared", "huber"]:
-        stdout = hogwild("train", *data, "--loss", loss, "--model", model, "--report", report).stdout
+        stdout = hogwild("train", *data, "--loss", loss, "--model", model, "--report", report, "--log-level", 2).stdout
         metrics = json.loads(report.read_text())["result"]["measures"]
         assert_near_noise_level(metrics["rmse"])
         assert metrics["r2"] > 0.99
         assert re.search("what predicts a higher value.*\n.* area\n", stdout)
-        assert f"RMSE {metrics['rmse']:.6g}, MAE {metrics['mae']:.6g}" in stdout
+        assert re.search(f"(?s)MAE {metrics['mae']:.6g}.*RMSE +{metrics['rmse']:.6g}", stdout)
     new = swarm.write("new.csv", "year,area\n1980,100\n2000,100\n")
     prices = [float(line) for line in hogwild("predict", "--model", model, "--data", new).stdout.split()]
     assert abs(prices[0] - 350_000) < 5_000
@@ -64,7 +64,7 @@ def test_nodes_end_with_the_same_regression_model_in_both_modes(swarm, data, mod
     statuses = [node.await_finished() for node in nodes]
     assert len({status["replica"]["state_digest"] for status in statuses}) == 1
     for node, status in zip(nodes, statuses):
-        assert_near_noise_level(status["result"]["rmse"])
+        assert_near_noise_level(status["result"]["test_rmse"])
         assert status["training"]["test_accuracy"] is None
         assert float(
             node.text("/v1/predict?from=csv", "POST", "area,year\n100,1980\n").split(",")[-1]

@@ -49,6 +49,10 @@ class Terminal:
                 self._bytes += chunk
         return self._bytes.decode(errors="replace").replace("\r\n", "\n")
 
+    def screen(self):
+        """Returns the lines that a terminal with enough rows would show. The program overwrites only whole lines."""
+        return [line.rpartition("\r")[2] for line in strip_ansi_escapes(self.read()).split("\n")]
+
     def await_text(self, pattern, limit=LIMIT_SECONDS):
         """Waits until the output matches the regular expression `pattern`, and returns the match."""
 

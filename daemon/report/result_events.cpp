@@ -1,0 +1,54 @@
+#include "daemon/report/result_events.hpp"
+
+#include <cassert>
+#include <cmath>
+#include <vector>
+
+namespace hogwild::daemon {
+namespace {
+
+/// Logs the members of `object` that are finite numbers, strings or booleans.
+void log_scalars(LogLevel level, std::string_view event, const boost::json::value& object,
+                 const EventSink& sink) {
+  std::vector<LogField> fields;
+  for (const auto& member : object.as_object()) {
+    const boost::json::value& value = member.value();
+    const auto add = [&](LogValue known) { fields.push_back({member.key(), known}); };
+    if (value.is_bool()) add(value.get_bool());
+    if (value.is_int64()) add(value.get_int64());
+    if (value.is_uint64()) add(value.get_uint64());
+    if (value.is_double() && std::isfinite(value.get_double())) add(value.get_double());
+    if (value.is_string()) add(std::string_view(value.get_string()));
+  }
+  sink(level, event, fields);
+}
+
+}  // namespace
+
+void log_last_evaluation(const sgd::RunSpec& spec, std::span<const sgd::HistoryPoint> history,
+                         const EventSink& sink) {
+  assert(!history.empty());
+  const sgd::HistoryPoint& point = history.back();
+  boost::json::value row = http::to_json(make_history_row(spec, point));
+  const sgd::HistoryPoint previous = history.size() > 1 ? history.end()[-2] : sgd::HistoryPoint();
+  if (point.exact_passes == 0 && point.updates > previous.updates) {
+    row.as_object()["lambda"] = spec.settings.lambda;
+    row.as_object()["updates_per_second"] = static_cast<double>(point.updates - previous.updates) /
+                                            (point.t_seconds - previous.t_seconds);
+  }
+  log_scalars(LogLevel::kEvaluations, "evaluation", row, sink);
+}
+
+void log_result(NodeReport report, std::string_view directory, const EventSink& sink) {
+  report.remove_user_data();
+  boost::json::value result = http::to_json(report.result);
+  boost::json::object& fields = result.as_object();
+  fields["advice"] = fields["finish"] = nullptr;  // They have events of their own.
+  fields["lambda"] = http::get_member(report.settings, "lambda");
+  if (!directory.empty()) fields["files"] = directory;
+  log_scalars(LogLevel::kMinimal, "result", result, sink);
+  if (report.result.measures)
+    log_scalars(LogLevel::kMinimal, "result_metrics", fields["measures"], sink);
+}
+
+}  // namespace hogwild::daemon

@@ -1,0 +1,278 @@
+#include "daemon/report/result_text.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <cmath>
+#include <vector>
+
+#include "daemon/log/console.hpp"
+#include "daemon/os/messages.hpp"
+#include "daemon/report/cross_validation.hpp"
+#include "http/api/text_views.hpp"
+#include "sgd/job/stages/stop_rule.hpp"
+
+namespace hogwild::daemon {
+namespace {
+
+using http::format_fixed;
+using http::format_percent;
+using http::format_rounded;
+using http::to_display;
+
+constexpr std::size_t kSummaryLabelColumns = 10;
+constexpr std::size_t kSummaryTextColumns = 80 - kSummaryLabelColumns;
+
+std::string name_class(const NodeReport& report, double label) {
+  return sgd::format_label(static_cast<float>(label), report.data ? std::span(report.data->classes)
+                                                                  : std::span<const std::string>());
+}
+
+/// Formats a loss, which in a regression can have any magnitude.
+std::string format_loss(std::optional<double> loss) {
+  if (!loss || (*loss >= 0.001 && *loss < 10)) return format_fixed(loss, 5);
+  return *loss >= 10 && *loss < 1e10 ? format_rounded(loss) : fmt::format("{:.4e}", *loss);
+}
+
+/// Joins as many of the first `names` as fit into `columns`. Cuts off a first name that is too
+/// long.
+std::string join_to_fit(std::span<const std::string> names, std::size_t columns) {
+  std::string text = fmt::format("{:.{}}", names.front(), columns - 1);
+  if (text.size() < names.front().size()) return text + "…";
+  for (const std::string& name : names.subspan(1)) {
+    if (text.size() + 2 + name.size() > columns) break;
+    text += ", " + name;
+  }
+  return text;
+}
+
+// ── The rows of the summary ──
+
+void add_test_metrics(const NodeReport& report, http::Summary& summary) {
+  const http::MetricsReport& measures = *report.result.measures;
+  const std::string rows = format_count(
+      measures.rows,
+      measures.weight == static_cast<double>(measures.rows) ? "test row" : "weighted test row");
+  if (measures.rmse) {
+    summary.push_back(
+        {"RMSE",
+         fmt::format("{} on {} (always the mean: {}); R2 {}", format_rounded(measures.rmse), rows,
+                     format_rounded(measures.mean_rmse), format_fixed(measures.r2, 4))});
+    return;
+  }
+  std::string text = fmt::format("{} on {}", format_percent(report.result.test_accuracy), rows);
+  if (measures.majority_accuracy) {
+    text += fmt::format(" (always \"{}\": {})", name_class(report, measures.majority.value_or(0)),
+                        format_percent(measures.majority_accuracy));
+  } else {
+    text += fmt::format("; micro-F1 {}, macro-F1 {}", format_fixed(measures.micro_f1, 4),
+                        format_fixed(measures.macro_f1, 4));
+  }
+  if (measures.log_loss >= 0.0) text += "; log loss " + format_fixed(measures.log_loss, 4);
+  summary.push_back({"accuracy", text});
+  if (!measures.positive) return;
+  summary.push_back(
+      {'"' + name_class(report, *measures.positive) + '"',
+       fmt::format("precision {}, recall {}, average precision {}; ROC AUC {}",
+                   format_fixed(measures.precision, 3), format_fixed(measures.recall, 3),
+                   format_fixed(measures.average_precision, 3),
+                   format_fixed(measures.roc_auc, 3))});
+}
+
+void add_quality(const NodeReport& report, http::Summary& summary) {
+  const std::string metric(http::primary_metric_name(report.setting("loss")));
+  if (report.result.measures) add_test_metrics(report, summary);
+  const auto folds =
+      http::from_json<CrossValidationReport>(http::get_member(report.train, "cross_validation"));
+  if (const auto& scores = folds.rmse ? folds.rmse : folds.accuracy) {
+    const auto format = [&](double score) {
+      return folds.rmse ? format_rounded(score) : format_percent(score);
+    };
+    summary.push_back(
+        {metric, fmt::format("{} on {} folds (standard deviation {})", format(scores->pooled),
+                             scores->folds.size(), format(scores->stddev))});
+  }
+  if (summary.empty())
+    summary.push_back(
+        {metric, std::string(report.has_test_data() ? "not measured" : http::kNoTestData)});
+}
+
+/// Names the leading columns of a table, or else the leading words of the first two classes.
+std::string list_leading_effects(std::span<const http::FeatureEffect> effects) {
+  std::vector<std::pair<std::string, std::vector<std::string>>> groups;
+  for (const http::FeatureEffect& effect : effects) {
+    if (groups.empty() || groups.back().first != effect.label) groups.push_back({effect.label, {}});
+    groups.back().second.push_back(effect.name);
+  }
+  if (groups[0].first.empty() || groups.size() == 1)
+    return join_to_fit(groups[0].second, kSummaryTextColumns);
+  for (auto& [label, names] : groups) names.front().insert(0, label + ": ");
+  constexpr std::size_t kHalf = kSummaryTextColumns / 2 - 1;
+  return join_to_fit(groups[0].second, kHalf) + "; " + join_to_fit(groups[1].second, kHalf);
+}
+
+std::string describe_time(const http::ResultInfo& result) {
+  const double total = result.reading_seconds.value_or(0) + *result.elapsed_seconds;
+  const auto format = [digits = total < 1    ? 3
+                                : total < 10 ? 2
+                                             : 1](std::optional<double> seconds) {
+    return format_fixed(seconds, digits, " s");
+  };
+  std::string text = fmt::format("{}: reading {}, Hogwild! {}", format(total),
+                                 format(result.reading_seconds), format(result.sgd_seconds));
+  if (result.exact_passes == 0)
+    return text + fmt::format(" for {} epochs", format_fixed(result.epochs, 2));
+  return text + fmt::format(", {} exact {} {}", result.exact_passes,
+                            result.exact_passes == 1 ? "pass" : "passes",
+                            format(result.exact_seconds));
+}
+
+// Before a run ends, its members confirm that their models are equal, bit for bit.
+std::string describe_model(const http::ResultInfo& result, const std::string& path) {
+  const std::string place = !path.empty()      ? path
+                            : result.nodes > 0 ? "not saved on this node"
+                                               : "not saved; --model FILE saves it";
+  if (result.nodes < 2) return place;
+  const std::string nodes = result.partial      ? std::to_string(result.nodes)
+                            : result.nodes == 2 ? "both"
+                                                : fmt::format("all {}", result.nodes);
+  return fmt::format("{}, identical on {} nodes ({:.8})", place, nodes, to_display(result.digest));
+}
+
+void add_problems(const NodeReport& report, http::Summary& summary) {
+  const http::ResultInfo& result = report.result;
+  if (result.stop_reason && result.stop_reason != sgd::stop_reason::kEpochs)
+    summary.push_back({"stopped", fmt::format("{}, after {} epochs", *result.stop_reason,
+                                              format_fixed(result.epochs, 2))});
+  if (const auto& names = result.partial ? result.unreached : result.lost; !names.empty())
+    summary.push_back(
+        {result.partial ? "unreached" : "lost", fmt::to_string(fmt::join(names, ", "))});
+  if (result.outcome_reason)
+    summary.push_back({"outcome", http::format_outcome(result.outcome, result.outcome_reason)});
+  if (result.advice) summary.push_back({result.diverged ? "FAILED" : "advice", *result.advice});
+  if (report.data && report.data->leak_warning)
+    summary.push_back({"warning", *report.data->leak_warning});
+}
+
+// ── Details ──
+
+/// Formats the results by class and the confusion matrix, unless they would not fit on a screen.
+std::string format_class_tables(const NodeReport& report, const http::MetricsReport& measures) {
+  constexpr std::size_t kMaxClasses = 12;
+  if (!measures.labels || measures.labels->size() > kMaxClasses) return {};
+  std::vector<std::string> names;
+  std::size_t width = 9;
+  for (const http::LabelReport& label : *measures.labels)
+    width = std::max(width, names.emplace_back(name_class(report, label.label)).size());
+  constexpr std::string_view kLine = "{:>{}} {:>10} {:>10} {:>9} {:>9} {:>9}\n";
+  std::string text = fmt::format(kLine, measures.majority_accuracy ? "class" : "label", width,
+                                 "rows", "predicted", "precision", "recall", "F1");
+  for (const http::LabelReport& label : *measures.labels) {
+    text += fmt::format(kLine, name_class(report, label.label), width, to_display(label.rows),
+                        to_display(label.predicted), format_fixed(label.precision, 4),
+                        format_fixed(label.recall, 4), format_fixed(label.f1, 4));
+  }
+  if (!measures.confusion || measures.confusion->size() != names.size()) return text;
+  text += fmt::format("{0:>{1}} {2:>{1}}\n", "true/pred", width, fmt::join(names, " "));
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    text += fmt::format("{:>{}}", names[i], width);
+    for (const auto count : (*measures.confusion)[i])
+      text += fmt::format(" {:>{}}", to_display(count), width);
+    text += '\n';
+  }
+  return text;
+}
+
+std::string format_other_metrics(const http::MetricsReport& measures) {
+  if (measures.rmse) return fmt::format("MAE {}\n", format_rounded(measures.mae));
+  if (measures.balanced_accuracy)
+    return fmt::format("balanced accuracy {}, macro-F1 {}\n",
+                       format_percent(measures.balanced_accuracy),
+                       format_fixed(measures.macro_f1, 4));
+  return fmt::format("macro precision {}, macro recall {}\n",
+                     format_fixed(measures.macro_precision, 4),
+                     format_fixed(measures.macro_recall, 4));
+}
+
+}  // namespace
+
+http::Summary summarize_result(const NodeReport& report, const ResultPaths& paths) {
+  const http::ResultInfo& result = report.result;
+  http::Summary summary;
+  add_quality(report, summary);
+  if (!report.run) return summary;
+  if (report.data && !report.data->effects.empty())
+    summary.push_back({"matters", list_leading_effects(report.data->effects)});
+  if (result.elapsed_seconds) summary.push_back({"time", describe_time(result)});
+  if (result.digest) summary.push_back({"model", describe_model(result, paths.model)});
+  if (!paths.report.empty()) summary.push_back({"report", paths.report});
+  if (!result.outcome)
+    summary.push_back({"outcome", fmt::format("none: {} {} before the end", report.node.name,
+                                              report.node.state)});
+  add_problems(report, summary);
+  return summary;
+}
+
+http::SummaryRow describe_link(const std::string& name, const std::string& link) {
+  return {"link", link.ends_with(name) ? link : name + "  " + link};
+}
+
+void print_summary(std::FILE* stream, const http::Summary& summary) {
+  for (const http::SummaryRow& row : summary) {
+    const std::string line = fmt::format("{:{}} {}", row.label, kSummaryLabelColumns - 1, row.text);
+    (&row == &summary.front() ? print_highlighted : print_prose)(stream, line,
+                                                                 kSummaryLabelColumns);
+  }
+  std::fflush(stream);
+}
+
+std::string format_details(const NodeReport& report) {
+  const http::ResultInfo& result = report.result;
+  std::string text = result.finish ? *result.finish + '\n' : "";
+  if (result.objective) {
+    text += fmt::format("objective {}, train {}, {} nonzero weights\n",
+                        format_rounded(result.objective),
+                        result.train_rmse ? "RMSE " + format_rounded(result.train_rmse)
+                                          : "accuracy " + format_percent(result.train_accuracy),
+                        to_display(result.nonzero_weights));
+  }
+  if (result.measures)
+    text += format_class_tables(report, *result.measures) + format_other_metrics(*result.measures);
+  if (!report.data) return text;
+  std::vector<sgd::FeatureImportance> effects;
+  for (const auto& [name, label, effect] : report.data->effects)
+    effects.push_back({name, label, effect});
+  return text + sgd::format_feature_importance(effects, report.is_regression());
+}
+
+std::string EvaluationTable::format(std::span<const http::HistoryRow> rows) {
+  constexpr std::string_view kLine = "{:>9} {:>7} {:>12} {:>8} {:>10} {:>10} {:>9} {:>6}\n";
+  std::string text;
+  for (const http::HistoryRow& row : rows) {
+    if (!previous_) {
+      text += fmt::format(kLine, "seconds", "epoch", "rows", "rows/s", "train_loss", "test_loss",
+                          is_regression_ ? "test_rmse" : "accuracy", "passes");
+    }
+    const auto before = std::exchange(previous_, row).value_or(http::HistoryRow());
+    std::string rate = row.updates > before.updates
+                           ? http::format_si(static_cast<double>(row.updates - before.updates) /
+                                             (row.t_seconds - before.t_seconds))
+                           : "-";
+    std::erase(rate, ' ');
+    text += fmt::format(
+        kLine, format_fixed(row.t_seconds, 4), format_fixed(row.epoch, 2), row.updates, rate,
+        format_loss(row.train_loss), format_loss(row.test_loss),
+        is_regression_ ? format_rounded(row.test_rmse) : format_percent(row.test_accuracy, "%"),
+        row.exact_passes);
+  }
+  return text;
+}
+
+std::string format_quality(const http::HistoryRow& row) {
+  if (row.test_rmse) return "RMSE " + format_rounded(row.test_rmse);
+  return row.test_accuracy ? "accuracy " + format_percent(row.test_accuracy)
+                           : "loss " + format_loss(row.train_loss);
+}
+
+}  // namespace hogwild::daemon

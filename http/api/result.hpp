@@ -1,0 +1,151 @@
+#pragma once
+
+#include <boost/describe/class.hpp>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "http/util/json.hpp"
+
+// The result of a job, as in report.json and `GET /v1/status`. The conventions of types.hpp apply.
+namespace hogwild::http {
+
+/// Holds the test metrics of one class or label, as they appear in JSON reports.
+struct LabelReport {
+  double label = 0;
+  double rows = 0;       ///< The number of test rows that have this label (the support).
+  double predicted = 0;  ///< The number of test rows for which this label was predicted.
+  double precision = 0;
+  double recall = 0;
+  double f1 = 0;
+};
+BOOST_DESCRIBE_STRUCT(LabelReport, (), (label, rows, predicted, precision, recall, f1))
+
+/// The result for the positive class at one value of --threshold. Like that option, the threshold
+/// applies to the second class, so the first class is predicted at or below it.
+struct ThresholdReport {
+  double threshold = 0;  ///< A probability, or a score if the model has no probabilities.
+  double predicted = 0;  ///< The number of rows that are predicted as positive.
+  double precision = 0;
+  double recall = 0;
+};
+BOOST_DESCRIBE_STRUCT(ThresholdReport, (), (threshold, predicted, precision, recall))
+
+/// One point of a calibration plot: the rows in one tenth of the range of probabilities.
+struct CalibrationReport {
+  double rows = 0;
+  double probability = 0;  ///< The mean probability of the positive class.
+  double observed = 0;     ///< The share of the rows that are positive.
+};
+BOOST_DESCRIBE_STRUCT(CalibrationReport, (), (rows, probability, observed))
+
+/// Holds a model's test metrics, as they appear in JSON reports. Metrics that do not apply to the
+/// task are omitted from the JSON.
+struct MetricsReport {
+  using Metric = Omissible<double>;
+
+  std::uint64_t rows = 0;  ///< The number of evaluated rows whose weight is not 0.
+  double weight = 0;       ///< Their total weight. All other counts of rows are weighted.
+  /// Present only for a regression. `mean_rmse` is the RMSE of always predicting the mean.
+  Metric rmse, mae, r2, mean_rmse;
+  /// Present with one class per row. `majority_accuracy` is the share of the largest class,
+  /// whose label is `majority`.
+  Metric majority, majority_accuracy, balanced_accuracy;
+  /// Present only with two classes. `positive` is the label of the rarer class.
+  Metric positive, precision, recall, f1, roc_auc, average_precision;
+  Omissible<std::string> positive_class;                  ///< Its name; not in logs or uploads.
+  Omissible<std::vector<ThresholdReport>> thresholds;     ///< In ascending order.
+  Omissible<std::vector<CalibrationReport>> calibration;  ///< Needs probabilities, too.
+  /// Present for every classification.
+  Metric log_loss, macro_precision, macro_recall, macro_f1, micro_f1;
+  Omissible<std::vector<LabelReport>> labels;  ///< The metrics of at most 1,000 labels.
+  /// The confusion matrix: the number of test rows, indexed by [true class][predicted class].
+  Omissible<std::vector<std::vector<double>>> confusion;
+};
+BOOST_DESCRIBE_STRUCT(MetricsReport, (),
+                      (rows, weight, rmse, mae, r2, mean_rmse, majority, majority_accuracy,
+                       balanced_accuracy, positive, positive_class, precision, recall, f1, roc_auc,
+                       average_precision, thresholds, calibration, log_loss, macro_precision,
+                       macro_recall, macro_f1, micro_f1, labels, confusion))
+
+/// Statistics on how evenly the cluster covered the training data in its finished epochs. Ideally,
+/// each block of rows is trained on once per epoch.
+struct SamplingInfo {
+  std::uint64_t epochs = 0;           ///< The number of finished epochs.
+  std::uint64_t blocks = 0;           ///< The number of blocks per epoch.
+  std::uint64_t missed_blocks = 0;    ///< Blocks that no node trained on in an epoch.
+  std::uint64_t repeated_blocks = 0;  ///< Blocks that were trained on more than once in an epoch.
+};
+BOOST_DESCRIBE_STRUCT(SamplingInfo, (), (epochs, blocks, missed_blocks, repeated_blocks))
+
+/// The contribution of one private shard (`--shard`) to a finished run.
+struct ShardInfo {
+  std::string fingerprint;          ///< A hash of the shard's rows, in hex.
+  std::optional<std::string> node;  ///< The last node that had the shard, if it is known.
+  std::uint64_t rows = 0;
+  double epochs = 0;    ///< The number of passes over the shard's rows.
+  bool absent = false;  ///< True if the run ended for lack of this shard.
+};
+BOOST_DESCRIBE_STRUCT(ShardInfo, (), (fingerprint, node, rows, epochs, absent))
+
+/// The outcome of a job and the figures of its model.
+struct ResultInfo {
+  std::optional<std::string> outcome;         ///< "complete", "partial" or "incomplete".
+  std::optional<std::string> outcome_reason;  ///< Why the outcome is not complete.
+  std::optional<std::string> stop_reason;
+  std::optional<std::string> advice;  ///< A warning about the model, with a suggested fix.
+  bool diverged = false;              ///< True if training diverged, so that the model is unusable.
+
+  // The model.
+  std::optional<std::string> digest;  ///< A checksum of the model, once it is exported.
+  std::optional<std::uint64_t> nonzero_weights;
+  std::optional<double> test_accuracy, test_rmse, test_loss;
+  Omissible<double> micro_f1, macro_f1;   ///< Present only for multi-label data.
+  std::optional<MetricsReport> measures;  ///< Detailed test metrics. Empty without test data.
+  std::optional<double> train_accuracy, train_rmse, train_loss;
+  std::optional<double> objective;  ///< The regularized loss on all training rows.
+
+  // The work.
+  std::optional<std::uint64_t> updates;  ///< The number of rows that SGD trained on, on all nodes.
+  std::optional<double> epochs;
+  std::uint64_t exact_passes = 0;
+  std::optional<std::string> finish;     ///< A sentence on how the exact passes ended.
+  bool far_from_optimum = false;         ///< True if the exact passes did not converge.
+  std::optional<double> optimality_gap;  ///< A proven bound on (objective − minimum)/objective.
+
+  // Wall times. All but the first are equal on all nodes, and unset if the node left before the
+  // end.
+  std::optional<double> reading_seconds;  ///< For reading and converting rows, before training.
+  std::optional<double> sgd_seconds;
+  std::optional<double> exact_seconds;    ///< From the end of SGD to the finished model.
+  std::optional<double> elapsed_seconds;  ///< The sum of `sgd_seconds` and `exact_seconds`.
+
+  // The cluster.
+  std::optional<std::string> state_digest;  ///< A checksum of the state, equal on nodes that agree.
+  std::optional<SamplingInfo> sampling;
+  std::uint64_t nodes = 0;  ///< The number of nodes with the final model, including this node.
+  bool partial = false;     ///< True if some members may have ended with another model.
+  std::vector<std::string> unreached;  ///< The names of those members.
+  std::vector<std::string> lost;       ///< The members that fell silent and did not return.
+  std::uint64_t missing_rows = 0;      ///< The training rows that absent shards took with them.
+  std::vector<ShardInfo> shards;       ///< Empty without `--shard`.
+};
+BOOST_DESCRIBE_STRUCT(ResultInfo, (),
+                      (test_accuracy, test_rmse, test_loss, micro_f1, macro_f1, train_accuracy,
+                       train_rmse, train_loss, objective, digest, nonzero_weights, outcome,
+                       outcome_reason, stop_reason, advice, diverged, updates, epochs, exact_passes,
+                       finish, far_from_optimum, optimality_gap, reading_seconds, sgd_seconds,
+                       exact_seconds, elapsed_seconds, state_digest, sampling, nodes, partial,
+                       unreached, lost, missing_rows, shards, measures))
+
+/// One line of the summary of a result. Its wording may change, so programs should read ResultInfo.
+struct SummaryRow {
+  std::string label;
+  std::string text;
+};
+BOOST_DESCRIBE_STRUCT(SummaryRow, (), (label, text))
+
+using Summary = std::vector<SummaryRow>;
+
+}  // namespace hogwild::http

@@ -1,0 +1,95 @@
+"""Every command reports one result, with one clock, on one screen."""
+
+import csv
+import datetime
+import json
+import re
+import time
+
+import pytest
+
+from support import DATA, HOGWILD, REPOSITORY, hogwild
+from support.terminal import Terminal
+
+PENGUINS = [REPOSITORY / "docs/examples/penguins.csv", "--label", "species", "--test", "20%"]
+# One update cannot give a good model, so the exact passes do all the work.
+MOSTLY_EXACT = ["--train", "synth:rcv1?n=3000", "--test", "20%", "--updates", 1, "--threads", 1]
+
+
+def parse_summary(output):
+    """Returns the rows of the summary that ends `output`, by label."""
+    return dict(line.split(maxsplit=1) for line in output.rpartition("\n\n")[2].splitlines())
+
+
+def check_clock(report, wall_seconds):
+    result, (*_, sgd, finished) = report["result"], report["history"]
+    assert (sgd["exact_passes"], finished["exact_passes"]) == (0, result["exact_passes"])
+    assert sgd["updates"] == finished["updates"] == result["updates"]
+    assert sgd["test_accuracy"] < 0.8 < finished["test_accuracy"] == result["test_accuracy"]
+    assert 0 < sgd["t_seconds"] == result["sgd_seconds"] < finished["t_seconds"] == result["elapsed_seconds"]
+    assert result["elapsed_seconds"] == pytest.approx(result["sgd_seconds"] + result["exact_seconds"])
+    assert 0 < result["reading_seconds"] < wall_seconds - result["elapsed_seconds"]
+
+
+def test_train_times_each_phase():
+    start = time.monotonic()
+    check_clock(json.loads(hogwild("train", *MOSTLY_EXACT, "--report", "-").stdout), time.monotonic() - start)
+
+
+@pytest.mark.parametrize("mode", ["async", "sync"])
+def test_a_cluster_does_not_credit_sgd_with_the_exact_passes(swarm, mode):
+    start = time.monotonic()
+    nodes = swarm.start_together(*[[*MOSTLY_EXACT, "--mode", mode, "--log-level", 2]] * 2)
+    for node in nodes:
+        node.assert_ends()
+    stamps = re.findall(
+        r"(\S+)Z event=exact_pass ", max((node.log for node in nodes), key=lambda log: log.count("pass="))
+    )
+    first, *_, last = map(datetime.datetime.fromisoformat, stamps)
+    for node in nodes:
+        report = node.report()
+        check_clock(report, time.monotonic() - start)
+        assert report["result"]["exact_seconds"] >= (last - first).total_seconds()
+        rows = csv.DictReader((node.out / "val_stats.csv").read_text().splitlines())
+        assert [(float(row["t_seconds"]), float(row["loss"]), int(row["exact_passes"])) for row in rows] == [
+            (row["t_seconds"], row["test_loss"], row["exact_passes"]) for row in report["history"]
+        ]
+
+
+@pytest.mark.parametrize("level", [0, 1, 2])
+def test_all_commands_end_with_the_same_summary(swarm, level):
+    model, out = swarm.directory / "m.bin", swarm.directory / "out"
+    train = hogwild("train", *PENGUINS, "--model", model, "--log-level", level).stdout
+    local = hogwild("local", "async", 2, level, *PENGUINS, "--out", out, "--first-port", 0).stdout
+    for output in train, local:
+        summary = parse_summary(output)
+        assert re.match(r'9\d\.\d\d % on 69 test rows \(always "Adelie": ', summary["accuracy"])
+        assert summary["matters"].startswith("bill_length_mm, ")
+        assert re.fullmatch(r"\S+ s: reading \S+ s, Hogwild! \S+ s, \d+ exact passes \S+ s", summary["time"])
+        assert ("true/pred" in output) == (level == 2)
+    assert parse_summary(train)["model"] == str(model)
+    assert parse_summary(train)["accuracy"] == parse_summary(local)["accuracy"]
+    assert parse_summary(hogwild("report", out / "node-1").stdout) == parse_summary(local)
+    assert json.loads((out / "node-2/report.json").read_text())["data"]["train"] == str(PENGUINS[0])
+
+
+def test_train_fits_one_screen_whatever_the_number_of_classes_and_epochs(swarm):
+    rows = [f"{i % 11 + i % 7 / 3},{i % 13},class {i % 11}\n" for i in range(2000)]
+    table = swarm.write("t.csv", ["x,z,y\n", *rows])
+    for arguments in PENGUINS, [table, "--label", "y", "--test", "20%", "--epochs", 500]:
+        terminal = swarm.enter(Terminal([HOGWILD, "train", *arguments]))
+        assert terminal.end() == 0
+        assert len(terminal.screen()) < 24
+        assert max(map(len, terminal.screen())) <= 80
+
+
+def test_a_node_that_exits_after_the_run_is_not_announced_as_a_departure(swarm):
+    job = [*DATA, "--epochs", 1, "--solver", "sgd"]
+    serving, other = swarm.start_together([*job, "--on-finish", "serve"], job)
+    other.assert_ends()
+    serving.await_status(lambda status: status["cluster"]["members"]["left"], "the other node has left")
+    members = json.loads(serving.request("/v1/members?state=left&format=json")[2])["members"]
+    assert [member["change"] for member in members] == ["finished"]
+    assert (
+        " left; " not in hogwild("local", "async", 6, *job, "--out", swarm.directory / "out", "--first-port", 0).stdout
+    )
