@@ -16,10 +16,10 @@ int run_export(const Options& options) {
     const auto recipe = sgd::parse_recipe(model->recipe, options.model.string());
     if (!recipe) return report_error("export", recipe.error().message(), kBadData);
   }
-  if (options.learn.threshold) {
+  if (options.learn.settings.threshold) {
     if (!model->can_have_threshold())
       return report_error("export", sgd::kThresholdRequirement, kBadData);
-    model->threshold = options.learn.threshold;
+    model->threshold = options.learn.settings.threshold;
   }
   // LIBLINEAR's Crammer-Singer models have no loss, which the text format needs. They predict as
   // models with the hinge loss do.

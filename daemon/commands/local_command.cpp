@@ -232,14 +232,15 @@ class LocalCluster {
       options_.cluster = "local-" + (options_.state.empty() ? std::to_string(::getpid())
                                                             : sgd::hash_text(first.string()));
     }
-    if (!is_explicit("expect")) options_.expect = static_cast<unsigned>(nodes_.size());
+    if (!is_explicit("expect"))
+      options_.learn.settings.expect = static_cast<unsigned>(nodes_.size());
     options_.explicit_options.try_emplace("expect", "hogwild local");  // Each node states the job.
     cpus_ = is_explicit("threads") ? 0 : options_.learn.threads;
     if (is_demo_) {
       if (!is_explicit("rate")) options_.rate = 20'000.0 / static_cast<double>(nodes_.size());
-      const StopOptions& stop = options_.stop;
-      if (!stop.epochs && !stop.updates && !stop.max_time && !stop.min_loss) {
-        options_.stop.max_time = seconds(60);
+      if (std::ranges::none_of(std::array{"epochs", "updates", "max-time", "min-loss"},
+                               is_explicit)) {
+        options_.learn.settings.max_time_s = 60;
         options_.explicit_options["max-time"] = "hogwild demo";
       }
       options_.on_finish = OnFinish::kServe;
@@ -425,7 +426,7 @@ class LocalCluster {
     const auto program = std::filesystem::read_symlink("/proc/self/exe", error);
     // The command must work as it is, in any directory, so the new node gets its rows from a peer.
     NodeOptions shared = options_;
-    shared.split = false;
+    shared.learn.settings.is_split = false;
     if (!shared.key_file.empty()) shared.key_file = std::filesystem::absolute(shared.key_file);
     const auto suggest_join = [&] {
       suggest_command(

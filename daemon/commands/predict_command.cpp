@@ -218,10 +218,10 @@ int run_predict(const Options& options) {
     return report_error("predict", model.error().message() + describe_swapped_arguments(options),
                         kBadData);
   }
-  if (options.learn.threshold) {
+  if (options.learn.settings.threshold) {
     if (!model->can_have_threshold())
       return report_error("predict", sgd::kThresholdRequirement, kBadData);
-    model->threshold = options.learn.threshold;
+    model->threshold = options.learn.settings.threshold;
   }
   std::optional<sgd::Recipe> recipe;
   if (!model->recipe.empty()) {

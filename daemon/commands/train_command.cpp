@@ -10,14 +10,12 @@
 #include <expected>
 #include <functional>
 #include <limits>
-#include <random>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include "daemon/commands/commands.hpp"
 #include "daemon/commands/train_job.hpp"
-#include "daemon/load/run_settings.hpp"
 #include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
 #include "daemon/log/load_display.hpp"
@@ -124,11 +122,7 @@ StageResult load_data(TrainJob& job) {
   auto initial = load_warm_start_model(learn, job.options.explicit_options);
   if (!initial) return std::unexpected(initial.error());
   job.initial = std::move(*initial);
-  NodeOptions completed = job.options;
-  completed.learn = learn;
-  const sgd::RunSettings& settings = job.spec.settings =
-      make_run_settings(completed, job.initial ? job.initial->id : "", std::random_device{}());
-  job.explicit_settings = find_explicit_settings(completed, settings);
+  const sgd::RunSettings& settings = job.spec.settings = learn.settings;
   learn.needs_fingerprint = false;
   learn.read_handlers.on_failure = Interruption::on_unreadable_rows;
   LoadDisplay display;
@@ -161,8 +155,8 @@ StageResult prepare_run(TrainJob& job) {
   job.spec.recipe = std::move(data.recipe);
   job.spec.feature_names = std::move(train.names);
   job.spec.memory_bytes = available_memory_bytes();
-  auto planned = sgd::plan_job(std::move(job.spec), job.explicit_settings, std::move(statistics),
-                               data.initial.get());
+  auto planned = sgd::plan_job(std::move(job.spec), job.options.explicit_settings(),
+                               std::move(statistics), data.initial.get());
   if (!planned) return data_failure(kBadData, planned.error());
   job.spec = std::move(planned->spec);
   job.initial_sums = std::move(planned->initial_sums);
@@ -258,7 +252,7 @@ DataResult<sgd::EvaluationReport> evaluate_fold(const TrainJob& job, sgd::Fold f
   TrainJob part(job.options);
   part.progress_format = ProgressFormat::kNone;
   part.learn.fold = fold;
-  part.learn.loss = job.spec.settings.loss;  // Fewer rows might suggest another task.
+  part.learn.settings.set_loss(job.spec.settings.loss);  // Fewer rows might suggest another task.
   for (const auto stage : {load_data, prepare_run}) {
     if (const StageResult done = stage(part); !done) return std::unexpected(done.error());
   }

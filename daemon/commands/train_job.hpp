@@ -43,7 +43,6 @@ struct TrainJob {
   std::shared_ptr<const WarmStartModel> initial{};           ///< The --init model, or null.
   TrainingData data{};
   sgd::RunSpec spec;                                ///< The settings and the constants of the run.
-  sgd::SettingValues explicit_settings{};           ///< The settings that the user set explicitly.
   std::optional<sgd::SumsSnapshot> initial_sums{};  ///< Empty without --init.
   std::optional<CrossValidationReport> cross_validation{};
   double reading_s = 0;  ///< The wall time for loading the data and planning the job.

@@ -37,7 +37,8 @@ std::string describe_objective(const TrainJob& job) {
   std::string text = fmt::format("{} loss, lambda ", sgd::to_string(settings.loss));
   text += settings.finish == sgd::Finish::kExactWithLambda
               ? "from the data"
-              : fmt::format("{:.6g}{}", settings.lambda, job.learn.lambda ? "" : " (automatic)");
+              : fmt::format("{:.6g}{}", settings.lambda,
+                            settings.is_lambda_automatic ? " (automatic)" : "");
   if (settings.l1 > 0) text += fmt::format(", l1 {}", settings.l1);
   if (!settings.class_weight.empty())
     text += ", class weights " + settings.class_weight.to_string();

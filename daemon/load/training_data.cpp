@@ -116,7 +116,7 @@ void adjust_label_offset(const LearnOptions& learn, sgd::TrainingSet& train) {
       std::ranges::adjacent_find(targets, std::not_equal_to()) != targets.end();
   double offset = train.labels.offset;
   if (!shows_spread) offset = learn.label_offset.value_or(offset);
-  if (!learn.bias) offset = 0.0;  // Only an intercept can take it up.
+  if (!learn.settings.bias) offset = 0.0;  // Only an intercept can take it up.
   if (offset != train.labels.offset) train.relabel(sgd::LabelEncoding::regression(offset));
 }
 
@@ -154,10 +154,10 @@ DataResult<void> add_fetched_test(const std::string& path, const sgd::RunConstan
 
 DataResult<void> validate_classes(const LearnOptions& learn, const TrainingData& data) {
   const sgd::LabelEncoding& labels = data.train->labels;
-  auto valid =
-      sgd::validate_class_weights(learn.class_weight, labels, sgd::parse_class_names(data.recipe));
+  auto valid = sgd::validate_class_weights(learn.settings.class_weight, labels,
+                                           sgd::parse_class_names(data.recipe));
   if (!valid) return data_failure(kUsage, valid.error());
-  if (labels.is_multilabel || !learn.labels.empty()) return {};
+  if (labels.is_multilabel || !learn.settings.labels.empty()) return {};
   valid = sgd::validate_class_count(labels.labels.size(), data.train->rows.row_count());
   if (!valid) return bad_data({.file = learn.train, .reason = valid.error()});
   return {};
@@ -209,7 +209,7 @@ DataResult<void> check_memory(const std::string& data_name, const sgd::TrainingS
 std::optional<sgd::Loss> find_stated_loss(const LearnOptions& learn, std::string_view recipe) {
   if (learn.label_kind() == sgd::LabelKind::kGuess && sgd::parse_class_names(recipe).empty())
     return std::nullopt;
-  return learn.loss.value_or(sgd::default_loss(/*is_regression=*/false));
+  return learn.settings.given_loss().value_or(sgd::default_loss(/*is_regression=*/false));
 }
 
 void note_task(const LearnOptions& learn, const sgd::LabelEncoding& labels, std::string_view recipe,
@@ -217,12 +217,13 @@ void note_task(const LearnOptions& learn, const sgd::LabelEncoding& labels, std:
   const bool has_numbered_classes =
       labels.output_count() > 1 && !labels.is_multilabel && sgd::parse_class_names(recipe).empty();
   const auto has_fraction = [](float label) { return label != std::nearbyint(label); };
-  if (has_numbered_classes && (!learn.loss || std::ranges::any_of(labels.labels, has_fraction))) {
+  if (has_numbered_classes &&
+      (!learn.settings.given_loss() || std::ranges::any_of(labels.labels, has_fraction))) {
     data.notes.push_back(
         fmt::format("the labels are {} different numbers, each taken for a class; --loss squared "
                     "predicts numbers",
                     labels.labels.size()));
-  } else if (!learn.loss) {
+  } else if (!learn.settings.given_loss()) {
     data.notes.emplace_back(labels.is_regression()
                                 ? "the labels are many different numbers, so this is a regression "
                                   "with the squared loss; --loss logistic treats them as classes"
@@ -299,7 +300,7 @@ DataResult<TrainingData> load_training_data(const LearnOptions& learn,
                     .warnings = std::move(input->warnings),
                     .read_handlers = learn.read_handlers};
   sgd::TrainingSet& train = *data.train;
-  if (auto declared = sgd::declare_labels(learn.labels, train); !declared) {
+  if (auto declared = sgd::declare_labels(learn.settings.labels, train); !declared) {
     return data_failure(kBadData, learn.train + " has " + declared.error());
   }
   if (auto added = sgd::add_features(learn.extra_features, train); !added) {
@@ -309,7 +310,8 @@ DataResult<TrainingData> load_training_data(const LearnOptions& learn,
   if (!learn.is_shard) {
     if (const auto valid = validate_classes(learn, data); !valid)
       return std::unexpected(valid.error());
-    data.loss = learn.loss.value_or(sgd::default_loss(train.labels.is_regression()));
+    data.loss =
+        learn.settings.given_loss().value_or(sgd::default_loss(train.labels.is_regression()));
     note_task(learn, train.labels, data.recipe, data);
   }
   if (train.labels.is_regression()) adjust_label_offset(learn, train);
@@ -326,7 +328,7 @@ DataResult<TrainingData> load_training_data(const LearnOptions& learn,
 DataResult<TrainingData> load_full_training_data(const LearnOptions& learn,
                                                  sgd::LoadProgress* progress) {
   auto data = load_training_data(learn, progress);
-  if (!data || !learn.labels.empty() || data->train->labels.is_regression()) return data;
+  if (!data || !learn.settings.labels.empty() || data->train->labels.is_regression()) return data;
   const std::vector<float> labels = sgd::find_present_labels(*data->train);
   if (labels.size() > 1) return data;
   return data_failure(

@@ -12,7 +12,6 @@
 //   4. standardize_rows()       centres and scales the features by these constants
 //   5. prepare_warm_start()     converts the --init model to the feature order of these rows
 //
-// make_run_settings() (run_settings.hpp) converts the same options to the settings of that run.
 // partitions.hpp has these steps for a node, which may hold only a part of the rows.
 
 #include <cstdint>

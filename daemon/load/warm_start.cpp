@@ -144,20 +144,20 @@ std::string_view find_conflicting_option(const std::string& text, const LearnOpt
 /// Gives `learn` the settings of `model` that the user has not given.
 std::expected<void, std::string> keep_settings(const sgd::LinearModel& model,
                                                const ExplicitOptions& given, LearnOptions& learn) {
-  if (!learn.loss) learn.loss = model.loss.value_or(sgd::Loss::kHinge);
-  if (!learn.threshold) learn.threshold = model.threshold;
-  if (!given.contains("bias")) learn.bias = !model.intercept.empty();
-  if (!given.contains("keep-state")) learn.keep_state = !model.state.feature.empty();
+  if (!learn.settings.given_loss()) learn.settings.set_loss(model.loss.value_or(sgd::Loss::kHinge));
+  if (!learn.settings.threshold) learn.settings.threshold = model.threshold;
+  if (!given.contains("bias")) learn.settings.bias = !model.intercept.empty();
+  if (!given.contains("keep-state")) learn.settings.keeps_state = !model.state.feature.empty();
   learn.label_offset = model.find_label_offset();
   if (!model.settings) return {};
   if (!given.contains("lambda") && !model.settings->is_lambda_automatic) {
-    learn.lambda = model.settings->lambda;
+    learn.settings.lambda = model.settings->lambda;
   }
-  if (!learn.l1) learn.l1 = model.settings->l1;
-  if (!learn.class_weight.empty()) return {};
+  if (!given.contains("l1")) learn.settings.l1 = model.settings->l1;
+  if (!learn.settings.class_weight.empty()) return {};
   auto weights = sgd::ClassWeightSetting::parse(model.settings->class_weight);
   if (!weights) return std::unexpected(weights.error());
-  learn.class_weight = std::move(*weights);
+  learn.settings.class_weight = std::move(*weights);
   return {};
 }
 
@@ -205,20 +205,19 @@ DataResult<std::shared_ptr<const WarmStartModel>> load_warm_start_model(
     }
     if (learn.recipe_text.empty()) adopt_recipe(model->recipe, learn);
   }
-  if (learn.labels.empty()) {
-    learn.labels = model->labels;
-    std::ranges::sort(learn.labels);
+  if (learn.settings.labels.empty()) {
+    learn.settings.labels = model->labels;
+    std::ranges::sort(learn.settings.labels);
   }
   learn.init_input = model->input();
   learn.extra_features.clear();
   std::ranges::set_union(model->feature, model->state.feature,
                          std::back_inserter(learn.extra_features));
-  std::string id = sgd::compute_model_digest(*model);
+  std::string& id = learn.settings.init = sgd::compute_model_digest(*model);
   if (learn.forget)
     model->rows = std::min(*learn.forget, model->rows > 0 ? model->rows : *learn.forget);
   if (model->rows > 0 || learn.forget) id += fmt::format(":{}", model->rows);
-  return std::make_shared<const WarmStartModel>(
-      WarmStartModel{path, std::move(*model), std::move(id)});
+  return std::make_shared<const WarmStartModel>(WarmStartModel{path, std::move(*model)});
 }
 
 DataResult<void> prepare_warm_start(const WarmStartModel& initial, const sgd::RunSettings& settings,

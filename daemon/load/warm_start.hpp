@@ -14,10 +14,6 @@ namespace hogwild::daemon {
 struct WarmStartModel {
   std::string path;
   sgd::LinearModel model;  ///< In the feature ids and units of the input data.
-  /// Identifies the model in the run's settings: `FINGERPRINT:ROWS`, a hash of the model and the
-  /// number of rows that it was trained on, or `FINGERPRINT` if that number is unknown. The text
-  /// and binary formats of a model have the same fingerprint.
-  std::string id;
 };
 
 /// Loads the --init model, or returns null if there is none. Also updates `learn` so that the new

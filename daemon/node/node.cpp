@@ -47,14 +47,14 @@ Node::Node(NodeOptions options, KeyRing keys, std::optional<sgd::Snapshot> check
            std::shared_ptr<const WarmStartModel> initial_model)
     : context_(std::move(options), log,
                membership::NodeId::from_words(random_uint64(), random_uint64())),
-      loader_(context_, initial_model),
+      loader_(context_, std::move(initial_model)),
       results_(context_, timeline_, [this] { backend_->publish_result(); }),
       backend_(std::make_unique<NodeBackend>(context_, transport_, seeds_, loader_, wait_monitor_,
                                              trainer_, checkpointer_, timeline_, results_)),
       suspended_time_(total_suspended_time()) {
   open_ports();
   init_name_and_directories();
-  create_core(std::move(keys), initial_model ? initial_model->id : "");
+  create_core(std::move(keys));
   if (checkpoint) context_.run().set_checkpoint(std::move(*checkpoint));
 }
 
@@ -117,7 +117,7 @@ void Node::init_name_and_directories() {
 
 Node::~Node() = default;
 
-void Node::create_core(KeyRing keys, const std::string& init_fingerprint) {
+void Node::create_core(KeyRing keys) {
   NodeCoreOptions core;
   core.self.id = context_.id;
   core.self.name = context_.options.name;
@@ -129,7 +129,7 @@ void Node::create_core(KeyRing keys, const std::string& init_fingerprint) {
   core.keys = std::move(keys);
   core.max_bytes_per_second = static_cast<double>(context_.options.bandwidth_bits_per_second) / 8;
   core.random_seed = random_uint64();
-  core.run = make_run_options(context_.options, init_fingerprint, random_uint64());
+  core.run = make_run_options(context_.options);
   // Serving data and snapshots may use half of the bandwidth. The rest is reserved for training.
   core.run.donor_bytes_per_second = core.max_bytes_per_second / 2;
   context_.core = std::make_unique<NodeCore>(std::move(core), context_.started_at);

@@ -78,7 +78,7 @@ class Node {
   // Startup, the event loop and shutdown (node.cpp).
   void open_ports();
   void init_name_and_directories();
-  void create_core(KeyRing keys, const std::string& init_fingerprint);
+  void create_core(KeyRing keys);
   void log_start();
   /// Ticks the core, steps the trainer and drains the outbox. Runs after every Asio handler.
   void run_turn();

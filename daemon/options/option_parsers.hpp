@@ -257,6 +257,12 @@ constexpr OptionTarget member_target() {
   return target;
 }
 
+/// Returns the binding for the member kSetting of sgd::RunSettings.
+template <auto kSetting>
+constexpr OptionTarget setting_target() {
+  return member_target<&Options::learn, &LearnOptions::settings, kSetting>();
+}
+
 // Parsers for options that need more than the default parser of their type.
 
 /// Parses --test: a data source, or a percentage of the training rows.
@@ -273,24 +279,27 @@ inline ParseResult<std::string> parse_test_data(const OptionSpec& option, std::s
 }
 
 /// Parses --lambda: `auto`, or a number.
-inline ParseResult<std::optional<double>> parse_lambda(const OptionSpec& option,
-                                                       std::string_view text) {
-  if (text == "auto") return std::nullopt;
-  const auto lambda = parse_value<double>(option, text);
-  if (!lambda) return std::unexpected(lambda.error());
-  return *lambda;
+inline ParseResult<double> parse_lambda(const OptionSpec& option, std::string_view text) {
+  return text == "auto" ? sgd::kAutomaticLambda : parse_value<double>(option, text);
+}
+
+/// Parses a duration, and returns its seconds.
+inline ParseResult<double> parse_seconds(const OptionSpec& option, std::string_view text) {
+  const auto time = parse_value<Duration>(option, text);
+  if (!time) return std::unexpected(time.error());
+  return to_range_units(*time);
 }
 
 /// Parses one value of --class-weight and adds it to `values`.
 inline ParseResult<void> add_class_weight(const OptionSpec&, std::string_view text,
                                           Options& values) {
-  return values.learn.class_weight.add(text);
+  return values.learn.settings.class_weight.add(text);
 }
 
 /// Parses --labels, a list of numbers or class names, into `values`. Names are sorted and numbered
 /// from 1, as the CSV and text readers do.
 inline ParseResult<void> set_labels(const OptionSpec&, std::string_view text, Options& values) {
-  std::vector<float>& labels = values.learn.labels;
+  std::vector<float>& labels = values.learn.settings.labels;
   if (auto numbers = sgd::parse_label_list(text); numbers && !numbers->empty()) {
     if (std::max(-numbers->front(), numbers->back()) > sgd::kMaxClassLabel)
       return std::unexpected("expected classes from -16777215 to 16777215");

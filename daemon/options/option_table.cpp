@@ -12,6 +12,8 @@
 namespace hogwild::daemon {
 namespace {
 
+using sgd::RunSettings;
+
 constexpr CommandMask kNodes = kNodeCommand | kLocalCommand | kDemoCommand;
 constexpr CommandMask kLearning = kNodes | kTrainCommand;
 constexpr CommandMask kClients = kStatusCommand | kMembersCommand | kStopCommand | kLeaveCommand;
@@ -98,23 +100,23 @@ constexpr OptionSpec kOptions[] = {
      "Loss function. hinge: linear SVM. squared-hinge: linear SVM, more sensitive to outliers. "
      "logistic: logistic regression; gives probabilities, but is slower. squared: least-squares "
      "regression. huber: regression that is robust to outliers.",
-     member_target<&Options::learn, &LearnOptions::loss>()},
+     setting_target<&RunSettings::loss>()},
     {"solver", "SOLVER", kLearning, {}, "auto, but sgd for demo",
      "The learner. auto: stochastic gradient descent (SGD), then exact passes for as long as they "
      "improve the model. sgd: SGD alone, for as long as --epochs, --updates or --max-time say.",
-     member_target<&Options::learn, &LearnOptions::solver>()},
+     setting_target<&RunSettings::solver>()},
     {"lambda", "L", kLearning, {}, "auto: chosen from the data, or about 1/rows",
      "L2 regularization strength: the objective is L/2*|w|^2 + mean loss, where numeric columns "
      "count as standardized. Increase it if the model overfits. It "
      "equals scikit-learn's alpha, and 1/(C*rows) for LIBLINEAR's C.",
-     parsed_target<parse_lambda, &Options::learn, &LearnOptions::lambda>(), ValueRange{0, 1e6}},
+     parsed_target<parse_lambda, &Options::learn, &LearnOptions::settings, &RunSettings::lambda>(), ValueRange{0, 1e6}},
     {"bias", {}, kLearning, {}, "on",
      "Fit an unregularized intercept. Disable it with --bias=false.",
-     member_target<&Options::learn, &LearnOptions::bias>()},
+     setting_target<&RunSettings::bias>()},
     {"l1", "X", kLearning, {}, "0",
      "L1 regularization strength: adds X*|w|_1 to the objective. Increase it for a sparser model. "
      "For the elastic net, also set --lambda.",
-     member_target<&Options::learn, &LearnOptions::l1>(), ValueRange{0, 1e6}},
+     setting_target<&RunSettings::l1>(), ValueRange{0, 1e6}},
     {"class-weight", "L=W", kLearning, {}, "1 for each class",
      "Multiply the loss of rows with label L by W (1=5, or no=1,yes=5). Increase W if the recall "
      "of a class is too low. balanced gives all classes the same total weight. Unlike "
@@ -128,7 +130,7 @@ constexpr OptionSpec kOptions[] = {
     {"keep-state", {}, kLearning, {}, "off",
      "Store the optimizer state in the model file, so that --init can continue where this run "
      "ends. Use it for every run that you will continue. About doubles the file size.",
-     member_target<&Options::learn, &LearnOptions::keep_state>()},
+     setting_target<&RunSettings::keeps_state>()},
     {"forget", "ROWS", kLearning, {}, "all rows it was trained on",
      "Weight the --init model as at most this many rows. Use it if the data drifts over time: "
      "smaller values forget old rows faster.",
@@ -157,27 +159,27 @@ constexpr OptionSpec kOptions[] = {
      "Random seed for the row order. The same seed gives a bit-identical model with one thread in "
      "`train`, and in sync mode with a --broadcast-interval in updates. Time-based options such as "
      "--rate can prevent this. The seed never affects ids or keys.",
-     member_target<&Options::learn, &LearnOptions::seed>()},
+     setting_target<&RunSettings::seed>()},
     // Stopping.
     {"epochs", "E", kLearning,
      {}, "from the size of the data; no limit with --updates, or with --solver sgd --max-time",
      "End SGD after E passes over the training data, summed over all nodes.",
-     member_target<&Options::stop, &StopOptions::epochs>(), ValueRange{0, 1e6, true}},
+     setting_target<&RunSettings::epochs>(), ValueRange{0, 1e6, true}},
     {"updates", "N", kLearning, {}, "no limit",
      "End SGD after processing N rows, summed over all nodes.",
-     member_target<&Options::stop, &StopOptions::updates>(), ValueRange{1, kNoUpperBound}},
+     setting_target<&RunSettings::updates>(), ValueRange{1, kNoUpperBound}},
     {"max-time", kTimeValue, kLearning, {}, "no limit",
-     "Stop after this much time, measured from the first update, with the model so far. With "
+     "Stop after this much time, measured from the start of training, with the model so far. With "
      "--solver auto it is only an upper bound, which includes the exact passes.",
-     member_target<&Options::stop, &StopOptions::max_time>(), ValueRange{0.001, kSecondsPerYear}},
+     parsed_target<parse_seconds, &Options::learn, &LearnOptions::settings, &RunSettings::max_time_s>(), ValueRange{0.001, kSecondsPerYear}},
     {"min-loss", "X", kLearning, {}, "off",
      "End SGD when the test loss falls to X. For --loss squared and huber, X is the RMSE. It needs "
      "--test. If X is not reached, SGD ends after --epochs or their default.",
-     member_target<&Options::stop, &StopOptions::min_loss>(), ValueRange{0, 1e6}},
+     setting_target<&RunSettings::min_loss>(), ValueRange{0, 1e6}},
     {"early-stopping", "K", kLearning, {}, "off",
      "End SGD after K epochs without a relative improvement of 1e-4 in the test loss. It keeps "
      "its last model. It needs --test. 0 disables early stopping.",
-     member_target<&Options::stop, &StopOptions::early_stopping>(), ValueRange{0, 1e9}},
+     setting_target<&RunSettings::early_stopping>(), ValueRange{0, 1e9}},
     // Cluster.
     {"name", "NAME", kNodeCommand, {}, "the host name, plus -PORT unless the port is 7420",
      "Name of this node. It must be unique in the cluster.",
@@ -225,7 +227,7 @@ constexpr OptionSpec kOptions[] = {
      "trains on them. Set --expect to the number of shards. A shard may be empty. With --test "
      "N%, each node holds out that share of its own rows. A second node with the same rows is "
      "refused.",
-     member_target<&Options::shard>()},
+     setting_target<&RunSettings::is_sharded>()},
     {"shard-id", "N", kNodeCommand, {}, "a shard is identified by its rows alone",
      "A number that identifies this shard together with its rows. Shards with different numbers "
      "may have the same rows, which then count once for each shard.",
@@ -233,23 +235,23 @@ constexpr OptionSpec kOptions[] = {
     {"split", {}, kNodes, {}, "every node holds all rows",
      "Partition the data across nodes: all name the same files, and each loads only its share. Use "
      "it for large data, to save time and memory. Set --expect to the number of nodes.",
-     member_target<&Options::split>()},
+     setting_target<&RunSettings::is_split>()},
     {"expect", "N", kNodes, "1", {},
      "Wait for N members before training starts. With --shard or --split, only members with "
      "--train count. A node with --train states the job if it has this option or no --join; "
      "all such nodes need the same settings.",
-     member_target<&Options::expect>(), ValueRange{1, 1000}},
+     setting_target<&RunSettings::expect>(), ValueRange{1, 1000}},
     {"loss-interval", kIntervalValue, kNodes, "1s", {},
      "Evaluate the model at this interval: a time (1s), or a number of updates over all nodes "
      "(1000i). It is also evaluated at 0.1, 0.2, 0.5, 1, 2, 3, 4, 5, 10, 20, 50, 100 epochs and so "
      "on. Shorter intervals use more CPU.",
-     member_target<&Options::loss_interval>(), ValueRange{0.001, 24 * 3600}},
+     setting_target<&RunSettings::loss_interval>(), ValueRange{0.001, 24 * 3600}},
     {"broadcast-interval", kIntervalValue, kNodes, "5ms", {},
      "Send updates at this interval: a time (5ms), or a number of local updates (200i). Longer "
      "intervals use less bandwidth, but need more epochs. Large or overloaded clusters increase a "
      "time automatically. In sync mode, this is the round length (default 20ms); a number of "
      "updates makes the run reproducible, given --seed and the same members.",
-     member_target<&Options::broadcast_interval>(), ValueRange{0.0001, 3600}},
+     setting_target<&RunSettings::broadcast_interval>(), ValueRange{0.0001, 3600}},
     {"rate", "U", kNodes, {}, "no limit",
      "Limit this node to U rows per second. Without it, a node that joins a run in which all nodes "
      "are limited takes the highest of their limits.",
@@ -314,7 +316,7 @@ constexpr OptionSpec kOptions[] = {
     {"threshold", "P", kLearning | kPredictCommand | kExportCommand, {}, "the model's, or 0.5",
      "Predict the second of two classes if its probability exceeds P. Lower P to find more of "
      "that class, or raise it for the first. The model stores it, and needs the logistic loss.",
-     member_target<&Options::learn, &LearnOptions::threshold>(), ValueRange{0, 1, true}},
+     setting_target<&RunSettings::threshold>(), ValueRange{0, 1, true}},
     // HTTP.
     {"http-token-file", kFileValue, kNodes | kClients,
      {}, "generated by the node, and found automatically by your local commands",

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <array>
+#include <random>
 
 #include "daemon/log/errors.hpp"
 #include "daemon/options/help_text.hpp"
@@ -252,9 +253,10 @@ void validate_recipe(const Options& options, const std::string& data, UsageError
 
 void validate_cross_validation(const Options& options, UsageErrors& errors) {
   const LearnOptions& learn = options.learn;
-  for (const auto& [name, is_set] : {std::pair("init", !learn.init.empty()),
-                                     {"min-loss", options.stop.min_loss > 0.0},
-                                     {"early-stopping", options.stop.early_stopping > 0U}}) {
+  for (const auto& [name, is_set] :
+       {std::pair("init", !learn.init.empty()),
+        {"min-loss", options.learn.settings.min_loss > 0.0},
+        {"early-stopping", options.learn.settings.early_stopping > 0U}}) {
     errors.add_if(
         is_set,
         "--cv and --{}: a model could depend on the rows that test it; use only one of them", name);
@@ -272,13 +274,13 @@ void validate_learning(const Options& options, UsageErrors& errors) {
   const LearnOptions& learn = options.learn;
   if (options.folds > 0) validate_cross_validation(options, errors);
   validate_recipe(options, learn.train, errors);
-  for (const auto& [name, is_set] : {std::pair("threshold", learn.threshold.has_value()),
-                                     {"class-weight", !learn.class_weight.empty()},
-                                     {"labels", !learn.labels.empty()}}) {
+  for (const auto& [name, is_set] : {std::pair("threshold", learn.settings.threshold.has_value()),
+                                     {"class-weight", !learn.settings.class_weight.empty()},
+                                     {"labels", !learn.settings.labels.empty()}}) {
     errors.add_if(is_set && learn.label_kind() == sgd::LabelKind::kRegression,
                   "--{} and --loss {}: this loss is for regression, which has no classes; use only "
                   "one of them",
-                  name, sgd::to_string(learn.loss.value_or(sgd::Loss::kSquared)));
+                  name, sgd::to_string(learn.settings.loss));
   }
   errors.add_if(!learn.recipe_options.classes.empty() && !is_csv_or_text(learn.train, learn),
                 "--labels: class names need CSV or text input; use numbers such as -1,1");
@@ -288,8 +290,9 @@ void validate_learning(const Options& options, UsageErrors& errors) {
   // A joiner gets the test rows from its run.
   const bool states_job =
       !learn.train.empty() && (options.join.empty() || options.explicit_options.contains("expect"));
-  for (const auto& [name, is_set] : {std::pair("min-loss", options.stop.min_loss > 0.0),
-                                     {"early-stopping", options.stop.early_stopping > 0U}}) {
+  for (const auto& [name, is_set] :
+       {std::pair("min-loss", options.learn.settings.min_loss > 0.0),
+        {"early-stopping", options.learn.settings.early_stopping > 0U}}) {
     errors.add_if(is_set && states_job && learn.test.empty(),
                   "--{}: it needs a test loss; add --test DATA or --test 10%", name);
   }
@@ -312,7 +315,7 @@ void validate_network(const Options& options, UsageErrors& errors) {
 void validate_shard(const Options& options, UsageErrors& errors) {
   const LearnOptions& learn = options.learn;
   errors.add_if(
-      options.split,
+      options.learn.settings.is_split,
       "--shard and --split: expected --shard if each node has its own files, or --split if "
       "all have the same ones");
   errors.add_if(!learn.init.empty(),
@@ -346,8 +349,9 @@ void validate_combinations(const Options& options, UsageErrors& errors) {
   if ((options.command & (kNodeCommand | kLocalCommand | kDemoCommand)) != 0) {
     validate_learning(options, errors);
     validate_network(options, errors);
-    if (options.shard) validate_shard(options, errors);
-    errors.add_if(options.learn.shard_id && !options.shard, "--shard-id: expected --shard too");
+    if (options.learn.settings.is_sharded) validate_shard(options, errors);
+    errors.add_if(options.learn.shard_id && !options.learn.settings.is_sharded,
+                  "--shard-id: expected --shard too");
     validate_model_files(options, errors);
     const bool is_service = options.on_finish == OnFinish::kServe && !options.state.empty();
     errors.add_if(
@@ -370,14 +374,20 @@ void validate_combinations(const Options& options, UsageErrors& errors) {
 
 /// Sets the defaults that depend on the command or on other options.
 void apply_dependent_defaults(Options& options) {
+  sgd::RunSettings& settings = options.learn.settings;
+  if (options.mode == NodeMode::kSync) settings.mode = "sync";
+  if (!options.explicit_options.contains("seed")) settings.seed = std::random_device{}();
+  settings.is_loss_automatic = !options.explicit_options.contains("loss");
+  settings.has_private_test = settings.is_sharded && options.learn.holdout_fraction();
   if (!options.explicit_options.contains("http")) {
     options.http = {"127.0.0.1",
                     options.command == kServeCommand ? kDefaultServePort : kDefaultHttpPort};
   }
   if (options.command == kDemoCommand) {  // It shows the original system: SGD trains an SVM.
     LearnOptions& learn = options.learn;
-    if (!options.explicit_options.contains("solver")) learn.solver = sgd::SolverKind::kSgd;
-    if (learn.train.empty() && learn.init.empty() && !learn.loss) learn.loss = sgd::Loss::kHinge;
+    if (!options.explicit_options.contains("solver")) learn.settings.solver = sgd::SolverKind::kSgd;
+    if (learn.train.empty() && learn.init.empty() && !learn.settings.given_loss())
+      learn.settings.set_loss(sgd::Loss::kHinge);
   }
   if (options.command == kLocalCommand || options.command == kDemoCommand) {
     options.gossip.host = "127.0.0.1";
@@ -456,6 +466,21 @@ std::optional<double> LearnOptions::holdout_fraction() const {
   if (!test.ends_with('%')) return std::nullopt;
   const auto percent = http::parse_finite_double(std::string_view(test).substr(0, test.size() - 1));
   return percent ? std::optional(*percent / 100) : std::nullopt;
+}
+
+sgd::SettingValues NodeOptions::explicit_settings() const {
+  sgd::SettingValues values;
+  for (const auto& [setting, value] : learn.settings.items()) {
+    // `--mode idle` describes only this node, so it cannot conflict with the mode of a run.
+    const bool is_role = setting == "mode" && mode == NodeMode::kIdle;
+    const bool is_automatic = setting == "lambda" && learn.settings.lambda == sgd::kAutomaticLambda;
+    if (explicit_options.contains(setting) && !is_role && !is_automatic) values[setting] = value;
+  }
+  // This follows from two options. Its share belongs to the job, because those rows are not
+  // trained.
+  if (learn.settings.has_private_test)
+    values["private-test"] = fmt::format("{:g}%", 100 * *learn.holdout_fraction());
+  return values;
 }
 
 std::expected<Options, std::string> parse_options(std::span<const std::string> arguments,

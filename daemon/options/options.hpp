@@ -103,6 +103,10 @@ struct ReadHandlers {
 
 /// The data and learning options that `node` and `train` share.
 struct LearnOptions {
+  sgd::RunSettings settings{.loss = sgd::Loss::kLogistic,
+                            .is_loss_automatic = true,
+                            .lambda = sgd::kAutomaticLambda,
+                            .bias = true};
   std::string train;  ///< The source of the training data; empty if not given.
   /// The source of the test data, or a percentage of the training rows (`10%`); may be empty.
   std::string test;
@@ -114,14 +118,15 @@ struct LearnOptions {
     sgd::RecipeOptions options = recipe_options;
     options.needs_labels = true;
     options.label_kind = label_kind();
-    options.has_intercept = bias;
+    options.has_intercept = settings.bias;
     return options;
   }
   /// Returns how labels are interpreted. Without a loss or an option for classes, that is guessed.
   [[nodiscard]] sgd::LabelKind label_kind() const {
+    const auto loss = settings.given_loss();
     if (loss && sgd::is_regression(*loss)) return sgd::LabelKind::kRegression;
-    const bool has_classes = loss || threshold || !class_weight.empty() || !labels.empty() ||
-                             !recipe_options.classes.empty();
+    const bool has_classes = loss || settings.threshold || !settings.class_weight.empty() ||
+                             !settings.labels.empty() || !recipe_options.classes.empty();
     return has_classes ? sgd::LabelKind::kClasses : sgd::LabelKind::kGuess;
   }
   /// Returns the fraction of the training rows, in (0, 1), to hold out for testing. Returns nullopt
@@ -133,25 +138,14 @@ struct LearnOptions {
   std::optional<sgd::InputFormat> from{};
   /// The options for turning CSV or text input into features. The fitted conversion is a recipe.
   sgd::RecipeOptions recipe_options{};
-  sgd::SolverKind solver = sgd::SolverKind::kAuto;
-  std::optional<sgd::Loss> loss{};  ///< If unset, the data decide; see sgd::default_loss().
-  /// The L2 regularization strength, or none to choose it automatically.
-  std::optional<double> lambda{};
-  std::optional<double> l1{};  ///< The L1 regularization strength.
-  sgd::ClassWeightSetting class_weight;
-  std::vector<float> labels{};  ///< The values of --labels, ascending; may be empty.
-  std::filesystem::path init;   ///< The model to warm-start from; may be empty.
+  std::filesystem::path init;  ///< The model to warm-start from; may be empty.
   /// The maximum number of training rows that the `init` model counts as (--forget). A lower value
   /// lets new rows change that model faster.
   std::optional<std::uint64_t> forget{};
-  /// True if the model file also stores the gradient sums, so that --init can continue from them.
-  bool keep_state = false;
   /// Feature ids to include even if no training row has them. Set when the `init` model is loaded.
   std::vector<std::uint32_t> extra_features{};
   /// The input of the `init` model, which the training data must fit. Set when the model is loaded.
   std::optional<sgd::InputSchema> init_input{};
-  bool bias = true;                   ///< True to learn an intercept.
-  std::optional<double> threshold{};  ///< See sgd::LinearModel::threshold.
   /// The file with the recipe (the conversion of CSV or text to features) to apply to the input, or
   /// that produced it (--recipe); may be empty.
   std::filesystem::path recipe{};
@@ -171,19 +165,6 @@ struct LearnOptions {
   unsigned threads = 0;  ///< The maximum number of worker threads; at least 1 after parsing.
   Pinning pin = Pinning::kAuto;
   sgd::InstructionSet instructions = sgd::best_instruction_set();
-  std::optional<std::uint64_t> seed;
-};
-
-/// The limits that end training. Training stops at the first limit that it reaches.
-struct StopOptions {
-  /// The number of passes over the training rows; may be fractional.
-  std::optional<double> epochs;
-  /// The number of rows to train on, counting repeats.
-  std::optional<std::uint64_t> updates;
-  std::optional<Duration> max_time;
-  std::optional<double> min_loss;  ///< The target for the validation loss.
-  /// The number of epochs without improvement before training stops; 0 disables early stopping.
-  std::optional<std::uint64_t> early_stopping;
 };
 
 /// How a node trains (--mode): without waiting for its peers, in synchronous rounds, or not at all.
@@ -194,7 +175,6 @@ enum class OnFinish { kExit, kServe };
 /// The configuration of a node. Most members hold the flag of the same name; see option_table.cpp.
 struct NodeOptions {
   LearnOptions learn;
-  StopOptions stop;
   LogOptions log;
   std::string name;  ///< If empty, default_node_name() is used once the port is known.
   HostPort gossip;   ///< The listen address for other nodes, TCP and UDP.
@@ -209,13 +189,6 @@ struct NodeOptions {
   std::filesystem::path key_file;  ///< If empty, traffic between nodes is not encrypted.
   bool insecure = false;           ///< True to let other machines join without a key.
   NodeMode mode = NodeMode::kAsync;
-  /// The time, or the number of trained rows, between two evaluations of the model.
-  sgd::Interval loss_interval;
-  /// The time, or the number of trained rows, between two broadcasts of this node's updates.
-  sgd::Interval broadcast_interval;
-  bool shard = false;   ///< True if the training data is this node's private shard.
-  bool split = false;   ///< True if each node loads only its share of the same files.
-  unsigned expect = 1;  ///< The number of members to wait for before training starts.
   /// The maximum number of rows that this node trains on per second.
   std::optional<double> rate;
   std::uint64_t bandwidth_bits_per_second = 0;
@@ -246,6 +219,8 @@ struct NodeOptions {
   FaultSpec fault;
   /// The options that the user set explicitly. Only these must match a run that the node joins.
   ExplicitOptions explicit_options;
+  /// Returns the settings that the user gave.
+  [[nodiscard]] sgd::SettingValues explicit_settings() const;
   /// Returns the flag, variable or config file line that set `option`, or "" if it was not set.
   [[nodiscard]] std::string option_source(std::string_view option) const {
     return explicit_options.contains(option) ? explicit_options.find(option)->second : "";

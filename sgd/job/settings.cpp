@@ -5,16 +5,15 @@
 #include <algorithm>
 #include <charconv>
 #include <cmath>
-#include <ranges>
 
 #include "sgd/base/block_hash.hpp"
+#include "sgd/base/decimal.hpp"
 
 namespace hogwild::sgd {
 namespace {
 
 using Items = std::vector<std::pair<std::string, std::string>>;
 
-constexpr std::size_t kMaxSettingCount = 64;
 constexpr double kMaxPenalty = 1e6;  // the command line's limit for --lambda and --l1
 
 template <typename Number>
@@ -22,21 +21,6 @@ std::string format_setting(Number value) {
   char buffer[32];
   const auto end = std::to_chars(buffer, buffer + sizeof buffer, value).ptr;
   return {buffer, end};
-}
-
-template <typename Number>
-bool parse_setting(std::string_view text, Number& value) {
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  return error == std::errc() && end == text.data() + text.size();
-}
-
-bool parse_setting(std::string_view text, double& value) {
-  return parse_setting<double>(text, value) && std::isfinite(value) && value >= 0;
-}
-
-bool parse_setting(std::string_view text, std::optional<double>& value) {
-  value.reset();
-  return text.empty() || parse_setting(text, value.emplace());
 }
 
 std::string format_setting(std::optional<double> value) {
@@ -55,46 +39,48 @@ std::string format_setting(const Interval& interval) { return interval.text(); }
 std::string format_setting(const ClassWeightSetting& weights) { return weights.to_string(); }
 std::string format_setting(const std::vector<float>& labels) { return format_label_list(labels); }
 
-template <typename Enum>
-bool parse_enum_setting(std::string_view text, const auto& names, Enum& value) {
-  const auto found = std::ranges::find(names, text);
-  value = static_cast<Enum>(found - names.begin());
-  return found != names.end();
+void code_setting(Codec& codec, std::unsigned_integral auto& count) { codec.fixed(count); }
+void code_setting(Codec& codec, bool& flag) { codec.flags(flag); }
+void code_setting(Codec& codec, std::string& text) { codec.array(text, Codec::kAnySize); }
+void code_setting(Codec& codec, Loss& loss) { codec.bounded(loss, kLossNames.size() - 1); }
+void code_setting(Codec& codec, SolverKind& solver) { codec.bounded(solver, SolverKind::kSgd); }
+void code_setting(Codec& codec, Finish& finish) { codec.bounded(finish, Finish::kExactWithLambda); }
+
+void code_setting(Codec& codec, double& number) {
+  codec.fixed(number);
+  codec.check([&] { return std::isfinite(number) && number >= 0; });
 }
 
-bool assign_if_parsed(auto parsed, auto& value) {
-  if (parsed) value = std::move(*parsed);
-  return parsed.has_value();
+void code_setting(Codec& codec, std::optional<double>& number) {
+  codec.flags(number);
+  if (number) code_setting(codec, *number);
 }
 
-bool parse_setting(std::string_view text, std::string& value) {
-  value = text;
-  return true;
+void code_setting(Codec& codec, Interval& interval) {
+  constexpr std::uint64_t kMaxIntervalMs = 1'000'000'000'000;  // 31 years
+  codec.flags(interval.in_updates);
+  codec.bounded(interval.amount, interval.in_updates ? UINT64_MAX : kMaxIntervalMs);
+  codec.check([&] { return interval.amount > 0; });
 }
-bool parse_setting(std::string_view text, bool& flag) {
-  return (flag = text == "true") || text == "false";
+
+/// Codes `value` as the text of its option, so that the option's parser `parse` validates it.
+void code_as_text(Codec& codec, auto& value, const auto& parse) {
+  std::string text = format_setting(value);
+  code_setting(codec, text);
+  const auto parsed = parse(text);
+  codec.check([&] { return parsed.has_value(); });
+  if (parsed && codec.is_reading()) value = *parsed;
 }
-bool parse_setting(std::string_view text, Loss& loss) {
-  return assign_if_parsed(parse_loss(text), loss);
+
+void code_setting(Codec& codec, ClassWeightSetting& weights) {
+  code_as_text(codec, weights, ClassWeightSetting::parse);
 }
-bool parse_setting(std::string_view text, SolverKind& solver) {
-  return parse_enum_setting(text, kSolverNames, solver);
-}
-bool parse_setting(std::string_view text, Finish& finish) {
-  return parse_enum_setting(text, kFinishNames, finish);
-}
-bool parse_setting(std::string_view text, Interval& value) {
-  return assign_if_parsed(Interval::parse(text), value);
-}
-bool parse_setting(std::string_view text, ClassWeightSetting& weights) {
-  return assign_if_parsed(ClassWeightSetting::parse(text), weights);
-}
-bool parse_setting(std::string_view text, std::vector<float>& labels) {
-  return assign_if_parsed(parse_label_list(text), labels);
+void code_setting(Codec& codec, std::vector<float>& labels) {
+  code_as_text(codec, labels, parse_label_list);
 }
 
 /// Calls `visit(name, field)` for each setting. The field's type selects the overloads of
-/// format_setting() and parse_setting().
+/// format_setting() and code_setting().
 void for_each_setting(auto& settings, const auto& visit) {
   visit("mode", settings.mode);
   visit("solver", settings.solver);
@@ -130,22 +116,6 @@ void for_each_setting(auto& settings, const auto& visit) {
 
 std::string Interval::text() const { return format_setting(amount) + (in_updates ? "i" : "ms"); }
 
-std::optional<Interval> Interval::parse(std::string_view text) {
-  Interval interval;
-  if (text.ends_with("ms")) {
-    text.remove_suffix(2);
-  } else if (text.ends_with("i")) {
-    interval.in_updates = true;
-    text.remove_suffix(1);
-  } else {
-    return std::nullopt;
-  }
-  constexpr std::uint64_t kMaxIntervalMs = 1'000'000'000'000;  // 31 years
-  if (!parse_setting(text, interval.amount) || interval.amount == 0) return std::nullopt;
-  if (!interval.in_updates && interval.amount > kMaxIntervalMs) return std::nullopt;
-  return interval;
-}
-
 Items RunSettings::items() const {
   Items items;
   for_each_setting(*this, [&](const char* name, const auto& value) {
@@ -154,42 +124,22 @@ Items RunSettings::items() const {
   return items;
 }
 
-std::optional<RunSettings> RunSettings::from_items(const Items& items) {
-  const RunSettings defaults;
-  if (!std::ranges::equal(std::views::keys(items), std::views::keys(defaults.items()))) return {};
-  return defaults.with_overrides({items.begin(), items.end()});
-}
-
-std::optional<RunSettings> RunSettings::with_overrides(const SettingValues& values) const {
-  RunSettings changed = *this;
-  bool is_valid = true;
-  for_each_setting(changed, [&](const char* name, auto& value) {
-    if (const auto at = values.find(name); at != values.end())
-      is_valid &= parse_setting(at->second, value);
-  });
-  is_valid &= (changed.mode == "async" || changed.mode == "sync") && changed.recipe.size() <= 16;
-  return is_valid ? std::optional(std::move(changed)) : std::nullopt;
-}
-
 std::string hash_text(std::string_view text) {
   return text.empty() ? "" : fmt::format("{:x}", hash_chunk(text));
 }
 
 std::optional<std::uint64_t> RunSettings::init_rows() const {
   const std::size_t colon = init.find(':');
-  std::uint64_t rows = 0;
-  if (colon == std::string::npos || !parse_setting(std::string_view(init).substr(colon + 1), rows))
-    return {};
-  return rows;
+  if (colon == std::string::npos) return {};
+  return parse_number<std::uint64_t>(std::string_view(init).substr(colon + 1));
 }
 
 void code(Codec& codec, RunSettings& settings) {
-  Items items = codec.is_reading() ? Items() : settings.items();
-  codec.string_pairs(items, kMaxSettingCount, Codec::kAnySize);
+  for_each_setting(settings, [&](const char*, auto& value) { code_setting(codec, value); });
+  codec.flags(settings.is_loss_automatic);
   codec.check([&] {
-    const auto read = RunSettings::from_items(items);
-    if (read && codec.is_reading()) settings = *read;
-    return read && std::max(read->lambda, read->l1) <= kMaxPenalty;
+    return (settings.mode == "async" || settings.is_sync()) && settings.recipe.size() <= 16 &&
+           std::max(settings.lambda, settings.l1) <= kMaxPenalty;
   });
 }
 

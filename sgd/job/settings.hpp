@@ -23,8 +23,6 @@ struct Interval {
 
   /// Formats the interval as on the command line: `200i` for updates, `5ms` for time.
   [[nodiscard]] std::string text() const;
-  /// Parses the format of text(). Returns nullopt if it is malformed, zero or over 31 years.
-  [[nodiscard]] static std::optional<Interval> parse(std::string_view text);
   friend bool operator==(const Interval&, const Interval&) = default;
 };
 
@@ -51,12 +49,14 @@ inline constexpr std::array<std::string_view, 3> kFinishNames{"none", "exact", "
 /// The value of RunSettings::lambda that leaves the choice to apply_defaults().
 inline constexpr double kAutomaticLambda = -1.0;
 
-/// The user's settings for a training run. They are fixed when the run is created, and sent to
-/// every member that joins. A stopping limit of 0 is disabled.
+/// The settings of a training run. The command line is parsed straight into them, --init and
+/// apply_defaults() complete them, and every member that joins receives them. A stopping limit of 0
+/// is disabled. A new setting needs a field, a line in for_each_setting(), and its option.
 struct RunSettings {
   std::string mode = "async";  ///< "async" or "sync"
   SolverKind solver = SolverKind::kAuto;
   Loss loss = Loss::kHinge;
+  bool is_loss_automatic = false;     ///< true if the labels choose `loss`
   double lambda = 1e-4;               ///< the L2 strength, for the standardized features
   double l1 = 0;                      ///< the L1 strength, for the standardized features
   bool bias = false;                  ///< true to fit an intercept
@@ -89,6 +89,14 @@ struct RunSettings {
   std::string train_source{};  ///< `synth:…` if any node can generate the data, or empty
   std::string test_source{};   ///< like train_source, for the test data
 
+  /// Returns the loss, unless the labels choose it.
+  [[nodiscard]] std::optional<Loss> given_loss() const {
+    return is_loss_automatic ? std::nullopt : std::optional(loss);
+  }
+  void set_loss(Loss given) {
+    loss = given;
+    is_loss_automatic = false;
+  }
   /// Returns true if the run trains in synchronous rounds.
   [[nodiscard]] bool is_sync() const { return mode == "sync"; }
   /// Returns true if each member trains only on the partitions that it owns.
@@ -107,15 +115,8 @@ struct RunSettings {
   /// and members then give the same model, bit for bit.
   [[nodiscard]] bool is_reproducible() const { return is_sync() && broadcast_interval.in_updates; }
   /// Returns all settings as (option name, value) pairs, in a fixed order. Settings are
-  /// transmitted, displayed and compared in this form.
+  /// displayed and compared in this form.
   [[nodiscard]] std::vector<std::pair<std::string, std::string>> items() const;
-  /// Parses the result of items(). Returns nullopt if a name is unknown, missing or out of order,
-  /// or if a value is malformed.
-  [[nodiscard]] static std::optional<RunSettings> from_items(
-      const std::vector<std::pair<std::string, std::string>>& items);
-  /// Returns a copy in which the settings named in `values` are replaced. Ignores unknown names.
-  /// Returns nullopt if a value is malformed.
-  [[nodiscard]] std::optional<RunSettings> with_overrides(const SettingValues& values) const;
   friend bool operator==(const RunSettings&, const RunSettings&) = default;
 };
 

@@ -119,7 +119,8 @@ http::Config NodeBackend::config() const {
   const sgd::Run& run = context_.run();
   const bool has_run = run.spec() != nullptr;
   auto settings = settings_to_json(has_run ? run.spec()->settings : run.options().settings);
-  if (!has_run && !context_.options.learn.loss) settings["loss"] = nullptr;  // not chosen yet
+  if (!has_run && !context_.options.learn.settings.given_loss())
+    settings["loss"] = nullptr;  // not chosen yet
   return make_config_response(context_.options, std::move(settings), has_run);
 }
 

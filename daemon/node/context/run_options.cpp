@@ -1,14 +1,11 @@
 #include "daemon/node/context/run_options.hpp"
 
-#include "daemon/load/run_settings.hpp"
-
 namespace hogwild::daemon {
 
-sgd::RunOptions make_run_options(const NodeOptions& options, const std::string& init_fingerprint,
-                                 std::uint64_t seed) {
+sgd::RunOptions make_run_options(const NodeOptions& options) {
   sgd::RunOptions run;
-  run.settings = make_run_settings(options, init_fingerprint, seed);
-  run.explicit_settings = find_explicit_settings(options, run.settings);
+  run.settings = options.learn.settings;
+  run.explicit_settings = options.explicit_settings();
   run.must_meet_peer = !options.join.empty();
   run.is_trainer = options.mode != NodeMode::kIdle;
   run.names_training_data = !options.learn.train.empty();

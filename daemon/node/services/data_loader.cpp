@@ -240,10 +240,10 @@ bool DataLoader::is_fetching() const {
 LearnOptions DataLoader::merged_learn_options(const sgd::RunSpec& spec) const {
   LearnOptions learn = context_.options.learn;
   if (learn.test.empty()) learn.test = spec.settings.test_source;
-  learn.loss = spec.settings.loss;
-  learn.bias = spec.settings.bias;
+  learn.settings.set_loss(spec.settings.loss);
+  learn.settings.bias = spec.settings.bias;
   learn.label_offset = spec.constants.labels.offset;
-  learn.labels = spec.settings.labels;
+  learn.settings.labels = spec.settings.labels;
   learn.recipe_text = spec.recipe;
   learn.is_recipe_from_run = true;
   return learn;

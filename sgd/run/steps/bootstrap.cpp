@@ -6,6 +6,7 @@
 #include <cassert>
 #include <utility>
 
+#include "sgd/base/decimal.hpp"
 #include "sgd/job/stages/outcome.hpp"
 #include "sgd/run/steps/compatibility.hpp"
 
@@ -34,12 +35,12 @@ struct RunPriority {
 };
 
 /// Returns `settings` with the seed of `job`, and with its values that decide which members count.
-RunSettings adopt_settings(const RunSettings& settings, const JobStatement& job) {
-  SettingValues adopted;  // Other values may be abbreviated.
-  for (const char* name : {"expect", "shard", "split", "seed"}) {
-    if (job.contains(name) && !job.at(name).empty()) adopted[name] = job.at(name);
-  }
-  return settings.with_overrides(adopted).value_or(settings);
+RunSettings adopt_settings(RunSettings settings, JobStatement job) {
+  settings.seed = parse_number<std::uint64_t>(job["seed"]).value_or(settings.seed);
+  settings.expect = parse_number<std::uint32_t>(job["expect"]).value_or(settings.expect);
+  settings.is_sharded = job["shard"] == "true";
+  settings.is_split = job["split"] == "true";
+  return settings;
 }
 
 Wait wait_for_own_data() { return {Wait::Reason::kOwnData, "its data", /*ends_by_itself=*/true}; }

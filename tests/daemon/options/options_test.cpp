@@ -165,16 +165,18 @@ BOOST_AUTO_TEST_CASE(every_node_flag_sets_its_field) {
       "50.5 --bandwidth 200Mbit --join-timeout 30s --seed 18446744073709551615 --on-finish "
       "serve --out o --upload https://transfer.sh/ --ca-file ca --http-token-file tok "
       "--http-host x.example --log-level 3 --log-format json --log-file l --fault drop=.1,seed=7");
-  const auto& [learn, stop, log] = std::tie(got.learn, got.stop, got.log);
-  BOOST_TEST((got.name == "n1" && got.cluster == "c" && got.insecure && got.expect == 4));
+  const auto& [learn, settings, log] = std::tie(got.learn, got.learn.settings, got.log);
+  BOOST_TEST((got.name == "n1" && got.cluster == "c" && got.insecure && settings.expect == 4));
   BOOST_TEST((got.gossip.text() == "127.0.0.1:0" && got.advertise->text() == "10.0.0.9:0"));
   BOOST_TEST((got.join == std::vector<HostPort>{{"a", 1}, {"b", 2}, {"::1", 3}}));
   BOOST_TEST((got.mode == NodeMode::kIdle && got.on_finish == OnFinish::kServe));
-  BOOST_TEST((learn.train == "-" && learn.test == "t.svm" && learn.loss == sgd::Loss::kLogistic));
-  BOOST_TEST((learn.lambda == 0.0 && learn.threads == 2 && learn.seed == UINT64_MAX));
-  BOOST_TEST((stop.epochs == 0.5 && stop.max_time == 60s && stop.updates == 1000U));
-  BOOST_TEST((stop.min_loss == 0.22 && got.rate == 50.5 && got.join_timeout == 30s));
-  BOOST_TEST((got.loss_interval.text() == "1000i" && got.broadcast_interval.text() == "200i"));
+  BOOST_TEST((learn.train == "-" && learn.test == "t.svm" &&
+              learn.settings.given_loss() == sgd::Loss::kLogistic));
+  BOOST_TEST((learn.settings.lambda == 0.0 && learn.threads == 2 && settings.seed == UINT64_MAX));
+  BOOST_TEST((settings.epochs == 0.5 && settings.max_time_s == 60.0 && settings.updates == 1000U));
+  BOOST_TEST((settings.min_loss == 0.22 && got.rate == 50.5 && got.join_timeout == 30s));
+  BOOST_TEST(
+      (settings.loss_interval.text() == "1000i" && settings.broadcast_interval.text() == "200i"));
   BOOST_TEST((got.bandwidth_bits_per_second == 200'000'000 && got.fault.drop == 0.1));
   BOOST_TEST((got.out == "o" && got.upload == "https://transfer.sh" && got.ca_file == "ca"));
   BOOST_TEST((got.http.text() == "[::1]:8000" && got.http_token_file == "tok"));
@@ -189,13 +191,15 @@ BOOST_AUTO_TEST_CASE(node_and_train_take_the_same_learning_options) {
                       " x --loss squared-hinge --l1 1e-5 --init m --class-weight -1=2 "
                       "--class-weight 1=0.5 --labels 2,-1,1 --pin on --test 0.5%")
             .learn;
-    BOOST_TEST((learn.train == "x" && learn.init == "m" && learn.l1 == 1e-5));
-    BOOST_TEST((learn.loss == sgd::Loss::kSquaredHinge && learn.pin == Pinning::kOn));
-    BOOST_TEST(learn.class_weight.to_string() == "-1=2,1=0.5");
-    BOOST_TEST((learn.labels == std::vector<float>{-1, 1, 2}));
+    BOOST_TEST((learn.train == "x" && learn.init == "m" && learn.settings.l1 == 1e-5));
+    BOOST_TEST(
+        (learn.settings.given_loss() == sgd::Loss::kSquaredHinge && learn.pin == Pinning::kOn));
+    BOOST_TEST(learn.settings.class_weight.to_string() == "-1=2,1=0.5");
+    BOOST_TEST((learn.settings.labels == std::vector<float>{-1, 1, 2}));
     BOOST_TEST(learn.holdout_fraction().value() == 0.005);
   }
-  BOOST_TEST((parse_or_fail("train x --test y --lambda auto").learn.lambda == std::nullopt));
+  BOOST_TEST((parse_or_fail("train x --test y --lambda auto").learn.settings.lambda ==
+              sgd::kAutomaticLambda));
   for (const std::string test : {"./10", "sales%"}) {
     BOOST_TEST(!parse_or_fail("train x --test " + test).learn.holdout_fraction().has_value());
   }
@@ -297,7 +301,7 @@ BOOST_AUTO_TEST_CASE(options_record_their_sources) {
   const Options options = parse_or_fail("HOGWILD_EPOCHS=9 HOGWILD_BIAS=true node --bias=false");
   BOOST_TEST((options.explicit_options ==
               ExplicitOptions{{"bias", "--bias"}, {"epochs", "HOGWILD_EPOCHS"}}));
-  BOOST_TEST(!options.learn.bias);
+  BOOST_TEST(!options.learn.settings.bias);
 }
 
 BOOST_AUTO_TEST_CASE(config_shows_values_and_sources_but_no_column_names) {
@@ -386,9 +390,9 @@ BOOST_AUTO_TEST_CASE(partially_valid_values_are_rejected) {
     }
   }
   for (const std::string word : {"true", "1", "yes", "on"})
-    BOOST_TEST(parse_or_fail("node --bias=" + word).learn.bias);
+    BOOST_TEST(parse_or_fail("node --bias=" + word).learn.settings.bias);
   for (const std::string word : {"false", "0", "no", "off"})
-    BOOST_TEST(!parse_or_fail("node --bias=" + word).learn.bias);
+    BOOST_TEST(!parse_or_fail("node --bias=" + word).learn.settings.bias);
   BOOST_TEST((parse_or_fail("node --fault seed=7,reorder=.2,dup=.05,drop=.1").fault ==
               FaultSpec{0.1, 0.05, 0.2, 7}));
 }
@@ -456,11 +460,11 @@ BOOST_AUTO_TEST_CASE(random_command_lines_are_parsed_or_rejected) {
 }
 
 BOOST_AUTO_TEST_CASE(only_the_demo_defaults_to_sgd_and_only_its_own_data_to_an_svm) {
-  BOOST_CHECK(parse_or_fail("local").learn.solver == sgd::SolverKind::kAuto);
-  BOOST_CHECK(parse_or_fail("demo").learn.solver == sgd::SolverKind::kSgd);
-  BOOST_CHECK(parse_or_fail("demo --solver auto").learn.solver == sgd::SolverKind::kAuto);
-  BOOST_CHECK(parse_or_fail("demo").learn.loss == sgd::Loss::kHinge);
-  BOOST_CHECK(!parse_or_fail("demo prices.csv").learn.loss);
+  BOOST_CHECK(parse_or_fail("local").learn.settings.solver == sgd::SolverKind::kAuto);
+  BOOST_CHECK(parse_or_fail("demo").learn.settings.solver == sgd::SolverKind::kSgd);
+  BOOST_CHECK(parse_or_fail("demo --solver auto").learn.settings.solver == sgd::SolverKind::kAuto);
+  BOOST_CHECK(parse_or_fail("demo").learn.settings.given_loss() == sgd::Loss::kHinge);
+  BOOST_CHECK(!parse_or_fail("demo prices.csv").learn.settings.given_loss());
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -127,10 +127,11 @@ BOOST_AUTO_TEST_CASE(large_dense_rows_get_one_epoch_and_a_finish_or_else_more_ep
 }
 
 BOOST_AUTO_TEST_CASE(no_stopping_option_changes_the_finish) {
-  for (const char* option : {"epochs", "updates", "max-time", "min-loss", "early-stopping"}) {
-    const auto set = [&](RunSettings& s) { s = s.with_overrides({{option, "3"}}).value(); };
-    BOOST_TEST(find_finish(make_table(), set) == find_finish(make_table()), option);
-  }
+  const auto set_all = [](RunSettings& s) {
+    s.epochs = s.max_time_s = s.min_loss = 3;
+    s.updates = s.early_stopping = 3;
+  };
+  BOOST_TEST(find_finish(make_table(), set_all) == find_finish(make_table()));
 }
 
 BOOST_AUTO_TEST_CASE(a_time_limit_replaces_the_default_epochs_only_for_sgd_alone) {

@@ -364,7 +364,7 @@ BOOST_AUTO_TEST_CASE(the_update_rule_accounts_for_row_scaling) {
   BOOST_TEST(spec.rule().initial_updates == 0.0);
 }
 
-BOOST_AUTO_TEST_CASE(settings_round_trip_as_text) {
+BOOST_AUTO_TEST_CASE(settings_round_trip_unless_they_are_invalid) {
   RunSettings settings;
   settings.loss = Loss::kLogistic;
   settings.lambda = 3e-7;
@@ -374,15 +374,13 @@ BOOST_AUTO_TEST_CASE(settings_round_trip_as_text) {
   settings.max_time_s = 1.25;
   settings.finish = Finish::kExactWithLambda;
   settings.loss_interval = {true, 5'000};
-  const auto back = RunSettings::from_items(settings.items());
+  const auto back = decode<RunSettings>(encode(settings));
   BOOST_TEST_REQUIRE(back.has_value());
   BOOST_CHECK(*back == settings);
-  auto items = settings.items();
-  items.pop_back();
-  BOOST_TEST(!RunSettings::from_items(items));
-  items = settings.items();
-  items[2].second = "nan";
-  BOOST_TEST(!RunSettings::from_items(items));
+  for (const RunSettings& invalid :
+       {RunSettings{.mode = "idle"}, RunSettings{.lambda = kUnknown}, RunSettings{.labels = {1, 1}},
+        RunSettings{.loss_interval = {}}})
+    BOOST_TEST(!decode<RunSettings>(encode(invalid)));
 }
 
 BOOST_AUTO_TEST_SUITE_END()

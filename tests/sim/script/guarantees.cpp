@@ -15,7 +15,10 @@ void guarantee(bool condition, const SimNode& node, const std::string& violation
 
 /// Returns true if `spec` has each setting that the user gave to `node`.
 bool has_given_settings(const sgd::RunSpec& spec, const SimNode& node) {
-  return spec.settings.with_overrides(node.process.run.explicit_settings) == spec.settings;
+  const sgd::SettingValues& given = node.process.run.explicit_settings;
+  return std::ranges::all_of(spec.settings.items(), [&](const auto& item) {
+    return !given.contains(item.first) || given.at(item.first) == item.second;
+  });
 }
 
 /// Returns true if `node` states a job, and `spec` is that job.
@@ -27,6 +30,7 @@ bool is_stated_by(const sgd::RunSpec& spec, const SimNode& node) {
   if (!stated.has_length()) planned.epochs = spec.settings.epochs;
   planned.is_lambda_automatic = spec.settings.is_lambda_automatic;
   planned.finish = spec.settings.finish;
+  planned.is_loss_automatic = spec.settings.is_loss_automatic;
   planned.broadcast_interval = spec.settings.broadcast_interval;
   planned.seed = spec.settings.seed;
   return node.process.run.states_job() && planned == spec.settings &&

@@ -243,16 +243,18 @@ void ScriptRunner::start(const std::string& name, sgd::RunId replaced_run) {
       arguments.push_back(word == "--state" ? "--state=state" : word);
     }
   }
-  const bool states_job =
-      daemon::make_run_options(parse_node_options(arguments), "", 0).states_job();
+  const bool states_job = daemon::make_run_options(parse_node_options(arguments)).states_job();
   if (variant_.is_sync && states_job && std::ranges::count(arguments, "--mode") == 0)
     arguments.emplace_back("--mode=sync");
   const daemon::Options& options = parse_node_options(arguments);
-  process.run = daemon::make_run_options(options, "", random_());
+  process.run = daemon::make_run_options(options);
+  const std::uint64_t seed = random_();
+  if (!options.explicit_options.contains("seed")) process.run.settings.seed = seed;
   process.run.replaced_run = replaced_run;
   if (process.run.is_trainer) {
-    process.files = {find_file(options.learn.train), find_file(options.learn.test),
-                     options.split && options.learn.train.ends_with(".svm") ? 8U : 0U};
+    process.files = {
+        find_file(options.learn.train), find_file(options.learn.test),
+        options.learn.settings.is_split && options.learn.train.ends_with(".svm") ? 8U : 0U};
   }
   for (const http::HostPort& seed : options.join) {
     process.seeds.push_back(find_or_add_machine(seed.host).address);
