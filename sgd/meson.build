@@ -1,4 +1,4 @@
-sgd_deps = [threads, boost, fmt, zlib, bzip2, zstd, lzma, utf8proc, xxhash]
+sgd_deps = [threads, boost, boost_json, fmt, zlib, bzip2, zstd, lzma, utf8proc, xxhash]
 loop_args = [
   '-fno-math-errno', '-fno-trapping-math',  # an operation that may set errno or trap prevents vectorization
   '-falign-loops=32',  # a short loop that crosses a cache line can take twice as long
@@ -66,7 +66,7 @@ sgd_control_sources = files(
   'data/features/input_schema.cpp',
   'data/features/table_file.cpp', 'data/features/table_loader.cpp', 'data/features/table_stream.cpp',
   'data/formats/cache_file.cpp', 'data/formats/rcv1.cpp', 'data/formats/svmlight_files.cpp',
-  'data/io/input_file.cpp', 'data/io/line_reader.cpp',
+  'data/io/archive.cpp', 'data/io/input_file.cpp', 'data/io/line_reader.cpp',
   'data/training/declared_schema.cpp',
   'job/data_summary.cpp', 'job/defaults.cpp', 'job/exact_finish.cpp', 'job/hyperparameters.cpp',
   'job/stages/outcome.cpp', 'job/outlier_warning.cpp',
@@ -78,7 +78,7 @@ sgd_control_sources = files(
   'learn/rule/class_weight.cpp', 'learn/rule/update_rule.cpp',
   'learn/solver/pass_request.cpp',
   'learn/workers/round_barrier.cpp',
-  'model/binary_model.cpp', 'model/model_file.cpp', 'model/prediction_table.cpp',
+  'model/liblinear.cpp', 'model/model_file.cpp', 'model/prediction_table.cpp',
   'replica/nack_timer.cpp',
   'run/run.cpp', 'run/run_heartbeat.cpp', 'run/run_join.cpp', 'run/run_transfer.cpp', 'run/run_tick.cpp',
   'run/async/async_mode.cpp', 'run/async/send_window.cpp',

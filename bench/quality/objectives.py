@@ -24,7 +24,16 @@ from pathlib import Path
 import numpy as np
 from sklearn.linear_model import LogisticRegression, SGDClassifier
 
-from bench.harness import RunError, make_parser, print_header, print_row, scratch_directory, time_call, time_command
+from bench.harness import (
+    RunError,
+    make_parser,
+    print_header,
+    print_row,
+    run,
+    scratch_directory,
+    time_call,
+    time_command,
+)
 from bench.peers.sklearn_sgd import load
 
 # Each case is (name, loss, l2, l1, class weight, LIBLINEAR solver or None).
@@ -91,12 +100,6 @@ def read_model(path, features, positive):
     return w if float(header["label"].split()[0]) == positive else -w
 
 
-def run_trainer(command, rows, model):
-    """Runs a command that writes the file `model`. Returns the model's weights and the elapsed seconds."""
-    seconds = time_command(command).seconds
-    return read_model(model, rows.x.shape[1], rows.labels[1]), seconds
-
-
 def train_hogwild(args, rows, loss, l2, l1, class_weight):
     """Trains with hogwild and checks its reported objective. Returns the weights and the elapsed seconds."""
     model, report = Path("hogwild.model"), Path("report.json")
@@ -105,7 +108,9 @@ def train_hogwild(args, rows, loss, l2, l1, class_weight):
     command += ["--solver", "sgd", "--epochs", count_epochs(args, rows), "--threads", args.threads, "--seed", 1]
     if class_weight:
         command += ["--class-weight", class_weight]
-    w, seconds = run_trainer(command, rows, model)
+    seconds = time_command(command).seconds
+    run([args.hogwild, "export", model, "hogwild.liblinear"])
+    w = read_model("hogwild.liblinear", rows.x.shape[1], rows.labels[1])
     reported = json.loads(report.read_text())["result"]["objective"]
     computed = rows.objective(w, loss, l2, l1, rows.class_weights(class_weight))
     if not math.isclose(reported, computed, rel_tol=1e-4):
@@ -119,7 +124,8 @@ def train_liblinear(rows, solver, l2, l1, weights):
     tolerance = 0.01 if solver in (1, 3, 7) else 1e-4
     command = [LIBLINEAR, "-q", "-s", solver, "-c", 1 / ((l1 or l2) * rows.x.shape[0]), "-e", tolerance]
     command += [f"-w{rows.labels[0]:g}", weights[-1], f"-w{rows.labels[1]:g}", weights[1]]
-    return run_trainer([*command, rows.path, model], rows, model)
+    seconds = time_command([*command, rows.path, model]).seconds
+    return read_model(model, rows.x.shape[1], rows.labels[1]), seconds
 
 
 def train_sklearn(rows, loss, l2, l1, weights, epochs):

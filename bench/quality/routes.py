@@ -110,7 +110,7 @@ def divide_rows(hogwild: Path, rows: Rows, source: str, route: str, nodes: int) 
         return [["--train", source, "--split"]] * nodes
     flags = ["--shard"]
     if source.endswith(".csv"):
-        run([hogwild, "data", "convert", "--fit", "recipe", source, "converted.hwd"])
+        run([hogwild, "data", "convert", "--model", "recipe", source, "converted.hwd"])
         flags += ["--recipe", "recipe"]
     order = np.random.default_rng(1).permutation(len(rows.y)) if route == "shuffled" else rows.y.argsort(kind="stable")
     ends = np.linspace(1, 10 if route == "unequal" else 1, nodes).cumsum()

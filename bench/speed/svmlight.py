@@ -63,7 +63,7 @@ def measure_error(*commands: Command) -> float:
     """Run the commands, and return the error in percent, from the accuracy that the last command prints."""
     for command in commands:
         completed = run(command)
-    return 100 - float(re.search(r"(?m)^accuracy +([\d.]+)", completed.stdout + completed.stderr)[1])
+    return 100 - float(re.search(r"(?mi)^accuracy[ =]+([\d.]+)", completed.stdout + completed.stderr)[1])
 
 
 def prepare_vowpal_wabbit(bits: int, train: Path, test: Path) -> Trainer:
@@ -92,7 +92,7 @@ def prepare_trainers(options: argparse.Namespace, train: Path, test: Path) -> It
         return
     if shutil.which("liblinear-train"):
         command = ["liblinear-train", "-q", "-s", 3, "-c", 1 / (LAMBDA * options.rows), "-B", 1, train, "model"]
-        yield Trainer("LIBLINEAR", command, measure_error(command, predict))
+        yield Trainer("LIBLINEAR", command, measure_error(command, ["liblinear-predict", test, "model", "/dev/null"]))
     else:
         print("Skipping LIBLINEAR, which is not installed.")
     if importlib.util.find_spec("sklearn"):

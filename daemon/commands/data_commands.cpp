@@ -21,6 +21,7 @@
 #include "sgd/data/formats/svmlight.hpp"
 #include "sgd/data/io/line_reader.hpp"
 #include "sgd/data/load.hpp"
+#include "sgd/model/model_file.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -109,6 +110,20 @@ void print_classes(const sgd::Recipe& recipe) {
   }
 }
 
+/// Opens --model for the recipe that will be fitted to `source`. Returns null if there is none.
+std::expected<std::unique_ptr<OutputFile>, std::string> open_recipe_output(
+    const Options& options, const sgd::DataSource& source) {
+  if (!source.format || !options.learn.recipe.empty()) return nullptr;
+  if (std::error_code error;
+      is_regular_file(options.model, error) && sgd::load_model(options.model)) {
+    return std::unexpected(
+        fmt::format("--model would replace the trained model {}; use --recipe to convert with it, "
+                    "or another name",
+                    options.model.string()));
+  }
+  return OutputFile::open_optional(options.model);
+}
+
 /// Prints the notes from fitting the recipe, and writes the recipe to `fit` unless that is null.
 /// The caller commits `fit` after the rows, so that a failure leaves both old files in place.
 std::expected<void, std::string> write_recipe(const sgd::RecipeContext& recipe_context,
@@ -176,8 +191,8 @@ int run_data(const Options& options) {
   if (!options.learn.recipe.empty()) {
     auto recipe = sgd::load_recipe(options.learn.recipe.string());
     if (!recipe) return report_error("data", recipe.error().message(), kBadData);
-    format = format.value_or(recipe->format);
-    recipe_context.recipe = std::move(*recipe);
+    format = format.value_or((*recipe)->format);
+    recipe_context.recipe = **recipe;
   }
   const auto source = sgd::parse_data_source(options.data, format);
   if (!source) return report_error("data", source.error(), kUsage);
@@ -185,7 +200,7 @@ int run_data(const Options& options) {
   const auto output = OutputFile::open(has_output ? options.output : std::filesystem::path(),
                                        OutputFile::CompressionMode::kByExtension);
   if (!output) return report_error("data", output.error(), kFailed);
-  const auto fit = OutputFile::open_optional(options.fit);
+  const auto fit = open_recipe_output(options, *source);
   if (!fit) return report_error("data", fit.error(), kFailed);
   if (options.output.extension() == ".hwd") {
     return write_cache(*source, options, recipe_context, fit->get(), **output);

@@ -3,33 +3,36 @@
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/output_file.hpp"
 #include "daemon/report/run_files.hpp"
-#include "sgd/data/features/recipe.hpp"
 #include "sgd/model/feature_importance.hpp"
+#include "sgd/model/liblinear.hpp"
 #include "sgd/model/model_file.hpp"
 
 namespace hogwild::daemon {
+namespace {
+
+/// Writes `model` in the format that the name of `file` selects, and commits the file.
+sgd::WriteResult export_to(OutputFile& file, const sgd::LinearModel& model) {
+  if (file.path().extension() == ".csv")
+    return file.commit(sgd::to_weights_csv(model, sgd::make_feature_info(model)));
+  if (file.path().extension() != ".liblinear") return write_model(file, model);
+  const auto written =
+      sgd::write_liblinear(model, [&](std::string_view text) { return file.write(text); });
+  return written ? file.commit() : written;
+}
+
+}  // namespace
 
 int run_export(const Options& options) {
   auto model = sgd::load_model(options.model.string());
   if (!model) return report_error("export", model.error().message(), kBadData);
-  if (!model->recipe.empty()) {
-    const auto recipe = sgd::parse_recipe(model->recipe, options.model.string());
-    if (!recipe) return report_error("export", recipe.error().message(), kBadData);
-  }
   if (options.learn.settings.threshold) {
     if (!model->can_have_threshold())
       return report_error("export", sgd::kThresholdRequirement, kBadData);
     model->threshold = options.learn.settings.threshold;
   }
-  // LIBLINEAR's Crammer-Singer models have no loss, which the text format needs. They predict as
-  // models with the hinge loss do.
-  model->loss = model->loss.value_or(sgd::Loss::kHinge);
   const auto output = OutputFile::open(options.output);
   if (!output) return report_error("export", output.error(), kFailed);
-  const auto written =
-      options.output.extension() == ".csv"
-          ? (*output)->commit(sgd::to_weights_csv(*model, sgd::make_feature_info(*model)))
-          : write_model(**output, *model, options.learn.threads);
+  const auto written = export_to(**output, *model);
   return written ? kDone : report_error("export", written.error(), kFailed);
 }
 

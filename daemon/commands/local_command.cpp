@@ -305,7 +305,7 @@ class LocalCluster {
       print_prose(stdout, note.text);
     const std::uint64_t outputs = data->train.labels.output_count();
     const std::uint64_t features = data->train.rows.feature_count();
-    auto written = make_sink(recipe_file)(data->recipe);
+    auto written = make_sink(recipe_file)(data->recipe ? sgd::format_recipe(*data->recipe) : "");
     if (written && (learn.holdout_fraction() || !sgd::is_cache_file(learn.train))) {
       written = sgd::write_cache(data->train, learn.threads, make_sink(train_file));
     }

@@ -1,5 +1,4 @@
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <boost/json.hpp>
@@ -44,9 +43,8 @@ NodeReport make_prediction_report(const Options& options, const sgd::Predictor& 
   NodeReport report;
   report.node.state = "finished";
   report.version = version();
-  report.settings =
-      boost::json::object{{"loss", sgd::to_string(model.loss.value_or(sgd::Loss::kHinge))},
-                          {"threshold", http::to_json(model.threshold)}};
+  report.settings = boost::json::object{{"loss", sgd::to_string(model.loss)},
+                                        {"threshold", http::to_json(model.threshold)}};
   report.result.measures = make_metrics_report(metrics, predictor.ascending_labels(), classes);
   if (!report.result.measures) return report;
   report.result.test_accuracy = if_finite(metrics.accuracy());
@@ -197,12 +195,6 @@ bool writes_single_column(const sgd::Predictor& predictor) {
          (!model.is_multilabel && predictor.format() == sgd::PredictionFormat::kLabels);
 }
 
-/// Returns true if the --output `path` leads to a terminal.
-bool is_terminal(const std::filesystem::path& path) {
-  const bool is_stdout = path.empty() || path == "-" || path == "/dev/stdout";
-  return is_stdout ? ::isatty(STDOUT_FILENO) != 0 : path == "/dev/tty" || path == "/dev/stderr";
-}
-
 /// Returns a hint if the model's file is named like a table, which suggests swapped arguments.
 std::string describe_swapped_arguments(const Options& options) {
   const auto source = sgd::parse_data_source(options.model.string());
@@ -224,16 +216,11 @@ int run_predict(const Options& options) {
     model->threshold = options.learn.settings.threshold;
   }
   std::optional<sgd::Recipe> recipe;
-  if (!model->recipe.empty()) {
-    auto parsed = sgd::parse_recipe(model->recipe, options.model.string());
-    if (!parsed) return report_error("predict", parsed.error().message(), kBadData);
-    recipe = std::move(*parsed);
-  }
+  if (model->recipe) recipe = *model->recipe;
   if (recipe && !options.learn.recipe.empty()) {
     const auto given = sgd::load_recipe(options.learn.recipe.string());
     if (!given) return report_error("predict", given.error().message(), kBadData);
-    if (sgd::strip_observations(sgd::format_recipe(*given)) !=
-        sgd::strip_observations(model->recipe)) {
+    if (sgd::hash_recipe(*given) != sgd::hash_recipe(model->recipe)) {
       return report_error("predict", "--recipe: the model was trained with another one", kBadData);
     }
   }

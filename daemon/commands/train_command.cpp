@@ -33,7 +33,7 @@
 #include "sgd/job/stages/conclusion.hpp"
 #include "sgd/job/stages/plan.hpp"
 #include "sgd/job/stages/stop_rule.hpp"
-#include "sgd/model/binary_model.hpp"
+#include "sgd/model/model_file.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -146,9 +146,6 @@ StageResult prepare_run(TrainJob& job) {
   for (const SensitiveText& note : job.prints_text(1) ? data.notes : data.warnings) {
     if (job.prints_text(0)) print_prose(stdout, note.text);
   }
-  const auto model_fits = validate_model_path(job.options.model, train.feature_index.id_count(),
-                                              train.labels.output_count());
-  if (!model_fits) return data_failure(kBadData, model_fits.error());
   sgd::JobStatistics statistics{*std::exchange(data.constants, nullptr),
                                 std::max<std::uint64_t>(1, train.rows.nonzero_count())};
   train.mean_square = std::vector<double>();  // Free this memory for training.
@@ -321,7 +318,7 @@ ModelWriter::Failures write_outputs(ModelWriter& writer) {
 /// Writes the output files, prints the result, and returns the exit code.
 int save(TrainJob& job, const TrainResult& result) {
   const sgd::Outcome& outcome = result.outcome;
-  ModelWriter writer(result.model, job.learn.threads);
+  ModelWriter writer(result.model);
   const std::string model = job.model ? choose_path(job.model, outcome).string() : "";
   if (!model.empty()) writer.add_model(model, std::move(job.model));
   if (job.weights) {

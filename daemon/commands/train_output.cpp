@@ -17,7 +17,7 @@
 #include "sgd/job/export_model.hpp"
 #include "sgd/job/stages/leak_warning.hpp"
 #include "sgd/job/stages/stop_rule.hpp"
-#include "sgd/model/binary_model.hpp"
+#include "sgd/model/model_file.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -96,7 +96,7 @@ void print_start(const TrainJob& job) {
   print_prose(stdout, describe_objective(job));
   if (const auto threshold = job.spec.settings.threshold) {
     const std::string positive =
-        sgd::format_label(train.labels.positive(), sgd::parse_class_names(job.spec.recipe));
+        sgd::format_label(train.labels.positive(), sgd::list_class_names(job.spec.recipe));
     print_prose(stdout,
                 fmt::format("predicts \"{}\" if its probability exceeds {}", positive, *threshold));
   }
@@ -137,7 +137,7 @@ TrainResult make_result(const TrainJob& job, const TrainingOutcome& trained) {
   auto& [model, feature_info, outcome, report] = result;
   model = sgd::to_linear_model({trained.sums, evaluation.solution}, job.spec, job.spec.rule(),
                                &job.data.train->feature_index, job.learn.threads);
-  if (job.initial && model.recipe.empty()) model.class_names = job.initial->model.class_names;
+  if (job.initial && !model.recipe) model.class_names = job.initial->model.class_names;
   feature_info = sgd::make_feature_info(model, job.spec);
   outcome = sgd::derive_outcome(job.spec, evaluation, {is_interrupted, trained.stop_reason});
 

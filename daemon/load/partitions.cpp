@@ -28,8 +28,7 @@ DataResult<TrainingData> open_shard(LearnOptions learn, sgd::LoadProgress* progr
   auto summary = sgd::summarize_rows(*data->train, data->test_fingerprint, data->held_out.get(),
                                      /*guesses_task=*/!data->loss);
   summary.fingerprint += learn.shard_id.value_or(0);
-  if (const auto recipe = sgd::parse_recipe(data->recipe, {}))
-    summary.ranges = sgd::list_ranges(*recipe);
+  if (data->recipe) summary.ranges = sgd::list_ranges(*data->recipe);
   data->summary = std::make_shared<const sgd::DataSummary>(std::move(summary));
   return data;
 }
@@ -93,7 +92,7 @@ std::optional<std::string> advise_on_split(const LearnOptions& learn,
 DataResult<void> load_shared_test_rows(const LearnOptions& learn, const sgd::TrainingSet& layout,
                                        sgd::LoadProgress* progress, TrainingData& data) {
   const auto loaded = load_test_rows(learn, layout, progress, data);
-  if (!loaded || sgd::parse_input_format(learn.recipe_text) != sgd::InputFormat::kCsv)
+  if (!loaded || !learn.fitted_recipe || learn.fitted_recipe->format != sgd::InputFormat::kCsv)
     return loaded;
   const auto unclamped = read_unclamped_test_data(learn, progress);
   if (!unclamped) return std::unexpected(unclamped.error());
@@ -164,7 +163,7 @@ DataResult<TrainingData> convert_partitions(const TrainingData& opened, const Le
     if (const auto fits = check_memory(learn.train, *data.train, learn); !fits)
       return std::unexpected(fits.error());
     data.feature_warning =
-        sgd::describe_outliers(constants.outliers, constants.feature_ids, learn.recipe_text);
+        sgd::describe_outliers(constants.outliers, constants.feature_ids, learn.fitted_recipe);
   }
   return data;
 }

@@ -54,7 +54,7 @@ std::uint64_t hash_sample(const std::string& pattern) {
 }  // namespace
 
 sgd::Result<std::shared_ptr<SegmentSource>> SegmentSource::open(const LearnOptions& learn,
-                                                                const std::string& recipe_text) {
+                                                                const sgd::SharedRecipe& recipe) {
   const sgd::DataSource input = sgd::parse_data_source(learn.train, learn.from).value();
   const auto source = std::make_shared<SegmentSource>();
   std::vector<std::uint64_t>& sizes = source->sizes_;
@@ -72,16 +72,16 @@ sgd::Result<std::shared_ptr<SegmentSource>> SegmentSource::open(const LearnOptio
   }
   if (sizes.empty()) return std::unexpected(sgd::no_rows_error(learn.train));
   if (input.format) {
-    auto recipe = sgd::parse_recipe(recipe_text, "the recipe of the run");
-    if (!recipe) return std::unexpected(recipe.error());
-    sgd::forget_ranges(*recipe);  // Training rows are never clamped.
-    source->table_.emplace(learn.train, std::move(*recipe), learn.recipe_options.csv);
+    if (!recipe) return sgd::file_error(learn.train, "the run is not for CSV or text");
+    // Training rows are never clamped.
+    source->table_.emplace(learn.train, *sgd::copy_without_ranges(recipe),
+                           learn.recipe_options.csv);
   }
   for (const std::uint64_t bytes : sizes) hash = sgd::mix64(hash + bytes);
   source->id_ = hash % sgd::ByteReader::kMaxCounter + 1;
   source->changed_unix_ms_ = sgd::find_last_change_ms(sgd::list_source_files(learn.train));
   source->total_bytes_ = std::reduce(sizes.begin(), sizes.end());
-  source->recipe_text_ = recipe_text;
+  source->recipe_hash_ = sgd::hash_recipe(recipe);
   source->spill_ = with_read_handlers(make_spill_policy(), learn.read_handlers);
   source->threads_ = learn.threads;
   return source;

@@ -22,10 +22,10 @@ namespace hogwild::daemon {
 /// Thread safety: all members may be called concurrently.
 class SegmentSource {
  public:
-  /// Lists the segments of the files in `learn`. CSV and plain text are read with `recipe_text`.
+  /// Lists the segments of the files in `learn`. CSV and plain text are read with `recipe`.
   /// Fails if the files are empty or unreadable. REQUIRES: validate_split() succeeds.
   [[nodiscard]] static sgd::Result<std::shared_ptr<SegmentSource>> open(
-      const LearnOptions& learn, const std::string& recipe_text);
+      const LearnOptions& learn, const sgd::SharedRecipe& recipe);
 
   /// Returns the size of each segment in bytes.
   [[nodiscard]] const std::vector<std::uint64_t>& sizes() const { return sizes_; }
@@ -38,7 +38,7 @@ class SegmentSource {
   [[nodiscard]] std::uint64_t changed_unix_ms() const { return changed_unix_ms_; }
   /// Returns the recipe of CSV or plain text, or null.
   [[nodiscard]] const sgd::Recipe* recipe() const { return table_ ? &table_->recipe() : nullptr; }
-  [[nodiscard]] const std::string& recipe_text() const { return recipe_text_; }
+  [[nodiscard]] const std::string& recipe_hash() const { return recipe_hash_; }
   /// Returns the memory limit for keeping a segment. It is the segment's share of the limit for all
   /// rows, because this node may have to take them over, or share its host with the others.
   [[nodiscard]] sgd::SpillPolicy storage(std::size_t index) const;
@@ -77,7 +77,7 @@ class SegmentSource {
   std::vector<sgd::TextSegment> texts_;
   std::vector<sgd::NpySegment> arrays_;  ///< Empty unless `texts_` is.
   std::optional<sgd::TableSegmentReader> table_;
-  std::string recipe_text_;
+  std::string recipe_hash_;
   std::vector<std::uint64_t> sizes_;
   std::uint64_t total_bytes_ = 0;
   std::uint64_t id_ = 0;

@@ -31,11 +31,8 @@ namespace {
 sgd::Result<void> prepare_recipe(const LearnOptions& learn, TrainingData& data) {
   const auto format = sgd::parse_data_source(learn.train, learn.from).value().format;
   if (!format) return {};
-  if (!learn.recipe_text.empty()) {
-    auto recipe = sgd::parse_recipe(learn.recipe_text, "--recipe");
-    if (!recipe) return std::unexpected(recipe.error());
-    data.recipe = sgd::format_recipe(*recipe);
-    const auto valid = sgd::validate_input({recipe->format}, {format});
+  if (learn.fitted_recipe) {
+    const auto valid = sgd::validate_input({learn.fitted_recipe->format}, {format});
     if (!valid) return sgd::file_error(learn.train, valid.error());
     return {};
   }
@@ -45,7 +42,7 @@ sgd::Result<void> prepare_recipe(const LearnOptions& learn, TrainingData& data) 
   const auto sample = sgd::sample_table(sgd::TableInput(learn.train), {*format, options.csv});
   if (!sample) return std::unexpected(sample.error());
   if (auto fitted = fitter.fit(*sample, learn.threads); !fitted) return fitted;
-  data.recipe = sgd::format_recipe(fitter.make_provisional_recipe());
+  data.recipe = std::make_shared<const sgd::Recipe>(fitter.make_provisional_recipe());
   for (const std::string& note : sample->chunks.front().file->notes)
     data.notes.emplace_back(learn.train + ": " + note);
   std::ranges::move(fitter.summary(), std::back_inserter(data.notes));
@@ -55,7 +52,7 @@ sgd::Result<void> prepare_recipe(const LearnOptions& learn, TrainingData& data) 
 
 /// Returns true if the training rows are CSV with a column of weights.
 bool has_weight_column(const LearnOptions& learn) {
-  const auto recipe = sgd::parse_recipe(learn.recipe_text, {});
+  const sgd::SharedRecipe& recipe = learn.fitted_recipe;
   return std::ranges::count(learn.recipe_options.columns, sgd::ColumnKind::kWeight,
                             &sgd::DeclaredColumn::kind) > 0 ||
          (recipe && std::ranges::count(recipe->columns, sgd::ColumnKind::kWeight,
@@ -236,7 +233,7 @@ std::expected<void, std::string> validate_split(const LearnOptions& learn,
 }
 
 DataResult<TrainingData> open_segments(const LearnOptions& learn, sgd::LoadProgress* progress) {
-  TrainingData data{.recipe = learn.recipe_text};
+  TrainingData data{.recipe = learn.fitted_recipe};
   if (const auto usable = check_temporary_directory(learn); !usable)
     return std::unexpected(usable.error());
   if (const auto prepared = prepare_recipe(learn, data); !prepared)
@@ -247,7 +244,7 @@ DataResult<TrainingData> open_segments(const LearnOptions& learn, sgd::LoadProgr
   data.loss = find_stated_loss(learn, data.recipe);
   if (learn.test.empty()) return data;
   LearnOptions with_recipe = learn;
-  with_recipe.recipe_text = data.recipe;
+  with_recipe.fitted_recipe = data.recipe;
   const auto test = read_unclamped_test_data(with_recipe, progress);
   if (!test) return std::unexpected(test.error());
   data.test_fingerprint = test->fingerprint;
@@ -267,11 +264,11 @@ DataResult<TrainingData> summarize_segments(TrainingData opened,
   if (const sgd::Recipe* recipe = opened.segments->recipe()) {
     sgd::TableStats all;
     for (sgd::TableStats& stats : table_stats) all.merge(std::move(stats));
-    const auto valid = learn.recipe_text.empty()
+    const auto valid = !learn.fitted_recipe
                            ? sgd::validate_column_kinds(*recipe, all, learn.recipe_options)
                            : sgd::Result<void>();
     if (!valid) return bad_data(valid.error());
-    sgd::Recipe widened = sgd::parse_recipe(opened.recipe, {}).value();
+    sgd::Recipe widened = *opened.recipe;
     sgd::widen_ranges(all, widened);
     summary->ranges = sgd::list_ranges(widened);
     for (const std::string& note : sgd::describe_invalid_values(*recipe, all))
@@ -290,9 +287,9 @@ DataResult<sgd::TrainingSet> convert_segments(std::shared_ptr<SegmentSource> sou
                                               const LearnOptions& learn,
                                               const sgd::RunConstants& constants) {
   if (source->recipe() != nullptr &&
-      sgd::strip_observations(source->recipe_text()) !=
-          sgd::strip_observations(learn.recipe_text)) {  // The run's recipe applies.
-    auto reopened = SegmentSource::open(learn, learn.recipe_text);
+      source->recipe_hash() !=
+          sgd::hash_recipe(learn.fitted_recipe)) {  // The run's recipe applies.
+    auto reopened = SegmentSource::open(learn, learn.fitted_recipe);
     if (!reopened) return bad_data(reopened.error());
     source = std::move(*reopened);
   }

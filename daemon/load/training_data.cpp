@@ -79,11 +79,7 @@ DataResult<OpenedSource> open_data(const LearnOptions& learn, sgd::DataSplit spl
   if (!source) return data_failure(kUsage, source.error());
   recipe_context.options = learn.fitting_options();
   recipe_context.use = is_train ? sgd::TableUse::kTrain : sgd::TableUse::kTest;
-  if (!recipe_context.recipe && !learn.recipe_text.empty()) {
-    auto recipe = sgd::parse_recipe(learn.recipe_text, "the recipe of the training data");
-    if (!recipe) return bad_data(recipe.error());
-    recipe_context.recipe = std::move(*recipe);
-  }
+  if (!recipe_context.recipe && learn.fitted_recipe) recipe_context.recipe = *learn.fitted_recipe;
   auto spill = make_spill_policy(*source);
   if (!spill) return data_failure(kFailed, spill.error());
   return OpenedSource{*source,
@@ -155,7 +151,7 @@ DataResult<void> add_fetched_test(const std::string& path, const sgd::RunConstan
 DataResult<void> validate_classes(const LearnOptions& learn, const TrainingData& data) {
   const sgd::LabelEncoding& labels = data.train->labels;
   auto valid = sgd::validate_class_weights(learn.settings.class_weight, labels,
-                                           sgd::parse_class_names(data.recipe));
+                                           sgd::list_class_names(data.recipe));
   if (!valid) return data_failure(kUsage, valid.error());
   if (labels.is_multilabel || !learn.settings.labels.empty()) return {};
   valid = sgd::validate_class_count(labels.labels.size(), data.train->rows.row_count());
@@ -206,16 +202,17 @@ DataResult<void> check_memory(const std::string& data_name, const sgd::TrainingS
   return data_failure(kFailed, valid.error() + "; use fewer threads or features");
 }
 
-std::optional<sgd::Loss> find_stated_loss(const LearnOptions& learn, std::string_view recipe) {
-  if (learn.label_kind() == sgd::LabelKind::kGuess && sgd::parse_class_names(recipe).empty())
+std::optional<sgd::Loss> find_stated_loss(const LearnOptions& learn,
+                                          const sgd::SharedRecipe& recipe) {
+  if (learn.label_kind() == sgd::LabelKind::kGuess && sgd::list_class_names(recipe).empty())
     return std::nullopt;
   return learn.settings.given_loss().value_or(sgd::default_loss(/*is_regression=*/false));
 }
 
-void note_task(const LearnOptions& learn, const sgd::LabelEncoding& labels, std::string_view recipe,
-               TrainingData& data) {
+void note_task(const LearnOptions& learn, const sgd::LabelEncoding& labels,
+               const sgd::SharedRecipe& recipe, TrainingData& data) {
   const bool has_numbered_classes =
-      labels.output_count() > 1 && !labels.is_multilabel && sgd::parse_class_names(recipe).empty();
+      labels.output_count() > 1 && !labels.is_multilabel && sgd::list_class_names(recipe).empty();
   const auto has_fraction = [](float label) { return label != std::nearbyint(label); };
   if (has_numbered_classes &&
       (!learn.settings.given_loss() || std::ranges::any_of(labels.labels, has_fraction))) {
@@ -246,10 +243,7 @@ DataResult<sgd::Dataset> read_test_data(const LearnOptions& learn, const sgd::In
 }
 
 DataResult<sgd::Dataset> read_unclamped_test_data(LearnOptions learn, sgd::LoadProgress* progress) {
-  if (auto recipe = sgd::parse_recipe(learn.recipe_text, {})) {
-    sgd::forget_ranges(*recipe);
-    learn.recipe_text = sgd::format_recipe(*recipe);
-  }
+  learn.fitted_recipe = sgd::copy_without_ranges(learn.fitted_recipe);
   return read_test_data(learn, /*trained=*/{}, progress);
 }
 
@@ -273,7 +267,8 @@ DataResult<InputData> read_input_data(const LearnOptions& learn, sgd::LoadProgre
     return std::unexpected(valid.error());
   if (learn.init_input && input.train.array_columns == 0)
     input.train.array_columns = learn.init_input->array_columns;
-  if (recipe_context.recipe) input.recipe = sgd::format_recipe(*recipe_context.recipe);
+  if (recipe_context.recipe)
+    input.recipe = std::make_shared<const sgd::Recipe>(*recipe_context.recipe);
   // A shard reads the test rows only for their hash; see read_unclamped_test_data().
   if (learn.is_shard && recipe_context.recipe) sgd::forget_ranges(*recipe_context.recipe);
   if (!input.test && !learn.test.empty()) {
@@ -336,7 +331,7 @@ DataResult<TrainingData> load_full_training_data(const LearnOptions& learn,
       fmt::format("{}: all {} rows have the label {}; add rows of another class, or "
                   "list all classes with --labels",
                   learn.train, data->train->rows.row_count(),
-                  sgd::format_label(labels.front(), sgd::parse_class_names(data->recipe))));
+                  sgd::format_label(labels.front(), sgd::list_class_names(data->recipe))));
 }
 
 DataResult<void> add_test_rows(sgd::Dataset test, const sgd::TrainingSet& reference,

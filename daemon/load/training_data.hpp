@@ -71,8 +71,8 @@ void exit_on_read_error(const sgd::DataError& error);
 struct InputData {
   sgd::TrainingSet train{};
   std::optional<sgd::Dataset> test{};
-  /// The serialized conversion of CSV or text input to features (the recipe), or empty.
-  std::string recipe{};
+  /// The conversion of CSV or text input to features (the recipe), or null.
+  sgd::SharedRecipe recipe{};
   /// Lines for the user that explain how CSV or text input was converted to features.
   std::vector<SensitiveText> notes{};
   std::vector<SensitiveText> warnings{};  ///< The notes that point to a possible mistake.
@@ -116,8 +116,8 @@ struct TrainingData {
   std::uint64_t unknown_test_labels = 0;   ///< Test labels that no training row has.
   std::string test_source{};  ///< `synth:…` if any node can generate the test data, or empty.
   std::shared_ptr<const sgd::InitialWeights> initial{};  ///< From --init; null means zero weights.
-  /// The serialized conversion of CSV or text input to features (the recipe), or empty.
-  std::string recipe{};
+  /// The conversion of CSV or text input to features (the recipe), or null.
+  sgd::SharedRecipe recipe{};
   /// Lines for the user that explain how CSV or text input was converted to features.
   std::vector<SensitiveText> notes{};
   std::vector<SensitiveText> warnings{};  ///< The notes that point to a possible mistake.
@@ -135,13 +135,13 @@ struct TrainingData {
   std::uint32_t speed = 0;  ///< See sgd::LocalData::speed.
 };
 
-/// Returns the loss if `learn` or the class names in the serialized `recipe` determine it.
+/// Returns the loss if `learn` or the class names in `recipe` determine it.
 [[nodiscard]] std::optional<sgd::Loss> find_stated_loss(const LearnOptions& learn,
-                                                        std::string_view recipe);
+                                                        const sgd::SharedRecipe& recipe);
 
 /// Adds a note that names the guess behind `labels`, if any, and the option that reverses it.
-void note_task(const LearnOptions& learn, const sgd::LabelEncoding& labels, std::string_view recipe,
-               TrainingData& data);
+void note_task(const LearnOptions& learn, const sgd::LabelEncoding& labels,
+               const sgd::SharedRecipe& recipe, TrainingData& data);
 
 /// Loads and validates the training and test data named in `learn`, and converts the test rows to
 /// the feature order of the training rows. Blocks until it is done. `progress` may be null.

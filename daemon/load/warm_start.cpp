@@ -22,7 +22,7 @@
 #include "sgd/learn/metrics/evaluate.hpp"
 #include "sgd/learn/rule/loss.hpp"
 #include "sgd/learn/workers/worker.hpp"
-#include "sgd/model/binary_model.hpp"
+#include "sgd/model/model_file.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -105,14 +105,12 @@ void import_training_state(const sgd::TrainingState& state, const OutputMap& map
   });
 }
 
-/// Returns the name of an option in `learn` that contradicts the serialized recipe `text`, or an
+/// Returns the name of an option in `learn` that contradicts `recipe`, or an
 /// empty string if there is none.
-std::string_view find_conflicting_option(const std::string& text, const LearnOptions& learn) {
-  const auto recipe = sgd::parse_recipe(text, "recipe");
-  if (!recipe) return {};  // The error is reported when the rows are read.
-  if (!learn.recipe_text.empty())
-    return sgd::strip_observations(learn.recipe_text) == sgd::strip_observations(text) ? ""
-                                                                                       : "--recipe";
+std::string_view find_conflicting_option(const sgd::SharedRecipe& recipe,
+                                         const LearnOptions& learn) {
+  if (learn.fitted_recipe)
+    return sgd::hash_recipe(learn.fitted_recipe) == sgd::hash_recipe(recipe) ? "" : "--recipe";
   const sgd::RecipeOptions& recipe_options = learn.recipe_options;
   const sgd::RecipeOptions unset;
   const bool is_last =
@@ -144,7 +142,7 @@ std::string_view find_conflicting_option(const std::string& text, const LearnOpt
 /// Gives `learn` the settings of `model` that the user has not given.
 std::expected<void, std::string> keep_settings(const sgd::LinearModel& model,
                                                const ExplicitOptions& given, LearnOptions& learn) {
-  if (!learn.settings.given_loss()) learn.settings.set_loss(model.loss.value_or(sgd::Loss::kHinge));
+  if (!learn.settings.given_loss()) learn.settings.set_loss(model.loss);
   if (!learn.settings.threshold) learn.settings.threshold = model.threshold;
   if (!given.contains("bias")) learn.settings.bias = !model.intercept.empty();
   if (!given.contains("keep-state")) learn.settings.keeps_state = !model.state.feature.empty();
@@ -163,14 +161,11 @@ std::expected<void, std::string> keep_settings(const sgd::LinearModel& model,
 
 /// Sets the recipe of `learn`. Rows that are converted already do not show which dates and
 /// categories they had, so the recipe must then not clamp or drop any.
-void adopt_recipe(std::string text, LearnOptions& learn) {
-  learn.recipe_text = std::move(text);
+void adopt_recipe(sgd::SharedRecipe recipe, LearnOptions& learn) {
+  learn.fitted_recipe = std::move(recipe);
   const auto source = sgd::parse_data_source(learn.train, learn.from);
   if (learn.train.empty() || !source || source->format) return;
-  if (auto recipe = sgd::parse_recipe(learn.recipe_text, {})) {
-    sgd::forget_ranges(*recipe);
-    learn.recipe_text = sgd::format_recipe(*recipe);
-  }
+  learn.fitted_recipe = sgd::copy_without_ranges(learn.fitted_recipe);
 }
 
 }  // namespace
@@ -180,7 +175,7 @@ DataResult<std::shared_ptr<const WarmStartModel>> load_warm_start_model(
   if (!learn.recipe.empty()) {
     const auto recipe = sgd::load_recipe(learn.recipe.string());
     if (!recipe) return bad_data(recipe.error());
-    adopt_recipe(sgd::format_recipe(*recipe), learn);
+    adopt_recipe(*recipe, learn);
   }
   if (learn.init.empty()) return nullptr;
   const std::string path = learn.init.string();
@@ -197,13 +192,13 @@ DataResult<std::shared_ptr<const WarmStartModel>> load_warm_start_model(
     return init_failure(kBadData, path, kept.error());
   }
   // The weights are valid only for features that are scaled and numbered by the same recipe.
-  if (!model->recipe.empty()) {
+  if (model->recipe) {
     if (const auto option = find_conflicting_option(model->recipe, learn); !option.empty()) {
       return init_failure(
           kUsage, path,
           fmt::format("it was trained with another {0}; omit {0} to use the model's", option));
     }
-    if (learn.recipe_text.empty()) adopt_recipe(model->recipe, learn);
+    if (!learn.fitted_recipe) adopt_recipe(model->recipe, learn);
   }
   if (learn.settings.labels.empty()) {
     learn.settings.labels = model->labels;

@@ -19,7 +19,7 @@ struct WarmStartModel {
 /// Loads the --init model, or returns null if there is none. Also updates `learn` so that the new
 /// rows are read like the model's rows: it adopts the model's recipe (its conversion of CSV or text
 /// to features) and features, its labels unless --labels is given, and a classifier's loss unless
-/// --loss is given. Loads the --recipe file into learn.recipe_text even without --init.
+/// --loss is given. Loads the --recipe file into learn.fitted_recipe even without --init.
 ///
 /// Fails with exit code 3 if a file is unusable or the model does not match --loss, and with exit
 /// code 2 if an option contradicts the model's recipe.

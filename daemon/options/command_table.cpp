@@ -29,15 +29,14 @@ constexpr OptionSpec kSynthArguments[] = {
                parsed_target<parse_synthetic_source, &Options::data>(), kData),
     positional(kOutValue, "Output file [standard output].", member_target<&Options::output>())};
 constexpr OptionSpec kExportArguments[] = {
-    positional({"MODEL", ValueKind::kFile}, "Model file in either format; may be compressed.",
+    positional({"MODEL", ValueKind::kFile}, "Model file; may be compressed.",
                member_target<&Options::model>(), kExportCommand),
     positional(kOutValue,
-               "Output file: .bin for the binary format, .model for LIBLINEAR's text format, or "
-               ".csv for the table of weights.",
+               "Output file: .liblinear for LIBLINEAR's text format, .csv for the table of "
+               "weights, or .model for a model file.",
                member_target<&Options::output>(), kExportCommand)};
 constexpr OptionSpec kServeArguments[] = {
-    positional({"MODEL", ValueKind::kFile},
-               "Model file in either format; may be compressed. SIGHUP reloads it.",
+    positional({"MODEL", ValueKind::kFile}, "Model file; may be compressed. SIGHUP reloads it.",
                member_target<&Options::model>(), kServeCommand)};
 constexpr OptionSpec kReportArguments[] = {
     positional("DIR", "The --out directory of a finished run.", member_target<&Options::out>(),
@@ -112,16 +111,16 @@ constexpr CommandSpec kCommands[] = {
      "hogwild serve my.model --http 0.0.0.0:8080  # for other machines too\n"
      "hogwild serve my.model --http-cert cert.pem --http-key key.pem\n"},
     {kExportCommand, "export", "convert a model, or write its table of weights", kExportArguments,
-     "hogwild export my.model my.bin\n"
+     "hogwild export my.model my.liblinear\n"
      "hogwild export my.model weights.csv\n"
-     "hogwild export hogwild-out/node-1/model.bin my.model\n"},
+     "hogwild export my.model strict.model --threshold 0.9\n"},
     {kDataInfoCommand, "data info", "describe a data set", kInfoArguments,
      "hogwild data info customers.csv --label churned\n"
      "hogwild data info 'part-*.svm.gz' --json\n"},
     {kDataConvertCommand, "data convert", "convert a data set to another format", kConvertArguments,
      "hogwild data convert train.svm.gz train.hwd\n"
-     "hogwild data convert train.csv train.svm --label churned --fit my.recipe\n"
-     "hogwild data convert test.csv test.svm --recipe my.recipe\n"},
+     "hogwild data convert train.csv train.svm --label churned --model fit.model\n"
+     "hogwild data convert test.csv test.svm --recipe fit.model\n"},
     {kDataSynthCommand, "data synth", "generate a synthetic data set in svmlight format",
      kSynthArguments,
      "hogwild data synth 'synth:rcv1?n=100000' train.svm\n"

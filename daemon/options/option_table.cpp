@@ -64,12 +64,8 @@ constexpr OptionSpec kOptions[] = {
     {"splines", {}, kRecipeFitting, {}, "off",
      "Learn a piecewise-linear curve for each numeric CSV column, instead of a straight line.",
      member_target<&Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::has_splines>()},
-    {"fit", kOutputFileValue, kDataConvertCommand, {}, "not written",
-     "Save the fitted recipe, which maps columns and words to features. Pass it to --recipe for "
-     "test data and new data.",
-     member_target<&Options::fit>()},
-    {"recipe", kFileValue, kRecipeFitting | kPredictCommand, {}, "none",
-     "Apply this recipe to CSV or text input instead of fitting a new one. For converted training "
+    {"recipe", {"MODEL", ValueKind::kFile}, kRecipeFitting | kPredictCommand, {}, "none",
+     "Apply this model's recipe to CSV or text input instead of fitting a new one. For converted training "
      "data, store it in the model, which can then predict from CSV or text. Such a model reads "
      "converted data only with this option.",
      member_target<&Options::learn, &LearnOptions::recipe>()},
@@ -124,7 +120,7 @@ constexpr OptionSpec kOptions[] = {
      OptionTarget{add_class_weight, {}, true}},
     {"init", {"MODEL", ValueKind::kFile}, kLearning, {}, "zeros",
      "Continue training this model on new data (warm start). It is weighted by the rows it was "
-     "trained on; a LIBLINEAR model counts as two epochs. It keeps its loss, regularization, class "
+     "trained on. It keeps its loss, regularization, class "
      "weights and threshold unless they are given. In a cluster, all nodes with --train need the same --init.",
      member_target<&Options::learn, &LearnOptions::init>()},
     {"keep-state", {}, kLearning, {}, "off",
@@ -287,9 +283,8 @@ constexpr OptionSpec kOptions[] = {
      {}, "SSL_CERT_FILE, or the system trust store",
      "Verify HTTPS servers against the CA certificates in this PEM file.",
      member_target<&Options::ca_file>()},
-    {"model", kFileValue, kLearning | kPredictCommand, {}, "not written",
-     "Model file. The ending .bin selects the binary format, .model text, and .liblinear "
-     "text that LIBLINEAR reads. "
+    {"model", kFileValue, kDataConvertCommand | kLearning | kPredictCommand, {}, "not written",
+     "Model file. data convert writes only its recipe, which maps columns and words to features. "
      "An incomplete result never replaces this file.",
      member_target<&Options::model>(), {}, kPredictCommand},
     {"weights-csv", kOutputFileValue, kLearning, {}, "not written",

@@ -155,11 +155,10 @@ bool is_conflict(const FileArgument& a, const FileArgument& b) {
 /// Returns the endings that name a format which `option` writes, with the usual one first. The name
 /// of a positional argument is empty.
 std::vector<std::string_view> list_output_endings(std::string_view option, const Options& options) {
-  if (option == "model") return {".model", ".bin", ".liblinear"};
+  if (option == "model") return {".model", ".bin"};
   if (option == "weights-csv") return {".csv"};
   if (option == "report") return {".json", ".html", ".htm"};
   if (option == "output") return {".csv", ".tsv", ".txt", ".gz"};
-  if (option == "fit") return {".recipe"};
   if (option == "log-file" && options.log.format == LogFormat::kJson)
     return {".log", ".jsonl", ".json"};
   if (option == "log-file") return {".log"};
@@ -169,9 +168,12 @@ std::vector<std::string_view> list_output_endings(std::string_view option, const
 
 /// Checks that the ending of the output `file` promises no other format than the file will have.
 void validate_ending(const FileArgument& file, const Options& options, UsageErrors& errors) {
-  // These endings name no format, and get the text that a name without an ending gets.
+  // These endings name no format, and get the format that a name without an ending gets.
   constexpr std::array<std::string_view, 4> kNeutralEndings{".txt", ".out", ".tmp", ".new"};
   const std::vector<std::string_view> endings = list_output_endings(file.option, options);
+  errors.add_if(endings.front() == ".model" && is_terminal(file.path),
+                "{}: a model file is binary; write it to a file or a pipe instead of the terminal",
+                file.source);
   std::string ending = file.path.extension();
   if (ending == ".gz" && endings.back() == ".gz") {
     ending = file.path.stem().extension();
@@ -179,8 +181,7 @@ void validate_ending(const FileArgument& file, const Options& options, UsageErro
   }
   // Some endings select their format only in lower case.
   const std::string lower = sgd::to_lower(ending);
-  if (!file.option.empty() && lower != ".bin" && lower != ".liblinear" && lower != ".gz")
-    ending = lower;
+  if (!file.option.empty() && lower != ".gz") ending = lower;
   const bool is_number = ending.find_first_not_of(".0123456789-_") == std::string::npos;
   std::error_code error;
   errors.add_if(!is_number && std::ranges::count(kNeutralEndings, ending) == 0 &&
@@ -241,7 +242,8 @@ void validate_recipe(const Options& options, const std::string& data, UsageError
   // For an unsupported file format, the loader gives a more helpful error.
   const std::string prefix = sgd::read_file_prefix(sgd::list_files(data).front(), 512);
   if (!sgd::describe_unsupported_format(prefix).empty()) return;
-  for (const auto* name : {"fit", "hash", "ngrams", "label", "columns", "cross", "splines"}) {
+  for (const auto* name : {"model", "hash", "ngrams", "label", "columns", "cross", "splines"}) {
+    if (name == std::string_view("model") && options.command != kDataConvertCommand) continue;
     // A variable may be meant for an earlier command, such as the one that converted this data.
     const std::string source = options.option_source(name);
     errors.add_if(!source.empty() && source != environment_variable_name(name), "{}: {}", source,
@@ -324,7 +326,7 @@ void validate_shard(const Options& options, UsageErrors& errors) {
   errors.add_if(
       learn.recipe.empty() && is_csv_or_text(learn.train, learn),
       "--shard: each node would fit its own recipe for CSV or text; use --recipe with one "
-      "recipe for all, see hogwild data convert --fit");
+      "recipe for all, see hogwild data convert --model");
   errors.add_if(learn.train.empty() || options.mode == NodeMode::kIdle,
                 "{}: expected --train with this node's shard of the data",
                 options.option_source("shard"));

@@ -149,10 +149,11 @@ struct LearnOptions {
   /// The file with the recipe (the conversion of CSV or text to features) to apply to the input, or
   /// that produced it (--recipe); may be empty.
   std::filesystem::path recipe{};
-  /// The serialized conversion of CSV or text to features, once it has been loaded from `recipe` or
+  /// The conversion of CSV or text to features, once it has been loaded from `recipe` or
   /// from the `init` model.
-  std::string recipe_text{};
-  /// True if `recipe_text` is that of a joined run, whose founder has checked the data against it.
+  sgd::SharedRecipe fitted_recipe{};
+  /// True if `fitted_recipe` is that of a joined run, whose founder has checked the data against
+  /// it.
   bool is_recipe_from_run = false;
   /// True if `train` is only this node's shard of the training data. It is set when loading starts.
   bool is_shard = false;
@@ -253,11 +254,9 @@ struct Options : NodeOptions {
   std::string data;              ///< The source of the input data.
   std::filesystem::path output;  ///< Standard output if empty.
   std::filesystem::path report;  ///< The JSON report to write; may be empty.
-  /// The file to write the fitted conversion of CSV or text to features to; may be empty.
-  std::filesystem::path fit;
-  unsigned folds = 0;          ///< The number of cross-validation folds; 0 disables it.
-  bool scores = false;         ///< True if `predict` also prints the scores.
-  bool probabilities = false;  ///< True to print the probability of each class.
+  unsigned folds = 0;            ///< The number of cross-validation folds; 0 disables it.
+  bool scores = false;           ///< True if `predict` also prints the scores.
+  bool probabilities = false;    ///< True to print the probability of each class.
   OutputFormat format = OutputFormat::kText;
   // status, members, stop, leave, watch
   std::vector<HostPort> nodes;  ///< HTTP endpoints. If empty, find_local_node() chooses one.

@@ -246,6 +246,11 @@ std::expected<void, std::string> write_file(const fs::path& path, std::string_vi
   return (*file)->commit(content);
 }
 
+bool is_terminal(const std::filesystem::path& path) {
+  const bool is_stdout = path.empty() || path == "-" || path == "/dev/stdout";
+  return is_stdout ? ::isatty(STDOUT_FILENO) != 0 : path == "/dev/tty" || path == "/dev/stderr";
+}
+
 std::optional<std::string> read_file(const fs::path& path) {
   std::ifstream file(path, std::ios::binary);
   std::string text;

@@ -83,6 +83,9 @@ class OutputFile {
                                                           std::string_view content,
                                                           mode_t mode = 0666);
 
+/// Returns true if the output `path` leads to a terminal.
+[[nodiscard]] bool is_terminal(const std::filesystem::path& path);
+
 /// Returns the contents of the file at `path`, or nullopt if it cannot be read.
 [[nodiscard]] std::optional<std::string> read_file(const std::filesystem::path& path);
 

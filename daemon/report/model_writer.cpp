@@ -14,7 +14,6 @@
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/output_file.hpp"
 #include "daemon/report/run_files.hpp"
-#include "sgd/model/binary_model.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -28,13 +27,13 @@ constexpr std::chrono::milliseconds kStopPollInterval{50};
 /// Returns its path, or the first error.
 std::expected<std::filesystem::path, std::string> write_rescue_copy(const sgd::LinearModel& model,
                                                                     const std::string& name) {
-  const std::string bytes = sgd::to_binary(model);
-  if (bytes.empty()) return std::unexpected(sgd::kUnwritableModel);
+  const auto bytes = sgd::serialize_model(model);
+  if (!bytes) return std::unexpected(bytes.error());
   std::string first_error;
   // TMPDIR is often on the disk that is full.
   const std::filesystem::path directories[] = {temporary_directory(), "/tmp", "/dev/shm"};
   for (const std::filesystem::path& directory : directories) {
-    const auto written = write_file(directory / name, bytes, 0600);
+    const auto written = write_file(directory / name, *bytes, 0600);
     if (written) return directory / name;
     if (first_error.empty()) first_error = written.error();
   }
@@ -60,7 +59,7 @@ void ModelWriter::attempt(File& file) const {
   const bool is_stream = output && !(*output)->descriptor();  // It cannot start over.
   const sgd::WriteResult written = !output     ? std::unexpected(output.error())
                                    : file.text ? (*output)->commit(*file.text)
-                                               : write_model(**output, model_, threads_);
+                                               : write_model(**output, model_);
   file.can_retry = !is_stream && (errno == ENOSPC || errno == EDQUOT);
   file.error = written ? "" : written.error();
 }

@@ -26,10 +26,10 @@ class ModelWriter {
     std::optional<std::filesystem::path> rescue_copy{};
   };
 
-  /// Creates a writer without files. `model` must outlive it. `threads` format LIBLINEAR's text.
-  ModelWriter(const sgd::LinearModel& model, unsigned threads) : model_(model), threads_(threads) {}
+  /// Creates a writer without files. `model` must outlive it.
+  explicit ModelWriter(const sgd::LinearModel& model) : model_(model) {}
 
-  /// Adds a model file, in the format that its name selects. `opened` is that file if it is already
+  /// Adds a model file. `opened` is that file if it is already
   /// open, because a pipe can be opened only once.
   void add_model(std::filesystem::path path, std::unique_ptr<OutputFile> opened = {});
   /// Adds a file that holds `text`; see add_model().
@@ -56,7 +56,6 @@ class ModelWriter {
   void write_remaining_files();
 
   const sgd::LinearModel& model_;
-  unsigned threads_;
   std::vector<File> files_;  ///< The files that have not been written yet.
 };
 

@@ -72,7 +72,7 @@ http::ResultInfo to_reported_result(const sgd::RunSpec& spec, std::uint64_t upda
     result.macro_f1 = evaluation.macro_f1;
   }
   result.measures = make_metrics_report(evaluation.metrics, spec.constants.labels.labels,
-                                        sgd::parse_class_names(spec.recipe));
+                                        sgd::list_class_names(spec.recipe));
   result.objective = if_finite(evaluation.objective);
   result.train_loss = if_finite(evaluation.train_loss);
   result.train_accuracy = if_finite(evaluation.train_accuracy);
@@ -120,7 +120,7 @@ DataNames explain_model(const sgd::LinearModel& model, const sgd::FeatureInfo& i
     names.effects.push_back({name, label, effect});
   for (const auto& [actual, predicted] : metrics.predictions)
     names.predictions.push_back({actual, predicted});
-  const auto recipe = sgd::parse_recipe(model.recipe, "recipe");
+  const sgd::SharedRecipe& recipe = model.recipe;
   if (!recipe) return names;
   names.classes = recipe->classes;
   names.label = recipe->label_column;
@@ -176,7 +176,7 @@ NodeReport make_job_report(const sgd::RunSpec& spec, std::uint64_t updates,
   // Reports may be uploaded, so class names, which are user data, are replaced by class numbers.
   sgd::RunSettings settings = spec.settings;
   settings.class_weight =
-      settings.class_weight.with_numeric_labels(sgd::parse_class_names(spec.recipe));
+      settings.class_weight.with_numeric_labels(sgd::list_class_names(spec.recipe));
   settings.lambda = spec.final_lambda(evaluation.solution.get());
   NodeReport report;
   report.version = version();

@@ -15,7 +15,6 @@
 #include "daemon/report/html_report.hpp"
 #include "http/util/format.hpp"
 #include "http/util/json.hpp"
-#include "sgd/model/binary_model.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -146,33 +145,10 @@ std::string format_train_stats_csv(std::span<const http::HistoryRow> history) {
   return text;
 }
 
-std::expected<void, std::string> validate_model_path(const std::filesystem::path& path,
-                                                     std::uint64_t feature_count,
-                                                     std::uint64_t output_count) {
-  if (path.empty() || path.extension() == ".bin") return {};
-  const auto valid = sgd::validate_liblinear_size(feature_count, output_count);
-  if (valid) return {};
-  return std::unexpected(path.string() + ": " + valid.error());
-}
-
-sgd::WriteResult write_model(OutputFile& file, const sgd::LinearModel& model, unsigned threads) {
-  if (file.path().extension() == ".bin") {
-    const std::string bytes = sgd::to_binary(model);
-    if (bytes.empty()) return std::unexpected(file.path().string() + ": " + sgd::kUnwritableModel);
-    return file.commit(bytes);
-  }
-  if (file.path().extension() != ".liblinear" && sgd::prefers_sparse_text(model))
-    return file.commit(sgd::to_sparse_text(model));
-  const auto valid = validate_model_path(file.path(), model.feature_count, model.output_count());
-  if (!valid) return std::unexpected(valid.error());
-  int cause = 0;  // Each thread has its own errno.
-  const auto written = sgd::write_liblinear(model, threads, [&](std::string_view chunk) {
-    auto result = file.write(chunk);
-    cause = errno;
-    return result;
-  });
-  errno = cause;
-  return written ? file.commit() : written;
+sgd::WriteResult write_model(OutputFile& file, const sgd::LinearModel& model) {
+  const auto bytes = sgd::serialize_model(model);
+  if (!bytes) return std::unexpected(file.path().string() + ": " + bytes.error());
+  return file.commit(*bytes);
 }
 
 std::expected<DirectoryLock, DirectoryError> DirectoryLock::acquire(

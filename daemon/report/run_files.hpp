@@ -54,16 +54,8 @@ void record_upload(const http::UploadOutcome& outcome, NodeReport& report);
 /// A line of SGD describes the `batch` rows that were trained on since the previous evaluation.
 [[nodiscard]] std::string format_train_stats_csv(std::span<const http::HistoryRow> history);
 
-/// Checks that a model with `feature_count` × `output_count` weights fits the file format that
-/// `path` selects. Only LIBLINEAR's text format has a limit, so a `.bin` path and an empty path
-/// always pass.
-[[nodiscard]] std::expected<void, std::string> validate_model_path(
-    const std::filesystem::path& path, std::uint64_t feature_count, std::uint64_t output_count);
-/// Writes `model` to `file` and commits the file. Uses the binary format if the name ends in
-/// `.bin`, and otherwise LIBLINEAR's text format, which `threads` threads produce. After a
-/// failure of the file, errno has the cause.
-[[nodiscard]] sgd::WriteResult write_model(OutputFile& file, const sgd::LinearModel& model,
-                                           unsigned threads);
+/// Writes `model` to `file` and commits the file. After a failure of the file, errno has the cause.
+[[nodiscard]] sgd::WriteResult write_model(OutputFile& file, const sgd::LinearModel& model);
 
 /// The reason why a directory could not be created or locked.
 struct DirectoryError {

@@ -15,7 +15,7 @@
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/task.hpp"
 #include "daemon/os/version.hpp"
-#include "sgd/model/binary_model.hpp"
+#include "sgd/model/model_file.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -59,10 +59,9 @@ sgd::Result<LoadedModel> reload_served_model(const std::filesystem::path& path) 
 sgd::Result<LoadedModel> load_served_model(const std::filesystem::path& path) {
   auto read = sgd::load_model(path.string());
   if (!read) return std::unexpected(std::move(read.error()));
-  auto served = ServedModel::create(std::move(*read), path.string());
-  if (!served) return std::unexpected(std::move(served.error()));
-  const sgd::LinearModel& model = (*served)->model();
-  http::ModelSummary summary = describe_interface(model, (*served)->recipe());
+  auto served = std::make_shared<const ServedModel>(std::move(*read));
+  const sgd::LinearModel& model = served->model();
+  http::ModelSummary summary = describe_interface(model);
   summary.file = path.filename().string();
   summary.digest = sgd::compute_model_digest(model);
   summary.loaded_at = wall_now();
@@ -71,7 +70,7 @@ sgd::Result<LoadedModel> load_served_model(const std::filesystem::path& path) {
   summary.nonzero_weights = model.nonzero_weights();
   summary.norm = std::sqrt(
       std::inner_product(model.weight.begin(), model.weight.end(), model.weight.begin(), 0.0));
-  return LoadedModel{std::move(*served), std::move(summary)};
+  return LoadedModel{std::move(served), std::move(summary)};
 }
 
 ModelServer::ModelServer(Options options, LoadedModel model, Logging& log)

@@ -72,12 +72,13 @@ std::string suggest_request(std::string_view body) {
 
 }  // namespace
 
-http::ModelSummary describe_interface(const sgd::LinearModel& model, const sgd::Recipe* recipe) {
+http::ModelSummary describe_interface(const sgd::LinearModel& model) {
+  const sgd::SharedRecipe& recipe = model.recipe;
   http::ModelSummary summary;
   summary.task = model.is_regression() ? "regression"
                  : model.is_multilabel ? "multilabel"
                                        : "classification";
-  if (model.loss) summary.loss = sgd::to_string(*model.loss);
+  summary.loss = sgd::to_string(model.loss);
   summary.has_probabilities = sgd::validate_probability_support(model).has_value();
   const std::vector<std::string>& names = recipe != nullptr ? recipe->classes : model.class_names;
   std::vector<float> labels = model.labels;
@@ -95,22 +96,10 @@ http::ModelSummary describe_interface(const sgd::LinearModel& model, const sgd::
   return summary;
 }
 
-sgd::Result<std::shared_ptr<const ServedModel>> ServedModel::create(sgd::LinearModel model,
-                                                                    const std::string& name) {
-  std::optional<sgd::Recipe> recipe;
-  if (!model.recipe.empty()) {
-    auto parsed = sgd::parse_recipe(model.recipe, name);
-    if (!parsed) return std::unexpected(std::move(parsed.error()));
-    recipe = std::move(*parsed);
-  }
-  return std::make_shared<const ServedModel>(std::move(model), std::move(recipe));
-}
-
-ServedModel::ServedModel(sgd::LinearModel model, std::optional<sgd::Recipe> recipe)
-    : model_(std::move(model)), recipe_(std::move(recipe)) {
-  if (recipe_) {
-    converter_.emplace(*recipe_, sgd::ConversionOptions{.use = sgd::TableUse::kPredict,
-                                                        .model_features = model_.feature});
+ServedModel::ServedModel(sgd::LinearModel model) : model_(std::move(model)) {
+  if (model_.recipe) {
+    converter_.emplace(*model_.recipe, sgd::ConversionOptions{.use = sgd::TableUse::kPredict,
+                                                              .model_features = model_.feature});
   }
   // Build the usual predictor now, so that the first request does not wait for it.
   static_cast<void>(predictor(/*with_probabilities=*/false));
@@ -160,8 +149,8 @@ ServedModel::Answer ServedModel::predict_json(const std::string& body) const {
   if (const auto valid = validate_row_count(rows->size()); !valid) {
     return std::unexpected(valid.error());
   }
-  auto input = recipe_ ? convert_json_records(*rows, *converter_)
-                       : convert_json_features(*rows, model_.input());
+  auto input = model_.recipe ? convert_json_records(*rows, *converter_)
+                             : convert_json_features(*rows, model_.input());
   if (!input) return std::unexpected(input.error());
   if (sgd::has_shifted_probabilities(model_))
     input->warnings.emplace_back(sgd::kShiftedProbabilitiesWarning);
@@ -190,7 +179,7 @@ ServedModel::Answer ServedModel::predict_lines(const http::PredictionQuery& quer
   const auto done = chosen.predict(input->rows, /*threads=*/1, sgd::make_string_sink(lines));
   if (!done) return std::unexpected(done.error().message);
   if (!sgd::can_predict_table(model_)) return lines;
-  return sgd::format_prediction_table(chosen, *recipe_, *input->records, lines);
+  return sgd::format_prediction_table(chosen, *model_.recipe, *input->records, lines);
 }
 
 std::expected<void, std::string> ServedModel::validate_row_count(std::size_t rows) const {
@@ -201,7 +190,7 @@ std::expected<void, std::string> ServedModel::validate_row_count(std::size_t row
 }
 
 std::span<const std::string> ServedModel::class_names() const {
-  return recipe_ ? recipe_->classes : model_.class_names;
+  return model_.recipe ? model_.recipe->classes : model_.class_names;
 }
 
 const sgd::Predictor& ServedModel::predictor(bool with_probabilities) const {

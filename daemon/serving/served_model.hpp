@@ -28,22 +28,16 @@
 namespace hogwild::daemon {
 
 /// Returns the fields of `GET /v1/model` that describe the input and the output of `model`, whose
-/// weights are not used. `recipe` is its parsed recipe, or null if it has none.
-[[nodiscard]] http::ModelSummary describe_interface(const sgd::LinearModel& model,
-                                                    const sgd::Recipe* recipe);
+/// weights are not used.
+[[nodiscard]] http::ModelSummary describe_interface(const sgd::LinearModel& model);
 
 /// A model that is ready to answer prediction requests.
 ///
 /// Thread safety: all methods may be called concurrently.
 class ServedModel {
  public:
-  /// Prepares `model`, in time proportional to its size. Fails if its recipe is invalid; `name` is
-  /// the file name for that message.
-  [[nodiscard]] static sgd::Result<std::shared_ptr<const ServedModel>> create(
-      sgd::LinearModel model, const std::string& name);
-
-  /// Prepares `model`. REQUIRES: `recipe` is its parsed recipe, or unset if it has none.
-  ServedModel(sgd::LinearModel model, std::optional<sgd::Recipe> recipe);
+  /// Prepares `model`, in time proportional to its size.
+  explicit ServedModel(sgd::LinearModel model);
 
   /// Predicts the rows in `query`. Returns JSON for JSON, CSV for CSV, or else a line per row.
   /// Returns a 400 error if the rows are malformed or too many, or if the model does not support
@@ -54,8 +48,6 @@ class ServedModel {
   [[nodiscard]] http::ExportResult weight_table() const;
 
   [[nodiscard]] const sgd::LinearModel& model() const { return model_; }
-  /// Returns the recipe, or null if the model was not trained on CSV or text.
-  [[nodiscard]] const sgd::Recipe* recipe() const { return recipe_ ? &*recipe_ : nullptr; }
 
  private:
   /// A predictor that is built on first use, because each has its own table of the weights.
@@ -72,8 +64,7 @@ class ServedModel {
   [[nodiscard]] const sgd::Predictor& predictor(bool with_probabilities) const;
 
   const sgd::LinearModel model_;
-  const std::optional<sgd::Recipe> recipe_;
-  std::optional<sgd::RowConverter> converter_;  ///< Applies `recipe_`.
+  std::optional<sgd::RowConverter> converter_;  ///< Applies the model's recipe.
   /// Indexed by whether probabilities are requested.
   mutable std::array<LazyPredictor, 2> predictors_;
   mutable std::mutex weight_table_mutex_;

@@ -371,7 +371,7 @@ struct ModelSummary {
   std::optional<double> norm;                    ///< The Euclidean norm of the weights.
   // The following members are set only by `hogwild serve`.
   std::optional<std::string> file{};  ///< The name of the model file, without its directory.
-  /// A checksum of the model in hex. It is the same for the text and the binary format.
+  /// A checksum of the model in hex.
   std::optional<std::string> digest{};
   std::optional<std::uint64_t> rows{};  ///< The number of training rows, if the file has it.
   std::optional<WallTime> loaded_at{};

@@ -199,8 +199,7 @@ class LinearModel(BaseEstimator):
         Parameters
         ----------
         path : str or path-like
-            File to create or replace. A name that ends in ``.bin`` selects the binary format, which is smaller. Other
-            names select the text format.
+            File to create or replace, such as ``my.model``.
 
         Raises
         ------
@@ -263,7 +262,7 @@ class LinearModel(BaseEstimator):
         Parameters
         ----------
         path : str or path-like
-            File written by `save`, by the program or by LIBLINEAR, in the binary or the text format.
+            File written by `save` or by the program.
         weights_csv : str or path-like, default=None
             The ``--weights-csv`` file of the same run. It names hashed features, such as words, which a model
             file lacks. Without it, `coef_names_` shows these features by number, as ``#123``.

@@ -1,39 +1,16 @@
-"""Reads and writes the binary model format (sgd/model/binary_model.hpp).
+"""Holds the contents of a model file (docs/formats.md), and converts them to and from coefficients."""
 
-The program converts all other formats to and from this one; see _model_files.py.
-"""
-
-import enum
-import io
 import re
-import struct
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
-from typing import NamedTuple
+from typing import Any, NamedTuple
+from urllib.parse import unquote
 
 import numpy as np
-from xxhash import xxh3_64_intdigest
 
+from ._archive import escape, read_archive, write_archive
 from ._recipe import Recipe
-
-_PREFIX = b"\x89HWM\r\n\x1a\n" + struct.pack("<2I", 2, 0x01020304)  # magic number, version, byte order mark
-_LOSSES = {0: "hinge", 1: "logistic", 2: "squared-hinge", 3: "squared", 4: "huber"}
-
-
-class _Flag(enum.IntEnum):
-    """The bits of the header that announce the optional parts of a file."""
-
-    MULTILABEL = 1
-    INTERCEPT = 2
-    RECIPE = 8
-    ROWS = 16
-    STATE = 32
-    SETTINGS = 64
-    AUTOMATIC_LAMBDA = 128
-    CLASS_NAMES = 256
-    ARRAY_COLUMNS = 512
-    THRESHOLD = 1024
 
 
 class Settings(NamedTuple):
@@ -43,6 +20,17 @@ class Settings(NamedTuple):
     l1: float
     class_weights: str  # as for --class-weight
     is_l2_automatic: bool
+
+    @classmethod
+    def from_fields(cls, fields: dict[str, Any]) -> "Settings":
+        """Read the field ``objective`` of a model file."""
+        l2, l1 = float(fields["lambda"]), float(fields["l1"])
+        return cls(l2, l1, unquote(fields["class_weight"]), fields["is_lambda_automatic"])
+
+    def to_fields(self) -> dict[str, Any]:
+        """Return the field ``objective`` of a model file."""
+        strengths = {"lambda": str(self.l2), "l1": str(self.l1), "is_lambda_automatic": self.is_l2_automatic}
+        return strengths | {"class_weight": escape(self.class_weights)}
 
     @property
     def shifts_probabilities(self) -> bool:
@@ -78,13 +66,13 @@ class Model:
     n_rows : int
         Number of training rows, counted by their sample weights. 0 if it is unknown.
     settings : Settings or None
-        Settings of the training. None for models that LIBLINEAR wrote.
+        Settings of the training. None if another program trained the model.
     class_names : tuple of str
         Names of the labels 1, 2, … of a model without a recipe. Empty if the labels are numbers.
     array_columns : int
         Width of the training data if it was a dense array, and otherwise 0.
-    state : bytes
-        Serialized state of the optimizer. Empty unless the model was trained with ``--keep-state``.
+    state : dict or None
+        Arrays of the optimizer. None unless the model was trained with ``--keep-state``.
     """
 
     loss: str
@@ -100,14 +88,14 @@ class Model:
     settings: Settings | None
     class_names: tuple[str, ...]
     array_columns: int
-    state: bytes
+    state: dict[str, np.ndarray] | None
 
     def __reduce__(self):
         return parse_model, (self.content,)
 
     @cached_property
     def content(self) -> bytes:
-        """The model in the binary format."""
+        """The bytes of the model file."""
         return _serialize(self)
 
     @property
@@ -195,129 +183,47 @@ def _rename_classes(class_weights: str, renamed: Mapping[str, str]) -> str:
     return re.sub(r"(?s)(.+?)(=[-+.e\d]+(?:,|$))", lambda item: renamed.get(item[1], item[1]) + item[2], class_weights)
 
 
-class _Reader(io.BytesIO):
-    """A cursor over the little-endian fields of a model file."""
-
-    def read_array(self, dtype: str, count: int) -> np.ndarray:
-        return np.frombuffer(self.read(count * np.dtype(dtype).itemsize), dtype, count)
-
-    def read_count(self) -> int:
-        return int.from_bytes(self.read(8), "little")
-
-    def read_string(self) -> bytes:
-        return self.read(self.read_count())
-
-    def read_features(self, count: int) -> np.ndarray:
-        """Read ascending indices, which are stored as gaps in LEB128 varints. A byte below 128 ends a varint."""
-        if count == 0:
-            return np.zeros(0, np.int64)
-        start = self.tell()
-        ends = np.flatnonzero(np.frombuffer(self.read(5 * count), "u1") < 128)[:count] + 1
-        self.seek(start)
-        starts, digits = np.append(0, ends[:-1]), self.read_array("u1", ends[-1]).astype(np.int64)
-        position = np.arange(len(digits)) - np.repeat(starts, ends - starts)
-        return np.cumsum(np.add.reduceat((digits & 127) << 7 * position, starts) + 1) - 1
-
-    def read_weights(self, count: int) -> np.ndarray:
-        """Read weights, which are stored as a bitmap of the nonzero ones and their values."""
-        bitmap = self.read_array("u1", -(-count // 64) * 8)
-        is_nonzero = np.unpackbits(bitmap, count=count, bitorder="little").astype(bool)
-        weights = np.zeros(count)
-        weights[is_nonzero] = self.read_array("<f8", int(np.count_nonzero(is_nonzero)))
-        return weights
-
-
 def parse_model(content: bytes) -> Model:
-    """Parse a binary model that the program has just written or validated. The checksum is not verified."""
-    if not content.startswith(_PREFIX):
-        raise ValueError("the model is not in the binary format of this version of hogwild")
-    file = _Reader(content)
-    flags, loss, n_labels, n_outputs, n_features, n_used = struct.unpack("<16x6I", file.read(40))
-    labels = file.read_array("<f4", n_labels)
-    intercept = file.read_array("<f8", n_outputs) if flags & _Flag.INTERCEPT else None
-    threshold = file.read_array("<f8", 1).item() if flags & _Flag.THRESHOLD else None
-    recipe = Recipe(file.read_string()) if flags & _Flag.RECIPE else None
-    n_rows = file.read_count() if flags & _Flag.ROWS else 0
-    settings = None
-    if flags & _Flag.SETTINGS:
-        l2, l1 = file.read_array("<f8", 2).tolist()
-        settings = Settings(l2, l1, file.read_string().decode(errors="replace"), bool(flags & _Flag.AUTOMATIC_LAMBDA))
-    n_names = n_labels if flags & _Flag.CLASS_NAMES else 0
-    class_names = tuple(file.read_string().decode(errors="replace") for _ in range(n_names))
-    array_columns = int(file.read_array("<u4", 1)[0]) if flags & _Flag.ARRAY_COLUMNS else 0
-    features = file.read_features(n_used)
-    weights = file.read_weights(n_used * n_outputs).reshape(n_used, n_outputs)
+    """Parse a model file that the program has written or validated."""
+    fields = read_archive(content)
+    labels, objective = fields["labels"], fields["objective"]
+    n_outputs = len(labels) if fields["is_multilabel"] or len(labels) > 2 else 1
     model = Model(
-        loss=_LOSSES[loss],
+        loss=fields["loss"],
         labels=labels,
-        is_multilabel=bool(flags & _Flag.MULTILABEL),
-        n_features=n_features,
-        features=features,
-        weights=weights,
-        intercept=intercept,
-        threshold=threshold,
-        recipe=recipe,
-        n_rows=n_rows,
-        settings=settings,
-        class_names=class_names,
-        array_columns=array_columns,
-        state=file.read()[:-8],  # the checksum follows
+        is_multilabel=fields["is_multilabel"],
+        n_features=fields["feature_count"],
+        features=fields["features"].astype(np.int64),
+        weights=fields["weights"].reshape(-1, n_outputs),
+        intercept=fields["intercepts"] if len(fields["intercepts"]) else None,
+        threshold=fields["threshold"] and float(fields["threshold"]),
+        recipe=fields["recipe"] and Recipe(fields["recipe"]),
+        n_rows=fields["rows"],
+        settings=objective and Settings.from_fields(objective),
+        class_names=tuple(map(unquote, fields["class_names"])),
+        array_columns=fields["array_columns"],
+        state=fields.get("state"),
     )
     vars(model)["content"] = content  # fills the cache
     return model
 
 
 def _serialize(model: Model) -> bytes:
-    """Return `model` in the binary format."""
-    flags = {
-        _Flag.MULTILABEL: model.is_multilabel,
-        _Flag.INTERCEPT: model.intercept is not None,
-        _Flag.THRESHOLD: model.threshold,
-        _Flag.RECIPE: model.recipe,
-        _Flag.ROWS: model.n_rows,
-        _Flag.STATE: model.state,
-        _Flag.SETTINGS: model.settings,
-        _Flag.AUTOMATIC_LAMBDA: model.settings and model.settings.is_l2_automatic,
-        _Flag.CLASS_NAMES: model.class_names,
-        _Flag.ARRAY_COLUMNS: model.array_columns,
+    """Return the file from which `parse_model` reads `model`."""
+    fields = {
+        "loss": model.loss,
+        "labels": np.asarray(model.labels, "<f4"),
+        "is_multilabel": model.is_multilabel,
+        "feature_count": model.n_features,
+        "features": np.asarray(model.features, "<u4"),
+        "weights": np.asarray(model.weights, "<f8"),
+        "intercepts": np.asarray([] if model.intercept is None else model.intercept, "<f8"),
+        "threshold": model.threshold and str(model.threshold),
+        "recipe": model.recipe and model.recipe.fields,
+        "rows": model.n_rows,
+        "objective": model.settings and model.settings.to_fields(),
+        "class_names": [escape(name) for name in model.class_names],
+        "array_columns": model.array_columns,
+        "state": model.state,
     }
-    flag_bits = sum(flag for flag, is_set in flags.items() if is_set)
-    loss = next(code for code, name in _LOSSES.items() if name == model.loss)
-    n_used, n_outputs = model.weights.shape
-    parts = [_PREFIX, struct.pack("<6I", flag_bits, loss, len(model.labels), n_outputs, model.n_features, n_used)]
-    parts.append(model.labels.astype("<f4").tobytes())
-    if model.intercept is not None:
-        parts.append(model.intercept.astype("<f8").tobytes())
-    if model.threshold:
-        parts.append(struct.pack("<d", model.threshold))
-    if model.recipe:
-        parts.append(_pack_string(model.recipe.text))
-    if model.n_rows:
-        parts.append(struct.pack("<Q", model.n_rows))
-    if settings := model.settings:
-        parts += [struct.pack("<2d", settings.l2, settings.l1), _pack_string(settings.class_weights.encode())]
-    parts += [_pack_string(name.encode()) for name in model.class_names]
-    if model.array_columns:
-        parts.append(struct.pack("<I", model.array_columns))
-    parts += [_pack_features(model.features), _pack_weights(model.weights.ravel()), model.state]
-    content = b"".join(parts)
-    return content + struct.pack("<Q", xxh3_64_intdigest(content))
-
-
-def _pack_string(text: bytes) -> bytes:
-    return struct.pack("<Q", len(text)) + text
-
-
-def _pack_features(features: np.ndarray) -> bytes:
-    """The inverse of _Reader.read_features()."""
-    gaps = np.diff(features, prepend=-1) - 1
-    remaining = gaps[:, np.newaxis] >> 7 * np.arange(5)  # the bits from each of the 5 possible bytes on
-    is_written = remaining > 0
-    is_written[:, 0] = True
-    return (remaining & 127 | (remaining > 127) << 7)[is_written].astype("u1").tobytes()
-
-
-def _pack_weights(weights: np.ndarray) -> bytes:
-    """The inverse of _Reader.read_weights()."""
-    bitmap = np.packbits(weights != 0, bitorder="little").tobytes()
-    return bitmap + bytes(-len(bitmap) % 8) + weights[weights != 0].astype("<f8").tobytes()
+    return write_archive(fields)

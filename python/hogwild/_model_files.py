@@ -1,4 +1,4 @@
-"""Loads and saves model files. The program validates them, and converts between its formats."""
+"""Loads and saves model files. The program validates them, decompresses them, and replaces them atomically."""
 
 import os
 import tempfile
@@ -9,7 +9,7 @@ from ._program import create_memory_file, get_path, run_program
 
 
 def load_model(path: str | os.PathLike) -> Model:
-    """Read a model file in any format of the program. Raise OSError if it is unreadable, and ValueError if invalid."""
+    """Read a model file. Raise OSError if it is unreadable, and ValueError if invalid."""
     os.stat(path)
     with tempfile.TemporaryDirectory(prefix="hogwild-") as directory:
         binary = Path(directory, "model.bin")
@@ -18,8 +18,11 @@ def load_model(path: str | os.PathLike) -> Model:
 
 
 def save_model(model: Model, path: str | os.PathLike) -> None:
-    """Replace the file `path` by `model`, in the format that its name selects. Raise OSError if that fails."""
-    if Path(path).suffix.lower() == ".csv":  # `export` would write the table of weights, which cannot be loaded
+    """Replace the file `path` by `model`. Raise OSError if that fails."""
+    if Path(path).suffix.lower() in (
+        ".csv",
+        ".liblinear",
+    ):  # `export` would write only the weights, which cannot be loaded
         raise ValueError(f"'{path}': cannot write a model in this format; use .model or .bin")
     with create_memory_file(model.content) as binary:
         try:

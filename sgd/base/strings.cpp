@@ -1,9 +1,6 @@
 #include "sgd/base/strings.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
-#include <charconv>
 #include <numeric>
 #include <set>
 #include <utility>
@@ -58,33 +55,6 @@ std::vector<std::string> find_similar_names(std::string_view wanted,
     if (nearest.size() < max_count) nearest.emplace_back(name);
   }
   return nearest;
-}
-
-std::string escape_name(std::string_view name) {
-  std::string text;
-  for (const char c : name) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (byte > ' ' && c != '%' && byte != 0x7f) {
-      text += c;
-    } else {
-      text += fmt::format("%{:02x}", byte);
-    }
-  }
-  return text;
-}
-
-std::string unescape_name(std::string_view text) {
-  std::string name;
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    auto byte = static_cast<unsigned char>(text[i]);
-    if (byte == '%') {
-      i += 2;
-      if (i >= text.size() || std::from_chars(&text[i - 1], &text[i] + 1, byte, 16).ptr <= &text[i])
-        return {};
-    }
-    name += static_cast<char>(byte);
-  }
-  return name;
 }
 
 }  // namespace hogwild::sgd

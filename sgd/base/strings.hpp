@@ -23,9 +23,4 @@ namespace hogwild::sgd {
 /// Returns the Levenshtein distance: the fewest byte insertions, deletions and substitutions.
 [[nodiscard]] std::size_t edit_distance(std::string_view a, std::string_view b);
 
-/// Encodes `name` as a single word, by escaping spaces, control characters and '%' as %NN.
-[[nodiscard]] std::string escape_name(std::string_view name);
-/// Reverses escape_name(). Returns an empty string if `text` is malformed.
-[[nodiscard]] std::string unescape_name(std::string_view text);
-
 }  // namespace hogwild::sgd

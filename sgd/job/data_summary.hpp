@@ -83,7 +83,7 @@ void code(Codec& codec, DataSummary& summary);
 /// order. `recipe` is RunSpec::recipe. REQUIRES: `all` describes the labels as `encoding` needs.
 [[nodiscard]] RunConstants derive_constants(const DataSummary& all, const LabelEncoding& encoding,
                                             const RunSettings& settings = {},
-                                            std::string_view recipe = {});
+                                            const SharedRecipe& recipe = {});
 
 /// Returns how labels are read for `loss`, or before it is known.
 [[nodiscard]] inline LabelKind to_label_kind(std::optional<Loss> loss) {
@@ -98,7 +98,7 @@ void code(Codec& codec, DataSummary& summary);
 /// REQUIRES: the summaries cover each partition exactly once.
 [[nodiscard]] std::expected<RunConstants, std::string> merge_summaries(
     std::span<const DataSummary> summaries, const RunSettings& settings = {},
-    std::string_view recipe = {}, LabelKind kind = LabelKind::kGuess);
+    const SharedRecipe& recipe = {}, LabelKind kind = LabelKind::kGuess);
 
 /// Returns the centring and scaling of a run's features, for rows that have its feature order and
 /// are multiplied by the power of two `row_scale`.

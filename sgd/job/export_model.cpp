@@ -49,12 +49,10 @@ TrainingState export_training_state(const Weights& weights, const RunSpec& spec,
 
 /// Returns the recipe of `model` with the run's features that got no weight, so that prediction can
 /// tell them from unknown categories.
-std::string list_unweighted_features(const LinearModel& model, const RunConstants& constants) {
-  auto recipe = parse_recipe(model.recipe, "recipe");
-  if (!recipe ||
-      std::ranges::count(recipe->columns, ColumnKind::kCategorical, &RecipeColumn::kind) == 0) {
+SharedRecipe list_unweighted_features(const LinearModel& model, const RunConstants& constants) {
+  if (std::ranges::count(model.recipe->columns, ColumnKind::kCategorical, &RecipeColumn::kind) == 0)
     return model.recipe;
-  }
+  const auto recipe = std::make_shared<Recipe>(*model.recipe);
   std::vector<std::uint32_t>& features = recipe->unweighted_features;
   features.insert(features.end(), constants.feature_ids.begin(), constants.feature_ids.end());
   std::vector<bool> is_weighted(model.feature_count);
@@ -64,7 +62,7 @@ std::string list_unweighted_features(const LinearModel& model, const RunConstant
   });
   std::ranges::sort(features);
   features.erase(std::ranges::unique(features).begin(), features.end());
-  return format_recipe(*recipe);
+  return recipe;
 }
 
 }  // namespace
@@ -122,7 +120,7 @@ LinearModel to_linear_model(const Weights& weights, const RunSpec& spec, const F
   parallel_for_ranges_ordered(kChunks, 1, threads, add_chunk).value();
   model.threshold = spec.settings.threshold;
   model.recipe = spec.recipe;
-  if (!model.recipe.empty()) model.recipe = list_unweighted_features(model, constants);
+  if (model.recipe) model.recipe = list_unweighted_features(model, constants);
   if (spec.settings.bias) model.intercept[0] += constants.labels.offset;
   model.rows = spec.rows_learned();
   model.settings = {spec.settings.lambda, spec.settings.l1, spec.settings.class_weight.to_string(),

@@ -27,7 +27,7 @@ constexpr double kSquareAnchorFactor = 0.15;
 std::shared_ptr<const ValidationRows> select_validation_rows(const RunSpec& spec) {
   if (spec.validation_share() == 0.0) return nullptr;
   const RunConstants& constants = spec.constants;
-  const std::vector<RecipeColumn> columns = parse_number_columns(spec.recipe);
+  const std::vector<RecipeColumn> columns = list_number_columns(spec.recipe);
   const auto rows =
       std::make_shared<ValidationRows>(spec.validation_share(), constants.feature_ids.size());
   const double common_scale = std::ldexp(1.0, constants.scale_exponent);
@@ -65,7 +65,7 @@ double RunSpec::loss_scale() const {
 
 std::vector<ClassWeight> RunSpec::class_weights() const {
   return compute_class_weights(settings.class_weight, constants.labels, constants.positive_shares,
-                               constants.rows, parse_class_names(recipe));
+                               constants.rows, list_class_names(recipe));
 }
 
 double RunSpec::prior_rows() const {

@@ -41,10 +41,11 @@ bool may_be_placeholder(const RecipeColumn& column, std::string_view value, floa
 }  // namespace
 
 std::string describe_outliers(std::span<const OutlierFeature> outliers,
-                              std::span<const std::uint32_t> feature_ids, std::string_view recipe) {
+                              std::span<const std::uint32_t> feature_ids,
+                              const SharedRecipe& recipe) {
   constexpr float kMinReportedRatio = 2;
   if (outliers.empty()) return {};
-  const std::vector<RecipeColumn> columns = parse_number_columns(recipe);
+  const std::vector<RecipeColumn> columns = list_number_columns(recipe);
   std::vector<std::string> findings;
   std::vector<std::string> blurred;
   for (const OutlierFeature& outlier : outliers) {

@@ -5,15 +5,16 @@
 #include <string>
 #include <string_view>
 
+#include "sgd/data/features/recipe.hpp"
 #include "sgd/data/training/standardization.hpp"
 
 namespace hogwild::sgd {
 
 /// Returns a warning that names the `outliers` that may distort the model, or an empty string.
-/// `feature_ids` has the id of each feature index. With the serialized `recipe`, which may be
-/// empty, columns and values appear as in the table.
+/// `feature_ids` has the id of each feature index. With `recipe`, which may be
+/// null, columns and values appear as in the table.
 [[nodiscard]] std::string describe_outliers(std::span<const OutlierFeature> outliers,
                                             std::span<const std::uint32_t> feature_ids,
-                                            std::string_view recipe);
+                                            const SharedRecipe& recipe);
 
 }  // namespace hogwild::sgd

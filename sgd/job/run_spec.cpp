@@ -169,11 +169,11 @@ std::expected<void, std::string> validate_run_spec(const RunSpec& spec) {
         !is_valid_threshold(*threshold))
       return std::unexpected(kThresholdRequirement);
   }
-  return validate_class_weights(spec.settings.class_weight, labels, parse_class_names(spec.recipe));
+  return validate_class_weights(spec.settings.class_weight, labels, list_class_names(spec.recipe));
 }
 
 bool is_consistent(const RunSpec& spec) {
-  return spec.id != 0 && spec.settings.recipe == hash_text(strip_observations(spec.recipe)) &&
+  return spec.id != 0 && spec.settings.recipe == hash_recipe(spec.recipe) &&
          spec.constants.labels.is_regression() == is_regression(spec.settings.loss) &&
          std::ranges::is_sorted(spec.initial_members) && validate_run_spec(spec).has_value();
 }
@@ -234,7 +234,7 @@ void code(Codec& codec, RunSpec& spec) {
   codec.counter(spec.nonzeros);
   codec.fixed(spec.memory_bytes);
   codec.array(spec.initial_members, kMaxInitialMembers);
-  codec.array(spec.recipe, Codec::kAnySize);
+  code(codec, spec.recipe);
   codec.array(spec.feature_names, Codec::kAnySize);
   codec.array(spec.prior_preconditioner, kMaxFeatures);
   codec.check([&] {

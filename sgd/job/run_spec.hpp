@@ -29,6 +29,7 @@
 #include "sgd/base/codec.hpp"
 #include "sgd/base/ids.hpp"
 #include "sgd/data/dataset/labels.hpp"
+#include "sgd/data/features/recipe.hpp"
 #include "sgd/data/training/standardization.hpp"
 #include "sgd/job/settings.hpp"
 #include "sgd/job/statement.hpp"
@@ -117,8 +118,8 @@ struct RunSpec {
   RunSettings settings;
   RunConstants constants;
   std::vector<PeerId> initial_members;  ///< the members that divide up the first epoch
-  /// The serialized Recipe that turns CSV or text input into features. Empty for other input.
-  std::string recipe{};
+  /// Turns CSV or text input into features. Null for other input.
+  SharedRecipe recipe{};
   /// The names of the features, in the format of TrainingSet::names, or empty. They are used in
   /// reports, and never stored in a model.
   std::string feature_names{};

@@ -16,12 +16,12 @@ namespace hogwild::sgd {
 namespace {
 
 StandardizationOptions make_standardization_options(const RunSettings& settings,
-                                                    std::string_view recipe) {
+                                                    const SharedRecipe& recipe) {
   StandardizationOptions options{.has_intercept = settings.bias,
                                  .is_warm_start = !settings.init.empty()};
-  if (const auto parsed = parse_recipe(recipe, "recipe"); parsed && !parsed->is_plain_matrix()) {
+  if (recipe && !recipe->is_plain_matrix()) {
     options.numeric_ids = static_cast<std::uint32_t>(
-        std::ranges::count_if(parsed->columns, &RecipeColumn::is_number));
+        std::ranges::count_if(recipe->columns, &RecipeColumn::is_number));
   }
   return options;
 }
@@ -181,7 +181,7 @@ bool has_usable_scales(const RunConstants& constants) {
 }  // namespace
 
 RunConstants derive_constants(const DataSummary& all, const LabelEncoding& encoding,
-                              const RunSettings& settings, std::string_view recipe) {
+                              const RunSettings& settings, const SharedRecipe& recipe) {
   RunConstants constants;
   constants.rows = all.rows();
   constants.train_fingerprint = all.fingerprint;
@@ -201,7 +201,8 @@ RunConstants derive_constants(const DataSummary& all, const LabelEncoding& encod
 
 std::expected<RunConstants, std::string> merge_summaries(std::span<const DataSummary> summaries,
                                                          const RunSettings& settings,
-                                                         std::string_view recipe, LabelKind kind) {
+                                                         const SharedRecipe& recipe,
+                                                         LabelKind kind) {
   const std::unexpected<std::string> impossible(
       "the data summaries of the members have impossible row counts or values");
   // Sort the summaries, because floating-point sums depend on the order of their terms.

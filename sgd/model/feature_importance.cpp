@@ -166,7 +166,7 @@ std::vector<Curve> compute_curves(const LinearModel& model, const Recipe& recipe
 }
 
 FeatureInfo make_feature_info(const LinearModel& model) {
-  const auto recipe = parse_recipe(model.recipe, "recipe");
+  const SharedRecipe& recipe = model.recipe;
   if (!recipe) return {.classes = model.class_names};
   FeatureInfo info{.columns = recipe->columns,
                    .classes = recipe->classes,

@@ -19,7 +19,7 @@ struct Curve {
       scores{};  ///< Row-major, of shape [knots, outputs]. Includes the linear term.
 };
 
-/// Returns the curves of `model`, whose parsed recipe is `recipe`, in the order of the columns.
+/// Returns the curves of `model`, whose recipe is `recipe`, in the order of the columns.
 [[nodiscard]] std::vector<Curve> compute_curves(const LinearModel& model, const Recipe& recipe);
 
 /// The names and scales of a model's features, which are needed to explain its weights. The first

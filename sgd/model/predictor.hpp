@@ -4,8 +4,7 @@
 // explanation. Feature ids and units are those of the user's data, and not those of training.
 //
 //   LinearModel         is a sparse model with its labels and feature recipe.
-//                       model_file.hpp reads and writes it in LIBLINEAR's text format, and
-//                       binary_model.hpp in a compact format with a checksum.
+//                       model_file.hpp reads and writes it, and liblinear.hpp exports it.
 //   Predictor           scores rows in parallel, and writes one line per row in input order. If the
 //                       rows have labels, it also returns PredictionStats.
 //   predict_table()     streams CSV or text through the model's recipe and a Predictor.

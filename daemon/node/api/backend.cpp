@@ -15,7 +15,7 @@
 #include "http/util/json.hpp"
 #include "sgd/job/export_model.hpp"
 #include "sgd/job/stages/stop_rule.hpp"
-#include "sgd/model/binary_model.hpp"
+#include "sgd/model/liblinear.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -209,15 +209,16 @@ http::ApiResult<std::string> NodeBackend::format_model(const ModelSource& source
                                                        http::ModelFormat format) {
   const sgd::LinearModel model = source.build();
   if (format == http::ModelFormat::kBinary) {
-    std::string bytes = sgd::to_binary(model);
-    if (bytes.empty()) return api_error(ApiError::kConflict, sgd::kUnwritableModel);
-    return bytes;
+    auto bytes = sgd::serialize_model(model);
+    if (!bytes) return api_error(ApiError::kConflict, bytes.error());
+    return std::move(*bytes);
   }
   if (format != http::ModelFormat::kLiblinear)
     return sgd::to_weights_csv(model, sgd::make_feature_info(model, *source.spec));
-  const auto valid = sgd::validate_liblinear_size(model.feature_count, model.output_count());
-  if (!valid) return api_error(ApiError::kConflict, valid.error() + ": /v1/model.bin");
-  return sgd::to_liblinear(model);
+  std::string text;
+  const auto written = sgd::write_liblinear(model, sgd::make_string_sink(text));
+  if (!written) return api_error(ApiError::kConflict, written.error());
+  return text;
 }
 
 std::string NodeBackend::model_tag() const {

@@ -218,8 +218,6 @@ class NodeBackend final : public http::Backend {
   };
   std::vector<PredictionRequest> waiting_predictions_;
   WaitingBytes waiting_bytes_;
-  /// Caches describe_model_interface() for the run with this id.
-  mutable std::optional<std::pair<sgd::RunId, http::ModelSummary>> model_interface_;
   bool has_warned_of_probabilities_ = false;
   http::Histogram round_duration_{{0.005, 0.01, 0.02, 0.03, 0.05, 0.1, 0.2, 0.5, 1.0, 3.0}};
   http::Histogram evaluation_duration_{{0.001, 0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 3.0}};

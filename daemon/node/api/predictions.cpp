@@ -29,7 +29,7 @@ struct CachedModel {
 
   http::PredictResult predict(const http::PredictionQuery& query) {
     try {
-      if (build) served = ServedModel::create(std::exchange(build, nullptr)(), "recipe");
+      if (build) served = std::make_shared<const ServedModel>(std::exchange(build, nullptr)());
     } catch (const std::exception& error) {  // A request must not end the run.
       served = sgd::file_error("the model", describe_exception(error));
     }
@@ -38,19 +38,15 @@ struct CachedModel {
   }
 };
 
-// A recipe for text has a line per word, so it is parsed only once per run.
 http::ModelSummary NodeBackend::describe_model_interface() const {
   assert(context_.run().joined());
   const sgd::Run& run = context_.run();
   const sgd::RunSpec& spec = *run.spec();
-  if (!model_interface_ || model_interface_->first != spec.id) {
-    sgd::LinearModel model = sgd::make_empty_model(spec.constants.labels);
-    model.loss = spec.settings.loss;
-    model.threshold = spec.settings.threshold;
-    const auto recipe = sgd::parse_recipe(spec.recipe, "recipe");
-    model_interface_.emplace(spec.id, describe_interface(model, recipe ? &*recipe : nullptr));
-  }
-  return model_interface_->second;
+  sgd::LinearModel model = sgd::make_empty_model(spec.constants.labels);
+  model.loss = spec.settings.loss;
+  model.threshold = spec.settings.threshold;
+  model.recipe = spec.recipe;
+  return describe_interface(model);
 }
 
 void NodeBackend::predict(http::PredictionQuery query,

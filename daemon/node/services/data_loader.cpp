@@ -14,7 +14,6 @@
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
-#include "daemon/report/run_files.hpp"
 #include "sgd/data/data_source.hpp"
 #include "sgd/data/formats/cache_file.hpp"
 #include "sgd/run/steps/compatibility.hpp"
@@ -188,9 +187,6 @@ void DataLoader::on_loaded(std::expected<TrainingData, DataFailure> loaded,
                         {"features", rows.feature_count()},
                         {"fingerprint", sgd::hex(loaded->train->fingerprint)},
                         {"seconds", load_s}});
-    const auto model_fits = validate_model_path(
-        context_.options.model, loaded->train->feature_index.id_count(), rows.output_count());
-    if (!model_fits) return reject_data({kBadData, model_fits.error()});
   }
   if (!loaded->feature_warning.text.empty()) {
     context_.log.log_sensitive(LogLevel::kMinimal, "features_badly_scaled", "reason",
@@ -244,7 +240,7 @@ LearnOptions DataLoader::merged_learn_options(const sgd::RunSpec& spec) const {
   learn.settings.bias = spec.settings.bias;
   learn.label_offset = spec.constants.labels.offset;
   learn.settings.labels = spec.settings.labels;
-  learn.recipe_text = spec.recipe;
+  learn.fitted_recipe = spec.recipe;
   learn.is_recipe_from_run = true;
   return learn;
 }

@@ -22,7 +22,7 @@
 #include "sgd/job/export_model.hpp"
 #include "sgd/job/stages/advice.hpp"
 #include "sgd/job/stages/leak_warning.hpp"
-#include "sgd/model/binary_model.hpp"
+#include "sgd/model/model_file.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -75,7 +75,7 @@ ModelWriter::Failures write_result_files(const NodeOptions& options, const sgd::
                                          const sgd::FeatureInfo& feature_info,
                                          std::span<const http::HistoryRow> history, Logging& log,
                                          const std::atomic<bool>& is_leaving) {
-  ModelWriter writer(model, /*threads=*/1);
+  ModelWriter writer(model);
   writer.add_model(options.out / "model.bin");
   if (!options.model.empty()) writer.add_model(options.model);
   if (!options.weights.empty())

@@ -66,7 +66,7 @@ class Node(ProgramLog):
                 "--exit-with-parent",
             ]
             if plan.recipe:
-                arguments.append(f"--recipe={self._write_private('recipe', plan.recipe.text)}")
+                arguments.append(f"--recipe={self._write_private('recipe', plan.recipe.content)}")
             self._process = stack.enter_context(start_program(arguments, data.fds))
             self._reader = threading.Thread(target=self._follow_log, daemon=True)
             self._reader.start()

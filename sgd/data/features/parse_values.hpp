@@ -40,7 +40,7 @@ enum class DateOrder : std::uint8_t {
   kYearFirst,
   kBySeparator,  ///< The day comes first if dots separate the numbers, and otherwise the month.
 };
-/// The names of the DateOrder values that options and recipe files can state.
+/// The names of the DateOrder values that options and model files can state.
 inline constexpr std::array<std::string_view, 3> kDateOrderNames{"mdy", "dmy", "ymd"};
 /// The first of the 100 years that two digits stand for in POSIX.
 inline constexpr unsigned kDefaultFirstYear = 1969;

@@ -23,6 +23,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -30,6 +31,7 @@
 #include <utility>
 #include <vector>
 
+#include "sgd/base/codec.hpp"
 #include "sgd/base/error.hpp"
 #include "sgd/data/dataset/holdout.hpp"
 #include "sgd/data/dataset/labels.hpp"
@@ -38,15 +40,17 @@
 
 namespace hogwild::sgd {
 
+class Archive;
+
 /// The input formats that need a Recipe: `LABEL<TAB>TEXT` lines, or CSV.
 enum class InputFormat : std::uint8_t { kText, kCsv };
 
 /// Selects how a CSV column is used. A kWeight column holds the sample weight of each row.
 enum class ColumnKind : std::uint8_t { kNumeric, kCategorical, kText, kIgnored, kWeight, kDate };
 
-/// The names of the InputFormat values in options, recipe files and messages.
+/// The names of the InputFormat values in options, model files and messages.
 inline constexpr std::array<std::string_view, 2> kInputFormatNames{"text", "csv"};
-/// The names of the ColumnKind values in options, recipe files and messages.
+/// The names of the ColumnKind values in options, model files and messages.
 inline constexpr std::array<std::string_view, 6> kColumnKindNames{"numeric", "categorical", "text",
                                                                   "ignored", "weight",      "date"};
 
@@ -91,7 +95,7 @@ struct RecipeColumn {
   /// True if training had values of other types too. Otherwise such a value is an error.
   bool has_mixed_types = false;
   std::vector<double> knots{};  ///< The corners of a numeric column's curve, if it has one.
-  // What training has seen. Further training widens it; see strip_observations().
+  // What training has seen. Further training widens it; hash_recipe() ignores it.
   std::optional<NumberRange> range{};  ///< Unset if no process has seen all training rows.
   std::uint64_t calendar = 0;          ///< Bit i is set if a date had the calendar value i.
 
@@ -219,6 +223,9 @@ struct Recipe {
   friend bool operator==(const Recipe&, const Recipe&) = default;
 };
 
+/// A fitted recipe that a job, its data and its models share. It is null for numeric input.
+using SharedRecipe = std::shared_ptr<const Recipe>;
+
 /// Assigns the zero-based features of a recipe. With k numeric and date columns, the first k
 /// features are their values, and the next k their indicators of a missing value. Then each date
 /// column has kCalendarValues indicators. The listed categories and the basis functions of curves
@@ -239,16 +246,22 @@ struct FeatureLayout {
   std::uint32_t first_hashed = 0;       ///< The feature of hash bucket 0.
 };
 
-/// Serializes `recipe` as text for recipe files and models. Equal recipes give equal bytes.
+/// Writes or reads `recipe` as a field of a model file, and validates it.
+void archive_recipe(Archive& archive, SharedRecipe& recipe);
+/// Returns a model file that has only `recipe`. Equal recipes give equal bytes.
 [[nodiscard]] std::string format_recipe(const Recipe& recipe);
-/// Parses the output of format_recipe(). An error names the first invalid line of the file `name`.
-[[nodiscard]] Result<Recipe> parse_recipe(std::string_view text, const std::string& name);
-/// Reads and parses a recipe file. Fails if the file is unreadable or not a valid recipe.
-[[nodiscard]] Result<Recipe> load_recipe(const std::string& path);
+/// Returns the recipe in the contents of a model file. Fails if they are invalid or have no recipe.
+/// `name` is the file name for that message.
+[[nodiscard]] Result<SharedRecipe> parse_recipe(std::string_view file, const std::string& name);
+/// Reads a model file, which may be compressed, and returns its recipe as parse_recipe() does.
+[[nodiscard]] Result<SharedRecipe> load_recipe(const std::string& path);
 
-/// Returns a serialized recipe without its last lines, which record what training has seen. Two
-/// recipes define the same features if the results are equal.
-[[nodiscard]] std::string_view strip_observations(std::string_view recipe_text);
+/// Encodes or decodes `recipe`, depending on the direction of `codec`. Decoding validates it.
+void code(Codec& codec, SharedRecipe& recipe);
+
+/// Returns a hash of the features that `recipe` defines, as 16 hexadecimal digits, or "" for null.
+/// It ignores what training has merely observed, such as ranges, which further training widens.
+[[nodiscard]] std::string hash_recipe(const SharedRecipe& recipe);
 
 /// The numbers or dates that some training rows have in one column. For a categorical column, it
 /// only states that they have values that the recipe does not list.
@@ -266,13 +279,11 @@ struct ColumnRange {
 void widen_ranges(const std::vector<ColumnRange>& ranges, Recipe& recipe);
 /// Removes the ranges and RecipeColumn::has_all_categories, so that no value is clamped or dropped.
 void forget_ranges(Recipe& recipe);
-/// Returns Recipe::format from a serialized recipe, or nullopt if `recipe_text` is empty.
-[[nodiscard]] std::optional<InputFormat> parse_input_format(std::string_view recipe_text);
-/// Returns the numeric and date columns of a serialized recipe, which give its first features.
-/// They may lack knots and ranges. Returns an empty list if `recipe_text` is empty or invalid.
-[[nodiscard]] std::vector<RecipeColumn> parse_number_columns(std::string_view recipe_text);
-/// Returns the class names (for labels 1, 2, …) from a serialized recipe, without parsing the rest.
-/// Returns an empty list if `recipe_text` is empty or the labels are numeric.
-[[nodiscard]] std::vector<std::string> parse_class_names(std::string_view recipe_text);
+/// Returns a copy of `recipe` after forget_ranges(), or null for null.
+[[nodiscard]] SharedRecipe copy_without_ranges(const SharedRecipe& recipe);
+/// Returns the numeric and date columns of `recipe`, which give its first features; none for null.
+[[nodiscard]] std::vector<RecipeColumn> list_number_columns(const SharedRecipe& recipe);
+/// Returns the names of the labels 1, 2, …; none if `recipe` is null or the labels are numeric.
+[[nodiscard]] std::vector<std::string> list_class_names(const SharedRecipe& recipe);
 
 }  // namespace hogwild::sgd

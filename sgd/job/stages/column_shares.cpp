@@ -212,8 +212,7 @@ std::vector<ColumnShare> rank_columns(std::span<const std::string> names,
 
 ColumnContributions::ColumnContributions(const RunSpec& spec, const Weights& weights)
     : weights_(weights) {
-  if (parse_input_format(spec.recipe) != InputFormat::kCsv) return;
-  const auto recipe = parse_recipe(spec.recipe, "recipe");
+  const SharedRecipe& recipe = spec.recipe;
   if (!recipe || recipe->columns.size() + recipe->crosses.size() < 2) return;
   const FeatureColumns columns = find_feature_columns(spec, *recipe);
   const std::size_t outputs = weights.output_count();

@@ -83,7 +83,7 @@ std::optional<std::string> describe_leak(const RunSpec& spec, const LinearModel&
   // Many features, such as words, can fit any training rows, whereas a leak needs only a few.
   const bool may_be_memorized = features.size() * features.size() > rows;
   if (result.metrics.rows == 0 && may_be_memorized) return std::nullopt;
-  if (!spec.recipe.empty()) features.clear();  // Their numbers mean nothing to the user.
+  if (spec.recipe) features.clear();  // Their numbers mean nothing to the user.
   return fmt::format(
       "the labels are predicted almost perfectly{}; check for a leak, and leave out any input that "
       "is unknown at prediction time{}",

@@ -12,7 +12,7 @@ std::expected<PlannedJob, std::string> plan_job(RunSpec spec,
                                                 JobStatistics statistics,
                                                 const InitialWeights* initial) {
   spec.constants = std::move(statistics.constants);
-  spec.settings.recipe = hash_text(strip_observations(spec.recipe));
+  spec.settings.recipe = hash_recipe(spec.recipe);
   apply_defaults(explicit_settings, statistics.nonzeros, spec, initial);
   if (auto valid = validate_run_spec(spec); !valid) return std::unexpected(valid.error());
   if (initial == nullptr) return PlannedJob{std::move(spec)};

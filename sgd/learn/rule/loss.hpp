@@ -12,7 +12,6 @@ namespace hogwild::sgd {
 
 /// The loss function of a model. Classification losses (hinge, logistic, squared hinge) take the
 /// margin m = y·(w·x + b). Regression losses (squared, Huber) take the residual r = y − w·x − b.
-/// The numeric values are part of the binary model format.
 enum class Loss : std::uint8_t {
   kHinge = 0,
   kLogistic = 1,

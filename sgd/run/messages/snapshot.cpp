@@ -119,8 +119,7 @@ static void code(Codec& codec, Solution& solution, const RunSpec& spec) {
            std::ranges::all_of(weights.bias, is_finite) &&
            std::ranges::all_of(weights.subgradient, is_subgradient) && weights.unit > 0 &&
            is_finite(weights.unit) && solution.gap.value_or(0) >= 0 &&
-           solution.gap.value_or(0) < 1 &&
-           ObjectiveSettings{.lambda = spec.final_lambda(&solution)}.is_valid();
+           solution.gap.value_or(0) < 1 && is_storable_lambda(spec.final_lambda(&solution));
   });
 }
 

@@ -10,7 +10,7 @@ void LocalMember::set_data(LocalData data) {
   // Later descriptions are of rows that were converted for a run, or downloaded from it.
   if (!data_ && data.has_train) {
     settings_.loss = data.loss.value_or(settings_.loss);
-    settings_.recipe = hash_text(strip_observations(data.recipe));
+    settings_.recipe = hash_recipe(data.recipe);
     settings_.train_source = data.summary ? "" : data.train_source;
     settings_.test_source = data.test_source;
     const bool has_all_rows = data.constants && !data.summary;

@@ -82,8 +82,8 @@ struct LocalData {
   // Sources from which any node can generate the rows itself, such as "synth:rcv1"; else empty.
   std::string train_source{};
   std::string test_source{};
-  std::string recipe{};  ///< RunSpec::recipe for a run that this member creates.
-  std::string names{};   ///< RunSpec::feature_names for a run that this member creates.
+  SharedRecipe recipe{};  ///< RunSpec::recipe for a run that this member creates.
+  std::string names{};    ///< RunSpec::feature_names for a run that this member creates.
   /// The loss that suits the training rows, if the user has not given one.
   std::optional<Loss> loss{};
   /// True if the labels of all partitions together decide between classes and numbers.

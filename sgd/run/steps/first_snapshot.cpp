@@ -27,11 +27,11 @@ std::expected<JobStatistics, std::string> gather_statistics(const RunPlan& plan)
 }
 
 /// Returns the recipe of the run, whose ranges cover the rows of all members.
-std::string complete_recipe(const RunPlan& plan) {
-  auto recipe = parse_recipe(plan.data->recipe, {});
-  if (!recipe || plan.summaries.empty()) return plan.data->recipe;
+SharedRecipe complete_recipe(const RunPlan& plan) {
+  if (!plan.data->recipe || plan.summaries.empty()) return plan.data->recipe;
+  const auto recipe = std::make_shared<Recipe>(*plan.data->recipe);
   for (const auto& summary : plan.summaries) widen_ranges(summary->ranges, *recipe);
-  return format_recipe(*recipe);
+  return recipe;
 }
 
 }  // namespace

@@ -160,8 +160,8 @@ $ data convert --hash 9 in out.svm
 --hash: applies only to CSV or text input; add --from text or --from csv
 $ train a.svm --label y
 --label: applies only to CSV or text input; add --from text or --from csv
-$ data convert --recipe r --fit f in out.svm
---fit: --recipe already defines this; use only one of them
+$ data convert --recipe r --model f in out.svm
+--model: --recipe already defines this; use only one of them
 $ predict d --model m --scores --probabilities
 --scores and --probabilities: use only one of them
 $ node --gossip 10.0.0.1:7420
@@ -173,13 +173,13 @@ $ node --http 127.0.0.1:7420
 
 # An output that is an input or another output. "link" and "hard" refer to "a", and "dangling" to "new".
 $ train a --model m.onnx
---model 'm.onnx': cannot write this format; use .model or .bin or .liblinear
+--model 'm.onnx': cannot write this format; use .model or .bin
 $ export a m.tflite
 'm.tflite': cannot write this format
 $ export a m.bin.gz
 'm.bin.gz': cannot write this format
-$ train a --model m.BIN
---model 'm.BIN': cannot write this format
+$ train a --model m.liblinear
+--model 'm.liblinear': cannot write this format
 $ train a --weights-csv w.json
 --weights-csv 'w.json': cannot write this format; use .csv
 $ predict m a --output p.json.gz
@@ -212,8 +212,8 @@ $ predict a --model m --output x --report x
 --output and --report name the same file
 $ data convert b.svm b.svm
 IN and OUT name the same file
-$ data convert --from csv a b.svm --fit b.svm
---fit and OUT name the same file
+$ data convert --from csv a b.svm --model b.svm
+--model and OUT name the same file
 $ node --train a --log-file a
 --log-file and --train name the same file
 $ train - --test -

@@ -10,6 +10,7 @@ import re
 import pytest
 
 from support import hogwild, trained
+from support.model_file import read_model
 
 BOTH_CLASSES = r"\A.*[,;]predicted_\w+\n.*[,;]positive\n.*[,;]negative\n\Z"
 WORDS = {
@@ -37,7 +38,7 @@ def test_a_model_trained_on_converted_text_predicts_plain_text(swarm):
     recipe, rows, test_rows, report = (
         swarm.directory / name for name in ["recipe", "train.hwd", "test.svm.gz", "report.json"]
     )
-    hogwild("data", "convert", "--from", "text", "--hash", 16, "--fit", recipe, train, rows)
+    hogwild("data", "convert", "--from", "text", "--hash", 16, "--model", recipe, train, rows)
     hogwild("data", "convert", "--recipe", recipe, test, test_rows)
     for model in [swarm.directory / "m", swarm.directory / "m.bin"]:
         result = trained(
@@ -73,8 +74,9 @@ def test_a_model_trained_on_converted_text_predicts_plain_text(swarm):
     data = ["--train", rows, "--epochs", 3, "--on-finish", "serve"]
     for node in swarm.start_together([*data, "--recipe", recipe], data):
         node.await_finished()
-        assert node.export("model.liblinear").read_text().endswith(recipe.read_text())
-    other = swarm.write("other", recipe.read_text().replace("ngrams 1", "ngrams 2"))
+        assert read_model(node.out / "model.bin")["recipe"] == read_model(recipe)["recipe"]
+    other = swarm.directory / "other"
+    hogwild("data", "convert", "--from", "text", "--ngrams", 2, "--model", other, train, "-")
     swarm.launch("wrong", "--train", rows, "--recipe", other, "--join", node.gossip).await_log("has other settings")
 
 
@@ -174,7 +176,7 @@ def test_a_server_answers_with_a_saved_model_and_its_class_names(swarm):
     )
     assert "  review:good\n" in completed.stdout
     assert ",review:good,positive," in (swarm.directory / "w.csv").read_text()
-    assert "slow" not in model.read_text()
+    assert b"slow" not in model.read_bytes()
     node = swarm.serve(model)
     rows = "\ufeffreview;price\r\na good one;80\r\nslow and bad;\r\n".encode()  # as Excel writes it
     assert re.search(BOTH_CLASSES, node.text("/v1/predict?from=csv", "POST", rows))

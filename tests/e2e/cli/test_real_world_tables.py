@@ -182,7 +182,7 @@ def test_two_numeric_columns_have_their_own_features_and_a_small_model(tables):
     output, report = tables.train(tables.write_lines("t.csv", "feature_139,feature_266,label", *rows), "--test", "20%")
     assert " 2 features;" in output
     assert report["result"]["test_accuracy"] > 0.97
-    assert tables.model.stat().st_size < 1000
+    assert tables.model.stat().st_size < 2000
 
 
 def test_one_invalid_value_leaves_a_column_numeric(tables):
@@ -277,7 +277,7 @@ def test_predict_reports_an_unknown_label_by_name(tables):
 def test_training_rejects_a_label_that_the_recipe_does_not_have(swarm, tables):
     table, recipe = write_pets(tables, "t.csv", ["cat", "dog"]), swarm.directory / "recipe"
     tables.train(table)
-    hogwild("data", "convert", "--fit", recipe, table, swarm.directory / "rows.svm")
+    hogwild("data", "convert", "--model", recipe, table, swarm.directory / "rows.svm")
     more = write_pets(tables, "more.csv", ["cat", "dog", "emu"])
     for option in [["--init", tables.model], ["--recipe", recipe]]:
         error = hogwild("train", more, *option, code=3).stderr
@@ -457,6 +457,6 @@ def test_empty_records_and_quoted_line_breaks_get_one_prediction_each(swarm, tab
 def test_training_gives_the_same_model_from_a_file_an_xz_file_and_standard_input(swarm, tables):
     text = "a,b,label\n" + "".join(f"{a},{b},{int(a > b)}\n" for a, b in tables.gaussians(300))
     options = ["--from", "csv", "--threads", 1, "--model", "-"]
-    expected = hogwild("train", swarm.write("t.csv", text), *options).stdout
-    assert hogwild("train", swarm.write("t.xz", lzma.compress(text.encode())), *options).stdout == expected
-    assert hogwild("train", "-", *options, input=text).stdout == expected
+    expected = hogwild("train", swarm.write("t.csv", text), *options, text=False).stdout
+    assert hogwild("train", swarm.write("t.xz", lzma.compress(text.encode())), *options, text=False).stdout == expected
+    assert hogwild("train", "-", *options, input=text.encode(), text=False).stdout == expected

@@ -214,8 +214,8 @@ def test_binary_csr_input_is_equivalent_to_text(swarm):
         rows.write(content)
         source = f"/dev/fd/{rows.fileno()}"
         assert (
-            hogwild("train", source, "--test", source, *training, "-", pass_fds=[rows.fileno()]).stdout
-            == model.read_text()
+            hogwild("train", source, "--test", source, *training, "-", pass_fds=[rows.fileno()], text=False).stdout
+            == model.read_bytes()
         )
     from_text, from_binary = (hogwild("predict", "--model", model, "--data", data).stdout for data in (text, binary))
     assert from_text == from_binary

@@ -39,8 +39,7 @@ def test_a_joiner_gets_the_model_of_a_job_with_extreme_options(swarm, rows, case
     swarm.assert_same_result([first, joiner], accuracy=None)
     for event in ["invalid_object", "checkpoint_failed"]:
         assert event not in first.log + joiner.log
-    for model in [joiner.out / "model.bin", joiner.export("model.liblinear")]:
-        hogwild("predict", model, rows)
+    hogwild("predict", joiner.out / "model.bin", rows)
 
 
 def test_a_label_that_no_model_file_can_hold_is_refused(rows):

@@ -118,7 +118,7 @@ def assert_no_processes_remain(swarm):
     wait_until(lambda: find_processes(swarm.directory) == [], "all child processes have exited")
 
 
-@pytest.mark.parametrize(("mode", "name"), [("async", "model.liblinear"), ("sync", "model.bin")])
+@pytest.mark.parametrize(("mode", "name"), [("async", "my.model"), ("sync", "model.bin")])
 def test_nodes_train_and_the_result_is_shown(swarm, mode, name):
     model, weights = swarm.directory / name, swarm.directory / "weights.csv"
     completed = run_to_end(swarm, mode, "3", "--model", model, "--weights-csv", weights, out=mode)

@@ -97,7 +97,7 @@ def test_tables_share_a_recipe_from_other_rows_and_may_have_only_a_header(swarm)
     header, *records = (REPOSITORY / "tests/e2e/learning/data/wine.csv").read_text().splitlines(keepends=True)
     whole, recipe = swarm.write("whole.csv", [header, *records]), swarm.directory / "recipe"
     sample = swarm.write("sample.csv", [header, *records[::30]])
-    hogwild("data", "convert", "--fit", recipe, "--label", "label", sample, swarm.directory / "sample.svm")
+    hogwild("data", "convert", "--model", recipe, "--label", "label", sample, swarm.directory / "sample.svm")
     options = ["--recipe", recipe, *LOGISTIC]
     shards = [[header, *records[0::2]], [header, *records[1::2]], [header]]
     nodes = start_shards(swarm, shards, "--test", whole, *options, *SGD, "--epochs", 300, suffix="csv")

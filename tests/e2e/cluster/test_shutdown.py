@@ -108,7 +108,7 @@ def test_sighup_during_startup_does_not_terminate_the_node(swarm):
     status = pathlib.Path(f"/proc/{node.process.pid}/status")
     wait_until(lambda: re.search(r"SigBlk:\s*0*1\n", status.read_text()), "SIGHUP is blocked")
     node.signal(SIGHUP)
-    pipe.write_text(hogwild("train", TEST, "--epochs", 1, "--model", "-").stdout)
+    pipe.write_bytes(hogwild("train", TEST, "--epochs", 1, "--model", "-", text=False).stdout)
     node.await_log("event=evaluation")
     terminate(node)
 

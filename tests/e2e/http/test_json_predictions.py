@@ -122,7 +122,7 @@ def test_doubtful_rows_get_warnings_and_invalid_rows_get_errors(swarm, model):
 def test_many_classes_have_scores_and_probabilities_by_name_on_servers_and_nodes(swarm, model):
     options = ["--label", "species", "--loss", "logistic"]
     node = swarm.start_finished(*options, data=["--train", PENGUINS])
-    model.write_text(node.text("/v1/model.liblinear"))
+    model.write_bytes((node.out / "model.bin").read_bytes())
     server = swarm.serve(model)
     rows = list(csv.DictReader(io.StringIO(PENGUINS.read_text())))
     answer = server.predict(rows)

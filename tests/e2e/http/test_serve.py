@@ -13,14 +13,15 @@ import threading
 import pytest
 
 from support import LIMIT_SECONDS, REPOSITORY, SIGHUP, SIGTERM, connect, hogwild, shell, wait_until
+from support.model_file import make_model_file
 
 ROW = [{"1": 1}]
 LARGE_REQUEST = ROW * 500  # too large for the network thread
 
 
 def make_model(weight):
-    """Returns a model in LIBLINEAR's format that gives ROW the score `weight`."""
-    return f"solver_type L2R_LR\nnr_class 2\nlabel 1 -1\nnr_feature 1\nbias -1\nw\n{weight}\n"
+    """Returns a model file that gives ROW the score `weight`."""
+    return make_model_file([weight])
 
 
 @pytest.fixture
@@ -91,8 +92,8 @@ def test_a_broken_file_leaves_the_old_model_in_place(swarm, model):
         wait_until(lambda: line in server.text("/metrics"), line)
 
     damages = [
-        lambda: model.write_text(make_model(5)[:-2]),
-        lambda: model.write_text(make_model(5) + "recipe 1\nnonsense\n"),
+        lambda: model.write_bytes(make_model(5)[:-2]),
+        lambda: model.write_bytes(make_model_file([5], recipe="nonsense")),
         model.unlink,
         lambda: os.mkfifo(model),
     ]

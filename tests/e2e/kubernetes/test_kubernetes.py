@@ -292,7 +292,7 @@ def test_a_followed_run_survives_a_restart_scaling_and_a_drain(namespace):
 
     namespace.start(forward.removesuffix(" &"), until="Forwarding")
     assert "hogwild-" in namespace.shell("\n".join(requests), cwd=namespace.directory)
-    assert "solver_type" in (namespace.directory / "model.liblinear").read_text()
+    assert (namespace.directory / "model.bin").read_bytes().startswith(b"hogwild model")
     namespace.shell(STOP)
     assert follower.wait(TIMEOUT_SECONDS) == 0, output.read_text()
     assert "identical on all 3 nodes" in output.read_text()

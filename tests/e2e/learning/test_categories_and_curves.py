@@ -9,6 +9,7 @@ import numpy as np
 import pytest
 
 from support import hogwild
+from support.model_file import read_model
 
 SHOPS = {f"shop {i}": i * 7 % 30 for i in range(30)}
 RECIPE = ["--label", "sales", "--splines", "--hash", 1]  # Hashed shops would share two weights.
@@ -47,7 +48,7 @@ def test_divided_rows_give_the_true_model_as_train_does(swarm, parts, model, div
     sources = [[parts, *RECIPE]] * 2
     if division == "--shard":
         recipe = swarm.directory / "recipe"
-        hogwild("data", "convert", parts, swarm.directory / "all.svm", *RECIPE, "--fit", recipe)
+        hogwild("data", "convert", parts, swarm.directory / "all.svm", *RECIPE, "--model", recipe)
         sources = [[swarm.directory / f"part-{i}.csv", "--recipe", recipe] for i in range(2)]
     nodes = swarm.start_together(*([division, "--train", *source] for source in sources))
     for node in nodes:
@@ -61,9 +62,9 @@ def test_divided_rows_give_the_true_model_as_train_does(swarm, parts, model, div
 
 @pytest.mark.parametrize("route", ["converted", "--split", "--shard"])
 def test_a_category_that_a_given_recipe_lacks_is_learnt_and_used(swarm, parts, route):
-    recipe, converted, model = (swarm.directory / name for name in ["first.recipe", "rows.svm", "m.bin"])
+    recipe, converted, model = (swarm.directory / name for name in ["recipe.model", "rows.svm", "m.bin"])
     first, second = (swarm.directory / f"part-{i}.csv" for i in range(2))
-    hogwild("data", "convert", first, converted, "--label", "sales", "--splines", "--fit", recipe)
+    hogwild("data", "convert", first, converted, "--label", "sales", "--splines", "--model", recipe)
     if route == "converted":
         hogwild("data", "convert", parts, converted, "--recipe", recipe)
         hogwild("train", converted, "--recipe", recipe, "--model", model)
@@ -104,17 +105,10 @@ def test_further_training_learns_a_new_category_and_says_that_it_is_hashed(swarm
     trained = hogwild("train", more, "--init", model, "--model", model)
     assert "hashed, and may share a weight: shop (2000 of 4000 rows)" in trained.stdout + trained.stderr
     assert predict_lead() > before
-    assert "\ncomplete " not in model.read_text()
+    assert not read_model(model)["recipe"]["columns"][0]["has_all_categories"]
 
 
-def test_a_text_model_has_no_lines_for_unused_hash_buckets_unless_it_is_for_liblinear(swarm, parts):
-    binary, text, dense, copy = (swarm.directory / name for name in ["m.bin", "m.model", "m.liblinear", "copy.bin"])
-    hogwild("train", parts, "--label", "sales", "--cross", "shop:x", "--model", binary)
-    for path in text, dense:
-        hogwild("export", binary, path)
-        hogwild("export", path, copy)
-        assert copy.read_bytes() == binary.read_bytes()
-    assert len(text.read_text().splitlines()) < 100
-    assert "\nw\n" in dense.read_text()
-    text.write_text(text.read_text().replace("\n4 ", "\n3 "))
-    assert 'found the id "3"; expected a number from 4 to' in hogwild("export", text, copy, code=3).stderr
+def test_a_model_takes_no_space_for_unused_hash_buckets(swarm, parts):
+    model = swarm.directory / "m.model"
+    hogwild("train", parts, "--label", "sales", "--cross", "shop:x", "--model", model)
+    assert model.stat().st_size < 5000

@@ -51,8 +51,9 @@ def test_the_report_has_the_documented_fields_and_predict_reproduces_its_accurac
 def test_liblinear_makes_the_same_predictions_with_a_trained_model(swarm):
     model, rows = swarm.directory / "m", swarm.write("rows.svm", synthetic_rows(2000, "test"))
     hogwild("train", TRAIN, *SGD, "--epochs", 2, "--model", model)
+    hogwild("export", model, f"{model}.liblinear")
     assert (
-        shell(f"liblinear-predict -q {rows} {model} /dev/stdout")
+        shell(f"liblinear-predict -q {rows} {model}.liblinear /dev/stdout")
         == hogwild("predict", "--model", model, "--data", rows).stdout
     )
 
@@ -121,19 +122,18 @@ def test_class_weights_move_errors_to_the_other_class():
     assert positives("--class-weight", "1=5") > 1.05 * positives()
 
 
-def test_a_run_starts_from_a_text_or_binary_model_and_joiners_get_the_same_initial_weights(swarm):
+def test_a_run_starts_from_a_model_and_joiners_get_the_same_initial_weights(swarm):
     def objective(*arguments):
         return trained(*DATA, "--seed", 1, *arguments)["result"]["objective"]
 
-    text, binary, other = (swarm.directory / name for name in ["m", "m.bin", "other"])
-    optimum = objective(*SGD, "--epochs", 10, "--model", text)
-    objective(*SGD, "--epochs", 10, "--model", binary, "--threads", 1)
+    model, other = (swarm.directory / name for name in ["m", "other"])
+    optimum = objective(*SGD, "--epochs", 10, "--model", model)
     objective(*SGD, "--epochs", 1, "--lambda", 1e-2, "--model", other)
-    for model in [text, binary]:  # the initial state equals the model, up to rounding of the integer sums
-        assert objective("--init", model, "--updates", 1) < 1.01 * optimum
+    # The initial state equals the model, up to rounding of the integer sums.
+    assert objective("--init", model, "--updates", 1) < 1.01 * optimum
     assert objective(*SGD, "--updates", 1) > 1.5 * optimum
 
-    nodes = swarm.start_swarm(2, "--init", text, "--rate", 500, *SGD, "--max-time", "10m")
+    nodes = swarm.start_swarm(2, "--init", model, "--rate", 500, *SGD, "--max-time", "10m")
     nodes[0].await_training()
     nodes.append(swarm.start("late", "--join", nodes[0].gossip, "--rate", 500))
     swarm.launch("stranger", "--join", nodes[0].gossip, "--init", other).assert_ends(4, "--init is")

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from support import COMPARED_BYTES, ENDLESS, HOGWILD, SGD, hogwild, trained
+from support.model_file import read_model
 
 np = pytest.importorskip("numpy")
 linear_model = pytest.importorskip("sklearn.linear_model")
@@ -119,7 +120,7 @@ def test_arrays_give_the_model_and_the_predictions_of_the_same_rows_as_text(swar
     models = [swarm.directory / name for name in ("arrays.model", "text.model")]
     for data, model in zip((arrays, text), models):
         hogwild("train", data, "--loss", "logistic", "--seed", 1, "--threads", 1, "--model", model)
-    assert models[0].read_bytes() == models[1].read_bytes().replace(b"\nrows ", b"\ncolumns 40\nrows ")
+    assert read_model(models[0]) == read_model(models[1]) | {"array_columns": 40}
     dense, sparse = (
         hogwild("predict", "--model", models[0], "--data", data, "--scores").stdout.replace(":", " ")
         for data in (arrays.split(",")[0], text)

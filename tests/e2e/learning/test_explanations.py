@@ -125,8 +125,8 @@ def test_a_column_that_is_constant_within_each_shard_gets_its_share(swarm):
         return "north" if is_north else "south", x, 4 * is_north + x + gauss(0, 0.1)
 
     header, *rows = generate_table("region,x,label", make_row)
-    recipe = swarm.directory / "table.recipe"
-    hogwild("data", "convert", swarm.write("all.csv", [header, *rows]), swarm.directory / "all.svm", "--fit", recipe)
+    recipe = swarm.directory / "recipe.model"
+    hogwild("data", "convert", swarm.write("all.csv", [header, *rows]), swarm.directory / "all.svm", "--model", recipe)
     shards = [
         swarm.write(f"{name}.csv", [header, *(row for row in rows if name in row)]) for name in ["north", "south"]
     ]

@@ -32,7 +32,7 @@ def write_data(swarm, is_multilabel):
 
 
 def train_and_predict(swarm, is_multilabel, *arguments):
-    """Returns the report, the predictions and the stderr of `predict`. Text and binary models must agree."""
+    """Returns the report, the predictions and the stderr of `predict`. The name of the model must not matter."""
     data, predicted = write_data(swarm, is_multilabel), set()
     for model in [swarm.directory / "m", swarm.directory / "m.bin"]:
         report = trained(*data, "--seed", 1, "--threads", 1, "--model", model)

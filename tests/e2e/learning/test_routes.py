@@ -128,7 +128,7 @@ def test_divided_tables_keep_the_columns_hours_and_dates_that_one_node_does_not_
     options = ["--columns", "padding=ignored"]
     if division == "--shard":
         recipe = swarm.directory / "recipe"
-        hogwild("data", "convert", "--fit", recipe, *options, shards[0], swarm.directory / "first.svm")
+        hogwild("data", "convert", "--model", recipe, *options, shards[0], swarm.directory / "first.svm")
         options = ["--recipe", recipe]
     options += ["--test", test]
     sources = shards if division == "--shard" else [files] * 2
@@ -224,7 +224,9 @@ def run_shards(swarm, write, rows, options):
     paths = [write(swarm.directory / f"shard{i}", X[shard], y[shard]) for i, shard in enumerate(shards)]
     if write is write_csv:
         recipe = swarm.directory / "recipe"
-        hogwild("data", "convert", "--fit", recipe, write(swarm.directory / "all", *rows), swarm.directory / "all.hwd")
+        hogwild(
+            "data", "convert", "--model", recipe, write(swarm.directory / "all", *rows), swarm.directory / "all.hwd"
+        )
         options = [*options, "--recipe", recipe]
     nodes = swarm.start_together(*(["--train", path, "--shard", *options] for path in paths))
     for node in nodes:

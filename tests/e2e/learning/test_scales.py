@@ -4,6 +4,7 @@ import numpy as np
 import pytest
 
 from support import hogwild, trained
+from support.model_file import read_model
 
 
 def write_formats(swarm, X, y, weights=None):
@@ -135,8 +136,8 @@ def test_init_keeps_the_lack_of_an_intercept_and_the_state(swarm):
     source, model = write_formats(swarm, *wide(np.random.default_rng(4)))[1], swarm.directory / "model"
     hogwild("train", *source, "--bias=false", "--keep-state", "--model", model)
     hogwild("train", *source, "--init", model, "--model", model)
-    assert "\nbias -1\n" in model.read_text()
-    assert "\nstate 1 " in model.read_text()
+    assert not read_model(model)["intercepts"]
+    assert read_model(model)["state"]["features"][0] == 0
 
 
 def test_init_keeps_the_precision_of_large_labels(swarm):

@@ -7,6 +7,7 @@ import random
 import pytest
 
 from support import SGD, TEST, run, synthetic_rows
+from support.model_file import make_model_file, read_model
 
 
 class Trainer:
@@ -30,11 +31,11 @@ class Trainer:
 
     def objective(self, rows, strength=1e-4):
         """Returns λ/2·‖w‖² plus the mean hinge loss of self.model on `rows`."""
-        weights = self.model.read_text().split("\nw\n")[1].split("rows")[0].split()[:-1]  # without the intercept
+        weights = read_model(self.model)["weights"]
         scored = run("predict", "--model", self.model, "--data", rows, "--scores").stdout.splitlines()
         labels = [float(line.split(" ", 1)[0]) for line in rows.read_text().splitlines()]
         losses = [max(0.0, 1 - label * float(line.split()[1])) for label, line in zip(labels, scored)]
-        return strength / 2 * sum(float(weight) ** 2 for weight in weights) + sum(losses) / len(losses)
+        return strength / 2 * sum(weight**2 for weight in weights) + sum(losses) / len(losses)
 
     def train_days(self, days, *arguments):
         """Trains on each list of rows in turn, starting each time from the previous model."""
@@ -52,7 +53,11 @@ class Trainer:
         ]
 
     def model_row_count(self):
-        return int(next(line for line in self.model.read_text().splitlines() if line.startswith("rows ")).split()[1])
+        return read_model(self.model)["rows"]
+
+    def get_weight(self, feature_id):
+        model = read_model(self.model)
+        return dict(zip(model["features"], model["weights"])).get(feature_id - 1, 0)
 
 
 @pytest.fixture
@@ -155,13 +160,10 @@ def test_a_day_of_one_of_three_classes_does_not_displace_the_others(trainer):
 
 
 def test_rows_just_inside_the_margin_do_not_keep_a_model_from_learning(swarm, trainer):
-    old = swarm.write(
-        "old",
-        "solver_type L2R_L1LOSS_SVC_DUAL\nnr_class 2\nlabel 1 -1\nnr_feature 2\nbias -1\nw\n-0.95\n1.5\nrows 20000\n",
-    )
+    old = swarm.write("old", make_model_file([-0.95, 1.5], loss="hinge", rows=20000))
     day = ["-1 1:1\n"] * 2000 + ["1 2:1\n"] * 300 + ["1 1:0.7 3:0.7\n"] * 40  # feature 3 is new
     trainer.train(swarm.write("day.svm", day), "--init", old, "--bias=false", "--epochs", 5)
-    assert float(trainer.model.read_text().split("\nw\n")[1].split()[2]) > 0.5
+    assert trainer.get_weight(3) > 0.5
 
 
 def test_a_model_keeps_its_loss_unless_another_is_given(swarm, trainer):
@@ -244,7 +246,7 @@ def test_keep_state_accumulates_gradients_of_weights_that_l1_holds_at_zero(train
     days = [usual * 10] + [usual + ["1 3:1\n"] * 10] * 6  # feature 3 exceeds 2 % of the rows only over several days
     for more, is_used in [([], False), (["--keep-state"], True)]:
         trainer.train_days(days, "--loss", "hinge", "--l1", 0.02, "--bias=false", *SGD, "--epochs", 1, *more)
-        assert (float(trainer.model.read_text().split("\nw\n")[1].split()[2]) > 0) == is_used
+        assert (trainer.get_weight(3) > 0) == is_used
 
 
 def test_a_day_may_add_features_omit_features_or_have_one_class(swarm, trainer):
@@ -291,7 +293,7 @@ def test_a_cluster_continues_training_from_a_model(swarm, trainer):
         swarm.start("node-3", "--expect", 3, "--join", first.gossip),
     ]
     swarm.assert_same_result(nodes)
-    trainer.model = first.export("model.liblinear")
+    trainer.model = first.out / "model.bin"
     assert trainer.model_row_count() == 6000
-    assert "\nstate " in trainer.model.read_text()
+    assert read_model(trainer.model)["state"]["features"]
     assert len({(node.out / "model.bin").read_bytes() for node in nodes}) == 1

@@ -133,8 +133,8 @@ def test_a_weight_column_counts_in_predict_in_folds_and_in_private_test_rows(swa
     assert report["train"]["cross_validation"]["accuracy"]["pooled"] == pytest.approx(0.9)
     expected = predict(swarm, model, files[1])[1]["measures"]
     assert (expected["precision"], expected["recall"]) == pytest.approx((0.9, 9 / 11))
-    recipe = swarm.directory / "clicks.recipe"
-    hogwild("data", "convert", files[0], swarm.directory / "all.hwd", "--fit", recipe, *options[:-2])
+    recipe = swarm.directory / "recipe.model"
+    hogwild("data", "convert", files[0], swarm.directory / "all.hwd", "--model", recipe, *options[:-2])
     options = ["--recipe", recipe, "--seed", 1]
     nodes = swarm.start_together(*(["--shard", "--train", file, "--test", "40%", *options] for file in files))
     found = swarm.assert_same_result(nodes)["result"]["measures"]

@@ -7,7 +7,8 @@ import pytest
 from customers import make_customers, np, pd, to_classes
 
 from hogwild import HogwildClassifier, HogwildRegressor
-from support import hogwild
+from support import REPOSITORY, hogwild
+from support.model_file import make_model_file
 
 pytestmark = pytest.mark.filterwarnings("error::hogwild.HogwildWarning", "ignore:the labels are predicted almost")
 
@@ -148,15 +149,15 @@ def test_the_program_keeps_the_class_names_when_it_continues_a_model():
 
 
 @pytest.mark.parametrize(
-    ("header", "weights", "classes", "coef"),
+    ("labels", "weights", "classes", "coef"),
     [
-        ("solver_type L2R_LR\nnr_class 2\nlabel 0 1", "2\n", [0, 1], [[-2]]),
-        ("solver_type MCSVM_CS\nnr_class 3\nlabel 7 0.1 3", "1 2 3\n", [0.1, 3, 7], [[2], [3], [1]]),
+        ([0, 1], [2], [0, 1], [[-2]]),
+        ([7, 0.1, 3], [1, 2, 3], [0.1, 3, 7], [[2], [3], [1]]),
     ],
 )
-def test_python_reads_compressed_models_of_liblinear_whose_labels_are_not_sorted(header, weights, classes, coef):
-    with gzip.open("m.gz", "wt") as file:
-        file.write(f"{header}\nnr_feature 1\nbias -1\nw\n{weights}")
+def test_python_reads_compressed_models_whose_labels_are_not_sorted(labels, weights, classes, coef):
+    with gzip.open("m.gz", "wb") as file:
+        file.write(make_model_file(weights, labels))
     loaded = HogwildClassifier.load("m.gz")
     assert (loaded.classes_.tolist(), loaded.coef_.tolist()) == (classes, coef)
     loaded.coef_[0] += 1
@@ -247,3 +248,11 @@ def test_a_threshold_is_saved_and_loaded():
     assert predict_lines("m.model", "X.npy") == expected
     loaded.set_params(threshold=None).partial_fit(MATRIX, y)
     assert np.array_equal(loaded.predict(MATRIX) == "yes", loaded.decision_function(MATRIX) > 0)
+
+
+def test_the_lines_in_the_guide_read_a_model():
+    fitted = HogwildRegressor().fit(MATRIX, MATRIX.sum(axis=1))
+    fitted.save("my.model")
+    variables = {}
+    exec((REPOSITORY / "docs/formats.md").read_text().split("```python\n")[1].split("```")[0], variables)
+    assert variables["model"]["weights"].tolist() == fitted.coef_.tolist()

@@ -24,12 +24,13 @@ def data():
         yield pathlib.Path(directory)
 
 
-def run_with_memory_limit(swarm, *arguments, code=0, **environment):
+def run_with_memory_limit(swarm, *arguments, code=0, text=True, **environment):
     """Runs the program in a cgroup that leaves too little memory for the 37 MiB of rows."""
     with memory_limit(60 * MEBIBYTE) as enter:
         return hogwild(
             *arguments,
             code=code,
+            text=text,
             preexec_fn=enter,
             env={**clean_environment(), "TMPDIR": str(swarm.directory), **environment},
         )
@@ -70,8 +71,8 @@ def test_too_many_weights_are_refused_early_with_the_needed_and_available_memory
 def test_training_gives_the_same_model_as_with_enough_memory(swarm, data, test):
     arguments = ["train", "--train", data / "part-*.svm.gz", "--test", test.format(data=data)]
     arguments += ["--threads", 1, "--seed", 1, *SGD, "--epochs", 1, "--model", "-"]
-    expected = run(*arguments)
-    completed = run_with_memory_limit(swarm, *arguments)
+    expected = run(*arguments, text=False)
+    completed = run_with_memory_limit(swarm, *arguments, text=False)
     assert completed.stdout == expected.stdout
     assert os.listdir(swarm.directory) == []
 
@@ -86,8 +87,8 @@ def test_a_csv_file_gives_the_same_model_and_predictions_as_with_enough_memory(s
     header = "".join(f"c{column}," for column in range(40)) + "label\n"
     table = swarm.write("table.csv", [header, *records * 200])  # 67 MiB of text, and 63 MiB of rows
     train = ["train", table, "--threads", 1, "--seed", 1, *SGD, "--epochs", 1, "--model", "-"]
-    expected = hogwild(*train).stdout
-    assert run_with_memory_limit(swarm, *train).stdout == expected
+    expected = hogwild(*train, text=False).stdout
+    assert run_with_memory_limit(swarm, *train, text=False).stdout == expected
     predict = ["predict", table, "--model", swarm.write("model", expected)]
     assert run_with_memory_limit(swarm, *predict).stdout == hogwild(*predict).stdout
     assert sorted(os.listdir(swarm.directory)) == ["model", "table.csv"]

@@ -27,6 +27,7 @@
 #include "tests/sgd/data/caches.hpp"
 #include "tests/sgd/data/datasets.hpp"
 #include "tests/sgd/data/files.hpp"
+#include "tests/sgd/data/forged_model.hpp"
 #include "tests/sgd/data/tables.hpp"
 
 namespace hogwild::sgd {
@@ -313,12 +314,12 @@ const std::initializer_list<std::string_view> kCsvTokens = {
     ",", "\"", "\"\"", "\\\"", "\n", "\r\n", "\r", "\t", ";", " ", "1e308", "1e-320", "-1", "nan",
     "NA", "2,5", "a,b", "label", "sep=;\n", "9999-12-31", "\xef\xbb\xbf", "%0a", "猫"};
 const std::initializer_list<std::string_view> kRecipeTokens = {
-    " ", "\n", "0", "9", "-", "e300", "e-300", "%", "%0a", " lenient", " empty", " hour"};
-const std::initializer_list<std::string_view> kRecipeLines = {
-    "", "form text\n", "hash 1\n", "header false\n", "label-position 4\n", "cross 1 1\n",
-    "cross 0 2\n", "column weight 0 0 w\n", "column date 0 1e-300 e month\n",
-    "range 0 -1e308 1e308 0\n", "range 1 -3e6 3e6 0\n", "unweighted 2147483647\n",
-    "knots 0 -1e300 0 1e-320 7\n", "categories 2 =~ =~%20\n"};
+    "0", "9", "-", "e300", "e-300", "%", "%0a", "\"", ",", "null"};
+const std::initializer_list<std::string_view> kRecipeFields = {
+    R"("format":"text")", R"("hash_bits":1)", R"("has_header":false)", R"("label_position":4)",
+    R"("first":1)", R"("second":2)", R"("kind":"weight")", R"("kind":"date")", R"("kind":"numeric")",
+    R"("deviation":"1e-300")", R"("is_lenient":true)", R"("has_hour":true)", R"("range":null)",
+    R"("min":"-1e308","max":"1e308")", R"("min":"-3e6","max":"3e6")", R"("categories":["~","~ "])"};
 // clang-format on
 
 constexpr std::string_view kValidTable =
@@ -432,7 +433,7 @@ BOOST_FIXTURE_TEST_CASE(mutated_csv_gives_valid_rows_or_a_well_formed_error, Tab
     const Recipe& recipe = table->recipe;
     const auto parsed = parse_recipe(format_recipe(recipe), "r");
     if (!parsed) return "a recipe does not read back: " + parsed.error().message();
-    if (*parsed != recipe) return "a recipe reads back as another";
+    if (**parsed != recipe) return "a recipe reads back as another";
     if (table->dataset.feature_count > FeatureLayout(recipe).first_hashed + 64)
       return "more features than the layout has";
     if (std::string violation = find_violation(table->dataset); !violation.empty())
@@ -478,12 +479,19 @@ BOOST_AUTO_TEST_CASE(segments_of_valid_csv_cover_each_record_once_or_fail) {
 
 BOOST_FIXTURE_TEST_CASE(mutated_recipes_are_rejected_or_safe_to_use, Tables) {
   Recipe original = fit_csv(kValidTable, {.hash_bits = 3, .crosses = {"a:c", "d:a"}}).recipe;
-  original.unweighted_features = {1, 50};
+  original.unweighted_features = {1, 50, UINT32_MAX};
   fuzz(3000, [&original](FuzzRandom& random) -> std::string {
-    std::string text = format_recipe(original) + std::string(random.one_of(kRecipeLines));
-    if (!random.one_in(8)) mutate(random, kRecipeTokens, text);
-    const auto recipe = parse_recipe(text, "r");
-    if (!recipe) return find_violation(recipe.error(), text);
+    Recipe changed = original;
+    if (random.one_in(8)) changed.columns[0].knots = {-1e300, 0, 1e-320, 7};
+    std::string text = format_recipe(changed);
+    for (int i = 0; i < 8; ++i) {  // Of two equal keys in an object, the last one counts.
+      const std::size_t end = text.find('}', random.below(text.size()));
+      if (end < text.find("}\n")) text.insert(end, ',' + std::string(random.one_of(kRecipeFields)));
+    }
+    if (random.one_in(2)) mutate(random, kRecipeTokens, text);
+    const auto parsed = parse_recipe(with_valid_crc(text), "r");
+    if (!parsed) return find_violation(parsed.error(), text);
+    const SharedRecipe& recipe = *parsed;
     const std::vector<std::uint32_t> weighted{0, 48};
     const auto converted = convert_text(*recipe, kValidTable, {.model_features = weighted});
     if (!converted) return find_violation(converted.error(), kValidTable);

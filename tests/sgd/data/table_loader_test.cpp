@@ -165,8 +165,8 @@ BOOST_AUTO_TEST_CASE(further_training_widens_the_ranges_but_keeps_the_features) 
   const std::string path = write_file("g", "a,label\n50,1\n");
   const Recipe widened = valid(load_table(path, {.recipe = recipe})).recipe;
   BOOST_TEST((widened.columns[0].range == NumberRange{1, 50}));
-  BOOST_TEST(strip_observations(format_recipe(widened)) ==
-             strip_observations(format_recipe(recipe)));
+  BOOST_TEST(hash_recipe(std::make_shared<Recipe>(widened)) ==
+             hash_recipe(std::make_shared<Recipe>(recipe)));
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -20,8 +20,8 @@ Snapshot full_snapshot() {
   snapshot.spec.id = 5;
   snapshot.spec.settings.lambda = 1e-5;
   snapshot.spec.settings.bias = true;
-  snapshot.spec.recipe = "hogwild recipe 3\ntexts 3\n";
-  snapshot.spec.settings.recipe = hash_text(snapshot.spec.recipe);
+  snapshot.spec.recipe = std::make_shared<Recipe>(Recipe{.document_count = 3});
+  snapshot.spec.settings.recipe = hash_recipe(snapshot.spec.recipe);
   snapshot.spec.feature_names = std::string("age\0town=Ulm\0", 13);
   snapshot.spec.settings.train_source = "synth:rcv1";
   snapshot.spec.constants.rows = 100;
@@ -184,7 +184,7 @@ BOOST_AUTO_TEST_CASE(a_snapshot_round_trips) {
   BOOST_CHECK(got.spec.settings == sent.spec.settings);
   BOOST_CHECK(got.spec.constants == sent.spec.constants);
   BOOST_TEST(got.spec.initial_members == sent.spec.initial_members);
-  BOOST_TEST(got.spec.recipe == sent.spec.recipe);
+  BOOST_TEST(hash_recipe(got.spec.recipe) == hash_recipe(sent.spec.recipe));
   BOOST_TEST(got.spec.feature_names == sent.spec.feature_names);
   BOOST_TEST(got.state.elapsed_s == 1.5);
   BOOST_TEST((got.state.stop == sent.state.stop));

@@ -1,0 +1,40 @@
+"""Reads and writes the container of a model file: a JSON header, arrays and a checksum (docs/formats.md)."""
+
+import json
+import zlib
+from typing import Any
+
+import numpy as np
+
+_FIRST_LINE = b"hogwild model 3"
+
+
+def escape(name: str) -> str:
+    """Return `name` as a header stores it. ``urllib.parse.unquote`` reverses this."""
+    return name.replace("%", "%25")
+
+
+def read_archive(content: bytes) -> dict[str, Any]:
+    """Return the fields of a model file, with its arrays in place. Raise ValueError if it is corrupt."""
+    checksum = int.from_bytes(content[-4:], "little")
+    if not content.startswith(_FIRST_LINE + b"\n") or zlib.crc32(memoryview(content)[:-4]) != checksum:
+        raise ValueError("the model is corrupt, or another version of hogwild wrote it")
+    _, header, arrays = content.split(b"\n", 2)
+    # The copy aligns an array, which NumPy needs for fast products.
+    return json.loads(
+        header, object_hook=lambda each: np.frombuffer(arrays, **each).copy() if "dtype" in each else each
+    )
+
+
+def write_archive(fields: dict[str, Any]) -> bytes:
+    """Return the model file from which `read_archive` reads `fields`."""
+    arrays = bytearray()
+
+    def store(array: np.ndarray) -> dict[str, Any]:
+        offset = len(arrays)
+        arrays.extend(array.tobytes())
+        return {"dtype": array.dtype.str, "offset": offset, "count": array.size}
+
+    header = json.dumps(fields, default=store).encode()
+    content = b"\n".join([_FIRST_LINE, header, arrays])
+    return content + zlib.crc32(content).to_bytes(4, "little")

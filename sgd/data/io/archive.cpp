@@ -1,0 +1,215 @@
+#include "sgd/data/io/archive.hpp"
+
+#include <fmt/format.h>
+#include <utf8proc.h>
+#include <zlib.h>
+
+#include <boost/json/parse.hpp>
+#include <boost/json/serialize.hpp>
+#include <charconv>
+#include <cmath>
+
+#include "sgd/base/decimal.hpp"
+#include "sgd/base/strings.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+constexpr std::string_view kArchiveMagic = "hogwild model ";
+constexpr std::string_view kArchiveFirstLine = "hogwild model 3\n";
+constexpr std::size_t kCrcBytes = 4;
+
+std::string compute_crc(std::string_view bytes) {
+  const auto crc = static_cast<std::uint32_t>(
+      ::crc32_z(0, reinterpret_cast<const Bytef*>(bytes.data()), bytes.size()));
+  return {reinterpret_cast<const char*>(&crc), kCrcBytes};
+}
+
+/// Returns a message unless `file` has the right first line and checksum.
+std::optional<std::string> find_framing_error(std::string_view file) {
+  if (file.starts_with("solver_type ") || file.starts_with("id,weight")) {
+    return "found weights for other programs, which hogwild only exports; expected the file that "
+           "hogwild train --model writes";
+  }
+  if (!file.starts_with(kArchiveMagic))
+    return "not a model file; hogwild train DATA --model FILE writes one";
+  if (!file.ends_with(compute_crc(file.substr(0, file.size() - kCrcBytes))))
+    return "the checksum does not match, so the model file was truncated or modified";
+  if (!file.starts_with(kArchiveFirstLine))
+    return "another version of hogwild wrote this model; use that version, or train it again";
+  return std::nullopt;
+}
+
+std::string escape_invalid_utf8(std::string_view bytes) {
+  std::string text;
+  while (!bytes.empty()) {
+    utf8proc_int32_t code = 0;
+    const auto length = utf8proc_iterate(reinterpret_cast<const utf8proc_uint8_t*>(bytes.data()),
+                                         std::ssize(bytes), &code);
+    const std::size_t size = length > 0 ? static_cast<std::size_t>(length) : 1;
+    if (length > 0 && code != '%') {
+      text += bytes.substr(0, size);
+    } else {
+      text += fmt::format("%{:02x}", static_cast<unsigned char>(bytes.front()));
+    }
+    bytes.remove_prefix(size);
+  }
+  return text;
+}
+
+/// Replaces each %NN by its byte. Returns nullopt if two hexadecimal digits do not follow a '%'.
+std::optional<std::string> unescape_bytes(std::string_view text) {
+  std::string bytes;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    auto byte = static_cast<unsigned char>(text[i]);
+    if (byte == '%') {
+      i += 2;
+      if (i >= text.size() || std::from_chars(&text[i - 1], &text[i] + 1, byte, 16).ptr <= &text[i])
+        return std::nullopt;
+    }
+    bytes += static_cast<char>(byte);
+  }
+  return bytes;
+}
+
+}  // namespace
+
+struct Archive::Tree {
+  boost::json::value root;
+  std::vector<boost::json::value*> path{&root};
+
+  [[nodiscard]] boost::json::value& current() const { return *path.back(); }
+};
+
+Archive::Archive() : tree_(std::make_unique<Tree>()) {}
+
+Archive::Archive(std::string_view file)
+    : is_reading_(true), tree_(std::make_unique<Tree>()), error_(find_framing_error(file)) {
+  if (error_) return;
+  file.remove_suffix(kCrcBytes);
+  static_cast<void>(take_until(file, '\n'));
+  boost::system::error_code ignored;  // Invalid JSON gives null.
+  tree_->root = boost::json::parse(take_until(file, '\n'), ignored);
+  if (!tree_->root.is_object()) error_ = "the header of the model is not a JSON object";
+  arrays_ = file;
+}
+
+Archive::~Archive() = default;
+
+std::string Archive::to_file() const {
+  std::string file = fmt::format("{}{}\n", kArchiveFirstLine, boost::json::serialize(tree_->root));
+  file.reserve(file.size() + written_arrays_.size() + kCrcBytes);
+  file += written_arrays_;
+  file += compute_crc(file);
+  return file;
+}
+
+void Archive::check(bool is_valid) {
+  if (!is_valid && !error_) error_ = fmt::format("the model has an invalid field \"{}\"", field_);
+}
+
+bool Archive::enter_field(std::string_view name) {
+  boost::json::value& parent = tree_->current();
+  if (!is_reading_) {
+    if (parent.is_null()) parent.emplace_object();
+    tree_->path.push_back(&parent.get_object()[name]);
+    return true;
+  }
+  check(parent.is_object());
+  boost::json::value* const found = error_ ? nullptr : parent.get_object().if_contains(name);
+  if (found == nullptr || found->is_null()) return false;
+  tree_->path.push_back(found);
+  return true;
+}
+
+void Archive::enter_element(std::size_t index) {
+  tree_->path.push_back(&tree_->current().get_array()[index]);
+}
+
+void Archive::leave() { tree_->path.pop_back(); }
+
+std::size_t Archive::transfer_size(std::size_t size) {
+  boost::json::value& value = tree_->current();
+  if (!is_reading_) value.emplace_array().resize(size);
+  check(value.is_array());
+  return value.is_array() ? value.get_array().size() : 0;
+}
+
+void Archive::transfer(bool& flag) {
+  boost::json::value& value = tree_->current();
+  if (!is_reading_) value = flag;
+  check(value.is_bool());
+  if (is_reading_ && !error_) flag = value.get_bool();
+}
+
+void Archive::transfer(std::string& text) {
+  boost::json::value& value = tree_->current();
+  if (!is_reading_) {
+    value = escape_invalid_utf8(text);
+    return;
+  }
+  auto bytes = value.is_string() ? unescape_bytes(value.get_string()) : std::nullopt;
+  check(bytes.has_value());
+  if (bytes) text = std::move(*bytes);
+}
+
+void Archive::transfer(char& character) {
+  std::string text(1, character);
+  transfer(text);
+  check(text.size() == 1);
+  if (is_reading_ && !error_) character = text.front();
+}
+
+void Archive::transfer(double& number) {
+  std::string text = format_number(number);
+  transfer(text);
+  if (is_reading_) number = parse_number<double>(text).value_or(NAN);
+  check(std::isfinite(number));
+}
+
+template <typename Integer>
+void Archive::transfer_integer(Integer& number) {
+  boost::json::value& value = tree_->current();
+  if (!is_reading_) {
+    value = number;
+    return;
+  }
+  boost::system::error_code error;
+  if (!value.is_double()) number = value.to_number<Integer>(error);
+  check(!value.is_double() && !error);
+}
+
+void Archive::transfer(std::int64_t& number) { transfer_integer(number); }
+void Archive::transfer(std::uint64_t& number) { transfer_integer(number); }
+
+template <typename Number>
+void Archive::transfer_array(std::vector<Number>& numbers, std::string_view dtype) {
+  const std::string_view name = field_;
+  std::string found_dtype(dtype);
+  std::uint64_t offset = written_arrays_.size();
+  std::uint64_t count = numbers.size();
+  check(!is_reading_ || tree_->current().is_object());
+  field("dtype", found_dtype);
+  field("offset", offset);
+  field("count", count);
+  field_ = name;
+  if (is_reading_) {
+    // The limit on the total keeps overlapping arrays from multiplying the memory.
+    const std::size_t used = std::max<std::size_t>(offset, copied_bytes_);
+    check(found_dtype == dtype && used <= arrays_.size() &&
+          count <= (arrays_.size() - used) / sizeof(Number));
+    if (error_) return;
+    numbers.resize(count);
+    copied_bytes_ +=
+        arrays_.copy(reinterpret_cast<char*>(numbers.data()), count * sizeof(Number), offset);
+  } else {
+    written_arrays_.append(reinterpret_cast<const char*>(numbers.data()), count * sizeof(Number));
+  }
+  check(std::ranges::all_of(numbers, [](Number number) { return std::isfinite(number); }));
+}
+
+void Archive::transfer(std::vector<std::uint32_t>& numbers) { transfer_array(numbers, "<u4"); }
+void Archive::transfer(std::vector<float>& numbers) { transfer_array(numbers, "<f4"); }
+void Archive::transfer(std::vector<double>& numbers) { transfer_array(numbers, "<f8"); }
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,135 @@
+#pragma once
+
+// The container of a model file; docs/formats.md lists its fields.
+//
+//   hogwild model 3\n
+//   {"loss":"hinge","weights":{"dtype":"<f8","offset":0,"count":2},…}\n
+//   the bytes of all arrays
+//   the CRC-32 of everything above, in 4 little-endian bytes
+//
+// JSON alone would be slow for millions of weights, so vectors of numbers follow the header, which
+// describes each by the arguments of numpy.frombuffer(). A single double is a string, because
+// Boost.JSON 1.81 reads a tenth of all doubles back inexactly. JSON must be valid UTF-8, which the
+// user's names need not be, so strings have %NN for each invalid byte and for '%'.
+
+#include <algorithm>
+#include <concepts>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <type_traits>
+#include <utility>
+#include <vector>
+
+namespace hogwild::sgd {
+
+/// Writes or reads the named fields of a model file, so that they are listed only once, as Codec
+/// does for messages. Both directions apply the same checks. Equal fields give equal bytes.
+///
+/// Reading takes memory in proportion to the size of the file, whatever its header claims. It
+/// ignores unknown fields, and all fields after the first error.
+class Archive {
+ public:
+  /// Creates an archive that writes fields without modifying them.
+  Archive();
+  /// Creates an archive that reads the untrusted `file`, which must outlive it.
+  explicit Archive(std::string_view file);
+  ~Archive();
+
+  [[nodiscard]] bool is_reading() const { return is_reading_; }
+  /// Returns the first error, as a message for the user.
+  [[nodiscard]] const std::optional<std::string>& error() const { return error_; }
+  /// Returns the file with the fields that have been written.
+  [[nodiscard]] std::string to_file() const;
+
+  /// Writes or reads a field. If it is absent or null, `value` stays as it is. An enum needs the
+  /// names of its values as `format`, and a struct the function that lists its fields. So do
+  /// optionals and vectors of them.
+  void field(std::string_view name, auto& value, const auto&... format) {
+    field_ = name;
+    if (!enter_field(name)) return;
+    transfer(value, format...);
+    leave();
+    field_ = name;
+  }
+  /// Rejects the last field unless `is_valid`.
+  void check(bool is_valid);
+
+ private:
+  struct Tree;
+
+  void transfer(bool& flag);
+  void transfer(char& character);
+  void transfer(std::string& text);
+  void transfer(double& number);
+  void transfer(std::int64_t& number);
+  void transfer(std::uint64_t& number);
+  void transfer(std::vector<std::uint32_t>& numbers);
+  void transfer(std::vector<float>& numbers);
+  void transfer(std::vector<double>& numbers);
+
+  template <std::integral Integer>
+  void transfer(Integer& number) {
+    auto wide = static_cast<std::int64_t>(number);
+    transfer(wide);
+    check(std::in_range<Integer>(wide));
+    if (is_reading_) number = static_cast<Integer>(wide);
+  }
+  template <typename Enum>
+  requires std::is_enum_v<Enum>
+  void transfer(Enum& value, std::span<const std::string_view> names) {
+    std::string name(is_reading_ ? "" : names[std::to_underlying(value)]);
+    transfer(name);
+    const auto found = std::ranges::find(names, name);
+    check(found != names.end());
+    if (is_reading_ && !error_) value = static_cast<Enum>(found - names.begin());
+  }
+  template <typename Record>
+  void transfer(Record& record, void (*list_fields)(Archive&, Record&)) {
+    list_fields(*this, record);
+  }
+  template <typename T>
+  void transfer(std::optional<T>& value, const auto&... format) {
+    if (is_reading_) value = T{};
+    if (value) transfer(*value, format...);
+  }
+  template <typename T>
+  void transfer(std::vector<T>& values, const auto&... format) {
+    const std::size_t size = transfer_size(values.size());
+    for (std::size_t i = 0; i < size && !(is_reading_ && error_); ++i) {
+      enter_element(i);
+      transfer(is_reading_ ? values.emplace_back() : values[i], format...);
+      leave();
+    }
+  }
+  template <typename Integer>
+  void transfer_integer(Integer& number);
+  template <typename Number>
+  void transfer_array(std::vector<Number>& numbers, std::string_view dtype);
+  /// Makes the current value a list of `size` elements, or reads its size. Returns that size.
+  std::size_t transfer_size(std::size_t size);
+
+  [[nodiscard]] bool enter_field(std::string_view name);
+  void enter_element(std::size_t index);
+  void leave();
+
+  bool is_reading_ = false;
+  std::unique_ptr<Tree> tree_;  ///< The header, and the position in it.
+  std::string_view field_;      ///< The name of the last field.
+  std::optional<std::string> error_;
+  std::string written_arrays_;
+  std::string_view arrays_;       ///< The arrays of the file that is being read.
+  std::size_t copied_bytes_ = 0;  ///< The total size of the arrays that have been read.
+};
+
+/// Returns true if each of `values` is less than the next, as most lists in a model must be.
+[[nodiscard]] bool is_sorted_and_unique(const auto& values) {
+  return std::ranges::adjacent_find(values, std::greater_equal()) == values.end();
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,16 @@
+#pragma once
+
+#include "sgd/base/error.hpp"
+#include "sgd/model/model_file.hpp"
+
+namespace hogwild::sgd {
+
+/// Exports the labels, weights and intercepts of `model` in LIBLINEAR's text format, in chunks. All
+/// numbers are exact. liblinear-predict can use the result if the labels are integers; for a
+/// multilabel model, it prints only one label.
+///
+/// Returns the first error of `write`. The format also stores zeros, so a model that would need
+/// more than 2²⁸ numbers is an error too, and nothing is written.
+[[nodiscard]] WriteResult write_liblinear(const LinearModel& model, const ByteSink& write);
+
+}  // namespace hogwild::sgd
