@@ -9,17 +9,17 @@ vectorize_args = meson.get_compiler('cpp').get_supported_arguments('-fvect-cost-
 # The code that reads, converts, predicts and replicates, once for each row or delta.
 sgd_rows_sources = files(
   'base/block_hash.cpp', 'base/byte_io.cpp', 'base/decimal.cpp', 'base/spline.cpp', 'base/text_buffer.cpp',
-  'data/dataset/dataset.cpp', 'data/dataset/dataset_builder.cpp', 'data/dataset/labels.cpp',
+  'data/dataset/dataset.cpp', 'data/dataset/row_selection.cpp', 'data/dataset/labels.cpp',
   'data/dataset/row_matrix.cpp',
   'data/features/csv_reader.cpp', 'data/features/feature_names.cpp', 'data/features/parse_date.cpp',
   'data/features/parse_values.cpp', 'data/features/row_converter.cpp', 'data/features/table_stats.cpp',
   'data/features/tokenizer.cpp',
-  'data/formats/csr_file.cpp', 'data/formats/npy_array.cpp', 'data/formats/npy_file.cpp', 'data/formats/svmlight.cpp',
+  'data/formats/row_file.cpp', 'data/formats/npy_array.cpp', 'data/formats/npy_file.cpp', 'data/formats/svmlight.cpp',
   'data/formats/synthetic.cpp',
-  'data/training/column_scale.cpp', 'data/training/feature_index.cpp', 'data/training/row_buckets.cpp',
-  'data/training/standardization.cpp', 'data/training/training_rows.cpp', 'data/training/training_set_builder.cpp',
+  'data/training/column_scale.cpp', 'data/training/feature_index.cpp', 'data/training/feature_totals.cpp',
+  'data/training/standardization.cpp', 'data/training/training_rows.cpp', 'data/training/encoding.cpp',
   'data/training/column_summary.cpp', 'data/training/value_sketch.cpp',
-  'job/export_model.cpp', 'job/summary_collector.cpp', 'job/summary_constants.cpp',
+  'job/export_model.cpp', 'job/summarize_rows.cpp', 'job/summary_constants.cpp',
   'model/predictor.cpp',
   'replica/delta.cpp', 'replica/delta_log.cpp', 'replica/replica.cpp', 'replica/seq_window.cpp',
   'sampling/block_counts.cpp')
@@ -59,15 +59,14 @@ endif
 
 # The code that plans and steers a run. daemon/meson.build compiles it together with the rest of the logic of a node.
 sgd_control_sources = files(
-  'base/array.cpp', 'base/memory_fault.cpp', 'base/parallel.cpp', 'base/strings.cpp',
-  'data/data_source.cpp', 'data/load.cpp',
-  'data/dataset/spill.cpp',
+  'base/array.cpp', 'base/parallel.cpp', 'base/strings.cpp',
+  'data/data_source.cpp',
+  'data/dataset/row_store.cpp', 'data/dataset/source.cpp',
   'data/features/column_inference.cpp', 'data/features/recipe_file.cpp', 'data/features/recipe_fitter.cpp',
   'data/features/input_schema.cpp',
-  'data/features/table_file.cpp', 'data/features/table_loader.cpp', 'data/features/table_stream.cpp',
-  'data/formats/cache_file.cpp', 'data/formats/rcv1.cpp', 'data/formats/svmlight_files.cpp',
+  'data/features/table_file.cpp', 'data/features/table_source.cpp', 'data/features/table_stream.cpp',
+  'data/formats/rcv1.cpp', 'data/formats/svmlight_source.cpp',
   'data/io/archive.cpp', 'data/io/input_file.cpp', 'data/io/line_reader.cpp',
-  'data/training/declared_schema.cpp',
   'job/data_summary.cpp', 'job/defaults.cpp', 'job/exact_finish.cpp', 'job/hyperparameters.cpp',
   'job/stages/outcome.cpp', 'job/outlier_warning.cpp',
   'job/repeated_work.cpp', 'job/run_spec.cpp', 'job/settings.cpp', 'job/statement.cpp',

@@ -37,12 +37,12 @@ int measure(const char* source, unsigned max_threads, unsigned epochs, unsigned 
   LearnOptions learn;
   learn.train = source;
   learn.threads = max_threads;
-  auto data = load_training_data(learn, nullptr);
-  if (!data) return fmt::print(stderr, "epoch_bench: {}\n", data.error().message.text), 3;
-  derive_constants(info.settings, *data);
-  standardize_rows(*data->constants, 1, *data);
-  info.constants = *data->constants;
-  const sgd::TrainingRows& rows = data->train->rows;
+  learn.settings = info.settings;
+  RowLoader loader(learn, {}, {});
+  const auto spec = loader.open();
+  if (!spec) return fmt::print(stderr, "epoch_bench: {}\n", spec.error().message.text), 3;
+  info.constants = spec->value().constants;
+  const sgd::TrainingRows rows = *loader.take_data().train;
   fmt::print("{}: {} rows, {} nonzeros, {} features; {}\n", source, rows.row_count(),
              rows.nonzero_count(), rows.feature_count(), to_string(kernels.instruction_set));
   std::map<std::string, std::vector<double>> seconds_per_nonzero;

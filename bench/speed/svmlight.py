@@ -1,6 +1,6 @@
 """From svmlight text to the model, beside three other trainers.
 
-All train an SVM with lambda 1e-4 on synth:rcv1. hogwild (2 threads, 1 thread, and from its cache), Vowpal Wabbit and
+All train an SVM with lambda 1e-4 on synth:rcv1. hogwild (2 threads, 1 thread, and from a row file), Vowpal Wabbit and
 scikit-learn's SGDClassifier run one epoch. LIBLINEAR runs its dual solver to the default tolerance.
 
 Times are medians for the whole process. The ratio is the wall time over that of hogwild with two threads. Vowpal
@@ -81,7 +81,7 @@ def prepare_trainers(options: argparse.Namespace, train: Path, test: Path) -> It
     """Yield the trainers that are installed. Each one runs once, for its error."""
     predict = [options.hogwild, "predict", test, "--model", "model", "--output", "/dev/null"]
     cache = make_cache(options.hogwild, train, Path("train.hwd"))
-    for name, data, threads in ("2 threads", train, 2), ("1 thread", train, 1), ("from its cache", cache, 2):
+    for name, data, threads in ("2 threads", train, 2), ("1 thread", train, 1), ("from a row file", cache, 2):
         command = train_command(options.hogwild, data, threads)
         yield Trainer(f"hogwild, {name}", command, measure_error(command, predict))
     if vowpal_wabbit.is_installed():

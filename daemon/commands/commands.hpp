@@ -24,6 +24,8 @@
 
 namespace hogwild::daemon {
 
+struct JobInputs;
+
 /// Runs `hogwild train`, which trains a model on this machine. Returns the exit code.
 int run_train(const Options& options);
 /// Runs `hogwild predict`, which applies a saved model to a data set. Returns the exit code.
@@ -43,7 +45,8 @@ int run_local(const Options& options);
 /// Runs `hogwild report`, which prints or uploads a finished run's files. Returns the exit code.
 int run_report(const Options& options);
 /// Runs `hogwild node`, a cluster member, until it shuts down. Returns the exit code.
-int run_node(Options options);
+/// `hogwild local` passes the inputs that it has `loaded`.
+int run_node(Options options, const JobInputs* loaded = nullptr);
 /// Runs `hogwild keygen`, which prints a new key or rotates a key file. Returns the exit code.
 int run_keygen(const Options& options);
 

@@ -15,24 +15,26 @@
 #include "daemon/os/messages.hpp"
 #include "daemon/os/output_file.hpp"
 #include "http/util/json.hpp"
+#include "sgd/data/data_source.hpp"
 #include "sgd/data/dataset/labels.hpp"
+#include "sgd/data/features/input_schema.hpp"
 #include "sgd/data/features/recipe.hpp"
-#include "sgd/data/formats/cache_file.hpp"
+#include "sgd/data/formats/row_file.hpp"
 #include "sgd/data/formats/svmlight.hpp"
 #include "sgd/data/io/line_reader.hpp"
-#include "sgd/data/load.hpp"
 #include "sgd/model/model_file.hpp"
 
 namespace hogwild::daemon {
 namespace {
 
-/// Checks that the rows of `dataset` would have the same weights when read back from the svmlight
+/// Checks that the rows of `batches` would have the same weights when read back from the svmlight
 /// file `output`.
-std::expected<void, std::string> validate_svmlight_weights(const sgd::Dataset& dataset,
+std::expected<void, std::string> validate_svmlight_weights(const sgd::Batches& batches,
                                                            const std::string& output) {
-  if (!dataset.weight.empty()) {
+  if (std::ranges::any_of(batches, &sgd::Dataset::has_weights)) {
     return std::unexpected(
-        "the rows have weights, which svmlight text cannot hold; convert them to a cache (.hwd)");
+        "the rows have weights, which svmlight text cannot hold; convert them to a row file "
+        "(.hwd)");
   }
   if (output != "-" && sgd::has_weight_file(output)) {
     return std::unexpected(
@@ -42,41 +44,65 @@ std::expected<void, std::string> validate_svmlight_weights(const sgd::Dataset& d
   return {};
 }
 
-/// Prints the output of `data info`. Reads only the labels and row offsets, not the entries.
-int print_info(const sgd::Dataset& dataset, bool as_json) {
+/// The counts that `data info` prints.
+struct RowFacts {
+  sgd::InputSchema schema;
+  sgd::Fingerprint fingerprint;
   std::map<double, std::uint64_t> labels;
   std::uint64_t unlabelled = 0;
-  for (const double label : dataset.label) {
-    if (label == label) {
-      ++labels[label];
-    } else {
-      ++unlabelled;
-    }
-  }
-  for (const auto& extra : dataset.extra_labels) ++labels[double{extra.label}];
+  std::uint64_t extra_labels = 0;
   std::uint64_t empty = 0;
   std::uint64_t max_row_nonzeros = 0;
-  for (std::size_t row = 0; row < dataset.row_count(); ++row) {
-    const std::uint64_t size = dataset.rows.starts()[row + 1] - dataset.rows.starts()[row];
-    empty += size == 0 ? 1U : 0U;
-    max_row_nonzeros = std::max(max_row_nonzeros, size);
+
+  void add(const sgd::Dataset& batch, const sgd::OrderedTicket& turn) {
+    const std::vector<std::uint64_t> hashes = sgd::hash_rows(batch);
+    if (!turn.wait()) return;
+    fingerprint.add(hashes);
+    schema.add(batch);
+    extra_labels += batch.extra_labels.size();
+    for (std::size_t row = 0; row < batch.row_count(); ++row) {
+      batch.for_each_label(row, [this](double label) { ++labels[label]; });
+      unlabelled += std::isnan(batch.label[row]) ? 1U : 0U;
+      const std::uint64_t size = batch.rows.nonzero_count(row);
+      empty += size == 0 ? 1U : 0U;
+      max_row_nonzeros = std::max(max_row_nonzeros, size);
+    }
   }
-  const auto rows = dataset.row_count();
-  const std::uint64_t nonzeros = dataset.rows.starts().back();
+};
+
+sgd::Result<RowFacts> count_rows(sgd::Source& source, const std::string& name, unsigned threads) {
+  LoadDisplay display;
+  for (;;) {
+    RowFacts facts;
+    const auto is_confirmed =
+        sgd::stream_rows(source, name, {threads, display.progress()},
+                         [&](const sgd::Dataset& batch, const sgd::OrderedTicket& turn) {
+                           facts.add(batch, turn);
+                           return sgd::Result<void>();
+                         });
+    if (!is_confirmed) return std::unexpected(is_confirmed.error());
+    if (*is_confirmed) return facts;
+  }
+}
+
+int print_info(const std::string& name, const RowFacts& facts, bool as_json) {
+  const auto& labels = facts.labels;
+  const std::uint64_t rows = facts.schema.rows;
+  const std::uint64_t nonzeros = facts.schema.nonzeros;
   boost::json::object info = {
-      {"name", dataset.name},
+      {"name", name},
       {"rows", rows},
       {"nonzeros", nonzeros},
-      {"features", dataset.feature_count},
+      {"features", facts.schema.feature_count},
       {"labels", labels.size()},
       {"positive", labels.size() == 2 ? boost::json::value(labels.rbegin()->second) : nullptr},
       {"nonzeros_per_row", static_cast<double>(nonzeros) / static_cast<double>(rows)},
-      {"nonzeros_max", max_row_nonzeros},
-      {"empty_rows", empty},
-      {"unlabelled_rows", unlabelled},
-      {"multilabel_rows_further_labels", dataset.extra_labels.size()},
+      {"nonzeros_max", facts.max_row_nonzeros},
+      {"empty_rows", facts.empty},
+      {"unlabelled_rows", facts.unlabelled},
+      {"multilabel_rows_further_labels", facts.extra_labels},
       {"bytes", 8 * (rows + 1 + nonzeros)},
-      {"fingerprint", fmt::format("{:016x}", dataset.fingerprint)},
+      {"fingerprint", fmt::format("{:016x}", facts.fingerprint.value())},
   };
   if (as_json) {
     boost::json::object counts;
@@ -113,7 +139,8 @@ void print_classes(const sgd::Recipe& recipe) {
 /// Opens --model for the recipe that will be fitted to `source`. Returns null if there is none.
 std::expected<std::unique_ptr<OutputFile>, std::string> open_recipe_output(
     const Options& options, const sgd::DataSource& source) {
-  if (!source.format || !options.learn.recipe.empty()) return nullptr;
+  if (source.kind != sgd::DataSource::Kind::kCsvOrText || !options.learn.recipe.empty())
+    return nullptr;
   if (std::error_code error;
       is_regular_file(options.model, error) && sgd::load_model(options.model)) {
     return std::unexpected(
@@ -124,107 +151,82 @@ std::expected<std::unique_ptr<OutputFile>, std::string> open_recipe_output(
   return OutputFile::open_optional(options.model);
 }
 
-/// Prints the notes from fitting the recipe, and writes the recipe to `fit` unless that is null.
-/// The caller commits `fit` after the rows, so that a failure leaves both old files in place.
-std::expected<void, std::string> write_recipe(const sgd::RecipeContext& recipe_context,
-                                              OutputFile* fit) {
-  for (const std::string& note : recipe_context.notes) print_prose(stderr, note);
-  if (recipe_context.recipe && sgd::has_too_many_classes(recipe_context.recipe->classes.size(),
-                                                         recipe_context.recipe->document_count)) {
-    print_prose(
-        stderr,
-        "most rows have a unique label; for regression, the labels must be plain numbers such as "
-        "1234.50");
+void print_findings(const sgd::SourceFindings& findings) {
+  for (const std::string& line : findings.summary) print_prose(stderr, line);
+  for (const std::string& line : findings.warnings) print_prose(stderr, line);
+  const sgd::SharedRecipe& recipe = findings.recipe;
+  if (recipe && sgd::has_too_many_classes(recipe->classes.size(), recipe->document_count)) {
+    print_prose(stderr,
+                "most rows have a unique label; for regression, the labels must be plain numbers "
+                "such as 1234.50");
   }
-  if (fit == nullptr) return {};
-  if (auto written = fit->write(sgd::format_recipe(*recipe_context.recipe)); !written)
-    return written;
-  print_classes(*recipe_context.recipe);
-  return {};
 }
 
-/// Writes a cache file. Builds it directly in the output file, since it may not fit in memory.
-int write_cache(const sgd::DataSource& source, const Options& options,
-                sgd::RecipeContext& recipe_context, OutputFile* fit, OutputFile& output) {
-  std::expected<sgd::TrainingSet, sgd::DataError> set;
-  const auto file =
-      source.kind == sgd::DataSource::Kind::kCache ? std::nullopt : output.descriptor();
-  auto spill = make_spill_policy(source, std::filesystem::absolute(options.output).parent_path());
-  if (!spill) return report_error("data convert", spill.error(), kFailed);
-  {
-    LoadDisplay display;
-    // Leave the label kind open, so that the cache suits both classification and regression.
-    set = sgd::load_training(source, options.learn.threads,
-                             {.progress = display.progress(),
-                              .recipe_context = &recipe_context,
-                              .spill = *spill,
-                              .kind = {},
-                              .file = file});
+/// Writes `batches` to `output`, and their recipe to `fit` unless that is null. Both are committed
+/// last, so that a failure leaves the old files in place.
+sgd::WriteResult write_rows(const sgd::Batches& batches, const sgd::SourceFindings& findings,
+                            const Options& options, OutputFile& output, OutputFile* fit) {
+  if (fit != nullptr) {
+    if (auto written = fit->write(sgd::format_recipe(*findings.recipe)); !written) return written;
+    print_classes(*findings.recipe);
   }
-  if (!set) return report_error("data convert", set.error().message(), kBadData);
-  if (!set->scale.is_exact) {
-    return report_error("data convert",
-                        source.text +
-                            ": the values span too wide a range for a cache, which stores "
-                            "them scaled; train on the text file instead",
-                        kBadData);
-  }
-  auto written = write_recipe(recipe_context, fit);
-  if (!written) return report_error("data", written.error(), kFailed);
-  if (file) {
-    sgd::complete_cache(*set, options.learn.threads, *file);
+  const auto write = [&](std::string_view bytes) { return output.write(bytes); };
+  sgd::WriteResult written;
+  if (options.output.extension() == ".hwd") {
+    written = sgd::RowFileImage(batches, findings.names).write(options.learn.threads, write);
   } else {
-    written = sgd::write_cache(*set, options.learn.threads,
-                               [&output](std::string_view bytes) { return output.write(bytes); });
+    written = validate_svmlight_weights(batches, output.path());
+    if (written) written = sgd::write_svmlight(batches, options.learn.threads, write);
   }
   if (written) written = output.commit();
-  if (written && fit != nullptr) written = fit->commit();
-  return written ? kDone : report_error("data convert", written.error(), kFailed);
+  return written && fit != nullptr ? fit->commit() : written;
 }
 
 }  // namespace
 
 int run_data(const Options& options) {
-  sgd::RecipeContext recipe_context{.options = options.learn.recipe_options,
-                                    .use = sgd::TableUse::kTrainShare};
+  const unsigned threads = options.learn.threads;
+  const bool writes_row_file = options.output.extension() == ".hwd";
+  // The disk that takes a row file is the most likely one to have room for its rows.
+  const sgd::StorageLimits limits =
+      find_storage_limits(writes_row_file ? std::filesystem::absolute(options.output).parent_path()
+                                          : temporary_directory());
+  sgd::SourceOptions reading{.fitting = options.learn.recipe_options,
+                             .use = sgd::TableUse::kTrainShare,
+                             .finds_names = writes_row_file,
+                             .threads = threads,
+                             .create_file = limits.create_file};
   std::optional<sgd::InputFormat> format = options.learn.from;
   if (!options.learn.recipe.empty()) {
     auto recipe = sgd::load_recipe(options.learn.recipe.string());
     if (!recipe) return report_error("data", recipe.error().message(), kBadData);
     format = format.value_or((*recipe)->format);
-    recipe_context.recipe = **recipe;
+    reading.recipe = *recipe;
   }
-  const auto source = sgd::parse_data_source(options.data, format);
-  if (!source) return report_error("data", source.error(), kUsage);
+  const auto input = sgd::parse_data_source(options.data, format);
+  if (!input) return report_error("data", input.error(), kUsage);
   const bool has_output = options.command != kDataInfoCommand;
   const auto output = OutputFile::open(has_output ? options.output : std::filesystem::path(),
                                        OutputFile::CompressionMode::kByExtension);
   if (!output) return report_error("data", output.error(), kFailed);
-  const auto fit = open_recipe_output(options, *source);
+  const auto fit = open_recipe_output(options, *input);
   if (!fit) return report_error("data", fit.error(), kFailed);
-  if (options.output.extension() == ".hwd") {
-    return write_cache(*source, options, recipe_context, fit->get(), **output);
+
+  const auto source = sgd::open_source(*input, reading);
+  if (!source) return report_error("data", source.error().message(), kBadData);
+  if (!has_output) {
+    const auto facts = count_rows(**source, input->path, threads);
+    if (!facts) return report_error("data", facts.error().message(), kBadData);
+    print_findings((*source)->findings());
+    return print_info(input->name(), *facts, options.format == OutputFormat::kJson);
   }
-  auto spill = has_output ? make_spill_policy(*source) : sgd::SpillPolicy{};
-  if (!spill) return report_error("data", spill.error(), kFailed);
-  const auto dataset = [&] {
-    LoadDisplay display;
-    return sgd::load_data(
-        *source, options.learn.threads,
-        {display.progress(), &recipe_context, *spill, /*has_entries=*/has_output});
-  }();
-  if (!dataset) return report_error("data", dataset.error().message(), kBadData);
-  if (const auto written = write_recipe(recipe_context, fit->get()); !written) {
-    return report_error("data", written.error(), kFailed);
-  }
-  if (!has_output) return print_info(*dataset, options.format == OutputFormat::kJson);
-  if (const auto valid = validate_svmlight_weights(*dataset, (*output)->path()); !valid) {
-    return report_error("data", valid.error(), kFailed);
-  }
-  auto written = sgd::write_svmlight(*dataset, options.learn.threads,
-                                     [&](std::string_view text) { return (*output)->write(text); });
-  if (written) written = (*output)->commit();
-  if (written && *fit) written = (*fit)->commit();
+  LoadDisplay display;
+  const auto batches = sgd::read_all_rows(**source, input->path, sgd::RowStore(limits),
+                                          {threads, display.progress()});
+  display.finish();
+  if (!batches) return report_error("data", batches.error().message(), kBadData);
+  print_findings((*source)->findings());
+  const auto written = write_rows(*batches, (*source)->findings(), options, **output, fit->get());
   return written ? kDone : report_error("data", written.error(), kFailed);
 }
 

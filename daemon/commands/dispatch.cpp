@@ -27,7 +27,6 @@
 #include "daemon/os/messages.hpp"
 #include "http/tls_context.hpp"
 #include "http/util/strings.hpp"
-#include "sgd/base/memory_fault.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -58,21 +57,18 @@ void exit_if_file_is_truncated(const siginfo_t* info) {
   }
 }
 
-/// Handles `kSignal`, which a changed mapped file may cause. Training recovers from it, and writes
-/// its model. Loading and converting have no model to save, and exit.
-template <int kSignal>
+/// Explains SIGBUS, which a failing disk or an input file that is cut while it is read may cause.
 void install_fault_handler() {
   static struct sigaction previous {};
   struct sigaction action {};
-  action.sa_flags = SA_SIGINFO | SA_NODEFER;
+  action.sa_flags = SA_SIGINFO;
   action.sa_sigaction = [](int, siginfo_t* info, void*) {
     const bool is_fault = info->si_code > 0;  // Otherwise a process has sent the signal.
-    if (is_fault) sgd::recover_from_memory_fault(kSignal);
-    if (is_fault && kSignal == SIGBUS) exit_if_file_is_truncated(info);
-    ::sigaction(kSignal, &previous, nullptr);  // A bug: the instruction faults again, and crashes.
-    if (!is_fault) static_cast<void>(std::raise(kSignal));
+    if (is_fault) exit_if_file_is_truncated(info);
+    ::sigaction(SIGBUS, &previous, nullptr);  // A bug: the instruction faults again, and crashes.
+    if (!is_fault) static_cast<void>(std::raise(SIGBUS));
   };
-  ::sigaction(kSignal, &action, &previous);
+  ::sigaction(SIGBUS, &action, &previous);
 }
 
 /// Ignores SIGPIPE and SIGXFSZ, so that they become write errors. Installs handlers for the
@@ -85,8 +81,7 @@ void install_signal_handlers() {
     const auto end = [](int number) { ::_exit(128 + number); };
     if (std::signal(signal, end) == SIG_IGN) static_cast<void>(std::signal(signal, SIG_IGN));
   }
-  install_fault_handler<SIGBUS>();
-  install_fault_handler<SIGSEGV>();
+  install_fault_handler();
 }
 
 /// Validates the token, certificate and key files, so that a mistake is found before a long run.

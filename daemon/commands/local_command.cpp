@@ -1,5 +1,6 @@
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <malloc.h>
 #include <poll.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -31,8 +32,6 @@
 #include "daemon/report/run_files.hpp"
 #include "http/util/strings.hpp"
 #include "sgd/data/data_source.hpp"
-#include "sgd/data/formats/cache_file.hpp"
-#include "sgd/data/formats/svmlight.hpp"
 #include "sgd/job/settings.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
 
@@ -57,14 +56,17 @@ class ChildProcesses {
     int exit_code;  ///< As in a shell: 128 + N if killed by signal N.
   };
 
-  ChildProcesses() {
+  ChildProcesses() = default;
+  ChildProcesses(const ChildProcesses&) = delete;
+  ChildProcesses& operator=(const ChildProcesses&) = delete;
+
+  /// Must be called before start(). Until then, a termination signal ends this process at once.
+  void block_signals() {
     ::sigemptyset(&blocked_signals_);
     for (const int signal : {SIGCHLD, SIGINT, SIGTERM, SIGHUP})
       ::sigaddset(&blocked_signals_, signal);
     ::sigprocmask(SIG_BLOCK, &blocked_signals_, &previous_mask_);
   }
-  ChildProcesses(const ChildProcesses&) = delete;
-  ChildProcesses& operator=(const ChildProcesses&) = delete;
 
   /// Forks a child that runs `work` and exits with its result. Returns the pid, or -1 on failure.
   pid_t start(const std::function<int()>& work) {
@@ -183,7 +185,10 @@ class LocalCluster {
                                                             : "Statistics and logs",
                                       options_.upload));
     }
-    if (const int code = share_data(); code != kDone) return finish(code);
+    std::fflush(stdout);
+    if (const auto loaded = load_rows(); !loaded)
+      return finish(report_error("local", loaded.error().message, loaded.error().exit_code));
+    children_.block_signals();
     if (const int code = start_nodes(); code != kDone) return finish(code);
     print_nodes();
     if (options_.log.level > 0) print_suggestions();
@@ -256,87 +261,36 @@ class LocalCluster {
 
   // ── Data ──
 
-  /// Loads the data once into anonymous cache files that all nodes map, so that they share one
-  /// copy in memory. Returns an exit code.
-  int share_data() {
-    const std::filesystem::path directory = std::filesystem::temp_directory_path();
-    const int train = open_anonymous_file(directory, 0600);
-    const int test = open_anonymous_file(directory, 0600);
-    const int recipe = open_anonymous_file(directory, 0600);
-    if (train < 0 || test < 0 || recipe < 0) {
-      return report_error(
-          "local",
-          directory.string() + ": cannot create a file there; set TMPDIR to another directory",
-          kFailed);
-    }
+  /// Loads the rows before the nodes are forked, so that all of them share one copy. Fails if the
+  /// nodes would not fit in memory.
+  DataResult<void> load_rows() {
     const auto start = std::chrono::steady_clock::now();
-    children_.start([&] { return load_rows(train, test, recipe); });
-    const auto exited = children_.wait();
-    if (!exited) return kFailed;
-    if (exited->exit_code > 128)
-      return report_error("local", "the process that loads the data was killed", kFailed);
-    if (exited->exit_code != kDone) return exited->exit_code;
-    LearnOptions& learn = options_.learn;
-    const std::chrono::duration<double> time = std::chrono::steady_clock::now() - start;
-    options_.original_input = {learn.train, learn.test, time.count()};
-    std::string recipe_path;
-    for (const auto& [file, path] : {std::pair(train, &learn.train), std::pair(test, &learn.test),
-                                     std::pair(recipe, &recipe_path)}) {
-      if (::lseek(file, 0, SEEK_END) > 0) *path = fmt::format("/proc/self/fd/{}", file);
-    }
-    if (!recipe_path.empty()) learn.recipe = recipe_path;
-    learn.from.reset();  // The rows are already converted.
-    return kDone;
-  }
-
-  /// Loads the data and writes it to the given descriptors. Fails if the nodes would not fit in
-  /// memory. Runs in a child process, and returns its exit code.
-  int load_rows(int train_file, int test_file, int recipe_file) const {
-    const LearnOptions& learn = options_.learn;
     const auto watchdog = start_memory_watchdog();
     LoadDisplay display;
-    LearnOptions loaded = learn;
-    const auto initial = load_warm_start_model(loaded, options_.explicit_options);
-    if (!initial) return report_error("local", initial.error().message, initial.error().exit_code);
-    const auto data = read_input_data(loaded, display.progress());
+    auto inputs = load_job_inputs(options_.learn, options_.explicit_options);
+    if (!inputs) return std::unexpected(inputs.error());
+    RowLoader loader(options_.learn, *inputs, {display.progress()});
+    if (const auto opened = loader.open(); !opened) return std::unexpected(opened.error());
     display.finish();
-    if (!data) return report_error("local", data.error().message, data.error().exit_code);
+    const auto data = std::make_shared<TrainingData>(loader.take_data());
+    data->reading_s =
+        std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
     for (const SensitiveText& note : options_.log.level > 0 ? data->notes : data->warnings)
       print_prose(stdout, note.text);
-    const std::uint64_t outputs = data->train.labels.output_count();
-    const std::uint64_t features = data->train.rows.feature_count();
-    auto written = make_sink(recipe_file)(data->recipe ? sgd::format_recipe(*data->recipe) : "");
-    if (written && (learn.holdout_fraction() || !sgd::is_cache_file(learn.train))) {
-      written = sgd::write_cache(data->train, learn.threads, make_sink(train_file));
-    }
-    if (written && data->test && !sgd::is_cache_file(learn.test)) {
-      // Some valid test sets, such as ones with unlabelled rows, are not valid training sets.
-      const auto set = sgd::prepare_training(*data->test, learn.threads);
-      written = set ? sgd::write_cache(*set, learn.threads, make_sink(test_file))
-                    : sgd::write_svmlight(*data->test, learn.threads, make_sink(test_file));
-    }
-    if (!written) return report_error("local", written.error(), kFailed);
-    // Each node needs a fixed base, its own renumbered copy of the test rows, and the learner.
+    data->notes = data->warnings = {};
+    inputs_ = {inputs->initial, inputs->recipe, data};
+    ::malloc_trim(0);  // Each node would otherwise inherit the loader's free buffers.
+
     constexpr std::uint64_t kBaseBytes = 12U << 20U;
-    const auto test_bytes = static_cast<std::uint64_t>(::lseek(test_file, 0, SEEK_END));
+    const std::uint64_t features = data->train->feature_count();
     const std::uint64_t bytes_per_node =
-        kBaseBytes + test_bytes + sgd::estimate_learner_bytes(features, outputs, thread_count(0));
+        kBaseBytes +
+        sgd::estimate_learner_bytes(features, data->train->output_count(), thread_count(0));
     const auto valid = validate_memory(
         fmt::format("{} with {} features", format_count(nodes_.size(), "node"), features),
         nodes_.size() * bytes_per_node, available_memory_bytes());
-    return valid ? kDone : report_error("local", valid.error(), kFailed);
-  }
-
-  /// Returns a sink that appends to the temporary `file`.
-  static sgd::ByteSink make_sink(int file) {
-    return [file](std::string_view bytes) -> sgd::WriteResult {
-      while (!bytes.empty()) {
-        const auto count = ::write(file, bytes.data(), bytes.size());
-        if (count < 0) return std::unexpected("cannot write the rows to TMPDIR");
-        bytes.remove_prefix(static_cast<std::size_t>(count));
-      }
-      return {};
-    };
+    if (!valid) return data_failure(kFailed, valid.error());
+    return {};
   }
 
   // ── Nodes ──
@@ -350,14 +304,14 @@ class LocalCluster {
       for (std::size_t i = first; i < last; ++i) {
         nodes_[i].pid = children_.start([&, i] {
           ::close(pipe[0]);
-          return run_node(make_node_options(i, pipe[1]));
+          return run_node(make_node_options(i, pipe[1]), &inputs_);
         });
         if (nodes_[i].pid < 0)
           return report_error("local", "cannot start another process; use fewer nodes", kFailed);
       }
       ::close(pipe[1]);  // The reader gets EOF once every node has written or exited.
       for (pollfd readable{pipe[0], POLLIN, 0};;) {
-        if (::poll(&readable, 1, 100) == 0) {  // A node may be loading a large --init model.
+        if (::poll(&readable, 1, 100) == 0) {  // A node may be loading a large checkpoint.
           if (children_.is_stop_requested()) return kFailed;
           continue;
         }
@@ -380,7 +334,6 @@ class LocalCluster {
     if (!options_.state.empty()) node.state = options_.state / node.name;
     node.learn.threads = thread_count(index);
     node.log.is_watched = node.log.has_viewer = true;
-    node.log.prints_notes = index == 0;
     node.log.prefix = node.name + " | ";
     const unsigned first = options_.first_port;
     node.gossip.port = static_cast<std::uint16_t>(first == 0 ? 0 : first + 2 * index);
@@ -549,6 +502,7 @@ class LocalCluster {
 
   std::filesystem::file_time_type started_at_ = std::filesystem::file_time_type::clock::now();
   Options options_;
+  JobInputs inputs_;
   std::optional<DirectoryLock> out_lock_;
   bool is_demo_;
   bool is_text_input_;  ///< True if the model classifies lines of text.

@@ -161,8 +161,7 @@ class TerminalView {
 
 /// Runs a node for one job. Returns the exit code, or nothing if the next job follows with the
 /// changed `options`. REQUIRES: SIGHUP is blocked.
-std::optional<int> run_job(NodeOptions& options, Logging& log,
-                           std::shared_ptr<const WarmStartModel> initial_model) {
+std::optional<int> run_job(NodeOptions& options, Logging& log, JobInputs inputs) {
   KeyRing keys;
   if (!options.key_file.empty()) {
     auto read = read_key_file(options.key_file);
@@ -177,7 +176,7 @@ std::optional<int> run_job(NodeOptions& options, Logging& log,
   std::unique_ptr<Node> node;
   try {
     node = std::make_unique<Node>(options, std::move(keys), std::move(*checkpoint), log,
-                                  std::move(initial_model));
+                                  std::move(inputs));
   } catch (const std::exception& error) {
     log.drain();
     return report_error("node", error.what(), kFailed);
@@ -190,7 +189,7 @@ std::optional<int> run_job(NodeOptions& options, Logging& log,
 
 }  // namespace
 
-int run_node(Options options) {
+int run_node(Options options, const JobInputs* loaded) {
   // Faulting in new pages costs more than the work done on them. So the workers reuse the memory of
   // the loader's threads, and each sum reuses that of the last. Larger amounts go back to the
   // system.
@@ -214,10 +213,11 @@ int run_node(Options options) {
   if (!options.key_file.empty() || !options.http_token_file.empty() || !options.http_key.empty()) {
     protect_secrets();
   }
-  auto initial = load_warm_start_model(options.learn, options.explicit_options);
-  if (!initial) return report_error("node", initial.error().message, initial.error().exit_code);
+  const auto inputs =
+      loaded != nullptr ? *loaded : load_job_inputs(options.learn, options.explicit_options);
+  if (!inputs) return report_error("node", inputs.error().message, inputs.error().exit_code);
   std::optional<int> exit_code;
-  while (!exit_code) exit_code = run_job(options, **log, *initial);
+  while (!exit_code) exit_code = run_job(options, **log, *inputs);
   view.finish(*exit_code);
   return *exit_code;
 }

@@ -16,7 +16,6 @@
 #include "daemon/log/errors.hpp"
 #include "daemon/log/load_display.hpp"
 #include "daemon/os/exit_code.hpp"
-#include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
 #include "daemon/os/output_file.hpp"
 #include "daemon/os/version.hpp"
@@ -24,11 +23,9 @@
 #include "daemon/report/result_text.hpp"
 #include "http/util/json.hpp"
 #include "sgd/base/strings.hpp"
+#include "sgd/data/data_source.hpp"
 #include "sgd/data/features/recipe.hpp"
-#include "sgd/data/formats/svmlight.hpp"
 #include "sgd/data/io/input_file.hpp"
-#include "sgd/data/io/line_reader.hpp"
-#include "sgd/data/load.hpp"
 #include "sgd/model/prediction_table.hpp"
 #include "sgd/model/predictor.hpp"
 
@@ -114,49 +111,46 @@ PredictionResult to_prediction_failure(const sgd::DataError& error) {
   return std::unexpected(sgd::PredictionError{.is_data_error = true, .message = error.message()});
 }
 
-/// Predicts the numeric rows of `source`. Streams svmlight files without weights, and loads other
-/// sources first.
-PredictionResult predict_rows(const sgd::DataSource& source, const sgd::Predictor& predictor,
+/// Predicts the numeric rows of `input`, one batch at a time.
+PredictionResult predict_rows(const sgd::DataSource& input, const sgd::Predictor& predictor,
                               const LearnOptions& learn, const sgd::ByteSink& write,
                               LoadDisplay& display) {
-  const unsigned threads = learn.threads;
+  const sgd::InputSchema trained = predictor.model().input();
   const auto validate = [&](const sgd::InputSchema& given) -> sgd::Result<void> {
-    const auto valid = sgd::validate_input(predictor.model().input(), given, !learn.recipe.empty());
-    if (!valid) return sgd::file_error(source.name(), valid.error());
+    const auto valid = sgd::validate_input(trained, given, !learn.recipe.empty());
+    if (!valid) return sgd::file_error(input.name(), valid.error());
     return {};
   };
-  sgd::LoadProgress* const progress = display.progress();
-  const auto print_assumption = [&](const sgd::InputSchema& given) {
-    display.finish();
-    const auto note = sgd::describe_input_assumption(predictor.model().input(), given);
-    if (note) report_data_warning(source.name() + ": " + *note);
-  };
-  if (source.kind == sgd::DataSource::Kind::kSvmlight &&
-      std::ranges::none_of(sgd::list_files(source.path), sgd::has_weight_file)) {
-    if (const auto valid = validate({}); !valid) return to_prediction_failure(valid.error());
-    sgd::PredictionStats sum;
-    const std::vector<std::string> paths = sgd::list_files(source.path);
-    for (const std::string& path : paths) progress->total_bytes += sgd::regular_file_size(path);
-    for (const std::string& path : paths) {
-      progress->total_bytes -= sgd::regular_file_size(path);  // Opening the file adds it again.
-      auto stats = predictor.predict(sgd::LineReader(path, progress), threads, write);
-      if (!stats) return stats;
-      sum += std::move(*stats);
-    }
-    if (sum.rows == 0) return to_prediction_failure(sgd::no_rows_error(source.path));
-    print_assumption(
-        {.feature_count = sum.feature_count, .rows = sum.rows, .nonzeros = sum.nonzeros});
-    return sum;
-  }
-  auto spill = make_spill_policy(source);
-  if (!spill) return std::unexpected(sgd::PredictionError{.message = std::move(spill.error())});
-  const auto dataset = sgd::load_data(source, threads, {.progress = progress, .spill = *spill});
-  if (!dataset) return to_prediction_failure(dataset.error());
-  if (const auto valid = validate(sgd::InputSchema::from_rows(*dataset)); !valid)
+  // Text in another format would otherwise be reported as malformed.
+  if (const auto valid = validate({}); !valid && input.kind == sgd::DataSource::Kind::kSvmlight)
     return to_prediction_failure(valid.error());
-  auto stats = predictor.predict(*dataset, threads, write);
-  if (stats) print_assumption(sgd::InputSchema::from_rows(*dataset));
-  return stats;
+  const auto source = sgd::open_source(input);
+  if (!source) return to_prediction_failure(source.error());
+
+  // Batches access these three variables only in their turn, one at a time.
+  sgd::PredictionStats sum;
+  sgd::InputSchema given;
+  sgd::WriteResult written;
+  const auto predict = [&](sgd::Dataset batch,
+                           const sgd::OrderedTicket& turn) -> sgd::Result<void> {
+    if (auto valid = validate(sgd::InputSchema::from_rows({&batch, 1})); !valid) return valid;
+    if (auto valid = sgd::validate_weights(batch); !valid) return valid;
+    std::string lines;
+    sgd::PredictionStats stats = predictor.predict(batch, 1, sgd::make_string_sink(lines)).value();
+    if (!turn.wait()) return {};
+    sum += std::move(stats);
+    given.add(batch);
+    written = write(lines);
+    return written ? sgd::Result<void>() : sgd::file_error(batch.name, written.error());
+  };
+  const auto done =
+      sgd::stream_rows(**source, input.path, {learn.threads, display.progress()}, predict);
+  if (!written) return std::unexpected(sgd::PredictionError{.message = written.error()});
+  if (!done) return to_prediction_failure(done.error());
+  display.finish();
+  if (const auto note = sgd::describe_input_assumption(trained, given))
+    report_data_warning(input.name() + ": " + *note);
+  return sum;
 }
 
 /// Predicts the records of CSV or text input, and prints the warnings. If the input has exactly one

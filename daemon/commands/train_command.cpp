@@ -55,12 +55,6 @@ class Interruption {
         static_cast<void>(std::signal(signal, SIG_IGN));
     }
   }
-  /// Reports `error`, and abandons the computation that needed the rows.
-  static void on_unreadable_rows(const sgd::DataError& error) {
-    if (!is_training_) exit_on_read_error(error);
-    if (request(kBadData)) report_error("train", error.message(), kBadData);
-    throw sgd::UnreadableRows();
-  }
   /// Calls `step`, and turns its exception into an interruption.
   static void catch_failure(const std::function<void()>& step) {
     try {
@@ -118,42 +112,34 @@ StageResult open_outputs(TrainJob& job) {
 }
 
 StageResult load_data(TrainJob& job) {
-  LearnOptions& learn = job.learn;
-  auto initial = load_warm_start_model(learn, job.options.explicit_options);
-  if (!initial) return std::unexpected(initial.error());
-  job.initial = std::move(*initial);
-  const sgd::RunSettings& settings = job.spec.settings = learn.settings;
-  learn.needs_fingerprint = false;
-  learn.read_handlers.on_failure = Interruption::on_unreadable_rows;
+  auto inputs = load_job_inputs(job.learn, job.options.explicit_options);
+  if (!inputs) return std::unexpected(inputs.error());
+  job.initial = inputs->initial;
   LoadDisplay display;
-  auto data = load_full_training_data(learn, display.progress());
-  if (!data) return std::unexpected(data.error());
-  job.data = std::move(*data);
-  job.spec.settings.loss = *job.data.loss;
-  derive_constants(settings, job.data);
-  standardize_rows(*job.data.constants, learn.threads, job.data);
-  return job.initial ? prepare_warm_start(*job.initial, settings, job.data) : StageResult();
+  RowLoader loader(job.learn, std::move(*inputs),
+                   {.progress = display.progress(), .fold = job.fold, .needs_fingerprint = false});
+  auto spec = loader.open();
+  if (!spec) return std::unexpected(spec.error());
+  job.spec = std::move(spec->value());
+  job.data = loader.take_data();
+  job.max_row_norm = job.data.description.summary->columns.max_norm;
+  job.data.description = {};  // Free this memory for training.
+  return {};
 }
 
 /// Validates the loaded data against the options, and plans the job.
 StageResult prepare_run(TrainJob& job) {
   TrainingData& data = job.data;
-  sgd::TrainingSet& train = *data.train;
-  if (!data.feature_warning.text.empty() && !use_json_errors && !job.learn.fold) {
+  if (!data.feature_warning.text.empty() && !use_json_errors && !job.fold) {
     print_prose(stderr,
                 fmt::format("hogwild train: {}: {}", job.learn.train, data.feature_warning.text));
   }
   for (const SensitiveText& note : job.prints_text(1) ? data.notes : data.warnings) {
     if (job.prints_text(0)) print_prose(stdout, note.text);
   }
-  sgd::JobStatistics statistics{*std::exchange(data.constants, nullptr),
-                                std::max<std::uint64_t>(1, train.rows.nonzero_count())};
-  train.mean_square = std::vector<double>();  // Free this memory for training.
-  job.spec.recipe = std::move(data.recipe);
-  job.spec.feature_names = std::move(train.names);
   job.spec.memory_bytes = available_memory_bytes();
-  auto planned = sgd::plan_job(std::move(job.spec), job.options.explicit_settings(),
-                               std::move(statistics), data.initial.get());
+  auto planned =
+      sgd::plan_job(std::move(job.spec), job.options.explicit_settings(), data.initial.get());
   if (!planned) return data_failure(kBadData, planned.error());
   job.spec = std::move(planned->spec);
   job.initial_sums = std::move(planned->initial_sums);
@@ -190,10 +176,10 @@ DataResult<TrainingOutcome> run_epochs(const TrainJob& job, LocalTrainer& traine
     Interruption::catch_failure(train_and_evaluate);
   show_status(job, "");
   if (progress.has_overflowed) {
-    return data_failure(
-        kFailed, fmt::format("{}: values are too large (rows have norms up to {:.3g}, "
-                             "after {} updates); scale the columns to a similar size",
-                             job.learn.train, job.data.train->scale.max_norm, progress.updates));
+    return data_failure(kFailed,
+                        fmt::format("{}: values are too large (rows have norms up to {:.3g}, "
+                                    "after {} updates); scale the columns to a similar size",
+                                    job.learn.train, job.max_row_norm, progress.updates));
   }
   if ((!trained.sums || progress.updates == 0) && Interruption::is_requested()) {
     return data_failure(Interruption::cause(), "interrupted: nothing was saved");
@@ -225,10 +211,10 @@ void conclude(const TrainJob& job, const LocalTrainer& trainer, TrainingOutcome&
 
 DataResult<TrainingOutcome> train(const TrainJob& job) {
   const LearnOptions& learn = job.learn;
-  const sgd::TrainingRows& rows = job.data.train->rows;
+  const sgd::TrainingRows& rows = *job.data.train;
   LocalLimits limits = to_local_limits(job.spec.settings);
   // The model of a fold is not worth saving.
-  if (!learn.fold) limits.is_interrupted = Interruption::begin_training();
+  if (!job.fold) limits.is_interrupted = Interruption::begin_training();
   LocalTrainer trainer(rows, job.spec.rule(), limits, job.spec.settings.seed,
                        sgd::get_kernels(learn.instructions),
                        choose_worker_count(rows, job.spec, /*nodes=*/1, learn.threads), learn.pin,
@@ -248,7 +234,7 @@ DataResult<TrainingOutcome> train(const TrainJob& job) {
 DataResult<sgd::EvaluationReport> evaluate_fold(const TrainJob& job, sgd::Fold fold) {
   TrainJob part(job.options);
   part.progress_format = ProgressFormat::kNone;
-  part.learn.fold = fold;
+  part.fold = fold;
   part.learn.settings.set_loss(job.spec.settings.loss);  // Fewer rows might suggest another task.
   for (const auto stage : {load_data, prepare_run}) {
     if (const StageResult done = stage(part); !done) return std::unexpected(done.error());

@@ -41,6 +41,8 @@ struct TrainJob {
   LearnOptions learn = options.learn;                        ///< Updated from the --init model.
   std::unique_ptr<OutputFile> model{}, weights{}, report{};  ///< Null unless requested.
   std::shared_ptr<const WarmStartModel> initial{};           ///< The --init model, or null.
+  std::optional<sgd::Fold> fold{};  ///< Set if the job is one part of --cv.
+  double max_row_norm = 0;          ///< In the units of the input.
   TrainingData data{};
   sgd::RunSpec spec;                                ///< The settings and the constants of the run.
   std::optional<sgd::SumsSnapshot> initial_sums{};  ///< Empty without --init.

@@ -66,7 +66,7 @@ boost::json::object describe_command(const TrainJob& job, const TrainingOutcome&
           {"threads", learn.threads},
           {"instructions", sgd::to_string(learn.instructions)},
           {"nonzeros", trained.progress.nonzeros},
-          {"unknown_test_labels", job.data.unknown_test_labels},
+          {"unknown_test_labels", job.data.count_unknown_test_labels()},
           {"data_warnings", list_data_warnings(job.data, names)},
           {"cross_validation", http::to_json(job.cross_validation)}};
 }
@@ -82,28 +82,29 @@ ProgressFormat select_progress_format(const Options& options) {
 
 void print_start(const TrainJob& job) {
   if (!job.prints_text(1)) return;
-  const sgd::TrainingSet& train = *job.data.train;
-  const std::string classes = train.labels.output_count() == 1
+  const sgd::TrainingRows& rows = *job.data.train;
+  const sgd::LabelEncoding& labels = job.spec.constants.labels;
+  const std::string classes = labels.output_count() == 1
                                   ? ""
-                                  : fmt::format(", {} {}", train.labels.labels.size(),
-                                                train.labels.is_multilabel ? "labels" : "classes");
+                                  : fmt::format(", {} {}", labels.labels.size(),
+                                                labels.is_multilabel ? "labels" : "classes");
   print_prose(stdout, fmt::format("{} rows, {} nonzeros, {} features{}; seed {}, {}",
-                                  train.rows.row_count(), train.rows.nonzero_count(),
-                                  train.rows.feature_count(), classes, job.spec.settings.seed,
-                                  format_count(choose_worker_count(train.rows, job.spec,
+                                  rows.row_count(), rows.nonzero_count(), rows.feature_count(),
+                                  classes, job.spec.settings.seed,
+                                  format_count(choose_worker_count(rows, job.spec,
                                                                    /*nodes=*/1, job.learn.threads),
                                                "thread")));
   print_prose(stdout, describe_objective(job));
   if (const auto threshold = job.spec.settings.threshold) {
     const std::string positive =
-        sgd::format_label(train.labels.positive(), sgd::list_class_names(job.spec.recipe));
+        sgd::format_label(labels.positive(), sgd::list_class_names(job.spec.recipe));
     print_prose(stdout,
                 fmt::format("predicts \"{}\" if its probability exceeds {}", positive, *threshold));
   }
-  if (job.data.unknown_test_labels > 0) {
+  if (job.data.count_unknown_test_labels() > 0) {
     print_prose(stdout,
                 fmt::format("{} test labels do not occur in the training data and count as wrong",
-                            job.data.unknown_test_labels));
+                            job.data.count_unknown_test_labels()));
   }
   if (!job.initial) return;
   const auto prior_rows = job.spec.settings.init_rows();
@@ -136,7 +137,7 @@ TrainResult make_result(const TrainJob& job, const TrainingOutcome& trained) {
   TrainResult result;
   auto& [model, feature_info, outcome, report] = result;
   model = sgd::to_linear_model({trained.sums, evaluation.solution}, job.spec, job.spec.rule(),
-                               &job.data.train->feature_index, job.learn.threads);
+                               &job.data.encoding->index, job.learn.threads);
   if (job.initial && !model.recipe) model.class_names = job.initial->model.class_names;
   feature_info = sgd::make_feature_info(model, job.spec);
   outcome = sgd::derive_outcome(job.spec, evaluation, {is_interrupted, trained.stop_reason});

@@ -30,9 +30,10 @@ class ReportedWait {
 
 }  // namespace
 
-sgd::Result<sgd::TrainingRows> read_with_retries(
-    const std::function<sgd::Result<sgd::TrainingRows>()>& read, const ReadHandlers& handlers,
-    const sgd::CancelCheck& is_cancelled, std::chrono::milliseconds timeout) {
+sgd::Result<sgd::Batches> read_with_retries(const std::function<sgd::Result<sgd::Batches>()>& read,
+                                            const ReadHandlers& handlers,
+                                            const sgd::CancelCheck& is_cancelled,
+                                            std::chrono::milliseconds timeout) {
   using std::chrono::steady_clock;
   const auto should_stop = [&] { return is_cancelled && is_cancelled(); };
   std::optional<ReportedWait> wait;

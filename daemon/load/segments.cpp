@@ -1,323 +1,261 @@
 #include "daemon/load/segments.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
+#include <array>
 #include <atomic>
-#include <cmath>
-#include <expected>
-#include <filesystem>
-#include <memory>
+#include <chrono>
+#include <fstream>
+#include <numeric>
 #include <optional>
-#include <span>
-#include <utility>
+#include <ranges>
+#include <vector>
 
-#include "daemon/load/read_retry.hpp"
-#include "daemon/os/exit_code.hpp"
 #include "daemon/os/memory_limits.hpp"
-#include "sgd/base/parallel.hpp"
-#include "sgd/data/features/recipe_fitter.hpp"
-#include "sgd/data/formats/svmlight_files.hpp"
-#include "sgd/data/io/input_file.hpp"
-#include "sgd/data/load.hpp"
-#include "sgd/data/training/training_rows.hpp"
-#include "sgd/job/summary_collector.hpp"
+#include "sgd/base/block_hash.hpp"
+#include "sgd/data/data_source.hpp"
+#include "sgd/data/io/line_reader.hpp"
 
 namespace hogwild::daemon {
 namespace {
 
-/// Sets data.recipe for CSV or plain text. Unless a recipe is given, it is fitted on a sample of
-/// all files, so that every node gets the same one without reading them in full.
-sgd::Result<void> prepare_recipe(const LearnOptions& learn, TrainingData& data) {
-  const auto format = sgd::parse_data_source(learn.train, learn.from).value().format;
-  if (!format) return {};
-  if (learn.fitted_recipe) {
-    const auto valid = sgd::validate_input({learn.fitted_recipe->format}, {format});
-    if (!valid) return sgd::file_error(learn.train, valid.error());
-    return {};
+/// Returns a hash of evenly spaced blocks of `path`, from its first to its last byte, of up to
+/// `max_bytes` in all. Of a compressed file it takes only the end, which usually has a checksum,
+/// because the header may have a name and a time.
+std::uint64_t hash_blocks(const std::string& path, std::uint64_t max_bytes) {
+  constexpr std::uint64_t kBlockBytes = 16'384;
+  constexpr std::uint64_t kTrailerBytes = 8;
+  const std::uint64_t size = sgd::regular_file_size(path);
+  const bool is_compressed = sgd::is_compressed_file(path);
+  std::string block(std::min(size, is_compressed ? kTrailerBytes : kBlockBytes), '\0');
+  const std::uint64_t steps = is_compressed ? 0 : std::min(size, max_bytes) / kBlockBytes;
+  const std::uint64_t last = size - block.size();
+  std::ifstream file(path, std::ios::binary);
+  std::uint64_t hash = 0;
+  for (std::uint64_t i = 0; i <= steps; ++i) {
+    file.seekg(static_cast<std::streamoff>(i == steps ? last : last * i / steps));
+    file.read(block.data(), std::ssize(block));
+    hash = sgd::mix64(hash) + sgd::hash_chunk(block);
   }
-  sgd::RecipeOptions options = learn.fitting_options();
-  options.format = *format;
-  sgd::RecipeFitter fitter(options, learn.train);
-  const auto sample = sgd::sample_table(sgd::TableInput(learn.train), {*format, options.csv});
-  if (!sample) return std::unexpected(sample.error());
-  if (auto fitted = fitter.fit(*sample, learn.threads); !fitted) return fitted;
-  data.recipe = std::make_shared<const sgd::Recipe>(fitter.make_provisional_recipe());
-  for (const std::string& note : sample->chunks.front().file->notes)
-    data.notes.emplace_back(learn.train + ": " + note);
-  std::ranges::move(fitter.summary(), std::back_inserter(data.notes));
-  std::ranges::move(fitter.warnings(), std::back_inserter(data.notes));
-  return {};
+  return hash;
 }
 
-/// Returns true if the training rows are CSV with a column of weights.
-bool has_weight_column(const LearnOptions& learn) {
-  const sgd::SharedRecipe& recipe = learn.fitted_recipe;
-  return std::ranges::count(learn.recipe_options.columns, sgd::ColumnKind::kWeight,
-                            &sgd::DeclaredColumn::kind) > 0 ||
-         (recipe && std::ranges::count(recipe->columns, sgd::ColumnKind::kWeight,
-                                       &sgd::RecipeColumn::kind) > 0);
-}
-
-// ── The statistics pass ──
-
-/// A row without a label. Finding its line in the file is expensive, and may not be needed.
-struct UnlabelledRow {
-  std::uint32_t segment;
-  sgd::DataError error;
-};
-
-/// Validates and summarizes segments, and leaves their rows with the source. Each thread needs its
-/// own.
-class SegmentScanner {
- public:
-  SegmentScanner(SegmentSource& source, sgd::LabelKind kind)
-      : source_(source), kind_(kind), collector_(kind) {}
-
-  /// Reads the segment `index`, adds it to the statistics and returns its summary. Fails at the
-  /// first malformed line. For CSV and plain text, also sets `table_stats`.
-  sgd::Result<sgd::SegmentSummary> read(std::uint32_t index, sgd::TableStats& table_stats) {
-    auto rows = source_.read(index, table_stats);
-    if (!rows) return std::unexpected(rows.error());
-    if (auto valid = validate_labels(*rows, index); !valid) return std::unexpected(valid.error());
-    collector_.add(*rows, source_.share(index));
-    const sgd::SegmentSummary summary{rows->row_count(), rows->rows.nonzero_count(),
-                                      rows->fingerprint, index};
-    source_.keep(index, std::move(*rows));
-    return summary;
-  }
-
-  /// Returns the first row without a label, which is an error unless the data are multilabel.
-  [[nodiscard]] const std::optional<UnlabelledRow>& unlabelled() const { return unlabelled_; }
-  /// Returns the statistics of all segments that were read.
-  [[nodiscard]] sgd::DataSummary finish() && { return std::move(collector_).finish(); }
-
- private:
-  sgd::Result<void> validate_labels(const sgd::Dataset& rows, std::uint32_t index) {
-    if (rows.label.empty()) return {};
-    const auto labels = sgd::infer_label_encoding(rows, kind_);
-    if (labels) return {};
-    // A row without a label is valid in multilabel data, which another segment may reveal.
-    if (kind_ == sgd::LabelKind::kRegression ||
-        labels.error().cause != sgd::DataError::Cause::kMissingLabel)
-      return std::unexpected(source_.locate(index, labels.error()));
-    if (!unlabelled_) unlabelled_ = {index, labels.error()};
-    return {};
-  }
-
-  SegmentSource& source_;
-  sgd::LabelKind kind_;
-  sgd::SummaryCollector collector_;
-  std::optional<UnlabelledRow> unlabelled_;
-};
-
-/// Returns the summary of the segments `indexes`, and sets the `table_stats` of each.
-sgd::Result<sgd::DataSummary> scan_segments(SegmentSource& source,
-                                            std::span<const std::uint32_t> indexes,
-                                            sgd::LabelKind kind, unsigned threads,
-                                            std::span<sgd::TableStats> table_stats,
-                                            sgd::LoadProgress& progress) {
-  for (const std::uint32_t index : indexes) progress.total_bytes += source.sizes()[index];
-  // Each thread has fixed segments, so that floating-point sums are reproducible.
-  std::vector<sgd::DataSummary> summaries(std::min<std::size_t>(threads, indexes.size()));
-  std::vector<std::optional<UnlabelledRow>> unlabelled(summaries.size());
-  std::vector<sgd::Result<sgd::SegmentSummary>> found(indexes.size());
-  std::atomic<bool> has_failed{false};
-  sgd::parallel_for(summaries.size(), threads, [&](std::size_t thread) {
-    SegmentScanner scanner(source, kind);
-    for (std::size_t i = thread; i < indexes.size() && !has_failed; i += summaries.size()) {
-      found[i] = scanner.read(indexes[i], table_stats[i]);
-      if (!found[i]) has_failed = true;
-      progress.bytes += source.sizes()[indexes[i]];
-      progress.rows += found[i] ? found[i]->rows : 0;
+/// Returns the amount of arithmetic that `threads` threads get done in a fixed time. It reflects
+/// the cores, a CPU quota and other processes, but not the speed of the storage.
+std::uint32_t measure_speed(unsigned threads) {
+  constexpr std::chrono::milliseconds kDuration{100};  // The usual period of a CPU quota.
+  constexpr int kStepsPerUnit = 10'000;
+  const auto end = std::chrono::steady_clock::now() + kDuration;
+  std::atomic<std::uint32_t> units{1};
+  sgd::parallel_for(threads, threads, [&](std::size_t thread) {
+    volatile std::uint64_t state = thread;  // The compiler must not drop the work.
+    for (; std::chrono::steady_clock::now() < end; ++units) {
+      for (int step = 0; step < kStepsPerUnit; ++step) state = sgd::mix64(state);
     }
-    unlabelled[thread] = scanner.unlabelled();
-    summaries[thread] = std::move(scanner).finish();
   });
-  std::vector<const sgd::DataSummary*> parts;
-  for (const sgd::DataSummary& summary : summaries) parts.push_back(&summary);
-  sgd::DataSummary all =
-      parts.size() == 1 ? std::move(summaries.front()) : sgd::combine_summaries(parts);
-  for (const auto& segment : found) {
-    if (!segment) return std::unexpected(segment.error());
-    all.segments.push_back(*segment);
-  }
-  for (const auto& row : unlabelled) {
-    if (row && !all.labels.is_multilabel)
-      return std::unexpected(source.locate(row->segment, row->error));
-  }
-  return all;
+  return units;
 }
 
-// ── Converting segments on demand ──
-
-DataResult<void> check_temporary_directory(const LearnOptions& learn) {
-  const auto valid = validate_disk_space("this node's share of " + learn.train, 0);
-  if (valid) return {};
-  return data_failure(kFailed, valid.error());
+sgd::StorageLimits find_split_limits(const ReadHandlers& handlers) {
+  sgd::StorageLimits limits = find_storage_limits();
+  // The rest is for the solver, and for the segments that are being read.
+  limits.memory_bytes /= 2;
+  limits.on_disk_full = handlers.on_disk_full;
+  return limits;
 }
-
-/// Returns a pseudorandom order for the rows of a segment. It shuffles up to 4,096 runs of
-/// consecutive rows, then the rows within windows of kShuffleWindow. This keeps accesses local,
-/// because the segment may be larger than memory.
-std::vector<std::size_t> shuffled_order(std::size_t rows) {
-  constexpr std::size_t kShuffleWindow = std::size_t{1} << 18U;
-  const std::size_t runs = std::min<std::size_t>(rows, 4096);
-  std::vector<std::size_t> order;
-  for (const std::size_t run : sgd::training_order(runs)) {
-    for (std::size_t row = rows * run / runs; row < rows * (run + 1) / runs; ++row)
-      order.push_back(row);
-  }
-  for (std::size_t i = 0; i < rows; ++i) {
-    std::swap(order[i], order[i - sgd::row_key(i) % (i % kShuffleWindow + 1)]);
-  }
-  return order;
-}
-
-/// Verifies segments against their summaries, and converts them to a run's feature order and scale.
-/// Thread-safe.
-struct SegmentConverter {
-  std::shared_ptr<SegmentSource> source;
-  std::vector<sgd::SegmentSummary> summaries;
-  sgd::TrainingSet layout;  ///< Has no rows; defines feature order, labels and scale.
-  sgd::Standardization standardization;
-
-  /// Returns the rows of a segment, shuffled and stored for training.
-  [[nodiscard]] sgd::Result<sgd::TrainingRows> load(std::size_t index,
-                                                    const sgd::CancelCheck& is_cancelled) const {
-    const auto rows = source->take(
-        index, is_cancelled,
-        [&](sgd::Dataset parsed, const sgd::SpillPolicy& limit) -> sgd::Result<sgd::TrainingRows> {
-          const auto mismatch = std::unexpected(source->describe_mismatch(index));
-          if (parsed.fingerprint != summaries[index].fingerprint ||
-              parsed.row_count() != summaries[index].rows)
-            return mismatch;
-          auto renumbered = sgd::prepare_scoring(std::move(parsed), layout, 1, limit);
-          if (!renumbered || !renumbered->labels().unseen().empty()) return mismatch;
-          return renumbered;
-        });
-    if (!rows) return rows;
-    const std::vector<std::size_t> order = shuffled_order(rows->row_count());
-    sgd::SpillPolicy spill = source->storage(index);
-    spill.create_file = spill.factory_if_too_large(rows->matrix().byte_count());
-    return sgd::TrainingRows::build_segment(spill, [&](const sgd::TempFileFactory& create_file) {
-      return sgd::copy_standardized(*rows, order, standardization, 1, create_file);
-    });
-  }
-};
 
 }  // namespace
 
-std::expected<void, std::string> validate_split(const LearnOptions& learn,
-                                                const sgd::RunSettings& settings) {
-  const auto source = sgd::parse_data_source(learn.train, learn.from);
-  using enum sgd::DataSource::Kind;
-  if (!source || (source->kind != kSvmlight && source->kind != kCsvOrText && source->kind != kNpy))
-    return std::unexpected("the data are neither text nor arrays");
-  if ((source->format && has_weight_column(learn)) || !source->arrays.weights.empty())
-    return std::unexpected("the rows have weights");
-  std::vector<std::string> files = sgd::list_files(source->path);
-  if (source->kind == kNpy)
-    std::ranges::move(sgd::list_files(source->arrays.labels), std::back_inserter(files));
-  std::error_code ignored;
-  for (const std::string& file : files) {
-    if (!std::filesystem::is_regular_file(file, ignored))
-      return std::unexpected("the data are not in regular files");
-    if (sgd::has_weight_file(file)) return std::unexpected("the rows have weights");
+/// Encodes segments on demand for one run. Thread safety: load() may be called concurrently.
+class SplitSegments::Encoder {
+ public:
+  Encoder(std::shared_ptr<SplitSegments> files, const sgd::RunSpec& spec,
+          std::shared_ptr<const sgd::Encoding> encoding)
+      : files_(std::move(files)),
+        encoding_(std::move(encoding)),
+        slots_(spec.constants.segments.size()) {
+    if (spec.settings.holdout > 0) holdout_ = spec.settings.holdout;
+    std::uint64_t first_row = 0;
+    for (std::size_t i = 0; i < slots_.size(); ++i) {
+      const sgd::SegmentSummary& summary = slots_[i].summary = spec.constants.segments[i];
+      slots_[i].first_row = std::exchange(first_row, first_row + summary.rows + summary.test_rows);
+    }
   }
-  if (sgd::split_text_files(files).size() > sgd::kMaxTextSegments)
-    return std::unexpected("there are too many files");
-  if (learn.holdout_fraction()) return std::unexpected("--test " + learn.test + " needs all rows");
-  if (!settings.init.empty()) return std::unexpected("--init needs all rows");
-  return {};
-}
 
-DataResult<TrainingData> open_segments(const LearnOptions& learn, sgd::LoadProgress* progress) {
-  TrainingData data{.recipe = learn.fitted_recipe};
-  if (const auto usable = check_temporary_directory(learn); !usable)
-    return std::unexpected(usable.error());
-  if (const auto prepared = prepare_recipe(learn, data); !prepared)
-    return bad_data(prepared.error());
-  auto source = SegmentSource::open(learn, data.recipe);
-  if (!source) return bad_data(source.error());
-  data.segments = std::move(*source);
-  data.loss = find_stated_loss(learn, data.recipe);
-  if (learn.test.empty()) return data;
-  LearnOptions with_recipe = learn;
-  with_recipe.fitted_recipe = data.recipe;
-  const auto test = read_unclamped_test_data(with_recipe, progress);
-  if (!test) return std::unexpected(test.error());
-  data.test_fingerprint = test->fingerprint;
-  data.test_source = test->shared_source;
-  return data;
-}
+  sgd::Result<sgd::EncodedRows> load(std::size_t index, const sgd::CancelCheck& is_cancelled) {
+    Slot& slot = slots_[index];
+    const std::lock_guard lock(slot.mutex);
+    if (slot.encoded) return *slot.encoded;
+    auto batches = read_with_retries([&] { return files_->take(slot.summary, is_cancelled); },
+                                     files_->handlers_, is_cancelled);
+    if (!batches) return std::unexpected(batches.error());
+    // A segment gets its share of the memory, because this node may have to take over all others,
+    // or share its host with their nodes.
+    sgd::RowStore store = files_->store_.share(files_->compute_share({&slot.summary.index, 1}));
+    auto encoded = sgd::encode_rows(std::move(*batches), *encoding_, store,
+                                    {.holdout = holdout_, .first_row = slot.first_row});
+    if (!encoded) return encoded;
+    if (encoded->rows.row_count() != slot.summary.rows ||
+        encoded->held_out.row_count() != slot.summary.test_rows)
+      return files_->mismatch_error({});
+    if (!store.is_overfull()) return slot.encoded.emplace(*encoded);
+    encoded->rows.set_transient();
+    encoded->held_out.set_transient();
+    return encoded;
+  }
 
-DataResult<TrainingData> summarize_segments(TrainingData opened,
-                                            std::span<const std::uint32_t> indexes,
-                                            const LearnOptions& learn,
-                                            sgd::LoadProgress* progress) {
-  std::vector<sgd::TableStats> table_stats(indexes.size());
-  auto summary = scan_segments(*opened.segments, indexes, sgd::to_label_kind(opened.loss),
-                               learn.threads, table_stats, *progress);
-  if (!summary) return bad_data(summary.error());
-  opened.notes.clear();  // They have been shown.
-  if (const sgd::Recipe* recipe = opened.segments->recipe()) {
-    sgd::TableStats all;
-    for (sgd::TableStats& stats : table_stats) all.merge(std::move(stats));
-    const auto valid = !learn.fitted_recipe
-                           ? sgd::validate_column_kinds(*recipe, all, learn.recipe_options)
-                           : sgd::Result<void>();
-    if (!valid) return bad_data(valid.error());
-    sgd::Recipe widened = *opened.recipe;
-    sgd::widen_ranges(all, widened);
-    summary->ranges = sgd::list_ranges(widened);
-    for (const std::string& note : sgd::describe_invalid_values(*recipe, all))
-      opened.notes.emplace_back("in this node's share, " + note);
-    if (all.unlabeled.count > 0)
-      opened.notes.emplace_back(fmt::format(
-          "in this node's share, rows without a label are left out: {}", all.unlabeled.count));
-  }
-  summary->fingerprint = indexes.empty() ? 0 : indexes.front();
-  summary->test_fingerprint = opened.test_fingerprint;
-  opened.summary = std::make_shared<const sgd::DataSummary>(std::move(*summary));
-  return opened;
-}
-
-DataResult<sgd::TrainingSet> convert_segments(std::shared_ptr<SegmentSource> source,
-                                              const LearnOptions& learn,
-                                              const sgd::RunConstants& constants) {
-  if (source->recipe() != nullptr &&
-      source->recipe_hash() !=
-          sgd::hash_recipe(learn.fitted_recipe)) {  // The run's recipe applies.
-    auto reopened = SegmentSource::open(learn, learn.fitted_recipe);
-    if (!reopened) return bad_data(reopened.error());
-    source = std::move(*reopened);
-  }
-  if (source->sizes().size() != constants.segments.size()) {
-    return bad_data(
-        {.file = learn.train,
-         .reason = "the files differ from the run's data; all nodes need the same files"});
-  }
-  std::vector<std::uint64_t> rows;
-  std::uint64_t nonzeros = 0;
-  for (const sgd::SegmentSummary& segment : constants.segments) {
-    rows.push_back(segment.rows);
-    nonzeros += segment.nonzeros;
-  }
-  const auto converter = std::make_shared<SegmentConverter>(
-      SegmentConverter{source, constants.segments, make_empty_set(constants), {}});
-  converter->standardization =
-      sgd::make_standardization(constants, converter->layout.scale.factor).without_uniform_tail();
-  const auto load = [converter, handlers = learn.read_handlers](
-                        std::size_t index, const sgd::CancelCheck& is_cancelled) {
-    return read_with_retries([&] { return converter->load(index, is_cancelled); }, handlers,
-                             is_cancelled);
+ private:
+  struct Slot {
+    sgd::SegmentSummary summary;
+    std::uint64_t first_row = 0;  ///< In the input, with the held-out rows.
+    std::mutex mutex;             ///< Guards `encoded`.
+    std::optional<sgd::EncodedRows> encoded;
   };
-  const sgd::TrainingRows no_rows({}, *sgd::encode_labels({}, constants.labels),
-                                  converter->layout.feature_index.size());
-  return sgd::TrainingSet{.rows = {no_rows, rows, nonzeros, load, source->storage(0).on_corruption},
-                          .labels = constants.labels,
-                          .fingerprint = constants.train_fingerprint};
+
+  std::shared_ptr<SplitSegments> files_;
+  std::shared_ptr<const sgd::Encoding> encoding_;
+  std::optional<sgd::Holdout> holdout_;
+  std::vector<Slot> slots_;
+};
+
+SplitSegments::SplitSegments(std::unique_ptr<sgd::Source> source, std::string name,
+                             unsigned threads, ReadHandlers handlers)
+    : source_(std::move(source)),
+      name_(std::move(name)),
+      threads_(threads),
+      handlers_(std::move(handlers)),
+      store_(find_split_limits(handlers_)),
+      total_bytes_(std::reduce(source_->segment_bytes().begin(), source_->segment_bytes().end())) {}
+
+void SplitSegments::describe(bool measures_speed, sgd::LocalData& data) const {
+  constexpr std::uint64_t kSampleBytes = 4 << 20;
+  // Smaller files take less time to read than the measurement could save.
+  constexpr std::uint64_t kMinBalancedBytes = std::uint64_t{64} << 20U;
+  std::vector<std::string> files;
+  for (const std::string& file : sgd::list_source_files(name_)) {
+    files.push_back(file);
+    if (sgd::has_weight_file(file)) files.push_back(file + std::string(sgd::kWeightSuffix));
+  }
+  // Usually only one node reads a segment, so sizes alone would let other files pass.
+  std::uint64_t hash = 0;
+  for (const std::string& file : files)
+    hash = sgd::mix64(hash) + hash_blocks(file, kSampleBytes / files.size());
+  data.segment_bytes = source_->segment_bytes();
+  for (const std::uint64_t bytes : data.segment_bytes) hash = sgd::mix64(hash + bytes);
+  data.text_id = hash % sgd::ByteReader::kMaxCounter + 1;
+  data.text_changed_unix_ms = sgd::find_last_change_ms(files);
+  if (measures_speed && total_bytes_ >= kMinBalancedBytes) data.speed = measure_speed(threads_);
+}
+
+double SplitSegments::compute_share(std::span<const std::uint32_t> indices) const {
+  std::uint64_t bytes = 0;
+  for (const std::uint32_t index : indices) bytes += source_->segment_bytes()[index];
+  return static_cast<double>(bytes + 1) / static_cast<double>(total_bytes_ + 1);
+}
+
+sgd::Result<sgd::Batches> SplitSegments::read_sample() {
+  constexpr std::size_t kMinPlaces = 8;
+
+  sgd::Batches sample;
+  const auto take_first = [&](sgd::Dataset batch, const sgd::OrderedTicket&) -> sgd::Result<void> {
+    if (batch.row_count() == 0) return {};
+    sample.push_back(std::move(batch));
+    return std::unexpected(sgd::DataError());  // Ends the reading of this segment.
+  };
+  const std::size_t count = source_->segment_bytes().size();
+  const std::size_t step = std::max<std::size_t>(1, count / kMinPlaces);
+  for (std::size_t index = 0; index < count;) {
+    const std::size_t before = sample.size();
+    const auto done = source_->read(index, {}, take_first);
+    if (!done && sample.size() == before) return std::unexpected(done.error());
+    index += done ? 1 : step;
+  }
+  return sample;
+}
+
+sgd::Result<sgd::DataSummary> SplitSegments::summarize(std::span<const std::uint32_t> indices,
+                                                       sgd::LabelKind kind,
+                                                       sgd::LoadProgress* progress) {
+  std::optional<sgd::DataSummary> all;
+  std::vector<sgd::SegmentSummary> summaries;
+  // This takes one round, unless the rows fit neither into memory nor on disk.
+  for (auto rest = indices; !rest.empty(); rest = indices.subspan(summaries.size())) {
+    sgd::RowStore store = store_.share(compute_share(rest));
+    auto segments = sgd::read_segments(*source_, rest, store, {threads_, progress});
+    if (!segments) return std::unexpected(segments.error());
+    summaries.resize(summaries.size() + segments->size());
+    const std::span added = std::span(summaries).last(segments->size());
+    sgd::parallel_for(added.size(), threads_, [&](std::size_t i) {
+      added[i] = {sgd::RowSelection((*segments)[i]).row_count(),
+                  sgd::compute_fingerprint((*segments)[i], 1), rest[i]};
+    });
+
+    sgd::Batches batches;
+    for (sgd::Batches& segment : *segments) std::ranges::move(segment, std::back_inserter(batches));
+    auto summary = sgd::summarize_rows(sgd::RowSelection(batches), kind, threads_,
+                                       compute_share(rest.first(added.size())));
+    if (!summary) return summary;
+    all = all ? sgd::combine_summaries(std::array{&*all, &*summary}) : std::move(*summary);
+    if (store.is_overfull()) continue;
+
+    const std::lock_guard lock(mutex_);
+    for (std::size_t i = 0, next = 0; i < added.size(); ++i) {
+      for (sgd::Dataset& batch : (*segments)[i]) batch = std::move(batches[next++]);
+      kept_[{added[i].index, added[i].fingerprint}] = std::move((*segments)[i]);
+    }
+  }
+  if (const auto confirmed = source_->confirm(); !confirmed)
+    return std::unexpected(confirmed.error());
+  all.value().segments = std::move(summaries);
+  all->fingerprint = indices.front();
+  return std::move(*all);
+}
+
+std::unexpected<sgd::DataError> SplitSegments::mismatch_error(const sgd::Batches& batches) const {
+  return sgd::file_error(batches.empty() ? name_ : batches.front().name,
+                         "the rows differ from the run's data; all nodes need the same files, and "
+                         "the files must not change");
+}
+
+sgd::Result<sgd::Batches> SplitSegments::take(const sgd::SegmentSummary& expected,
+                                              const sgd::CancelCheck& is_cancelled) {
+  std::unique_lock lock(mutex_);
+  if (auto kept = kept_.extract({expected.index, expected.fingerprint}))
+    return std::move(kept.mapped());
+  lock.unlock();
+  sgd::RowStore store = store_.share(0.5 / threads_);
+  auto segments =
+      sgd::read_segments(*source_, {&expected.index, 1}, store, {.is_cancelled = is_cancelled});
+  if (!segments) return std::unexpected(segments.error());
+  if (sgd::compute_fingerprint(segments->front(), 1) != expected.fingerprint)
+    return mismatch_error(segments->front());
+  return std::move(segments->front());
+}
+
+sgd::Result<sgd::EncodedRows> SplitSegments::encode(const sgd::RunSpec& spec,
+                                                    std::shared_ptr<const sgd::Encoding> encoding) {
+  const std::vector<sgd::SegmentSummary>& segments = spec.constants.segments;
+  if (!std::ranges::equal(segments,
+                          std::views::iota(std::size_t{0}, source_->segment_bytes().size()), {},
+                          &sgd::SegmentSummary::index))
+    return mismatch_error({});
+  sgd::RowStore unlimited;
+  const sgd::EncodedRows empty = sgd::encode_rows({}, *encoding, unlimited).value();
+  const auto encoder = std::make_shared<Encoder>(shared_from_this(), spec, std::move(encoding));
+  const auto make_lazy = [&](auto split, auto count, std::uint64_t nonzeros) {
+    std::vector<std::uint64_t> rows(segments.size());
+    std::ranges::transform(segments, rows.begin(), count);
+    const auto load = [encoder, split](
+                          std::size_t index,
+                          const sgd::CancelCheck& is_cancelled) -> sgd::Result<sgd::TrainingRows> {
+      const auto encoded = encoder->load(index, is_cancelled);
+      if (!encoded) return std::unexpected(encoded.error());
+      return std::invoke(split, *encoded);
+    };
+    return sgd::TrainingRows(std::invoke(split, empty), rows, nonzeros, load, handlers_.on_failure);
+  };
+  return sgd::EncodedRows{
+      make_lazy(&sgd::EncodedRows::rows, &sgd::SegmentSummary::rows, spec.nonzeros),
+      make_lazy(&sgd::EncodedRows::held_out, &sgd::SegmentSummary::test_rows, 0)};
 }
 
 }  // namespace hogwild::daemon

@@ -1,55 +1,66 @@
 #pragma once
 
-// With --split, no node reads all the data, and each segment is parsed once:
-//
-// 1. Each node lists the segments of the files. For CSV and plain text, it also fits the recipe on
-//    a sample, which is the same on all nodes.
-// 2. Before the run, each of the first nodes parses and summarizes the segments that it will train
-//    on, and keeps their rows.
-// 3. A segment is converted and shuffled when its rows are first needed. One that the node takes
-//    over from another is parsed then, and checked against its summary.
-//
-// The rows are in temporary files unless all data fit into memory. If the disk is full, they stay
-// in memory, or else are read again whenever they are needed.
-
 #include <cstdint>
-#include <expected>
+#include <map>
 #include <memory>
+#include <mutex>
 #include <span>
 #include <string>
+#include <utility>
 
-#include "daemon/load/segment_source.hpp"
-#include "daemon/load/training_data.hpp"
+#include "daemon/load/read_retry.hpp"
+#include "sgd/job/local_data.hpp"
 
 namespace hogwild::daemon {
 
-/// Checks that the training files can be divided into segments that nodes read separately. The
-/// error says why they cannot, for example because they are pipes or an option needs all rows.
-[[nodiscard]] std::expected<void, std::string> validate_split(const LearnOptions& learn,
-                                                              const sgd::RunSettings& settings);
-
-/// Divides the training files into segments, without reading their rows. Also reads the test data,
-/// but keeps only their hash.
+/// The training files of a --split run, of which this node reads only the segments that it needs.
 ///
-/// Fails with exit code 3 if the files are empty or the test data are unreadable, and with exit
-/// code 1 if the temporary directory is not writable.
-/// REQUIRES: validate_split() succeeds.
-[[nodiscard]] DataResult<TrainingData> open_segments(const LearnOptions& learn,
-                                                     sgd::LoadProgress* progress);
+/// Before the run, it summarizes its share, and keeps those batches. A segment is encoded when its
+/// rows are first needed. One that the node takes over from another is read then, and checked
+/// against its fingerprint.
+///
+/// Thread safety: calls must not overlap, but any thread may use the rows of encode().
+class SplitSegments : public std::enable_shared_from_this<SplitSegments> {
+ public:
+  /// `name` is the DATA argument of `source`. `handlers` hear of problems during training.
+  SplitSegments(std::unique_ptr<sgd::Source> source, std::string name, unsigned threads,
+                ReadHandlers handlers);
 
-/// Reads the segments `indexes` of `opened`, the result of open_segments(), and returns it with
-/// their `summary`. Fails with exit code 3 on a malformed line or label.
-/// REQUIRES: `progress` is not null.
-[[nodiscard]] DataResult<TrainingData> summarize_segments(TrainingData opened,
-                                                          std::span<const std::uint32_t> indexes,
-                                                          const LearnOptions& learn,
-                                                          sgd::LoadProgress* progress);
+  [[nodiscard]] sgd::Source& source() { return *source_; }
+  /// Sets the fields of `data` that describe the files. If `measures_speed`, it takes 0.1 s.
+  void describe(bool measures_speed, sgd::LocalData& data) const;
 
-/// Returns the rows of all segments of `source`, which are converted to the `constants` of a run on
-/// first use. If a segment then stays unreadable, or differs from its summary, the error goes to
-/// learn.read_handlers. Fails with exit code 3 if the files differ from the run's.
-[[nodiscard]] DataResult<sgd::TrainingSet> convert_segments(std::shared_ptr<SegmentSource> source,
-                                                            const LearnOptions& learn,
-                                                            const sgd::RunConstants& constants);
+  /// Returns the first batch of a few evenly spaced segments.
+  [[nodiscard]] sgd::Result<sgd::Batches> read_sample();
+  /// Reads the segments `indices`, and returns their summary. It includes the rows that will be
+  /// held out, because their numbers in the whole input are not known yet.
+  [[nodiscard]] sgd::Result<sgd::DataSummary> summarize(std::span<const std::uint32_t> indices,
+                                                        sgd::LabelKind kind,
+                                                        sgd::LoadProgress* progress);
+  /// Returns the rows of all segments in the run `spec`, which are loaded on first access.
+  [[nodiscard]] sgd::Result<sgd::EncodedRows> encode(const sgd::RunSpec& spec,
+                                                     std::shared_ptr<const sgd::Encoding> encoding);
+
+ private:
+  class Encoder;
+
+  /// Returns the fraction of all bytes that the segments `indices` have.
+  [[nodiscard]] double compute_share(std::span<const std::uint32_t> indices) const;
+  /// Removes and returns the kept batches of `expected`, or else reads them.
+  [[nodiscard]] sgd::Result<sgd::Batches> take(const sgd::SegmentSummary& expected,
+                                               const sgd::CancelCheck& is_cancelled);
+  [[nodiscard]] std::unexpected<sgd::DataError> mismatch_error(const sgd::Batches& batches) const;
+
+  std::unique_ptr<sgd::Source> source_;
+  std::string name_;
+  unsigned threads_;
+  ReadHandlers handlers_;
+  sgd::RowStore store_;
+  std::uint64_t total_bytes_;
+
+  std::mutex mutex_;  ///< Guards `kept_`.
+  /// The batches of each summarized segment, by its index and its fingerprint.
+  std::map<std::pair<std::uint32_t, std::uint64_t>, sgd::Batches> kept_;
+};
 
 }  // namespace hogwild::daemon

@@ -1,426 +1,501 @@
 #include "daemon/load/training_data.hpp"
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cmath>
-#include <cstddef>
-#include <iterator>
-#include <numeric>
-#include <span>
-#include <string_view>
-#include <tuple>
-#include <utility>
+#include <expected>
+#include <filesystem>
 
-#include "daemon/os/exit_code.hpp"
-#include "daemon/os/memory_limits.hpp"
-#include "daemon/os/messages.hpp"
-#include "sgd/data/data_source.hpp"
-#include "sgd/data/features/recipe.hpp"
-#include "sgd/data/features/recipe_fitter.hpp"
-#include "sgd/data/formats/cache_file.hpp"
-#include "sgd/data/load.hpp"
+#include "sgd/data/features/feature_names.hpp"
+#include "sgd/data/formats/row_file.hpp"
 #include "sgd/job/defaults.hpp"
 #include "sgd/job/outlier_warning.hpp"
-#include "sgd/job/summary_collector.hpp"
-#include "sgd/learn/rule/sums_layout.hpp"
+#include "sgd/job/stages/plan.hpp"
 
 namespace hogwild::daemon {
 namespace {
 
-/// A parsed data source, with the options for loading it.
-struct OpenedSource {
-  sgd::DataSource source;
-  sgd::LoadOptions options;
+/// The test rows may take this share of the memory for rows, in addition to the training rows.
+constexpr double kTestMemoryShare = 0.25;
 
-  [[nodiscard]] std::unexpected<DataFailure> failure(const sgd::DataError& error) const {
-    std::string message = sgd::explain_error(error, source);
-    if (error.cause == sgd::DataError::Cause::kNoFeatures) {
-      // The notes say why each column of a table was ignored.
-      for (const std::string& note : options.recipe_context->notes) message += "; " + note;
+double choose_memory_share(sgd::DataSplit split) {
+  return split == sgd::DataSplit::kTrain ? 1.0 : kTestMemoryShare;
+}
+
+std::expected<sgd::DataSource, std::string> parse_input(const LearnOptions& learn,
+                                                        sgd::DataSplit split) {
+  return sgd::parse_data_source(split == sgd::DataSplit::kTrain ? learn.train : learn.test,
+                                learn.from, split);
+}
+
+/// Returns a note that names the guess behind the labels of `spec`, if any, and the option that
+/// reverses it.
+std::optional<std::string> describe_task(const sgd::RunSpec& spec, bool is_loss_given) {
+  const sgd::LabelEncoding& labels = spec.constants.labels;
+  const bool has_numbered_classes = labels.output_count() > 1 && !labels.is_multilabel &&
+                                    sgd::list_class_names(spec.recipe).empty();
+  const auto has_fraction = [](float label) { return label != std::nearbyint(label); };
+  if (has_numbered_classes &&
+      (!is_loss_given || std::ranges::any_of(labels.labels, has_fraction))) {
+    return fmt::format(
+        "the labels are {} different numbers, each taken for a class; --loss squared predicts "
+        "numbers",
+        labels.labels.size());
+  }
+  if (is_loss_given) return std::nullopt;
+  if (!labels.is_regression())
+    return "the labels are classes, so this is a logistic regression; --loss chooses another model";
+  return "the labels are many different numbers, so this is a regression with the squared loss; "
+         "--loss logistic treats them as classes";
+}
+
+/// Checks that some label of the test rows `batches` is among the several classes of `encoding`.
+sgd::Result<void> validate_known_labels(const sgd::Batches& batches,
+                                        const sgd::LabelEncoding& encoding) {
+  if (encoding.output_count() == 1) return {};
+  std::optional<sgd::SampledRow> first;
+  bool is_known = false;
+  for (const sgd::Dataset& batch : batches) {
+    for (std::size_t row = 0; row < batch.row_count() && !is_known; ++row) {
+      batch.for_each_label(row, [&](double label) {
+        is_known |=
+            encoding.find_output(static_cast<float>(label)) != sgd::LabelEncoding::kNoOutput;
+        if (!first) first = {&batch, row};
+      });
     }
-    return std::unexpected(DataFailure{kBadData, std::move(message), error});
   }
-
-  /// Checks the loaded rows, which have the schema `given`, against the model that they are for.
-  [[nodiscard]] DataResult<void> validate(const sgd::InputSchema& given,
-                                          const LearnOptions& learn) const {
-    const auto trained = options.recipe_context->expected_input();
-    // A table has been checked before its conversion.
-    if (!trained || source.kind == sgd::DataSource::Kind::kCsvOrText) return {};
-    const bool is_converted = !learn.recipe.empty() || learn.is_recipe_from_run;
-    if (const auto valid = sgd::validate_input(*trained, given, is_converted); !valid) {
-      return bad_data({.file = source.name(), .reason = valid.error()});
-    }
-    const auto note = sgd::describe_input_assumption(*trained, given);
-    if (note) options.recipe_context->notes.push_back(source.name() + ": " + *note);
-    return {};
-  }
-};
-
-sgd::InputSchema describe_input(const sgd::TrainingSet& train) {
-  return {.array_columns = train.array_columns,
-          .feature_count = train.feature_index.id_count(),
-          .rows = train.rows.row_count(),
-          .nonzeros = train.rows.nonzero_count()};
+  if (is_known || !first) return {};
+  const std::vector<float>& known = encoding.labels;
+  return first->batch->row_error(
+      first->row,
+      fmt::format("label {} is not in the training data, nor is any other label here; expected "
+                  "some of its {} labels from {} to {}{}",
+                  sgd::format_label(static_cast<float>(first->batch->label[first->row])),
+                  known.size(), sgd::format_label(known.front()), sgd::format_label(known.back()),
+                  sgd::kRegressionHint));
 }
 
-/// Parses the source of the training or test data, and prepares the options for loading it. Gives
-/// `raw` the recipe of `learn`, unless it has one. Rows without a label are useless for both
-/// training and testing, so they will be skipped.
-DataResult<OpenedSource> open_data(const LearnOptions& learn, sgd::DataSplit split,
-                                   sgd::LoadProgress* progress,
-                                   sgd::RecipeContext& recipe_context) {
-  const bool is_train = split == sgd::DataSplit::kTrain;
-  const auto source =
-      sgd::parse_data_source(is_train ? learn.train : learn.test, learn.from, split);
-  if (!source) return data_failure(kUsage, source.error());
-  recipe_context.options = learn.fitting_options();
-  recipe_context.use = is_train ? sgd::TableUse::kTrain : sgd::TableUse::kTest;
-  if (!recipe_context.recipe && learn.fitted_recipe) recipe_context.recipe = *learn.fitted_recipe;
-  auto spill = make_spill_policy(*source);
-  if (!spill) return data_failure(kFailed, spill.error());
-  return OpenedSource{*source,
-                      {.progress = progress,
-                       .recipe_context = &recipe_context,
-                       .spill = with_read_handlers(*spill, learn.read_handlers),
-                       .kind = learn.label_kind(),
-                       .allows_empty_holdout = learn.is_shard,
-                       .needs_fingerprint = learn.needs_fingerprint}};
-}
-
-DataResult<sgd::Dataset> read_test_with_recipe(const LearnOptions& learn,
-                                               sgd::LoadProgress* progress,
-                                               sgd::RecipeContext& recipe_context) {
-  const auto test = open_data(learn, sgd::DataSplit::kTest, progress, recipe_context);
-  if (!test) return std::unexpected(test.error());
-  auto rows = sgd::load_data(test->source, learn.threads, test->options);
-  if (!rows) return test->failure(rows.error());
-  if (auto valid = test->validate(sgd::InputSchema::from_rows(*rows), learn); !valid)
-    return std::unexpected(valid.error());
-  return std::move(*rows);
-}
-
-/// Replaces the offset that the regression targets of `train` suggest, if it does not suit `learn`.
-void adjust_label_offset(const LearnOptions& learn, sgd::TrainingSet& train) {
-  constexpr std::size_t kMinTargets = 10;
-  const std::span<const float> targets = train.rows.targets();
-  const bool shows_spread =
-      targets.size() >= kMinTargets &&
-      std::ranges::adjacent_find(targets, std::not_equal_to()) != targets.end();
-  double offset = train.labels.offset;
-  if (!shows_spread) offset = learn.label_offset.value_or(offset);
-  if (!learn.settings.bias) offset = 0.0;  // Only an intercept can take it up.
-  if (offset != train.labels.offset) train.relabel(sgd::LabelEncoding::regression(offset));
-}
-
-std::unexpected<DataFailure> mismatched_data(std::string_view what) {
-  return data_failure(
-      kBadData, fmt::format("the {} downloaded from other members do not match the run", what));
-}
-
-/// Returns true if test data with the labels `test` can belong to a run with the labels `run`. The
-/// test data may have additional labels, unless the problem is binary or a regression.
-bool are_labels_compatible(const sgd::LabelEncoding& test, const sgd::LabelEncoding& run) {
-  if (run.output_count() == 1 || test.output_count() == 1) return test == run;
-  return test.is_multilabel == run.is_multilabel && std::ranges::includes(test.labels, run.labels);
-}
-
-/// Loads the test rows from a downloaded cache into `data`. The cache has the feature order of the
-/// training rows.
-DataResult<void> add_fetched_test(const std::string& path, const sgd::RunConstants& constants,
-                                  unsigned threads, sgd::LoadProgress* progress,
-                                  TrainingData& data) {
-  auto test = sgd::open_cache(path, threads, progress, data.read_handlers.on_failure,
-                              /*verifies_now=*/true);
-  if (!test) return bad_data(test.error());
-  if (test->fingerprint != constants.test_fingerprint ||
-      !are_labels_compatible(test->labels, constants.labels) ||
-      test->scale.factor != data.train->scale.factor ||
-      !std::ranges::equal(test->feature_index.features(), constants.feature_ids)) {
-    return mismatched_data("test data");
-  }
-  test->relabel(constants.labels);
-  data.test = std::move(test->rows);
-  data.test_fingerprint = test->fingerprint;
-  return {};
-}
-
-DataResult<void> validate_classes(const LearnOptions& learn, const TrainingData& data) {
-  const sgd::LabelEncoding& labels = data.train->labels;
-  auto valid = sgd::validate_class_weights(learn.settings.class_weight, labels,
-                                           sgd::list_class_names(data.recipe));
-  if (!valid) return data_failure(kUsage, valid.error());
-  if (labels.is_multilabel || !learn.settings.labels.empty()) return {};
-  valid = sgd::validate_class_count(labels.labels.size(), data.train->rows.row_count());
-  if (!valid) return bad_data({.file = learn.train, .reason = valid.error()});
-  return {};
-}
-
-/// Keeps the hash of a shard's `test` rows in `data`, or the rows themselves if they are private.
-void keep_shard_test(sgd::Dataset test, const LearnOptions& learn, TrainingData& data) {
-  if (!learn.holdout_fraction()) {
-    data.test_fingerprint = test.fingerprint;
-    data.test_source = test.shared_source;
-  } else if (test.row_count() > 0) {
-    data.held_out = std::make_shared<const sgd::Dataset>(std::move(test));
-  }
+/// Calls prepare_warm_start() with an encoded copy of `sample`.
+DataResult<WarmStart> warm_start_on_sample(const WarmStartModel& initial, const sgd::RunSpec& spec,
+                                           const sgd::Batches& sample) {
+  sgd::RowStore store;
+  sgd::Batches copy;
+  for (const sgd::Dataset& batch : sample)
+    copy.push_back(
+        {batch.name, store.copy(batch.rows), batch.label, batch.extra_labels, batch.weight});
+  const auto encoded = sgd::encode_rows(std::move(copy), sgd::make_encoding(spec.constants), store);
+  if (!encoded) return bad_data(encoded.error());
+  return prepare_warm_start(initial, spec, encoded->rows);
 }
 
 }  // namespace
 
-std::unexpected<DataFailure> data_failure(int exit_code, std::string message) {
-  return std::unexpected(DataFailure{exit_code, std::move(message)});
+std::uint64_t make_download_id(const sgd::RunConstants& constants, sgd::DataSplit split) {
+  return sgd::mix64(sgd::hash_encoding(constants) +
+                    (split == sgd::DataSplit::kTest ? constants.test_fingerprint : 0)) |
+         1U;
 }
 
-std::unexpected<DataFailure> bad_data(const sgd::DataError& error) {
-  return std::unexpected(DataFailure{kBadData, error.message(), error});
+std::optional<sgd::Holdout> RowLoader::find_holdout(const sgd::RunSettings& settings) const {
+  if (context_.fold) return context_.fold;
+  return settings.holdout > 0 ? std::optional(settings.holdout) : std::nullopt;
 }
 
-void exit_on_read_error(const sgd::DataError& error) {
-  print_to(stderr, "hogwild: {}\n", error.message());
-  ::_exit(kBadData);
+bool RowLoader::names_test_file() const {
+  return !learn_.test.empty() && !learn_.holdout_fraction() && !context_.fold;
 }
 
-sgd::SpillPolicy with_read_handlers(sgd::SpillPolicy spill, const ReadHandlers& handlers) {
-  spill.on_corruption = handlers.on_failure ? handlers.on_failure : exit_on_read_error;
-  spill.on_disk_full = handlers.on_disk_full;
-  return spill;
+bool RowLoader::can_divide() const {
+  const std::vector<std::string> files = sgd::list_source_files(learn_.train);
+  const auto is_regular = [](const std::string& file) {
+    std::error_code ignored;
+    return std::filesystem::is_regular_file(file, ignored);
+  };
+  // Cutting large files adds at most as many segments again.
+  return files.size() <= sgd::kMaxTextSegments / 2 && std::ranges::all_of(files, is_regular);
 }
 
-DataResult<void> check_memory(const std::string& data_name, const sgd::TrainingSet& train,
-                              const LearnOptions& learn) {
-  const std::uint64_t features = train.rows.feature_count();
-  const std::uint64_t outputs = train.labels.output_count();
-  const auto valid = validate_memory(fmt::format("training on {} with {} features and {} threads",
-                                                 data_name, features, learn.threads),
-                                     sgd::estimate_learner_bytes(features, outputs, learn.threads),
-                                     available_memory_bytes());
-  if (valid) return {};
-  return data_failure(kFailed, valid.error() + "; use fewer threads or features");
+std::uint64_t RowLoader::compute_fingerprint(const sgd::Batches& batches) const {
+  return context_.needs_fingerprint ? sgd::compute_fingerprint(batches, learn_.threads) : 0;
 }
 
-std::optional<sgd::Loss> find_stated_loss(const LearnOptions& learn,
-                                          const sgd::SharedRecipe& recipe) {
-  if (learn.label_kind() == sgd::LabelKind::kGuess && sgd::list_class_names(recipe).empty())
+TrainingData RowLoader::take_data() {
+  TrainingData taken = data_;
+  data_.notes = data_.warnings = {};
+  data_.feature_warning = {};
+  data_.unknown_test_entries = 0;
+  data_.reading_s = 0;
+  return taken;
+}
+
+// ── Reading ──
+
+DataResult<std::optional<sgd::RunSpec>> RowLoader::open() {
+  if (inputs_.loaded) {
+    data_ = *inputs_.loaded;
     return std::nullopt;
-  return learn.settings.given_loss().value_or(sgd::default_loss(/*is_regression=*/false));
-}
-
-void note_task(const LearnOptions& learn, const sgd::LabelEncoding& labels,
-               const sgd::SharedRecipe& recipe, TrainingData& data) {
-  const bool has_numbered_classes =
-      labels.output_count() > 1 && !labels.is_multilabel && sgd::list_class_names(recipe).empty();
-  const auto has_fraction = [](float label) { return label != std::nearbyint(label); };
-  if (has_numbered_classes &&
-      (!learn.settings.given_loss() || std::ranges::any_of(labels.labels, has_fraction))) {
-    data.notes.push_back(
-        fmt::format("the labels are {} different numbers, each taken for a class; --loss squared "
-                    "predicts numbers",
-                    labels.labels.size()));
-  } else if (!learn.settings.given_loss()) {
-    data.notes.emplace_back(labels.is_regression()
-                                ? "the labels are many different numbers, so this is a regression "
-                                  "with the squared loss; --loss logistic treats them as classes"
-                                : "the labels are classes, so this is a logistic regression; "
-                                  "--loss chooses another model");
   }
+  if (inputs_.initial) trained_ = inputs_.initial->model.input();
+  const sgd::RunSettings& settings = learn_.settings;
+  const bool divides = settings.is_split && context_.handlers && can_divide();
+  if (const auto done = divides ? open_segments() : read_own_rows(); !done)
+    return std::unexpected(done.error());
+  if (divides || settings.is_sharded) return std::nullopt;
+
+  auto spec = decide();
+  if (!spec) return std::unexpected(spec.error());
+  if (const auto done = encode(*spec); !done) return std::unexpected(done.error());
+  spec->feature_names = description_.names =
+      sgd::join_names(std::exchange(names_, {}), data_.encoding->index);
+  constexpr std::uint64_t kManyValues = 10'000'000;  // Parsing them takes about a second.
+  if (context_.handlers && settings.is_split) {
+    data_.notes.emplace_back(
+        "--split: each node reads all rows, because the data are not in regular files, or in too "
+        "many; see hogwild data convert");
+  } else if (context_.handlers && settings.expect > 1 && spec->nonzeros >= kManyValues &&
+             can_divide()) {
+    data_.notes.emplace_back(
+        "each node reads all rows; with --split, each reads and keeps only its share");
+  }
+  return std::move(*spec);
 }
 
-sgd::TrainingSet make_empty_set(const sgd::RunConstants& constants) {
-  return {.feature_index = sgd::FeatureIndex::from_features(constants.feature_ids),
-          .labels = constants.labels,
-          .scale = {.factor = std::ldexp(1.0F, constants.scale_exponent)},
-          .array_columns = constants.array_columns};
+DataResult<std::unique_ptr<sgd::Source>> RowLoader::open_source(sgd::DataSplit split,
+                                                                const sgd::SharedRecipe& recipe,
+                                                                bool is_divided) {
+  const bool is_train = split == sgd::DataSplit::kTrain;
+  const auto input = parse_input(learn_, split);
+  if (!input) return data_failure(kUsage, input.error());
+  const bool is_table = input->kind == sgd::DataSource::Kind::kCsvOrText;
+  if (is_table && !recipe && (trained_ || !is_train)) {
+    return bad_data(
+        {.file = input->path,
+         .reason =
+             sgd::validate_input(trained_.value_or(sgd::InputSchema()), {input->format}).error()});
+  }
+  sgd::SourceOptions options{.is_divided = is_divided,
+                             .recipe = recipe,
+                             .fitting = learn_.fitting_options(),
+                             .use = is_train ? sgd::TableUse::kTrain : sgd::TableUse::kTest,
+                             .finds_names = is_train && !is_divided && !learn_.settings.is_sharded,
+                             .threads = learn_.threads,
+                             .create_file = limits_.create_file};
+  options.fitting.holdout = find_holdout(learn_.settings);
+  auto source = sgd::open_source(*input, options);
+  if (!source) return explain(source.error(), split);
+  return std::move(*source);
 }
 
-DataResult<sgd::Dataset> read_test_data(const LearnOptions& learn, const sgd::InputSchema& trained,
-                                        sgd::LoadProgress* progress) {
-  sgd::RecipeContext recipe_context{.trained = trained};
-  return read_test_with_recipe(learn, progress, recipe_context);
+DataResult<sgd::Batches> RowLoader::read(sgd::DataSplit split, sgd::SharedRecipe recipe) {
+  const auto source = open_source(split, recipe, /*is_divided=*/false);
+  if (!source) return std::unexpected(source.error());
+  auto batches = sgd::read_all_rows(**source, parse_input(learn_, split)->path,
+                                    sgd::RowStore(limits_).share(choose_memory_share(split)),
+                                    {learn_.threads, context_.progress});
+  if (!batches) return explain(batches.error(), split);
+  adopt_findings((*source)->findings(), split);
+  return std::move(*batches);
 }
 
-DataResult<sgd::Dataset> read_unclamped_test_data(LearnOptions learn, sgd::LoadProgress* progress) {
-  learn.fitted_recipe = sgd::copy_without_ranges(learn.fitted_recipe);
-  return read_test_data(learn, /*trained=*/{}, progress);
+DataResult<void> RowLoader::open_segments() {
+  if (::access(limits_.directory.c_str(), W_OK | X_OK) != 0) {
+    return data_failure(
+        kFailed,
+        fmt::format("this node's share of {} is kept in {}, which is not writable; set TMPDIR",
+                    learn_.train, limits_.directory));
+  }
+  auto source = open_source(sgd::DataSplit::kTrain, inputs_.recipe, /*is_divided=*/true);
+  if (!source) return std::unexpected(source.error());
+  if (std::ranges::all_of((*source)->segment_bytes(), std::logical_not()))
+    return bad_data((*source)->no_rows_error(learn_.train));
+  adopt_findings((*source)->findings(), sgd::DataSplit::kTrain);
+  segments_ = std::make_shared<SplitSegments>(std::move(*source), learn_.train, learn_.threads,
+                                              *context_.handlers);
+  segments_->describe(/*measures_speed=*/!learn_.settings.is_reproducible(), description_);
+  description_.has_test = learn_.settings.holdout > 0;
+  if (inputs_.initial) {
+    auto sample = segments_->read_sample();
+    if (!sample) return explain(sample.error(), sgd::DataSplit::kTrain);
+    sample_ = std::make_shared<const sgd::Batches>(std::move(*sample));
+    description_.warm_start =
+        [initial = inputs_.initial, rows = sample_](
+            const sgd::RunSpec& spec) -> decltype(sgd::LocalData::warm_start)::result_type {
+      const auto start = warm_start_on_sample(*initial, spec, *rows);
+      if (!start) return std::unexpected(start.error().message.text);
+      return start->weights;
+    };
+  }
+  return identify_test_rows(description_.recipe, /*is_read_in_parts=*/true);
 }
 
-DataResult<InputData> read_input_data(const LearnOptions& learn, sgd::LoadProgress* progress) {
-  sgd::RecipeContext recipe_context{.trained = learn.init_input};
-  const auto train = open_data(learn, sgd::DataSplit::kTrain, progress, recipe_context);
-  if (!train) return std::unexpected(train.error());
-  InputData input;
-  std::optional<sgd::Holdout> holdout = learn.fold;
-  if (!holdout) holdout = learn.holdout_fraction();
-  if (holdout) {
-    auto splits = sgd::load_with_holdout(train->source, *holdout, learn.threads, train->options);
-    if (!splits) return train->failure(splits.error());
-    std::tie(input.train, input.test) = std::move(*splits);
+DataResult<void> RowLoader::read_own_rows() {
+  const bool is_shard = learn_.settings.is_sharded;
+  auto batches = read(sgd::DataSplit::kTrain, inputs_.recipe);
+  if (!batches) {
+    const auto& cause = batches.error().cause;
+    if (!is_shard || !cause || cause->cause != sgd::DataError::Cause::kNoRows)
+      return std::unexpected(batches.error());
+    data_.notes.emplace_back(learn_.train + " has no rows, so this node does not train");
+    return {};
+  }
+  train_ = std::move(*batches);
+  const auto holdout = find_holdout(learn_.settings);
+  const sgd::RowSelection rows(train_, holdout);
+  const sgd::InputSchema schema = sgd::InputSchema::from_rows(train_);
+  if (auto valid = validate_schema(schema, sgd::DataSplit::kTrain, inputs_.recipe); !valid)
+    return valid;
+  trained_ = schema;
+  description_.has_test = rows.row_count() < schema.rows;
+  // A small shard may leave the testing to the others.
+  if (const auto valid = sgd::validate_holdout(schema.rows - rows.row_count(), schema.rows);
+      holdout && !valid && (description_.has_test || !is_shard))
+    return bad_data({.file = learn_.train, .reason = valid.error()});
+
+  auto summary = sgd::summarize_rows(rows, label_kind(), learn_.threads);
+  if (!summary) return explain(summary.error(), sgd::DataSplit::kTrain);
+  if (summary->columns.features.empty()) {
+    auto failure = bad_data({.file = learn_.train,
+                             .reason = sgd::kNoFeaturesMessage,
+                             .cause = sgd::DataError::Cause::kNoFeatures});
+    // The notes say why each column of a table was ignored.
+    for (const SensitiveText& note : data_.notes) failure.error().message.text += "; " + note.text;
+    return failure;
+  }
+  summary->fingerprint = compute_fingerprint(train_) + learn_.shard_id.value_or(0);
+  if (is_shard) description_.shard = {summary->fingerprint, summary->rows()};
+  if (holdout && !is_shard)
+    description_.test_fingerprint = sgd::mix64(summary->fingerprint + summary->rows());
+  if (auto done = identify_test_rows(description_.recipe, is_shard); !done) return done;
+  return set_summary(std::move(*summary));
+}
+
+// Nodes that read parts of a table compare their test rows before they know the dates and
+// categories of all training rows. So they hash these rows unclamped, and read them again for the
+// run.
+DataResult<void> RowLoader::identify_test_rows(const sgd::SharedRecipe& recipe,
+                                               bool is_read_in_parts) {
+  if (!names_test_file()) return {};
+  const bool is_provisional =
+      is_read_in_parts && recipe && recipe->format == sgd::InputFormat::kCsv;
+  const std::pair earlier_notes(data_.notes, data_.warnings);
+  auto batches =
+      read(sgd::DataSplit::kTest, is_provisional ? sgd::copy_without_ranges(recipe) : recipe);
+  if (!batches) return std::unexpected(batches.error());
+  description_.has_test = true;
+  description_.test_fingerprint = sgd::compute_fingerprint(*batches, learn_.threads);
+  if (is_provisional) {
+    std::tie(data_.notes, data_.warnings) = earlier_notes;
   } else {
-    auto set = sgd::load_training(train->source, learn.threads, train->options);
-    if (!set) return train->failure(set.error());
-    input.train = std::move(*set);
+    test_ = std::move(*batches);
   }
-  if (auto valid = train->validate(describe_input(input.train), learn); !valid)
-    return std::unexpected(valid.error());
-  if (learn.init_input && input.train.array_columns == 0)
-    input.train.array_columns = learn.init_input->array_columns;
-  if (recipe_context.recipe)
-    input.recipe = std::make_shared<const sgd::Recipe>(*recipe_context.recipe);
-  // A shard reads the test rows only for their hash; see read_unclamped_test_data().
-  if (learn.is_shard && recipe_context.recipe) sgd::forget_ranges(*recipe_context.recipe);
-  if (!input.test && !learn.test.empty()) {
-    recipe_context.trained = describe_input(input.train);
-    auto test = read_test_with_recipe(learn, progress, recipe_context);
-    // The cause is dropped, so that empty test data are not taken for empty training data.
-    if (!test) return data_failure(test.error().exit_code, test.error().message.text);
-    input.test = std::move(*test);
-  }
-  input.notes.assign(recipe_context.notes.begin(), recipe_context.notes.end());
-  input.warnings.assign(
-      input.notes.begin() + static_cast<std::ptrdiff_t>(recipe_context.first_warning),
-      input.notes.end());
-  return input;
-}
-
-DataResult<TrainingData> load_training_data(const LearnOptions& learn,
-                                            sgd::LoadProgress* progress) {
-  auto input = read_input_data(learn, progress);
-  if (!input) return std::unexpected(input.error());
-  TrainingData data{.train = std::move(input->train),
-                    .recipe = std::move(input->recipe),
-                    .notes = std::move(input->notes),
-                    .warnings = std::move(input->warnings),
-                    .read_handlers = learn.read_handlers};
-  sgd::TrainingSet& train = *data.train;
-  if (auto declared = sgd::declare_labels(learn.settings.labels, train); !declared) {
-    return data_failure(kBadData, learn.train + " has " + declared.error());
-  }
-  if (auto added = sgd::add_features(learn.extra_features, train); !added) {
-    return data_failure(kBadData, learn.train + " and the model of --init have " + added.error());
-  }
-  // A shard may lack some classes, so the run checks the labels of all shards together.
-  if (!learn.is_shard) {
-    if (const auto valid = validate_classes(learn, data); !valid)
-      return std::unexpected(valid.error());
-    data.loss =
-        learn.settings.given_loss().value_or(sgd::default_loss(train.labels.is_regression()));
-    note_task(learn, train.labels, data.recipe, data);
-  }
-  if (train.labels.is_regression()) adjust_label_offset(learn, train);
-  auto done = check_memory(learn.train, train, learn);
-  if (input->test && learn.is_shard) {
-    keep_shard_test(std::move(*input->test), learn, data);
-  } else if (done && input->test) {
-    done = add_test_rows(std::move(*input->test), train, learn.threads, data);
-  }
-  if (!done) return std::unexpected(done.error());
-  return data;
-}
-
-DataResult<TrainingData> load_full_training_data(const LearnOptions& learn,
-                                                 sgd::LoadProgress* progress) {
-  auto data = load_training_data(learn, progress);
-  if (!data || !learn.settings.labels.empty() || data->train->labels.is_regression()) return data;
-  const std::vector<float> labels = sgd::find_present_labels(*data->train);
-  if (labels.size() > 1) return data;
-  return data_failure(
-      kBadData,
-      fmt::format("{}: all {} rows have the label {}; add rows of another class, or "
-                  "list all classes with --labels",
-                  learn.train, data->train->rows.row_count(),
-                  sgd::format_label(labels.front(), sgd::list_class_names(data->recipe))));
-}
-
-DataResult<void> add_test_rows(sgd::Dataset test, const sgd::TrainingSet& reference,
-                               unsigned threads, TrainingData& data) {
-  data.test_fingerprint = test.fingerprint;
-  data.test_source = test.shared_source;
-  const std::uint64_t entries = test.rows.nonzero_count();
-  auto rows = sgd::prepare_scoring(std::move(test), reference, threads, make_spill_policy());
-  if (!rows) return bad_data(rows.error());
-  data.unknown_test_entries = entries - rows->nonzero_count();
-  data.unknown_test_labels = rows->labels().unseen_count();
-  data.test = std::move(*rows);
   return {};
 }
 
-DataResult<void> load_test_rows(const LearnOptions& learn, const sgd::TrainingSet& reference,
-                                sgd::LoadProgress* progress, TrainingData& data) {
-  if (learn.test.empty()) return {};
-  auto test = read_test_data(learn, describe_input(reference), progress);
-  if (!test) return std::unexpected(test.error());
-  return add_test_rows(std::move(*test), reference, learn.threads, data);
+// A table needs no such check, because its columns are matched by name.
+DataResult<void> RowLoader::validate_schema(const sgd::InputSchema& given, sgd::DataSplit split,
+                                            const sgd::SharedRecipe& recipe) {
+  const sgd::DataSource input = parse_input(learn_, split).value();
+  const auto trained = recipe ? sgd::InputSchema{recipe->format} : trained_;
+  if (!trained || input.kind == sgd::DataSource::Kind::kCsvOrText) return {};
+  // Without --train, the fingerprint of the run's test rows vouches for the conversion.
+  const bool is_converted = !learn_.recipe.empty() || learn_.train.empty();
+  if (const auto valid = sgd::validate_input(*trained, given, is_converted); !valid)
+    return bad_data({.file = input.name(), .reason = valid.error()});
+  if (const auto note = sgd::describe_input_assumption(*trained, given))
+    add_warning(input.name() + ": " + *note);
+  return {};
 }
 
-DataResult<TrainingData> load_fetched_data(const FetchedData& fetched, const LearnOptions& learn,
-                                           const sgd::RunSpec& spec, sgd::LoadProgress* progress) {
+void RowLoader::adopt_findings(sgd::SourceFindings& findings, sgd::DataSplit split) {
+  for (const std::string& line : std::exchange(findings.summary, {}))
+    data_.notes.emplace_back(line);
+  for (const std::string& line : std::exchange(findings.warnings, {})) add_warning(line);
+  if (split == sgd::DataSplit::kTest) return;
+  description_.has_train = true;
+  names_ = std::move(findings.names);
+  // Rows that are converted already do not show which dates and categories they had, so their
+  // recipe must not clamp or drop any.
+  description_.recipe =
+      findings.recipe ? findings.recipe : sgd::copy_without_ranges(inputs_.recipe);
+  description_.guesses_task = learn_.label_kind() == sgd::LabelKind::kGuess &&
+                              sgd::list_class_names(description_.recipe).empty();
+  if (!description_.guesses_task) description_.loss = learn_.settings.loss;
+}
+
+void RowLoader::add_warning(const std::string& text) {
+  data_.warnings.push_back(data_.notes.emplace_back(text));
+}
+
+std::unexpected<DataFailure> RowLoader::explain(const sgd::DataError& error,
+                                                sgd::DataSplit split) const {
+  return std::unexpected(
+      DataFailure{kBadData, sgd::explain_error(error, parse_input(learn_, split).value()), error});
+}
+
+// ── Summarizing and deciding ──
+
+DataResult<void> RowLoader::summarize(std::span<const std::uint32_t> segments) {
+  auto summary = segments_->summarize(segments, label_kind(), context_.progress);
+  if (!summary) return explain(summary.error(), sgd::DataSplit::kTrain);
+  adopt_findings(segments_->source().findings(), sgd::DataSplit::kTrain);
+  if (auto valid = validate_schema(summary->schema(), sgd::DataSplit::kTrain, inputs_.recipe);
+      !valid)
+    return valid;
+  return set_summary(std::move(*summary));
+}
+
+DataResult<void> RowLoader::set_summary(sgd::DataSummary summary) {
+  if (const auto valid = sgd::validate_declared_labels(summary.labels, learn_.settings.labels);
+      !valid)
+    return data_failure(kBadData, learn_.train + " has " + valid.error());
+  if (inputs_.initial) add_to_summary(inputs_.initial->model, summary);
+  if (description_.recipe) summary.ranges = sgd::list_ranges(*description_.recipe);
+  summary.test_fingerprint = description_.test_fingerprint;
+  description_.summary = std::make_shared<const sgd::DataSummary>(std::move(summary));
+  return {};
+}
+
+DataResult<sgd::RunSpec> RowLoader::decide() {
+  auto spec = sgd::derive_spec(learn_.settings, description_, std::array{description_.summary});
+  if (!spec) return bad_data({.file = learn_.train, .reason = spec.error()});
+  const auto valid = sgd::validate_class_weights(
+      spec->settings.class_weight, spec->constants.labels, sgd::list_class_names(spec->recipe));
+  if (!valid) return data_failure(kUsage, valid.error());
+  description_.loss = spec->settings.loss;
+  description_.guesses_task = false;
+  return std::move(*spec);
+}
+
+// ── Encoding ──
+
+DataResult<void> RowLoader::encode(const sgd::RunSpec& spec) {
   const sgd::RunConstants& constants = spec.constants;
-  TrainingData data{.read_handlers = learn.read_handlers};
-  if (fetched.train_cache.empty()) {
-    LearnOptions train_only = learn;
-    train_only.test.clear();
-    // The run includes the features of its --init model, even those that occur in no row.
-    if (!spec.settings.init.empty()) train_only.extra_features = constants.feature_ids;
-    auto loaded = load_training_data(train_only, progress);
-    if (!loaded) return loaded;
-    data = std::move(*loaded);
-  } else {
-    auto train = sgd::open_cache(fetched.train_cache, learn.threads, progress,
-                                 learn.read_handlers.on_failure, /*verifies_now=*/true);
-    if (!train) return bad_data(train.error());
-    const auto fits = check_memory("the run's data", data.train.emplace(std::move(*train)), learn);
-    if (!fits) return std::unexpected(fits.error());
+  const std::uint64_t key = sgd::hash_encoding(constants);
+  if (description_.encoding_key == key) return {};
+  data_.train = data_.test = std::nullopt;
+  data_.encoding = std::make_shared<const sgd::Encoding>(sgd::make_encoding(constants));
+  trained_ = {.array_columns = constants.array_columns,
+              .feature_count = data_.encoding->index.id_count()};
+  if (segments_ || description_.summary) {
+    if (auto done = encode_training_rows(spec); !done) return done;
   }
-  auto done = fetched.test_cache.empty()
-                  ? load_test_rows(learn, *data.train, progress, data)
-                  : add_fetched_test(fetched.test_cache, constants, learn.threads, progress, data);
-  if (!done) return std::unexpected(done.error());
-  data.recipe = spec.recipe;
-  derive_constants(spec.settings, data);
-  data.feature_warning = {};  // The members that loaded the files have logged it.
-  if (!fetched.train_cache.empty()) {
-    sgd::RunConstants local = *data.constants;
-    local.test_fingerprint = constants.test_fingerprint;
-    local.array_columns = constants.array_columns;  // The donor may have read another format.
-    if (local != constants) return mismatched_data("training data");
+  if (names_test_file()) {
+    if (auto done = encode_test_rows(spec); !done) return done;
   }
-  add_standardized_copy(*data.constants, learn.threads, data, /*is_lazy=*/spec.settings.is_split);
-  return data;
+  description_.has_train = data_.train.has_value();
+  description_.has_test = data_.test.has_value();
+  if (data_.train || !spec.is_read_in_parts()) {
+    const std::size_t features = constants.feature_ids.size();
+    const auto fits = validate_memory(
+        fmt::format("training on {} with {} features and {} threads",
+                    data_.train ? learn_.train : "the run's data", features, learn_.threads),
+        sgd::estimate_learner_bytes(features, constants.labels.output_count(), learn_.threads),
+        available_memory_bytes());
+    if (!fits) return data_failure(kFailed, fits.error() + "; use fewer threads or features");
+  }
+  description_.encoding_key = key;
+  return {};
 }
 
-void derive_constants(const sgd::RunSettings& settings, TrainingData& data) {
-  const sgd::DataSummary summary = sgd::summarize_rows(*data.train, data.test_fingerprint);
-  data.constants = std::make_shared<const sgd::RunConstants>(
-      sgd::derive_constants(summary, data.train->labels, settings, data.recipe));
-  data.feature_warning =
-      sgd::describe_outliers(data.constants->outliers, data.constants->feature_ids, data.recipe);
+DataResult<sgd::EncodedRows> RowLoader::encode_own_rows(const sgd::RunSpec& spec) {
+  if (!segments_ && train_.empty()) {
+    auto batches = read(sgd::DataSplit::kTrain, description_.recipe);
+    if (!batches) return std::unexpected(batches.error());
+    if (compute_fingerprint(*batches) + learn_.shard_id.value_or(0) !=
+        description_.summary->fingerprint)
+      return bad_data(
+          {.file = learn_.train, .reason = "the rows have changed since they were first read"});
+    train_ = std::move(*batches);
+  }
+  sgd::RowStore store(limits_);
+  // The run has counted the rows of a shard as its own node has divided them.
+  const auto holdout = find_holdout(description_.shard ? learn_.settings : spec.settings);
+  auto encoded =
+      segments_
+          ? segments_->encode(spec, data_.encoding)
+          : sgd::encode_rows(
+                std::exchange(train_, {}), *data_.encoding, store,
+                {.holdout = holdout, .threads = learn_.threads, .progress = context_.progress});
+  if (!encoded) return bad_data(encoded.error());
+  if (!description_.shard && encoded->rows.row_count() != spec.constants.rows)
+    return bad_data({.file = learn_.train, .reason = "has other rows than the run"});
+  return std::move(*encoded);
 }
 
-void standardize_rows(const sgd::RunConstants& constants, unsigned threads, TrainingData& data,
-                      bool is_lazy) {
-  if (!constants.is_standardized()) return;
-  const float run_scale = std::ldexp(1.0F, constants.scale_exponent);
-  const sgd::Standardization standardization = sgd::make_standardization(
-      constants, data.train ? std::exchange(data.train->scale.factor, run_scale) : run_scale);
-  const auto standardize = [&](sgd::TrainingRows& rows, bool may_use_memory) {
-    sgd::SpillPolicy spill = with_read_handlers(make_spill_policy(), data.read_handlers);
-    spill.memory_bytes = may_use_memory ? available_memory_bytes() / 2 : 0;
-    sgd::standardize(rows, standardization, threads, spill);
-  };
-  if (data.test) standardize(*data.test, true);
-  if (data.train) standardize(data.train->rows, !is_lazy);
+DataResult<void> RowLoader::encode_training_rows(const sgd::RunSpec& spec) {
+  auto encoded = encode_own_rows(spec);
+  if (!encoded) return std::unexpected(encoded.error());
+  data_.train = std::move(encoded->rows);
+  if (encoded->held_out.row_count() > 0) data_.test = std::move(encoded->held_out);
+  data_.unknown_test_entries = encoded->unknown_entries;
+  data_.feature_warning =
+      sgd::describe_outliers(spec.constants.outliers, spec.constants.feature_ids, spec.recipe);
+  if (const auto note = describe_task(spec, spec.settings.given_loss().has_value()))
+    data_.notes.emplace_back(*note);
+  if (!inputs_.initial) return {};
+
+  const auto start = sample_ ? warm_start_on_sample(*inputs_.initial, spec, *sample_)
+                             : prepare_warm_start(*inputs_.initial, spec, *data_.train);
+  if (!start) return std::unexpected(start.error());
+  if (!start->warning.empty()) data_.feature_warning = start->warning;
+  data_.initial = start->weights;
+  if (!sample_)
+    description_.warm_start = [weights = start->weights](const sgd::RunSpec&) { return weights; };
+  return {};
 }
 
-void add_standardized_copy(const sgd::RunConstants& constants, unsigned threads, TrainingData& data,
-                           bool is_lazy) {
-  if (!constants.is_standardized()) return;
-  const auto copy = std::make_shared<TrainingData>(data);
-  standardize_rows(constants, threads, *copy, is_lazy);
-  copy->constants = nullptr;
-  data.standardized = copy;
+DataResult<void> RowLoader::encode_test_rows(const sgd::RunSpec& spec) {
+  if (description_.test_fingerprint == 0) {
+    if (auto done = identify_test_rows(spec.recipe, spec.is_read_in_parts()); !done) return done;
+  }
+  auto batches =
+      test_.empty() ? read(sgd::DataSplit::kTest, spec.recipe) : std::exchange(test_, {});
+  if (!batches) return std::unexpected(batches.error());
+  if (auto valid = validate_schema(sgd::InputSchema::from_rows(*batches), sgd::DataSplit::kTest,
+                                   spec.recipe);
+      !valid)
+    return valid;
+  if (const auto valid = validate_known_labels(*batches, spec.constants.labels); !valid)
+    return bad_data(valid.error());
+  sgd::RowStore store = sgd::RowStore(limits_).share(kTestMemoryShare);
+  auto encoded = sgd::encode_rows(std::move(*batches), *data_.encoding, store,
+                                  {.split = sgd::DataSplit::kTest, .threads = learn_.threads});
+  if (!encoded) return bad_data(encoded.error());
+  if (encoded->rows.labels().mean_weight() == 0)
+    return bad_data({.file = learn_.test, .reason = sgd::kNoWeightMessage});
+  data_.test = std::move(encoded->rows);
+  data_.unknown_test_entries = encoded->unknown_entries;
+  return {};
+}
+
+DataResult<void> RowLoader::add_download(const std::string& path, sgd::DataSplit split,
+                                         const sgd::RunSpec& spec) {
+  const sgd::RunConstants& constants = spec.constants;
+  const auto source =
+      sgd::open_row_file(path, /*is_divided=*/false, make_download_id(constants, split));
+  if (!source) return bad_data(source.error());
+  sgd::RowStore store = sgd::RowStore(limits_).share(choose_memory_share(split));
+  auto batches = sgd::read_all_rows(**source, path, store, {learn_.threads, context_.progress});
+  if (!batches) return bad_data(batches.error());
+  // This encoding changes nothing, but makes sure that all indices and labels are those of the run.
+  const sgd::Encoding identity{
+      .index = sgd::FeatureIndex::from_features(
+          sgd::make_consecutive_features(constants.feature_ids.size()).span()),
+      .labels = {constants.labels.labels, constants.labels.is_multilabel},
+      .mean_weight = constants.mean_weight,
+      .mean_squared_weight = constants.mean_squared_weight};
+  auto encoded = sgd::encode_rows(std::move(*batches), identity, store,
+                                  {.split = split, .is_shuffled = true, .threads = learn_.threads});
+  if (!encoded) return bad_data(encoded.error());
+  const bool is_train = split == sgd::DataSplit::kTrain;
+  if (is_train && encoded->rows.row_count() != constants.rows)
+    return bad_data({.file = path, .reason = "has other rows than the run"});
+  (is_train ? data_.train : data_.test) = std::move(encoded->rows);
+  (is_train ? description_.has_train : description_.has_test) = true;
+  return {};
 }
 
 }  // namespace hogwild::daemon

@@ -15,7 +15,6 @@
 #include <vector>
 
 #include "daemon/os/exit_code.hpp"
-#include "sgd/data/data_source.hpp"
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/job/defaults.hpp"
 #include "sgd/job/initial_gradients.hpp"
@@ -108,9 +107,9 @@ void import_training_state(const sgd::TrainingState& state, const OutputMap& map
 /// Returns the name of an option in `learn` that contradicts `recipe`, or an
 /// empty string if there is none.
 std::string_view find_conflicting_option(const sgd::SharedRecipe& recipe,
+                                         const sgd::SharedRecipe& given,
                                          const LearnOptions& learn) {
-  if (learn.fitted_recipe)
-    return sgd::hash_recipe(learn.fitted_recipe) == sgd::hash_recipe(recipe) ? "" : "--recipe";
+  if (given) return sgd::hash_recipe(given) == sgd::hash_recipe(recipe) ? "" : "--recipe";
   const sgd::RecipeOptions& recipe_options = learn.recipe_options;
   const sgd::RecipeOptions unset;
   const bool is_last =
@@ -146,7 +145,6 @@ std::expected<void, std::string> keep_settings(const sgd::LinearModel& model,
   if (!learn.settings.threshold) learn.settings.threshold = model.threshold;
   if (!given.contains("bias")) learn.settings.bias = !model.intercept.empty();
   if (!given.contains("keep-state")) learn.settings.keeps_state = !model.state.feature.empty();
-  learn.label_offset = model.find_label_offset();
   if (!model.settings) return {};
   if (!given.contains("lambda") && !model.settings->is_lambda_automatic) {
     learn.settings.lambda = model.settings->lambda;
@@ -159,25 +157,16 @@ std::expected<void, std::string> keep_settings(const sgd::LinearModel& model,
   return {};
 }
 
-/// Sets the recipe of `learn`. Rows that are converted already do not show which dates and
-/// categories they had, so the recipe must then not clamp or drop any.
-void adopt_recipe(sgd::SharedRecipe recipe, LearnOptions& learn) {
-  learn.fitted_recipe = std::move(recipe);
-  const auto source = sgd::parse_data_source(learn.train, learn.from);
-  if (learn.train.empty() || !source || source->format) return;
-  learn.fitted_recipe = sgd::copy_without_ranges(learn.fitted_recipe);
-}
-
 }  // namespace
 
-DataResult<std::shared_ptr<const WarmStartModel>> load_warm_start_model(
-    LearnOptions& learn, const ExplicitOptions& given) {
+DataResult<JobInputs> load_job_inputs(LearnOptions& learn, const ExplicitOptions& given) {
+  JobInputs inputs;
   if (!learn.recipe.empty()) {
     const auto recipe = sgd::load_recipe(learn.recipe.string());
     if (!recipe) return bad_data(recipe.error());
-    adopt_recipe(*recipe, learn);
+    inputs.recipe = *recipe;
   }
-  if (learn.init.empty()) return nullptr;
+  if (learn.init.empty()) return inputs;
   const std::string path = learn.init.string();
   auto model = sgd::load_model(path);
   if (!model) return data_failure(kBadData, "--init: " + model.error().message());
@@ -193,35 +182,43 @@ DataResult<std::shared_ptr<const WarmStartModel>> load_warm_start_model(
   }
   // The weights are valid only for features that are scaled and numbered by the same recipe.
   if (model->recipe) {
-    if (const auto option = find_conflicting_option(model->recipe, learn); !option.empty()) {
+    if (const auto option = find_conflicting_option(model->recipe, inputs.recipe, learn);
+        !option.empty()) {
       return init_failure(
           kUsage, path,
           fmt::format("it was trained with another {0}; omit {0} to use the model's", option));
     }
-    if (!learn.fitted_recipe) adopt_recipe(model->recipe, learn);
+    if (!inputs.recipe) inputs.recipe = model->recipe;
   }
   if (learn.settings.labels.empty()) {
     learn.settings.labels = model->labels;
     std::ranges::sort(learn.settings.labels);
   }
-  learn.init_input = model->input();
-  learn.extra_features.clear();
-  std::ranges::set_union(model->feature, model->state.feature,
-                         std::back_inserter(learn.extra_features));
   std::string& id = learn.settings.init = sgd::compute_model_digest(*model);
   if (learn.forget)
     model->rows = std::min(*learn.forget, model->rows > 0 ? model->rows : *learn.forget);
   if (model->rows > 0 || learn.forget) id += fmt::format(":{}", model->rows);
-  return std::make_shared<const WarmStartModel>(WarmStartModel{path, std::move(*model)});
+  inputs.initial = std::make_shared<const WarmStartModel>(WarmStartModel{path, std::move(*model)});
+  return inputs;
 }
 
-DataResult<void> prepare_warm_start(const WarmStartModel& initial, const sgd::RunSettings& settings,
-                                    TrainingData& data) {
+void add_to_summary(const sgd::LinearModel& model, sgd::DataSummary& summary) {
+  std::vector<std::uint32_t> ids;
+  for (const sgd::FeatureSize& feature : summary.columns.features) ids.push_back(feature.id);
+  const auto present = sgd::FeatureIndex::from_features(std::exchange(ids, {}));
+  std::ranges::set_union(model.feature, model.state.feature, std::back_inserter(ids));
+  for (const std::uint32_t id : ids) {
+    if (present.to_index(id) == sgd::FeatureIndex::kNoIndex)
+      summary.columns.features.push_back({id});
+  }
+  if (summary.array_columns == 0) summary.array_columns = model.array_columns;
+  summary.labels.prior_offset = model.find_label_offset();
+}
+
+DataResult<WarmStart> prepare_warm_start(const WarmStartModel& initial, sgd::RunSpec spec,
+                                         const sgd::TrainingRows& rows) {
   const sgd::LinearModel& model = initial.model;
-  sgd::RunSpec spec;
-  spec.settings = settings;
-  spec.constants = *data.constants;
-  spec.recipe = data.recipe;
+  const sgd::RunSettings& settings = spec.settings;
   if (settings.lambda == sgd::kAutomaticLambda) spec.settings.lambda = sgd::default_lambda(spec);
   const sgd::RunConstants& constants = spec.constants;
   const sgd::UpdateRule rule = spec.rule();
@@ -251,23 +248,23 @@ DataResult<void> prepare_warm_start(const WarmStartModel& initial, const sgd::Ru
     weights.bias[c] += map.sign * model.intercept[map.source[c]] - constants.labels.offset;
   }
 
-  if (is_worse_than_baseline(weights, rule, data.train->rows)) {
-    data.feature_warning = std::string(
+  std::string warning;
+  if (is_worse_than_baseline(weights, rule, rows)) {
+    warning =
         "the model of --init is worse on these rows than no model; if columns or labels have "
-        "changed, train on all files again, or use --forget");
+        "changed, train on all files again, or use --forget";
   }
   sgd::InitialWeights start{std::move(weights), {}};
   if (model.settings && model.settings->is_lambda_automatic) start.lambda = model.settings->lambda;
   import_training_state(model.state, map, constants, start);
   spec.prior_preconditioner = start.preconditioner;
-  start.mean_squared_gradient = sgd::compute_squared_slopes(start.weights, spec, data.train->rows);
+  start.mean_squared_gradient = sgd::compute_squared_slopes(start.weights, spec, rows);
   if (!sgd::make_initial_sums(start, spec.rule())) {
     return init_failure(kBadData, initial.path,
                         "its weights are too large to continue training; use a model that was "
                         "trained on similar rows");
   }
-  data.initial = std::make_shared<const sgd::InitialWeights>(std::move(start));
-  return {};
+  return WarmStart{std::make_shared<const sgd::InitialWeights>(std::move(start)), warning};
 }
 
 }  // namespace hogwild::daemon

@@ -3,7 +3,9 @@
 #include <memory>
 #include <string>
 
-#include "daemon/load/training_data.hpp"
+#include "daemon/load/data_failure.hpp"
+#include "daemon/options/options.hpp"
+#include "sgd/job/local_data.hpp"
 #include "sgd/job/run_spec.hpp"
 #include "sgd/learn/rule/shared_sums.hpp"
 #include "sgd/model/model_file.hpp"
@@ -16,29 +18,42 @@ struct WarmStartModel {
   sgd::LinearModel model;  ///< In the feature ids and units of the input data.
 };
 
-/// Loads the --init model, or returns null if there is none. Also updates `learn` so that the new
-/// rows are read like the model's rows: it adopts the model's recipe (its conversion of CSV or text
-/// to features) and features, its labels unless --labels is given, and a classifier's loss unless
-/// --loss is given. Loads the --recipe file into learn.fitted_recipe even without --init.
+struct TrainingData;
+
+/// What a job has been given besides its options. Each member may be null.
+struct JobInputs {
+  std::shared_ptr<const WarmStartModel> initial{};
+  sgd::SharedRecipe recipe{};  ///< From --recipe, or else from the --init model.
+  /// The rows that `hogwild local` loaded before it forked its nodes, which thus share their pages.
+  std::shared_ptr<const TrainingData> loaded{};
+};
+
+/// Loads the --init model and the --recipe, if they are given.
 ///
 /// Fails with exit code 3 if a file is unusable or the model does not match --loss, and with exit
 /// code 2 if an option contradicts the model's recipe.
-/// `learn` gets the model's loss, regularization, class weights and threshold, unless `given`,
-/// the options that the user set, has them.
-[[nodiscard]] DataResult<std::shared_ptr<const WarmStartModel>> load_warm_start_model(
-    LearnOptions& learn, const ExplicitOptions& given);
+/// `learn` gets the model's labels, loss, regularization, class weights and threshold, unless
+/// `given`, the options that the user set, has them.
+[[nodiscard]] DataResult<JobInputs> load_job_inputs(LearnOptions& learn,
+                                                    const ExplicitOptions& given);
 
-/// Sets data.initial, the starting point of a run that continues from the model `initial`. It
-/// consists of the weights in the run's order and units, and of the size of the gradients at these
-/// weights, measured on up to 10,000 rows. Only the creator of a run uses it; the other members
-/// receive the resulting training state.
+/// Adds to `summary` what the run needs of `model`: its features, even those that occur in no row,
+/// its width and the offset of its targets.
+void add_to_summary(const sgd::LinearModel& model, sgd::DataSummary& summary);
+
+/// The starting point of a run that continues from a model.
+struct WarmStart {
+  std::shared_ptr<const sgd::InitialWeights> weights;
+  std::string warning;  ///< Empty unless the model is much worse than a constant prediction.
+};
+
+/// Converts the model `initial` to the order and units of the run `spec`, and measures the size of
+/// its gradients on the first 10,000 of the encoded `rows`.
 ///
-/// Sets data.feature_warning if the model is much worse on these rows than a constant prediction.
 /// Fails with exit code 3 if the labels differ or the weights are too large to represent, and with
-/// exit code 2 if the model has an intercept but `settings` has none.
-/// REQUIRES: settings.init and data.train are set.
-[[nodiscard]] DataResult<void> prepare_warm_start(const WarmStartModel& initial,
-                                                  const sgd::RunSettings& settings,
-                                                  TrainingData& data);
+/// exit code 2 if the model has an intercept but the run has none.
+[[nodiscard]] DataResult<WarmStart> prepare_warm_start(const WarmStartModel& initial,
+                                                       sgd::RunSpec spec,
+                                                       const sgd::TrainingRows& rows);
 
 }  // namespace hogwild::daemon

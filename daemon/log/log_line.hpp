@@ -26,8 +26,6 @@ struct LogOptions {
   bool is_watched = false;
   /// True if a watcher process on the same terminal prints the run's result and upload errors.
   bool has_viewer = false;
-  /// False if another node on the same terminal prints the notes on the same data.
-  bool prints_notes = true;
 };
 
 /// The verbosity of the log (--log-level). Each level includes the lower levels.

@@ -97,14 +97,14 @@ void Node::on_refusal(const RefusalEvent& refusal) {
 void Node::handle(const sgd::command::ComputeStatistics& command) {
   loader_.run_statistics_pass(command.segments);
 }
-void Node::handle(const sgd::command::IndexRows&) { loader_.index_rows(); }
+void Node::handle(const sgd::command::EncodeRows&) { loader_.encode_rows(); }
 void Node::handle(const sgd::command::ObtainRows&) { loader_.obtain_rows(); }
-void Node::handle(const sgd::command::StartWorkers&) { trainer_.start(loader_.run_data()); }
+void Node::handle(const sgd::command::StartWorkers&) { trainer_.start(loader_.loaded()); }
 void Node::handle(const sgd::command::StopWorkers&) { trainer_.stop(); }
 void Node::handle(const sgd::command::ExportModel&) { results_.export_model(); }
 
-std::shared_ptr<const TrainingData> Node::indexed_data() const {
-  return context_.run().joined()->has_indexed_rows() ? loader_.run_data() : nullptr;
+std::shared_ptr<const TrainingData> Node::encoded_data() const {
+  return context_.run().joined()->has_encoded_rows() ? loader_.loaded() : nullptr;
 }
 
 sgd::FinishOptions Node::finish_resources() const {
@@ -118,7 +118,7 @@ void Node::handle(const sgd::command::Evaluate& command) {
   sgd::FinishOptions resources = finish_resources();
   if (!command.request.is_final) resources.threads = 1;
   const auto evaluate = [command, resources, spec = run.shared_spec(), rule = run.rule(),
-                         data = indexed_data()](const sgd::SumOverPartitions& sum) {
+                         data = encoded_data()](const sgd::SumOverPartitions& sum) {
     if (!command.request.is_final) lower_thread_priority();
     return sgd::evaluate_state(
         command.request, *spec, *rule, data ? to_job_rows(*data) : sgd::JobRows(),
@@ -158,7 +158,7 @@ void Node::handle(const sgd::command::ComputeSum& command) {
   const auto on_done = [report = command.on_done] { report(Clock::now()); };
   context_.run_on(
       context_.sum_thread,
-      [compute = command.compute, data = indexed_data(), resources = finish_resources(), on_done] {
+      [compute = command.compute, data = encoded_data(), resources = finish_resources(), on_done] {
         compute(data ? to_job_rows(*data) : sgd::JobRows(), resources);
         return on_done;
       },
@@ -228,7 +228,7 @@ void Node::handle(const sgd::notice::RunEntered& notice) {
                        {{"rate", *limit}, {"hint", "--rate gives this node a limit of its own"}});
   }
   results_.open();
-  loader_.offer_data();
+  loader_.exchange_rows();
 }
 
 void Node::handle(const sgd::notice::RunAbandoned& notice) {

@@ -44,10 +44,10 @@ std::chrono::nanoseconds total_suspended_time() {
 // ── Startup ──
 
 Node::Node(NodeOptions options, KeyRing keys, std::optional<sgd::Snapshot> checkpoint, Logging& log,
-           std::shared_ptr<const WarmStartModel> initial_model)
+           JobInputs inputs)
     : context_(std::move(options), log,
                membership::NodeId::from_words(random_uint64(), random_uint64())),
-      loader_(context_, std::move(initial_model)),
+      loader_(context_, std::move(inputs)),
       results_(context_, timeline_, [this] { backend_->publish_result(); }),
       backend_(std::make_unique<NodeBackend>(context_, transport_, seeds_, loader_, wait_monitor_,
                                              trainer_, checkpointer_, timeline_, results_)),
@@ -141,7 +141,7 @@ int Node::run() {
   seeds_.start();
   wait_monitor_.start();
   wait_for_signal();
-  loader_.load(context_.run().options().settings);
+  loader_.load();
   notify_systemd("READY=1\nSTATUS=" + context_.options.http_url());
   feed_watchdog();
   checkpointer_.start();

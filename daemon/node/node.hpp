@@ -57,11 +57,11 @@ class Node {
  public:
   /// Opens the sockets and locks the --state and --out directories.
   /// `keys` encrypt the traffic between nodes; if empty, it is not encrypted. `checkpoint` is the
-  /// saved run found in --state, if any. `initial_model` is the model from --init, or null. `log`
+  /// saved run found in --state, if any. `log`
   /// must outlive the node.
   /// Throws std::exception with a message for the user if the node cannot start.
   Node(NodeOptions options, KeyRing keys, std::optional<sgd::Snapshot> checkpoint, Logging& log,
-       std::shared_ptr<const WarmStartModel> initial_model);
+       JobInputs inputs);
   ~Node();
   Node(const Node&) = delete;
   Node& operator=(const Node&) = delete;
@@ -100,7 +100,7 @@ class Node {
   void on_adoption(const AdoptionEvent& adoption);
   void on_refusal(const RefusalEvent& refusal);
   void handle(const sgd::command::ComputeStatistics& command);
-  void handle(const sgd::command::IndexRows&);
+  void handle(const sgd::command::EncodeRows&);
   void handle(const sgd::command::ObtainRows&);
   void handle(const sgd::command::StartWorkers&);
   void handle(const sgd::command::StopWorkers&);
@@ -136,7 +136,7 @@ class Node {
   void on_evaluated(const sgd::EvaluationReport& report);
   void advance_evaluation(std::optional<sgd::SumAnswer> total);
   /// Returns this node's rows if they have the feature order of the run, and otherwise null.
-  [[nodiscard]] std::shared_ptr<const TrainingData> indexed_data() const;
+  [[nodiscard]] std::shared_ptr<const TrainingData> encoded_data() const;
   [[nodiscard]] sgd::FinishOptions finish_resources() const;
 
   std::optional<DirectoryLock> state_lock_;  ///< It outlives the threads of context_.

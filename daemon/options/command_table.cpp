@@ -22,7 +22,7 @@ constexpr OptionSpec kDataArgument =
 constexpr OptionSpec kInfoArguments[] = {kDataArgument};
 constexpr OptionSpec kConvertArguments[] = {
     positional({"IN", ValueKind::kData}, kDataArgument.help, kDataArgument.target, kData),
-    positional(kOutValue, "Output file: .hwd (a binary cache, fastest to load), .svm or .svm.gz.",
+    positional(kOutValue, "Output file: .hwd (binary rows, fastest to load), .svm or .svm.gz.",
                member_target<&Options::output>(), kData)};
 constexpr OptionSpec kSynthArguments[] = {
     positional(kDataValue, "synth:rcv1[?n=ROWS&seed=S&part=train|test].",

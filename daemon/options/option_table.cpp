@@ -35,7 +35,7 @@ constexpr ValueSpec kIntervalValue{"INTERVAL", ValueKind::kDuration};
 constexpr OptionSpec kOptions[] = {
     // Data.
     {"train", kDataValue, kLearning, {}, "none",
-     "Training data: a file (CSV with --label, svmlight, cache or CSR; may be compressed), several "
+     "Training data: a file (CSV with --label, svmlight or .hwd; may be compressed), several "
      "files ('part-*.gz' or a directory), - for standard input, NumPy arrays (X.npy,y.npy or "
      "X.npy,y.npy,weights.npy), synth:rcv1[?n=ROWS&seed=S&part=P] "
      "or lyrl2004:DIR[?topic=T&part=P] (RCV1-v2).",
@@ -47,7 +47,7 @@ constexpr OptionSpec kOptions[] = {
     {"from", "FORMAT", kRecipeFitting | kPredictCommand,
      {}, "csv for .csv and .tsv files, otherwise svmlight",
      "Input format. csv: a table. text: one LABEL<TAB>TEXT or TEXT per line. Not "
-     "needed for cache files.",
+     "needed for .hwd files.",
      member_target<&Options::learn, &LearnOptions::from>()},
     {"label", "COLUMN", kRecipeFitting | kPredictCommand,
      {}, "from the model or recipe, otherwise label",

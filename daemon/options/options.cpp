@@ -20,7 +20,6 @@
 #include "sgd/data/data_source.hpp"
 #include "sgd/data/features/parse_values.hpp"
 #include "sgd/data/io/line_reader.hpp"
-#include "sgd/data/load.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -380,7 +379,7 @@ void apply_dependent_defaults(Options& options) {
   if (options.mode == NodeMode::kSync) settings.mode = "sync";
   if (!options.explicit_options.contains("seed")) settings.seed = std::random_device{}();
   settings.is_loss_automatic = !options.explicit_options.contains("loss");
-  settings.has_private_test = settings.is_sharded && options.learn.holdout_fraction();
+  settings.holdout = options.learn.holdout_fraction().value_or(0);
   if (!options.explicit_options.contains("http")) {
     options.http = {"127.0.0.1",
                     options.command == kServeCommand ? kDefaultServePort : kDefaultHttpPort};
@@ -477,11 +476,8 @@ sgd::SettingValues NodeOptions::explicit_settings() const {
     const bool is_role = setting == "mode" && mode == NodeMode::kIdle;
     const bool is_automatic = setting == "lambda" && learn.settings.lambda == sgd::kAutomaticLambda;
     if (explicit_options.contains(setting) && !is_role && !is_automatic) values[setting] = value;
+    if (setting == "holdout" && learn.holdout_fraction()) values[setting] = value;
   }
-  // This follows from two options. Its share belongs to the job, because those rows are not
-  // trained.
-  if (learn.settings.has_private_test)
-    values["private-test"] = fmt::format("{:g}%", 100 * *learn.holdout_fraction());
   return values;
 }
 

@@ -33,12 +33,8 @@
 #include "http/url.hpp"
 #include "http/util/format.hpp"
 #include "sgd/base/ids.hpp"
-#include "sgd/data/dataset/holdout.hpp"
 #include "sgd/data/dataset/labels.hpp"
-#include "sgd/data/dataset/spill.hpp"
-#include "sgd/data/features/input_schema.hpp"
 #include "sgd/data/features/recipe.hpp"
-#include "sgd/data/training/declared_schema.hpp"
 #include "sgd/job/settings.hpp"
 #include "sgd/learn/kernels/kernels.hpp"
 #include "sgd/learn/rule/class_weight.hpp"
@@ -91,16 +87,6 @@ struct FaultSpec {
   bool operator==(const FaultSpec&) const = default;
 };
 
-/// The callbacks for problems with rows that are read lazily, during training. Any thread may call
-/// them.
-struct ReadHandlers {
-  sgd::CorruptionHandler on_failure{};  ///< Called if the rows cannot be used, for good.
-  sgd::DiskFullHandler on_disk_full{};  ///< Called if the temporary directory has no room for them.
-  /// Called when a thread starts to wait for an unreadable file, and when it stops waiting.
-  std::function<void(const sgd::DataError&)> on_wait_started{};
-  std::function<void()> on_wait_ended{};
-};
-
 /// The data and learning options that `node` and `train` share.
 struct LearnOptions {
   sgd::RunSettings settings{.loss = sgd::Loss::kLogistic,
@@ -110,9 +96,6 @@ struct LearnOptions {
   std::string train;  ///< The source of the training data; empty if not given.
   /// The source of the test data, or a percentage of the training rows (`10%`); may be empty.
   std::string test;
-  /// The sgd::LabelEncoding::offset of the --init model or of the run, for too few targets to show
-  /// their spread.
-  std::optional<double> label_offset;
   /// Returns `recipe_options`, completed for training and test rows with this loss and intercept.
   [[nodiscard]] sgd::RecipeOptions fitting_options() const {
     sgd::RecipeOptions options = recipe_options;
@@ -132,8 +115,6 @@ struct LearnOptions {
   /// Returns the fraction of the training rows, in (0, 1), to hold out for testing. Returns nullopt
   /// unless `test` is a percentage.
   [[nodiscard]] std::optional<double> holdout_fraction() const;
-  /// If set, the test rows are this fold of the training data, whatever `test` says.
-  std::optional<sgd::Fold> fold{};
   /// The input format (--from), which overrides detection by file extension.
   std::optional<sgd::InputFormat> from{};
   /// The options for turning CSV or text input into features. The fitted conversion is a recipe.
@@ -142,26 +123,11 @@ struct LearnOptions {
   /// The maximum number of training rows that the `init` model counts as (--forget). A lower value
   /// lets new rows change that model faster.
   std::optional<std::uint64_t> forget{};
-  /// Feature ids to include even if no training row has them. Set when the `init` model is loaded.
-  std::vector<std::uint32_t> extra_features{};
-  /// The input of the `init` model, which the training data must fit. Set when the model is loaded.
-  std::optional<sgd::InputSchema> init_input{};
   /// The file with the recipe (the conversion of CSV or text to features) to apply to the input, or
   /// that produced it (--recipe); may be empty.
   std::filesystem::path recipe{};
-  /// The conversion of CSV or text to features, once it has been loaded from `recipe` or
-  /// from the `init` model.
-  sgd::SharedRecipe fitted_recipe{};
-  /// True if `fitted_recipe` is that of a joined run, whose founder has checked the data against
-  /// it.
-  bool is_recipe_from_run = false;
-  /// True if `train` is only this node's shard of the training data. It is set when loading starts.
-  bool is_shard = false;
   /// Distinguishes shards whose rows are equal (--shard-id). It becomes part of the fingerprint.
   std::optional<std::uint64_t> shard_id{};
-  bool needs_fingerprint = true;  ///< False if no other node will compare its rows with these.
-  /// A node sets these. Without them, a read error ends the process with code 3.
-  ReadHandlers read_handlers{};
   bool exits_with_parent = false;  ///< True to exit when the parent process exits.
   unsigned threads = 0;  ///< The maximum number of worker threads; at least 1 after parsing.
   Pinning pin = Pinning::kAuto;
@@ -230,13 +196,6 @@ struct NodeOptions {
   std::vector<std::string> notices;
   /// Called once the node is listening, with its actual name, ports and `advertise` filled in.
   std::function<void(const NodeOptions&)> on_start{};
-  /// Describes the user's input if `hogwild local` has read it, so that `learn` names its copies.
-  struct OriginalInput {
-    std::string train;
-    std::string test;
-    double reading_s = 0;
-  };
-  std::optional<OriginalInput> original_input{};
   /// The finished run that this process has left for the next job, or 0.
   sgd::RunId replaced_run = 0;
 };

@@ -21,7 +21,6 @@
 #include "daemon/os/messages.hpp"
 #include "daemon/os/output_file.hpp"
 #include "http/util/strings.hpp"
-#include "sgd/data/load.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -64,10 +63,6 @@ std::uint64_t cgroup_available_bytes(const std::filesystem::path& group) {
   return *limit - std::min(*limit, in_use - std::min(in_use, reclaimable));
 }
 
-std::filesystem::path or_temp_directory(std::filesystem::path directory) {
-  return directory.empty() ? temporary_directory() : std::move(directory);
-}
-
 /// Returns the resident memory of this process, excluding mapped files.
 std::uint64_t private_resident_bytes() {
   std::uint64_t size = 0;
@@ -77,13 +72,9 @@ std::uint64_t private_resident_bytes() {
   return (resident - std::min(resident, shared)) * static_cast<std::uint64_t>(::getpagesize());
 }
 
-/// Returns the free space in `directory`, or nullopt if unknown. A tmpfs is also limited by the
-/// available memory.
-std::optional<std::uint64_t> free_disk_bytes(const std::filesystem::path& directory) {
+bool is_tmpfs(const std::filesystem::path& directory) {
   struct statfs system {};
-  if (::statfs(directory.c_str(), &system) != 0) return std::nullopt;
-  const std::uint64_t free = system.f_bavail * static_cast<std::uint64_t>(system.f_bsize);
-  return system.f_type == TMPFS_MAGIC ? std::min(free, available_memory_bytes()) : free;
+  return ::statfs(directory.c_str(), &system) == 0 && system.f_type == TMPFS_MAGIC;
 }
 
 }  // namespace
@@ -100,50 +91,21 @@ std::filesystem::path temporary_directory() {
   return http::get_env("TMPDIR").empty() ? "/var/tmp" : http::get_env("TMPDIR");
 }
 
-sgd::SpillPolicy make_spill_policy(std::filesystem::path directory) {
+sgd::StorageLimits find_storage_limits(const std::filesystem::path& directory) {
   // The reserve and the remaining third are for input buffers, per-row metadata and the model.
   constexpr std::uint64_t kReservedBytes = std::uint64_t{32} << 20U;
   const std::uint64_t available = available_memory_bytes();
-  const auto new_file = [directory = or_temp_directory(std::move(directory))] {
+  const auto new_file = [directory] {
     const int file = open_anonymous_file(directory, 0600);
     if (file >= 0) return file;
     throw std::system_error(
         errno, std::generic_category(),
-        "cannot spill rows that do not fit into memory to " + directory.string());
+        "cannot spill rows that do not fit into memory to " + directory.string() + "; set TMPDIR");
   };
   return {.memory_bytes = (available - std::min(available, kReservedBytes)) / 3 * 2,
-          .create_file = new_file};
-}
-
-std::expected<sgd::SpillPolicy, std::string> make_spill_policy(const sgd::DataSource& source,
-                                                               std::filesystem::path directory) {
-  directory = or_temp_directory(std::move(directory));
-  sgd::SpillPolicy policy = make_spill_policy(directory);
-  const std::uint64_t row_bytes = sgd::estimate_row_bytes(source, policy.memory_bytes);
-  policy.expected_bytes = row_bytes;
-  const std::uint64_t disk_bytes = 2 * row_bytes;  // The spill file, plus the final layout.
-  const std::uint64_t free = free_disk_bytes(directory).value_or(kUnlimited);
-  if (row_bytes <= policy.memory_bytes || disk_bytes <= free) return policy;
-  return std::unexpected(
-      fmt::format("the rows of {} take about {} MiB, and {} MiB of memory are available for them; "
-                  "spilling them "
-                  "needs {} MiB on disk, and {} has {} MiB; free some space or set TMPDIR",
-                  source.text, row_bytes >> 20U, policy.memory_bytes >> 20U, disk_bytes >> 20U,
-                  directory.string(), free >> 20U));
-}
-
-std::expected<void, std::string> validate_disk_space(const std::string& description,
-                                                     std::uint64_t needed_bytes) {
-  const std::filesystem::path directory = or_temp_directory({});
-  if (::access(directory.c_str(), W_OK | X_OK) != 0) {
-    return std::unexpected(fmt::format("{} is kept in {}, which is not writable; set TMPDIR",
-                                       description, directory.string()));
-  }
-  const std::uint64_t available = free_disk_bytes(directory).value_or(0);
-  if (needed_bytes <= available) return {};
-  return std::unexpected(
-      fmt::format("{} takes {} MiB on disk, and {} has {} MiB; free some space or set TMPDIR",
-                  description, (needed_bytes >> 20U) + 1, directory.string(), available >> 20U));
+          .file_bytes = is_tmpfs(directory) ? available / 4 : kUnlimited,
+          .create_file = new_file,
+          .directory = directory};
 }
 
 std::expected<void, std::string> validate_memory(const std::string& purpose,

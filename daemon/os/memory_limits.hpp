@@ -6,8 +6,7 @@
 #include <string>
 #include <thread>
 
-#include "sgd/data/data_source.hpp"
-#include "sgd/data/dataset/spill.hpp"
+#include "sgd/data/dataset/row_store.hpp"
 
 namespace hogwild::daemon {
 
@@ -18,23 +17,14 @@ namespace hogwild::daemon {
 /// `root` is the directory that contains proc/ and sys/.
 [[nodiscard]] std::uint64_t available_memory_bytes(const std::filesystem::path& root = "/");
 
-/// Returns the directory for large temporary files: TMPDIR, or else /var/tmp.
+/// Returns the directory for large temporary files: TMPDIR, or else /var/tmp, since /tmp may be a
+/// tmpfs.
 [[nodiscard]] std::filesystem::path temporary_directory();
 
-/// Returns a policy that lets loaded rows use about two thirds of the available memory, and spills
-/// the rest to `directory`. The default is TMPDIR, or else /var/tmp, since /tmp may be a tmpfs.
-[[nodiscard]] sgd::SpillPolicy make_spill_policy(std::filesystem::path directory = {});
-
-/// Returns a policy for loading `source`, which spills rows that exceed the available memory to
-/// `directory` (default: TMPDIR or /var/tmp). Fails if the estimated size of the rows fits neither
-/// in memory nor on disk.
-[[nodiscard]] std::expected<sgd::SpillPolicy, std::string> make_spill_policy(
-    const sgd::DataSource& source, std::filesystem::path directory = {});
-
-/// Checks that the temporary directory (TMPDIR or /var/tmp) is writable and has `needed_bytes`
-/// free. `description` names the data in the error message.
-[[nodiscard]] std::expected<void, std::string> validate_disk_space(const std::string& description,
-                                                                   std::uint64_t needed_bytes);
+/// Returns limits that let rows use about two thirds of the available memory, and put the rest into
+/// `directory`.
+[[nodiscard]] sgd::StorageLimits find_storage_limits(
+    const std::filesystem::path& directory = temporary_directory());
 
 /// Checks that `needed_bytes` does not exceed `available` bytes of memory. The error message gives
 /// `purpose` and both sizes.

@@ -163,7 +163,7 @@ struct NodeReport {
   /// Returns true if the run had test data.
   [[nodiscard]] bool has_test_data() const {
     return (run && run->test_fingerprint) || result.measures ||
-           http::get_member(settings, "private-test") == true;
+           (http::get_member(settings, "holdout").is_number() && setting("holdout") != "0");
   }
 };
 BOOST_DESCRIBE_STRUCT(NodeReport, (),

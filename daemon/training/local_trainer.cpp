@@ -105,8 +105,7 @@ bool LocalTrainer::should_stop() const {
 }
 
 bool LocalTrainer::is_done() const {
-  return sums_.updates() >= max_updates_ || control_.has_overflowed.load() ||
-         control_.has_read_error.load() || should_stop();
+  return sums_.updates() >= max_updates_ || control_.has_overflowed.load() || should_stop();
 }
 
 std::uint64_t LocalTrainer::next_evaluation_epoch() const {

@@ -14,7 +14,7 @@ function toReportedRun(report) {
   return {
     isFinished,
     lossName: settings?.loss,
-    hasTestData: Boolean(report.run?.test_fingerprint || result.measures || settings?.["private-test"]),
+    hasTestData: Boolean(report.run?.test_fingerprint || result.measures || Number(settings?.holdout)),
     test: isFinished ? {accuracy: result.test_accuracy, loss: result.test_loss, rmse: measures.rmse, r2: measures.r2, mae: measures.mae}
                      : {accuracy: last.test_accuracy, loss: last.test_loss, rmse: last.test_rmse, r2: last.test_r2},
     baseline: {accuracy: measures.majority_accuracy, rmse: measures.mean_rmse},

@@ -274,8 +274,8 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         probabilities : ndarray of shape (n_samples, n_classes)
             Probability of each class, in the order of `classes_`.
         """
-        self._warn_of_shifted_probabilities()
         log_odds = self._to_log_odds(self._compute_scores(X))
+        self._warn_of_shifted_probabilities()
         return softmax(log_odds, axis=1) if self._are_outputs_exclusive() else expit(log_odds)
 
     @available_if(_has_probabilities)
@@ -293,8 +293,8 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         log_probabilities : ndarray of shape (n_samples, n_classes)
             Natural logarithm of each class's probability, in the order of `classes_`.
         """
-        self._warn_of_shifted_probabilities()
         log_odds = self._to_log_odds(self._compute_scores(X))
+        self._warn_of_shifted_probabilities()
         return log_softmax(log_odds, axis=1) if self._are_outputs_exclusive() else log_expit(log_odds)
 
     def score(self, X: Features, y: ArrayLike, sample_weight: ArrayLike | None = None) -> float:

@@ -8,7 +8,7 @@ import struct
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
-from itertools import chain
+from itertools import chain, pairwise
 from typing import Any, BinaryIO, NamedTuple
 
 import numpy as np
@@ -102,7 +102,7 @@ def open_rows(
     with (create_file or create_memory_file)() as file:
         if matrices:
             options = []
-            write_csr(file, _concatenate_matrices(matrices))
+            write_row_file(file, _concatenate_matrices(matrices))
         elif recipe and recipe.is_for_text:
             options = _write_texts(file, chain([first], parts))
         else:
@@ -114,9 +114,11 @@ def open_rows(
 
 # ── Matrices ──
 
+_ENTRIES_PER_BLOCK = 1 << 17
+
 
 def _are_dense(parts: list[Rows]) -> bool:
-    """Return True if all `parts` are arrays, and some value is not 0. Only the CSR format can list an explicit 0."""
+    """Return True if all `parts` are arrays, and some value is not 0. Only a row file can list an explicit 0."""
     if any(sparse.issparse(part.X) for part in parts):
         return False
     return any(part.X[:1].any() or part.X.any() for part in parts)
@@ -158,21 +160,29 @@ def _concatenate_matrices(parts: list[Rows]) -> Rows:
     return Rows(X, np.concatenate([part.labels for part in parts]), np.concatenate(weights))
 
 
-def write_csr(file: BinaryIO, rows: Rows) -> None:
-    """Write a matrix and its labels in the CSR format. Arrays that have the format's dtype are not copied."""
+def write_row_file(file: BinaryIO, rows: Rows) -> None:
+    """Write a matrix and its labels as a row file (docs/formats.md)."""
     X = sparse.csr_matrix(rows.X.astype(np.float32, copy=False))
     if X.nnz == 0 and X.shape[0] > 0:  # the program needs at least one entry, even to fit only the intercept
         X = sparse.csr_matrix(([0.0], ([0], [0])), shape=X.shape)
     has_weights = rows.weights is not None and bool(np.any(rows.weights != 1))
-    file.write(b"\x89HWR\r\n\x1a\n" + struct.pack("<2Q2I", X.shape[0], X.nnz, has_weights, True))
-    for array, dtype in (
-        (X.indptr, "<u8"),
-        (X.indices, "<u4"),
-        (X.data, "<f4"),
-        (rows.labels, "<f8"),
-        (rows.weights if has_weights else [], "<f4"),
-    ):
-        file.write(np.ascontiguousarray(array, dtype).data)
+    cuts = np.searchsorted(X.indptr, np.arange(0, X.nnz, _ENTRIES_PER_BLOCK))
+    bounds = np.union1d(cuts, [0, X.shape[0]])
+    sizes = np.column_stack([np.diff(bounds), np.diff(X.indptr[bounds]), np.zeros_like(bounds[1:])])
+    header = struct.pack("<8sI2HQ4I", b"\x89HWD\r\n\x1a\n", 12, False, has_weights, 0, 0, len(sizes), 0, 0)
+    no_checksum = bytes(8)
+    file.write(header + sizes.astype("<u4").tobytes() + no_checksum)
+    for first, last in pairwise(bounds):
+        entries = slice(X.indptr[first], X.indptr[last])
+        for array, dtype in (
+            (np.diff(X.indptr[first : last + 1]), "<u4"),
+            (X.indices[entries], "<u4"),
+            (X.data[entries], "<f4"),
+            (rows.labels[first:last], "<f8"),
+            (rows.weights[first:last] if has_weights else [], "<f4"),
+        ):
+            file.write(np.ascontiguousarray(array, dtype).data)
+        file.write(no_checksum)
 
 
 def _hash_uint64(bits: np.ndarray) -> np.ndarray:

@@ -83,8 +83,6 @@ class Array {
     return *this;
   }
 
-  /// Returns true unless this array is a view() of another owner's memory.
-  [[nodiscard]] bool owns_memory() const { return !data_.get_deleter().owner; }
   [[nodiscard]] std::size_t size() const { return size_; }
   [[nodiscard]] T* data() { return data_.get(); }
   [[nodiscard]] const T* data() const { return data_.get(); }

@@ -11,7 +11,7 @@ namespace hogwild::sgd {
 inline constexpr std::size_t kHashChunkBytes = std::size_t{1} << 20U;
 
 /// Returns the 64-bit XXH3 (xxHash) of `bytes`. It detects accidental corruption, but is not
-/// cryptographic. Changing it changes the digests of models, and the formats of caches and
+/// cryptographic. Changing it changes the digests of models, and the formats of row files and
 /// checkpoints.
 [[nodiscard]] std::uint64_t hash_chunk(std::span<const std::byte> bytes);
 [[nodiscard]] inline std::uint64_t hash_chunk(std::string_view text) {

@@ -7,7 +7,6 @@
 //                  the file, line and column. Output goes to a ByteSink and returns WriteResult.
 //   Memory         Array<T> is a large uninitialized buffer, and TextBuffer a growable one. Both
 //                  end in zero padding, so SIMD code and parsers may read slightly past the end.
-//                  catch_memory_fault() survives the truncation of a mapped file.
 //   Serialization  ByteWriter and ByteReader encode integers and varints. Codec builds on them, so
 //                  that one function both writes and reads a record and enforces its limits.
 //   Hashing        mix64() mixes one word; hash_bytes() checksums a buffer. Their results are

@@ -9,9 +9,11 @@
 
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/strings.hpp"
-#include "sgd/data/formats/cache_file.hpp"
-#include "sgd/data/formats/csr_file.hpp"
+#include "sgd/data/formats/rcv1.hpp"
+#include "sgd/data/formats/row_file.hpp"
 #include "sgd/data/formats/svmlight.hpp"
+#include "sgd/data/formats/svmlight_source.hpp"
+#include "sgd/data/formats/synthetic.hpp"
 #include "sgd/data/io/file_type.hpp"
 #include "sgd/data/io/input_file.hpp"
 #include "sgd/data/io/line_reader.hpp"
@@ -86,14 +88,28 @@ DataSource file_source(const std::string& path, std::optional<InputFormat> forma
   }
   if (!format && (name.ends_with(".csv") || name.ends_with(".tsv"))) format = InputFormat::kCsv;
   const std::string prefix = read_file_prefix(path, 4);
-  const auto is_named = [&](std::string_view end) {
-    return !prefix.empty() && path.ends_with(end);
-  };
-  const Kind kind = looks_like_cache(prefix) || is_named(".hwd") ? Kind::kCache
-                    : format                                     ? Kind::kCsvOrText
-                    : looks_like_csr(prefix) || is_named(".csr") ? Kind::kCsr
-                                                                 : Kind::kSvmlight;
+  const bool is_row_file =
+      looks_like_row_file(prefix) || (!prefix.empty() && path.ends_with(".hwd"));
+  const Kind kind = is_row_file ? Kind::kRowFile : format ? Kind::kCsvOrText : Kind::kSvmlight;
   return {.kind = kind, .text = path, .path = path, .format = format};
+}
+
+Result<std::unique_ptr<Source>> open_format(const DataSource& input, const SourceOptions& options) {
+  switch (input.kind) {
+    case Kind::kSvmlight:
+      return open_svmlight(list_files(input.path), options.is_divided);
+    case Kind::kCsvOrText:
+      return open_table(input.path, *input.format, options);
+    case Kind::kRowFile:
+      return open_row_file(input.path, options.is_divided);
+    case Kind::kNpy:
+      return open_npy_files(input.arrays, options.is_divided);
+    case Kind::kSynthetic:
+      return open_synthetic_rcv1(input.rows, input.seed, input.split);
+    case Kind::kLyrl2004:
+      return open_lyrl2004(input.path, input.split, input.topic);
+  }
+  std::unreachable();
 }
 
 }  // namespace
@@ -136,7 +152,18 @@ std::vector<std::string> list_source_files(const std::string& text) {
   return files;
 }
 
-bool is_cache_file(const std::string& path) { return file_source(path, {}).kind == Kind::kCache; }
+Result<std::unique_ptr<Source>> open_source(const DataSource& input, const SourceOptions& options) {
+  auto source = open_format(input, options);
+  std::error_code error;
+  for (const auto& entry : std::filesystem::directory_iterator(input.text, error)) {
+    if (!source || !entry.is_directory(error)) continue;
+    (*source)->findings().warnings.push_back(fmt::format(
+        "subdirectories such as {} are not read; use a glob pattern to include their files",
+        entry.path().string()));
+    break;
+  }
+  return source;
+}
 
 std::string explain_error(const DataError& error, const DataSource& source) {
   if (looks_like_parquet(read_file_prefix(error.file, 5))) {

@@ -1,5 +1,21 @@
 #pragma once
 
+// sgd/data/ turns input files into rows that the learner can train on. All rows take one route:
+//
+//   DATA argument
+//     | parse_data_source(), open_source()
+//     v
+//   Source        one for each format: formats/ has the numeric ones, features/ CSV and text
+//     | read_segments()
+//     v
+//   batches       in a RowStore, with the ids, values and labels of the input (dataset/)
+//     | summarize_columns(), then the decisions of the job, then encode_rows()
+//     v
+//   TrainingRows  renumbered, scaled and shuffled (training/)
+//
+// The rows never depend on the number of threads. Invalid input gives a DataError with its
+// position; running out of memory or disk space throws.
+
 #include <cstdint>
 #include <expected>
 #include <optional>
@@ -10,6 +26,7 @@
 #include "sgd/base/error.hpp"
 #include "sgd/data/dataset/dataset.hpp"
 #include "sgd/data/features/recipe.hpp"
+#include "sgd/data/features/table_source.hpp"
 #include "sgd/data/formats/npy_file.hpp"
 
 namespace hogwild::sgd {
@@ -20,18 +37,17 @@ struct DataSource {
   enum class Kind : std::uint8_t {
     kSvmlight,   ///< svmlight text files, possibly compressed; `PATH.weight` has row weights
     kCsvOrText,  ///< CSV or plain-text files, which need a Recipe
-    kCache,      ///< a binary cache file (`.hwd`)
-    kCsr,        ///< a binary CSR file (`.csr`)
+    kRowFile,    ///< a row file (`.hwd`)
     kNpy,        ///< NumPy arrays: `X.npy[,y.npy[,weights.npy]]`
-    kSynthetic,  ///< `synth:rcv1`, which every node can generate by itself
+    kSynthetic,  ///< `synth:rcv1`, which is generated
     kLyrl2004,   ///< a directory with the RCV1-v2 corpus
   };
 
   Kind kind = Kind::kSvmlight;
   std::string text{};  ///< the argument as the user gave it
   std::string path{};  ///< a file, directory or glob; "-" is standard input
-  /// The format that --from or the file extension indicates, if any. It may be set for a cache,
-  /// too.
+  /// The format that --from or the file extension indicates, if any. It may be set for a row
+  /// file, too.
   std::optional<InputFormat> format{};
   NpyPaths arrays{};  ///< the files of a NumPy source; `path` is that of its values
   // Parameters of `synth:` and `lyrl2004:` sources.
@@ -50,7 +66,7 @@ struct DataSource {
 ///
 /// Files are read as `format` if it is given. Otherwise, names that end in `.csv` or `.tsv`
 /// (optionally followed by `.gz`, `.bz2`, `.xz` or `.zst`) are CSV; the first of several files
-/// decides. Caches and CSR files are recognized by their magic number or by `.hwd` and `.csr`. All
+/// decides. Row files are recognized by their magic number or by `.hwd`. All
 /// other files are svmlight text. `default_split` applies if the argument has no `part=`.
 [[nodiscard]] std::expected<DataSource, std::string> parse_data_source(
     std::string_view text, std::optional<InputFormat> format = {},
@@ -59,8 +75,9 @@ struct DataSource {
 /// Returns all files that the DATA argument `text` names.
 [[nodiscard]] std::vector<std::string> list_source_files(const std::string& text);
 
-/// Returns true if `path` is a cache file, judging by its magic number or `.hwd` extension.
-[[nodiscard]] bool is_cache_file(const std::string& path);
+/// Returns the Source that reads `input`. Fails if the start of the input is unreadable or invalid.
+[[nodiscard]] Result<std::unique_ptr<Source>> open_source(const DataSource& input,
+                                                          const SourceOptions& options = {});
 
 /// Returns the message of an `error` from reading `source`, with a hint where one helps. If
 /// svmlight input is invalid from its first byte, the hint suggests --from. If a row lacks a label,

@@ -7,7 +7,7 @@
 #include <map>
 #include <utility>
 
-#include "sgd/data/training/declared_schema.hpp"
+#include "sgd/data/dataset/labels.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -61,6 +61,7 @@ LabelSummary combine_labels(Summaries parts) {
     all.may_be_classes &= labels.may_be_classes;
     all.may_be_targets &= labels.may_be_targets;
     all.is_multilabel |= labels.is_multilabel;
+    if (labels.prior_offset) all.prior_offset = labels.prior_offset;
     for (const auto& [label, rows, weight] : labels.classes) {
       ClassCount& count = classes[label];
       count = {label, count.rows + rows, count.weight + weight};
@@ -73,21 +74,9 @@ LabelSummary combine_labels(Summaries parts) {
   if (all.may_be_classes) {
     for (const auto& [label, count] : classes) all.classes.push_back(count);
   }
-  all.targets = compress_values(std::move(all.targets), kTargetResolution);
+  if (parts.size() > 1) all.targets = compress_values(std::move(all.targets), kTargetResolution);
   if (!spreads.empty()) all.residual_spread = find_weighted_median(spreads);
   return all;
-}
-
-/// Returns the mapping whose "features" are the indices of `from`, and whose indices are those of
-/// `to`. Features that `from` lacks get numbers that it does not use.
-FeatureIndex map_indices(const FeatureIndex& from, const FeatureIndex& to) {
-  std::vector<std::uint32_t> from_indices;
-  std::uint32_t unused = from.size();
-  for (const std::uint32_t feature : to.features()) {
-    const std::uint32_t index = from.to_index(feature);
-    from_indices.push_back(index != FeatureIndex::kNoIndex ? index : unused++);
-  }
-  return FeatureIndex::from_features(from_indices);
 }
 
 }  // namespace
@@ -104,15 +93,13 @@ static void code(Codec& codec, ColumnSummary& columns) {
   codec.bounded(columns.rows, kMaxRunRows - 1);
   codec.bounded(columns.sampled_rows, columns.rows);
   codec.counter(columns.nonzeros);
-  codec.fixed(columns.mean_weight, columns.max_norm);
+  codec.fixed(columns.mean_weight, columns.mean_squared_weight, columns.max_norm);
   codec.zigzag(columns.scale_exponent, kMaxScaleExponent);
   codec.array(columns.features, kMaxFeatures);
   codec.array(columns.entries, columns.features.size());
   codec.list(columns.sketches, columns.entries.size());
-  codec.check([&] {
-    return columns.mean_weight > 0 && is_valid_weight(columns.total_weight()) &&
-           has_valid_features(columns);
-  });
+  codec.check(
+      [&] { return is_valid_weight(columns.total_weight()) && has_valid_features(columns); });
 }
 
 static void code(Codec& codec, ColumnRange& seen) {
@@ -122,7 +109,9 @@ static void code(Codec& codec, ColumnRange& seen) {
 }
 
 static void code(Codec& codec, LabelSummary& labels) {
-  codec.flags(labels.may_be_classes, labels.may_be_targets, labels.is_multilabel);
+  codec.flags(labels.may_be_classes, labels.may_be_targets, labels.is_multilabel,
+              labels.prior_offset);
+  if (labels.prior_offset) codec.fixed(*labels.prior_offset);
   codec.array(labels.classes, kMaxOutputs);
   codec.array(labels.targets, kMaxSketchValues);
   codec.fixed(labels.residual_spread);
@@ -146,6 +135,13 @@ void code(Codec& codec, DataSummary& summary) {
   });
 }
 
+InputSchema DataSummary::schema() const {
+  InputSchema schema{.array_columns = array_columns, .rows = rows(), .nonzeros = columns.nonzeros};
+  for (const FeatureSize& feature : columns.features)
+    schema.feature_count = std::max(schema.feature_count, feature.id + 1);
+  return schema;
+}
+
 DataSummary combine_summaries(std::span<const DataSummary* const> parts) {
   DataSummary all{.labels = combine_labels(parts)};
   std::vector<const ColumnSummary*> columns;
@@ -155,44 +151,6 @@ DataSummary combine_summaries(std::span<const DataSummary* const> parts) {
   }
   all.columns = combine_columns(columns);
   return all;
-}
-
-std::expected<TrainingSet, std::string> remap_shard(const TrainingSet& shard,
-                                                    const RunConstants& run, unsigned threads,
-                                                    const SpillPolicy& spill) {
-  const std::string remedy = " did not occur in any shard when the run began";
-  TrainingSet set{.feature_index = FeatureIndex::from_features(run.feature_ids),
-                  .labels = run.labels,
-                  .scale = shard.scale,
-                  .mean_square = {},
-                  .fingerprint = shard.fingerprint,
-                  .array_columns = run.array_columns};
-  const std::int32_t shift = run.scale_exponent - std::ilogb(shard.scale.factor);
-  for (const float label : find_present_labels(shard)) {
-    if (!run.labels.is_regression() && run.labels.find_output(label) == LabelEncoding::kNoOutput) {
-      return std::unexpected("label " + format_label(label) + remedy);
-    }
-  }
-  if (shard.labels.is_multilabel && !run.labels.is_multilabel) {
-    return std::unexpected("rows with several labels" + remedy);
-  }
-  const RowMatrix& source = shard.rows.matrix();
-  const auto index_in_run = [&](std::uint32_t index) {
-    return set.feature_index.to_index(shard.feature_index.to_feature(index));
-  };
-  for (const std::uint32_t index : source.all_features()) {
-    if (index_in_run(index) == FeatureIndex::kNoIndex) {
-      return std::unexpected("feature " +
-                             std::to_string(shard.feature_index.to_feature(index) + 1) + remedy);
-    }
-  }
-  set.scale.factor = std::ldexp(1.0F, run.scale_exponent);
-  RowMatrix rows = copy_renumbered(source, map_indices(shard.feature_index, set.feature_index),
-                                   std::ldexp(1.0F, shift), threads, spill);
-  RowLabels labels = remap_labels(shard.rows.labels(), shard.labels, run.labels);
-  labels.set_mean_weight(run.mean_weight);
-  set.rows = TrainingRows(std::move(rows), std::move(labels), set.feature_index.size());
-  return set;
 }
 
 }  // namespace hogwild::sgd

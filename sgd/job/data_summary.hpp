@@ -2,11 +2,9 @@
 
 // Every route derives the constants of a run from the same statistics, by the same rules:
 //
-//   summarize_rows()     returns the DataSummary of loaded rows, and SummaryCollector that of
-//                        segments (summary_collector.hpp)
-//   derive_constants()   derives the RunConstants from the summary of all rows
-//   merge_summaries()    does so from the summaries of several parts
-//   remap_shard()        converts a member's rows to these constants
+//   summarize_rows()   returns the DataSummary of the rows that one process has read
+//   merge_summaries()  decides the RunConstants, from summaries that cover all rows
+//   make_encoding()    returns these decisions in the form that encode_rows() applies
 //
 // Counts, means and variances can be added up. Medians and outliers cannot, so the frequent columns
 // and the regression targets also have a ValueSketch.
@@ -19,15 +17,23 @@
 #include <vector>
 
 #include "sgd/base/codec.hpp"
-#include "sgd/data/dataset/spill.hpp"
+#include "sgd/data/dataset/row_store.hpp"
+#include "sgd/data/features/input_schema.hpp"
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/data/training/column_summary.hpp"
+#include "sgd/data/training/encoding.hpp"
 #include "sgd/job/run_spec.hpp"
 
 namespace hogwild::sgd {
 
 /// The resolution of the sketch of the targets, which need a precise median; see SketchBuilder.
 inline constexpr int kTargetResolution = 16;
+
+/// The messages for rows from which nothing can be learned.
+inline constexpr const char* kNoFeaturesMessage =
+    "no row has a feature; expected some to learn from";
+inline constexpr const char* kNoWeightMessage =
+    "all rows have the weight 0; expected at least one positive weight";
 
 /// The rows that have one label.
 struct ClassCount {
@@ -47,10 +53,8 @@ struct LabelSummary {
   ValueSketch targets{};              ///< Each row has the weight 1; valid if `may_be_targets`.
   double residual_spread = 0.0;       ///< See estimate_residual_spread(); 0 if it is unknown.
 
-  void set_multilabel() {
-    is_multilabel = true;
-    may_be_targets = false;
-  }
+  /// The LabelEncoding::offset of the --init model, for targets too few to show their spread.
+  std::optional<double> prior_offset{};
 
   friend bool operator==(const LabelSummary&, const LabelSummary&) = default;
 };
@@ -68,6 +72,7 @@ struct DataSummary {
   std::vector<ColumnRange> ranges{};       ///< For a table; they widen those of the recipe.
 
   [[nodiscard]] std::uint64_t rows() const { return columns.rows; }
+  [[nodiscard]] InputSchema schema() const;
 
   friend bool operator==(const DataSummary&, const DataSummary&) = default;
 };
@@ -75,15 +80,20 @@ struct DataSummary {
 /// Encodes or decodes `summary`, depending on the direction of `codec`. Decoding validates it.
 void code(Codec& codec, DataSummary& summary);
 
+/// Returns the statistics of `rows`, without fingerprints, segments and ranges; see
+/// summarize_columns() for `share`. Classes that only the held-out rows of their batches have are
+/// listed too, because the model needs an output for each. Fails at the first label that does not
+/// suit `kind`, and at an invalid weight.
+[[nodiscard]] Result<DataSummary> summarize_rows(const RowSelection& rows, LabelKind kind,
+                                                 unsigned threads, double share = 1.0);
+
+/// Checks that all classes in `labels` are among the ascending `declared` ones, if there are any.
+[[nodiscard]] std::expected<void, std::string> validate_declared_labels(
+    const LabelSummary& labels, const std::vector<float>& declared);
+
 /// Returns the statistics of the rows of all `parts` together. Their order affects only rounding.
 /// The fingerprints, segments and ranges of the result are not set.
 [[nodiscard]] DataSummary combine_summaries(std::span<const DataSummary* const> parts);
-
-/// Returns the constants of a run with `settings` on the rows that `all` describes, in its feature
-/// order. `recipe` is RunSpec::recipe. REQUIRES: `all` describes the labels as `encoding` needs.
-[[nodiscard]] RunConstants derive_constants(const DataSummary& all, const LabelEncoding& encoding,
-                                            const RunSettings& settings = {},
-                                            const SharedRecipe& recipe = {});
 
 /// Returns how labels are read for `loss`, or before it is known.
 [[nodiscard]] inline LabelKind to_label_kind(std::optional<Loss> loss) {
@@ -91,29 +101,20 @@ void code(Codec& codec, DataSummary& summary);
   return is_regression(*loss) ? LabelKind::kRegression : LabelKind::kClasses;
 }
 
-/// Returns derive_constants() for the rows of all `summaries`, which may have any order, and with
-/// the labels that the settings declare. `kind` says how to read the labels.
+/// Returns the constants of a run on the rows of all `summaries`, which may have any order, and
+/// with the labels that the settings declare. `kind` says how to read the labels.
 ///
 /// Returns an error if the summaries are incompatible, or have undeclared labels.
 /// REQUIRES: the summaries cover each partition exactly once.
 [[nodiscard]] std::expected<RunConstants, std::string> merge_summaries(
-    std::span<const DataSummary> summaries, const RunSettings& settings = {},
+    std::span<const DataSummary* const> summaries, const RunSettings& settings = {},
     const SharedRecipe& recipe = {}, LabelKind kind = LabelKind::kGuess);
 
-/// Returns the centring and scaling of a run's features, for rows that have its feature order and
-/// are multiplied by the power of two `row_scale`.
-[[nodiscard]] Standardization make_standardization(const RunConstants& constants, float row_scale);
+/// Returns the conversion of input rows to the rows of a run with these `constants`.
+[[nodiscard]] Encoding make_encoding(const RunConstants& constants);
 
-/// Returns a copy of `shard`, one member's private rows, converted to the feature order, global
-/// scale, label encoding and mean weight that all members share in `run`. Its columns are not yet
-/// standardized, and the order of the rows is unchanged. The copy is in memory, or on disk if
-/// it exceeds the limit of `spill`.
-///
-/// Returns an error if the shard has a label or feature that the run lacks.
-/// The shards whose summaries were merged into `run` never cause these errors.
-[[nodiscard]] std::expected<TrainingSet, std::string> remap_shard(const TrainingSet& shard,
-                                                                  const RunConstants& run,
-                                                                  unsigned threads = 1,
-                                                                  const SpillPolicy& spill = {});
+/// Returns a nonzero hash of the training rows of a run and of their encoding. Rows that were
+/// encoded for one run serve any other with the same hash.
+[[nodiscard]] std::uint64_t hash_encoding(const RunConstants& constants);
 
 }  // namespace hogwild::sgd

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <cmath>
 #include <limits>
 #include <string_view>
@@ -21,24 +22,21 @@ constexpr std::uint32_t kMaxZeroBasedFeatureId = kMaxFeatures - 1;
 
 }  // namespace
 
-std::vector<std::uint64_t> RunSpec::segment_rows() const {
-  if (constants.text_id == 0) return split_into_segments(constants.rows);
-  std::vector<std::uint64_t> rows;
-  for (const SegmentSummary& segment : constants.segments) rows.push_back(segment.rows);
-  return rows;
-}
-
 std::vector<Partition> RunSpec::partitions() const {
   std::vector<Partition> partitions;
   for (const ShardKey& shard : constants.shards) partitions.push_back({0, shard.rows, shard});
-  if (partitions.empty()) {
-    for (std::uint64_t first_row = 0; const std::uint64_t rows : segment_rows()) {
-      const std::uint64_t bytes =
-          constants.text_id != 0 ? constants.segments[partitions.size()].bytes : 0;
-      partitions.push_back({.first_row = first_row, .rows = rows, .bytes = bytes});
-      first_row += rows;
-    }
+  for (Partition last; const SegmentSummary& segment : constants.segments) {
+    last = partitions.emplace_back(Partition{.first_row = last.first_row + last.rows,
+                                             .rows = segment.rows,
+                                             .bytes = segment.bytes,
+                                             .first_test_row = last.first_test_row + last.test_rows,
+                                             .test_rows = segment.test_rows});
   }
+  if (!partitions.empty()) return partitions;
+  // Rows that all members have are cut into a few hundred ranges of whole blocks.
+  const std::uint64_t step = std::max<std::uint64_t>(std::bit_floor(constants.rows / 256), 256);
+  for (std::uint64_t first = 0; first < constants.rows; first += step)
+    partitions.push_back({first, std::min(step, constants.rows - first)});
   return partitions;
 }
 
@@ -133,9 +131,9 @@ bool is_valid(const RunConstants& constants) {
     return feature.index < constants.preconditioner.size() && is_factor(feature.ratio);
   };
   return std::ranges::all_of(constants.outliers, is_valid_outlier) && constants.rows > 0 &&
-         constants.mean_weight > 0 && std::isfinite(constants.mean_weight) &&
-         are_valid_labels(constants.labels.labels) && std::isfinite(constants.labels.offset) &&
-         !constants.preconditioner.empty() &&
+         constants.mean_weight > 0 && constants.mean_squared_weight > 0 &&
+         std::isfinite(constants.mean_weight) && are_valid_labels(constants.labels.labels) &&
+         std::isfinite(constants.labels.offset) && !constants.preconditioner.empty() &&
          std::ranges::all_of(constants.preconditioner, is_valid_entry) &&
          are_valid_feature_ids(constants.feature_ids) &&
          std::ranges::all_of(constants.positive_shares,
@@ -192,7 +190,8 @@ void code(Codec& codec, TargetStats& stats) {
 void code(Codec& codec, SegmentSummary& segment) {
   codec.bounded(segment.rows, kMaxRunRows);
   codec.bounded(segment.index, kMaxTextSegments);
-  codec.counter(segment.nonzeros, segment.bytes);
+  codec.bounded(segment.test_rows, kMaxRunRows);
+  codec.counter(segment.bytes);
   codec.fixed(segment.fingerprint);
 }
 
@@ -209,7 +208,7 @@ static void code(Codec& codec, RunConstants& constants) {
   codec.array(constants.labels.labels, kMaxOutputs);
   codec.raw(constants.positive_shares, constants.labels.output_count());
   code(codec, constants.target_stats);
-  codec.fixed(constants.labels.offset, constants.mean_weight);
+  codec.fixed(constants.labels.offset, constants.mean_weight, constants.mean_squared_weight);
   codec.array(constants.preconditioner, kMaxFeatures);
   const std::size_t features = constants.preconditioner.size();
   codec.raw(constants.feature_ids, features);

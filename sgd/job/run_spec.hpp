@@ -7,10 +7,10 @@
 //   RunConstants  the values derived from the training data: row count, labels, feature order and
 //                 scaling, preconditioner
 //   RunSpec       both of these, plus the run's id and initial members; fixed at creation
-//   DataSummary   the statistics of one member's shard or segments, if no member reads all data
+//   DataSummary   the statistics of the rows that one member has read
 //
-// The creator of a run computes the constants from its rows, or with merge_summaries() from the
-// summaries of all members. It then calls plan_job() (stages/plan.hpp), and sends the RunSpec to
+// The creator of a run computes the constants with derive_spec() from the summaries of all
+// partitions. It then calls plan_job() (stages/plan.hpp), and sends the RunSpec to
 // every member that joins. Each member derives the same hyperparameters from it with
 // RunSpec::rule(), so equal gradient sums give equal weights everywhere. At the end,
 // to_linear_model() (export_model.hpp) converts the weights back to the feature ids and units of
@@ -41,14 +41,14 @@
 
 namespace hogwild::sgd {
 
-/// The statistics of one segment (a byte range of a file) of svmlight text that is read with
+/// The statistics of one segment of a Source that is read with
 /// --split. They are collected in a pass before the run starts.
 struct SegmentSummary {
   std::uint64_t rows = 0;
-  std::uint64_t nonzeros = 0;
   std::uint64_t fingerprint = 0;  ///< a hash of the rows, to detect a changed file
   std::uint32_t index = 0;        ///< the position among all segments
   std::uint64_t bytes = 0;        ///< see Partition::bytes; set only in RunConstants
+  std::uint64_t test_rows = 0;    ///< held out, and not among `rows`; set only in RunConstants
 
   friend bool operator==(const SegmentSummary&, const SegmentSummary&) = default;
 };
@@ -65,6 +65,7 @@ struct RunConstants {
   std::vector<double> positive_shares;
   TargetStats target_stats{};  ///< location and spread of regression targets
   double mean_weight = 1.0;    ///< the mean sample weight of the rows
+  double mean_squared_weight = 1.0;
   /// The root mean square of each feature's scaled values, by feature index. A feature's step size
   /// shrinks as this value grows. It is called sv in docs/algorithm.md.
   std::vector<float> preconditioner;
@@ -105,8 +106,7 @@ inline constexpr std::int32_t kMaxScaleExponent = 300;
 /// The maximum number of training rows in a run, and therefore in one shard.
 inline constexpr std::uint64_t kMaxRunRows = std::uint64_t{1} << 40U;
 
-/// The maximum number of segments of text with --split. Each segment that a member has read takes
-/// one memory mapping, and Linux allows a process about 65,000 by default.
+/// The maximum number of segments with --split.
 inline constexpr std::size_t kMaxTextSegments = 60'000;
 /// The maximum size of RunSpec::initial_members.
 inline constexpr std::size_t kMaxInitialMembers = 4096;
@@ -120,7 +120,7 @@ struct RunSpec {
   std::vector<PeerId> initial_members;  ///< the members that divide up the first epoch
   /// Turns CSV or text input into features. Null for other input.
   SharedRecipe recipe{};
-  /// The names of the features, in the format of TrainingSet::names, or empty. They are used in
+  /// The names of the features, in the format of join_names(), or empty. They are used in
   /// reports, and never stored in a model.
   std::string feature_names{};
   /// The root mean square of each feature in the rows that the --init model was trained on, by
@@ -138,8 +138,11 @@ struct RunSpec {
   [[nodiscard]] double validation_share() const;
   /// Returns true if the job was stated with test rows.
   [[nodiscard]] bool has_test_rows() const {
-    return constants.test_fingerprint != 0 || settings.has_private_test;
+    return constants.test_fingerprint != 0 || settings.holdout > 0;
   }
+  /// Returns true if each partition has its own held-out rows. These are never sent or compared, so
+  /// RunConstants::test_fingerprint is 0.
+  [[nodiscard]] bool has_private_test() const { return settings.holdout > 0 && is_read_in_parts(); }
   /// Returns the rule by which the model predicts a class.
   [[nodiscard]] DecisionRule decision_rule() const { return DecisionRule(settings.threshold); }
   /// Returns the λ of the final model, given the result of the exact finish or null.
@@ -150,16 +153,12 @@ struct RunSpec {
   [[nodiscard]] double to_epochs(std::uint64_t updates) const {
     return static_cast<double>(updates) / static_cast<double>(constants.rows);
   }
-  /// Returns true if no member has read all rows, so that the constants were merged from
-  /// DataSummary objects. This is the case with --shard, and with --split on text. Each member then
-  /// renumbers its features after it joins.
-  [[nodiscard]] bool is_built_from_summaries() const {
+  /// Returns true if no member reads all rows, so that each partition is shuffled by itself.
+  [[nodiscard]] bool is_read_in_parts() const {
     return settings.is_sharded || constants.text_id != 0;
   }
   /// Returns the partitions of the run, which together hold each training row once.
   [[nodiscard]] std::vector<Partition> partitions() const;
-  /// Returns the row count of each segment, a range of rows that --split assigns to one member.
-  [[nodiscard]] std::vector<std::uint64_t> segment_rows() const;
   /// Returns the number of blocks (the runs of consecutive rows that members divide among them) per
   /// epoch.
   [[nodiscard]] std::uint64_t block_count() const;

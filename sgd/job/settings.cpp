@@ -106,10 +106,8 @@ void for_each_setting(auto& settings, const auto& visit) {
   visit("seed", settings.seed);
   visit("shard", settings.is_sharded);
   visit("split", settings.is_split);
-  visit("private-test", settings.has_private_test);
+  visit("holdout", settings.holdout);
   visit("recipe", settings.recipe);
-  visit("train", settings.train_source);
-  visit("test", settings.test_source);
 }
 
 }  // namespace
@@ -139,7 +137,7 @@ void code(Codec& codec, RunSettings& settings) {
   codec.flags(settings.is_loss_automatic);
   codec.check([&] {
     return (settings.mode == "async" || settings.is_sync()) && settings.recipe.size() <= 16 &&
-           std::max(settings.lambda, settings.l1) <= kMaxPenalty;
+           std::max(settings.lambda, settings.l1) <= kMaxPenalty && settings.holdout < 1;
   });
 }
 

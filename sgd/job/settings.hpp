@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "sgd/base/codec.hpp"
-#include "sgd/data/training/declared_schema.hpp"
+#include "sgd/data/dataset/labels.hpp"
 #include "sgd/learn/rule/class_weight.hpp"
 #include "sgd/learn/rule/loss.hpp"
 
@@ -82,12 +82,8 @@ struct RunSettings {
   std::uint64_t seed = 0;    ///< seeds the order in which rows are sampled
   bool is_sharded = false;   ///< true if each member trains on its own private shard
   bool is_split = false;     ///< true if each member reads only its segments of the data
-  /// True if the members hold out test rows from their shards (--shard --test N%). These rows are
-  /// never sent or compared, so RunConstants::test_fingerprint is 0.
-  bool has_private_test = false;
-  std::string recipe{};        ///< a hash of the recipe that turns CSV or text into features
-  std::string train_source{};  ///< `synth:…` if any node can generate the data, or empty
-  std::string test_source{};   ///< like train_source, for the test data
+  double holdout = 0;        ///< the fraction of the rows that become test rows (--test N%)
+  std::string recipe{};      ///< a hash of the recipe that turns CSV or text into features
 
   /// Returns the loss, unless the labels choose it.
   [[nodiscard]] std::optional<Loss> given_loss() const {

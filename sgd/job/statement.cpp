@@ -1,10 +1,13 @@
 #include "sgd/job/statement.hpp"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <span>
 
 #include "sgd/base/block_hash.hpp"
+#include "sgd/base/decimal.hpp"
 #include "sgd/base/ids.hpp"
 
 namespace hogwild::sgd {
@@ -29,10 +32,11 @@ std::string format_fingerprint(std::uint64_t fingerprint) {
 /// Formats the `value` of the setting `name` as on the command line.
 std::string display_setting(const std::string& name, const std::string& value) {
   // For these options, 0 means "not set" and is not a valid value on the command line.
-  constexpr std::array kLimits{"epochs", "updates", "max-time", "min-loss"};
+  constexpr std::array kLimits{"epochs", "updates", "max-time", "min-loss", "holdout"};
   const bool is_limit = std::ranges::find(kLimits, name) != kLimits.end();
   const bool is_automatic = name == "lambda" && value.starts_with('-');
   if (value.empty() || (is_limit && value == "0") || is_automatic) return "not set";
+  if (name == "holdout") return fmt::format("{:g}%", 100 * parse_number<double>(value).value_or(0));
   return name == "max-time" ? value + "s" : value;
 }
 
@@ -42,14 +46,11 @@ JobStatement state_job(const RunSettings& settings, const SettingValues& explici
                        const std::optional<JobData>& data) {
   JobStatement statement;
   for (const auto& [name, value] : settings.items()) statement[name] = abbreviate_setting(value);
-  for (const char* name : {"automatic-lambda", "finish", "recipe", "train", "test"})
-    statement.erase(name);
+  for (const char* name : {"automatic-lambda", "finish", "recipe"}) statement.erase(name);
   if (!explicit_settings.contains("loss")) statement.erase("loss");
   if (!explicit_settings.contains("seed")) statement["seed"] = "";
   if (settings.is_sync() && !explicit_settings.contains("broadcast-interval"))
     statement["broadcast-interval"] = "";  // apply_defaults() chooses the length of a round
-  if (const auto share = explicit_settings.find("private-test"); share != explicit_settings.end())
-    statement["private-test"] = share->second;
   if (!data) return statement;
   statement["loss"] = data->loss ? to_string(*data->loss) : "";
   if (data->loss) statement["task"] = is_regression(*data->loss) ? "numbers" : "classes";
@@ -87,7 +88,7 @@ std::uint64_t hash_job(const JobStatement& statement) {
 std::string JobConflict::option() const {
   if (name == "task") return "--loss";
   if (name == "text") return "--train";
-  return name == "private-test" ? "--test N% with --shard" : "--" + name;
+  return name == "holdout" ? "--test N%" : "--" + name;
 }
 
 std::string JobConflict::describe(std::string_view source) const {
@@ -98,13 +99,12 @@ std::string JobConflict::describe(std::string_view source) const {
   const std::string sides = value.empty() ? there + ", but not here" : "here, but not " + there;
   if (name == "task") return "the labels are read as " + values + "; expected the same --loss";
   if (name == "text" && is_one_sided) {
-    return "text is read with --split " + sides +
-           "; expected the same --split, --train, --test, --init and --class-weight on all nodes";
+    return "the files are divided by --split " + sides +
+           "; expected the same --split and --train on all nodes";
   }
   if (name == "text") return "the --train files here differ from those " + there;
   if (name == "train") {
-    return "the training data has fingerprint " + values +
-           "; expected the same rows, and the same share of them in --test N%";
+    return "the training data has fingerprint " + values + "; expected the same rows";
   }
   if (name == "test" && is_one_sided) return "there are shared --test rows " + sides;
   if (name == "test") return "the test data has fingerprint " + values;

@@ -2,11 +2,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <bit>
 #include <cmath>
 #include <map>
 #include <set>
 #include <utility>
 
+#include "sgd/base/block_hash.hpp"
 #include "sgd/base/mix64.hpp"
 #include "sgd/data/features/input_schema.hpp"
 #include "sgd/data/features/recipe.hpp"
@@ -82,10 +84,20 @@ bool are_targets(const LabelSummary& labels, LabelKind kind) {
   return labels.may_be_targets && (!labels.may_be_classes || look_like_targets(counts));
 }
 
-/// Returns the encoding that infer_label_encoding() and declare_labels() give for the rows of
-/// `all`.
+/// Returns the LabelEncoding::offset for the regression targets of `all`.
+double choose_offset(const DataSummary& all) {
+  constexpr std::uint64_t kMinTargets = 10;
+  if (all.labels.targets.empty()) return 0.0;
+  const auto [min, max] = std::ranges::minmax(all.labels.targets, {}, &WeightedValue::value);
+  const double offset = choose_label_offset(min.value, max.value);
+  const bool shows_spread = all.rows() >= kMinTargets && min.value < max.value;
+  return shows_spread ? offset : all.labels.prior_offset.value_or(offset);
+}
+
+/// Decides whether the rows of `all` are a binary, multiclass, multilabel or regression problem.
 std::expected<LabelEncoding, std::string> choose_encoding(const DataSummary& all,
                                                           const RunSettings& settings,
+                                                          const SharedRecipe& recipe,
                                                           LabelKind kind) {
   const LabelSummary& labels = all.labels;
   const bool is_regression = are_targets(labels, kind);
@@ -94,20 +106,22 @@ std::expected<LabelEncoding, std::string> choose_encoding(const DataSummary& all
         "some nodes have labels that cannot be read as {}; check --loss, and give it on all nodes",
         is_regression ? "numbers" : "classes"));
   }
-  if (is_regression) {
-    if (!settings.bias || labels.targets.empty()) return LabelEncoding::regression();
-    const auto [min, max] = std::ranges::minmax(labels.targets, {}, &WeightedValue::value);
-    return LabelEncoding::regression(choose_label_offset(min.value, max.value));
-  }
+  // Only an intercept can take up an offset.
+  if (is_regression) return LabelEncoding::regression(settings.bias ? choose_offset(all) : 0.0);
+  if (auto valid = validate_declared_labels(labels, settings.labels); !valid)
+    return std::unexpected("a shard has " + valid.error());
   std::set<float> classes(settings.labels.begin(), settings.labels.end());
-  for (const ClassCount& count : labels.classes) classes.insert(static_cast<float>(count.label));
-  if (!settings.labels.empty() && classes.size() > settings.labels.size())
-    return std::unexpected("a shard has a label that is not in --labels " +
-                           format_label_list(settings.labels));
-  if (classes.size() < 2) {
+  std::set<float> trained = classes;
+  for (const ClassCount& count : labels.classes) {
+    classes.insert(static_cast<float>(count.label));
+    if (count.rows > 0) trained.insert(static_cast<float>(count.label));
+  }
+  if (trained.empty()) return std::unexpected("no row has a label");
+  if (trained.size() == 1) {
     return std::unexpected(
-        "all rows have the same label; add rows of another class, or list all classes with "
-        "--labels");
+        fmt::format("all {} rows have the label {}; add rows of another class, or list all classes "
+                    "with --labels",
+                    all.rows(), format_label(*trained.begin(), list_class_names(recipe))));
   }
   if (!labels.is_multilabel && settings.labels.empty()) {
     if (auto valid = validate_class_count(classes.size(), all.rows()); !valid)
@@ -117,10 +131,10 @@ std::expected<LabelEncoding, std::string> choose_encoding(const DataSummary& all
 }
 
 /// Returns the segments of all summaries, in the order of the files.
-std::vector<SegmentSummary> merge_segments(std::span<const DataSummary> summaries) {
+std::vector<SegmentSummary> merge_segments(std::span<const DataSummary* const> summaries) {
   std::vector<SegmentSummary> segments;
-  for (const DataSummary& summary : summaries)
-    segments.insert(segments.end(), summary.segments.begin(), summary.segments.end());
+  for (const DataSummary* summary : summaries)
+    segments.insert(segments.end(), summary->segments.begin(), summary->segments.end());
   std::ranges::sort(segments, {}, &SegmentSummary::index);
   return segments;
 }
@@ -131,7 +145,7 @@ std::uint64_t hash_training_data(std::span<const DataSummary* const> parts,
   std::uint64_t hash = 0;
   for (const SegmentSummary& segment : segments) hash = mix64(hash) + segment.fingerprint;
   if (!segments.empty()) return hash;
-  for (const DataSummary* part : parts) hash += mix64(part->fingerprint);
+  for (const DataSummary* part : parts) hash += part->fingerprint;
   return hash;
 }
 
@@ -155,12 +169,7 @@ std::expected<std::uint64_t, std::string> find_test_fingerprint(
 std::expected<void, std::string> validate_widths(std::span<const DataSummary* const> parts,
                                                  std::uint32_t widest) {
   for (const DataSummary* part : parts) {
-    std::uint32_t id_count = 0;
-    for (const FeatureSize& feature : part->columns.features)
-      id_count = std::max(id_count, feature.id + 1);
-    const auto valid =
-        validate_input({.array_columns = widest},
-                       {.array_columns = part->array_columns, .feature_count = id_count});
+    const auto valid = validate_input({.array_columns = widest}, part->schema());
     if (!valid) return std::unexpected("the shards differ: " + valid.error());
   }
   return {};
@@ -178,8 +187,6 @@ bool has_usable_scales(const RunConstants& constants) {
          std::ranges::all_of(constants.outliers, is_factor, &OutlierFeature::ratio);
 }
 
-}  // namespace
-
 RunConstants derive_constants(const DataSummary& all, const LabelEncoding& encoding,
                               const RunSettings& settings, const SharedRecipe& recipe) {
   RunConstants constants;
@@ -188,6 +195,7 @@ RunConstants derive_constants(const DataSummary& all, const LabelEncoding& encod
   constants.test_fingerprint = all.test_fingerprint;
   constants.array_columns = all.array_columns;
   constants.mean_weight = all.columns.mean_weight;
+  constants.mean_squared_weight = all.columns.mean_squared_weight;
   constants.labels = encoding;
   if (encoding.is_regression()) {
     constants.positive_shares = {0};
@@ -199,16 +207,41 @@ RunConstants derive_constants(const DataSummary& all, const LabelEncoding& encod
   return constants;
 }
 
-std::expected<RunConstants, std::string> merge_summaries(std::span<const DataSummary> summaries,
-                                                         const RunSettings& settings,
-                                                         const SharedRecipe& recipe,
-                                                         LabelKind kind) {
+/// Takes the `fraction` of test rows out of the segments in `constants`. The number of a row
+/// decides, as on one machine, and it is known only now that all segments have been counted.
+std::expected<void, std::string> hold_out_of_segments(double fraction, RunConstants& constants) {
+  HoldoutSelector selector(fraction);
+  for (SegmentSummary& segment : constants.segments) {
+    segment.test_rows = selector.count_next(segment.rows);
+    segment.rows -= segment.test_rows;
+  }
+  const std::uint64_t all = std::exchange(constants.rows, count_segment_rows(constants.segments));
+  return validate_holdout(all - constants.rows, all);
+}
+
+}  // namespace
+
+std::expected<void, std::string> validate_declared_labels(const LabelSummary& labels,
+                                                          const std::vector<float>& declared) {
+  for (const ClassCount& count : labels.classes) {
+    const auto label = static_cast<float>(count.label);
+    if (declared.empty() || std::ranges::binary_search(declared, label)) continue;
+    return std::unexpected(
+        fmt::format("label {}; expected one of {}, the labels of --labels or of the --init model",
+                    format_label(label), format_label_list(declared)));
+  }
+  return {};
+}
+
+std::expected<RunConstants, std::string> merge_summaries(
+    std::span<const DataSummary* const> summaries, const RunSettings& settings,
+    const SharedRecipe& recipe, LabelKind kind) {
   const std::unexpected<std::string> impossible(
       "the data summaries of the members have impossible row counts or values");
   // Sort the summaries, because floating-point sums depend on the order of their terms.
   std::vector<const DataSummary*> parts;
-  for (const DataSummary& summary : summaries) {
-    if (summary.rows() > 0) parts.push_back(&summary);
+  for (const DataSummary* summary : summaries) {
+    if (summary->rows() > 0) parts.push_back(summary);
   }
   std::ranges::sort(parts, {}, &DataSummary::fingerprint);
   const auto test_fingerprint = find_test_fingerprint(parts);
@@ -216,14 +249,14 @@ std::expected<RunConstants, std::string> merge_summaries(std::span<const DataSum
   DataSummary all = combine_summaries(parts);
   all.segments = merge_segments(summaries);
   all.fingerprint = hash_training_data(parts, all.segments);
-  all.test_fingerprint = settings.has_private_test ? 0 : *test_fingerprint;
+  all.test_fingerprint = *test_fingerprint;
   if (all.rows() > kMaxRunRows || all.segments.size() > kMaxTextSegments) return impossible;
-  if (all.columns.features.empty())
-    return std::unexpected("no row has a feature; expected some to learn from");
+  if (all.columns.features.empty()) return std::unexpected(kNoFeaturesMessage);
+  if (all.columns.mean_weight == 0) return std::unexpected(kNoWeightMessage);
 
   auto valid = validate_widths(parts, all.array_columns);
   if (!valid) return std::unexpected(valid.error());
-  const auto encoding = choose_encoding(all, settings, kind);
+  const auto encoding = choose_encoding(all, settings, recipe, kind);
   if (!encoding) return std::unexpected(encoding.error());
   valid = validate_model_size(all.columns.features.size(), encoding->output_count());
   if (!valid) return std::unexpected(valid.error());
@@ -231,19 +264,42 @@ std::expected<RunConstants, std::string> merge_summaries(std::span<const DataSum
   RunConstants constants = derive_constants(all, *encoding, settings, recipe);
   if (!has_usable_scales(constants)) return impossible;
   constants.segments = std::move(all.segments);
-  if (constants.segments.empty()) {
+  if (settings.holdout > 0 && !constants.segments.empty())
+    valid = hold_out_of_segments(settings.holdout, constants);
+  if (!valid) return std::unexpected(valid.error());
+  if (settings.is_sharded) {
     for (const DataSummary* part : parts)
       constants.shards.push_back({part->fingerprint, part->rows()});
   }
   return constants;
 }
 
-Standardization make_standardization(const RunConstants& constants, float row_scale) {
-  Standardization standardization{.mean = constants.feature_mean,
-                                  .factor = constants.feature_scale,
-                                  .common_factor = std::ldexp(1.0F, constants.scale_exponent)};
-  for (float& factor : standardization.factor) factor *= standardization.common_factor;
-  return std::move(standardization).for_scaled_rows(row_scale);
+Encoding make_encoding(const RunConstants& constants) {
+  const Encoding::Scale common{.factor = std::ldexp(1.0F, constants.scale_exponent)};
+  std::vector<Encoding::Scale> scales;
+  for (std::size_t j = 0; j < constants.feature_scale.size(); ++j) {
+    const Encoding::Scale scale{constants.feature_mean[j],
+                                constants.feature_scale[j] * common.factor};
+    if (scale == common) continue;
+    scales.resize(j, common);
+    scales.push_back(scale);
+  }
+  scales.push_back(common);
+  return {FeatureIndex::from_features(constants.feature_ids), constants.labels, std::move(scales),
+          constants.mean_weight, constants.mean_squared_weight};
+}
+
+std::uint64_t hash_encoding(const RunConstants& constants) {
+  std::uint64_t hash = constants.train_fingerprint;
+  const auto add = [&hash](const auto&... arrays) {
+    ((hash = mix64(hash) + hash_chunk(std::as_bytes(std::span(arrays)))), ...);
+  };
+  add(constants.feature_ids, constants.feature_scale, constants.feature_mean,
+      constants.labels.labels,
+      std::array{static_cast<double>(constants.rows), static_cast<double>(constants.scale_exponent),
+                 constants.mean_weight, constants.labels.offset,
+                 constants.labels.is_multilabel ? 1.0 : 0.0});
+  return hash | 1U;
 }
 
 }  // namespace hogwild::sgd

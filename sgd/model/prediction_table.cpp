@@ -130,7 +130,6 @@ std::expected<TablePrediction, PredictionError> predict_table(const LinearModel&
                            OrderedTicket& turn) -> std::expected<void, PredictionError> {
     auto converted = converter.convert(chunk);
     if (!converted) return to_prediction_error(converted.error());
-    converted->rows.name = chunk.file->name;
     std::string lines;
     auto stats = predictor.predict(converted->rows, 1, make_string_sink(lines));
     if (!stats) return std::unexpected(stats.error());

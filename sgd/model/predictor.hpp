@@ -23,7 +23,6 @@
 #include <vector>
 
 #include "sgd/data/dataset/dataset.hpp"
-#include "sgd/data/io/line_reader.hpp"
 #include "sgd/learn/metrics/metric_sums.hpp"
 #include "sgd/learn/metrics/probability.hpp"
 #include "sgd/model/model_file.hpp"
@@ -36,8 +35,6 @@ struct PredictionStats {
   std::uint64_t labelled = 0;        ///< Rows that have a true label.
   std::uint64_t unknown_labels = 0;  ///< Occurrences of labels that the model does not know.
   MetricSums metrics{};              ///< Covers the labelled rows, or all rows if multilabel.
-  std::uint32_t feature_count = 0;   ///< The highest one-based id in streamed svmlight text.
-  std::uint64_t nonzeros = 0;        ///< The entries of streamed svmlight text.
 
   /// Adds the statistics of further rows that were predicted with the same model.
   PredictionStats& operator+=(PredictionStats&& other);
@@ -100,11 +97,6 @@ class Predictor {
   /// output does not depend on `threads`. Returns an error if a weight is invalid or `write`
   /// fails. Takes O(nonzeros·outputs) time.
   [[nodiscard]] PredictionResult predict(const Dataset& rows, unsigned threads,
-                                         const ByteSink& write) const;
-  /// Predicts the rows of svmlight text, and passes the lines to `write` in row order. Each thread
-  /// holds only one chunk of text in memory. Returns an error if the input is invalid or `write`
-  /// fails.
-  [[nodiscard]] PredictionResult predict(LineReader&& reader, unsigned threads,
                                          const ByteSink& write) const;
   /// Predicts `rows` on the calling thread, and passes each result to `visit` in row order. The
   /// format and the names of this predictor have no effect.

@@ -334,7 +334,6 @@ class Run {
   void on_run_prepared(PreparedRun run, SnapshotSource source, Instant now, RunOutbox& out);
   void enter_run(PreparedRun run, SnapshotSource source, Instant now, RunOutbox& out);
   void adopt_termination(const StateSnapshot& state, Instant now, RunOutbox& out);
-  void share_constants();
   void request_rows(RunOutbox& out);
   void start_workers_if_ready(Instant now, RunOutbox& out);
 

@@ -132,7 +132,7 @@ Instant Run::send_heartbeats_if_due(Instant now, RunOutbox& out) {
 
 RowState Run::row_state() const {
   const auto& data = local_.data();
-  if (run_ && run_->will_train()) return run_->can_train() ? RowState::kReady : RowState::kIndexing;
+  if (run_ && run_->will_train()) return run_->can_train() ? RowState::kReady : RowState::kEncoding;
   if (!run_ && options().is_trainer && data && data->has_train) return RowState::kReady;
   if (!options().brings_rows()) return RowState::kNone;
   return data ? RowState::kEmpty : RowState::kLoading;
@@ -164,7 +164,7 @@ Heartbeat Run::build_heartbeat(Instant now) const {
                       .progress = local_.progress(),
                       .phase = phase(),
                       .rows = row_state(),
-                      .shard = data ? data->shard() : std::nullopt,
+                      .shard = data ? data->shard : std::nullopt,
                       .speed = data ? data->speed : 0,
                       .has_test = run_ ? run_->can_evaluate() : data && data->has_test,
                       .is_leaving = !lifecycle().is_staying()};

@@ -16,9 +16,7 @@ namespace {
 /// Returns the approximate size of the first snapshot that is built from `plan`.
 std::size_t estimate_snapshot_bytes(const RunPlan& plan) {
   constexpr std::size_t kBytesPerCell = 12;
-  const auto& constants = plan.data->constants;
   std::size_t cells = 0;
-  if (constants) cells = constants->feature_ids.size() * constants->labels.output_count();
   for (const auto& summary : plan.summaries)
     cells +=
         summary->columns.features.size() * std::max<std::size_t>(1, summary->labels.classes.size());
@@ -51,23 +49,16 @@ void Run::on_data_loaded(LocalData data, Instant now, RunOutbox& out) {
                       "; repeat the options of that run, or choose another --state for a new run",
                   now, out);
   }
-  share_constants();
   request_rows(out);
   start_workers_if_ready(now, out);
 }
 
-// Rows that the run trains on have the run's constants, which take 8 to 16 bytes per feature.
-void Run::share_constants() {
-  if (!run_ || run_->spec().is_built_from_summaries() || !run_->will_train()) return;
-  LocalData data = *local_.data();
-  data.constants = {run_->shared_spec(), &run_->spec().constants};
-  data.initial_model = nullptr;
-  local_.set_data(std::move(data));
-}
-
 void Run::request_rows(RunOutbox& out) {
   if (local_.awaits_data() || !options().is_trainer || !lifecycle().is_staying()) return;
-  if (run_ && !run_->has_indexed_rows()) local_.request_data(command::IndexRows{}, out);
+  if (!run_ || run_->has_encoded_rows()) return;
+  // Downloaded rows arrive encoded.
+  if (run_->will_train() || run_->spec().is_read_in_parts())
+    local_.request_data(command::EncodeRows{}, out);
 }
 
 void Run::start_workers_if_ready(Instant now, RunOutbox& out) {
@@ -92,7 +83,7 @@ void Run::check_shard(PeerId from, const Peer& peer, Instant now, RunOutbox& out
   const Heartbeat& heartbeat = peer.heartbeat;
   const bool is_in_other_run = heartbeat.phase >= Phase::kConfirmed ||
                                (run_ && heartbeat.run != 0 && !peers().is_in_run(peer));
-  if (!heartbeat.shard || !local_.data() || heartbeat.shard != local_.data()->shard() ||
+  if (!heartbeat.shard || !local_.data() || heartbeat.shard != local_.data()->shard ||
       heartbeat.is_leaving || is_in_other_run || stop_order()) {
     return;
   }
@@ -223,12 +214,10 @@ void Run::enter_run(PreparedRun run, SnapshotSource source, Instant now, RunOutb
   sum_server_.enter_run(*run_);
   for (const auto& [id, peer] : peers().in_run()) run_->quorum().note_member(id, peer);
   drop_resigned_members();
-  share_constants();
   run_->mode().start(state, source, now, out);
   adopt_termination(state, now, out);
   const bool lacks_rows = !local_.data()->has_train && !options().names_training_data;
-  if (lacks_rows && options().is_trainer && !final_record() &&
-      !run_->spec().is_built_from_summaries())
+  if (lacks_rows && options().is_trainer && !final_record() && !run_->spec().is_read_in_parts())
     out.events.push_back(command::ObtainRows{});
   request_rows(out);
   start_workers_if_ready(now, out);

@@ -33,6 +33,9 @@ struct Partition {
   std::uint64_t bytes =
       0;  ///< The size of a segment of text, which is known before its rows; else 0.
 
+  // The rows that a segment holds out, among each reader's test rows.
+  std::uint64_t first_test_row = 0;
+  std::uint64_t test_rows = 0;
   friend bool operator==(const Partition&, const Partition&) = default;
 };
 

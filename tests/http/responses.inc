@@ -1,6 +1,6 @@
 R"~(
 === new: /v1/status?format=json
-{"node":{"id":"","name":"","version":"","state":"starting","waiting_for":null,"wait_reason":null,"join_error":null,"uptime_seconds":0,"gossip":"","http":"","loaded_ratio":null},"cluster":{"name":"","mode":"","members":{"alive":0,"suspect":0,"dead":0,"left":0},"coordinator":null,"evaluator":null},"run":{"id":null,"loss":null,"lambda":null,"features":null,"rows":null,"seed":null,"rows_missing":null,"resumed_from":null,"resumed_updates":null,"started_at":null,"has_test_data":null},"training":{"epoch":null,"updates_total":null,"node_updates_total":null,"updates_per_second":null,"nonzeros_per_second":null,"train_loss":null,"test_loss":null,"test_accuracy":null,"majority_accuracy":null,"test_rmse":null,"test_r2":null,"best_test_loss":null,"round":null,"eta_seconds":null,"stop_reason":null,"sampling":null,"waiting_ratio":null,"finishing":null},"replica":{"state_digest":null,"pending_updates":null,"divergence":null,"published_seq":null},"network":{"sent_bytes_total":0,"received_bytes_total":0,"datagrams_lost_total":0,"datagrams_repaired_total":0,"datagrams_rejected_total":0},"rounds":null,"checkpoint":null,"result":null}
+{"node":{"id":"","name":"","version":"","state":"starting","waiting_for":null,"wait_reason":null,"join_error":null,"uptime_seconds":0,"gossip":"","http":"","loaded_ratio":null},"cluster":{"name":"","mode":"","members":{"alive":0,"suspect":0,"dead":0,"left":0},"coordinator":null},"run":{"id":null,"loss":null,"lambda":null,"features":null,"rows":null,"seed":null,"rows_missing":null,"resumed_from":null,"resumed_updates":null,"started_at":null,"has_test_data":null},"training":{"epoch":null,"updates_total":null,"node_updates_total":null,"updates_per_second":null,"nonzeros_per_second":null,"train_loss":null,"test_loss":null,"test_accuracy":null,"majority_accuracy":null,"test_rmse":null,"test_r2":null,"best_test_loss":null,"round":null,"eta_seconds":null,"stop_reason":null,"sampling":null,"waiting_ratio":null,"finishing":null},"replica":{"state_digest":null,"pending_updates":null,"divergence":null,"published_seq":null},"network":{"sent_bytes_total":0,"received_bytes_total":0,"datagrams_lost_total":0,"datagrams_repaired_total":0,"datagrams_rejected_total":0},"rounds":null,"checkpoint":null,"result":null,"summary":[]}
 
 === new: /v1/members?format=json
 {"members":[],"digest":null,"refused_by":[]}
@@ -14,7 +14,7 @@ name  state  for  note  rtt_ms  gossip  http  id
 {"points":[]}
 
 === new: /v1/training/history?format=text
-t_seconds  updates  train_loss  test_loss  test_accuracy  epoch  test_rmse  test_r2  nonzeros_per_second
+t_seconds  updates  train_loss  test_loss  test_accuracy  epoch  test_rmse  test_r2  nonzeros_per_second  train_accuracy  exact_passes
 
 === new: /v1/model?format=json
 {"state_digest":null,"updates":null,"features":null,"nonzero_weights":null,"norm":null,"file":null,"digest":null,"rows":null,"loaded_at":null,"reload_error":null,"task":null,"loss":null,"classes":[],"positive_class":null,"has_probabilities":false,"threshold":null,"input_format":null,"label_column":null,"columns":[]}
@@ -46,7 +46,7 @@ columns            -
 === new: /v1/logs?format=text
 
 === new: /v1/report?format=json
-{"complete":false,"directory":null,"files":[],"effects":[],"upload":null,"uploader":null}
+{"complete":false,"directory":null,"files":[],"effects":[],"upload":null,"uploader":null,"details":[]}
 
 === new: /v1/report?format=text
 name  bytes  link  error
@@ -58,7 +58,7 @@ name  bytes  link  error
 name  value  source
 
 === new: csv
-t_seconds,updates,train_loss,test_loss,test_accuracy,test_rmse,test_r2
+t_seconds,updates,train_loss,test_loss,test_accuracy,test_rmse,test_r2,exact_passes
 
 === new: on a terminal
 node      starting, up 0.0 s, http://, hogwild 
@@ -66,7 +66,7 @@ cluster   0 alive
 run       none yet
 
 === sync: /v1/status?format=json
-{"node":{"id":"1f","name":"a","version":"0.1.0","state":"training","waiting_for":"rain","wait_reason":"join","join_error":"h:3: down","uptime_seconds":12.5,"gossip":"h:1","http":"h:2","loaded_ratio":null},"cluster":{"name":"hogwild","mode":"sync","members":{"alive":4,"suspect":1,"dead":2,"left":3},"coordinator":{"id":"2f","name":"b","term":7,"since":"1970-01-01T00:00:00.000Z","reason":"won term 7"},"evaluator":{"id":"3f","name":"c"}},"run":{"id":"r1","loss":"hinge","lambda":0.0001,"features":47236,"rows":200000,"seed":"18446744073709551615","rows_missing":3000,"resumed_from":"r0","resumed_updates":7,"started_at":"1970-01-01T00:00:00.000Z","has_test_data":true},"training":{"epoch":1.5,"updates_total":300000,"node_updates_total":75000,"updates_per_second":1000000,"nonzeros_per_second":75000000,"train_loss":0.31,"test_loss":0.22,"test_accuracy":0.94,"majority_accuracy":0.52,"test_rmse":12.5,"test_r2":0.75,"best_test_loss":0.21,"round":3,"eta_seconds":8.5,"stop_reason":"epochs","sampling":{"epochs":2,"blocks":782,"missed_blocks":3,"repeated_blocks":4},"waiting_ratio":0.25,"finishing":null},"replica":{"state_digest":"d16e57","pending_updates":100,"divergence":2,"published_seq":55},"network":{"sent_bytes_total":1,"received_bytes_total":2,"datagrams_lost_total":3,"datagrams_repaired_total":4,"datagrams_rejected_total":5},"rounds":{"members":4,"member":true,"contributors":3,"round_seconds":0.02,"elections_total":5,"stragglers_total":6,"waiting":"coordinator"},"checkpoint":{"updates":300000,"age_seconds":1.5,"bytes":446136,"write_seconds":0.002,"written_total":3,"failed_total":1},"result":{"outcome":"incomplete","outcome_reason":"rows_missing","digest":"d1","partial":true,"unreached":["d","e"],"lost":["e","f"],"nodes":2,"objective":0.25,"optimality_gap":1e-07,"finish":"4 exact passes","majority_accuracy":0.9,"balanced_accuracy":0.8,"f1":0.7,"positive":"yes","roc_auc":0.6,"log_loss":0.5,"rmse":12.5,"mae":9,"r2":0.75,"mean_rmse":25,"advice":"wait","diverged":false,"missing_rows":400,"shards":[{"fingerprint":"00000000000000a1","node":"a","rows":600,"epochs":5,"absent":false},{"fingerprint":"00000000000000b2","node":null,"rows":400,"epochs":0.5,"absent":true}]}}
+{"node":{"id":"1f","name":"a","version":"0.1.0","state":"training","waiting_for":"rain","wait_reason":"join","join_error":"h:3: down","uptime_seconds":12.5,"gossip":"h:1","http":"h:2","loaded_ratio":null},"cluster":{"name":"hogwild","mode":"sync","members":{"alive":4,"suspect":1,"dead":2,"left":3},"coordinator":{"id":"2f","name":"b","term":7,"since":"1970-01-01T00:00:00.000Z","reason":"won term 7"}},"run":{"id":"r1","loss":"hinge","lambda":0.0001,"features":47236,"rows":200000,"seed":"18446744073709551615","rows_missing":3000,"resumed_from":"r0","resumed_updates":7,"started_at":"1970-01-01T00:00:00.000Z","has_test_data":true},"training":{"epoch":1.5,"updates_total":300000,"node_updates_total":75000,"updates_per_second":1000000,"nonzeros_per_second":75000000,"train_loss":0.31,"test_loss":0.22,"test_accuracy":0.94,"majority_accuracy":0.52,"test_rmse":12.5,"test_r2":0.75,"best_test_loss":0.21,"round":3,"eta_seconds":8.5,"stop_reason":"epochs","sampling":{"epochs":2,"blocks":782,"missed_blocks":3,"repeated_blocks":4},"waiting_ratio":0.25,"finishing":null},"replica":{"state_digest":"d16e57","pending_updates":100,"divergence":2,"published_seq":55},"network":{"sent_bytes_total":1,"received_bytes_total":2,"datagrams_lost_total":3,"datagrams_repaired_total":4,"datagrams_rejected_total":5},"rounds":{"members":4,"member":true,"contributors":3,"round_seconds":0.02,"elections_total":5,"stragglers_total":6,"waiting":"coordinator"},"checkpoint":{"updates":300000,"age_seconds":1.5,"bytes":446136,"write_seconds":0.002,"written_total":3,"failed_total":1},"result":{"test_accuracy":null,"test_rmse":null,"test_loss":null,"train_accuracy":null,"train_rmse":null,"train_loss":null,"objective":0.25,"digest":"d1","nonzero_weights":null,"outcome":"incomplete","outcome_reason":"rows_missing","stop_reason":null,"advice":null,"diverged":false,"updates":null,"epochs":null,"exact_passes":0,"finish":null,"far_from_optimum":false,"optimality_gap":null,"reading_seconds":null,"sgd_seconds":null,"exact_seconds":null,"elapsed_seconds":null,"state_digest":null,"sampling":null,"nodes":0,"partial":true,"unreached":["d","e"],"lost":[],"missing_rows":0,"shards":[{"fingerprint":"00000000000000a1","node":"a","rows":600,"epochs":5,"absent":false},{"fingerprint":"00000000000000b2","node":null,"rows":400,"epochs":0.5,"absent":true}],"measures":{"rows":4,"weight":4,"rmse":12.5}},"summary":[{"label":"RMSE","text":"12.5 on 4 test rows"},{"label":"outcome","text":"incomplete"}]}
 
 === sync: /v1/status?format=text
 node.id                            1f
@@ -91,8 +91,6 @@ cluster.coordinator.name           b
 cluster.coordinator.term           7
 cluster.coordinator.since          1970-01-01T00:00:00.000Z
 cluster.coordinator.reason         won term 7
-cluster.evaluator.id               3f
-cluster.evaluator.name             c
 run.id                             r1
 run.loss                           hinge
 run.lambda                         0.0001
@@ -147,34 +145,47 @@ checkpoint.bytes                   446136
 checkpoint.write_seconds           0.002
 checkpoint.written_total           3
 checkpoint.failed_total            1
+result.test_accuracy               -
+result.test_rmse                   -
+result.test_loss                   -
+result.train_accuracy              -
+result.train_rmse                  -
+result.train_loss                  -
+result.objective                   0.25
+result.digest                      d1
+result.nonzero_weights             -
 result.outcome                     incomplete
 result.outcome_reason              rows_missing
-result.digest                      d1
+result.stop_reason                 -
+result.advice                      -
+result.diverged                    false
+result.updates                     -
+result.epochs                      -
+result.exact_passes                0
+result.finish                      -
+result.far_from_optimum            false
+result.optimality_gap              -
+result.reading_seconds             -
+result.sgd_seconds                 -
+result.exact_seconds               -
+result.elapsed_seconds             -
+result.state_digest                -
+result.sampling                    -
+result.nodes                       0
 result.partial                     true
 result.unreached                   d,e
-result.lost                        e,f
-result.nodes                       2
-result.objective                   0.25
-result.optimality_gap              1e-07
-result.finish                      4 exact passes
-result.majority_accuracy           0.9
-result.balanced_accuracy           0.8
-result.f1                          0.7
-result.positive                    yes
-result.roc_auc                     0.6
-result.log_loss                    0.5
-result.rmse                        12.5
-result.mae                         9
-result.r2                          0.75
-result.mean_rmse                   25
-result.advice                      wait
-result.diverged                    false
-result.missing_rows                400
+result.lost                        -
+result.missing_rows                0
 result.shards                      fingerprint=00000000000000a1,node=a,rows=600,epochs=5,absent=false
 result.shards                      fingerprint=00000000000000b2,node=,rows=400,epochs=0.5,absent=true
+result.measures.rows               4
+result.measures.weight             4
+result.measures.rmse               12.5
+summary                            label=RMSE,text=12.5 on 4 test rows
+summary                            label=outcome,text=incomplete
 
 === sync: /v1/members?format=json
-{"members":[{"id":"0123456789abcdef","name":"a","state":"suspect","gossip":"h:1","http":"h:2","incarnation":3,"rtt_seconds":0.25,"since":"2026-11-23T04:13:07.005Z","self":true,"version":"0.1.0","keys":["09ab","ffff"],"suspected_by":["b","c"],"evidence":"no ack","roles":["coordinator","evaluator"],"change":"suspect","updates_per_second":2.5,"exit_code":null,"failure":null},{"id":"2f","name":"b","state":"alive","gossip":"g:1","http":null,"incarnation":0,"rtt_seconds":null,"since":null,"self":false,"version":null,"keys":[],"suspected_by":[],"evidence":null,"roles":[],"change":null,"updates_per_second":null,"exit_code":null,"failure":null},{"id":"3f","name":"c","state":"left","gossip":"g:3","http":null,"incarnation":0,"rtt_seconds":null,"since":null,"self":false,"version":null,"keys":[],"suspected_by":[],"evidence":null,"roles":[],"change":null,"updates_per_second":null,"exit_code":3,"failure":"a.svm:7: invalid data"}],"digest":"d1","refused_by":[{"gossip":"h:9","reason":"other_key","detail":"it has another key","last":"1970-01-01T00:00:00.000Z"}]}
+{"members":[{"id":"0123456789abcdef","name":"a","state":"suspect","gossip":"h:1","http":"h:2","incarnation":3,"rtt_seconds":0.25,"since":"2026-11-23T04:13:07.005Z","self":true,"version":"0.1.0","keys":["09ab","ffff"],"suspected_by":["b","c"],"evidence":"no ack","roles":["coordinator"],"change":"suspect","updates_per_second":2.5,"exit_code":null,"failure":null},{"id":"2f","name":"b","state":"alive","gossip":"g:1","http":null,"incarnation":0,"rtt_seconds":null,"since":null,"self":false,"version":null,"keys":[],"suspected_by":[],"evidence":null,"roles":[],"change":null,"updates_per_second":null,"exit_code":null,"failure":null},{"id":"3f","name":"c","state":"left","gossip":"g:3","http":null,"incarnation":0,"rtt_seconds":null,"since":null,"self":false,"version":null,"keys":[],"suspected_by":[],"evidence":null,"roles":[],"change":null,"updates_per_second":null,"exit_code":3,"failure":"a.svm:7: invalid data"}],"digest":"d1","refused_by":[{"gossip":"h:9","reason":"other_key","detail":"it has another key","last":"1970-01-01T00:00:00.000Z"}]}
 
 === sync: /v1/members?format=text
 name  state    for    note              rtt_ms  gossip  http  version  keys       id
@@ -184,7 +195,6 @@ c     left     -      exit code 3            -  g:3     -     -        -        
 
 3 members: 1 alive, 1 suspect, 0 dead, 1 left
 coordinator: a
-evaluator: a
 
 c failed: a.svm:7: invalid data
 
@@ -193,12 +203,12 @@ gossip  reason     detail              last
 h:9     other_key  it has another key  1970-01-01T00:00:00.000Z
 
 === sync: /v1/training/history?format=json
-{"points":[{"t_seconds":0.5,"updates":1000,"train_loss":0.5,"test_loss":0.25,"test_accuracy":0.875,"epoch":0.5,"test_rmse":null,"test_r2":null,"nonzeros_per_second":null},{"t_seconds":1,"updates":2000,"train_loss":null,"test_loss":null,"test_accuracy":1,"epoch":null,"test_rmse":null,"test_r2":null,"nonzeros_per_second":null}]}
+{"points":[{"t_seconds":0.5,"updates":1000,"train_loss":0.5,"test_loss":0.25,"test_accuracy":0.875,"epoch":0.5,"test_rmse":null,"test_r2":null,"nonzeros_per_second":null,"train_accuracy":null,"exact_passes":0},{"t_seconds":1,"updates":2000,"train_loss":null,"test_loss":null,"test_accuracy":1,"epoch":null,"test_rmse":null,"test_r2":null,"nonzeros_per_second":null,"train_accuracy":null,"exact_passes":0}]}
 
 === sync: /v1/training/history?format=text
-t_seconds  updates  train_loss  test_loss  test_accuracy  epoch  test_rmse  test_r2  nonzeros_per_second
-      0.5     1000         0.5       0.25          0.875    0.5          -        -                    -
-        1     2000           -          -              1      -          -        -                    -
+t_seconds  updates  train_loss  test_loss  test_accuracy  epoch  test_rmse  test_r2  nonzeros_per_second  train_accuracy  exact_passes
+      0.5     1000         0.5       0.25          0.875    0.5          -        -                    -               -             0
+        1     2000           -          -              1      -          -        -                    -               -             0
 
 === sync: /v1/model?format=json
 {"state_digest":"d1","updates":10,"features":20,"nonzero_weights":15,"norm":1.25,"file":null,"digest":null,"rows":null,"loaded_at":null,"reload_error":null,"task":"classification","loss":null,"classes":["no","yes"],"positive_class":null,"has_probabilities":false,"threshold":null,"input_format":"csv","label_column":null,"columns":[{"name":"age","kind":"numeric","mean":41.5,"categories":[]},{"name":"city","kind":"categorical","mean":null,"categories":[]}]}
@@ -233,7 +243,7 @@ event=member_joined name=b
 end
 
 === sync: /v1/report?format=json
-{"complete":true,"directory":"out","files":[{"name":"report.json","bytes":5,"link":"http://x/y","error":null},{"name":"all_logs.txt","bytes":6,"link":null,"error":"refused"}],"effects":[{"name":"town=Ulm","label":"yes","effect":0.5}],"upload":null,"uploader":null}
+{"complete":true,"directory":"out","files":[{"name":"report.json","bytes":5,"link":"http://x/y","error":null},{"name":"all_logs.txt","bytes":6,"link":null,"error":"refused"}],"effects":[{"name":"town=Ulm","label":"yes","effect":0.5}],"upload":null,"uploader":null,"details":[]}
 
 === sync: /v1/report?format=text
 name          bytes  link        error
@@ -253,15 +263,22 @@ test     -        default
 loss     hinge    cluster
 
 === sync: csv
-t_seconds,updates,train_loss,test_loss,test_accuracy,test_rmse,test_r2
-0.5,1000,0.5,0.25,0.875,,
-1,2000,,,1,,
+t_seconds,updates,train_loss,test_loss,test_accuracy,test_rmse,test_r2,exact_passes
+0.5,1000,0.5,0.25,0.875,,,0
+1,2000,,,1,,,0
 
 === sync: on a terminal
 node      a, training, up 13 s, http://h:2, hogwild 0.1.0
 waiting   for rain
-cluster   hogwild, sync, 4 alive, 1 suspect, 2 dead, 3 left, c evaluates
-led by    b, term 7, since 1970-01-01T00:00:00.000Z, won term 7
+cluster   hogwild, sync, 4 alive, 1 suspect, 2 dead, 3 left, coordinator b
+elected   term 7, since 1970-01-01T00:00:00.000Z, won term 7
+rounds    3 contributors, 20.0 ms each, 6 stragglers, waiting: coordinator
+RMSE      12.5 on 4 test rows
+outcome   incomplete
+node      a, training, up 13 s, http://h:2, hogwild 0.1.0
+waiting   for rain
+cluster   hogwild, sync, 4 alive, 1 suspect, 2 dead, 3 left, coordinator b
+elected   term 7, since 1970-01-01T00:00:00.000Z, won term 7
 rounds    3 contributors, 20.0 ms each, 6 stragglers, waiting: coordinator
 run       hinge, lambda 0.0001, 200000 rows, 47236 features,
           seed 18446744073709551615
@@ -275,15 +292,10 @@ network   1 B sent, 2 B received, 3 lost, 4 repaired, 5 rejected
 state     d16e57, 100 updates to publish, 2 datagrams behind
 missing   3000 rows of shards whose nodes are gone
 saved     300000 updates, 1.5 s ago, 1 failed
-metrics   RMSE 12.5, MAE 9, R2 0.7500, always predicting the mean: RMSE 25
-metrics   majority 90.00 %, balanced 80.00 %, F1 0.7000 of yes, ROC AUC 0.6000,
-          log loss 0.5000
-outcome   incomplete: rows missing
-warning   wait
-stopped   epochs, without d,e
+stopped   epochs
 
 === odd: /v1/status?format=json
-{"node":{"id":"\u001b[2J\"\\\n\t�\u009bé","name":"\u001b[2J\"\\\n\t�\u009bé","version":"\u001b[2J\"\\\n\t�\u009bé","state":"failed","waiting_for":"\u001b[2J\"\\\n\t�\u009bé","wait_reason":null,"join_error":null,"uptime_seconds":1e+300,"gossip":"\u001b[2J\"\\\n\t�\u009bé","http":"\u001b[2J\"\\\n\t�\u009bé","loaded_ratio":null},"cluster":{"name":"\u001b[2J\"\\\n\t�\u009bé","mode":"","members":{"alive":0,"suspect":0,"dead":0,"left":0},"coordinator":null,"evaluator":null},"run":{"id":"\u001b[2J\"\\\n\t�\u009bé","loss":null,"lambda":1e-09,"features":null,"rows":18446744073709551615,"seed":null,"rows_missing":null,"resumed_from":null,"resumed_updates":null,"started_at":null,"has_test_data":null},"training":{"epoch":1e+15,"updates_total":null,"node_updates_total":null,"updates_per_second":123456.789,"nonzeros_per_second":null,"train_loss":null,"test_loss":null,"test_accuracy":null,"majority_accuracy":null,"test_rmse":null,"test_r2":null,"best_test_loss":null,"round":null,"eta_seconds":1000000,"stop_reason":null,"sampling":null,"waiting_ratio":null,"finishing":null},"replica":{"state_digest":null,"pending_updates":null,"divergence":null,"published_seq":null},"network":{"sent_bytes_total":0,"received_bytes_total":0,"datagrams_lost_total":0,"datagrams_repaired_total":0,"datagrams_rejected_total":0},"rounds":null,"checkpoint":null,"result":null}
+{"node":{"id":"\u001b[2J\"\\\n\t�\u009bé","name":"\u001b[2J\"\\\n\t�\u009bé","version":"\u001b[2J\"\\\n\t�\u009bé","state":"failed","waiting_for":"\u001b[2J\"\\\n\t�\u009bé","wait_reason":null,"join_error":null,"uptime_seconds":1e+300,"gossip":"\u001b[2J\"\\\n\t�\u009bé","http":"\u001b[2J\"\\\n\t�\u009bé","loaded_ratio":null},"cluster":{"name":"\u001b[2J\"\\\n\t�\u009bé","mode":"","members":{"alive":0,"suspect":0,"dead":0,"left":0},"coordinator":null},"run":{"id":"\u001b[2J\"\\\n\t�\u009bé","loss":null,"lambda":1e-09,"features":null,"rows":18446744073709551615,"seed":null,"rows_missing":null,"resumed_from":null,"resumed_updates":null,"started_at":null,"has_test_data":null},"training":{"epoch":1e+15,"updates_total":null,"node_updates_total":null,"updates_per_second":123456.789,"nonzeros_per_second":null,"train_loss":null,"test_loss":null,"test_accuracy":null,"majority_accuracy":null,"test_rmse":null,"test_r2":null,"best_test_loss":null,"round":null,"eta_seconds":1000000,"stop_reason":null,"sampling":null,"waiting_ratio":null,"finishing":null},"replica":{"state_digest":null,"pending_updates":null,"divergence":null,"published_seq":null},"network":{"sent_bytes_total":0,"received_bytes_total":0,"datagrams_lost_total":0,"datagrams_repaired_total":0,"datagrams_rejected_total":0},"rounds":null,"checkpoint":null,"result":null,"summary":[]}
 
 === odd: /v1/status?format=text
 node.id                           ?[2J"\??�?é
@@ -304,7 +316,6 @@ cluster.members.suspect           0
 cluster.members.dead              0
 cluster.members.left              0
 cluster.coordinator               -
-cluster.evaluator                 -
 run.id                            ?[2J"\??�?é
 run.loss                          -
 run.lambda                        1e-09
@@ -346,6 +357,7 @@ network.datagrams_rejected_total  0
 rounds                            -
 checkpoint                        -
 result                            -
+summary                           -
 
 === odd: /v1/members?format=json
 {"members":[{"id":"\u001b[2J\"\\\n\t�\u009bé","name":"\u001b[2J\"\\\n\t�\u009bé","state":"dead","gossip":"\u001b[2J\"\\\n\t�\u009bé","http":"\u001b[2J\"\\\n\t�\u009bé","incarnation":18446744073709551615,"rtt_seconds":1e-07,"since":"1969-12-31T23:59:59.999Z","self":false,"version":null,"keys":[],"suspected_by":[],"evidence":null,"roles":[],"change":null,"updates_per_second":null,"exit_code":null,"failure":null}],"digest":"\u001b[2J\"\\\n\t�\u009bé","refused_by":[]}
@@ -357,11 +369,11 @@ name         state  for  note  rtt_ms  gossip       http         id
 1 member: 0 alive, 0 suspect, 1 dead, 0 left
 
 === odd: /v1/training/history?format=json
-{"points":[{"t_seconds":1234567.5,"updates":18446744073709551615,"train_loss":1e-300,"test_loss":null,"test_accuracy":-0,"epoch":1,"test_rmse":null,"test_r2":null,"nonzeros_per_second":null}]}
+{"points":[{"t_seconds":1234567.5,"updates":18446744073709551615,"train_loss":1e-300,"test_loss":null,"test_accuracy":-0,"epoch":1,"test_rmse":null,"test_r2":null,"nonzeros_per_second":null,"train_accuracy":null,"exact_passes":0}]}
 
 === odd: /v1/training/history?format=text
-t_seconds               updates  train_loss  test_loss  test_accuracy  epoch  test_rmse  test_r2  nonzeros_per_second
-  1234568  18446744073709551615      1e-300          -              0      1          -        -                    -
+t_seconds               updates  train_loss  test_loss  test_accuracy  epoch  test_rmse  test_r2  nonzeros_per_second  train_accuracy  exact_passes
+  1234568  18446744073709551615      1e-300          -              0      1          -        -                    -               -             0
 
 === odd: /v1/model?format=json
 {"state_digest":null,"updates":null,"features":null,"nonzero_weights":null,"norm":100000.5,"file":null,"digest":null,"rows":null,"loaded_at":null,"reload_error":null,"task":null,"loss":null,"classes":[],"positive_class":null,"has_probabilities":false,"threshold":null,"input_format":null,"label_column":null,"columns":[]}
@@ -394,7 +406,7 @@ columns            -
 ?[2J"\??�?é
 
 === odd: /v1/report?format=json
-{"complete":false,"directory":"\u001b[2J\"\\\n\t�\u009bé","files":[{"name":"\u001b[2J\"\\\n\t�\u009bé","bytes":18446744073709551615,"link":"\u001b[2J\"\\\n\t�\u009bé","error":"\u001b[2J\"\\\n\t�\u009bé"}],"effects":[],"upload":null,"uploader":null}
+{"complete":false,"directory":"\u001b[2J\"\\\n\t�\u009bé","files":[{"name":"\u001b[2J\"\\\n\t�\u009bé","bytes":18446744073709551615,"link":"\u001b[2J\"\\\n\t�\u009bé","error":"\u001b[2J\"\\\n\t�\u009bé"}],"effects":[],"upload":null,"uploader":null,"details":[]}
 
 === odd: /v1/report?format=text
 name                        bytes  link         error
@@ -409,8 +421,8 @@ reason  ?[2J"\??�?é  ?[2J"\??�?é
 rate    2            file
 
 === odd: csv
-t_seconds,updates,train_loss,test_loss,test_accuracy,test_rmse,test_r2
-1234567.5,18446744073709551615,1e-300,null,-0,,
+t_seconds,updates,train_loss,test_loss,test_accuracy,test_rmse,test_r2,exact_passes
+1234567.5,18446744073709551615,1e-300,null,-0,,,0
 
 === odd: on a terminal
 node      ?[2J"\??�?é, failed, up -, http://?[2J"\??�?é,

@@ -277,8 +277,8 @@ BOOST_AUTO_TEST_CASE(members_and_history_are_filtered) {
   check("GET /v1/members?format=text&state=dead", 200, {"1 member: 0 alive, 0 suspect, 1 dead"});
   for (const std::uint64_t updates : {10U, 20U, 30U})
     history_value.emplace_back().updates = updates;
-  BOOST_TEST(
-      send_request("GET /v1/training/history?since=20&format=csv").ends_with("r2\n0,30,,,,,\n"));
+  BOOST_TEST(send_request("GET /v1/training/history?since=20&format=csv")
+                 .ends_with("exact_passes\n0,30,,,,,,0\n"));
 }
 
 BOOST_AUTO_TEST_CASE(host_header_must_appear_once_and_name_this_node) {

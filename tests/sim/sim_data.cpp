@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "sgd/base/mix64.hpp"
+#include "sgd/job/data_summary.hpp"
 #include "sgd/job/stages/plan.hpp"
-#include "sgd/job/summary_collector.hpp"
 
 namespace hogwild::sim {
 namespace {
@@ -71,15 +71,42 @@ sgd::RowSpan locate_segment(const SimFiles& files, std::uint64_t index) {
   return {first_row(index), first_row(index + 1)};
 }
 
-/// Returns the prepared rows of `file`. They are cached, because most simulations share their
-/// files.
-const sgd::TrainingSet& load_file(const SimFile& file) {
-  static std::map<SimFile, sgd::TrainingSet> cache;
+sgd::DataSummary summarize_batches(const SimFile& file, std::span<const sgd::Dataset> batches,
+                                   double share) {
+  const auto kind =
+      is_regression(file.task) ? sgd::LabelKind::kRegression : sgd::LabelKind::kClasses;
+  return sgd::summarize_rows(sgd::RowSelection(batches), kind, 1, share).value();
+}
+
+// The next two functions cache their results, because most simulations share their files.
+
+const sgd::DataSummary& summarize_file(const SimFile& file) {
+  static std::map<SimFile, sgd::DataSummary> cache;
   const auto [entry, is_new] = cache.try_emplace(file);
   if (is_new) {
-    const auto kind =
-        is_regression(file.task) ? sgd::LabelKind::kRegression : sgd::LabelKind::kClasses;
-    entry->second = sgd::prepare_training(read_rows(file, 0, file.rows), 1, kind).value();
+    const sgd::Dataset rows = read_rows(file, 0, file.rows);
+    entry->second = summarize_batches(file, {&rows, 1}, /*share=*/1);
+    entry->second.fingerprint = sgd::compute_fingerprint({&rows, 1}, 1);
+  }
+  return entry->second;
+}
+
+/// Returns nothing if a fuzzer has changed the run.
+std::optional<sgd::TrainingRows> encode_file(const SimFile& file, sgd::DataSplit split,
+                                             const sgd::RunConstants& constants) {
+  constexpr std::size_t kMaxCachedFiles = 64;
+  static std::map<std::tuple<SimFile, sgd::DataSplit, std::uint64_t>,
+                  std::optional<sgd::TrainingRows>>
+      cache;
+  if (cache.size() > kMaxCachedFiles) cache.clear();
+  const auto [entry, is_new] = cache.try_emplace({file, split, sgd::hash_encoding(constants)});
+  if (is_new) {
+    sgd::Batches batches;
+    batches.push_back(read_rows(file, 0, file.rows));
+    sgd::RowStore store;
+    if (const auto encoded =
+            sgd::encode_rows(std::move(batches), sgd::make_encoding(constants), store, {split}))
+      entry->second = encoded->rows;
   }
   return entry->second;
 }
@@ -88,61 +115,50 @@ const sgd::TrainingSet& load_file(const SimFile& file) {
 
 SimData::SimData(const SimFiles& files, const sgd::RunSettings& settings) : files_(files) {
   if (!files.train) return;
-  const sgd::TrainingSet& train = load_file(*files.train);
+  sgd::DataSummary summary = summarize_file(*files.train);
   description_ = {.has_train = true, .has_test = files.test.has_value()};
-  if (files.test && !settings.has_private_test)
-    description_.test_fingerprint = load_file(*files.test).fingerprint;
+  if (files.test && settings.holdout == 0)
+    description_.test_fingerprint = summary.test_fingerprint =
+        summarize_file(*files.test).fingerprint;
   if (files.text_segments > 0) {
-    description_.text_id = train.fingerprint % sgd::ByteReader::kMaxCounter + 1;
+    description_.text_id = summary.fingerprint % sgd::ByteReader::kMaxCounter + 1;
     // As in real text, the bytes are only roughly proportional to the rows.
     for (std::uint32_t i = 0; i < files.text_segments; ++i)
       description_.segment_bytes.push_back(1 + locate_segment(files, i).count() * (100 + i % 5));
     return;
   }
-  sgd::DataSummary summary = sgd::summarize_rows(train, description_.test_fingerprint);
+  description_.summary = std::make_shared<const sgd::DataSummary>(summary);
   if (settings.is_sharded) {
-    description_.summary = std::make_shared<const sgd::DataSummary>(std::move(summary));
-  } else {
-    description_.nonzeros = train.rows.nonzero_count();
-    description_.constants =
-        std::make_shared<const sgd::RunConstants>(sgd::derive_constants(summary, train.labels));
-    use_rows(train);
+    description_.shard = {summary.fingerprint, summary.rows()};
+  } else if (const auto spec =
+                 sgd::derive_spec(settings, description_, std::array{description_.summary})) {
+    encode(*spec);
   }
 }
 
 void SimData::summarize(const std::vector<std::uint32_t>& indices) {
-  const SimFile& file = files_.train.value();
-  sgd::SummaryCollector collector(is_regression(file.task) ? sgd::LabelKind::kRegression
-                                                           : sgd::LabelKind::kClasses);
+  sgd::Batches batches;
   std::vector<sgd::SegmentSummary> segments;
   for (const std::uint32_t i : indices) {
     const sgd::RowSpan rows = locate_segment(files_, i);
-    const sgd::Dataset segment = read_rows(file, rows.first, rows.count());
-    collector.add(segment, /*share=*/1e-3);
-    segments.push_back({segment.row_count(), segment.rows.nonzero_count(),
-                        sgd::partial_fingerprint(segment, 0), i});
+    batches.push_back(read_rows(files_.train.value(), rows.first, rows.count()));
+    segments.push_back({rows.count(), sgd::compute_fingerprint({&batches.back(), 1}, 1), i});
   }
-  sgd::DataSummary summary = std::move(collector).finish();
+  sgd::DataSummary summary = summarize_batches(*files_.train, batches, /*share=*/1e-3);
   summary.fingerprint = indices.front();
   summary.test_fingerprint = description_.test_fingerprint;
   summary.segments = std::move(segments);
   description_.summary = std::make_shared<const sgd::DataSummary>(std::move(summary));
 }
 
-void SimData::index(const sgd::RunSpec& spec) {
+void SimData::encode(const sgd::RunSpec& spec) {
   if (files_.train) {
-    const auto converted = sgd::remap_shard(load_file(*files_.train), spec.constants);
-    if (!converted) return;  // A fuzzer has changed the run.
-    use_rows(*converted);
+    const auto train = encode_file(*files_.train, sgd::DataSplit::kTrain, spec.constants);
+    if (!train || (!description_.shard && train->row_count() != spec.constants.rows)) return;
+    train_ = train;
+    if (files_.test) test_ = encode_file(*files_.test, sgd::DataSplit::kTest, spec.constants);
   }
-  description_.indexed_for_run = spec.id;
-}
-
-// The values are like those of text, which no run standardizes.
-void SimData::use_rows(const sgd::TrainingSet& train) {
-  train_ = train.rows;
-  if (files_.test)
-    test_ = sgd::prepare_scoring(sgd::to_dataset(load_file(*files_.test), 1), train, 1).value();
+  description_.encoding_key = sgd::hash_encoding(spec.constants);
 }
 
 }  // namespace hogwild::sim

@@ -46,7 +46,7 @@ struct SimFile {
 struct SimFiles {
   std::optional<SimFile> train{};
   std::optional<SimFile> test{};
-  std::uint32_t text_segments = 0;  ///< The segments of text under --split, or 0 for a cache file.
+  std::uint32_t text_segments = 0;  ///< The segments of text under --split, or 0 to read all rows.
 };
 
 /// Holds the rows of one process, as daemon::DataLoader does. Only the reading is simulated: the
@@ -61,8 +61,8 @@ class SimData {
   /// Computes the statistics of the segments `indices`. Segments grow in size; the first may be
   /// empty.
   void summarize(const std::vector<std::uint32_t>& indices);
-  /// Converts the rows to the feature order of the run `spec`.
-  void index(const sgd::RunSpec& spec);
+  /// Encodes the rows for the run `spec`.
+  void encode(const sgd::RunSpec& spec);
 
   [[nodiscard]] const SimFiles& files() const { return files_; }
   /// Returns the argument for Run::on_data_loaded().
@@ -73,8 +73,6 @@ class SimData {
   }
 
  private:
-  void use_rows(const sgd::TrainingSet& train);
-
   SimFiles files_;
   sgd::LocalData description_;
   std::optional<sgd::TrainingRows> train_;

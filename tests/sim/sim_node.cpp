@@ -58,7 +58,8 @@ SimProcess make_process(const SimOptions& options, std::size_t index,
   settings.loss_interval = {false, static_cast<std::uint64_t>(options.loss_interval.count())};
   settings.early_stopping = options.early_stopping;
   settings.is_sharded = options.is_sharded;
-  settings.has_private_test = options.has_private_test;
+  settings.holdout = options.has_private_test ? 0.1 : 0;
+  if (options.task == SimTask::kOneFeaturePerRow) settings.labels = {-1, 1};
   settings.is_split = options.is_split;
   if (options.is_regression) settings.loss = sgd::Loss::kSquared;
   run.explicit_settings = options.explicit_settings;

@@ -26,9 +26,9 @@ constexpr std::size_t kMaxSummaryWeights = 1U << 20U;
 
 /// Returns the nonzeros in `rows` average training rows, or std::nullopt without training data.
 std::optional<double> estimate_nonzeros(double rows, const DataLoader& loader) {
-  const auto data = loader.run_data();
+  const auto data = loader.loaded();
   if (!data || !data->train) return std::nullopt;
-  const auto& set = data->train->rows;
+  const auto& set = *data->train;
   return if_finite(rows * static_cast<double>(set.nonzero_count()) /
                    static_cast<double>(set.row_count()));
 }
@@ -91,10 +91,11 @@ http::NodeState NodeBackend::state() const {
 
 // The result is cached, because computing it scans the test labels on the network thread.
 std::optional<double> NodeBackend::majority_accuracy() const {
-  const auto data = loader_.run_data();
+  const auto data = loader_.loaded();
   if (!data || !data->test || data->test->labels().is_multilabel()) return std::nullopt;
   if (sgd::is_regression(context_.run().spec()->settings.loss)) return std::nullopt;
-  const std::uint64_t key = data->held_out ? data->held_out->fingerprint : data->test_fingerprint;
+  if (data->test->labels().row_count() == 0) return std::nullopt;  // They are in many segments.
+  const std::uint64_t key = data->description.encoding_key;
   if (majority_accuracy_.first != key) {
     majority_accuracy_ = {key, data->test->labels().majority_fraction()};
   }

@@ -13,11 +13,11 @@
 namespace hogwild::daemon {
 namespace {
 
-constexpr std::string_view kMagic = "hwckpt9\n";
+constexpr std::string_view kMagic = "hwckpt10\n";
 /// The prefix of the magic number in all versions of the format.
 constexpr std::string_view kMagicPrefix = "hwckpt";
-constexpr std::size_t kChecksumStart = 2 * sizeof(std::uint64_t);  ///< An offset in bytes.
-constexpr std::size_t kHeaderBytes = 3 * sizeof(std::uint64_t);
+constexpr std::size_t kChecksumStart = kMagic.size() + sizeof(std::uint64_t);
+constexpr std::size_t kHeaderBytes = kChecksumStart + sizeof(std::uint64_t);
 
 std::uint64_t read_word(std::string_view text, std::size_t at) {
   std::uint64_t word = 0;

@@ -2,6 +2,7 @@
 
 #include <array>
 #include <cstdint>
+#include <deque>
 #include <expected>
 #include <functional>
 #include <memory>
@@ -17,44 +18,39 @@
 
 namespace hogwild::daemon {
 
-/// Provides a node's training and test rows. It loads the files that the user named, generates the
-/// run's synthetic data, or downloads the rows from peers. It also offers the rows to other peers.
+/// Provides a node's training and test rows. It loads the files that the user named, and downloads
+/// the rows that it lacks from peers. It also offers the rows to other peers.
 ///
 /// Thread safety: network thread only. Loading runs on a dedicated thread.
 class DataLoader {
  public:
-  /// Creates a loader without data. `initial_model` is the model from --init, from which training
-  /// continues, or null.
-  DataLoader(NodeContext& context, std::shared_ptr<const WarmStartModel> initial_model)
-      : context_(context), initial_model_(std::move(initial_model)) {}
+  DataLoader(NodeContext& context, JobInputs inputs)
+      : context_(context), inputs_(std::move(inputs)) {}
 
   /// Starts to load --train and --test, and notifies the run when they are ready. If the data are
-  /// invalid, the node leaves. `settings` are the settings of a run that this node would create.
-  void load(const sgd::RunSettings& settings);
+  /// invalid, the node leaves.
+  void load();
   /// Starts the statistics pass over `segments` of the text files under --split, which counts their
   /// rows and features.
   void run_statistics_pass(const std::vector<std::uint32_t>& segments);
-  /// Starts to renumber the local rows to the run's feature order (--shard, or --split on text).
-  void index_rows();
-  /// Starts to generate or download the run's rows, for a node without --train.
+  /// Starts to encode the local rows for the run.
+  void encode_rows();
+  /// Starts to download the run's training and test rows, as far as this node names none.
   void obtain_rows();
-  /// Lets other members download the run's rows from this node, if it has them.
-  void offer_data();
+  /// Lets other members download the run's rows from this node, if it has them, and obtains
+  /// the test rows if it lacks only those.
+  void exchange_rows();
   /// Writes a downloaded chunk to disk in the background. Loads the data once all chunks are there.
   void store_chunk(sgd::FetchResult chunk);
 
-  /// Returns the data as they were loaded, or null if nothing is loaded yet.
+  /// Returns the data, or null if nothing is loaded yet.
   [[nodiscard]] const std::shared_ptr<const TrainingData>& loaded() const { return data_; }
-  /// Returns the data that the current run trains and evaluates on: the copy with centred and
-  /// scaled features if the run uses one, and otherwise the data as loaded. May be null.
-  /// REQUIRES: the node has joined a run.
-  [[nodiscard]] std::shared_ptr<const TrainingData> run_data() const;
   /// Returns the run's feature order if the loaded rows have it, which saves building it; else
   /// null. REQUIRES: the node has joined a run.
   [[nodiscard]] std::shared_ptr<const sgd::FeatureIndex> feature_order() const;
   /// Returns true while the loader thread is working.
   [[nodiscard]] bool is_loading() const { return loading_since_.has_value(); }
-  /// Returns true while data are being downloaded from peers.
+  /// Returns true while this node waits for a download before it can train.
   [[nodiscard]] bool is_fetching() const;
   /// Returns the progress counters of loading, which any thread may read.
   [[nodiscard]] const sgd::LoadProgress& progress() const { return progress_; }
@@ -62,16 +58,17 @@ class DataLoader {
   [[nodiscard]] const ReadMonitor& read_monitor() const { return read_monitor_; }
 
  private:
-  using LoadJob =
-      std::function<std::expected<TrainingData, DataFailure>(sgd::LoadProgress* progress)>;
-  /// Runs `job` on the loader thread, and then on_loaded() on the network thread.
-  void start_loading(LoadJob job);
+  using LoadStep = std::function<DataResult<void>(RowLoader&)>;
+
+  /// Runs `step` on the loader thread after all earlier steps, and then on_loaded().
+  void start_loading(LoadStep step);
+  void run_next_step();
   void log_progress(Instant start);
-  void on_loaded(std::expected<TrainingData, DataFailure> loaded, sgd::LocalData description);
+  void on_loaded(DataResult<TrainingData> loaded);
+  void log_notes(const TrainingData& data);
+  void offer(sgd::DataSplit split, const sgd::TrainingRows& rows);
   /// Logs why the data cannot be used, and leaves the cluster with the exit code of `failure`.
   void reject_data(const DataFailure& failure);
-  /// Returns the user's options, completed with the settings of the run.
-  [[nodiscard]] LearnOptions merged_learn_options(const sgd::RunSpec& spec) const;
   void start_download(sgd::DataSplit split);
   void load_downloads();
   /// Discards invalid downloads and fetches them again. Returns false if a retry cannot help.
@@ -84,18 +81,18 @@ class DataLoader {
   };
 
   NodeContext& context_;
-  std::shared_ptr<const WarmStartModel> initial_model_;
+  JobInputs inputs_;
   ReadMonitor read_monitor_{context_};
   std::shared_ptr<const TrainingData> data_;
-  sgd::LoadProgress progress_;  ///< Written by the loader thread.
+  sgd::LoadProgress progress_;     ///< Written by the loader thread.
+  std::optional<RowLoader> rows_;  ///< Only the loader thread uses it, after load().
+  std::deque<LoadStep> steps_;     ///< The steps that have not started yet.
   std::jthread load_thread_;
   std::optional<Instant> loading_since_;
   std::array<std::optional<SplitDownload>, 2> downloads_;  ///< Indexed by split: train, test.
   Instant downloads_began_at_;
   std::uint32_t bad_downloads_ = 0;  ///< How often downloaded data were invalid.
-  LearnOptions run_learn_options_;   ///< The result of merged_learn_options().
-  sgd::RunId offered_for_run_ = 0;
-  sgd::RunId laid_out_for_run_ = 0;  ///< The run whose feature order data_ uses, or 0.
+  sgd::RunId downloads_run_ = 0;     ///< The run that `downloads_` belong to.
 };
 
 }  // namespace hogwild::daemon

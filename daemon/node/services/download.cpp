@@ -8,7 +8,6 @@
 
 #include "daemon/os/messages.hpp"
 #include "daemon/os/output_file.hpp"
-#include "sgd/data/formats/cache_file.hpp"
 
 namespace hogwild::daemon {
 
@@ -26,12 +25,7 @@ std::expected<std::shared_ptr<DownloadFile>, std::string> DownloadFile::open(
   file.native_handle(::open(partial.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
   if (!file.is_open()) return file_error(partial, "cannot open");
   boost::system::error_code error;
-  std::array<std::byte, 4096> header;
-  const std::size_t count = file.read(header.data(), header.size(), error);
-  if (const auto id = sgd::read_cache_id(std::span(header).first(count))) {
-    download->cache_id = *id;
-    download->existing_bytes = file.size(error);
-  }
+  download->existing_bytes = file.size(error);
   return download;
 }
 

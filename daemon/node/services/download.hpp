@@ -11,7 +11,7 @@
 
 namespace hogwild::daemon {
 
-/// A data set in the binary cache format that is being downloaded from a peer, chunk by chunk and
+/// A data set in a row file that is being downloaded from a peer, chunk by chunk and
 /// in order. Errors are messages for the user that include the path.
 struct DownloadFile {
   /// Opens `directory`/`name`.partial and keeps its content, so that an interrupted download can
@@ -29,10 +29,7 @@ struct DownloadFile {
 
   boost::beast::file_posix file;
   std::string final_path;  ///< The path of the completed file. Empty for an anonymous file.
-  /// The id of the data set in the incomplete file that open() found, or 0 if that file had no
-  /// valid header.
-  std::uint64_t cache_id = 0;
-  /// The size of the partial file that open() found, or 0 if it had no valid header.
+  /// The size of the partial file that open() found.
   std::uint64_t existing_bytes = 0;
 };
 

@@ -11,9 +11,9 @@ namespace hogwild::daemon {
 
 // Other threads may call the handlers after this object is destroyed, so the handlers use it only
 // in functions that they post to the event loop, which has ended by then.
-ReadMonitor::ReadMonitor(NodeContext& context) : context_(context) {
-  boost::asio::io_context& io = context.io;
-  ReadHandlers& handlers = context.options.learn.read_handlers;
+ReadHandlers ReadMonitor::make_handlers() {
+  boost::asio::io_context& io = context_.io;
+  ReadHandlers handlers;
   handlers.on_wait_started = [this, &io](const sgd::DataError& error) {
     post_task(io, [this, error] { on_wait_started(error); });
   };
@@ -29,6 +29,7 @@ ReadMonitor::ReadMonitor(NodeContext& context) : context_(context) {
     post_task(io, [this, reason, is_kept] { on_disk_full(reason, is_kept); });
     return is_kept;
   };
+  return handlers;
 }
 
 void ReadMonitor::on_wait_started(const sgd::DataError& error) {

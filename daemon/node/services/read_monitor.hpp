@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 
+#include "daemon/load/read_retry.hpp"
 #include "daemon/node/context/node_context.hpp"
 #include "sgd/base/error.hpp"
 
@@ -16,11 +17,12 @@ namespace hogwild::daemon {
 /// Thread safety: network thread only. Its ReadHandlers may be called from any thread.
 class ReadMonitor {
  public:
-  /// Installs the ReadHandlers in context.options.learn.
-  explicit ReadMonitor(NodeContext& context);
+  explicit ReadMonitor(NodeContext& context) : context_(context) {}
   ReadMonitor(const ReadMonitor&) = delete;
   ReadMonitor& operator=(const ReadMonitor&) = delete;
 
+  /// Returns the callbacks by which a RowLoader reports to this monitor.
+  [[nodiscard]] ReadHandlers make_handlers();
   /// Returns the file that a worker waits for, with the system's error, or nullopt if none waits.
   [[nodiscard]] const std::optional<std::string>& unreadable_file() const {
     return unreadable_file_;

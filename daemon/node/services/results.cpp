@@ -95,15 +95,13 @@ ModelWriter::Failures write_result_files(const NodeOptions& options, const sgd::
 
 NodeReport RunResults::build_short_report() const {
   const NodeOptions& options = context_.options;
-  const auto input = options.original_input.value_or(
-      NodeOptions::OriginalInput{options.learn.train, options.learn.test});
   NodeReport report = make_node_report(context_.run());
   report.result.nonzero_weights = nonzero_weights_;
   report.result.digest = digest_;
-  report.result.reading_seconds = input.reading_s + context_.reading_s;
+  report.result.reading_seconds = context_.reading_s;
   report.data = explanation_;
-  report.data->train = input.train;
-  report.data->test = input.test;
+  report.data->train = options.learn.train;
+  report.data->test = options.learn.test;
   return report;
 }
 

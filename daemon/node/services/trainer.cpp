@@ -33,13 +33,13 @@ void Trainer::start(std::shared_ptr<const TrainingData> data) {
       [](const sgd::Peer& peer) { return peer.heartbeat.rows != sgd::RowState::kNone; });
   // Some initial members may still be unknown, and other members may have joined since.
   const std::size_t nodes = std::max(spec.initial_members.size(), others.size() + 1);
-  const unsigned workers = choose_worker_count(data_->train->rows, spec, nodes, learn.threads);
+  const unsigned workers = choose_worker_count(*data_->train, spec, nodes, learn.threads);
   context_.run_on(
       context_.protocol_thread,
       [this, &run = *context_.run().joined(), data = data_, instructions = learn.instructions,
        pin = learn.pin, workers] {
         return std::make_unique<TrainingSession>(
-            data->train->rows, *run.rule(), run.replica().sums(), sgd::get_kernels(instructions),
+            *data->train, *run.rule(), run.replica().sums(), sgd::get_kernels(instructions),
             workers, pin, run.spec().settings.is_sync(), [this] { wake_.raise(); });
       },
       [this, workers](auto session) { start_session(std::move(session), workers); },

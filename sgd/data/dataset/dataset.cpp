@@ -6,6 +6,8 @@
 #include <utility>
 
 #include "sgd/base/mix64.hpp"
+#include "sgd/base/parallel.hpp"
+#include "sgd/data/io/line_reader.hpp"
 
 namespace hogwild::sgd {
 
@@ -16,54 +18,52 @@ void LineNumbers::skip(std::uint64_t row, std::uint64_t count) {
   skipped_.back().total = total;
 }
 
-void LineNumbers::append(const LineNumbers& batch, std::uint64_t first_row) {
-  std::uint64_t before = 0;
-  for (const Skipped& skipped : batch.skipped_) {
-    skip(first_row + skipped.row, skipped.total - std::exchange(before, skipped.total));
-  }
-}
-
 std::uint64_t LineNumbers::line_number(std::uint64_t row) const {
   const auto after = std::ranges::upper_bound(skipped_, row, {}, &Skipped::row);
   return row + 1 + (after == skipped_.begin() ? 0 : std::prev(after)->total);
 }
 
-DataError locate_error(const std::vector<SourceFile>& files, DataError error) {
-  const auto after = std::ranges::lower_bound(files, error.line, {}, &SourceFile::lines_before);
-  if (after == files.begin()) return error;  // the error has no line number
-  error.file = std::prev(after)->name;
-  error.line -= std::prev(after)->lines_before;
-  return error;
+std::unexpected<DataError> Dataset::row_error(std::size_t row, std::string reason) const {
+  return std::unexpected(locate_error(
+      {name, first_byte}, {name, lines_before + lines.line_number(row), 1, std::move(reason)}));
 }
 
-std::vector<std::uint64_t> hash_rows(const Dataset& dataset) {
+std::vector<std::uint64_t> hash_rows(const Dataset& batch) {
   const auto bits = [](float value) -> std::uint64_t {
     return std::bit_cast<std::uint32_t>(value);
   };
   const auto label_hash = [&](float label) { return mix64(~bits(label + 0.0F)); };  // −0 → 0
-  std::vector<std::uint64_t> hashes(dataset.row_count());
-  for (const auto [row, label] : dataset.extra_labels) hashes[row] += label_hash(label);
+  std::vector<std::uint64_t> hashes(batch.row_count());
+  for (const auto [row, label] : batch.extra_labels) hashes[row] += label_hash(label);
   for (std::size_t row = 0; row < hashes.size(); ++row) {
     std::uint64_t sum = hashes[row];
-    if (!std::isnan(dataset.label[row])) sum += label_hash(static_cast<float>(dataset.label[row]));
-    const std::uint32_t* feature = dataset.rows.features(row).data();
-    for (const float value : dataset.rows.values(row)) {
+    if (!std::isnan(batch.label[row])) sum += label_hash(static_cast<float>(batch.label[row]));
+    const std::uint32_t* feature = batch.rows.features(row).data();
+    for (const float value : batch.rows.values(row)) {
       const std::uint64_t hash = mix64(std::uint64_t{*feature++} << 32U | bits(value)) + 1;
       sum += hash * (bits(value) << 33U != 0 ? 1U : 0U);  // branch-free: zeros are unpredictable
     }
-    hashes[row] = mix64(sum);
+    const float weight = batch.row_weight(row);
+    hashes[row] = mix64(sum) + (weight == 1.0F ? 0 : mix64(~bits(weight)));
   }
   return hashes;
 }
 
-std::uint64_t partial_fingerprint(const Dataset& batch, std::uint64_t first_row) {
-  std::uint64_t sum = 0;
-  for (std::size_t row = 0; std::uint64_t hash : hash_rows(batch)) {
-    const float weight = batch.weight.empty() ? 1.0F : batch.weight[row];
-    if (weight != 1.0F) hash += mix64(~std::uint64_t{std::bit_cast<std::uint32_t>(weight)});
-    sum += mix64(hash + (first_row + row++) * 0x9e3779b97f4a7c15U);
-  }
-  return sum;
+void Fingerprint::add(std::span<const std::uint64_t> hashes) {
+  for (const std::uint64_t hash : hashes) sum_ += mix64(hash + rows_++ * 0x9e3779b97f4a7c15U);
+}
+
+std::uint64_t Fingerprint::value() const { return sum_ + mix64(rows_); }
+
+std::uint64_t compute_fingerprint(std::span<const Dataset> batches, unsigned threads) {
+  Fingerprint fingerprint;
+  const auto add = [&](std::size_t index, std::size_t /*last*/, OrderedTicket& ticket) {
+    const std::vector<std::uint64_t> hashes = hash_rows(batches[index]);
+    if (ticket.wait()) fingerprint.add(hashes);
+    return Result<void>();
+  };
+  parallel_for_ranges_ordered(batches.size(), 1, threads, add).value();
+  return fingerprint.value();
 }
 
 }  // namespace hogwild::sgd

@@ -33,12 +33,24 @@ using Holdout = std::variant<double, Fold>;
 /// Source: sequential sample selection (Chromy, 1979).
 class HoldoutSelector {
  public:
-  explicit HoldoutSelector(Holdout holdout) : holdout_(holdout) {}
+  /// Starts at the row with the number `first_row`.
+  explicit HoldoutSelector(Holdout holdout, std::uint64_t first_row = 0)
+      : holdout_(holdout), next_row_(first_row - first_row % kRestartRows) {
+    count_next(first_row % kRestartRows);
+  }
+
+  /// Returns how many of the next `rows` rows are test rows.
+  std::uint64_t count_next(std::uint64_t rows) {
+    std::uint64_t count = 0;
+    while (rows-- > 0) count += select_next() ? 1U : 0U;
+    return count;
+  }
 
   /// Returns true if the next row is a test row.
   [[nodiscard]] bool select_next() {
     const std::uint64_t row = next_row_++;
     if (const Fold* fold = std::get_if<Fold>(&holdout_)) return fold->contains(row);
+    if (row % kRestartRows == 0) deficit_ = 0;
     const std::int64_t share = std::llround(std::get<double>(holdout_) * kWholeRow);
     // The chance is numerator/denominator. It is 1 or 0 before the deficit reaches a whole row.
     const std::int64_t numerator = share + std::min<std::int64_t>(deficit_, 0);
@@ -52,9 +64,12 @@ class HoldoutSelector {
  private:
   /// One row in the fixed-point unit of deficit_, in which percentages are exact.
   static constexpr std::int64_t kWholeRow = 1'000'000'000;
+  /// The selection starts afresh at multiples of this number, so a segment need not replay all
+  /// earlier rows. A percentage with two decimals has no deficit there anyway.
+  static constexpr std::uint64_t kRestartRows = 10'000;
 
   Holdout holdout_;
-  std::uint64_t next_row_ = 0;
+  std::uint64_t next_row_;
   std::int64_t deficit_ = 0;  ///< the test rows that are due but not chosen; within ±1 row
 };
 

@@ -10,173 +10,64 @@
 #include <limits>
 #include <numeric>
 #include <ranges>
+#include <set>
 #include <string_view>
 
 #include "sgd/base/decimal.hpp"
-#include "sgd/base/mix64.hpp"
+#include "sgd/base/text_buffer.hpp"
 
 namespace hogwild::sgd {
 namespace {
 
-constexpr std::string_view kRegressionHint = ", or --loss squared to predict numbers";
-
-std::unexpected<DataError> row_error(const Dataset& dataset, std::uint64_t row,
-                                     std::string reason) {
-  return std::unexpected(locate_error(
-      dataset.files, {dataset.name, dataset.lines.line_number(row), 1, std::move(reason)}));
-}
-
-std::unexpected<DataError> too_many_labels_error(const Dataset& dataset, ExtraLabel last) {
-  return row_error(
-      dataset, last.row,
-      fmt::format("label {} exceeds the limit of {} distinct labels; expected classes{}",
-                  format_label(last.label), kMaxOutputs, kRegressionHint));
-}
-
-/// Returns the first label that satisfies `is_wanted`, with its row. Visits the first label of
-/// every row, and then all extra labels.
-template <class IsWanted>
-std::optional<ExtraLabel> find_label(const Dataset& dataset, const IsWanted& is_wanted) {
-  for (std::uint64_t row = 0; const double exact : dataset.label) {
-    const auto label = static_cast<float>(exact);
-    if (!std::isnan(label) && is_wanted(label)) return ExtraLabel{row, label};
-    ++row;
-  }
-  for (const ExtraLabel& extra : dataset.extra_labels) {
-    if (is_wanted(extra.label)) return extra;
-  }
-  return std::nullopt;
-}
-
-/// Returns an error for the first row that does not have exactly one label.
-Result<void> validate_single_labels(const Dataset& dataset, const std::string& expected) {
-  const auto unlabeled =
-      std::ranges::find_if(dataset.label, [](double label) { return std::isnan(label); });
-  const auto row = static_cast<std::uint64_t>(unlabeled - dataset.label.begin());
-  if (!dataset.extra_labels.empty() && dataset.extra_labels.front().row < row) {
-    const auto [extra_row, second] = dataset.extra_labels.front();
-    return row_error(dataset, extra_row,
-                     fmt::format("several labels ({},{}); expected {}",
-                                 format_label(static_cast<float>(dataset.label[extra_row])),
-                                 format_label(second), expected));
-  }
-  if (unlabeled != dataset.label.end()) {
-    auto failure = row_error(dataset, row, "no label; expected " + expected);
-    failure.error().cause = DataError::Cause::kMissingLabel;
-    return failure;
-  }
-  return {};
-}
-
-Result<LabelEncoding> find_classes(const Dataset& dataset) {
-  const bool is_multilabel = !dataset.extra_labels.empty();
-  const Result<void> checked =
-      is_multilabel ? Result<void>() : validate_single_labels(dataset, "a class");
-  if (!checked) return std::unexpected(checked.error());
-  std::vector<float> classes;
-  std::vector recent(256, std::nanf(""));  // a small cache that avoids most binary searches
-  const auto cannot_add = [&](float label) {
-    float& known = recent[mix64(std::bit_cast<std::uint32_t>(label)) % 256];
-    if (std::exchange(known, label) == label) return false;
-    const auto at = std::ranges::lower_bound(classes, label);
-    if (at != classes.end() && *at == label) return false;
-    if (classes.size() == kMaxOutputs || std::abs(label) > kMaxClassLabel) return true;
-    classes.insert(at, label + 0.0F);  // −0 becomes 0
-    return false;
-  };
-  if (const auto bad = find_label(dataset, cannot_add)) {
-    if (std::abs(bad->label) <= kMaxClassLabel) return too_many_labels_error(dataset, *bad);
-    return row_error(dataset, bad->row,
-                     fmt::format("label {}; expected classes from -16777215 to 16777215{}",
-                                 format_label(bad->label), kRegressionHint));
-  }
-  if (classes.size() == 1) cannot_add(classes[0] == 0.0F ? 1.0F : -classes[0]);
-  return LabelEncoding{std::move(classes), is_multilabel};
-}
-
-LabelEncoding find_target_encoding(const Dataset& dataset) {
-  double min = std::numeric_limits<double>::infinity();
-  double max = -min;
-  for (std::size_t row = 0; row < dataset.label.size(); ++row) {
-    if (!dataset.weight.empty() && dataset.weight[row] == 0.0F) continue;
-    min = std::min(min, dataset.label[row]);
-    max = std::max(max, dataset.label[row]);
-  }
-  return LabelEncoding::regression(choose_label_offset(min, max));
-}
-
-RowLabels encode_targets(const Dataset& dataset, double offset) {
-  std::vector<float> targets(dataset.label.size());
-  std::ranges::transform(dataset.label, targets.begin(),
-                         [offset](double label) { return static_cast<float>(label - offset); });
+Result<RowLabels> encode_targets(const RowSelection& rows, const LabelEncoding& encoding) {
+  std::vector<float> targets(rows.row_count());
+  Result<void> status;
+  rows.for_each_row([&](const Dataset& batch, std::size_t row, std::uint64_t number) {
+    const auto label = targets[number] = static_cast<float>(batch.label[row] - encoding.offset);
+    if (encoding.is_regression()) return;
+    // Branch-free, because the classes come in unpredictable order.
+    targets[number] =
+        static_cast<float>(int{label == encoding.positive()} - int{label == encoding.negative()});
+    if (targets[number] != 0.0F || !status) return;
+    status = batch.row_error(
+        row, fmt::format("label {}; expected {} or {}, the classes of the training data",
+                         format_label(label), format_label(encoding.negative()),
+                         format_label(encoding.positive())));
+  });
+  if (!status) return std::unexpected(status.error());
   return RowLabels(std::move(targets));
 }
 
-Result<RowLabels> encode_binary(const Dataset& dataset, float negative, float positive) {
-  std::vector<float> target(dataset.label.size());
-  for (std::size_t row = 0; row < target.size(); ++row) {
-    const auto label = static_cast<float>(dataset.label[row]);
-    // Branch-free, because the classes come in unpredictable order.
-    target[row] = static_cast<float>(int{label == positive} - int{label == negative});
-    if (target[row] != 0.0F) continue;
-    return row_error(
-        dataset, row,
-        fmt::format("label {}; expected {} or {}, the classes of the training data",
-                    format_label(label), format_label(negative), format_label(positive)));
-  }
-  return RowLabels(std::move(target));
-}
-
-RowLabels encode_outputs(const Dataset& dataset, const LabelEncoding& encoding) {
+Result<RowLabels> encode_outputs(const RowSelection& rows, const LabelEncoding& encoding) {
   std::set<float> unknown;
-  find_label(dataset, [&](float label) {
-    if (encoding.find_output(label) == LabelEncoding::kNoOutput) unknown.insert(label);
-    return false;
+  Result<void> status;
+  rows.for_each_row([&](const Dataset& batch, std::size_t row, std::uint64_t /*number*/) {
+    batch.for_each_label(row, [&](double exact) {
+      const auto label = static_cast<float>(exact);
+      if (!status || encoding.find_output(label) != LabelEncoding::kNoOutput) return;
+      unknown.insert(label);
+      if (encoding.labels.size() + unknown.size() > kMaxOutputs)
+        status = batch.row_error(row, describe_unfit_class(label));
+    });
   });
-  const LabelEncoding unseen{{unknown.begin(), unknown.end()}};
-  std::vector<std::uint64_t> start(dataset.label.size() + 1);
-  std::vector<std::uint32_t> positive;
-  positive.reserve(dataset.label.size() + dataset.extra_labels.size());
-  const auto add = [&](float label) {
-    const std::uint32_t output = encoding.find_output(label);
-    const bool is_known = output != LabelEncoding::kNoOutput;
-    positive.push_back(is_known ? output : encoding.output_count() + unseen.find_output(label));
-  };
-  auto extra = dataset.extra_labels.begin();
-  for (std::size_t row = 0; row < dataset.label.size(); ++row) {
-    if (!std::isnan(dataset.label[row])) add(static_cast<float>(dataset.label[row]));
-    while (extra != dataset.extra_labels.end() && extra->row == row) add(extra++->label);
-    std::ranges::sort(std::span(positive).subspan(start[row]));
-    start[row + 1] = positive.size();
-  }
-  return {encoding.output_count(), encoding.is_multilabel, std::move(start), std::move(positive),
-          unseen.labels};
-}
+  if (!status) return std::unexpected(status.error());
 
-Result<RowLabels> encode_without_weights(const Dataset& dataset, const LabelEncoding& encoding) {
-  const char* const expected = encoding.is_regression() ? "a number"
-                               : encoding.is_binary()
-                                   ? "one of the two classes of the training data"
-                                   : "exactly one class, as in the training data";
-  const Result<void> checked =
-      encoding.is_multilabel ? Result<void>() : validate_single_labels(dataset, expected);
-  if (!checked) return std::unexpected(checked.error());
-  if (encoding.is_regression()) return encode_targets(dataset, encoding.offset);
-  if (encoding.is_binary()) return encode_binary(dataset, encoding.negative(), encoding.positive());
-  RowLabels rows = encode_outputs(dataset, encoding);
-  const std::vector<float>& known = encoding.labels;
-  if (!rows.unseen().empty() && rows.unseen_count() == rows.all_positives().size()) {
-    const auto [row, label] = *find_label(dataset, [](float) { return true; });
-    return row_error(
-        dataset, row,
-        fmt::format("label {} is not in the training data, nor is any other label here; "
-                    "expected some of its {} labels from {} to {}{}",
-                    format_label(label), known.size(), format_label(known.front()),
-                    format_label(known.back()), kRegressionHint));
-  }
-  if (known.size() + rows.unseen().size() <= kMaxOutputs) return rows;
-  const auto is_last = [&](float label) { return label == rows.unseen().back(); };
-  return too_many_labels_error(dataset, *find_label(dataset, is_last));
+  const LabelEncoding unseen{{unknown.begin(), unknown.end()}};
+  std::vector<std::uint64_t> start(rows.row_count() + 1);
+  std::vector<std::uint32_t> positive;
+  positive.reserve(rows.row_count());
+  rows.for_each_row([&](const Dataset& batch, std::size_t row, std::uint64_t number) {
+    batch.for_each_label(row, [&](double exact) {
+      const auto label = static_cast<float>(exact);
+      const std::uint32_t output = encoding.find_output(label);
+      const bool is_known = output != LabelEncoding::kNoOutput;
+      positive.push_back(is_known ? output : encoding.output_count() + unseen.find_output(label));
+    });
+    std::ranges::sort(std::span(positive).subspan(start[number]));
+    start[number + 1] = positive.size();
+  });
+  return RowLabels(encoding.output_count(), encoding.is_multilabel, std::move(start),
+                   std::move(positive), unseen.labels);
 }
 
 /// Returns true for a large label with a fraction. A class is a float, which would round it, so it
@@ -252,14 +143,21 @@ double RowLabels::majority_fraction() const {
 void RowLabels::set_weights(std::span<const float> weights) {
   assert(weights.empty() || weights.size() == row_count());
   weight_.assign(weights.begin(), weights.end());
-  const double sum = std::accumulate(weights.begin(), weights.end(), 0.0);
+  double sum = 0.0;
+  double squares = 0.0;
+  for (const double weight : weights) {
+    sum += weight;
+    squares += weight * weight;
+  }
   mean_weight_ = weights.empty() ? 1.0 : sum / static_cast<double>(weights.size());
+  mean_squared_weight_ = weights.empty() ? 1.0 : squares / static_cast<double>(weights.size());
 }
 
-void RowLabels::set_mean_weight(double mean) {
+void RowLabels::set_mean_weight(double mean, double mean_square) {
   assert(mean > 0.0);
   if (weight_.empty() && mean != 1.0) weight_.assign(row_count(), 1.0F);
   mean_weight_ = mean;
+  mean_squared_weight_ = mean_square;
 }
 
 RowLabels RowLabels::select_rows(std::span<const std::size_t> source) const {
@@ -284,37 +182,6 @@ RowLabels RowLabels::select_rows(std::span<const std::size_t> source) const {
   }
   ordered.set_weights(pick(weight_));
   return ordered;
-}
-
-std::set<float> distinct_labels(const Dataset& dataset) {
-  std::set<float> labels;
-  find_label(dataset, [&](float label) {
-    labels.insert(label + 0.0F);
-    return false;
-  });
-  return labels;
-}
-
-Result<LabelEncoding> infer_label_encoding(const Dataset& dataset, std::optional<LabelKind> kind) {
-  if (dataset.label.empty()) return file_error(dataset.name, "no rows; expected some");
-  if (kind == LabelKind::kRegression) {
-    const Result<void> checked = validate_single_labels(dataset, "a number");
-    if (!checked) return std::unexpected(checked.error());
-    return find_target_encoding(dataset);
-  }
-  auto classes = find_classes(dataset);
-  if (kind == LabelKind::kClasses || !validate_single_labels(dataset, "")) return classes;
-  if (!classes || std::ranges::any_of(dataset.label, is_measurement))
-    return find_target_encoding(dataset);
-  const LabelEncoding targets = find_target_encoding(dataset);
-  // Without an offset, floats tell the labels apart, so classes can still become targets.
-  if ((!kind || classes->is_binary()) && targets.offset == 0.0) return classes;
-  std::map<double, std::uint64_t> counts;
-  for (const double label : dataset.label) {
-    ++counts[label];
-    if (counts.size() > 2 && label != std::nearbyint(label)) return targets;
-  }
-  return kind && look_like_targets(counts) ? targets : classes;
 }
 
 bool look_like_targets(const std::map<double, std::uint64_t>& counts) {
@@ -360,54 +227,62 @@ double choose_label_offset(double min, double max) {
 Result<void> validate_weights(const Dataset& dataset) {
   for (std::uint64_t row = 0; const float weight : dataset.weight) {
     if (weight < 0.0F || !std::isfinite(weight)) {
-      return row_error(dataset, row,
-                       "the row has the weight " + format_number(weight) +
-                           "; expected a finite, non-negative number");
+      return dataset.row_error(row, "the row has the weight " + format_number(weight) +
+                                        "; expected a finite, non-negative number");
     }
     ++row;
   }
   return {};
 }
 
-Result<RowLabels> encode_labels(const Dataset& dataset, const LabelEncoding& encoding) {
-  auto rows = encode_without_weights(dataset, encoding);
-  if (!rows || dataset.weight.empty()) return rows;
-  if (const auto valid = validate_weights(dataset); !valid) return std::unexpected(valid.error());
-  rows->set_weights(dataset.weight);
-  if (rows->mean_weight() > 0.0) return rows;
-  return file_error(dataset.name,
-                    "all rows have the weight 0; expected at least one positive weight");
+Result<void> validate_single_labels(const Dataset& dataset, const std::string& expected) {
+  const auto unlabeled =
+      std::ranges::find_if(dataset.label, [](double label) { return std::isnan(label); });
+  const auto row = static_cast<std::uint64_t>(unlabeled - dataset.label.begin());
+  if (!dataset.extra_labels.empty() && dataset.extra_labels.front().row < row) {
+    const auto [extra_row, second] = dataset.extra_labels.front();
+    return dataset.row_error(extra_row,
+                             fmt::format("several labels ({},{}); expected {}",
+                                         format_label(static_cast<float>(dataset.label[extra_row])),
+                                         format_label(second), expected));
+  }
+  if (unlabeled != dataset.label.end()) {
+    auto failure = dataset.row_error(row, "no label; expected " + expected);
+    failure.error().cause = DataError::Cause::kMissingLabel;
+    return failure;
+  }
+  return {};
 }
 
-Dataset decode_labels(const RowLabels& rows, const LabelEncoding& encoding) {
-  Dataset decoded{.label = {rows.targets().begin(), rows.targets().end()},
-                  .weight = {rows.weights().begin(), rows.weights().end()}};
-  for (double& label : decoded.label)
-    label = encoding.is_binary() ? static_cast<double>(encoding.labels[label > 0 ? 1 : 0])
-                                 : label + encoding.offset;
-  if (rows.output_count() == 1) return decoded;
-  std::vector<float> labels = encoding.labels;  // indexed by output
-  labels.insert(labels.end(), rows.unseen().begin(), rows.unseen().end());
-  for (std::size_t row = 0; row < rows.row_count(); ++row) {
-    const auto outputs = rows.positives(row);
-    decoded.label.push_back(outputs.empty() ? kNoLabel
-                                            : static_cast<double>(labels[outputs.front()]));
-    for (std::size_t i = 1; i < outputs.size(); ++i) {
-      decoded.extra_labels.push_back({.row = row, .label = labels[outputs[i]]});
-    }
+Result<RowLabels> encode_labels(const RowSelection& rows, const LabelEncoding& encoding) {
+  const char* const expected = encoding.is_regression() ? "a number"
+                               : encoding.is_binary()
+                                   ? "one of the two classes of the training data"
+                                   : "exactly one class, as in the training data";
+  bool has_weights = false;
+  for (const Dataset& batch : rows.batches()) {
+    Result<void> valid = validate_weights(batch);
+    if (valid && !encoding.is_multilabel) valid = validate_single_labels(batch, expected);
+    if (!valid) return std::unexpected(valid.error());
+    has_weights |= batch.has_weights();
   }
-  return decoded;
-}
-
-RowLabels remap_labels(const RowLabels& rows, const LabelEncoding& from, const LabelEncoding& to) {
-  Dataset decoded = decode_labels(rows, from);
-  if (to.is_binary()) {
-    for (double& label : decoded.label) label = static_cast<float>(label) == to.positive() ? 1 : -1;
-  }
-  RowLabels labels =
-      to.output_count() == 1 ? encode_targets(decoded, to.offset) : encode_outputs(decoded, to);
-  labels.set_weights(rows.weights());
+  auto labels = encoding.output_count() == 1 ? encode_targets(rows, encoding)
+                                             : encode_outputs(rows, encoding);
+  if (!labels || !has_weights) return labels;
+  std::vector<float> weights(rows.row_count());
+  rows.for_each_row([&](const Dataset& batch, std::size_t row, std::uint64_t number) {
+    weights[number] = batch.row_weight(row);
+  });
+  labels->set_weights(weights);
   return labels;
+}
+
+std::string describe_unfit_class(float label) {
+  if (std::abs(label) > kMaxClassLabel)
+    return fmt::format("label {}; expected classes from -16777215 to 16777215{}",
+                       format_label(label), kRegressionHint);
+  return fmt::format("label {} exceeds the limit of {} distinct labels; expected classes{}",
+                     format_label(label), kMaxOutputs, kRegressionHint);
 }
 
 std::string format_label(float label, std::span<const std::string> names) {
@@ -427,6 +302,28 @@ std::expected<void, std::string> validate_model_size(std::uint64_t features,
       "{} features for each of {} labels, which would take {:.0f} GiB at 16 bytes per weight; "
       "expected at most {} weights and {} labels",
       features, outputs, std::ceil(16 * cells / 0x1p30), kMaxCells, kMaxOutputs));
+}
+
+std::string format_label_list(std::span<const float> labels) {
+  std::string text;
+  for (const float label : labels) text += (text.empty() ? "" : ",") + format_label(label);
+  return text;
+}
+
+std::optional<std::vector<float>> parse_label_list(std::string_view text) {
+  std::vector<float> labels;
+  if (text.empty()) return labels;
+  for (bool has_more = true; has_more;) {
+    has_more = text.contains(',');
+    const std::string_view token = take_until(text, ',');
+    const auto label = parse_number<float>(token.substr(token.starts_with('+') ? 1 : 0));
+    if (!label || !std::isfinite(*label)) return std::nullopt;
+    labels.push_back(*label);
+  }
+  std::ranges::sort(labels);
+  const bool is_unique = std::ranges::adjacent_find(labels) == labels.end();
+  if (!is_unique || labels.size() < 2 || labels.size() > kMaxOutputs) return std::nullopt;
+  return labels;
 }
 
 }  // namespace hogwild::sgd

@@ -5,7 +5,6 @@
 #include <expected>
 #include <map>
 #include <optional>
-#include <set>
 #include <span>
 #include <string>
 #include <utility>
@@ -13,6 +12,7 @@
 
 #include "sgd/base/error.hpp"
 #include "sgd/data/dataset/dataset.hpp"
+#include "sgd/data/dataset/row_selection.hpp"
 
 namespace hogwild::sgd {
 
@@ -115,20 +115,19 @@ class RowLabels {
   [[nodiscard]] std::uint64_t unseen_count() const;
 
   /// Sets the sample weight of each row. An empty span gives all rows equal weight.
-  /// REQUIRES: `weights` is empty, or has one non-negative weight per row and a positive sum.
+  /// REQUIRES: `weights` is empty, or has one non-negative weight per row.
   void set_weights(std::span<const float> weights);
   /// Returns the sample weight of each row, or an empty span if all rows have equal weight.
   [[nodiscard]] std::span<const float> weights() const { return weight_; }
-  /// Declares these rows to be part of a larger set whose mean sample weight is `mean`. Unweighted
-  /// rows get the weight 1, unless `mean` is 1. REQUIRES: mean > 0.
-  void set_mean_weight(double mean);
+  /// Declares these rows to be part of a larger set, whose sample weights have the given `mean` and
+  /// `mean_square`. Unweighted rows get the weight 1, unless `mean` is 1. REQUIRES: mean > 0.
+  void set_mean_weight(double mean, double mean_square);
+  [[nodiscard]] double mean_squared_weight() const { return mean_squared_weight_; }
   /// Returns the mean sample weight, or 1 if the rows are unweighted. Training divides by it.
   [[nodiscard]] double mean_weight() const { return mean_weight_; }
 
   /// Returns the target of each row, or an empty span if there are several outputs.
   [[nodiscard]] std::span<const float> targets() const { return target_; }
-  /// Returns the row_count() + 1 row offsets into all_positives(). Empty if there is one output.
-  [[nodiscard]] std::span<const std::uint64_t> starts() const { return start_; }
   /// Returns the positive outputs of all rows, concatenated. Empty if there is one output.
   [[nodiscard]] std::span<const std::uint32_t> all_positives() const { return positive_; }
 
@@ -152,44 +151,31 @@ class RowLabels {
   std::vector<float> unseen_;
   std::vector<float> weight_;
   double mean_weight_ = 1.0;
+  double mean_squared_weight_ = 1.0;
 };
-
-/// Returns the distinct labels of `dataset`, treating −0 as 0.
-[[nodiscard]] std::set<float> distinct_labels(const Dataset& dataset);
-
-/// Infers from the labels of `dataset` whether it is binary, multiclass, multilabel or regression.
-///
-/// If `kind` is nullopt, it chooses regression only if the labels cannot be classes. If any row has
-/// several labels, the set is multilabel, and rows may be unlabeled. If all rows have the same
-/// label y, a placeholder second class is added: −y, or 1 if y is 0.
-/// Errors: no rows; an unlabeled row outside a multilabel set; several labels in a regression; more
-/// than kMaxOutputs classes; a class of magnitude 2²⁴ or more.
-[[nodiscard]] Result<LabelEncoding> infer_label_encoding(
-    const Dataset& dataset, std::optional<LabelKind> kind = LabelKind::kClasses);
 
 /// Returns an error for the first row of `dataset` whose weight is negative or not finite.
 [[nodiscard]] Result<void> validate_weights(const Dataset& dataset);
 
-/// Converts the labels and weights of `dataset` to the form that the learner reads, in the same
-/// order. `encoding` says which output of the model each label value belongs to.
+/// Returns an error for the first row of `dataset` that does not have exactly one label. `expected`
+/// describes that label.
+[[nodiscard]] Result<void> validate_single_labels(const Dataset& dataset,
+                                                  const std::string& expected);
+
+/// Converts the labels and weights of `rows` to the form that the learner reads, in the same order.
 ///
 /// Multiclass and multilabel rows may have labels that `encoding` lacks (see RowLabels::unseen()).
 /// No model can predict those labels, so such rows always count as misclassified.
 /// Errors: a row with no label or several, unless multilabel; an unknown label in a binary problem;
-/// no known label in any row; more than kMaxOutputs distinct labels; a negative or non-finite
-/// weight; all weights zero.
-[[nodiscard]] Result<RowLabels> encode_labels(const Dataset& dataset,
+/// more than kMaxOutputs distinct labels; a negative or non-finite weight.
+[[nodiscard]] Result<RowLabels> encode_labels(const RowSelection& rows,
                                               const LabelEncoding& encoding);
 
-/// Converts the encoded labels in `rows` back to the label values that `encoding` lists. Returns a
-/// Dataset with these values and the sample weights, but without features.
-[[nodiscard]] Dataset decode_labels(const RowLabels& rows, const LabelEncoding& encoding);
+/// Returns the message for a `label` that is too large for a class, or else one class too many.
+[[nodiscard]] std::string describe_unfit_class(float label);
 
-/// Re-encodes the labels in `rows`, which were encoded for the list of classes `from`, for the list
-/// of classes `to`. Labels that `to` lacks are kept as RowLabels::unseen().
-/// REQUIRES: if `to` is binary, it has every label that occurs; `to` is multilabel if `from` is.
-[[nodiscard]] RowLabels remap_labels(const RowLabels& rows, const LabelEncoding& from,
-                                     const LabelEncoding& to);
+/// The end of a message about labels that are unfit as classes.
+inline constexpr std::string_view kRegressionHint = ", or --loss squared to predict numbers";
 
 /// The number of classes above which numeric labels may really be regression targets.
 inline constexpr std::uint64_t kManyClasses = 20;
@@ -220,5 +206,12 @@ inline constexpr std::uint64_t kManyClasses = 20;
 /// Returns a human-readable error if it is not.
 [[nodiscard]] std::expected<void, std::string> validate_model_size(std::uint64_t features,
                                                                    std::uint64_t outputs);
+
+/// Returns `labels` as a comma-separated list, such as "-1,1".
+[[nodiscard]] std::string format_label_list(std::span<const float> labels);
+
+/// Parses a comma-separated list of 2 to kMaxOutputs distinct finite numbers, and sorts it.
+/// Returns an empty list for empty text, and nullopt for invalid text.
+[[nodiscard]] std::optional<std::vector<float>> parse_label_list(std::string_view text);
 
 }  // namespace hogwild::sgd

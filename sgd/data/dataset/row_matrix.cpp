@@ -9,28 +9,6 @@ std::size_t RowMatrix::nonzero_count(std::size_t row) const {
   return nonzero_count() == entry_count() ? values(row).size() : count_nonzeros(values(row));
 }
 
-void RowMatrix::copy_rows(const RowMatrix& source, std::size_t source_row, std::size_t count,
-                          std::size_t row, std::size_t entry) {
-  assert(dense_columns() == source.dense_columns());
-  const auto [first, size] = source.entry_range(source_row, count);
-  if (source.entry_count() > 0) {  // false for the result of without_entries()
-    std::copy_n(source.value_.data() + first, size, value_.data() + entry);
-    if (!is_dense()) std::copy_n(source.feature_.data() + first, size, feature_.data() + entry);
-  }
-  for (std::size_t i = 1; i <= count && !is_dense(); ++i) {
-    start_[row + i] = entry + source.start_[source_row + i] - first;
-  }
-}
-
-RowMatrix RowMatrix::without_entries() const {
-  if (!is_dense()) return {Array<std::uint64_t>::copy_of(starts()), {}, {}};
-  RowMatrix offsets(row_count(), 0);
-  for (std::size_t row = 0; row < offsets.row_count(); ++row) {
-    offsets.start_[row + 1] = offsets.start_[row] + nonzero_count(row);
-  }
-  return offsets;
-}
-
 Array<std::uint32_t> make_consecutive_features(std::size_t count) {
   Array<std::uint32_t> features(count);
   std::iota(features.data(), features.data() + count, 0U);

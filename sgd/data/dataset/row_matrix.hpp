@@ -129,33 +129,6 @@ class RowMatrix {
   /// Returns the concatenated values of all rows, for filling the matrix.
   [[nodiscard]] std::span<float> all_values() { return value_.span(); }
 
-  /// Returns the offset and the number of the values that belong to rows [first, first + count).
-  /// The range is clipped to the last row. REQUIRES: first <= row_count().
-  [[nodiscard]] std::pair<std::size_t, std::size_t> entry_range(std::size_t first,
-                                                                std::size_t count) const {
-    return {offset(first), offset(std::min(first + count, row_count())) - offset(first)};
-  }
-
-  /// Copies `count` rows of `source`, from `source_row` on, to the rows from `row` on. `entry` is
-  /// the offset() of `row`. REQUIRES: both matrices have the same layout, and if that is dense, the
-  /// same features.
-  void copy_rows(const RowMatrix& source, std::size_t source_row, std::size_t count,
-                 std::size_t row, std::size_t entry);
-
-  /// Returns true if the values are on the heap, and false if they view a mapped file.
-  [[nodiscard]] bool owns_memory() const { return value_.owns_memory(); }
-  /// Returns a sparse matrix that has only the row offsets of these rows, and no features or
-  /// values. Reads all values of a dense matrix.
-  [[nodiscard]] RowMatrix without_entries() const;
-  /// Shrinks a sparse matrix to its first `rows` rows and first `nonzeros` entries.
-  /// REQUIRES: rows <= row_count(), nonzeros <= nonzero_count().
-  void truncate(std::size_t rows, std::size_t nonzeros) {
-    assert(!is_dense() && rows <= row_count());
-    start_.truncate(rows + 1);
-    feature_.truncate(nonzeros);
-    value_.truncate(nonzeros);
-  }
-
  private:
   Array<std::uint64_t> start_;  ///< empty in the dense layout
   Array<std::uint32_t> feature_;
@@ -166,25 +139,8 @@ class RowMatrix {
 /// The size and the layout of a RowMatrix that is yet to be allocated.
 struct RowShape {
   std::uint64_t rows = 0;
-  std::uint64_t nonzeros = 0;
-  /// The features of all rows in the dense layout. If there are none, the layout is sparse.
-  std::span<const std::uint32_t> dense_features{};
-
-  /// Returns the shape of `rows` rows with `nonzeros` nonzeros in the layout of `model`, which must
-  /// outlive it.
-  [[nodiscard]] static RowShape like(const RowMatrix& model, std::uint64_t rows,
-                                     std::uint64_t nonzeros) {
-    return {rows, nonzeros, model.all_features().first(model.dense_columns())};
-  }
-  [[nodiscard]] bool is_dense() const { return !dense_features.empty(); }
-  /// Returns the number of stored values.
-  [[nodiscard]] std::uint64_t entry_count() const {
-    return is_dense() ? rows * dense_features.size() : nonzeros;
-  }
-  /// Returns the approximate size of the matrix in bytes.
-  [[nodiscard]] std::uint64_t byte_count() const {
-    return is_dense() ? 4 * entry_count() : 8 * (rows + nonzeros);
-  }
+  std::uint64_t entries = 0;        ///< The number of stored values.
+  std::uint64_t dense_columns = 0;  ///< 0 for the sparse layout.
 };
 
 /// Returns the features 0, 1, …, count − 1.

@@ -70,16 +70,27 @@ void FeatureNames::add(const NameVotes& votes) {
   }
 }
 
-std::string FeatureNames::join(std::span<const std::uint32_t> features) const {
-  std::string joined;
-  for (const std::uint32_t feature : features) {
-    std::string_view name;
-    const std::uint32_t election = feature < first_hashed_ ? 0 : election_[feature - first_hashed_];
-    if (election != 0) name = elections_[election - 1].leader;
-    joined += name;
-    std::replace(joined.end() - std::ssize(name), joined.end(), '\0', ' ');
-    joined += '\0';
+HashedNames FeatureNames::list() const {
+  HashedNames names;
+  for (std::uint32_t bucket = 0; bucket < election_.size(); ++bucket) {
+    if (election_[bucket] == 0) continue;
+    names.features.push_back(first_hashed_ + bucket);
+    std::ranges::replace_copy(elections_[election_[bucket] - 1].leader,
+                              std::back_inserter(names.joined), '\0', ' ');
+    names.joined += '\0';
   }
+  return names;
+}
+
+std::string join_names(const HashedNames& names, const FeatureIndex& index) {
+  std::vector<std::string_view> by_index(names.features.empty() ? 0 : index.size());
+  for (std::string_view rest = names.joined; const std::uint32_t feature : names.features) {
+    const std::string_view name = take_until(rest, '\0');
+    if (const std::uint32_t j = index.to_index(feature); j != FeatureIndex::kNoIndex)
+      by_index[j] = name;
+  }
+  std::string joined;
+  for (const std::string_view name : by_index) (joined += name) += '\0';
   return joined;
 }
 

@@ -12,7 +12,9 @@
 #include <utility>
 #include <vector>
 
+#include "sgd/data/dataset/source.hpp"
 #include "sgd/data/features/recipe.hpp"
+#include "sgd/data/training/feature_index.hpp"
 
 namespace hogwild::sgd {
 
@@ -56,9 +58,8 @@ class FeatureNames {
   }
   /// Counts the votes of the next chunk. The result depends only on the order of the chunks.
   void add(const NameVotes& votes);
-  /// Concatenates the names of `features`, each terminated by a zero byte, for TrainingSet::names.
-  /// A feature that is not hashed or has no name gets an empty one.
-  [[nodiscard]] std::string join(std::span<const std::uint32_t> features) const;
+  /// Returns the names that have won so far.
+  [[nodiscard]] HashedNames list() const;
 
  private:
   struct Election {
@@ -86,8 +87,11 @@ class ColumnFinder {
   std::size_t count_ = 0;
 };
 
-/// Splits the result of FeatureNames::join() into one view per feature index. Indices that were
-/// added to the training set later have no element.
+/// Concatenates the `names` of all features of `index`, each terminated by a zero byte. A feature
+/// without a name gets an empty one. Returns "" if there are no names at all.
+[[nodiscard]] std::string join_names(const HashedNames& names, const FeatureIndex& index);
+
+/// Splits the result of join_names() into one view per feature index.
 [[nodiscard]] std::vector<std::string_view> split_names(std::string_view joined);
 
 }  // namespace hogwild::sgd

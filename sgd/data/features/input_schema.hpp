@@ -19,12 +19,18 @@ struct InputSchema {
   std::uint64_t rows = 0;  ///< With `nonzeros`, it shows if sparse rows are really a full table.
   std::uint64_t nonzeros = 0;
 
-  /// Returns the schema of `rows`, which are already numbers.
-  [[nodiscard]] static InputSchema from_rows(const Dataset& rows) {
-    return {.array_columns = rows.array_columns,
-            .feature_count = rows.feature_count,
-            .rows = rows.row_count(),
-            .nonzeros = rows.rows.nonzero_count()};
+  /// Adds the rows of `batch`, which are already numbers.
+  void add(const Dataset& batch) {
+    array_columns = batch.array_columns;
+    feature_count = std::max(feature_count, batch.feature_count);
+    rows += batch.row_count();
+    nonzeros += batch.rows.nonzero_count();
+  }
+  /// Returns the schema of `batches`.
+  [[nodiscard]] static InputSchema from_rows(std::span<const Dataset> batches) {
+    InputSchema schema;
+    for (const Dataset& batch : batches) schema.add(batch);
+    return schema;
   }
 };
 

@@ -6,7 +6,7 @@
 // training data, stored in the model, and applied to all later data. Every use of a table, whether
 // for training, testing, --split or prediction, takes the same path, one chunk at a time:
 //
-//   files -> TableStream -> TableChunk -> RecordCursor -> RowConverter -> rows and TableStats
+//   files -> a reader    -> TableChunk -> RecordCursor -> RowConverter -> rows and TableStats
 //            finds the      about 1 MiB   fields, as      applies a
 //            syntax of      of whole      views           Recipe
 //            each file      records
@@ -17,7 +17,7 @@
 // That needs the recipe before the pass. RecipeFitter therefore fits it on a sample that is spread
 // over the files (sample_table()). The pass then collects statistics of all rows. If they
 // contradict the recipe, for example with a class that the sample lacked, the fitter corrects it
-// and feed_table() reads the input again. The alternative, a full pass for the statistics, would
+// and the input is read again. The alternative, a full pass for the statistics, would
 // double the time of every large job to help a rare one.
 
 #include <array>

@@ -229,6 +229,8 @@ class RowConverter::ChunkConversion {
     constexpr std::size_t kUsualBytesPerEntry = 4;
     features_.reserve(chunk_.text.size() / kUsualBytesPerEntry);
     values_.reserve(features_.capacity());
+    rows.name = file_.name;
+    rows.lines_before = chunk_.first_line - 1;
     std::uint64_t next_line = chunk_.first_line;
     while (status_ && records_.next()) {
       if (records_.may_join_rows()) count(out_.stats.joined, 0);
@@ -239,8 +241,6 @@ class RowConverter::ChunkConversion {
     }
     if (status_) status_ = records_.status();
     if (!status_) return std::unexpected(status_.error());
-    const std::uint64_t end_line = chunk_.first_line + chunk_.line_count;
-    rows.lines.skip(rows.label.size(), end_line - std::min(end_line, next_line));
     rows.rows = {Array<std::uint64_t>::copy_of(starts_), Array<std::uint32_t>::copy_of(features_),
                  Array<float>::copy_of(values_)};
     out_.stats.rows = rows.label.size();

@@ -66,7 +66,7 @@ struct ColumnValues {
 
 /// The rows of one TableChunk, and what was observed while converting it.
 struct ConvertedChunk {
-  Dataset rows{};  ///< A batch for a RowSink.
+  Dataset rows{};
   TableStats stats{};
   NameVotes names{};
   /// For each row, the hash buckets of the distinct terms of each text; none if its weight is 0.

@@ -27,6 +27,16 @@ int open_memory_file() {
   return file;
 }
 
+void append_to_file(int file, std::span<const std::byte> bytes) {
+  while (!bytes.empty()) {
+    const ssize_t written = write(file, bytes.data(), bytes.size());
+    if (written < 0 && errno == EINTR) continue;
+    if (written < 0)
+      throw std::system_error(errno, std::generic_category(), "cannot copy the input to TMPDIR");
+    bytes = bytes.subspan(static_cast<std::size_t>(written));
+  }
+}
+
 /// Returns the offset of the first line at or after `offset` from which `text` reads as records.
 std::size_t find_record_start(std::string_view text, std::size_t offset, const TableFile& file) {
   constexpr std::size_t kVerifiedRecords = 16;
@@ -168,9 +178,7 @@ Result<void> TableInput::make_seekable(const TempFileFactory& create_file) {
     const int copy =
         bytes.size() == buffer.size() && create_file ? create_file() : open_memory_file();
     copies_.emplace_back(nullptr, [copy](const void*) { close(copy); });
-    for (std::uint64_t offset = 0; !bytes.empty(); bytes = fill()) {
-      write_at(copy, std::exchange(offset, offset + bytes.size()), bytes);
-    }
+    for (; !bytes.empty(); bytes = fill()) append_to_file(copy, bytes);
     if (!pipe.status()) return pipe.status();
     file.path = fmt::format("/proc/self/fd/{}", copy);
   }
@@ -189,15 +197,21 @@ TableFileReader::TableFileReader(const TableInput::File& file, const TableHints&
   }
   const auto table = std::make_shared<TableFile>(std::move(*inspected));
   table->is_one_of_several = is_one_of_several;
+  const auto extra = std::ranges::find_if(table->names, [first](const std::string& name) {
+    return first != nullptr && !name.empty() && first->find_field(name) == kNoField;
+  });
+  if (extra != table->names.end())
+    table->notes.push_back(
+        fmt::format("column \"{}\" is ignored, because {} does not have it", *extra, first->name));
   file_ = table;
   head_ = read_chunk();
   if (head_) detect_decimal_separator(std::array{&std::as_const(*head_)}, hints, *table);
 }
 
 TableFileReader::TableFileReader(std::shared_ptr<const TableFile> file, const TextSegment& segment,
-                                 std::size_t chunk_bytes)
+                                 std::size_t chunk_bytes, LoadProgress* progress)
     : name_(file->name),
-      lines_(segment, chunk_bytes),
+      lines_(segment, chunk_bytes, progress),
       file_(std::move(file)),
       starts_at_header_(segment.first == 0) {}
 
@@ -205,9 +219,15 @@ std::optional<TableChunk> TableFileReader::next() {
   return head_ ? std::exchange(head_, std::nullopt) : read_chunk();
 }
 
+Result<void> TableFileReader::finish(Result<void> converted) {
+  Result<void> result = lines_.finish(converted ? status_ : std::move(converted));
+  if (!result) result.error().file = name_;
+  return result;
+}
+
 bool TableFileReader::read_more() {
   std::optional<TextBuffer> text = lines_.next();
-  if (!lines_.status()) status_ = file_error(name_, lines_.status().error().reason);
+  if (!lines_.status()) status_ = finish({});
   if (!text) return false;
   if (pending_.size() == 0) {
     pending_ = std::move(*text);
@@ -260,54 +280,38 @@ std::optional<TableChunk> TableStream::next() {
     if (reader_) {
       auto chunk = reader_->next();
       if (chunk && !chunk->file->names.empty()) {
-        for (const std::string& note : chunk->file->notes) add_note(note);
+        notes_.add(*chunk->file);
         return chunk;
       }
       status_ = reader_->status();
       if (chunk) continue;  // The file has only blank lines.
     }
-    if (!status_ || files_.size() == input_.files.size()) break;
+    if (!status_ || next_file_ == input_.files.size()) break;
     open_next_file();
   }
   return std::nullopt;
 }
 
 void TableStream::open_next_file() {
-  const TableInput::File& file = input_.files[files_.size()];
-  files_.push_back({file.name, reader_ ? files_.back().lines_before + reader_->line_count() : 0});
-  // Opening the file adds its size again.
-  if (progress_ != nullptr) progress_->total_bytes -= regular_file_size(file.path);
-  reader_.emplace(file, hints_, first_.get(), input_.files.size() > 1, progress_);
+  reader_.emplace(input_.files[next_file_++], hints_, first_.get(), input_.files.size() > 1,
+                  progress_);
   status_ = reader_->status();
   if (!status_ || reader_->file()->names.empty()) return;
   if (!first_) first_ = reader_->file();
-  const auto& names = reader_->file()->names;
-  const auto extra = std::ranges::find_if(names, [this](const std::string& name) {
-    return !name.empty() && first_->find_field(name) == kNoField;
-  });
-  if (extra == names.end()) return;
-  add_note(
-      fmt::format("column \"{}\" is ignored, because {} does not have it", *extra, first_->name));
 }
 
-void TableStream::add_note(const std::string& note) {
-  if (std::ranges::count(seen_notes_, note) > 0) return;
-  notes_.push_back(files_.back().name + ": " + note);
-  seen_notes_.push_back(note);
-}
-
-DataError TableStream::no_rows_error() const {
+DataError empty_table_error(std::string name, InputFormat format, bool has_header) {
   const char* reason = "no rows; expected lines of LABEL<TAB>TEXT, or of TEXT";
-  if (hints_.format == InputFormat::kCsv) {
-    reason = first_ ? "no rows; expected records after the header"
-                    : "the file is empty; expected a header and rows";
+  if (format == InputFormat::kCsv) {
+    reason = has_header ? "no rows; expected records after the header"
+                        : "the file is empty; expected a header and rows";
   }
-  return {.file = input_.name, .reason = reason, .cause = DataError::Cause::kNoRows};
+  return {.file = std::move(name), .reason = reason, .cause = DataError::Cause::kNoRows};
 }
 
 Result<TextSegment> align_to_records(const TextSegment& segment, const TableFile& file) {
   const auto mapped = InputFile(segment.file).map();
-  if (!mapped) return file_error(file.name, mapped.error().reason);
+  if (!mapped) return std::unexpected(mapped.error());
   const std::size_t first = find_record_start(**mapped, segment.first, file);
   const std::size_t last = find_record_start(**mapped, segment.first + segment.bytes, file);
   return TextSegment{segment.file, first, last - first};

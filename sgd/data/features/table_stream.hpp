@@ -4,12 +4,13 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "sgd/base/error.hpp"
 #include "sgd/data/dataset/dataset.hpp"
-#include "sgd/data/dataset/spill.hpp"
+#include "sgd/data/dataset/row_store.hpp"
 #include "sgd/data/features/table_file.hpp"
 #include "sgd/data/io/line_reader.hpp"
 
@@ -49,7 +50,8 @@ class TableFileReader {
   /// Opens `segment` of the file that `file` describes, to be read in chunks of about
   /// `chunk_bytes`. REQUIRES: the segment starts and ends at records; see align_to_records().
   TableFileReader(std::shared_ptr<const TableFile> file, const TextSegment& segment,
-                  std::size_t chunk_bytes = LineReader::kChunkBytes);
+                  std::size_t chunk_bytes = LineReader::kChunkBytes,
+                  LoadProgress* progress = nullptr);
 
   /// Returns the next chunk, or nullopt at the end of the file or after an error.
   [[nodiscard]] std::optional<TableChunk> next();
@@ -57,8 +59,8 @@ class TableFileReader {
   [[nodiscard]] const Result<void>& status() const { return status_; }
   /// Returns the description of the file. It is null if opening failed.
   [[nodiscard]] const std::shared_ptr<const TableFile>& file() const { return file_; }
-  /// Returns the number of lines in the chunks so far.
-  [[nodiscard]] std::uint64_t line_count() const { return line_count_; }
+  /// Returns the result of reading, given that of converting the chunks; see LineReader::finish().
+  [[nodiscard]] Result<void> finish(Result<void> converted);
 
  private:
   [[nodiscard]] bool read_more();
@@ -74,6 +76,24 @@ class TableFileReader {
   Result<void> status_;
 };
 
+/// Collects the notes on the syntax of several files. A note that they share appears once.
+class SyntaxNotes {
+ public:
+  void add(const TableFile& file) {
+    for (const std::string& note : file.notes) {
+      if (seen_.insert(note).second) lines_.push_back(file.name + ": " + note);
+    }
+  }
+  [[nodiscard]] const std::vector<std::string>& lines() const { return lines_; }
+
+ private:
+  std::set<std::string> seen_;
+  std::vector<std::string> lines_;
+};
+
+/// Returns the error for the input `name` without rows. `has_header` says that a file has columns.
+[[nodiscard]] DataError empty_table_error(std::string name, InputFormat format, bool has_header);
+
 /// Reads all files of a TableInput, one after the other, as chunks of whole records.
 /// Thread safety: calls must not overlap.
 class TableStream {
@@ -85,25 +105,23 @@ class TableStream {
   [[nodiscard]] std::optional<TableChunk> next();
   /// Returns the error that ended the stream, or success.
   [[nodiscard]] const Result<void>& status() const { return status_; }
-  /// Returns the files that have been opened, with their line offsets.
-  [[nodiscard]] const std::vector<SourceFile>& files() const { return files_; }
-  /// Returns the notes on the syntax of these files. A note that several files share appears once.
-  [[nodiscard]] const std::vector<std::string>& notes() const { return notes_; }
+  /// Returns the notes on the syntax of the files so far.
+  [[nodiscard]] const std::vector<std::string>& notes() const { return notes_.lines(); }
   /// Returns the error for an input that has turned out to have no rows.
-  [[nodiscard]] DataError no_rows_error() const;
+  [[nodiscard]] DataError no_rows_error() const {
+    return empty_table_error(input_.name, hints_.format, first_ != nullptr);
+  }
 
  private:
   void open_next_file();
-  void add_note(const std::string& note);
 
   const TableInput& input_;
   TableHints hints_;
   LoadProgress* progress_;
   std::optional<TableFileReader> reader_;
   std::shared_ptr<const TableFile> first_;  ///< The first file that has columns.
-  std::vector<SourceFile> files_;
-  std::vector<std::string> seen_notes_;
-  std::vector<std::string> notes_;
+  std::size_t next_file_ = 0;
+  SyntaxNotes notes_;
   Result<void> status_;
 };
 

@@ -69,86 +69,100 @@ Result<void> read_matrix_header(NpyArray& matrix, std::uint64_t columns) {
   return wrong_shape(fmt::format("{} columns, as in the first file", columns));
 }
 
-/// Passes the rows of several sets of NumPy files to one sink.
-class NpyFeeder {
- public:
-  NpyFeeder(unsigned threads, LoadProgress* progress, RowSink& sink)
-      : threads_(threads), progress_(progress), sink_(sink) {}
+/// Returns the error for the first value of `batch` that is not finite.
+std::unexpected<DataError> describe_invalid_value(const Dataset& batch) {
+  const std::span<const float> values = batch.rows.all_values();
+  const auto found = std::ranges::find_if(values, [](float x) { return !std::isfinite(x); });
+  const auto at = static_cast<std::uint64_t>(found - values.begin());
+  return file_error(
+      batch.name,
+      fmt::format("the value at [{}, {}] is {}", batch.lines_before + at / batch.array_columns,
+                  at % batch.array_columns,
+                  std::isnan(*found) ? "NaN; fill in missing values, or use CSV"
+                                     : "infinite or too large for float32"));
+}
 
-  /// Feeds the rows of `segment` after those of earlier calls.
-  Result<void> feed(const NpySegment& segment) {
-    const NpyPaths& files = segment.files;
-    NpyArray matrix(files.values, progress_);
-    if (const auto valid = read_matrix_header(matrix, features_.size()); !valid) return valid;
-    features_ = make_consecutive_features(matrix.shape()[1]);
-    skipped_ = std::min(segment.first_row, matrix.shape()[0]);
-    const std::uint64_t rows = std::min(segment.rows, matrix.shape()[0] - skipped_);
-    const auto labels = read_column<double>(files.labels, matrix, skipped_, rows);
-    if (!labels) return std::unexpected(labels.error());
-    const auto weights = read_column<float>(files.weights, matrix, skipped_, rows);
-    if (!weights) return std::unexpected(weights.error());
-    matrix.skip_rows(skipped_);
-    return feed_rows(matrix, rows, *labels, *weights);
+class NpySource final : public Source {
+ public:
+  /// Adds the rows of `files`, which are no patterns, as segments of at most about `max_bytes`.
+  Result<void> add(const NpyPaths& files, std::uint64_t max_bytes) {
+    auto matrix = std::make_unique<NpyArray>(files.values, nullptr);
+    if (const auto valid = read_matrix_header(*matrix, columns_); !valid) return valid;
+    columns_ = static_cast<std::uint32_t>(matrix->shape()[1]);
+    const std::uint64_t rows = matrix->shape()[0];
+    const std::uint64_t bytes = regular_file_size(files.values);
+    const std::uint64_t step = rows / (bytes / max_bytes + 1) + 1;
+    for (std::uint64_t first = 0; first < rows; first += step) {
+      segments_.push_back(
+          {files, first, std::min(step, rows - first), bytes == 0 ? std::move(matrix) : nullptr});
+      add_segment(segments_.back().rows * (bytes / rows));
+    }
+    return {};
   }
 
-  [[nodiscard]] std::uint64_t row_count() const { return row_count_; }
+  Result<void> read(std::size_t index, const ReadOptions& options, const BatchSink& sink) override {
+    Segment& segment = segments_[index];
+    std::unique_ptr<NpyArray> matrix = std::move(segment.pipe);
+    if (!matrix) {
+      matrix = std::make_unique<NpyArray>(segment.files.values, options.progress);
+      if (const auto valid = read_matrix_header(*matrix, columns_); !valid) return valid;
+      if (matrix->shape()[0] < segment.first_row + segment.rows)
+        return file_error(matrix->name(), "became shorter while it was read");
+    }
+    const auto labels =
+        read_column<double>(segment.files.labels, *matrix, segment.first_row, segment.rows);
+    if (!labels) return std::unexpected(labels.error());
+    const auto weights =
+        read_column<float>(segment.files.weights, *matrix, segment.first_row, segment.rows);
+    if (!weights) return std::unexpected(weights.error());
+    matrix->skip_rows(segment.first_row);
+
+    const Array<std::uint32_t> features = make_consecutive_features(columns_);
+    const std::uint64_t step = std::max<std::uint64_t>(1, kValuesPerBatch / columns_);
+    std::uint64_t next = 0;
+    const auto read_block = [&]() -> std::optional<Block> {
+      if (next == segment.rows) return std::nullopt;
+      const std::uint64_t count = std::min(step, segment.rows - next);
+      return Block{std::exchange(next, next + count), matrix->read_rows(count)};
+    };
+    const auto deliver = [&](Block block, OrderedTicket& ticket) -> Result<void> {
+      if (!block.values) return std::unexpected(block.values.error());
+      const std::size_t nonzeros = count_nonzeros(block.values->span());
+      Dataset batch{.name = matrix->name(),
+                    .rows = RowMatrix::dense(features.span(), std::move(*block.values), nonzeros),
+                    .feature_count = columns_,
+                    .array_columns = columns_,
+                    .lines_before = segment.first_row + block.first};
+      if (!all_finite(batch.rows.all_values())) return describe_invalid_value(batch);
+      batch.label.assign(batch.row_count(), kNoLabel);
+      if (!labels->empty())
+        std::copy_n(labels->data() + block.first, batch.row_count(), batch.label.data());
+      if (!weights->empty())
+        std::copy_n(weights->data() + block.first, batch.row_count(),
+                    std::back_inserter(batch.weight));
+      return sink(std::move(batch), ticket);
+    };
+    const auto threads =
+        static_cast<unsigned>(std::min<std::uint64_t>(options.threads, segment.rows / step + 1));
+    return parallel_for_ordered(threads, read_block, deliver);
+  }
 
  private:
-  /// Some rows of an array, starting at its row `first`.
+  struct Segment {
+    NpyPaths files;
+    std::uint64_t first_row;
+    std::uint64_t rows;
+    std::unique_ptr<NpyArray> pipe;  ///< A pipe stays open after its header; else null.
+  };
+
+  /// Some rows of a segment, starting at its row `first`.
   struct Block {
     std::uint64_t first;
     Result<Array<float>> values;
   };
 
-  Result<void> feed_rows(NpyArray& matrix, std::uint64_t rows, std::span<const double> labels,
-                         std::span<const float> weights) {
-    const std::uint64_t rows_before = std::exchange(row_count_, row_count_ + rows);
-    const std::uint64_t step = std::max<std::uint64_t>(1, kValuesPerBatch / features_.size());
-    std::uint64_t next = 0;
-    const auto read_block = [&]() -> std::optional<Block> {
-      if (next == rows) return std::nullopt;
-      const std::uint64_t count = std::min(step, rows - next);
-      return Block{std::exchange(next, next + count), matrix.read_rows(count)};
-    };
-    const auto feed_block = [&](Block block, OrderedTicket& ticket) -> Result<void> {
-      if (!block.values) return std::unexpected(block.values.error());
-      if (!all_finite(block.values->span())) return describe_invalid_value(matrix.name(), block);
-      if (ticket.wait()) ticket.release();
-      const std::size_t nonzeros = count_nonzeros(block.values->span());
-      Dataset batch{.rows = RowMatrix::dense(features_.span(), std::move(*block.values), nonzeros),
-                    .feature_count = static_cast<std::uint32_t>(features_.size())};
-      batch.array_columns = batch.feature_count;
-      const std::size_t count = batch.row_count();
-      batch.label.assign(count, kNoLabel);
-      if (!labels.empty()) std::copy_n(&labels[block.first], count, batch.label.begin());
-      if (!weights.empty())
-        batch.weight.assign(&weights[block.first], &weights[block.first] + count);
-      sink_.take(std::move(batch), rows_before + block.first);
-      if (progress_ != nullptr) progress_->rows += count;
-      return {};
-    };
-    const auto threads = static_cast<unsigned>(std::min<std::uint64_t>(threads_, rows / step + 1));
-    return parallel_for_ordered(threads, read_block, feed_block);
-  }
-
-  [[nodiscard]] std::unexpected<DataError> describe_invalid_value(const std::string& file,
-                                                                  const Block& block) const {
-    const std::span<const float> values = block.values->span();
-    const auto found = std::ranges::find_if(values, [](float x) { return !std::isfinite(x); });
-    const auto at = static_cast<std::uint64_t>(found - values.begin());
-    return file_error(
-        file, fmt::format("the value at [{}, {}] is {}",
-                          skipped_ + block.first + at / features_.size(), at % features_.size(),
-                          std::isnan(*found) ? "NaN; fill in missing values, or use CSV"
-                                             : "infinite or too large for float32"));
-  }
-
-  unsigned threads_;
-  LoadProgress* progress_;
-  RowSink& sink_;
-  Array<std::uint32_t> features_;  ///< of every row; empty before the first file
-  std::uint64_t row_count_ = 0;
-  std::uint64_t skipped_ = 0;  ///< the rows of the current file before its segment
+  std::vector<Segment> segments_;
+  std::uint32_t columns_ = 0;
 };
 
 /// Returns one file of `pattern` for each of the `matrices`, or empty names if `pattern` is empty.
@@ -160,19 +174,6 @@ Result<std::vector<std::string>> list_companions(const std::string& pattern,
   return file_error(pattern, fmt::format("the number of matching files is {}; expected {}, one for "
                                          "each array of rows",
                                          files.size(), matrices.size()));
-}
-
-/// Expands the patterns in `paths`.
-Result<std::vector<NpyPaths>> list_file_sets(const NpyPaths& paths) {
-  const std::vector<std::string> matrices = list_files(paths.values);
-  const auto labels = list_companions(paths.labels, matrices);
-  if (!labels) return std::unexpected(labels.error());
-  const auto weights = list_companions(paths.weights, matrices);
-  if (!weights) return std::unexpected(weights.error());
-  std::vector<NpyPaths> sets;
-  for (std::size_t i = 0; i < matrices.size(); ++i)
-    sets.push_back({matrices[i], (*labels)[i], (*weights)[i]});
-  return sets;
 }
 
 }  // namespace
@@ -199,41 +200,19 @@ std::optional<NpyPaths> parse_npy_paths(const std::string& text) {
       .values = take_path(rest), .labels = take_path(rest), .weights = std::string(rest)};
 }
 
-Result<void> feed_npy_files(const NpyPaths& paths, unsigned threads, LoadProgress* progress,
-                            RowSink& sink) {
-  const auto sets = list_file_sets(paths);
-  if (!sets) return std::unexpected(sets.error());
-  NpyFeeder feeder(threads, progress, sink);
-  for (const NpyPaths& files : *sets) {
-    if (const auto fed = feeder.feed({files}); !fed) return fed;
+Result<std::unique_ptr<Source>> open_npy_files(const NpyPaths& paths, bool is_divided) {
+  const std::vector<std::string> matrices = list_files(paths.values);
+  const auto labels = list_companions(paths.labels, matrices);
+  if (!labels) return std::unexpected(labels.error());
+  const auto weights = list_companions(paths.weights, matrices);
+  if (!weights) return std::unexpected(weights.error());
+  const std::uint64_t max_bytes = is_divided ? choose_segment_bytes(matrices) : UINT64_MAX;
+  auto source = std::make_unique<NpySource>();
+  for (std::size_t i = 0; i < matrices.size(); ++i) {
+    const auto added = source->add({matrices[i], (*labels)[i], (*weights)[i]}, max_bytes);
+    if (!added) return std::unexpected(added.error());
   }
-  if (feeder.row_count() > 0) return {};
-  return std::unexpected(DataError{.file = paths.values,
-                                   .reason = "no rows; expected at least one",
-                                   .cause = DataError::Cause::kNoRows});
-}
-
-Result<std::vector<NpySegment>> split_npy_files(const NpyPaths& paths) {
-  const auto sets = list_file_sets(paths);
-  if (!sets) return std::unexpected(sets.error());
-  const std::uint64_t max_bytes = choose_segment_bytes(list_files(paths.values));
-  std::vector<NpySegment> segments;
-  std::uint64_t columns = 0;
-  for (const NpyPaths& files : *sets) {
-    NpyArray matrix(files.values, nullptr);
-    if (auto valid = read_matrix_header(matrix, columns); !valid)
-      return std::unexpected(valid.error());
-    columns = matrix.shape()[1];
-    const std::uint64_t rows = matrix.shape()[0];
-    const std::uint64_t step = rows / (regular_file_size(files.values) / max_bytes + 1) + 1;
-    for (std::uint64_t first = 0; first < rows; first += step)
-      segments.push_back({files, first, std::min(step, rows - first), columns});
-  }
-  return segments;
-}
-
-Result<void> feed_segment(const NpySegment& segment, RowSink& sink) {
-  return NpyFeeder(1, nullptr, sink).feed(segment);
+  return source;
 }
 
 }  // namespace hogwild::sgd

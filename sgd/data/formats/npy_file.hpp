@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "sgd/base/error.hpp"
-#include "sgd/data/dataset/dataset.hpp"
+#include "sgd/data/dataset/source.hpp"
 
 namespace hogwild::sgd {
 
@@ -23,30 +23,15 @@ struct NpyPaths {
 /// not name NumPy files: its last name neither ends in `.npy` nor is that of a file in this format.
 [[nodiscard]] std::optional<NpyPaths> parse_npy_paths(const std::string& text);
 
-/// Reads the arrays in `paths` and passes their rows to `sink` in dense batches. Column j becomes
+/// Returns the source of the arrays in `paths`, whose batches are dense. Column j becomes
 /// feature j, which is svmlight id j + 1.
 ///
 /// Elements may be booleans, integers or floats of up to 64 bits in either byte order, and become
 /// 32-bit floats. Files are read sequentially, a few batches at a time, except that an array in
-/// Fortran order is mapped. `progress` may be null.
+/// Fortran order is mapped. If `is_divided`, they are cut; see choose_segment_bytes().
 /// Errors: an unreadable, truncated or malformed file; a wrong shape or element type; a value that
 /// is not finite. Source: the format is described in NumPy's documentation of `numpy.lib.format`.
-[[nodiscard]] Result<void> feed_npy_files(const NpyPaths& paths, unsigned threads,
-                                          LoadProgress* progress, RowSink& sink);
-
-/// A range of rows in one set of NumPy files, which can be read independently.
-struct NpySegment {
-  NpyPaths files;  ///< These are no patterns.
-  std::uint64_t first_row = 0;
-  std::uint64_t rows = UINT64_MAX;  ///< The range ends with the array at the latest.
-  std::uint64_t columns = 0;
-};
-
-/// Splits the arrays in `paths` into segments; see choose_segment_bytes(). It reads only their
-/// headers, and fails if those are invalid. REQUIRES: `paths` names regular files.
-[[nodiscard]] Result<std::vector<NpySegment>> split_npy_files(const NpyPaths& paths);
-
-/// Passes the rows of one segment, numbered from 0, to `sink`. Fails like feed_npy_files().
-[[nodiscard]] Result<void> feed_segment(const NpySegment& segment, RowSink& sink);
+[[nodiscard]] Result<std::unique_ptr<Source>> open_npy_files(const NpyPaths& paths,
+                                                             bool is_divided);
 
 }  // namespace hogwild::sgd

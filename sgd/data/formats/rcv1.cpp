@@ -8,7 +8,6 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <expected>
 #include <map>
 #include <optional>
@@ -20,7 +19,7 @@
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/strings.hpp"
 #include "sgd/data/formats/svmlight.hpp"
-#include "sgd/data/formats/svmlight_files.hpp"
+#include "sgd/data/formats/svmlight_source.hpp"
 #include "sgd/data/io/line_reader.hpp"
 
 namespace hogwild::sgd {
@@ -146,17 +145,18 @@ std::string resolve_path(const std::string& directory, std::string_view name) {
 
 }  // namespace
 
-Result<void> feed_lyrl2004(const std::string& directory, DataSplit split, const std::string& topic,
-                           unsigned threads, LoadProgress* progress, RowSink& sink) {
-  const auto topics = read_topics(resolve_path(directory, kQrels));
+Result<std::unique_ptr<Source>> open_lyrl2004(const std::string& directory, DataSplit split,
+                                              const std::string& topic) {
+  auto topics = read_topics(resolve_path(directory, kQrels));
   if (!topics) return std::unexpected(topics.error());
   // Open all files before reading any, so that a missing file is reported immediately.
-  std::deque<LineReader> vectors;
+  std::vector<std::string> vectors;
   const bool is_test = split == DataSplit::kTest;
   for (int i = 0; i < (is_test ? 1 : 4); ++i) {
     const std::string name = is_test ? "train" : fmt::format("test_pt{}", i);
-    vectors.emplace_back(resolve_path(directory, "lyrl2004_vectors_" + name + ".dat"), progress);
-    if (!vectors.back().status()) return vectors.back().status();
+    vectors.emplace_back(resolve_path(directory, "lyrl2004_vectors_" + name + ".dat"));
+    if (const InputFile file(vectors.back()); !file.status())
+      return std::unexpected(file.status().error());
   }
   if (!topic.empty() && !std::ranges::binary_search(topics->names, topic)) {
     return file_error(fmt::format("{}/{}", directory, kQrels),
@@ -164,18 +164,11 @@ Result<void> feed_lyrl2004(const std::string& directory, DataSplit split, const 
                                   topic, topics->names.size(),
                                   fmt::join(find_similar_names(topic, topics->names, 3), ", ")));
   }
-  const auto parse = [&](const TextBuffer& text, const std::string& file) {
+  auto parse = [all = std::move(*topics), topic](const TextBuffer& text, const std::string& file) {
     auto batch = parse_vectors(text, file);
-    return batch ? assign_topics(std::move(*batch), *topics, topic) : std::move(batch);
+    return batch ? assign_topics(std::move(*batch), all, topic) : std::move(batch);
   };
-  std::uint64_t rows = 0;
-  for (LineReader& reader : vectors) {
-    const auto extent = feed_chunks(reader, parse, threads, progress, sink, rows);
-    if (!extent) return std::unexpected(extent.error());
-    rows += extent->rows;
-  }
-  if (rows == 0) return std::unexpected(no_rows_error(directory));
-  return {};
+  return open_svmlight(vectors, /*is_divided=*/false, std::move(parse));
 }
 
 }  // namespace hogwild::sgd

@@ -3,11 +3,11 @@
 #include <string>
 
 #include "sgd/base/error.hpp"
-#include "sgd/data/dataset/dataset.hpp"
+#include "sgd/data/dataset/source.hpp"
 
 namespace hogwild::sgd {
 
-/// Reads the RCV1-v2 corpus from the directory `directory` and passes its rows to `sink`.
+/// Returns the source of the RCV1-v2 corpus in `directory`.
 ///
 /// The files have their original names, optionally with `.gz` appended:
 ///
@@ -22,8 +22,8 @@ namespace hogwild::sgd {
 /// Errors: an unreadable file; a malformed line; an unknown topic; a document without a topic,
 /// which means that the files do not belong together. Throws std::bad_alloc.
 /// Source: Lewis, Yang, Rose and Li (2004), online appendices 8 and 13.
-[[nodiscard]] Result<void> feed_lyrl2004(const std::string& directory, DataSplit split,
-                                         const std::string& topic, unsigned threads,
-                                         LoadProgress* progress, RowSink& sink);
+[[nodiscard]] Result<std::unique_ptr<Source>> open_lyrl2004(const std::string& directory,
+                                                            DataSplit split,
+                                                            const std::string& topic);
 
 }  // namespace hogwild::sgd

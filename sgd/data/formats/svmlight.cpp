@@ -311,21 +311,20 @@ DataError no_rows_error(const std::string& name) {
           .cause = DataError::Cause::kNoRows};
 }
 
-WriteResult write_svmlight(const Dataset& dataset, unsigned threads, const ByteSink& write) {
-  const bool has_signs = std::ranges::find(dataset.label, -1.0) != dataset.label.end();
-  const auto write_rows = [&](std::size_t first, std::size_t last, OrderedTicket& ticket) {
+WriteResult write_svmlight(std::span<const Dataset> batches, unsigned threads,
+                           const ByteSink& write) {
+  const bool has_signs = std::ranges::any_of(
+      batches, [](const Dataset& batch) { return std::ranges::count(batch.label, -1.0) > 0; });
+  const auto write_batch = [&](std::size_t index, std::size_t /*last*/, OrderedTicket& ticket) {
+    const Dataset& batch = batches[index];
     std::string text;
-    for (std::size_t row = first; row < last; ++row) {
-      if (has_signs && dataset.label[row] == 1.0) text += '+';
-      append_line(dataset, row, text);
+    for (std::size_t row = 0; row < batch.row_count(); ++row) {
+      if (has_signs && batch.label[row] == 1.0) text += '+';
+      append_line(batch, row, text);
     }
     return ticket.wait() ? write(text) : WriteResult();
   };
-  // Each thread holds the text of one range, so wide rows get short ranges.
-  constexpr std::size_t kEntriesPerRange = 1 << 17;
-  const std::size_t row_entries = 1 + dataset.rows.nonzero_count() / (1 + dataset.row_count());
-  const auto rows = std::clamp<std::size_t>(kEntriesPerRange / row_entries, 1, 1024);
-  return parallel_for_ranges_ordered(dataset.row_count(), rows, threads, write_rows);
+  return parallel_for_ranges_ordered(batches.size(), 1, threads, write_batch);
 }
 
 }  // namespace hogwild::sgd

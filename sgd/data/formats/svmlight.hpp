@@ -3,17 +3,14 @@
 // sgd/data/formats/ has one reader, and where needed a writer, for each format that already
 // consists of numeric features. CSV and plain text need feature extraction; see sgd/data/features/.
 //
-//   svmlight        parses and writes svmlight/LIBSVM text in memory
-//   svmlight_files  parses one or more such files, possibly compressed, in parallel
-//   csr_file        reads binary CSR arrays (`.csr`), as written from NumPy or SciPy
-//   cache_file      reads and writes a finished TrainingSet (`.hwd`)
-//   rcv1            reads the original distribution of the RCV1-v2 corpus (`lyrl2004:`)
-//   synthetic       generates a reproducible data set that resembles RCV1 (`synth:rcv1`)
+//   svmlight         parses and writes svmlight/LIBSVM text in memory
+//   svmlight_source  reads one or more such files, which may be compressed
+//   npy_file         reads NumPy arrays
+//   row_file         reads and writes hogwild's own binary rows (`.hwd`)
+//   rcv1             reads the original distribution of the RCV1-v2 corpus (`lyrl2004:`)
+//   synthetic        generates a reproducible data set that resembles RCV1 (`synth:rcv1`)
 //
-// Each feed_*() function validates its input and pushes batches of rows into a RowSink, possibly
-// from several threads. It returns the earliest error in the input, regardless of the number of
-// threads. The cache is the exception: it is already in training layout, so open_cache() maps it
-// and returns a TrainingSet directly.
+// Each reader is a Source. A new format needs one file here, and a line in open_source().
 
 #include <string>
 
@@ -38,7 +35,7 @@ inline constexpr const char* kWeightHint =
 /// line may omit. A row may lack features or labels; blank and comment lines are skipped. Numbers
 /// round to the nearest float, exactly as in std::from_chars. Underflow gives 0; overflow fails.
 ///
-/// The features of each row are sorted, and the fingerprint is not set. An error names the first
+/// The features of each row are sorted. An error names the first
 /// invalid line, counted from the start of `text`, and uses `name` as the file name.
 [[nodiscard]] Result<Dataset> parse_svmlight_lines(const TextBuffer& text, const std::string& name);
 
@@ -48,12 +45,12 @@ inline constexpr const char* kWeightHint =
 /// Returns the error for the svmlight input `name` that contains no rows.
 [[nodiscard]] DataError no_rows_error(const std::string& name);
 
-/// Writes `dataset` as svmlight text, whose labels and entries parse back bit for bit.
+/// Writes `batches` as svmlight text, whose labels and entries parse back bit for bit.
 ///
 /// Each line is `label id:value id:value …`, with ascending ids and the shortest exact form of each
 /// value. The label 1 is written as +1 if the label -1 occurs. A row with neither a label nor a
 /// feature would be a blank line, so it gets the entry 1:0. Row weights are not written.
-[[nodiscard]] WriteResult write_svmlight(const Dataset& dataset, unsigned threads,
+[[nodiscard]] WriteResult write_svmlight(std::span<const Dataset> batches, unsigned threads,
                                          const ByteSink& write);
 
 }  // namespace hogwild::sgd

@@ -303,10 +303,8 @@ std::vector<float> inverse_frequencies(const Corpus& corpus, std::uint64_t seed,
   return weights;
 }
 
-}  // namespace
-
-void feed_synthetic_rcv1(std::uint64_t row_count, std::uint64_t seed, DataSplit split,
-                         unsigned threads, RowSink& sink) {
+Result<void> generate_documents(std::uint64_t row_count, std::uint64_t seed, DataSplit split,
+                                unsigned threads, const BatchSink& sink) {
   constexpr std::size_t kStep = 512;
   const std::uint64_t stream = split == DataSplit::kTrain ? kTrainStream : kTestStream;
   const Corpus corpus = make_corpus(seed, threads);
@@ -315,13 +313,14 @@ void feed_synthetic_rcv1(std::uint64_t row_count, std::uint64_t seed, DataSplit 
   for (std::uint32_t times = 1; times <= kMaxRepeats; ++times) {
     repeat_weight[times] = 1.0F + static_cast<float>(std::log(static_cast<double>(times)));
   }
-  parallel_for_ranges(row_count, kStep, threads, [&](std::size_t first, std::size_t last) {
+  const auto generate = [&](std::size_t first, std::size_t last, OrderedTicket& ticket) {
     std::vector<DocumentDraft> documents;
     std::uint64_t terms = 0;
     for (std::size_t row = first; row < last; ++row) {
       terms += documents.emplace_back(begin_document(seed, stream, row)).terms;
     }
-    Dataset batch{.rows = RowMatrix(documents.size(), terms)};
+    Dataset batch{
+        .name = "synth:rcv1", .rows = RowMatrix(documents.size(), terms), .lines_before = first};
     FeatureSet seen;
     Array<float> weight(kTerms);
     std::uint64_t entry = 0;
@@ -342,8 +341,34 @@ void feed_synthetic_rcv1(std::uint64_t row_count, std::uint64_t seed, DataSplit 
       batch.rows.starts()[batch.label.size()] = entry;
     }
     batch.feature_count = std::ranges::max(batch.rows.all_features()) + 1;
-    sink.take(std::move(batch), first);
-  });
+    return sink(std::move(batch), ticket);
+  };
+  return parallel_for_ranges_ordered(row_count, kStep, threads, generate);
+}
+
+class SyntheticSource final : public Source {
+ public:
+  SyntheticSource(std::uint64_t rows, std::uint64_t seed, DataSplit split)
+      : rows_(rows), seed_(seed), split_(split) {
+    add_segment(0);
+  }
+
+  Result<void> read(std::size_t /*segment*/, const ReadOptions& options,
+                    const BatchSink& sink) override {
+    return generate_documents(rows_, seed_, split_, options.threads, sink);
+  }
+
+ private:
+  std::uint64_t rows_;
+  std::uint64_t seed_;
+  DataSplit split_;
+};
+
+}  // namespace
+
+std::unique_ptr<Source> open_synthetic_rcv1(std::uint64_t row_count, std::uint64_t seed,
+                                            DataSplit split) {
+  return std::make_unique<SyntheticSource>(row_count, seed, split);
 }
 
 }  // namespace hogwild::sgd

@@ -2,16 +2,16 @@
 
 #include <cstdint>
 
-#include "sgd/data/dataset/dataset.hpp"
+#include "sgd/data/dataset/source.hpp"
 
 namespace hogwild::sgd {
 
-/// Generates `row_count` rows of the synthetic data set `synth:rcv1` and passes them to `sink`.
+/// Returns a source of `row_count` rows of the synthetic data set `synth:rcv1`.
 ///
 /// Like RCV1, it has 47,236 features and unit-norm rows of about 76 nonzeros. Values have six
 /// significant digits, so they survive a round trip through text. A row depends only on the seed,
 /// the split and its index, so a larger set starts with the smaller. The output must never change.
-void feed_synthetic_rcv1(std::uint64_t row_count, std::uint64_t seed, DataSplit split,
-                         unsigned threads, RowSink& sink);
+[[nodiscard]] std::unique_ptr<Source> open_synthetic_rcv1(std::uint64_t row_count,
+                                                          std::uint64_t seed, DataSplit split);
 
 }  // namespace hogwild::sgd

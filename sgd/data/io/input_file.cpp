@@ -16,8 +16,6 @@
 #include <system_error>
 #include <utility>
 
-#include "sgd/base/mix64.hpp"
-
 namespace hogwild::sgd {
 
 namespace {
@@ -94,8 +92,9 @@ InputFile::InputFile(std::string path, LoadProgress* progress)
     fail("is a directory; expected a file, or for DATA a directory that contains files");
   } else if (S_ISREG(file.st_mode)) {
     const auto size = static_cast<std::size_t>(file.st_size);
-    if (progress_ != nullptr) progress_->total_bytes += size;
+    if (progress_ != nullptr && name_ == "-") progress_->total_bytes += size;
     if (name_ != "-") size_ = size;
+    modified_ = file.st_mtim;
   }
 }
 
@@ -123,13 +122,26 @@ Result<MappedFile> InputFile::map() const {
   return MappedFile(new std::string_view(static_cast<const char*>(memory), size_), unmap);
 }
 
-std::uint64_t InputFile::read_version() const {
-  struct stat file {};
-  if (fstat(descriptor_, &file) != 0) return 0;
-  std::uint64_t hash = 0;
-  for (const std::int64_t part : {file.st_size, file.st_ctim.tv_sec, file.st_ctim.tv_nsec})
-    hash = mix64(hash ^ static_cast<std::uint64_t>(part));
-  return hash;
+bool InputFile::has_changed() const {
+  struct stat now {};
+  return fstat(descriptor_, &now) != 0 || now.st_mtim.tv_sec != modified_.tv_sec ||
+         now.st_mtim.tv_nsec != modified_.tv_nsec;
+}
+
+Result<void> InputFile::read_at(std::uint64_t position, std::span<std::byte> buffer) const {
+  while (status_ && !buffer.empty()) {
+    const ssize_t got =
+        pread(descriptor_, buffer.data(), buffer.size(), static_cast<off_t>(position));
+    if (got < 0 && errno == EINTR) continue;
+    if (got < 0)
+      return std::unexpected(
+          DataError{.file = name_, .reason = describe_read_error(), .cause = kUnreadable});
+    if (got == 0) return file_error(name_, "the file is truncated");
+    buffer = buffer.subspan(static_cast<std::size_t>(got));
+    position += static_cast<std::uint64_t>(got);
+    if (progress_ != nullptr) progress_->bytes += static_cast<std::uint64_t>(got);
+  }
+  return status_;
 }
 
 /// Returns the offset of the first line that starts at or after `offset`, or the end of the file.

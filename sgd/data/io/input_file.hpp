@@ -3,8 +3,8 @@
 // sgd/data/io/ turns paths into bytes and lines. It knows nothing about rows or features.
 //
 // list_files() expands a path, directory or glob pattern into file names. InputFile reads one file,
-// pipe or standard input sequentially, or maps a regular file into memory; the binary formats use
-// the mapping. LineReader sits on top of InputFile. It detects gzip, bzip2, xz and zstd by their
+// pipe or standard input sequentially, or maps a regular file into memory.
+// LineReader sits on top of InputFile. It detects gzip, bzip2, xz and zstd by their
 // magic numbers, decompresses as it reads, and returns chunks of about 1 MiB that end at line
 // boundaries, so that the parsers in sgd/data/formats/ can work on several chunks in parallel:
 //
@@ -20,6 +20,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <ctime>
 #include <limits>
 #include <memory>
 #include <span>
@@ -54,7 +55,7 @@ inline constexpr std::string_view kWeightSuffix = ".weight";
 [[nodiscard]] std::uint64_t choose_segment_bytes(const std::vector<std::string>& files);
 
 /// A read-only memory mapping of a file, which is unmapped when the last copy of the pointer is
-/// destroyed. Access raises SIGBUS if another process truncates the file; see memory_fault.hpp.
+/// destroyed. Access raises SIGBUS if another process truncates the file.
 using MappedFile = std::shared_ptr<const std::string_view>;
 
 /// Returns up to `size` leading bytes of a regular file, or an empty string for any other path.
@@ -71,7 +72,7 @@ class InputFile {
   static constexpr std::size_t kBufferBytes = std::size_t{1} << 18U;
 
   /// Opens `path`, where "-" means standard input. A failure is reported by status(). If `progress`
-  /// is not null, the file size and the bytes read are added to it.
+  /// is not null, the bytes read are added to it, and the size of standard input, if it has one.
   explicit InputFile(std::string path, LoadProgress* progress = nullptr);
   InputFile(const InputFile&) = delete;
   InputFile& operator=(const InputFile&) = delete;
@@ -79,8 +80,10 @@ class InputFile {
 
   /// Maps the whole file into memory. Fails for a pipe, standard input or an empty file.
   [[nodiscard]] Result<MappedFile> map() const;
-  /// Returns a hash of the file's current size and time of last change. Any thread may call this.
-  [[nodiscard]] std::uint64_t read_version() const;
+  /// Returns true if the file has been written to since it was opened.
+  [[nodiscard]] bool has_changed() const;
+  /// Fills `buffer` from the byte `position` on, or fails. Any thread may call this.
+  [[nodiscard]] Result<void> read_at(std::uint64_t position, std::span<std::byte> buffer) const;
   /// Limits the input to the lines whose first byte lies in the byte range [first, last).
   /// REQUIRES: the input is a regular file, and nothing has been read yet.
   void restrict_to_lines(std::uint64_t first, std::uint64_t last);
@@ -113,6 +116,7 @@ class InputFile {
   int descriptor_;
   /// The size of a regular file, else 0. It is also 0 for standard input, which may start mid-file.
   std::size_t size_ = 0;
+  std::timespec modified_{};
 
   std::vector<char> buffer_;
   std::string_view unread_;  ///< the peeked but unconsumed bytes in buffer_

@@ -192,22 +192,38 @@ std::string describe_unsupported_format(std::string_view prefix) {
 std::expected<void, std::string> validate_text_prefix(std::string_view prefix) {
   if (looks_compressed(prefix))
     return std::unexpected("the text is still compressed; decompress it first");
-  if (!looks_like_cache(prefix) && !looks_like_csr(prefix)) {
+  if (!looks_like_row_file(prefix)) {
     std::string reason = describe_unsupported_format(prefix);
     if (reason.empty()) return {};
     return std::unexpected(std::move(reason));
   }
   return std::unexpected(
-      fmt::format("{}, not text; such rows must be the only DATA, in a regular, uncompressed file",
-                  looks_like_csr(prefix) ? "rows as CSR (.csr)" : "a cache (.hwd)"));
+      "a row file (.hwd), not text; such rows must be the only DATA, in a regular, uncompressed "
+      "file");
+}
+
+std::vector<TextSegment> list_text_segments(const std::vector<std::string>& files,
+                                            bool is_divided) {
+  const std::uint64_t step = choose_segment_bytes(files);
+  std::vector<TextSegment> segments;
+  for (const std::string& file : files) {
+    const std::uint64_t size = regular_file_size(file);
+    if (!is_divided || size <= step || is_compressed_file(file)) {
+      segments.push_back({.file = file, .bytes = size, .is_whole = true});
+      continue;
+    }
+    for (std::uint64_t first = 0; first < size; first += step)
+      segments.push_back({file, first, std::min(step, size - first)});
+  }
+  return segments;
 }
 
 LineReader::LineReader(std::string path, LoadProgress* progress)
     : input_(std::move(path), progress) {}
 
-LineReader::LineReader(const TextSegment& segment, std::size_t chunk_bytes)
-    : input_(segment.file), chunk_bytes_(chunk_bytes), starts_file_(segment.first == 0) {
-  input_.restrict_to_lines(segment.first, segment.first + segment.bytes);
+LineReader::LineReader(const TextSegment& segment, std::size_t chunk_bytes, LoadProgress* progress)
+    : input_(segment.file, progress), chunk_bytes_(chunk_bytes), starts_file_(segment.first == 0) {
+  if (!segment.is_whole) input_.restrict_to_lines(segment.first, segment.first + segment.bytes);
 }
 
 std::optional<TextBuffer> LineReader::next() {
@@ -231,6 +247,14 @@ std::optional<TextBuffer> LineReader::next() {
   }
   if (!status() || text.size() == 0) return std::nullopt;
   return text;
+}
+
+Result<void> LineReader::finish(Result<void> parsed) {
+  constexpr int kMaxChunksAfterError = 128;
+  if (parsed) return status();
+  if (!is_compressed() || parsed.error().line == 0) return parsed;
+  for (int i = 0; i < kMaxChunksAfterError && next();) ++i;
+  return status() ? parsed : status();
 }
 
 void LineReader::fill(TextBuffer& text, std::size_t count) {
@@ -301,6 +325,7 @@ Result<TextBuffer> read_decompressed(const std::string& path) {
 }
 
 DataError locate_error(const TextSegment& segment, DataError error) {
+  if (segment.first == 0) return error;
   InputFile before(segment.file);
   before.restrict_to_lines(0, segment.first);
   while (error.line != 0) {

@@ -16,13 +16,19 @@
 
 namespace hogwild::sgd {
 
-/// A section of a text file that can be read independently: either a whole compressed file, or
-/// the lines of an uncompressed file that start in the byte range [first, first + bytes).
+/// A section of a text that can be read independently: the lines of an uncompressed file that start
+/// in the byte range [first, first + bytes), or all of a file or a pipe.
 struct TextSegment {
   std::string file;
   std::uint64_t first = 0;
   std::uint64_t bytes = 0;
+  bool is_whole = false;  ///< If true, `bytes` is no limit. It is 0 for a pipe.
 };
+
+/// Returns one segment for each of `files`. If `is_divided`, uncompressed files are cut into
+/// several; see choose_segment_bytes(). The result depends only on sizes and magic numbers.
+[[nodiscard]] std::vector<TextSegment> list_text_segments(const std::vector<std::string>& files,
+                                                          bool is_divided);
 
 /// Returns true if `bytes` starts with the magic number of gzip, bzip2, xz or zstd. Needs 4 bytes.
 [[nodiscard]] bool looks_compressed(std::string_view bytes);
@@ -37,7 +43,7 @@ struct TextSegment {
 /// program. The message has a placeholder if `pattern` is empty or would need escaping.
 [[nodiscard]] std::string describe_parquet_pipe(std::string_view pattern = {});
 /// Checks that a file that starts with `prefix` may be plain text. Returns an error message if it
-/// is compressed, a binary cache, a CSR file, or in a recognized unsupported format.
+/// is compressed, a row file, or in a recognized unsupported format.
 [[nodiscard]] std::expected<void, std::string> validate_text_prefix(std::string_view prefix);
 
 /// Reads a file, a pipe or standard input as a sequence of chunks that consist of whole lines.
@@ -55,7 +61,8 @@ class LineReader {
   /// Opens `path`, where "-" means standard input. Adds the bytes read to `progress`, if not null.
   explicit LineReader(std::string path, LoadProgress* progress = nullptr);
   /// Opens the lines of `segment` only, to be read in chunks of about `chunk_bytes`.
-  explicit LineReader(const TextSegment& segment, std::size_t chunk_bytes = kChunkBytes);
+  explicit LineReader(const TextSegment& segment, std::size_t chunk_bytes = kChunkBytes,
+                      LoadProgress* progress = nullptr);
 
   /// Returns the next chunk, or nullopt at the end of the input or after an error. Every chunk but
   /// the last ends in a newline.
@@ -64,6 +71,10 @@ class LineReader {
   /// followed by garbage; or the decompressed data is in a binary or unsupported format.
   [[nodiscard]] const Result<void>& status() const { return input_.status(); }
 
+  /// Returns the result of reading, given that of parsing the chunks so far. Corrupt compressed
+  /// data
+  /// yield garbage before a checksum fails, so it reads on for about a second to find that cause.
+  [[nodiscard]] Result<void> finish(Result<void> parsed);
   [[nodiscard]] const std::string& name() const { return input_.name(); }
   /// Returns true if the chunks so far hold all of the input.
   [[nodiscard]] bool is_at_end() const { return at_end_; }

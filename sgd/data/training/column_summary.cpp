@@ -1,10 +1,16 @@
 #include "sgd/data/training/column_summary.hpp"
 
 #include <algorithm>
+#include <boost/unordered/unordered_flat_map.hpp>
 #include <cmath>
+#include <numeric>
 #include <utility>
 
+#include "sgd/base/parallel.hpp"
 #include "sgd/data/training/column_scale.hpp"
+#include "sgd/data/training/feature_index.hpp"
+#include "sgd/data/training/feature_totals.hpp"
+#include "sgd/data/training/standardization.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -15,10 +21,6 @@ constexpr std::uint32_t kMaxMeasuredFeatures = 1U << 17U;
 constexpr std::uint64_t kPilotRows = 32;
 constexpr int kColumnResolution = 2;  ///< See SketchBuilder.
 
-void keep_extreme(float& extreme, float value) {
-  extreme = std::abs(value) > std::abs(extreme) ? value : extreme;
-}
-
 EntryStats to_entry_stats(const Moments& moments, double total_weight) {
   if (moments.weight() == 0.0) return {};
   return {.share = static_cast<float>(std::min(1.0, moments.weight() / total_weight)),
@@ -26,84 +28,144 @@ EntryStats to_entry_stats(const Moments& moments, double total_weight) {
           .deviation = static_cast<float>(moments.deviation())};
 }
 
-/// Measures the features of a TrainingSet on its first rows, which are a random sample.
+/// Returns a small rank for each feature of `sums`. Frequent features come first. The others follow
+/// in the order in which the shuffled rows first have them.
+std::vector<std::uint32_t> rank_features(const RowSelection& rows, const FeatureTotals& sums) {
+  constexpr std::uint64_t kCountedRows = 8192;
+  std::vector<std::uint32_t> ranks(sums.ids.size());
+  if (is_dense_enough(rows.nonzero_count(), rows.row_count(), ranks.size())) return ranks;
+  const FeatureIndex positions = FeatureIndex::from_features(sums.ids);
+  const std::vector<SampledRow> sample = sample_rows(rows, kCountedRows);
+  for (const auto [batch, row] : sample)
+    batch->rows.for_each_nonzero(row,
+                                 [&](std::uint32_t id, float) { ++ranks[positions.to_index(id)]; });
+  const std::uint64_t rare_ranks = std::min(rows.row_count(), ranks.size());
+  for (std::size_t i = 0; i < ranks.size(); ++i) {
+    const std::size_t count = std::min<std::size_t>(ranks[i], sample.size());
+    const std::uint64_t first_row = sums.totals[i].first_key * rare_ranks >> FeatureTotal::kKeyBits;
+    ranks[i] =
+        static_cast<std::uint32_t>(count > 1 ? sample.size() - count : sample.size() + first_row);
+  }
+  return ranks;
+}
+
+/// Returns the features of `rows` in training order, by a counting sort of their ranks.
+std::vector<FeatureSize> order_features(const RowSelection& rows, const FeatureTotals& sums) {
+  if (sums.ids.empty()) return {};
+  const std::vector<std::uint32_t> ranks = rank_features(rows, sums);
+  std::vector<std::uint32_t> next(std::ranges::max(ranks) + 2);
+  for (const std::uint32_t rank : ranks) ++next[rank + 1];
+  std::partial_sum(next.begin(), next.end(), next.begin());
+  std::vector<FeatureSize> features(ranks.size());
+  for (std::size_t i = 0; i < ranks.size(); ++i) {
+    const double mean_square = sums.totals[i].squares / static_cast<double>(rows.row_count());
+    features[next[ranks[i]]++] = {sums.ids[i], static_cast<float>(std::sqrt(mean_square)),
+                                  sums.totals[i].extreme};
+  }
+  return features;
+}
+
+/// Returns the power of two, at most 0, that brings the median norm of the non-empty rows of
+/// `sample` into [0.5005, 1.001).
+std::int32_t choose_scale_exponent(std::span<const SampledRow> sample) {
+  std::vector<double> norms;
+  for (const auto [batch, row] : sample) {
+    if (const double norm = l2_norm(batch->rows.values(row)); norm > 0.0) norms.push_back(norm);
+  }
+  if (norms.empty()) return 0;
+  const auto median = norms.begin() + std::ssize(norms) / 2;
+  std::ranges::nth_element(norms, median);
+  return std::min(0, -1 - std::ilogb(*median / kUnitRowNorm));
+}
+
+/// Adds the extreme of feature `index` to its sketch, with the weight of one row, if it is an
+/// outlier far beyond the extreme of the sample, `sampled`.
+void add_extreme(std::uint32_t index, float sampled, ColumnSummary& summary) {
+  const float value = summary.features[index].extreme;
+  if (std::abs(value) <= 2 * std::abs(sampled) || summary.entry_stats(index).share == 0.0F) return;
+  const double weight = 1.0 / static_cast<double>(summary.rows);
+  EntryStats& stats = summary.entries[index];
+  auto sketch = std::ranges::lower_bound(summary.sketches, index, {}, &ColumnSketch::index);
+  if (sketch != summary.sketches.end() && sketch->index == index) {
+    sketch->values.push_back({value, weight});
+  } else if (stats.share >= kMinVaryingShare) {
+    sketch = summary.sketches.insert(sketch, {index, summary.describe(index)});
+    sketch->values.push_back({value, weight});
+  }
+  Moments moments;
+  moments.add_group(stats.mean, stats.deviation, stats.share);
+  moments.add(value, weight);
+  stats = to_entry_stats(moments, 1.0);
+}
+
+/// Measures the distributions of the leading features on a sample of the rows.
 class SampleSurvey {
  public:
-  /// Takes up to `max_rows` rows of `set` that have a positive weight.
-  SampleSurvey(const TrainingSet& set, std::uint64_t max_rows) : set_(set) {
-    for (; end_ < set.rows.row_count() && sample_.size() < max_rows; ++end_) {
-      if (set.rows.weight(end_) == 0.0) continue;
-      sample_.push_back(end_);
-      weight_ += set.rows.weight(end_);
-    }
+  SampleSurvey(const RowSelection& rows, std::uint64_t count, std::span<const FeatureSize> features,
+               unsigned threads)
+      : threads_(threads),
+        rows_per_task_(1 +
+                       kTaskEntries * rows.row_count() / (rows.nonzero_count() + rows.row_count())),
+        sample_(sample_rows(rows, count)),
+        pilot_(sample_rows(rows, kPilotRows)) {
+    std::vector<std::uint32_t> ids;
+    for (const FeatureSize& feature : features) ids.push_back(feature.id);
+    index_ = FeatureIndex::from_features(ids);
+    extremes_.resize(std::min(index_.size(), kMaxMeasuredFeatures));
+    for (const auto [batch, row] : sample_) weight_ += batch->row_weight(row);
   }
 
-  [[nodiscard]] ColumnSummary summarize() const {
-    ColumnSummary summary{.rows = set_.rows.row_count(),
-                          .sampled_rows = end_,
-                          .nonzeros = set_.rows.nonzero_count(),
-                          .mean_weight = set_.rows.labels().mean_weight(),
-                          .max_norm = set_.scale.max_norm,
-                          .scale_exponent = std::ilogb(set_.scale.factor)};
-    summary.features.reserve(set_.feature_index.size());
-    for (std::uint32_t j = 0; j < set_.feature_index.size(); ++j) {
-      summary.features.push_back({set_.feature_index.to_feature(j),
-                                  static_cast<float>(std::sqrt(set_.mean_square[j]) * unit_)});
-    }
+  /// Completes `summary`, which has the features of the constructor.
+  void add_to(ColumnSummary& summary) && {
+    if (summary.max_norm > kUnitRowNorm) summary.scale_exponent = choose_scale_exponent(sample_);
     measure_entries(summary);
     sketch_columns(summary);
-    return summary;
-  }
-
-  /// Returns true if some feature is so much larger in all rows than in the sample that the other
-  /// rows must have a huge value.
-  [[nodiscard]] bool lacks_huge_value(const ColumnSummary& summary) const {
-    constexpr double kHugeRatio = 8;         // in typical row norms
-    constexpr double kMaxSamplingError = 4;  // as a factor on a mean square
-    constexpr double kMaxCheapRows = 1e6;    // Among more rows, one such value is not worth a pass.
-    const double huge = kHugeRatio * estimate_median_norm();
-    const double excess = huge * huge / std::min(static_cast<double>(summary.rows), kMaxCheapRows);
-    for (std::uint32_t j = 0; j < summary.features.size(); ++j) {
-      const EntryStats stats = summary.entry_stats(j);
-      const bool is_frequent = stats.share >= kMinVaryingShare;
-      if (!is_frequent && summary.max_norm <= huge) continue;
-      const double expected = kMaxSamplingError * stats.mean_square() + (is_frequent ? 0 : excess);
-      if (std::pow(double{summary.features[j].root_mean_square}, 2) > expected) return true;
-    }
-    return false;
+    for (std::uint32_t j = 0; j < summary.entries.size(); ++j)
+      add_extreme(j, extremes_[j], summary);
   }
 
  private:
   /// Calls visit(index, value, weight) for the entries of `rows` whose index is below `features`.
+  /// The calls are in order, but all threads fetch the entries, which are scattered over the
+  /// memory.
   template <class Visit>
-  void for_each_entry(std::span<const std::uint64_t> rows, std::size_t features,
+  void for_each_entry(std::span<const SampledRow> rows, std::size_t features,
                       const Visit& visit) const {
-    for (const std::uint64_t row : rows) {
-      const double weight = set_.rows.weight(row);
-      set_.rows.for_each_nonzero(row, [&, unit = unit_](std::uint32_t j, float value) {
-        if (j < features) visit(j, unit * double{value}, weight);
-      });
-    }
+    struct Entry {
+      std::uint32_t index;
+      float value;
+      float weight;
+    };
+    const auto visit_range = [&](std::size_t first, std::size_t last, OrderedTicket& ticket) {
+      const auto range = rows.subspan(first, last - first);
+      std::size_t capacity = 0;
+      for (const auto [batch, row] : range) {
+        capacity += batch->rows.values(row).size();
+        __builtin_prefetch(batch->rows.values(row).data());
+      }
+      Array<Entry> entries(capacity);
+      Entry* end = entries.data();
+      for (const auto [batch, row] : range) {
+        const float weight = batch->row_weight(row);
+        batch->rows.for_each_nonzero(row, [&](std::uint32_t id, float value) {
+          *end = {index_.to_index(id), value, weight};
+          end += end->index < features ? 1 : 0;
+        });
+      }
+      if (ticket.wait()) {
+        for (const auto [index, value, weight] : std::span(entries.data(), end))
+          visit(index, double{value}, double{weight});
+      }
+      return Result<void>();
+    };
+    parallel_for_ranges_ordered(rows.size(), rows_per_task_, threads_, visit_range).value();
   }
 
-  [[nodiscard]] std::span<const std::uint64_t> pilot_rows() const {
-    return std::span(sample_).first(std::min<std::size_t>(sample_.size(), kPilotRows));
-  }
-
-  [[nodiscard]] double estimate_median_norm() const {
-    ValueSketch norms;
-    for (const std::uint64_t row : pilot_rows()) {
-      if (const double norm = l2_norm(set_.rows.values(row)); norm > 0.0)
-        norms.push_back({norm * unit_, 1.0});
-    }
-    return norms.empty() ? 0.0 : find_weighted_median(norms);
-  }
-
-  void measure_entries(ColumnSummary& summary) const {
-    std::vector<Moments> moments(std::min(set_.feature_index.size(), kMaxMeasuredFeatures));
+  void measure_entries(ColumnSummary& summary) {
+    std::vector<Moments> moments(extremes_.size());
     for_each_entry(sample_, moments.size(), [&](std::uint32_t j, double value, double weight) {
       moments[j].add(value, weight);
-      keep_extreme(summary.features[j].extreme, static_cast<float>(value));
+      keep_extreme(extremes_[j], static_cast<float>(value));
     });
     while (!moments.empty() && moments.back().weight() == 0.0) moments.pop_back();
     for (const Moments& each : moments) summary.entries.push_back(to_entry_stats(each, weight_));
@@ -122,7 +184,7 @@ class SampleSurvey {
     }
     if (slots.empty()) return;
     std::vector<ValueSketch> pilots(summary.sketches.size());
-    for_each_entry(pilot_rows(), slots.size(), [&](std::uint32_t j, double value, double weight) {
+    for_each_entry(pilot_, slots.size(), [&](std::uint32_t j, double value, double weight) {
       if (slots[j] != kNone) pilots[slots[j]].push_back({value, weight});
     });
     std::vector<SketchBuilder> builders;
@@ -138,46 +200,16 @@ class SampleSurvey {
     }
   }
 
-  const TrainingSet& set_;
-  double unit_ = 1.0 / double{set_.scale.factor};  ///< Converts values to the units of the input.
-  std::vector<std::uint64_t> sample_;
-  std::uint64_t end_ = 0;  ///< The row after the last one of the sample.
+  static constexpr std::uint64_t kTaskEntries = 1 << 15;
+
+  unsigned threads_;
+  std::size_t rows_per_task_;
+  std::vector<SampledRow> sample_;
+  std::vector<SampledRow> pilot_;
+  FeatureIndex index_;
+  std::vector<float> extremes_;  ///< By index, within the sample.
   double weight_ = 0.0;
 };
-
-/// Returns false if the mean squares of `set` mislead. They include rows of weight 0, whose values
-/// may be anything, and are fixed-point numbers, in which a small feature vanishes beside a huge
-/// one.
-bool has_reliable_squares(const TrainingSet& set, const ColumnSummary& summary) {
-  if (std::ranges::count(set.rows.weights(), 0.0F) > 0) return false;
-  const double resolution =
-      0x1p-30 * std::sqrt(static_cast<double>(summary.rows)) * summary.max_norm;
-  return set.rows.unverified().is_dense() ||
-         std::ranges::none_of(summary.entries, [&](EntryStats stats) {
-           const double magnitude = std::abs(stats.mean) + stats.deviation;
-           return magnitude > 0.0 && magnitude < resolution;
-         });
-}
-
-/// Records that `value` is the extreme of feature `index` in all rows. If it is an outlier that the
-/// sample has missed, it enters the sketch with the weight of one row.
-void add_extreme(std::uint32_t index, float value, ColumnSummary& summary) {
-  const float sampled = std::exchange(summary.features[index].extreme, value);
-  if (std::abs(value) <= 2 * std::abs(sampled) || summary.entry_stats(index).share == 0.0F) return;
-  const double weight = 1.0 / static_cast<double>(summary.rows);
-  EntryStats& stats = summary.entries[index];
-  auto sketch = std::ranges::lower_bound(summary.sketches, index, {}, &ColumnSketch::index);
-  if (sketch != summary.sketches.end() && sketch->index == index) {
-    sketch->values.push_back({value, weight});
-  } else if (stats.share >= kMinVaryingShare) {
-    sketch = summary.sketches.insert(sketch, {index, summary.describe(index)});
-    sketch->values.push_back({value, weight});
-  }
-  Moments moments;
-  moments.add_group(stats.mean, stats.deviation, stats.share);
-  moments.add(value, weight);
-  stats = to_entry_stats(moments, 1.0);
-}
 
 /// Sets the features and entries of `all`, whose other fields must be set.
 void combine_features(std::span<const ColumnSummary* const> parts, ColumnSummary& all) {
@@ -248,13 +280,6 @@ void combine_sketches(std::span<const ColumnSummary* const> parts, ColumnSummary
 
 }  // namespace
 
-std::uint64_t count_sample_rows(const RowMatrix& rows) {
-  constexpr std::uint64_t kSampleValues = 2'000'000;
-  constexpr std::uint64_t kMinRows = 1024;  // A mean's standard error is then σ/32.
-  const std::uint64_t length = std::max<std::uint64_t>(1, rows.entry_count() / rows.row_count());
-  return std::max(kMinRows, kSampleValues / length);
-}
-
 double EntryStats::mean_square(double centre) const {
   const double present = std::pow(double{mean} - centre, 2) + std::pow(double{deviation}, 2);
   return double{share} * present + (1.0 - double{share}) * centre * centre;
@@ -271,42 +296,52 @@ ValueSketch ColumnSummary::describe(std::uint32_t index) const {
   return values;
 }
 
-ColumnSummary summarize_columns(const TrainingSet& set) {
-  const TrainingRows& rows = set.rows;
-  const SampleSurvey survey(set, count_sample_rows(rows.unverified()));
-  ColumnSummary summary = survey.summarize();
-  if (has_reliable_squares(set, summary) && !survey.lacks_huge_value(summary)) return summary;
-  FeatureTotals totals;
-  totals.add(rows.matrix(), rows.weights());
-  for (FeatureSize& feature : summary.features) feature.root_mean_square = 0.0F;
-  for (const auto [index, root, extreme] : totals.list(summary.rows)) {
-    summary.features[index].root_mean_square = root / set.scale.factor;
-    add_extreme(index, extreme / set.scale.factor, summary);
-  }
-  return summary;
+std::vector<SampledRow> sample_rows(const RowSelection& rows, std::uint64_t count) {
+  std::uint64_t candidates = 0;
+  rows.for_each_row([&](const Dataset& batch, std::size_t row, std::uint64_t /*number*/) {
+    candidates += batch.row_weight(row) > 0.0F ? 1U : 0U;
+  });
+  const std::uint64_t max_key = candidates <= count ? UINT64_MAX : UINT64_MAX / candidates * count;
+  std::vector<SampledRow> sample;
+  rows.for_each_row([&](const Dataset& batch, std::size_t row, std::uint64_t number) {
+    if (row_key(number) <= max_key && batch.row_weight(row) > 0.0F) sample.push_back({&batch, row});
+  });
+  return sample;
 }
 
-ColumnSummary summarize_columns(const TrainingSet& sample, const FeatureTotals& totals,
-                                std::uint64_t rows, std::uint64_t nonzeros) {
-  ColumnSummary summary = SampleSurvey(sample, rows).summarize();
-  summary.rows = rows;
-  summary.nonzeros = nonzeros;
-  summary.mean_weight = 1.0;
-  for (const FeatureSize& feature : totals.list(rows)) {
-    const std::uint32_t index = sample.feature_index.to_index(feature.id);
-    if (index == FeatureIndex::kNoIndex) {
-      summary.features.push_back(feature);
-    } else {
-      summary.features[index].root_mean_square = feature.root_mean_square;
-      add_extreme(index, feature.extreme, summary);
-    }
+ColumnSummary summarize_columns(const RowSelection& rows, unsigned threads, double share) {
+  constexpr std::uint64_t kSampleValues = 2'000'000;
+  constexpr std::uint64_t kMinSampleRows = 1024;  // A mean's standard error is then σ/32.
+  ColumnSummary summary{.rows = rows.row_count(), .nonzeros = rows.nonzero_count()};
+  if (summary.rows == 0) return summary;
+  double weight = 0.0;
+  double squares = 0.0;
+  rows.for_each_row([&](const Dataset& batch, std::size_t row, std::uint64_t /*number*/) {
+    weight += batch.row_weight(row);
+    squares += double{batch.row_weight(row)} * batch.row_weight(row);
+  });
+  summary.mean_weight = weight / static_cast<double>(summary.rows);
+  summary.mean_squared_weight = squares / static_cast<double>(summary.rows);
+  {
+    const FeatureTotals sums = sum_features(rows, threads);
+    summary.max_norm = sums.max_norm;
+    summary.features = order_features(rows, sums);
   }
+  const std::uint64_t width = summary.features.size();
+  const std::uint64_t length = is_dense_enough(summary.nonzeros, summary.rows, width)
+                                   ? width
+                                   : std::max<std::uint64_t>(1, summary.nonzeros / summary.rows);
+  const auto wanted = static_cast<std::uint64_t>(share * kSampleValues) / length;
+  summary.sampled_rows = std::min(summary.rows, std::max(kMinSampleRows, wanted));
+  SampleSurvey(rows, summary.sampled_rows, summary.features, threads).add_to(summary);
   return summary;
 }
 
 ColumnSummary combine_columns(std::span<const ColumnSummary* const> parts) {
+  if (parts.size() == 1) return *parts.front();
   ColumnSummary all;
   double weight = 0.0;
+  double squares = 0.0;
   ValueSketch exponents;
   for (const ColumnSummary* part : parts) {
     all.rows += part->rows;
@@ -314,69 +349,17 @@ ColumnSummary combine_columns(std::span<const ColumnSummary* const> parts) {
     all.nonzeros += part->nonzeros;
     all.max_norm = std::max(all.max_norm, part->max_norm);
     weight += part->total_weight();
+    squares += part->mean_squared_weight * static_cast<double>(part->rows);
     exponents.push_back(
         {static_cast<double>(part->scale_exponent), static_cast<double>(part->rows)});
   }
   if (all.rows == 0) return all;
   all.mean_weight = weight / static_cast<double>(all.rows);
+  all.mean_squared_weight = squares / static_cast<double>(all.rows);
   all.scale_exponent = static_cast<std::int32_t>(find_weighted_median(exponents));
   combine_features(parts, all);
   combine_sketches(parts, all);
   return all;
-}
-
-FeatureTotals::Total& FeatureTotals::find(std::uint32_t feature) {
-  constexpr std::uint32_t kMaxSmallId = 1U << 21U;
-  if (feature > kMaxSmallId) return large_ids_[feature];
-  if (feature >= small_ids_.size()) small_ids_.resize(feature + 1);
-  return small_ids_[feature];
-}
-
-void FeatureTotals::add(const RowMatrix& rows, std::span<const float> weights) {
-  if (rows.is_dense() && weights.empty()) return add_dense(rows);
-  for (std::size_t row = 0; row < rows.row_count(); ++row) {
-    if (!weights.empty() && weights[row] == 0.0F) continue;
-    for (const std::uint32_t upcoming : rows.features(std::min(row + 1, rows.row_count() - 1))) {
-      if (upcoming < small_ids_.size()) __builtin_prefetch(small_ids_.data() + upcoming, 1);
-    }
-    rows.for_each_nonzero(row, [this](std::uint32_t feature, float value) {
-      Total& total = feature < small_ids_.size() ? small_ids_[feature] : find(feature);
-      total.squares += double{value} * double{value};
-      total.occurs = true;
-      keep_extreme(total.extreme, value);
-    });
-  }
-}
-
-// Plain arrays let the compiler vectorize the inner loop.
-void FeatureTotals::add_dense(const RowMatrix& rows) {
-  std::vector<double> squares(rows.dense_columns());
-  std::vector<float> extremes(rows.dense_columns());
-  for (std::size_t row = 0; row < rows.row_count(); ++row) {
-    const std::span<const float> values = rows.values(row);
-    for (std::size_t j = 0; j < values.size(); ++j) {
-      squares[j] += double{values[j]} * double{values[j]};
-      extremes[j] = std::abs(values[j]) > std::abs(extremes[j]) ? values[j] : extremes[j];
-    }
-  }
-  for (std::size_t j = 0; j < squares.size(); ++j) {
-    Total& total = find(rows.all_features()[j]);
-    total.squares += squares[j];
-    total.occurs |= extremes[j] != 0.0F;
-    keep_extreme(total.extreme, extremes[j]);
-  }
-}
-
-std::vector<FeatureSize> FeatureTotals::list(std::uint64_t rows) const {
-  std::vector<FeatureSize> features;
-  const auto add_feature = [&](std::uint32_t id, const Total& total) {
-    if (!total.occurs) return;
-    const double mean_square = total.squares / static_cast<double>(rows);
-    features.push_back({id, static_cast<float>(std::sqrt(mean_square)), total.extreme});
-  };
-  for (std::uint32_t id = 0; id < small_ids_.size(); ++id) add_feature(id, small_ids_[id]);
-  for (const auto& [id, total] : large_ids_) add_feature(id, total);
-  return features;
 }
 
 }  // namespace hogwild::sgd

@@ -4,10 +4,9 @@
 // be merged, so it does not matter how the rows are divided.
 //
 // The list of features and their mean squares cover all rows. The distribution of each feature
-// comes from a random sample of about two million values, so the cost is nearly constant and a
-// cache need not be read. All values are in the units of the input.
+// comes from a random sample of about two million values, so the cost is nearly constant.
+// All values are in the units of the input.
 
-#include <boost/unordered/unordered_flat_map.hpp>
 #include <cstdint>
 #include <span>
 #include <vector>
@@ -16,10 +15,6 @@
 #include "sgd/data/training/value_sketch.hpp"
 
 namespace hogwild::sgd {
-
-/// Returns the size of the sample of a data set whose rows are like `rows`. Smaller data are
-/// measured in full. REQUIRES: `rows` is not empty.
-[[nodiscard]] std::uint64_t count_sample_rows(const RowMatrix& rows);
 
 /// What is known about every feature.
 struct FeatureSize {
@@ -55,11 +50,12 @@ struct ColumnSummary {
   std::uint64_t rows = 0;
   std::uint64_t sampled_rows = 0;
   std::uint64_t nonzeros = 0;
-  double mean_weight = 1.0;              ///< The mean sample weight of the rows.
-  double max_norm = 0.0;                 ///< The norm of the longest row that was seen.
-  std::int32_t scale_exponent = 0;       ///< The exponent of the RowScale that suits these rows.
-  std::vector<FeatureSize> features{};   ///< In training order: frequent features come first.
-  std::vector<EntryStats> entries{};     ///< For the leading `features`; the others are rare.
+  double mean_weight = 1.0;  ///< The mean sample weight of the rows.
+  double mean_squared_weight = 1.0;
+  double max_norm = 0.0;                ///< The norm of the longest row that was seen.
+  std::int32_t scale_exponent = 0;      ///< Times 2 to this power, typical row norms are at most 1.
+  std::vector<FeatureSize> features{};  ///< In training order: frequent features come first.
+  std::vector<EntryStats> entries{};    ///< For the leading `features`; the others are rare.
   std::vector<ColumnSketch> sketches{};  ///< For frequent features that vary, by ascending index.
 
   [[nodiscard]] double total_weight() const { return mean_weight * static_cast<double>(rows); }
@@ -73,41 +69,27 @@ struct ColumnSummary {
   friend bool operator==(const ColumnSummary&, const ColumnSummary&) = default;
 };
 
-/// Returns the statistics of `set`, in its feature order. It reads a sample of the rows, and all
-/// rows only if its mean squares are unreliable, or show that the sample lacks some huge value.
-[[nodiscard]] ColumnSummary summarize_columns(const TrainingSet& set);
-
-/// Returns the statistics of the rows of all `parts`. Their order affects only rounding. The
-/// features are ordered by descending frequency, then by id.
-[[nodiscard]] ColumnSummary combine_columns(std::span<const ColumnSummary* const> parts);
-
-/// The sum of squares and the extreme value of each feature in a stream of rows.
-class FeatureTotals {
- public:
-  /// Adds the `rows` that have a positive weight in `weights`, or all if that is empty.
-  void add(const RowMatrix& rows, std::span<const float> weights = {});
-  /// Returns the features that occurred, in a data set of `rows` rows.
-  [[nodiscard]] std::vector<FeatureSize> list(std::uint64_t rows) const;
-
- private:
-  struct Total {
-    double squares = 0.0;
-    float extreme = 0.0F;
-    bool occurs = false;
-  };
-
-  Total& find(std::uint32_t feature);
-  void add_dense(const RowMatrix& rows);
-
-  std::vector<Total> small_ids_;  ///< Indexed by feature.
-  boost::unordered_flat_map<std::uint32_t, Total> large_ids_;
+/// One row of a batch.
+struct SampledRow {
+  const Dataset* batch;
+  std::size_t row;
 };
 
-/// Returns the statistics of `rows` unweighted rows with `nonzeros` entries, of which only the
-/// `totals` and a `sample` were kept. The weight of a sampled row is the number of rows that it
-/// stands for. The sample may be empty.
-[[nodiscard]] ColumnSummary summarize_columns(const TrainingSet& sample,
-                                              const FeatureTotals& totals, std::uint64_t rows,
-                                              std::uint64_t nonzeros);
+/// Returns about `count` random `rows` with a positive weight, or all if there are fewer.
+[[nodiscard]] std::vector<SampledRow> sample_rows(const RowSelection& rows, std::uint64_t count);
+
+/// Returns the statistics of `rows`, which are about the fraction `share` of the data. Neither the
+/// result nor the bound on the memory depends on `threads`.
+///
+/// Features that occur at least twice in a sample come first, by descending frequency, so their
+/// weights share cache lines and the index gaps in deltas are small. The rest follow in the order
+/// in which training meets them, so the rare features of a row are adjacent. The features of dense
+/// rows keep the order of their ids.
+[[nodiscard]] ColumnSummary summarize_columns(const RowSelection& rows, unsigned threads,
+                                              double share = 1.0);
+
+/// Returns the statistics of the rows of all `parts`. Their order affects only rounding. The
+/// features of several parts are ordered by descending frequency, then by id.
+[[nodiscard]] ColumnSummary combine_columns(std::span<const ColumnSummary* const> parts);
 
 }  // namespace hogwild::sgd

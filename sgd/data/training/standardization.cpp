@@ -1,7 +1,6 @@
 #include "sgd/data/training/standardization.hpp"
 
 #include <algorithm>
-#include <atomic>
 #include <cmath>
 #include <functional>
 #include <map>
@@ -9,7 +8,6 @@
 #include <ranges>
 #include <utility>
 
-#include "sgd/base/parallel.hpp"
 #include "sgd/data/training/column_scale.hpp"
 #include "sgd/data/training/column_summary.hpp"
 
@@ -27,7 +25,6 @@ constexpr double kRareFraction = 0.01;
 constexpr double kMinCentredFraction = 0.999;
 /// Row norms up to this value (about √2) count as unit norm.
 constexpr double kMaxUnitNorm = 1.42;
-constexpr std::size_t kRowsPerTask = 2048;
 
 /// The location and size of one column, over a sample of the rows.
 struct FeatureMoments {
@@ -109,12 +106,6 @@ TypicalScale compute_typical_scale(const std::vector<FeatureMoments>& columns) {
     }
   }
   return {};
-}
-
-std::vector<std::size_t> make_index_range(std::size_t first, std::size_t count) {
-  std::vector<std::size_t> indices(count);
-  std::iota(indices.begin(), indices.end(), first);
-  return indices;
 }
 
 /// Returns `rows` values that are distributed like `sketch`, in an order that `seed` picks.
@@ -232,7 +223,7 @@ class StandardizationFitter {
       if (is_numeric(j)) scale_column(j, measure_scale(j));
     }
     const std::uint64_t sample = summary_.sampled_rows;
-    // Changes that are all within the error of the measurement are not worth a copy of the rows.
+    // Changes that are all within the error of the measurement would only add noise.
     const double error =
         sample < summary_.rows ? 4 / std::sqrt(static_cast<double>(sample)) : 0.001;
     const auto is_negligible = [error](const auto& entry) {
@@ -253,8 +244,8 @@ class StandardizationFitter {
     if (!options_.is_warm_start || std::max(factor, 1 / factor) > kWarmStartTolerance)
       factors_[j] = factor;
     const bool has_outliers = options_.has_intercept && scale.deviation > scale.unit;
-    // A recipe centres the same columns, so all formats give the same rows. Sparse rows would have
-    // to be copied, which is only worth it for the columns far from 0 that are already in `means_`.
+    // A recipe centres the same columns, so all formats give the same rows. Sparse rows would
+    // grow, which is only worth it for the columns far from 0 that are already in `means_`.
     const bool is_dense =
         is_dense_enough(summary_.nonzeros, summary_.rows, summary_.features.size());
     const bool may_centre = has_outliers || (options_.has_intercept && !options_.is_warm_start &&
@@ -309,206 +300,11 @@ class StandardizationFitter {
   Standardization result_;
 };
 
-/// Applies a Standardization to single values. The long tail of rare features shares one transform,
-/// so all of them use the same table entry, which stays in the CPU cache.
-class ValueTransform {
- public:
-  explicit ValueTransform(const Standardization& standardization)
-      : standardization_(standardization.changes_rows() ? standardization : kNone) {
-    for (std::uint32_t j = 0; j < standardization.factor.size(); ++j) {
-      if (standardization.mean[j] != 0.0F) centred_.push_back(j);
-      if (standardization.mean[j] != 0.0F ||
-          standardization.factor[j] != standardization.common_factor)
-        uniform_from_ = j + 1;
-    }
-  }
-
-  [[nodiscard]] const std::vector<std::uint32_t>& centred() const { return centred_; }
-  [[nodiscard]] std::uint32_t uniform_from() const { return uniform_from_; }
-  [[nodiscard]] std::size_t count_centred(std::span<const std::uint32_t> features) const {
-    if (centred_.empty()) return 0;
-    const auto is_centred = [this](std::uint32_t j) {
-      return standardization_.mean[std::min(j, uniform_from_)] != 0.0F;
-    };
-    return static_cast<std::size_t>(std::ranges::count_if(features, is_centred));
-  }
-  [[nodiscard]] float operator()(std::uint32_t j, float value) const {
-    const std::uint32_t column = std::min(j, uniform_from_);
-    return (value - standardization_.mean[column]) * standardization_.factor[column];
-  }
-
-  /// Transforms the dense row `values` into `out`, which may be the same array.
-  void apply(std::span<const float> values, std::span<float> out) const {
-    const std::size_t individual = std::min<std::size_t>(uniform_from_, values.size());
-    const float* const mean = standardization_.mean.data();
-    const float* const factor = standardization_.factor.data();
-    const float common_factor = standardization_.common_factor;
-    for (std::size_t j = 0; j < individual; ++j) out[j] = (values[j] - mean[j]) * factor[j];
-    for (std::size_t j = individual; j < values.size(); ++j) out[j] = values[j] * common_factor;
-  }
-
- private:
-  static inline const Standardization kNone{.mean = {0.0F}, .factor = {1.0F}};
-
-  const Standardization& standardization_;
-  std::vector<std::uint32_t> centred_;
-  std::uint32_t uniform_from_ = 0;  ///< all features from this index on have the same transform
-};
-
-/// Sets each row i of `target` to the transformed row source_row(i) of `rows`. Both matrices are
-/// dense, and may be the same.
-template <class SourceRow>
-void standardize_dense(const TrainingRows& rows, const SourceRow& source_row,
-                       const ValueTransform& transform_value, unsigned threads, RowMatrix& target) {
-  const RowMatrix& source = rows.unverified();
-  const bool has_zeros = source.nonzero_count() < source.entry_count();
-  std::atomic<std::uint64_t> nonzeros{0};
-  const auto transform_rows = [&](std::size_t first, std::size_t last) {
-    std::uint64_t count = 0;
-    for (std::size_t row = first; row < last; ++row) {
-      const std::span<float> values = target.mutable_values(row);
-      transform_value.apply(source.values(source_row(row)), values);
-      count += has_zeros ? count_nonzeros(values) : values.size();
-    }
-    nonzeros += count;
-  };
-  parallel_for_ranges(target.row_count(), kRowsPerTask, threads,
-                      [&](std::size_t first, std::size_t last) {
-                        rows.guard([&] { transform_rows(first, last); });
-                      });
-  target.set_nonzero_count(nonzeros);
-}
-
-/// Transforms the values in place. Returns false and does nothing if a row lacks a centred column.
-bool standardize_in_place(TrainingRows& owner, const ValueTransform& transform_value,
-                          unsigned threads) {
-  RowMatrix& rows = owner.mutable_matrix();
-  if (rows.is_dense()) {
-    standardize_dense(owner, std::identity(), transform_value, threads, rows);
-    return true;
-  }
-  constexpr std::size_t kStep = std::size_t{1} << 16U;
-  const std::span<const std::uint32_t> features = rows.all_features();
-  std::atomic<std::uint64_t> centred{0};
-  parallel_for_ranges(features.size(), kStep, threads, [&](std::size_t first, std::size_t last) {
-    centred += transform_value.count_centred(features.subspan(first, last - first));
-  });
-  if (centred != rows.row_count() * transform_value.centred().size()) return false;
-  const std::span<float> values = rows.all_values();
-  parallel_for_ranges(features.size(), kStep, threads, [&](std::size_t first, std::size_t last) {
-    for (std::size_t i = first; i < last; ++i) values[i] = transform_value(features[i], values[i]);
-  });
-  return true;
-}
-
-/// Does the work of copy_standardized() for sparse rows, which get an entry for each centred
-/// column.
-RowMatrix copy_standardized_sparse(const TrainingRows& source,
-                                   std::span<const std::size_t> selected,
-                                   const ValueTransform& transform_value, unsigned threads,
-                                   const TempFileFactory& create_file) {
-  const RowMatrix& rows = source.unverified();
-  const std::vector<std::uint32_t> centred = transform_value.centred();
-  std::vector<std::uint64_t> lengths(selected.size());  // including all centred columns
-  parallel_for_ranges(
-      selected.size(), kRowsPerTask, threads, [&](std::size_t first, std::size_t last) {
-        source.guard([&] {
-          for (std::size_t row = first; row < last; ++row) {
-            const auto features = rows.features(selected[row]);
-            lengths[row] =
-                features.size() + centred.size() - transform_value.count_centred(features);
-          }
-        });
-      });
-  const auto entries = std::accumulate(lengths.begin(), lengths.end(), std::uint64_t{0});
-  RowMatrix changed = allocate_rows({selected.size(), entries}, create_file);
-  std::inclusive_scan(lengths.begin(), lengths.end(), changed.starts().begin() + 1);
-  parallel_for_ranges(
-      selected.size(), kRowsPerTask, threads, [&](std::size_t first, std::size_t last) {
-        // Per feature: 1 + the last row that had it. Centred features are frequent, so this is
-        // short.
-        std::vector<std::uint64_t> seen_in(centred.empty() ? 0 : centred.back() + 1);
-        source.guard([&] {
-          for (std::size_t row = first; row < last; ++row) {
-            const auto features = rows.features(selected[row]);
-            const auto values = rows.values(selected[row]);
-            std::uint64_t entry = changed.starts()[row];
-            const auto add = [&](std::uint32_t j, float value) {
-              changed.all_features()[entry] = j;
-              changed.all_values()[entry++] = transform_value(j, value);
-            };
-            for (std::size_t i = 0; i < features.size(); ++i) {
-              add(features[i], values[i]);
-              if (features[i] < seen_in.size()) seen_in[features[i]] = row + 1;
-            }
-            if (entry == changed.starts()[row + 1]) continue;
-            for (const std::uint32_t j : centred) {
-              if (seen_in[j] != row + 1) add(j, 0.0F);
-            }
-          }
-        });
-      });
-  return changed;
-}
-
 }  // namespace
-
-Standardization Standardization::for_scaled_rows(float scale) && {
-  for (float& each : mean) each *= scale;
-  for (float& each : factor) each /= scale;
-  common_factor /= scale;
-  return std::move(*this);
-}
-
-Standardization Standardization::without_uniform_tail() && {
-  const std::size_t size =
-      std::min<std::size_t>(factor.size(), ValueTransform(*this).uniform_from() + 1);
-  mean.resize(size);
-  factor.resize(size);
-  return std::move(*this);
-}
 
 Standardization fit_standardization(const ColumnSummary& columns,
                                     const StandardizationOptions& options) {
   return StandardizationFitter(columns, options).fit();
-}
-
-TrainingRows copy_standardized(const TrainingRows& rows, std::span<const std::size_t> selected,
-                               const Standardization& standardization, unsigned threads,
-                               const TempFileFactory& create_file) {
-  const ValueTransform transform_value(standardization);
-  for (const std::size_t row : selected) rows.verify(row, 1);
-  const RowMatrix& source = rows.unverified();
-  RowMatrix changed;
-  if (source.is_dense()) {
-    changed = allocate_rows(RowShape::like(source, selected.size(), 0), create_file);
-    const auto source_row = [selected](std::size_t row) { return selected[row]; };
-    standardize_dense(rows, source_row, transform_value, threads, changed);
-  } else {
-    changed = copy_standardized_sparse(rows, selected, transform_value, threads, create_file);
-  }
-  rows.verify_unchanged();
-  RowLabels labels = rows.labels().select_rows(selected);
-  labels.set_mean_weight(rows.labels().mean_weight());
-  return {std::move(changed), std::move(labels), rows.feature_count()};
-}
-
-void standardize(TrainingRows& rows, const Standardization& standardization, unsigned threads,
-                 const SpillPolicy& spill) {
-  if (rows.owns_memory() && standardize_in_place(rows, ValueTransform(standardization), threads))
-    return;
-  if (rows.unverified().byte_count() <= spill.memory_bytes) {
-    rows = copy_standardized(rows, make_index_range(0, rows.row_count()), standardization, threads);
-    return;
-  }
-  const std::vector<std::uint64_t> segments = split_into_segments(rows.row_count());
-  const auto make = [=](std::size_t i, const CancelCheck&) {
-    const auto selected = make_index_range(i * segments.front(), segments[i]);
-    return TrainingRows::build_segment(spill, [&](const TempFileFactory& create_file) {
-      return copy_standardized(rows, selected, standardization, threads, create_file);
-    });
-  };
-  rows = {rows, segments, rows.nonzero_count(), make, spill.on_corruption};
 }
 
 }  // namespace hogwild::sgd

@@ -6,12 +6,13 @@
 #include <span>
 #include <vector>
 
-#include "sgd/data/dataset/spill.hpp"
-#include "sgd/data/training/training_rows.hpp"
-
 namespace hogwild::sgd {
 
 struct ColumnSummary;
+
+/// The largest row norm that counts as 1. Unit rows that are printed with few digits are slightly
+/// off.
+inline constexpr double kUnitRowNorm = 1.001;
 
 /// Sparse rows with more features than this count as text.
 inline constexpr std::uint32_t kMaxSparseTableColumns = 4096;
@@ -51,12 +52,6 @@ struct Standardization {
 
   /// Returns false if this is the identity transform.
   [[nodiscard]] bool changes_rows() const { return !factor.empty(); }
-  /// Returns the transform that gives the same result for rows that are already multiplied by the
-  /// power of two `scale`.
-  [[nodiscard]] Standardization for_scaled_rows(float scale) &&;
-  /// Returns a transform whose last entry stands for all further features, which have only the
-  /// common factor. It suits only copy_standardized(), which reads all entries in each call.
-  [[nodiscard]] Standardization without_uniform_tail() &&;
 };
 
 /// What fit_standardization() needs to know besides the rows.
@@ -75,22 +70,5 @@ struct StandardizationOptions {
 /// input.
 [[nodiscard]] Standardization fit_standardization(const ColumnSummary& columns,
                                                   const StandardizationOptions& options);
-
-/// Returns a centred and rescaled copy of those `rows` whose indices are in `selected`, in the
-/// given order. The copy is on the heap, or in a temporary file if `create_file` is set. It has
-/// the layout of `rows`. Sparse rows grow by 8 bytes for each centred feature that they lacked.
-/// REQUIRES: `rows` are not lazy.
-[[nodiscard]] TrainingRows copy_standardized(const TrainingRows& rows,
-                                             std::span<const std::size_t> selected,
-                                             const Standardization& standardization,
-                                             unsigned threads,
-                                             const TempFileFactory& create_file = {});
-
-/// Centres and rescales the features of `rows` by `standardization`, in place if possible. Other
-/// copies of `rows` are not affected. If a copy is needed and exceeds the memory limit of `spill`,
-/// the rows are instead converted on first access.
-/// REQUIRES: standardization.changes_rows(), and it covers all features of `rows`.
-void standardize(TrainingRows& rows, const Standardization& standardization, unsigned threads,
-                 const SpillPolicy& spill = {});
 
 }  // namespace hogwild::sgd

@@ -22,7 +22,7 @@ std::string diagnose_length(const RunSpec& spec, const EvaluationReport& result,
   const HistoryPoint& last = history.back();
   const HistoryPoint& previous = history[history.size() - 2];
   // With private test rows, the last point covers other rows than the points before it.
-  if (!spec.settings.has_private_test) {
+  if (!spec.has_private_test()) {
     const HistoryPoint* best = &last;
     for (const HistoryPoint& point : history) {
       if (point.test_loss < best->test_loss) best = &point;

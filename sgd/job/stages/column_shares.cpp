@@ -268,9 +268,8 @@ void ColumnContributions::add_moments(const TrainingRows& rows, RowSpan span,
     const double places =
         stride <= 1.0 ? count : std::min(count, std::ceil(relative_weight * count / stride));
     if (static_cast<double>(row - span.first) >= places) continue;
-    rows.verify(row, 1);
     std::ranges::fill(contributions, 0.0);
-    rows.guard([&] { rows.for_each_nonzero(row, add_feature); });
+    rows.for_each_nonzero(row, add_feature);
     const double weight = rows.weight(row) * count / places;
     total.weight += weight;
     for (std::size_t first = 0; first < contributions.size(); first += columns) {

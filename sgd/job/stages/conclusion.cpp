@@ -64,10 +64,11 @@ class Conclusion {
     } else {
       report_.is_checked = report_.has_diverged = true;
     }
-    if (rows_.test != nullptr && !spec_.settings.has_private_test) {
-      set_test_results(sum_test_metrics(model_->weights, spec_, rule_, *rows_.test,
-                                        /*is_final=*/true, options_.resources.threads),
-                       report_);
+    if (rows_.test != nullptr && !spec_.has_private_test()) {
+      set_test_results(
+          sum_test_metrics(model_->weights, spec_, rule_, *rows_.test, /*partitions=*/{},
+                           /*is_final=*/true, options_.resources.threads),
+          report_);
     }
     return std::move(report_);
   }
@@ -175,9 +176,16 @@ EvaluationReport evaluate_state(const EvaluationRequest& request, const RunSpec&
   if (request.is_final) return Conclusion(request, spec, rule, rows, options).run();
   EvaluationReport report{.number = request.number};
   if (rows.test != nullptr) {
-    set_test_results(sum_test_metrics(compute_weights(*request.sums, rule), spec, rule, *rows.test,
-                                      /*is_final=*/false, options.resources.threads),
-                     report);
+    // Reading the segments of other members is not worth a point on the curve.
+    std::vector<Partition> loaded = spec.partitions();
+    std::erase_if(loaded, [&](const Partition& each) {
+      return each.rows == 0 || each.test_rows == 0 || rows.train == nullptr ||
+             !rows.train->is_loaded(each.first_row);
+    });
+    set_test_results(
+        sum_test_metrics(compute_weights(*request.sums, rule), spec, rule, *rows.test, loaded,
+                         /*is_final=*/false, options.resources.threads),
+        report);
   }
   return report;
 }

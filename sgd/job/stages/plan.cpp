@@ -7,13 +7,44 @@
 
 namespace hogwild::sgd {
 
+std::expected<RunSpec, std::string> derive_spec(
+    const RunSettings& settings, const LocalData& data,
+    std::span<const std::shared_ptr<const DataSummary>> summaries) {
+  const auto recipe = data.recipe ? std::make_shared<Recipe>(*data.recipe) : nullptr;
+  std::vector<const DataSummary*> parts;
+  std::uint64_t rows = 0;
+  std::uint64_t nonzeros = 0;
+  for (const auto& summary : summaries) {
+    parts.push_back(summary.get());
+    rows += summary->rows();
+    nonzeros += summary->columns.nonzeros;
+    if (recipe) widen_ranges(summary->ranges, *recipe);
+  }
+  const LabelKind kind = data.guesses_task ? LabelKind::kGuess : to_label_kind(settings.loss);
+  auto constants = merge_summaries(parts, settings, recipe, kind);
+  if (!constants) return std::unexpected(constants.error());
+  constants->text_id = data.text_id;
+  for (SegmentSummary& segment : constants->segments)
+    segment.bytes = data.segment_bytes.at(segment.index);
+  // Segments count their held-out rows too.
+  nonzeros -= nonzeros / rows * (rows - constants->rows);
+
+  RunSpec spec{.settings = settings,
+               .constants = std::move(*constants),
+               .initial_members = {},
+               .recipe = recipe,
+               .feature_names = data.names,
+               .nonzeros = nonzeros};
+  if (data.guesses_task) spec.settings.loss = default_loss(spec.constants.labels.is_regression());
+  return spec;
+}
+
 std::expected<PlannedJob, std::string> plan_job(RunSpec spec,
                                                 const SettingValues& explicit_settings,
-                                                JobStatistics statistics,
+
                                                 const InitialWeights* initial) {
-  spec.constants = std::move(statistics.constants);
   spec.settings.recipe = hash_recipe(spec.recipe);
-  apply_defaults(explicit_settings, statistics.nonzeros, spec, initial);
+  apply_defaults(explicit_settings, spec.nonzeros, spec, initial);
   if (auto valid = validate_run_spec(spec); !valid) return std::unexpected(valid.error());
   if (initial == nullptr) return PlannedJob{std::move(spec)};
   spec.prior_preconditioner = initial->preconditioner;

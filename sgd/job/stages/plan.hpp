@@ -3,7 +3,8 @@
 // sgd/job/stages/ has the decisions that a job makes before, during and after its epochs. `train`,
 // `local`, `node` and the simulator all call them, and differ only in who runs the epochs.
 //
-//   plan_job()          options and statistics to a RunSpec and the initial sums (this file)
+//   derive_spec()       settings and summaries to the constants of a RunSpec (this file)
+//   plan_job()          that spec to the defaults and the initial sums (this file)
 //   find_stop_reason()  progress and history to a reason to stop (stop_rule.hpp)
 //   evaluate_state()    sums and rows to metrics; at the end also the exact finish and the check
 //                       for divergence (conclusion.hpp, divergence.hpp)
@@ -18,16 +19,18 @@
 #include <string>
 
 #include "sgd/data/training/training_rows.hpp"
+#include "sgd/job/local_data.hpp"
 #include "sgd/job/run_spec.hpp"
 #include "sgd/learn/rule/weights.hpp"
 
 namespace hogwild::sgd {
 
-/// The facts about all training rows of a job from which it is planned.
-struct JobStatistics {
-  RunConstants constants;
-  std::uint64_t nonzeros = 0;
-};
+/// Returns a spec with `settings` and all that follows from the rows: the constants, the nonzeros,
+/// the recipe and the loss. `summaries` cover each partition once, and `data` describes the rows of
+/// this process. Fails like merge_summaries().
+[[nodiscard]] std::expected<RunSpec, std::string> derive_spec(
+    const RunSettings& settings, const LocalData& data,
+    std::span<const std::shared_ptr<const DataSummary>> summaries);
 
 /// A job with all of its choices made.
 struct PlannedJob {
@@ -35,11 +38,10 @@ struct PlannedJob {
   std::optional<SumsSnapshot> initial_sums{};  ///< Empty if training starts from zero.
 };
 
-/// Completes `spec`, which has the user's settings and the recipe, with the constants and the
+/// Completes `spec`, a result of derive_spec(), with the
 /// defaults. `explicit_settings` has the options that the user set, and `initial` is the --init
 /// model or null. Returns a message for the user if the data or the settings make a run impossible.
 [[nodiscard]] std::expected<PlannedJob, std::string> plan_job(
-    RunSpec spec, const SettingValues& explicit_settings, JobStatistics statistics,
-    const InitialWeights* initial);
+    RunSpec spec, const SettingValues& explicit_settings, const InitialWeights* initial);
 
 }  // namespace hogwild::sgd

@@ -27,7 +27,7 @@ void for_each_loaded_part(const TrainingRows& rows, RowSpan span,
 
 /// Returns the rows of `partitions` as spans that are each in random order.
 std::vector<RowSpan> to_shuffled_spans(std::span<const Partition> partitions, const RunSpec& spec) {
-  const bool is_shuffled_as_a_whole = !spec.is_built_from_summaries();
+  const bool is_shuffled_as_a_whole = !spec.is_read_in_parts();
   std::vector<RowSpan> spans;
   for (const Partition& partition : partitions) {
     if (is_shuffled_as_a_whole && !spans.empty() && spans.back().last == partition.first_row) {
@@ -103,7 +103,6 @@ std::optional<SumAnswer> answer_sum(const SumRequest& request, const RunSpec& sp
   if (rows.train == nullptr || is_set(must_end)) return std::nullopt;
   const TrainingRows& train = *rows.train;
   const std::vector<RowSpan> spans = to_shuffled_spans(partitions, spec);
-  train.verify_unchanged();
   if (!load_spans(train, spans, {.threads = resources.threads, .is_cancelled = is_cancelled}))
     return std::nullopt;
   SumAnswer answer;
@@ -117,15 +116,13 @@ std::optional<SumAnswer> answer_sum(const SumRequest& request, const RunSpec& sp
     case SumKind::kMetrics:
       answer.training =
           sum_training_metrics(request, spec, rule, train, spans, resources.threads, is_abandoned);
-      if (spec.settings.has_private_test && rows.test != nullptr) {
+      if (spec.has_private_test() && rows.test != nullptr) {
         answer.private_test = sum_test_metrics(request.model->weights, spec, rule, *rows.test,
-                                               /*is_final=*/true, resources.threads);
-        if (answer.private_test.rows == 0 && rows.test->row_count() > 0) return std::nullopt;
+                                               partitions, /*is_final=*/true, resources.threads);
         answer.private_test.summarize();
       }
       break;
   }
-  train.verify_unchanged();
   if (is_set(must_end)) return std::nullopt;  // The answer may lack rows.
   return answer;
 } catch (const UnreadableRows&) {
@@ -133,18 +130,24 @@ std::optional<SumAnswer> answer_sum(const SumRequest& request, const RunSpec& sp
 }
 
 MetricSums sum_test_metrics(const Weights& weights, const RunSpec& spec, const UpdateRule& rule,
-                            const TrainingRows& test, bool is_final, unsigned threads) try {
-  test.verify_unchanged();
-  MetricSums sums =
-      sum_metrics(weights, test, {0, test.row_count()},
-                  {rule.loss, threads, rule.class_weight, spec.decision_rule(), is_final});
-  test.verify_unchanged();
+                            const TrainingRows& test, std::span<const Partition> partitions,
+                            bool is_final, unsigned threads) {
+  const MetricOptions options{rule.loss, threads, rule.class_weight, spec.decision_rule(),
+                              is_final};
+  MetricSums sums;
+  const auto add = [&](const TrainingRows& segment, RowSpan span) {
+    sums += sum_metrics(weights, segment, span, options);
+  };
+  if (spec.has_private_test() && !spec.constants.segments.empty()) {
+    for (const Partition& each : partitions)
+      for_each_loaded_part(test, {each.first_test_row, each.first_test_row + each.test_rows}, add);
+  } else {
+    add(test, {0, test.row_count()});
+  }
   for (auto& [key, values] : sums.sample) {
     for (double& value : values) value += spec.constants.labels.offset;
   }
   return sums;
-} catch (const UnreadableRows&) {
-  return {};  // The reader has reported the error, and the model is still worth having.
 }
 
 }  // namespace hogwild::sgd

@@ -73,10 +73,12 @@ using SumOverPartitions = std::function<std::optional<SumAnswer>(SumRequest)>;
                                                   const FinishOptions& resources,
                                                   const CancelCheck& is_abandoned = {});
 
-/// Returns the sums of `weights` on the `test` rows, or empty sums if the rows are unreadable.
-/// If `is_final`, they include the details.
+/// Returns the sums of `weights` on the `test` rows. May throw UnreadableRows.
+/// Of rows that segments hold out, only those of `partitions` count. If `is_final`, the sums
+/// include the details.
 [[nodiscard]] MetricSums sum_test_metrics(const Weights& weights, const RunSpec& spec,
                                           const UpdateRule& rule, const TrainingRows& test,
-                                          bool is_final, unsigned threads);
+                                          std::span<const Partition> partitions, bool is_final,
+                                          unsigned threads);
 
 }  // namespace hogwild::sgd

@@ -102,7 +102,7 @@ void train_single_output(const TrainingRows& rows, RowRange range, const WindowP
   // The logistic loss updates every row, so a small group keeps the rows in the L1 cache. With the
   // squared losses, similar rows in one group overshoot together, and more so in a larger group.
   constexpr std::uint32_t kGroup = kLoss == Loss::kHinge ? 16 : 4;
-  const Groups groups(rows.unverified(), model, stats);  // the worker has verified the checksums
+  const Groups groups(rows.matrix(), model, stats);
   const auto dot_one =
       params.l1 > 0.0 ? &Groups::template dot_one<true> : &Groups::template dot_one<false>;
   const float* const row_targets = rows.targets().data();
@@ -270,7 +270,7 @@ inline void compute_row_steps(const TrainingRows& rows, const Groups& groups, st
 template <class Groups, Loss kLoss>
 void train_multi_output(const TrainingRows& rows, RowRange range, const WindowParams& params,
                         LocalModelView model, WindowStats& stats) {
-  const Groups groups(rows.unverified(), model, stats);  // the worker has verified the checksums
+  const Groups groups(rows.matrix(), model, stats);
   const std::size_t outputs = params.bias.size();
   const auto dot_many =
       params.l1 > 0.0 ? &Groups::template dot_many<true> : &Groups::template dot_many<false>;
@@ -320,7 +320,7 @@ void dispatch_by_loss(const TrainingRows& rows, RowRange range, Loss loss,
 template <class Isa>
 void train_window(const TrainingRows& rows, RowRange range, Loss loss, const WindowParams& params,
                   LocalModelView model, WindowStats& stats) {
-  (rows.unverified().is_dense()
+  (rows.matrix().is_dense()
        ? dispatch_by_loss<DenseGroups<Isa>>
        : dispatch_by_loss<SparseGroups<Isa>>)(rows, range, loss, params, model, stats);
 }

@@ -12,8 +12,7 @@ void for_each_part(const TrainingRows& rows, std::uint64_t first, std::size_t co
     const TrainingRows::Location part = rows.find(first + done);
     const std::size_t size =
         std::min<std::uint64_t>(count - done, part.rows.row_count() - part.row);
-    part.rows.verify(part.row, size);
-    part.rows.guard([&] { visit(part.rows.unverified(), part.row, size, done); });
+    visit(part.rows.matrix(), part.row, size, done);
     done += size;
   }
 }

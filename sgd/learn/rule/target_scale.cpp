@@ -60,25 +60,23 @@ TargetStats compute_target_stats(ValueSketch targets) {
   return stats;
 }
 
-std::optional<double> estimate_residual_spread(const TrainingRows& rows, double median) {
-  std::vector<std::uint64_t> fitted;
-  for (std::uint64_t row = 0; row < rows.row_count() && fitted.size() < kResidualFitRows; ++row) {
-    if (rows.weights().empty() || rows.weights()[row] > 0.0F) fitted.push_back(row);
-  }
+std::optional<double> estimate_residual_spread(const RowSelection& rows,
+                                               std::span<const FeatureSize> order, double median) {
+  const std::vector<SampledRow> fitted = sample_rows(rows, kResidualFitRows);
+  order = order.first(std::min<std::size_t>(order.size(), kResidualFitFeatures));
   const Eigen::Index count = std::ssize(fitted);
-  const auto features = std::min<Eigen::Index>(rows.feature_count(), kResidualFitFeatures);
+  const auto features = std::ssize(order);
   if (count < features + 4) return std::nullopt;
   Eigen::MatrixXd x = Eigen::MatrixXd::Zero(count, features + 1);
   Eigen::VectorXd y(count);
   for (Eigen::Index i = 0; i < count; ++i) {
-    const std::uint64_t row = fitted[static_cast<std::size_t>(i)];
-    const auto indices = rows.features(row);
-    const auto values = rows.values(row);
-    for (std::size_t k = 0; k < indices.size(); ++k) {
-      if (indices[k] < features) x(i, indices[k]) = static_cast<double>(values[k]);
-    }
+    const auto [batch, row] = fitted[static_cast<std::size_t>(i)];
+    batch->rows.for_each_nonzero(row, [&](std::uint32_t id, float value) {
+      const auto found = std::ranges::find(order, id, &FeatureSize::id);
+      if (found != order.end()) x(i, found - order.begin()) = static_cast<double>(value);
+    });
     x(i, features) = 1;
-    y[i] = static_cast<double>(rows.target(row)) - median;
+    y[i] = batch->label[row] - median;
   }
   // A column far from 0, such as a time, would be lost beside the intercept.
   for (Eigen::Index j = 0; j < features; ++j) x.col(j).array() -= x.col(j).mean();

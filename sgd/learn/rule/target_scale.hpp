@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "sgd/data/training/column_summary.hpp"
 #include "sgd/data/training/training_rows.hpp"
 #include "sgd/data/training/value_sketch.hpp"
 #include "sgd/learn/rule/loss.hpp"
@@ -33,13 +34,15 @@ inline constexpr std::uint32_t kMaxHuberHalvings = 5;
 /// Returns the mean, median and deviations of `targets`, with `huber_halvings` left at 0.
 [[nodiscard]] TargetStats compute_target_stats(ValueSketch targets);
 
-/// The maximum numbers of leading rows and features that estimate_residual_spread() reads.
+/// The numbers of sampled rows and of leading features that estimate_residual_spread() reads.
 inline constexpr std::uint32_t kResidualFitRows = 1024;
 inline constexpr std::uint32_t kResidualFitFeatures = 64;
 
 /// Estimates the standard deviation of the residuals of a robust fit to `rows`, whose targets have
-/// the given `median`. Takes 12 least-squares solves. Returns nullopt if there are too few rows.
-[[nodiscard]] std::optional<double> estimate_residual_spread(const TrainingRows& rows,
+/// the given `median`, and whose features have the given `order`. Takes 12 least-squares solves.
+/// Returns nullopt if there are too few rows.
+[[nodiscard]] std::optional<double> estimate_residual_spread(const RowSelection& rows,
+                                                             std::span<const FeatureSize> order,
                                                              double median);
 /// Returns TargetStats::huber_halvings for targets with `stats` and the given spread of residuals.
 ///

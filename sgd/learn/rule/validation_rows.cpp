@@ -65,7 +65,7 @@ bool ValidationRows::contains(const TrainingRows& rows, std::uint64_t row, std::
   std::atomic<std::uint8_t>& cached = rows.cached_hash(row);
   std::uint8_t arc = cached.load(std::memory_order_relaxed);
   if (arc == 0) {
-    arc = static_cast<std::uint8_t>(1 + (kArcs * hash_row(rows.unverified(), row) >> 32U));
+    arc = static_cast<std::uint8_t>(1 + (kArcs * hash_row(rows.matrix(), row) >> 32U));
     cached.store(arc, std::memory_order_relaxed);
   }
   const double position = arc - 0.5 - static_cast<double>(turn) * share_ * kArcs;

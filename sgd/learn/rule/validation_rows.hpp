@@ -40,7 +40,7 @@ class ValidationRows {
 
   [[nodiscard]] double share() const { return share_; }
   /// Returns true if `row` is a validation row. Each `turn` selects other rows. Only the first call
-  /// reads the row. REQUIRES: `rows` are not lazy, and `row` is verified.
+  /// reads the row. REQUIRES: `rows` are not lazy.
   [[nodiscard]] bool contains(const TrainingRows& rows, std::uint64_t row,
                               std::size_t turn = 0) const;
 

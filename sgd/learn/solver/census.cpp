@@ -89,22 +89,20 @@ std::size_t count_census_sums(const ProblemSize& size) {
 
 void add_to_census(const TrainingRows& rows, RowSpan span, const ProblemSize& size, double* sums) {
   const std::size_t last_level = count_levels(size) - 1;
-  rows.guard([&] {
-    for (std::uint64_t row = span.first; row < span.last; ++row) {
-      const double weight = rows.weight(row);
-      if (weight == 0.0) continue;
-      const std::uint64_t hash = rows.hash_features(row);
-      const std::size_t level =
-          std::min(last_level, static_cast<std::size_t>(std::countr_zero(hash / kBucketsPerLevel)));
-      double* const bucket =
-          sums + (level * kBucketsPerLevel + hash % kBucketsPerLevel) * kSumsPerBucket;
-      bucket[kBucketRows] += 1.0;
-      bucket[kBucketWeight] += weight;
-      bucket[kBucketFractions] += weight == std::floor(weight) ? 0.0 : 1.0;
-      add_tag(hash, bucket + kFeatureTags);
-      add_tag(hash_label(rows, row), bucket + kLabelTags);
-    }
-  });
+  for (std::uint64_t row = span.first; row < span.last; ++row) {
+    const double weight = rows.weight(row);
+    if (weight == 0.0) continue;
+    const std::uint64_t hash = rows.hash_features(row);
+    const std::size_t level =
+        std::min(last_level, static_cast<std::size_t>(std::countr_zero(hash / kBucketsPerLevel)));
+    double* const bucket =
+        sums + (level * kBucketsPerLevel + hash % kBucketsPerLevel) * kSumsPerBucket;
+    bucket[kBucketRows] += 1.0;
+    bucket[kBucketWeight] += weight;
+    bucket[kBucketFractions] += weight == std::floor(weight) ? 0.0 : 1.0;
+    add_tag(hash, bucket + kFeatureTags);
+    add_tag(hash_label(rows, row), bucket + kLabelTags);
+  }
 }
 
 Census read_census(std::span<const double> totals, const ProblemSize& size) {

@@ -176,14 +176,6 @@ class RowSummer {
     std::unreachable();
   }
 
-  /// Sets marks[i] to 1 if row `first` + i is a validation row, and otherwise to 0.
-  void mark_validation_rows(const LoadedRows& part, std::uint64_t first,
-                            std::span<double> marks) const {
-    part.rows.guard([&] {
-      for (std::uint64_t row = first; double& mark : marks) mark = is_validation_row(part, row++);
-    });
-  }
-
   /// Calls visit_row(scored_row) for each row, and end_block(first_row, count) after each block.
   template <class VisitRow, class EndBlock>
   void for_each_row(const LoadedRows& part, const VisitRow& visit_row, const EndBlock& end_block) {
@@ -191,21 +183,19 @@ class RowSummer {
     const std::size_t block = choose_block_rows(size_.features, outputs);
     const RowLoss row_loss(part.rows, problem_, request_.loss, request_.width);
     std::vector<double> block_scores(block * outputs);
-    std::vector<double> marks(block);
     Eigen::VectorXd scores(outputs);
     RowDerivatives derivatives(scores.size());
     for (std::uint64_t first = part.span.first; first < part.span.last; first += block) {
       const std::size_t count = std::min<std::uint64_t>(block, part.span.last - first);
       if (is_cancelled_ && is_cancelled_()) return;
       scorer_.score(part.rows, first, count, block_scores.data());
-      if (request_.validation != Validation::kNone)
-        mark_validation_rows(part, first, std::span(marks).first(count));
       for (std::size_t i = 0; i < count; ++i) {
         for (std::uint32_t c = 0; c < outputs; ++c) scores[c] = block_scores[i * outputs + c];
         const double weight = part.rows.weight(first + i);
         const double loss = row_loss.evaluate(first + i, scores, derivatives);
-        visit_row(ScoredRow{first + i, weight * (1.0 - marks[i]), weight * marks[i], loss, scores,
-                            derivatives});
+        const double mark = is_validation_row(part, first + i) ? 1.0 : 0.0;
+        visit_row(
+            ScoredRow{first + i, weight * (1.0 - mark), weight * mark, loss, scores, derivatives});
       }
       end_block(first, count);
     }
@@ -253,10 +243,8 @@ class RowSummer {
       weight += row.weight;
       if (!pack_hessian(row, by_scores)) return;
       entries.assign(1, {0, constant_});
-      part.rows.guard([&] {
-        part.rows.for_each_nonzero(row.row, [&](std::size_t index, float value) {
-          if (index + 1 < columns) entries.emplace_back(index + 1, value);
-        });
+      part.rows.for_each_nonzero(row.row, [&](std::size_t index, float value) {
+        if (index + 1 < columns) entries.emplace_back(index + 1, value);
       });
       add_entry_pairs(entries, by_scores, blocks);
     };
@@ -285,10 +273,8 @@ class RowSummer {
       double* const x = values.data() + count * columns;
       std::fill_n(x, columns, 0.0);
       x[0] = constant_;
-      part.rows.guard([&] {
-        part.rows.for_each_nonzero(row.row, [&](std::size_t index, float value) {
-          if (index + 1 < columns) x[index + 1] = value;
-        });
+      part.rows.for_each_nonzero(row.row, [&](std::size_t index, float value) {
+        if (index + 1 < columns) x[index + 1] = value;
       });
       for (double* out = scaled.data() + count * block * columns; const double entry : by_scores) {
         for (std::size_t a = 0; a < columns; ++a) *out++ = entry * x[a];
@@ -392,7 +378,6 @@ struct ParallelPass {
       for (std::uint64_t row = span.first + within.first; row < end;) {
         const auto [segment, first] = rows.load(row, {}).value();
         const std::uint64_t count = std::min(end - row, segment->row_count() - first);
-        segment->verify(first, count);
         (summer.*sweep.add_rows)({*segment, {first, first + count}, row - first});
         row += count;
       }

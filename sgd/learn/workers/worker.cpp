@@ -27,12 +27,8 @@ constexpr double kMaxWindowLoss = 0x1p32;
 
 double compute_design_effect(const RowLabels& labels) {
   constexpr double kMaxDesignEffect = 32.0;
-  if (labels.weights().empty()) return 1.0;
-  double squares = 0.0;
-  for (const double weight : labels.weights()) squares += weight * weight;
   const double mean = labels.mean_weight();
-  return std::min(kMaxDesignEffect,
-                  squares / static_cast<double>(labels.row_count()) / (mean * mean));
+  return std::min(kMaxDesignEffect, labels.mean_squared_weight() / (mean * mean));
 }
 
 Worker::Worker(const WorkerContext& context, std::uint32_t index)
@@ -64,7 +60,6 @@ Worker::Worker(const WorkerContext& context, std::uint32_t index)
   factors_.rho.resize(context.pending.layout().outputs());
 }
 
-// After a read error, nothing more is merged, because the window may have seen damaged rows.
 void Worker::run() {
   try {
     context_.barrier != nullptr ? run_rounds() : run_windows();
@@ -167,11 +162,8 @@ void Worker::train(std::uint32_t count) {
     const std::uint64_t first = lease_.row;
     const auto segment_rows =
         static_cast<std::uint32_t>(std::min<std::uint64_t>(count, rows.row_count() - first));
-    rows.verify(first, segment_rows);
-    rows.guard([&] {
-      context_.kernels.train_window(rows, {first, segment_rows}, context_.rule.loss, params_,
-                                    model_.view(), stats_);
-    });
+    context_.kernels.train_window(rows, {first, segment_rows}, context_.rule.loss, params_,
+                                  model_.view(), stats_);
     rows_.first += segment_rows;
     rows_.count -= segment_rows;
     count -= segment_rows;
@@ -179,7 +171,6 @@ void Worker::train(std::uint32_t count) {
 }
 
 void Worker::exchange(ExchangeScope scope) {
-  context_.rows.verify_unchanged();
   if (scope == ExchangeScope::kFull) rows_since_full_exchange_ = 0;
   const auto is_finite = [](double value) { return std::isfinite(value); };
   if (!std::all_of(stats_.loss.begin(), stats_.loss.end(), is_finite) ||

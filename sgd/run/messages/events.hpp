@@ -39,9 +39,9 @@ namespace command {
 struct ComputeStatistics {
   std::vector<std::uint32_t> segments;  ///< Ascending positions in LocalData::segment_bytes.
 };
-/// Convert the local rows to the run's feature order, then call Run::on_data_loaded().
-struct IndexRows {};
-/// Generate the run's rows or download them (Run::fetch_data()), then call Run::on_data_loaded().
+/// Encode the local rows by the run's constants, then call Run::on_data_loaded().
+struct EncodeRows {};
+/// Download the run's rows (Run::fetch_data()), then call Run::on_data_loaded().
 struct ObtainRows {};
 /// Start the workers, and call Run::drive_workers() until they have exited.
 struct StartWorkers {};
@@ -162,7 +162,7 @@ struct CoordinatorLost {
 
 /// A command or a notice from Run to its caller.
 using RunEvent = std::variant<
-    command::ComputeStatistics, command::IndexRows, command::ObtainRows, command::StartWorkers,
+    command::ComputeStatistics, command::EncodeRows, command::ObtainRows, command::StartWorkers,
     command::StopWorkers, command::Evaluate, command::ContinueEvaluation, command::ComputeSum,
     command::ExportModel, command::LeaveRefused, command::LeaveOverflowed, command::LeaveTimedOut,
     command::BeginNextJob, notice::RunEntered, notice::RunAbandoned, notice::RunIgnored,

@@ -72,7 +72,7 @@ enum class RowState : std::uint8_t {
   kNone,      ///< Has no training rows, and its user has named none.
   kLoading,   ///< Loads the training data that its user has named.
   kEmpty,     ///< Has loaded these data, but has no rows for the job.
-  kIndexing,  ///< Converts its rows to the feature order of its run.
+  kEncoding,  ///< Converts its rows to the feature order of its run.
   kReady,     ///< Has rows, and is willing to train on them.
 };
 

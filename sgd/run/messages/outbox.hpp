@@ -37,8 +37,8 @@ enum class TransferKind : std::uint8_t {
   kReport,     ///< A RunReport, with the history and the final record.
   kSumTask,    ///< A SumTask, from the leader.
   kSumAnswer,  ///< The SumAnswer to that task, for the leader.
-  kTrain,      ///< The run's training rows, in the cache file format.
-  kTest,       ///< The run's test rows, in the cache file format.
+  kTrain,      ///< The run's training rows, as a row file.
+  kTest,       ///< The run's test rows, as a row file.
 };
 
 /// Returns true for the training and test rows, which are passed on chunk by chunk instead of being

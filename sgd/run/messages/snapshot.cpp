@@ -256,7 +256,7 @@ void code(Codec& codec, SumAnswer& answer, const SumRequest& request, const SumF
       code(codec, sums.metrics, format.spec->constants.labels);
       codec.fixed(sums.zero_loss);
       codec.array(sums.column_moments, Codec::kAnySize);
-      if (format.spec->settings.has_private_test)
+      if (format.spec->has_private_test())
         code(codec, answer.private_test, format.spec->constants.labels);
   }
 }

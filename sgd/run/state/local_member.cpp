@@ -11,12 +11,10 @@ void LocalMember::set_data(LocalData data) {
   if (!data_ && data.has_train) {
     settings_.loss = data.loss.value_or(settings_.loss);
     settings_.recipe = hash_recipe(data.recipe);
-    settings_.train_source = data.summary ? "" : data.train_source;
-    settings_.test_source = data.test_source;
-    const bool has_all_rows = data.constants && !data.summary;
+    const bool has_all_rows = data.summary && !data.shard;
     set_job(JobData{.loss = data.guesses_task ? std::nullopt : std::optional(settings_.loss),
                     .recipe = settings_.recipe,
-                    .train_fingerprint = has_all_rows ? data.constants->train_fingerprint : 0,
+                    .train_fingerprint = has_all_rows ? data.summary->fingerprint : 0,
                     .text_id = data.text_id,
                     .test_fingerprint = data.has_test ? data.test_fingerprint : 0});
   }

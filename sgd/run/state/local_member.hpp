@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "sgd/job/data_summary.hpp"
+#include "sgd/job/local_data.hpp"
 #include "sgd/job/run_spec.hpp"
 #include "sgd/learn/rule/weights.hpp"
 #include "sgd/run/state/lifecycle.hpp"
@@ -55,48 +56,6 @@ struct RunOptions {
   /// member is a *joiner*, whose options are only checked against the job.
   [[nodiscard]] bool states_job() const {
     return brings_rows() && (!must_meet_peer || explicit_settings.contains("expect"));
-  }
-};
-
-/// A description of the data sets that this node has loaded. The rows themselves stay with the
-/// caller of Run.
-struct LocalData {
-  bool has_train = false;
-  bool has_test = false;
-  std::uint64_t test_fingerprint = 0;  ///< A hash of the test rows.
-  /// The constants of a run on the training rows. Null unless this node has read all of them.
-  std::shared_ptr<const RunConstants> constants{};
-  /// The number of nonzero values in the training rows, as a new run would train on them.
-  std::uint64_t nonzeros = 0;
-  /// Identifies text input with --split, which has no `constants`, by a hash of its segment sizes.
-  std::uint64_t text_id = 0;
-  std::uint64_t text_changed_unix_ms = 0;      ///< When that text last changed, or 0.
-  std::vector<std::uint64_t> segment_bytes{};  ///< The size of each segment of that text.
-  /// The statistics of this node's shard (--shard) or of the last ComputeStatistics command, or
-  /// null.
-  std::shared_ptr<const DataSummary> summary{};
-  /// The run whose feature order the rows were converted to; 0 if they have their own order.
-  RunId indexed_for_run = 0;
-  /// The model (--init) that a new run starts from, in the layout of `constants`. Null means zeros.
-  std::shared_ptr<const InitialWeights> initial_model{};
-  // Sources from which any node can generate the rows itself, such as "synth:rcv1"; else empty.
-  std::string train_source{};
-  std::string test_source{};
-  SharedRecipe recipe{};  ///< RunSpec::recipe for a run that this member creates.
-  std::string names{};    ///< RunSpec::feature_names for a run that this member creates.
-  /// The loss that suits the training rows, if the user has not given one.
-  std::optional<Loss> loss{};
-  /// True if the labels of all partitions together decide between classes and numbers.
-  bool guesses_task = false;
-  /// The memory that was free when the rows had been loaded, if it is known.
-  std::optional<std::uint64_t> memory_bytes{};
-  /// How fast this machine computes, which sets its share of the segments; 0 if it is unknown.
-  std::uint32_t speed = 0;
-
-  /// Returns the identity of this node's private shard (--shard), if it has one with rows.
-  [[nodiscard]] std::optional<ShardKey> shard() const {
-    if (!summary || text_id != 0) return std::nullopt;
-    return ShardKey{summary->fingerprint, summary->rows()};
   }
 };
 
@@ -147,7 +106,7 @@ class LocalMember {
   /// data.
   [[nodiscard]] std::optional<ShardKey> find_shard(PeerId id) const {
     assert(id == id_ ? data_ != nullptr : peers_.contains(id));
-    return id == id_ ? data_->shard() : peers_.find(id)->heartbeat.shard;
+    return id == id_ ? data_->shard : peers_.find(id)->heartbeat.shard;
   }
   /// Returns the settings of a run that this member creates, before apply_defaults().
   [[nodiscard]] const RunSettings& settings() const { return settings_; }

@@ -78,7 +78,7 @@ std::vector<PeerId> RunContext::find_readers() const {
 std::vector<ShardKey> RunContext::find_missing_shards() const {
   if (spec_->constants.shards.empty()) return {};
   std::vector<ShardKey> present;
-  if (can_train()) present.push_back(*local_.data()->shard());
+  if (can_train()) present.push_back(*local_.data()->shard);
   for (const auto& [id, peer] : peers().in_run()) {
     if (is_reader(peer.heartbeat) && peer.heartbeat.shard) present.push_back(*peer.heartbeat.shard);
   }
@@ -121,7 +121,7 @@ std::vector<ShardResult> RunContext::list_shards(bool has_given_up) const {
                                                                   : std::vector<ShardKey>();
   std::vector<ShardResult> results;
   for (std::size_t i = 0; i < shards.size(); ++i) {
-    const bool is_local = local_.data()->shard() == shards[i];
+    const bool is_local = local_.data()->shard == shards[i];
     results.push_back(
         {.shard = shards[i],
          .holder = is_local ? local_.options().name : peers().find_shard_holder(shards[i]),
@@ -246,17 +246,12 @@ bool RunContext::has_final_state() const {
          final_record()->digest == replica_->digest();
 }
 
-bool RunContext::has_indexed_rows() const {
-  return !spec_->is_built_from_summaries() ||
-         (local_.data() && local_.data()->indexed_for_run == spec_->id);
+bool RunContext::has_encoded_rows() const {
+  return local_.data() && local_.data()->encoding_key == encoding_key_;
 }
 
 bool RunContext::will_train() const {
-  const auto& data = local_.data();
-  if (!local_.options().is_trainer || !data || !data->has_train) return false;
-  if (spec_->is_built_from_summaries()) return data->shard() || data->text_id != 0;
-  return !data->summary && data->constants &&
-         data->constants->train_fingerprint == spec_->constants.train_fingerprint;
+  return local_.options().is_trainer && local_.data() && local_.data()->has_train;
 }
 
 std::optional<Wait> RunContext::find_wait_for_rows() const {
@@ -264,7 +259,7 @@ std::optional<Wait> RunContext::find_wait_for_rows() const {
   if (will_train() || peers().any_in_run(has_train)) return std::nullopt;
   const auto loading = peers().filter([this](const Peer& peer) {
     const RowState rows = peer.heartbeat.rows;
-    return rows == RowState::kLoading || (rows == RowState::kIndexing && peers().is_in_run(peer));
+    return rows == RowState::kLoading || (rows == RowState::kEncoding && peers().is_in_run(peer));
   });
   if (loading.empty())
     return Wait{Wait::Reason::kTrainingRows, "a node with training data, see --train"};
@@ -278,7 +273,7 @@ bool RunContext::is_lost_member_expected() const {
 }
 
 bool RunContext::can_evaluate() const {
-  return local_.data() && local_.data()->has_test && has_indexed_rows();
+  return local_.data() && local_.data()->has_test && has_encoded_rows();
 }
 
 bool RunContext::is_waiting_for_initial_members(Instant now) const {

@@ -77,6 +77,8 @@ class RunContext {
   [[nodiscard]] const Timeouts& timeouts() const { return local_.timeouts(); }
   [[nodiscard]] TrainingMode& mode() const { return *mode_; }
   [[nodiscard]] const RunSpec& spec() const { return *spec_; }
+  /// Returns the hash_encoding() of the run.
+  [[nodiscard]] std::uint64_t encoding_key() const { return encoding_key_; }
   /// Returns the spec for a background job, which may outlive this object.
   [[nodiscard]] const std::shared_ptr<const RunSpec>& shared_spec() const { return spec_; }
   /// Returns the rule that computes the model's weights from the replica's sums.
@@ -188,9 +190,9 @@ class RunContext {
   [[nodiscard]] bool is_reproducible() const { return spec_->settings.is_reproducible(); }
   /// Returns true if this member's rows use the run's feature order. With --shard, or --split on
   /// text, the order comes from merged statistics, so members convert their rows after they join.
-  [[nodiscard]] bool has_indexed_rows() const;
+  [[nodiscard]] bool has_encoded_rows() const;
   /// Returns true if this member has the run's training rows and is allowed to train on them now.
-  [[nodiscard]] bool can_train() const { return will_train() && has_indexed_rows(); }
+  [[nodiscard]] bool can_train() const { return will_train() && has_encoded_rows(); }
   /// Returns true if this member has test rows in the run's feature order.
   [[nodiscard]] bool can_evaluate() const;
   /// Returns true if this member can train now, or will once its rows use the run's feature order.
@@ -230,6 +232,7 @@ class RunContext {
   std::shared_ptr<const RunSpec> spec_;
   std::shared_ptr<const UpdateRule> rule_;
   std::uint64_t job_key_;
+  std::uint64_t encoding_key_ = hash_encoding(spec_->constants);
   std::vector<Partition> partitions_ = spec_->partitions();
   std::unique_ptr<Replica> replica_;
   Evaluator evaluator_;

@@ -86,11 +86,7 @@ Bytes Donor::serve(const std::expected<OfferedData, Unavailable>& data, std::uin
   writer.u64(total);
   writer.u64(offset);
   response.resize(kResponseHeaderBytes + size);
-  try {
-    data->read(offset, std::span(response).subspan(kResponseHeaderBytes));
-  } catch (const UnreadableRows&) {
-    return {std::byte{kAbsent}};
-  }
+  data->read(offset, std::span(response).subspan(kResponseHeaderBytes));
   return response;
 }
 

@@ -41,7 +41,7 @@ struct OfferedData {
   /// Identifies the bytes. Equal ids must mean equal bytes on all members.
   std::uint64_t id = 0;
   std::uint64_t bytes = 0;  ///< The total size.
-  /// Fills `out` with the bytes from `offset` on. May throw UnreadableRows.
+  /// Fills `out` with the bytes from `offset` on.
   std::function<void(std::uint64_t offset, std::span<std::byte> out)> read;
 };
 

@@ -193,7 +193,7 @@ std::expected<std::vector<PeerId>, Wait> Bootstrap::count_members(
   std::ranges::sort(candidates, std::greater{},
                     [&](PeerId id) { return std::pair(peers.find(id)->start_time, id); });
   std::set<ShardKey> shards;
-  if (const auto shard = local_.data()->shard()) shards.insert(*shard);
+  if (const auto shard = local_.data()->shard) shards.insert(*shard);
 
   std::vector<PeerId> ready;
   std::map<std::string, std::vector<PeerId>> unready;  // by what they have yet to do
@@ -256,7 +256,7 @@ Bootstrap::Step Bootstrap::plan_run(const JobStatement& job, Instant now, RunOut
   std::ranges::sort(plan.initial_members);
   if (auto wait = await_statistics(plan.initial_members, now, out)) return std::move(*wait);
   plan.id = RunId(local_.generate_id());
-  if (statistics_) plan.summaries = statistics_->summaries;
+  plan.summaries = statistics_ ? statistics_->summaries : std::vector{data.summary};
   return plan;
 }
 
@@ -287,7 +287,7 @@ std::vector<Partition> Bootstrap::list_partitions(const std::vector<PeerId>& rea
   std::vector<Partition> partitions;
   for (const std::uint64_t bytes : local_.data()->segment_bytes)
     partitions.push_back({.bytes = bytes});
-  if (!local_.data()->shard()) return partitions;
+  if (!local_.data()->shard) return partitions;
   for (const PeerId id : readers) {
     if (const auto shard = local_.find_shard(id))
       partitions.push_back({.rows = shard->rows, .shard = shard});
@@ -395,7 +395,7 @@ void Bootstrap::drop_checkpoint_of_other_shards() {
   const auto& [spec, state] = *checkpoint_;
   if (!state.final_record || spec.constants.shards.empty()) return;
   std::set<ShardKey> shards;
-  if (const auto shard = local_.data()->shard()) shards.insert(*shard);
+  if (const auto shard = local_.data()->shard) shards.insert(*shard);
   for (const auto& [id, peer] : local_.peers()) {
     if (peer.heartbeat.run == spec.id) return;  // That member has made this check.
     if (peer.heartbeat.shard) shards.insert(*peer.heartbeat.shard);

@@ -16,7 +16,7 @@ struct RunPlan {
   SettingValues explicit_settings;      ///< The settings that defaults must not replace.
   std::vector<PeerId> initial_members;  ///< Sorted.
   std::shared_ptr<const LocalData> data;
-  /// With --shard, and with --split on text, the statistics of all parts of the data.
+  /// The statistics of all parts of the data.
   std::vector<std::shared_ptr<const DataSummary>> summaries{};
   std::uint64_t creator_start_time = 0;  ///< See RunSpec::creator_start_time.
   JobStatement job{};
@@ -31,6 +31,6 @@ struct RunPlan {
 
 /// Returns the shards in `plan` that cannot be combined with the local shard, unless that is
 /// unusable itself. Any thread may call it.
-[[nodiscard]] std::vector<ShardKey> find_unfit_shards(RunPlan plan);
+[[nodiscard]] std::vector<ShardKey> find_unfit_shards(const RunPlan& plan);
 
 }  // namespace hogwild::sgd

@@ -35,8 +35,8 @@ void RowFeeder::start(Instant now) {
   if (rate_limit()) tokens_ = 0;
   const RunSpec& spec = run_.spec();
   if (!spec.settings.divides_rows()) return;
-  partition_sampler_.emplace(run_.partitions(), run_.local().data()->shard(),
-                             !spec.is_built_from_summaries(), spec.settings.seed,
+  partition_sampler_.emplace(run_.partitions(), run_.local().data()->shard,
+                             !spec.is_read_in_parts(), spec.settings.seed,
                              run_.local().options().name_key);
   if (const auto lead = max_lead()) partition_sampler_->limit_lead(*lead);
 }
@@ -90,7 +90,7 @@ std::uint32_t RowFeeder::block_rows() const {
 }
 
 std::optional<double> RowFeeder::fixed_share() const {
-  const auto shard = run_.local().data()->shard();
+  const auto shard = run_.local().data()->shard;
   if (!shard) return std::nullopt;
   return static_cast<double>(shard->rows) / static_cast<double>(run_.spec().constants.rows);
 }
@@ -110,12 +110,12 @@ std::optional<double> RowFeeder::max_lead() const {
 // so a restarted node owns the same partitions. A member that is still preparing its text counts,
 // because the others would otherwise read its segments in the meantime.
 MemberSpeeds RowFeeder::list_readers(Instant now) const {
-  const std::optional<ShardKey> shard = run_.local().data()->shard();
+  const std::optional<ShardKey> shard = run_.local().data()->shard;
   MemberSpeeds readers{{run_.local().options().name_key, run_.local().data()->speed}};
   for (const auto& [id, peer] : run_.peers()) {
     if (peer.heartbeat.shard != shard) continue;
-    const bool has_text = run_.peers().is_in_run(peer) && run_.spec().is_built_from_summaries() &&
-                          peer.heartbeat.rows >= RowState::kIndexing &&
+    const bool has_text = run_.peers().is_in_run(peer) && run_.spec().is_read_in_parts() &&
+                          peer.heartbeat.rows >= RowState::kEncoding &&
                           (peer.heartbeat.phase == Phase::kTraining ||
                            run_.peers().is_missing_initial_member(id, peer));
     if (has_text || run_.is_trainer(id, peer, now))

@@ -26,7 +26,7 @@ std::size_t count_useful_members(const ProblemSize& size) {
 SumOwners::SumOwners(const LocalMember& local, const RunSpec& spec)
     : local_(&local),
       partitions_(spec.partitions()),
-      must_parse_(spec.is_built_from_summaries()),
+      must_parse_(spec.is_read_in_parts()),
       initial_members_(spec.initial_members) {
   if (spec.settings.divides_rows()) return;
   // Only a member with a task can resume a finish, so the leader's successor needs one.

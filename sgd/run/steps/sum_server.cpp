@@ -182,7 +182,7 @@ void SumServer::on_tick(Instant now, RunOutbox& out) {
 
 void SumServer::compute_sum(const std::shared_ptr<Task>& task, RunOutbox& out) {
   task->state = Task::State::kComputing;
-  const auto compute = [task, format = format_, shard = local_.data()->shard()](
+  const auto compute = [task, format = format_, shard = local_.data()->shard](
                            const JobRows& rows, const FinishOptions& resources) {
     if (!task->decode_request(format)) return;
     const std::vector<Partition> all = format.spec->partitions();
@@ -208,12 +208,12 @@ void SumServer::compute_statistics(const std::shared_ptr<Task>& task, RunOutbox&
   const LocalData& data = *local_.data();
   const std::vector<std::uint32_t>& indices = task->partitions.indices;
   if (!task->decode_request(format_) ||
-      (!data.shard() && indices.back() >= data.segment_bytes.size())) {
+      (!data.shard && indices.back() >= data.segment_bytes.size())) {
     task->state = Task::State::kDone;
     return;
   }
-  if (!data.shard() && !(data.summary && std::ranges::equal(data.summary->segments, indices, {},
-                                                            &SegmentSummary::index))) {
+  if (!data.shard && !(data.summary && std::ranges::equal(data.summary->segments, indices, {},
+                                                          &SegmentSummary::index))) {
     return local_.request_data(command::ComputeStatistics{indices}, out);
   }
   task->state = Task::State::kComputing;

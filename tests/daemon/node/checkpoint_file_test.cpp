@@ -27,7 +27,7 @@ BOOST_AUTO_TEST_CASE(a_checkpoint_round_trips_and_any_corruption_is_rejected) {
     changed[at] = static_cast<char>(changed[at] ^ 0x10);
     BOOST_TEST((is_refused(changed) && is_refused(original.substr(0, at))), at);
   }
-  write_string_to_file(path, "hwckpt1\n" + original.substr(8));
+  write_string_to_file(path, "hwckpt1\n" + original.substr(9));
   BOOST_TEST(read_checkpoint(path).error().contains("another version"));
 }
 

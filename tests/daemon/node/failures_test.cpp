@@ -8,6 +8,7 @@
 
 #include "daemon/load/read_retry.hpp"
 #include "daemon/node/context/failure_report.hpp"
+#include "sgd/data/training/training_rows.hpp"
 
 namespace hogwild::daemon {
 
@@ -31,10 +32,10 @@ struct FlakyFile {
   std::size_t reads = 0;
   std::string waits{};  ///< "(" for each start of a wait, and ")" for each end.
 
-  sgd::Result<sgd::TrainingRows> read(std::chrono::milliseconds timeout,
-                                      const sgd::CancelCheck& is_cancelled = {}) {
-    const auto attempt = [this]() -> sgd::Result<sgd::TrainingRows> {
-      if (reads++ >= errors.size()) return sgd::TrainingRows();
+  sgd::Result<sgd::Batches> read(std::chrono::milliseconds timeout,
+                                 const sgd::CancelCheck& is_cancelled = {}) {
+    const auto attempt = [this]() -> sgd::Result<sgd::Batches> {
+      if (reads++ >= errors.size()) return sgd::Batches();
       return std::unexpected(sgd::DataError{.cause = errors[reads - 1]});
     };
     const ReadHandlers handlers{.on_wait_started = [this](const sgd::DataError&) { waits += '('; },
@@ -82,16 +83,17 @@ BOOST_AUTO_TEST_CASE(unreadable_file_is_retried_until_it_is_back_or_the_wait_end
 
 BOOST_AUTO_TEST_CASE(segment_without_room_on_disk_stays_in_memory_or_is_read_again) {
   for (const bool fits_in_memory : {true, false}) {
-    const sgd::SpillPolicy spill{
+    const sgd::StorageLimits limits{
+        .memory_bytes = 0,
         .create_file = []() -> int { throw std::system_error(ENOSPC, std::generic_category()); },
         .on_disk_full = [&](const std::string&, std::uint64_t) { return fits_in_memory; }};
     int reads = 0;
     const auto load = [&](std::size_t, const sgd::CancelCheck&) {
       ++reads;
-      return sgd::TrainingRows::build_segment(spill, [](const sgd::TempFileFactory& create_file) {
-        return sgd::TrainingRows(sgd::allocate_rows({2, 0}, create_file), std::vector{1.0F, -1.0F},
-                                 0);
-      });
+      sgd::RowStore store(limits);
+      sgd::TrainingRows segment(store.allocate({2, 0}), std::vector{1.0F, -1.0F}, 0);
+      if (store.is_overfull()) segment.set_transient();
+      return segment;
     };
     const sgd::TrainingRows rows({}, std::vector<std::uint64_t>{2}, 0, load, {});
     {

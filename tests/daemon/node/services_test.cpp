@@ -52,7 +52,7 @@ struct SingleNodeFixture : TemporaryDirectory {
   }
   void create_run() {
     start();
-    loader.load(context.run().options().settings);
+    loader.load();
     run_until([&] { return context.run().spec() != nullptr; });
   }
   static Instant now() { return NodeContext::Clock::now(); }
@@ -61,7 +61,7 @@ struct SingleNodeFixture : TemporaryDirectory {
   NodeContext context{{}, *log, membership::NodeId::from_words(1, 2)};
   Transport transport{context};
   SeedJoiner seeds{context, transport};
-  DataLoader loader{context, nullptr};
+  DataLoader loader{context, {}};
 };
 
 }  // namespace
@@ -70,7 +70,7 @@ BOOST_FIXTURE_TEST_CASE(a_node_waits_for_its_data_and_then_for_members, SingleNo
   context.options.learn.settings.expect = 3;
   start();
   const WaitMonitor wait_monitor(context, seeds, loader);
-  loader.load({});
+  loader.load();
   BOOST_CHECK(wait_monitor.status().value().reason == http::WaitReason::kLoading);
   run_until([&] { return !loader.is_loading(); });
   context.core->on_tick(now(), context.outbox);
@@ -93,7 +93,7 @@ BOOST_FIXTURE_TEST_CASE(workers_train_up_to_the_limit_and_all_updates_are_publis
   context.options.learn.settings.updates = 1'000;
   create_run();
   Trainer trainer(context, transport);
-  trainer.start(loader.run_data());
+  trainer.start(loader.loaded());
   run_until([&] {
     trainer.step(now());
     if (context.run().stop_order()) trainer.stop();

@@ -8,6 +8,7 @@
 
 #include "daemon/options/help_text.hpp"
 #include "daemon/options/option_sources.hpp"
+#include "daemon/report/report_types.hpp"
 #include "http/util/json.hpp"
 #include "http/util/strings.hpp"
 #include "tests/daemon/files.hpp"
@@ -142,12 +143,13 @@ BOOST_AUTO_TEST_CASE(only_a_joiner_without_a_cluster_name_adopts_one) {
 // ── Values ──
 
 BOOST_AUTO_TEST_CASE(a_node_without_flags_has_the_documented_defaults) {
-  const auto defaults = http::parse_json(R"({"train":null,"loss":null,"lambda":null,"bias":true,
-      "threads":3,"seed":null,"epochs":null,"http":"127.0.0.1:7421","cluster":"hogwild","mode":"async",
-      "loss_interval":"1000ms","broadcast_interval":"5ms","expect":1,"bandwidth":"1Gbit","pin":"auto",
+  const auto defaults = http::parse_json(R"({"train":null,"lambda":null,"bias":true,
+      "threads":3,"epochs":null,"http":"127.0.0.1:7421","cluster":"hogwild","mode":"async",
+      "loss_interval":"1s","broadcast_interval":"5ms","expect":1,"bandwidth":"1Gbit","pin":"auto",
       "on_finish":"exit","upload":"none","log_level":1,"log_format":"text"})");
   const Options options = parse_or_fail("node");
-  const http::Config config = make_config_response(options, {}, /*has_run=*/false);
+  const http::Config config =
+      make_config_response(options, settings_to_json(options.learn.settings), /*has_run=*/false);
   for (const auto& [name, value] : defaults.as_object()) {
     BOOST_TEST(http::format_json_value(config.settings.at(name)) == http::format_json_value(value),
                name);

@@ -118,7 +118,7 @@ void check_settings(const sgd::RunSettings& settings, std::string_view expected)
 BOOST_AUTO_TEST_CASE(a_setting_that_is_not_set_is_null_and_not_0) {
   check_settings(
       {}, R"({"epochs":null,"max-time":null,"updates":null,"min-loss":null,"class-weight":null,
-                "init":null,"recipe":null,"train":null,"test":null,"early-stopping":0,"l1":0})");
+                "init":null,"recipe":null,"early-stopping":0,"l1":0})");
   check_settings({.lambda = sgd::kAutomaticLambda}, R"({"lambda":null})");
 }
 

@@ -17,7 +17,7 @@ BOOST_AUTO_TEST_CASE(the_worst_of_fifty_runs_of_two_threads_is_near_the_median, 
   const sgd::TrainingSet& set = sgd::unbalanced_set();
   sgd::UpdateRule rule{
       .has_bias = true,
-      .lambda = 1e-4 * std::pow(set.scale.factor, 2),
+      .lambda = 1e-4 * std::pow(set.factor(), 2),
       .preconditioner = sgd::compute_preconditioner(set.mean_square, set.rows.row_count())};
   std::vector<double> objectives;
   for (std::uint64_t seed = 0; seed < 50; ++seed) {

@@ -191,23 +191,23 @@ def test_peak_memory_is_close_to_the_documented_estimate(swarm):
     measure = "from resource import *; import os, sys; assert not os.system(sys.argv[1]); print(getrusage(RUSAGE_CHILDREN).ru_maxrss)"
     for threads in [1, 2]:
         train = f"hogwild train {rows} --threads {threads} --solver sgd --epochs 2 --log-level 0 --model {model}"
-        peak = 1024 * int(shell(shlex.join([sys.executable, "-S", "-c", measure, train])))
+        peak = 1024 * int(shell(shlex.join([sys.executable, "-S", "-c", measure, train])).split()[-1])
         documented_bytes = features * (72 + 16 * threads)
         assert documented_bytes / 2 < peak < documented_bytes + row_bytes + overhead_bytes, (threads, peak)
 
 
-def test_binary_csr_input_is_equivalent_to_text(swarm):
+def test_a_row_file_from_another_program_is_equivalent_to_text(swarm):
     lines = synthetic_rows(3000)
-    starts, features, values, labels = array("Q", [0]), array("I"), array("f"), array("f")
+    lengths, features, values, labels = array("I"), array("I"), array("f"), array("d")
     for label, *entries in map(str.split, lines):
         labels.append(float(label))
         features.extend(int(entry.split(":")[0]) - 1 for entry in entries)
         values.extend(float(entry.split(":")[1]) for entry in entries)
-        starts.append(len(features))
-    content = b"".join(
-        [b"\x89HWR\r\n\x1a\n", struct.pack("<3Q", len(labels), len(values), 0), starts, features, values, labels]
-    )
-    text, binary, model = swarm.write("t.svm", lines), swarm.write("t.csr", content), swarm.directory / "m"
+        lengths.append(len(entries))
+    header = struct.pack("<8sI2HQ4I", b"\x89HWD\r\n\x1a\n", 12, 0, 0, 0, 0, 1, 0, 0)
+    blocks, no_checksum = struct.pack("<3I", len(labels), len(values), 0), bytes(8)
+    content = b"".join([header, blocks, no_checksum, lengths, features, values, labels, no_checksum])
+    text, binary, model = swarm.write("t.svm", lines), swarm.write("t.hwd", content), swarm.directory / "m"
     training = ["--seed", 1, "--threads", 1, *SGD, "--epochs", 2, "--model"]
     hogwild("train", text, "--test", text, *training, model)
     with open(os.memfd_create("rows"), "w+b", 0) as rows:

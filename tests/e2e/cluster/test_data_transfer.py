@@ -1,10 +1,10 @@
 """A node that joins without data fetches it from other members, and then trains."""
 
-from support import ENDLESS, SIGKILL, SIGTERM, TRAIN, synthetic_rows, wait_until
+from support import ENDLESS, SIGKILL, SIGTERM, synthetic_rows, wait_until
 
 
 def start_donors(swarm, count, *arguments):
-    """Starts nodes that train on text files. A joiner must fetch these, whereas it could generate synthetic data."""
+    """Starts nodes that train on text files."""
     data = [
         "--train",
         swarm.write("train.svm", synthetic_rows(1500)),
@@ -65,14 +65,13 @@ def test_a_joiner_with_only_test_data_must_match_the_test_data_of_the_run(swarm)
     finish(swarm, donor, join(swarm, donor, "--test", swarm.directory / "test.svm"))
 
 
-def test_a_joiner_regenerates_the_synthetic_source_of_a_cache(swarm):
-    donor = swarm.start(
-        "donor", "--train", TRAIN, "--test", swarm.write("test.svm", synthetic_rows(500, "test")), *ENDLESS
-    )
-    donor.await_training()
-    joiner = join(swarm, donor)
-    joiner.await_log(" event=data_loaded ")
-    assert finish(swarm, donor, joiner)["settings"]["train"] == "synth:rcv1?n=20000&seed=1&part=train"
+def test_a_joiner_with_its_own_training_rows_keeps_the_test_rows_when_their_node_dies(swarm):
+    (donor,) = start_donors(swarm, 1)
+    joiner = join(swarm, donor, "--train", swarm.directory / "train.svm")
+    joiner.await_log("event=data_fetched")
+    joiner.await_own_updates()
+    donor.signal(SIGKILL)
+    assert finish(swarm, joiner, dead=[donor])["result"]["test_loss"] > 0
 
 
 def test_fetched_data_is_kept_in_the_state_directory_for_the_next_start(swarm):

@@ -9,7 +9,7 @@ import re
 
 import pytest
 
-from support import DATA, ENDLESS, IDLE, SIGKILL, SIGTERM, TEST, TRAIN, hogwild, synthetic_rows, wait_until
+from support import DATA, ENDLESS, IDLE, SIGKILL, SIGTERM, TRAIN, hogwild, synthetic_rows, wait_until
 
 ROW_COUNT = 2400
 SECRET = "s3cret"
@@ -39,16 +39,17 @@ def start_split(swarm, count, train, *arguments):
 
 
 def test_the_reason_of_a_failure_is_in_members_log_watch_and_report(swarm):
-    first, second = swarm.start_swarm(2, *ENDLESS)
+    first, second, third = start_split(swarm, 3, TRAIN, *ENDLESS)
     first.await_training()
     watch = swarm.spawn("watch", second.http)
     watch.stdout.readline()
     cache = swarm.write("bad.hwd", pathlib.Path(TRAIN).read_bytes())
-    bad = swarm.start("bad", "--train", cache, "--test", TEST, "--join", first.gossip)
+    bad = swarm.start("bad", "--split", "--train", cache, "--join", first.gossip)
     bad.await_own_updates()
     cache.write_bytes(b"")
+    third.signal(SIGKILL)  # The others must now read its share.
     bad.assert_ends(3)
-    reason = f"{cache}: invalid or changed data"
+    reason = f"{cache}: .*changed"
     second.await_members(left=1)
     first.await_log(f"event=member_left name=bad .*failed with exit code 3: {reason}")
     (member,) = second.json("/v1/members?state=left")["members"]
@@ -168,7 +169,7 @@ def test_a_node_with_a_damaged_cache_leaves_and_says_why(swarm):
     cache[len(cache) // 2] ^= 1
     observer = swarm.start("observer", *IDLE)
     node = swarm.start("node", "--train", swarm.write("damaged.hwd", bytes(cache)), "--join", observer.gossip)
-    node.assert_ends(3, "(?s)event=data_unusable .*damaged in the 256 rows.*event=left exit_code=3")
+    node.assert_ends(3, "(?s)damaged.hwd: .*damaged.*event=left exit_code=3")
 
 
 def test_a_model_that_cannot_be_written_is_saved_in_the_temporary_directory(swarm):

@@ -62,9 +62,10 @@ def test_a_joiner_cannot_add_test_rows(swarm, rows):
 
 
 def test_lost_test_rows_are_not_taken_for_a_job_without_any(swarm):
-    train = ["--train", write_rows(swarm, "train.svm")]
-    first = swarm.start("first", *train, "--test", write_rows(swarm, "test.svm", 100), *ENDLESS)
-    joiner = swarm.start("joiner", *train, "--on-finish", "serve", "--join", first.gossip)
+    first, joiner = swarm.start_together(  # Only nodes with shards do not download the test rows.
+        ["--shard", "--train", write_rows(swarm, "a.svm"), "--test", write_rows(swarm, "test.svm", 100), *ENDLESS],
+        ["--shard", "--train", write_rows(swarm, "b.svm", 300), "--on-finish", "serve", *ENDLESS],
+    )
     joiner.await_training()
     first.signal(SIGTERM)
     joiner.await_members(left=1)

@@ -114,33 +114,26 @@ def test_a_partial_result_replaces_only_a_model_from_before_the_run(swarm, model
 
 @pytest.mark.parametrize("mode", ["async", "sync"])
 @pytest.mark.parametrize("damage", DAMAGES)
-def test_a_node_whose_cache_changes_writes_the_model_so_far(swarm, cache, damage, mode):
-    node = swarm.start("node", "--train", cache, "--test", TEST, *ENDLESS, "--mode", mode, "--threads", 2)
-    node.await_updates(2000)
+def test_a_node_that_needs_rows_of_a_changed_file_writes_the_model_so_far(swarm, cache, damage, mode):
+    data = ["--split", "--train", cache, "--test", TEST]
+    other, node = swarm.start_swarm(2, *ENDLESS, "--mode", mode, "--threads", 2, data=data)
+    node.await_updates(3000)
     damage(cache)
+    other.signal(SIGKILL)
     node.assert_ends(3, "event=data_unusable .*rows.hwd")
     assert sorted(os.listdir(node.out)) == FILES
     assert get_outcome(node.report()) == ("incomplete", "interrupted")
     assert node.report()["result"]["test_accuracy"] > 0.7
 
 
-def test_a_damaged_cache_does_not_harm_the_other_nodes(swarm, cache):
-    damaged, healthy = swarm.start_together(["--train", cache, "--test", TEST, *ENDLESS], [*DATA, *ENDLESS])
-    healthy.await_updates(5000)
-    scribble(cache)
-    damaged.assert_ends(3)
-    healthy.stop_run()
-    assert get_outcome(swarm.assert_same_result([healthy], accuracy=0.8)) == ("complete", None)
-
-
-def test_a_cache_may_be_touched_and_replaced_by_a_rename(swarm, cache):
-    node = swarm.start("node", "--train", cache, *ENDLESS)
+@pytest.mark.parametrize("damage", DAMAGES)
+def test_a_file_may_change_once_its_rows_are_read(swarm, cache, damage):
+    node = swarm.start("node", "--train", cache, "--test", TEST, *ENDLESS)
     node.await_training()
-    cache.touch()
-    swarm.write("new.hwd", "other rows").replace(cache)
-    node.await_updates(node.status()["training"]["updates_total"] + 1000)
+    damage(cache)
+    node.await_updates(node.status()["training"]["updates_total"] + 3000)
     node.stop_run()
-    node.assert_ends(0)
+    assert get_outcome(swarm.assert_same_result([node], accuracy=0.8)) == ("complete", None)
 
 
 def test_the_output_directory_is_locked_before_the_run(swarm):
@@ -150,18 +143,17 @@ def test_the_output_directory_is_locked_before_the_run(swarm):
     assert waiting.status()["run"]["id"] is None
 
 
-@pytest.mark.parametrize("damage", [None, *DAMAGES])
+@pytest.mark.parametrize("damage", [None, scribble])
 def test_an_interrupted_train_writes_beside_the_existing_model(swarm, cache, model, damage):
     path = swarm.directory / "report.json"
     process = swarm.spawn("train", cache, "--test", TEST, *SGD, "--max-time", "10m", "--model", model, "--report", path)
     wait_until(lambda: " 2.00 " in process.stdout.readline(), "two epochs are done")
     if damage:
         damage(cache)
-    else:
-        process.terminate()
+    process.terminate()
     beside = swarm.directory / "live.incomplete.bin"
     assert f"{beside} has the model so far" in process.communicate(timeout=LIMIT_SECONDS)[1]
-    assert process.returncode == (3 if damage else 143)
+    assert process.returncode == 143
     assert model.read_text() == GOOD
     report = json.loads(path.read_text())
     assert get_outcome(report) == ("incomplete", "interrupted")

@@ -52,13 +52,16 @@ def start_split(swarm, count, train, *arguments, test=TEST):
     return swarm.start_swarm(count, "--split", *arguments, data=("--train", train, "--test", test))
 
 
+def count_bytes_read(node):
+    return int(re.search(r"rchar: (\d+)", pathlib.Path(f"/proc/{node.process.pid}/io").read_text())[1]) - COMPARED_BYTES
+
+
 def test_each_node_reads_only_its_share_of_sorted_text_and_the_model_fits_all_rows(swarm):
     text = write(swarm, "sorted.svm", sorted(synthetic_rows(20000), key=lambda row: row[0]))
     nodes = start_split(swarm, 4, text, *SGD, "--epochs", 10, "--on-finish", "serve")
     for node in nodes:
         status = node.await_finished()
-        read = int(re.search(r"rchar: (\d+)", pathlib.Path(f"/proc/{node.process.pid}/io").read_text())[1])
-        assert read - COMPARED_BYTES < 0.35 * text.stat().st_size  # one pass over a quarter
+        assert count_bytes_read(node) < 0.35 * text.stat().st_size  # one pass over a quarter
     assert (status["run"]["rows"], status["training"]["updates_total"]) == (20000, 200000)
     expected = trained("--threads", 1, "--train", text, "--test", TEST, *SGD, "--epochs", 10)
     assert status["training"]["test_loss"] < 1.05 * expected["result"]["test_loss"]
@@ -202,8 +205,33 @@ def test_equal_seeds_give_identical_states(swarm):
     assert len(digests) == 1
 
 
-def test_an_option_that_needs_all_rows_falls_back_to_reading_everything_with_a_note(swarm):
-    rows = swarm.write("all.svm", synthetic_rows(8000))
-    nodes = swarm.start_swarm(2, "--split", *SGD, "--epochs", 3, data=["--train", rows, "--test", "10%"])
-    swarm.assert_same_result(nodes)
-    assert "each node reads all rows to hold out a test set" in nodes[0].log
+@pytest.mark.parametrize("option", ["holdout", "init", "weights"])
+def test_no_option_makes_a_node_parse_all_rows_and_the_result_is_that_of_one_machine(swarm, option):
+    text = write(swarm, "all.svm", synthetic_rows(20000))
+    data = ["--train", text, "--test", "10%" if option == "holdout" else TEST, "--lambda", 1e-4]
+    if option == "init":
+        data += ["--init", swarm.directory / "old.bin"]
+        hogwild("train", text, *SGD, "--epochs", 1, "--model", data[-1])
+    if option == "weights":
+        write(swarm, "all.svm.weight", [f"{1 + row % 3}\n" for row in range(20000)])
+    expected = trained(*data)["result"]
+    for node in swarm.start_swarm(4, "--split", "--on-finish", "serve", data=data):
+        status = node.await_finished()
+        assert "each node reads all rows" not in node.log
+        assert status["result"]["test_loss"] == pytest.approx(expected["test_loss"], rel=2e-3)
+        if option != "weights":  # To find its weights, a node counts the lines before its own.
+            assert count_bytes_read(node) < 0.5 * text.stat().st_size
+
+
+def test_the_memory_for_statistics_does_not_grow_with_the_threads(swarm):
+    rng = random.Random(1)
+    ids = (sorted(rng.sample(range(1, 4_000_000), 20)) for _ in range(30_000))
+    text = write(swarm, "wide.svm", [f"{row[0] % 2} {':1 '.join(map(str, row))}:1\n" for row in ids])
+    peaks = []
+    for threads in [1, 32]:
+        node = swarm.start(f"node-{threads}", "--split", "--train", text, "--threads", threads, *ENDLESS)
+        node.await_own_updates()
+        status = pathlib.Path(f"/proc/{node.process.pid}/status").read_text()
+        peaks.append(1024 * int(re.search(r"VmHWM:\s*(\d+)", status)[1]))
+    bytes_per_worker = 16 * 600_000
+    assert peaks[1] - peaks[0] < 1.3 * 32 * bytes_per_worker

@@ -57,7 +57,9 @@ def score(swarm, name, seed, loss, node_count):
         swarm.assert_same_result(nodes, accuracy=None)
         model = nodes[0].out / "model.bin"
     return float(
-        re.search(r"(?:accuracy|RMSE) ([\d.e+-]+)", hogwild("predict", "--model", model, "--data", test).stderr)[1]
+        re.search(r"(?m)^(?:accuracy|RMSE) +([\d.e+-]+)", hogwild("predict", "--model", model, "--data", test).stderr)[
+            1
+        ]
     )
 
 

@@ -44,7 +44,7 @@ def test_the_report_has_the_documented_fields_and_predict_reproduces_its_accurac
     assert report["result"]["test_accuracy"] > 0.9
     predicted = hogwild("predict", "--model", model, "--data", "synth:rcv1")
     assert predicted.stdout.count("\n") == 23149
-    assert f"accuracy {100 * report['result']['test_accuracy']:.4f}%" in predicted.stderr
+    assert f"accuracy  {100 * report['result']['test_accuracy']:.2f} %" in predicted.stderr
 
 
 @needs_tool("liblinear-predict")

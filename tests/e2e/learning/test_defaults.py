@@ -318,7 +318,7 @@ def balanced_accuracy(model, test, *arguments):
     """Trains with `arguments`, and returns the balanced accuracy on `test` in percent."""
     hogwild("train", *arguments, "--model", model)
     stderr = hogwild("predict", test, "--model", model).stderr
-    return float(re.search(r"balanced accuracy ([\d.]+)%", stderr)[1])
+    return float(re.search(r"balanced accuracy ([\d.]+) %", stderr)[1])
 
 
 def test_a_common_factor_of_the_class_weights_does_not_change_the_model(swarm, model):

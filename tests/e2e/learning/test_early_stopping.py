@@ -23,4 +23,4 @@ def test_a_run_stops_when_it_no_longer_improves(swarm):
     rows = list(csv.DictReader((node.out / "val_stats.csv").read_text().splitlines()))
     assert float(rows[-1]["loss"]) == pytest.approx(report["result"]["test_loss"], abs=5e-7)
     predicted = hogwild("predict", "--model", node.out / "model.bin", "--data", TEST)
-    assert f"accuracy {100 * report['result']['test_accuracy']:.4f}%" in predicted.stderr
+    assert f"accuracy  {100 * report['result']['test_accuracy']:.2f} %" in predicted.stderr

@@ -16,7 +16,7 @@ def generate_table(header, make_row, rows=3000):
 
 
 def read_names(page):
-    return json.loads(re.search('id="data-names" type="application/json">(.*?)<', page.read_text())[1])
+    return json.loads(re.search('id="content" type="application/json">(.*?)<', page.read_text())[1])["data"]
 
 
 def explain(swarm, lines, *arguments):

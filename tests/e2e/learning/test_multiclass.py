@@ -57,8 +57,8 @@ def test_a_model_of_five_classes_is_trained_and_used(swarm):
     report, lines, stderr = train_and_predict(swarm, False, "--scores")
     assert report["result"]["test_accuracy"] > 0.85
     assert "micro_f1" not in report
-    assert float(re.search(r"accuracy ([\d.]+)%", stderr).group(1)) / 100 == pytest.approx(
-        report["result"]["test_accuracy"], abs=5e-6
+    assert float(re.search(r"(?m)^accuracy +([\d.]+) %", stderr).group(1)) / 100 == pytest.approx(
+        report["result"]["test_accuracy"], abs=5e-5
     )
     for line in lines:
         label, *scores = line.split()
@@ -70,7 +70,7 @@ def test_a_model_of_five_classes_is_trained_and_used(swarm):
 def test_nodes_end_with_the_same_model_of_five_classes(swarm):
     result, stderr = train_together(swarm, 2, False, accuracy=0.85)
     assert "micro_f1" not in result
-    assert f"accuracy {100 * result['test_accuracy']:.4f}%" in stderr
+    assert f"accuracy  {100 * result['test_accuracy']:.2f} %" in stderr
     rows = swarm.nodes[0].export("weights.csv").read_text().splitlines()
     assert rows[0] == "id,weight,label"
     assert {row.split(",")[2] for row in rows[1:]} == set(map(str, LABELS))

@@ -47,8 +47,10 @@ def test_prices_are_learned_and_predicted(swarm, data):
 
 
 def test_json_log_lines_include_the_rmse(data):
-    for line in hogwild("train", *data, "--loss", "squared", "--log-format", "json").stdout.splitlines()[-2:]:
-        assert_near_noise_level(json.loads(line)["test_rmse"])
+    lines = hogwild("train", *data, "--loss", "squared", "--log-format", "json").stdout.splitlines()
+    last_events = {event["event"]: event for event in map(json.loads, lines)}
+    for name in ["evaluation", "result"]:
+        assert_near_noise_level(last_events[name]["test_rmse"])
 
 
 def test_cross_validation_estimates_the_regression_error(data):
@@ -103,7 +105,7 @@ def test_shards_train_one_regression_model(swarm):
     nodes = swarm.start_together(*(["--shard", "--train", shard, "--loss", "squared"] for shard in shards))
     swarm.assert_same_result(nodes, accuracy=None)
     predicted = hogwild("predict", "--model", nodes[0].out / "model.bin", "--data", shards[1]).stderr
-    assert float(re.search(r"RMSE ([\d.]+)", predicted)[1]) == pytest.approx(10, abs=1)
+    assert float(re.search(r"RMSE +([\d.]+)", predicted)[1]) == pytest.approx(10, abs=1)
 
 
 def test_a_classification_node_cannot_join_a_regression_run_and_logs_why(swarm):

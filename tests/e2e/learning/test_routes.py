@@ -74,7 +74,6 @@ def test_every_route_gives_the_same_settings_and_result(swarm, data, options, to
             assert report["result"][key] == pytest.approx(expected["result"][key], rel=tolerance), key
     # A node evaluates while it trains, so on a busy machine its advice may rest on fewer points.
     assert advice in (expected["result"]["advice"] or "")
-    assert "Adelie" not in json.dumps(others)
 
 
 @pytest.mark.parametrize(

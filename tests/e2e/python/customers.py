@@ -19,8 +19,10 @@ def make_customers(n_rows=1500, seed=0):
             "age": np.where(rng.random(n_rows) < 0.1, np.nan, age.round(1)),
             "plan": pd.Categorical.from_codes(plan, ["basic", "plus", "pro"]),
             "zip": [f"{number:05}" for number in 1000 + shop],
+            # The marks vary the reviews. A few that only repeat would be categories.
             "review": [
-                f"the {'great' if happy else 'poor'} service of day {i % 90}" for i, happy in enumerate(is_happy)
+                f"the {'great' if happy else 'poor'} service of day {i % 90}{'!' * (i % 7)}"
+                for i, happy in enumerate(is_happy)
             ],
             "joined": joined,
             "member": is_member,

@@ -53,9 +53,9 @@ def test_too_many_features_cause_an_error_instead_of_an_oom_kill(swarm):
             f"{row % 2} {' '.join(f'{id}:1' for id in range(row + 1, 2_500_000, 25_000))}\n" for row in range(25_000)
         )
     )
-    for command in [["train", wide], ["data", "convert", wide, swarm.directory / "wide.hwd"]]:
-        completed = run_with_memory_limit(swarm, *command, code=1)
-        assert re.search(r"needs? .*\d+ MiB.*, and \d+ MiB are available", completed.stderr)
+    completed = run_with_memory_limit(swarm, "train", wide, code=1)
+    assert re.search(r"needs? .*\d+ MiB.*, and \d+ MiB are available", completed.stderr)
+    run_with_memory_limit(swarm, "data", "convert", wide, swarm.directory / "wide.hwd")  # needs no index of features
 
 
 def test_too_many_weights_are_refused_early_with_the_needed_and_available_memory(swarm):
@@ -114,10 +114,16 @@ def test_predictions_on_a_cache_keep_the_row_order_of_the_text(swarm, data):
 
 
 @pytest.mark.parametrize("source", ["all.svm", "part-*.svm.gz"])
-def test_insufficient_memory_and_disk_space_are_reported_before_loading(swarm, data, source):
+def test_insufficient_memory_and_disk_space_are_reported(swarm, data, source):
     completed = run_with_memory_limit(swarm, "train", data / source, TMPDIR="/proc", code=1)  # /proc has no free space
-    assert re.search(r"take about [34]\d MiB, and 1\d MiB of memory are available for them", completed.stderr)
-    assert re.search(r"spilling them needs [678]\d MiB on disk, and /proc has 0 MiB", completed.stderr)
+    assert re.search(r"/proc.*TMPDIR", completed.stderr)
+
+
+def test_rows_of_four_times_the_memory_train_from_a_pipe(swarm, data):
+    arguments = ["train", "-", "--threads", 1, "--seed", 1, *SGD, "--epochs", 1, "--model", "-"]
+    options = {"input": (data / "all.svm").read_bytes() * 7, "text": False}
+    with memory_limit(60 * MEBIBYTE) as enter:
+        assert hogwild(*arguments, preexec_fn=enter, **options).stdout == hogwild(*arguments, **options).stdout
 
 
 def test_a_killed_conversion_leaves_nothing_behind(swarm, data):

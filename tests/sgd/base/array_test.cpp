@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "sgd/data/dataset/spill.hpp"
+#include "sgd/data/dataset/row_store.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -36,23 +36,6 @@ BOOST_AUTO_TEST_CASE(values_are_followed_by_zero_padding) {
     array.truncate(size / 2);
     BOOST_TEST(padding_is_zero(array), size);
     BOOST_TEST((size < 2 || array[size / 2 - 1] == 0xffffffffU), size);
-  }
-}
-
-BOOST_AUTO_TEST_CASE(donating_pages_preserves_the_bytes_around_the_destination) {
-  for (const std::size_t appended : {1U, 5'000U, 400'000U}) {
-    Array<std::uint32_t> array(1'000'000);
-    std::ranges::fill(array.span(), 7U);
-    SpillArray<std::uint32_t> growing;
-    growing.append(std::vector<std::uint32_t>(appended, 8U));
-    const std::span<std::uint32_t> destination = array.span().subspan(100'001, 300'000);
-    growing.donate_pages(std::as_writable_bytes(destination));
-    BOOST_TEST(growing.size() == 0U);
-    std::ranges::fill(destination, 9U);
-    BOOST_TEST(std::ranges::count(array.span(), 7U) == 700'000);
-    BOOST_TEST(std::ranges::count(destination, 9U) == 300'000);
-    growing.append(destination.first(3));
-    BOOST_TEST(growing.span()[2] == 9U);
   }
 }
 

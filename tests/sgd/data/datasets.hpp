@@ -14,25 +14,25 @@
 #include <utility>
 #include <vector>
 
+#include "sgd/data/data_source.hpp"
 #include "sgd/data/dataset/dataset.hpp"
-#include "sgd/data/dataset/dataset_builder.hpp"
 #include "sgd/data/dataset/labels.hpp"
-#include "sgd/data/formats/csr_file.hpp"
+#include "sgd/data/formats/row_file.hpp"
 #include "sgd/data/formats/svmlight.hpp"
-#include "sgd/data/formats/svmlight_files.hpp"
-#include "sgd/data/load.hpp"
+#include "sgd/data/formats/svmlight_source.hpp"
+#include "sgd/data/io/line_reader.hpp"
 #include "sgd/data/training/column_summary.hpp"
 #include "sgd/data/training/standardization.hpp"
 #include "tests/sgd/data/files.hpp"
+#include "tests/sgd/data/training_set.hpp"
 
 namespace hogwild::sgd {
 
-/// Parses svmlight `text` and computes its fingerprint.
 inline Result<Dataset> parse(std::string_view text) {
-  auto rows = parse_svmlight(TextBuffer::copy_of(text), "train.svm");
-  if (rows) rows->fingerprint = mix64(rows->row_count()) + partial_fingerprint(*rows, 0);
-  return rows;
+  return parse_svmlight(TextBuffer::copy_of(text), "train.svm");
 }
+
+inline std::uint64_t fingerprint(const Dataset& rows) { return compute_fingerprint({&rows, 1}, 1); }
 
 /// Returns the value of `result`, or throws its error.
 template <class T>
@@ -50,11 +50,37 @@ std::string error_message(const Result<T>& result) {
 inline Dataset parse_valid(std::string_view text) { return valid(parse(text)); }
 
 inline TrainingSet make_training_set(std::string_view text, unsigned threads = 1) {
-  return valid(prepare_training(parse_valid(text), threads));
+  return prepare_training(to_batches(parse_valid(text)), threads);
 }
 
-inline Result<Dataset> load(const std::string& source, unsigned threads = 2) {
-  return load_data(parse_data_source(source).value(), threads);
+/// Returns the selected `rows` as one sparse batch. Its line numbers are valid for a single file.
+inline Dataset join_rows(const RowSelection& rows) {
+  Dataset all{.rows = RowMatrix(rows.row_count(), rows.nonzero_count())};
+  std::size_t entry = 0;
+  rows.for_each_row([&](const Dataset& batch, std::size_t row, std::uint64_t number) {
+    batch.rows.for_each_nonzero(row, [&](std::uint32_t feature, float value) {
+      all.rows.all_features()[entry] = feature;
+      all.rows.all_values()[entry++] = value;
+    });
+    all.rows.starts()[number + 1] = entry;
+    all.label.push_back(batch.label[row]);
+    for (const ExtraLabel& extra : batch.find_extra_labels(row))
+      all.extra_labels.push_back({number, extra.label});
+    all.weight.push_back(batch.row_weight(row));
+    all.name = batch.name;
+    all.feature_count = std::max(all.feature_count, batch.feature_count);
+    all.lines.skip(
+        number, batch.lines_before + batch.lines.line_number(row) - all.lines.line_number(number));
+  });
+  if (!all.has_weights()) all.weight.clear();
+  return all;
+}
+
+inline Result<Dataset> load(const std::string& source, unsigned threads = 2,
+                            LoadProgress* progress = nullptr) {
+  const auto batches = read_batches(source, {threads, progress});
+  if (!batches) return std::unexpected(batches.error());
+  return join_rows(RowSelection(*batches));
 }
 
 /// Splits `text` at each `separator`.
@@ -65,21 +91,16 @@ inline std::vector<std::string> split_words(const std::string& text, char separa
   return words;
 }
 
-/// Writes `bytes` to a file and parses it in chunks. Errors have the same file name as in parse().
-inline Result<Dataset> parse_in_chunks(const Files& files, std::string_view bytes,
-                                       std::size_t chunk_bytes, unsigned threads) {
-  LineReader reader({files.write_file("train.svm", bytes), 0, bytes.size()}, chunk_bytes);
-  DatasetBuilder builder;
-  auto fed = feed_chunks(reader, parse_svmlight_lines, threads, nullptr, builder);
-  if (fed && fed->rows > 0) return std::move(builder).finish("train.svm", threads);
-  DataError error = fed ? no_rows_error("") : fed.error();
-  error.file = "train.svm";
-  return std::unexpected(error);
+/// Writes `bytes` to a file and loads it. Errors have the same file name as in parse().
+inline Result<Dataset> parse_file(const Files& files, std::string_view bytes, unsigned threads) {
+  auto rows = load(files.write_file("train.svm", bytes), threads);
+  if (!rows) rows.error().file = "train.svm";
+  return rows;
 }
 
 inline std::string write_all(const Dataset& dataset) {
   std::string text;
-  write_svmlight(dataset, 2, make_string_sink(text)).value();
+  write_svmlight({&dataset, 1}, 2, make_string_sink(text)).value();
   return text;
 }
 
@@ -124,24 +145,27 @@ inline bool equal_contents(const Dataset& a, const Dataset& b) {
          std::ranges::equal(a.label, b.label, {}, to_bits, to_bits) &&
          equal_bits(std::span<const float>(a.weight), std::span<const float>(b.weight)) &&
          a.extra_labels == b.extra_labels && a.feature_count == b.feature_count &&
-         a.fingerprint == b.fingerprint;
+         fingerprint(a) == fingerprint(b);
 }
 
-/// Returns `dataset` serialized as a CSR file.
-inline std::string to_csr_bytes(const Dataset& dataset) {
-  std::string file(kCsrMagic);
-  const auto append = [&file](auto numbers) {
-    const auto bytes = std::as_bytes(std::span(numbers));
-    file.append(reinterpret_cast<const char*>(bytes.data()), bytes.size());
-  };
-  append(std::vector<std::uint64_t>{dataset.row_count(), dataset.rows.nonzero_count()});
-  append(std::vector<std::uint32_t>{dataset.weight.empty() ? 0U : 1U, 1});
-  append(dataset.rows.starts());
-  append(dataset.rows.all_features());
-  append(dataset.rows.all_values());
-  append(std::span(dataset.label));
-  append(std::span(dataset.weight));
+inline std::string to_row_file(std::span<const Dataset> batches, const HashedNames& names = {}) {
+  std::string bytes;
+  RowFileImage(batches, names).write(2, make_string_sink(bytes)).value();
+  return bytes;
+}
+
+/// Returns the row file of a few `rows` without checksums, as a forger would write it.
+inline std::string to_unchecked_row_file(const Dataset& rows) {
+  std::string file = to_row_file({&rows, 1});
+  file[offsetof(RowFileHeader, has_checksums)] = 0;
+  for (const std::size_t at : {sizeof(RowFileHeader) + sizeof(RowBlockSize), file.size() - 8})
+    file.replace(at, 8, 8, '\0');
   return file;
+}
+
+inline bool equal_sets(const TrainingSet& a, const TrainingSet& b) {
+  return equal_rows(a.rows.matrix(), b.rows.matrix()) && a.rows.labels() == b.rows.labels() &&
+         a.columns.features == b.columns.features && a.columns.entries == b.columns.entries;
 }
 
 /// Returns the (1-based id, value) pairs of `row`.
@@ -165,9 +189,22 @@ inline const Dataset& synthetic_rows(std::uint64_t count) {
   return at->second;
 }
 
-/// Returns the standardization of the rows of `set`, which are already scaled.
-inline Standardization fit_to_rows(const TrainingSet& set, const StandardizationOptions& options) {
-  return fit_standardization(summarize_columns(set), options).for_scaled_rows(set.scale.factor);
+inline DataSummary summarize(const Dataset& rows, LabelKind kind = LabelKind::kClasses,
+                             double share = 1) {
+  DataSummary summary = valid(summarize_rows(RowSelection({&rows, 1}), kind, 1, share));
+  summary.fingerprint = fingerprint(rows);
+  return summary;
+}
+
+inline std::expected<RunConstants, std::string> merge_all(const std::vector<DataSummary>& summaries,
+                                                          const RunSettings& settings = {}) {
+  std::vector<const DataSummary*> parts;
+  for (const DataSummary& summary : summaries) parts.push_back(&summary);
+  return merge_summaries(parts, settings);
+}
+
+inline Result<TrainingRows> encode_for_run(const Dataset& rows, const RunConstants& constants) {
+  return encode_batches(to_batches(rows), make_encoding(constants));
 }
 
 }  // namespace hogwild::sgd

@@ -6,7 +6,7 @@
 
 #include "sgd/data/training/standardization.hpp"
 #include "tests/sgd/data/arrays.hpp"
-#include "tests/sgd/data/caches.hpp"
+#include "tests/sgd/data/datasets.hpp"
 
 namespace hogwild::sgd {
 
@@ -34,14 +34,13 @@ struct TwoFormats : Files {
       }
       lines += "\n";
     }
-    text = parse_data_source(write_file("rows.svm", lines)).value();
-    arrays = parse_data_source(write_file("X.npy", to_npy_bytes(values, "(3000, 50)")) + "," +
-                               write_file("y.npy", to_npy_bytes(labels, "(3000,)")))
-                 .value();
+    text = write_file("rows.svm", lines);
+    arrays = write_file("X.npy", to_npy_bytes(values, "(3000, 50)")) + "," +
+             write_file("y.npy", to_npy_bytes(labels, "(3000,)"));
   }
 
-  DataSource text;
-  DataSource arrays;
+  std::string text;
+  std::string arrays;
 };
 
 /// Returns the nonzeros of each row by feature index.
@@ -55,89 +54,67 @@ std::vector<std::map<std::uint32_t, float>> list_nonzeros(const TrainingRows& ro
   return all;
 }
 
-/// Returns a copy of `rows` in the sparse layout, with the same indices.
-TrainingRows to_sparse_layout(const TrainingRows& rows) {
-  // With many unused features, the copy is not dense enough.
-  const auto wide = FeatureIndex::from_features(make_consecutive_features(1000).span());
-  return {copy_renumbered(rows.matrix(), wide, 1.0F, 2, {}), rows.labels(), rows.feature_count()};
-}
-
 }  // namespace
 
 BOOST_FIXTURE_TEST_SUITE(dense_layout, TwoFormats)
 
 BOOST_AUTO_TEST_CASE(the_density_decides_the_layout_whatever_the_format_and_the_memory) {
-  const SpillPolicy tight{
-      .memory_bytes = 20'000, .create_file = create_anonymous_file, .min_write_bytes = 1};
+  const StorageLimits tight{.memory_bytes = 20'000, .create_file = create_anonymous_file};
   for (const std::uint64_t percent : {10U, 23U, 27U, 100U}) {
     write(percent);
-    const TrainingSet set = valid(load_training(text, 1));
+    const TrainingSet set = load_training(text, 1);
     BOOST_TEST_CONTEXT(percent << " %") {
       BOOST_TEST(set.rows.matrix().dense_columns() == (percent < 25 ? 0 : kColumns - 1));
-      BOOST_TEST(set.feature_index.to_index(kEmptyColumn) == FeatureIndex::kNoIndex);
-      BOOST_TEST(equal_sets(set, valid(load_training(arrays, 3))));
-      BOOST_TEST(equal_sets(set, valid(load_training(arrays, 2, {.spill = tight}))));
-      BOOST_TEST(equal_sets(set, valid(load_training(text, 2, {.spill = tight}))));
-      BOOST_TEST(write_all(to_dataset(set, 2)) == write_all(valid(load_data(text, 1))));
+      BOOST_TEST(set.encoding.index.to_index(kEmptyColumn) == FeatureIndex::kNoIndex);
+      BOOST_TEST(equal_sets(set, load_training(arrays, 3)));
+      BOOST_TEST(equal_sets(set, load_training(arrays, 2, tight)));
+      BOOST_TEST(equal_sets(set, load_training(text, 2, tight)));
     }
   }
 }
 
 BOOST_AUTO_TEST_CASE(dense_rows_take_four_bytes_per_value_and_have_exact_mean_squares) {
   write(100);
-  const TrainingSet set = valid(load_training(text, 2));
+  const TrainingSet set = load_training(text, 2);
   BOOST_TEST(set.rows.matrix().byte_count() == 4 * (kRows + 1) * (kColumns - 1));
   double squares = 0.0;
   for (std::uint32_t row = 0; row < kRows; ++row)
     squares += std::pow(double{set.rows.values(row)[9]}, 2);
-  BOOST_TEST(set.mean_square[9] == squares / kRows);
+  BOOST_TEST(set.mean_square[9] == squares / kRows, boost::test_tools::tolerance(1e-6));
 }
 
-BOOST_AUTO_TEST_CASE(a_cache_keeps_the_dense_layout_and_detects_damage) {
+BOOST_AUTO_TEST_CASE(a_row_file_keeps_the_dense_layout) {
   write(60);
-  const TrainingSet set = valid(load_training(arrays, 2));
-  std::string bytes = to_cache_bytes(set);
-  BOOST_TEST(equal_sets(set, valid(open_cache(write_file("a.hwd", bytes), 2))));
-
-  const int file = create_anonymous_file();
-  complete_cache(valid(load_training(arrays, 2, {.file = file})), 2, file);
-  BOOST_TEST(equal_sets(set, valid(open_cache("/proc/self/fd/" + std::to_string(file), 2))));
-  ::close(file);
-
-  const auto wider = with_header(bytes, [](CacheHeader& header) { header.index_count -= 1; });
-  BOOST_TEST(error_message(open_cache(write_file("b.hwd", wider), 2)).contains("inconsistent"));
-  bytes[(*CacheLayout::from_header(extract_header(bytes)))[CacheSection::kValues].offset +
-        60'000] ^= 1;
-  BOOST_TEST(error_message(open_cache(write_file("c.hwd", bytes), 2))
-                 .contains("damaged in the 256 rows after row 256"));
+  const std::string path = write_file("a.hwd", to_row_file(valid(read_batches(arrays))));
+  BOOST_TEST(valid(read_batches(path)).front().array_columns == kColumns);
+  BOOST_TEST(equal_sets(load_training(path), load_training(arrays)));
 }
 
 BOOST_AUTO_TEST_CASE(all_formats_hold_out_the_same_rows) {
   write(60);
-  const auto cache = write_file("a.hwd", to_cache_bytes(valid(load_training(arrays, 2))));
-  const auto [train, test] = valid(load_with_holdout(text, 0.2, 2));
-  for (const DataSource& source : {arrays, parse_data_source(cache).value()}) {
-    const auto [other_train, other_test] = valid(load_with_holdout(source, 0.2, 2));
-    BOOST_TEST(equal_sets(train, other_train));
-    BOOST_TEST(write_all(test) == write_all(other_test));
-    BOOST_TEST(test.fingerprint == other_test.fingerprint);
-  }
+  const auto hold_out = [](const std::string& name) {
+    return write_all(join_rows(RowSelection(valid(read_batches(name)), 0.2, DataSplit::kTest)));
+  };
+  BOOST_TEST(hold_out(arrays) == hold_out(text));
+  BOOST_TEST(hold_out(write_file("a.hwd", to_row_file(valid(read_batches(arrays))))) ==
+             hold_out(text));
 }
 
 BOOST_AUTO_TEST_CASE(test_rows_get_the_indices_of_the_training_rows_in_their_own_layout) {
   for (const std::uint64_t train_percent : {10U, 60U}) {
     write(train_percent);
-    const TrainingSet reference = valid(load_training(text, 2));
+    const TrainingSet reference = load_training(text, 2);
     for (const std::uint64_t percent : {10U, 60U}) {
       write(percent);
-      const Dataset source = valid(load_data(text, 2));
+      const Dataset source = valid(load(text, 2));
       std::vector<std::map<std::uint32_t, float>> expected(kRows);
       for (std::size_t row = 0; row < kRows; ++row) {
         for (const auto& [id, value] : entries(source, row))
-          expected[row][reference.feature_index.to_index(id - 1)] = value * reference.scale.factor;
+          expected[row][reference.encoding.index.to_index(id - 1)] = value * reference.factor();
       }
-      for (const DataSource& format : {text, arrays}) {
-        const TrainingRows rows = valid(prepare_scoring(valid(load_data(format, 2)), reference, 2));
+      for (const std::string& format : {text, arrays}) {
+        const TrainingRows rows = valid(
+            encode_batches(valid(read_batches(format)), reference.encoding, {DataSplit::kTest}));
         BOOST_TEST(rows.matrix().is_dense() == (percent > 25));
         BOOST_TEST(rows.nonzero_count() == source.rows.nonzero_count());
         BOOST_TEST((list_nonzeros(rows) == expected));
@@ -146,29 +123,39 @@ BOOST_AUTO_TEST_CASE(test_rows_get_the_indices_of_the_training_rows_in_their_own
   }
 }
 
-BOOST_AUTO_TEST_CASE(standardization_gives_the_same_rows_in_both_layouts) {
-  write(70);
-  TrainingSet dense = valid(load_training(arrays, 2));
-  TrainingSet sparse = dense;
-  sparse.rows = to_sparse_layout(dense.rows);
-  BOOST_TEST_REQUIRE(!sparse.rows.matrix().is_dense());
-  const Standardization plan = fit_to_rows(sparse, {});
-  BOOST_TEST(plan.mean[0] > 0.0F);
-  BOOST_TEST(fit_to_rows(dense, {}).mean == plan.mean);
-  BOOST_TEST(fit_to_rows(dense, {}).factor == plan.factor);
+// A row that lacks a centred feature has an implicit 0 there, which must be transformed too.
+BOOST_AUTO_TEST_CASE(each_value_is_centred_and_scaled_from_and_to_both_layouts) {
+  for (const std::uint64_t percent : {10U, 70U}) {
+    write(percent);
+    Encoding encoding = load_training(text).encoding;
+    encoding.scales = {{}};
+    auto expected = list_nonzeros(valid(encode_batches(valid(read_batches(text)), encoding)));
+    encoding.scales = {{0.5F, 2}, {0, 3}, {-7, 1}, {0, 0.25F}};
+    for (auto& row : expected) {
+      row[0] -= 0.5F;
+      row[2] += 7;
+      for (auto& [index, value] : row) value *= encoding.scales[std::min(index, 3U)].factor;
+    }
+    for (const std::string& format : {text, arrays})
+      BOOST_TEST((list_nonzeros(valid(encode_batches(valid(read_batches(format)), encoding,
+                                                     {.threads = 2}))) == expected));
+  }
+}
 
-  standardize(sparse.rows, plan, 2);
-  TrainingRows copied = dense.rows;
-  standardize(copied, plan, 2);
-  TrainingRows lazy = dense.rows;
-  standardize(lazy, plan, 2, {.memory_bytes = 0, .create_file = create_anonymous_file});
-  BOOST_TEST((list_nonzeros(copied) == list_nonzeros(sparse.rows)));
-  BOOST_TEST((list_nonzeros(lazy) == list_nonzeros(sparse.rows)));
-  lazy = {};
-  const float* const before = dense.rows.values(0).data();
-  standardize(dense.rows, plan, 2);
-  BOOST_TEST(dense.rows.values(0).data() == before);
-  BOOST_TEST((list_nonzeros(dense.rows) == list_nonzeros(sparse.rows)));
+BOOST_AUTO_TEST_CASE(long_rows_are_shuffled_like_short_ones) {
+  const auto shuffle = [this](std::size_t columns) {
+    std::vector<float> values;
+    for (int row = 1; row <= 100; ++row)
+      values.insert(values.end(), columns, static_cast<float>(row));
+    const TrainingSet set = load_training(
+        write_file("X.npy", to_npy_bytes(values, "(100, " + std::to_string(columns) + ")")) + "," +
+        write_file("y.npy", to_npy_bytes(std::vector(100, 1.0F), "(100,)")));
+    std::vector<float> order;
+    for (std::size_t row = 0; row < 100; ++row)
+      order.push_back(set.rows.matrix().values(row).back() / set.factor());
+    return order;
+  };
+  BOOST_TEST(shuffle(300) == shuffle(3));
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -21,10 +21,8 @@
 #include "sgd/data/features/csv_reader.hpp"
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/data/features/tokenizer.hpp"
-#include "sgd/data/formats/cache_file.hpp"
 #include "sgd/data/formats/svmlight.hpp"
 #include "tests/sgd/data/arrays.hpp"
-#include "tests/sgd/data/caches.hpp"
 #include "tests/sgd/data/datasets.hpp"
 #include "tests/sgd/data/files.hpp"
 #include "tests/sgd/data/forged_model.hpp"
@@ -110,7 +108,7 @@ BOOST_AUTO_TEST_CASE(values_match_from_chars_in_random_text) {
   });
 }
 
-BOOST_AUTO_TEST_CASE(chunked_and_whole_text_parsing_agree_on_mutated_input) {
+BOOST_AUTO_TEST_CASE(files_and_whole_texts_agree_on_mutated_input) {
   fuzz(2000, [this](FuzzRandom& random) -> std::string {
     std::string text = make_text(random);
     mutate(random, kSvmlightTokens, text);
@@ -119,9 +117,8 @@ BOOST_AUTO_TEST_CASE(chunked_and_whole_text_parsing_agree_on_mutated_input) {
     if (!violation.empty()) return violation;
     if (looks_compressed(text)) return "";
     const auto threads = static_cast<unsigned>(random.below(4) + 1);
-    const auto in_chunks = parse_in_chunks(*this, random.one_in(4) ? gzip(text) : text,
-                                           random.below(200) + 1, threads);
-    return equal_outcome(parsed, in_chunks) ? "" : "blocks differ";
+    const auto from_file = parse_file(*this, random.one_in(4) ? gzip(text) : text, threads);
+    return equal_outcome(parsed, from_file) ? "" : "the file differs";
   });
 }
 
@@ -136,7 +133,7 @@ BOOST_AUTO_TEST_CASE(mutated_compressed_input_is_rejected_or_gives_valid_rows) {
     std::string changed = compressed;
     mutate(random, {"\x1f\x8b", "BZh9", "\x28\xb5\x2f\xfd", std::string_view("\0\0\0", 3)},
            changed);
-    const auto parsed = parse_in_chunks(*this, changed, random.below(300) + 1, 2);
+    const auto parsed = parse_file(*this, changed, 2);
     // The text may differ, because whole members may have been removed or duplicated.
     if (!parsed || parsed->row_count() == 0) return "";
     return find_violation(parsed, text);
@@ -162,7 +159,7 @@ BOOST_AUTO_TEST_CASE(mutated_rcv1_files_are_parsed_or_rejected) {
   });
 }
 
-// ── Compressed sparse rows ──
+// ── Binary files ──
 
 /// Checks the invariants of accepted rows. Returns the violation, or "".
 std::string find_violation(const Dataset& dataset) {
@@ -177,11 +174,11 @@ std::string find_violation(const Dataset& dataset) {
                                                                    : "a value that is not finite";
 }
 
-BOOST_AUTO_TEST_CASE(mutated_csr_files_are_rejected_or_give_valid_rows) {
+BOOST_AUTO_TEST_CASE(forged_row_files_are_rejected_or_give_valid_rows) {
   fuzz(3000, [this](FuzzRandom& random) -> std::string {
-    std::string file = to_csr_bytes(parse_valid(make_text(random)));
+    std::string file = to_unchecked_row_file(parse_valid(make_text(random)));
     if (random.one_in(3)) {
-      mutate(random, {"HWR", std::string_view("\0\0\0\0", 4)}, file);
+      mutate(random, {"HWD", std::string_view("\0\0\0\0", 4)}, file);
     } else {
       // Write a boundary value at an aligned offset.
       const std::uint64_t number = random.one_of<std::uint64_t>(
@@ -190,7 +187,7 @@ BOOST_AUTO_TEST_CASE(mutated_csr_files_are_rejected_or_give_valid_rows) {
       const std::size_t size = random.one_in(2) ? 8 : 4;
       std::memcpy(file.data() + 8 + 4 * random.below((file.size() - 12) / 4), &number, size);
     }
-    const auto dataset = load(write_file("f.csr", file));
+    const auto dataset = load(write_file("f.hwd", file));
     return dataset ? find_violation(*dataset) : dataset.error().reason.empty() ? "no reason" : "";
   });
 }
@@ -208,102 +205,12 @@ BOOST_AUTO_TEST_CASE(mutated_numpy_files_are_rejected_or_give_valid_rows) {
   });
 }
 
-// ── Caches ──
-
-Dataset make_dataset(FuzzRandom& random) {
-  std::string text;
-  const auto labels = random.below(4);
-  const bool is_wide = random.one_in(4);  // rare, because large id tables are slow
-  for (auto rows = random.below(30) + 2; rows > 0; --rows) {
-    text += labels == 0   ? random.one_of<const char*>({"+1", "-1"})
-            : labels == 1 ? random.one_of<const char*>({"1", "2", "3"})
-            : labels == 2 ? random.one_of<const char*>({"1,2", "3", ""})
-                          : "0";
-    std::uint32_t id = 0;
-    for (auto entries = random.below(12) + 1; entries > 0; --entries) {
-      id +=
-          static_cast<std::uint32_t>(random.below(is_wide && random.one_in(20) ? 300'000 : 5)) + 1;
-      text += " " + std::to_string(id) + ":" + std::to_string(random.below(90)) + "e-1";
-    }
-    text += "\n";
-  }
-  if (labels == 2) text += "1,3 1:1\n";
-  return parse_valid(text);
-}
-
-/// Overwrites a few 32-bit words in a random section of `cache`.
-void mutate_section(FuzzRandom& random, std::string& cache) {
-  const auto layout = CacheLayout::from_header(extract_header(cache));
-  const SectionExtent& extent = layout->extents[random.below(kCacheSections)];
-  for (auto changes = random.below(3) + 1; changes > 0 && extent.bytes >= 4; --changes) {
-    const std::size_t at = extent.offset + 4 * random.below(extent.bytes / 4);
-    auto word = static_cast<std::uint32_t>(
-        random.one_of<std::uint64_t>({0, 1, 2, random.below(40), 0x7fffffff, 0x80000000, 0xffffffff,
-                                      0x7f800000, 0x3f800000, 0xbf800000, random.bits()}));
-    std::memcpy(cache.data() + at, &word, sizeof word);
-  }
-}
-
-/// Reads all contents of an accepted cache. Returns the first violated invariant, or "".
-std::string exercise_set(const TrainingSet& set) {
-  double sum = 0;
-  for (std::uint64_t row = 0; row < set.rows.row_count(); ++row) {
-    const auto indices = set.rows.features(row);
-    for (std::size_t i = 0; i < indices.size(); ++i) {
-      if (indices[i] >= set.rows.feature_count()) return "a rank that is none";
-      sum += static_cast<double>(set.rows.values(row)[i]) * set.mean_square[indices[i]];
-    }
-    if (set.rows.output_count() == 1) {
-      sum += static_cast<double>(set.rows.target(row));
-    } else {
-      for (const std::uint32_t output : set.rows.positives(row)) {
-        if (output >= set.rows.output_count()) return "a column that is none";
-      }
-    }
-  }
-  if (!std::isfinite(sum)) return "not finite";
-  const Dataset dataset = to_dataset(set, 2);
-  write_all(dataset);
-  return dataset.row_count() == set.rows.row_count() ? "" : "another number of rows";
-}
-
-BOOST_AUTO_TEST_CASE(mutated_caches_are_rejected) {
+BOOST_AUTO_TEST_CASE(mutated_row_files_are_rejected) {
   fuzz(1000, [this](FuzzRandom& random) -> std::string {
-    const std::string original = to_cache_bytes(make_dataset(random));
+    const std::string original = to_row_file(to_batches(parse_valid(make_text(random))));
     std::string changed = original;
-    if (random.one_in(2)) {
-      mutate_section(random, changed);
-    } else {
-      mutate(random, {"HWD", std::string_view("\0\0\0\0", 4)}, changed);
-    }
-    const auto cache = open_cache(write_file("f.hwd", changed), 2);
-    if (!cache) return cache.error().reason.empty() ? "no reason" : "";
-    // Changes to the padding between sections are harmless.
-    const auto expected = open_cache(write_file("g.hwd", original), 1);
-    return equal_sets(*cache, *expected) ? "" : "accepted with other rows";
-  });
-}
-
-BOOST_AUTO_TEST_CASE(forged_caches_are_rejected_or_safe_to_use) {
-  fuzz(1000, [this](FuzzRandom& random) -> std::string {
-    std::string forged = to_cache_bytes(make_dataset(random));
-    if (random.one_in(4)) {
-      forged = with_header(std::move(forged), [&random](CacheHeader& header) {
-        std::uint64_t* const counts[] = {&header.rows, &header.nonzeros, &header.positives,
-                                         &header.source_bytes, &header.file_bytes};
-        *counts[random.below(5)] = random.one_in(2) ? random.below(100) : random.bits();
-        if (random.one_in(2)) header.index_count = static_cast<std::uint32_t>(random.below(100));
-        if (random.one_in(2)) header.labels = static_cast<std::uint32_t>(random.below(5));
-        if (random.one_in(2)) header.feature_count = static_cast<std::uint32_t>(random.bits());
-        if (random.one_in(2)) header.is_multilabel ^= 1;
-      });
-    } else {
-      mutate_section(random, forged);
-      forged = with_valid_hashes(std::move(forged));
-    }
-    const auto cache = open_cache(write_file("f.hwd", forged), 2);
-    if (!cache) return cache.error().reason.empty() ? "no reason" : "";
-    return exercise_set(*cache);
+    mutate(random, {"HWD", std::string_view("\0\0\0\0", 4)}, changed);
+    return changed != original && load(write_file("f.hwd", changed)) ? "accepted" : "";
   });
 }
 
@@ -469,9 +376,8 @@ BOOST_AUTO_TEST_CASE(segments_of_valid_csv_cover_each_record_once_or_fail) {
     for (auto n = random.below(5); n > 0; --n) cuts.push_back(random.below(text.size()));
     std::ranges::sort(cuts);
     const std::string path = write_file("f.csv", text);
-    const TableSegmentReader reader(path, recipe,
-                                    {.delimiter = ',', .quoting = Quoting::kStandard});
-    const auto labels = read_labels_in_segments(reader, path, cuts);
+    const auto labels = read_labels_in_segments(
+        recipe, {.delimiter = ',', .quoting = Quoting::kStandard}, path, cuts);
     if (labels) return *labels == expected ? "" : "records were lost, repeated or invented";
     return is_deceptive ? find_violation(labels.error(), text) : labels.error().message();
   });
@@ -507,8 +413,8 @@ BOOST_AUTO_TEST_CASE(any_bytes_give_lower_case_words_that_do_not_depend_on_their
     // A copy without a terminator lets a sanitizer see a read past the end.
     const std::vector<char> bytes(text.begin(), text.end());
     Strings words;
-    Tokenizer(1).for_each({bytes.data(), bytes.size()},
-                          [&words](std::string_view word) { words.emplace_back(word); });
+    Tokenizer(1).for_each_ngram({bytes.data(), bytes.size()},
+                                [&words](std::string_view word) { words.emplace_back(word); });
     return words;
   };
   fuzz(3000, [&split](FuzzRandom& random) -> std::string {

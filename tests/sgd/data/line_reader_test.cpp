@@ -13,9 +13,8 @@
 #include <thread>
 #include <utility>
 
-#include "sgd/data/dataset/dataset_builder.hpp"
-#include "sgd/data/formats/svmlight_files.hpp"
-#include "sgd/data/load.hpp"
+#include "sgd/data/data_source.hpp"
+#include "sgd/data/formats/svmlight_source.hpp"
 #include "sgd/data/training/training_rows.hpp"
 #include "tests/sgd/data/datasets.hpp"
 #include "tests/sgd/data/files.hpp"
@@ -205,14 +204,13 @@ BOOST_AUTO_TEST_CASE(file_truncated_during_reading_is_an_error) {
 }
 
 BOOST_AUTO_TEST_CASE(decompression_error_takes_precedence_over_a_parse_error) {
-  const std::string text = write_all(synthetic_rows(30));
+  const std::string text = write_all(synthetic_rows(1000));
   for (const char* first : {"", "x\n"}) {  // with and without a real syntax error
     std::string compressed = gzip(first + text);
-    BOOST_TEST(
-        error_message(parse_in_chunks(*this, compressed.substr(0, compressed.size() - 9), 200, 3))
-            .starts_with("train.svm: the gzip data is truncated"));
+    BOOST_TEST(error_message(parse_file(*this, compressed.substr(0, compressed.size() - 9), 3))
+                   .starts_with("train.svm: the gzip data is truncated"));
     compressed[compressed.size() - 6] ^= 1;  // corrupts the checksum
-    BOOST_TEST(error_message(parse_in_chunks(*this, compressed, 200, 3))
+    BOOST_TEST(error_message(parse_file(*this, compressed, 3))
                    .starts_with("train.svm: the gzip data is corrupt"));
   }
 }
@@ -224,7 +222,7 @@ BOOST_AUTO_TEST_CASE(plain_and_compressed_files_give_the_same_dataset, *expensiv
        {write_file("plain.gz", text), write_file("a", gzip(text)), write_file("b", bzip2(text)),
         write_file("c", zstd(text)), write_file("d", xz(text))}) {
     LoadProgress progress;
-    const auto dataset = load_data(*parse_data_source(path), 2, {&progress});
+    const auto dataset = load(path, 2, &progress);
     BOOST_TEST_REQUIRE(dataset.has_value(), path);
     BOOST_TEST(equal_contents(*dataset, expected), path);
     BOOST_TEST(dataset->name == path);
@@ -236,10 +234,8 @@ BOOST_AUTO_TEST_CASE(plain_and_compressed_files_give_the_same_dataset, *expensiv
 std::vector<double> read_labels(const std::vector<TextSegment>& segments) {
   std::vector<double> labels;
   for (const TextSegment& segment : segments) {
-    DatasetBuilder builder;
-    BOOST_TEST_REQUIRE(feed_segment(segment, builder).has_value());
-    const Dataset rows = std::move(builder).finish("f", 1);
-    labels.insert(labels.end(), rows.label.begin(), rows.label.end());
+    for (LineReader reader(segment); const auto text = reader.next();)
+      std::ranges::copy(valid(parse_svmlight_lines(*text, "f")).label, std::back_inserter(labels));
   }
   return labels;
 }
@@ -258,20 +254,19 @@ BOOST_AUTO_TEST_CASE(each_line_is_in_one_segment_wherever_the_text_is_cut) {
 BOOST_AUTO_TEST_CASE(only_uncompressed_files_are_split_into_segments) {
   std::string line = "1";
   for (int id = 1; line.size() < 300'000; ++id) line += " " + std::to_string(id) + ":1";
-  const auto segments = split_text_files(
-      {write_file("a", line + "\n2 1:1\n"), write_file("b", ""), write_file("c", gzip(line))});
-  BOOST_TEST(segments.size() == 5U + 1U);
+  const auto segments = list_text_segments(
+      {write_file("a", line + "\n2 1:1\n"), write_file("b", ""), write_file("c", gzip(line))},
+      /*is_divided=*/true);
+  BOOST_TEST(segments.size() == 5U + 2U);
   BOOST_TEST(segments.back().bytes > segments.front().bytes);
   BOOST_TEST((read_labels(segments) == std::vector<double>{1, 2, 1}));
 }
 
 BOOST_AUTO_TEST_CASE(cancelled_load_is_not_corruption_and_can_be_retried) {
-  const auto segments = split_text_files({write_file("t", "1 1:1\n")});
-  const auto make = [&](std::size_t i, const CancelCheck& is_cancelled) -> Result<TrainingRows> {
-    DatasetBuilder builder;
-    if (auto fed = feed_segment(segments[i], builder, is_cancelled); !fed)
-      return std::unexpected(fed.error());
-    return prepare_training(std::move(builder).finish("t", 1), 1)->rows;
+  const auto make = [&](std::size_t, const CancelCheck& is_cancelled) -> Result<TrainingRows> {
+    auto batches = read_batches(write_file("t", "1 1:1\n"), {.is_cancelled = is_cancelled});
+    if (!batches) return std::unexpected(batches.error());
+    return prepare_training(std::move(*batches)).rows;
   };
   const TrainingRows rows({}, std::vector<std::uint64_t>{1}, 1, make, {});
   BOOST_TEST(!rows.load(0, [] { return true; }));

@@ -1,5 +1,3 @@
-#include "sgd/data/load.hpp"
-
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <openssl/evp.h>
@@ -15,11 +13,11 @@
 #include <string_view>
 #include <vector>
 
-#include "sgd/data/formats/csr_file.hpp"
+#include "sgd/data/data_source.hpp"
 #include "sgd/data/formats/svmlight.hpp"
-#include "tests/sgd/data/caches.hpp"
 #include "tests/sgd/data/datasets.hpp"
 #include "tests/sgd/data/files.hpp"
+#include "tests/sgd/data/tables.hpp"
 #include "tests/support/labels.hpp"
 
 namespace hogwild::sgd {
@@ -87,11 +85,12 @@ BOOST_AUTO_TEST_CASE(files_of_a_directory_or_glob_are_concatenated) {
   BOOST_TEST(
       load(temp_path("part-?")).error().message().starts_with(temp_path("part-5") + ":2:6: "));
   write_file("part-5", "# none\n 9:1\n");
-  const DataSource source = *parse_data_source(temp_path("part-?"));
   const std::string place = temp_path("part-5") + ":2:1: no label";
-  BOOST_TEST(load_training(source, 1).error().message().starts_with(place));
   BOOST_TEST(
-      infer_label_encoding(load(temp_path("part-?")).value()).error().message().starts_with(place));
+      summarize_rows(RowSelection(valid(read_batches(temp_path("part-?")))), LabelKind::kClasses, 1)
+          .error()
+          .message()
+          .starts_with(place));
 }
 
 BOOST_AUTO_TEST_CASE(concurrently_read_compressed_files_keep_row_order_and_first_error) {
@@ -104,11 +103,11 @@ BOOST_AUTO_TEST_CASE(concurrently_read_compressed_files_keep_row_order_and_first
     all += text;
   }
   const auto load_with = [&](std::uint64_t memory) {
-    return load_data(*parse_data_source(temp_path(".")), 4,
-                     {.spill = {.memory_bytes = memory, .create_file = create_anonymous_file}});
+    return read_batches(temp_path("."), {4},
+                        {.memory_bytes = memory, .create_file = create_anonymous_file});
   };
   for (const std::uint64_t memory : {0U, 1U << 30U}) {
-    BOOST_TEST(load_with(memory).value().fingerprint == parse_valid(all).fingerprint);
+    BOOST_TEST(compute_fingerprint(load_with(memory).value(), 2) == fingerprint(parse_valid(all)));
   }
   write_file("0", gzip(all + "x\n"));
   write_file("2", gzip("y\n"));
@@ -116,8 +115,8 @@ BOOST_AUTO_TEST_CASE(concurrently_read_compressed_files_keep_row_order_and_first
 }
 
 BOOST_AUTO_TEST_CASE(fingerprint_is_stable) {
-  // Caches store the fingerprint and nodes compare it, so changing it breaks compatibility.
-  BOOST_TEST(parse_valid("+1 1:0.5 7:-2\n-1 2:1\n").fingerprint == 5733359089833367081U);
+  // Nodes compare the fingerprint, so changing it breaks compatibility.
+  BOOST_TEST(fingerprint(parse_valid("+1 1:0.5 7:-2\n-1 2:1\n")) == 5733359089833367081U);
 }
 
 BOOST_AUTO_TEST_CASE(any_difference_changes_the_fingerprint) {
@@ -133,73 +132,37 @@ BOOST_AUTO_TEST_CASE(any_difference_changes_the_fingerprint) {
       "+1\n-1 2:1 1:0.5 7:-2\n",                                      // entries in another row
   };
   for (const char* text : texts) {
-    BOOST_TEST(seen.insert(parse_valid(text).fingerprint).second, text);
+    BOOST_TEST(seen.insert(fingerprint(parse_valid(text))).second, text);
   }
 }
 
 BOOST_AUTO_TEST_CASE(a_listed_zero_does_not_change_the_fingerprint) {
   // Dense rows cannot tell a listed zero from an absent feature.
-  BOOST_TEST(parse_valid("+1 1:0.5 7:-2\n-1 2:1 3:0\n").fingerprint ==
-             parse_valid("+1 1:0.5 7:-2\n-1 2:1\n").fingerprint);
+  BOOST_TEST(fingerprint(parse_valid("+1 1:0.5 7:-2\n-1 2:1 3:0\n")) ==
+             fingerprint(parse_valid("+1 1:0.5 7:-2\n-1 2:1\n")));
 }
 
-constexpr std::size_t kHeaderBytes = 32;
-
-BOOST_AUTO_TEST_CASE(a_csr_file_has_the_rows_and_the_fingerprint_of_the_text) {
-  std::string text =
-      "+1 1:0.5 3:2\n-1\n3:1 70000:0.25\n";  // a row without features, one without label
-  for (int row = 0; row < 10'000; ++row) {
-    text += std::to_string(row % 2) + " " + std::to_string(row % 50 + 1) + ":1e-3 99:7\n";
+BOOST_AUTO_TEST_CASE(the_segments_of_divided_files_have_the_rows_weights_and_lines_of_the_whole) {
+  std::string text;
+  std::string weights;
+  for (int row = 0; row < 100'000; ++row) {
+    text += fmt::format("{} 1:{}\r\n{}", row % 2, row, row % 10 == 0 ? " # none\n\r\n" : "");
+    weights += fmt::format("{}\n", row % 7);
   }
-  const Dataset from_text = parse_valid(text);
-  for (const char* name : {"rows.csr", "unnamed"}) {
-    const std::string path = write_file(name, to_csr_bytes(from_text));
-    for (const unsigned threads : {1U, 3U}) {
-      const auto dataset = load(path, threads);
-      BOOST_TEST_REQUIRE(dataset.has_value());
-      BOOST_TEST(equal_contents(*dataset, from_text));
-    }
+  const std::string path = write_file("rows.svm", text);
+  write_file("rows.svm.weight", weights);
+  const Batches whole = valid(read_batches(path));
+  BOOST_TEST(whole.back().weight.back() == static_cast<float>(99'999 % 7));
+  for (const std::string& name : {path, write_file("rows.hwd", to_row_file(whole))}) {
+    const auto source = valid(open_source(*parse_data_source(name), {.is_divided = true}));
+    BOOST_TEST(source->segment_bytes().size() > 10U);
+    const Batches divided = valid(read_all_rows(*source, name, RowStore(), {3}));
+    BOOST_TEST(compute_fingerprint(divided, 1) == compute_fingerprint(whole, 1));
+    BOOST_TEST(divided.back().row_error(divided.back().row_count() - 1, "").error().line ==
+               (name == path ? 120'000U : 100'000U));
   }
-}
-
-BOOST_AUTO_TEST_CASE(corrupt_csr_file_is_rejected_with_the_reason) {
-  const std::string original = to_csr_bytes(parse_valid("1 1:1 2:2\n-1 2:3 4:5\n"));
-  const auto load_error = [&](const std::string& file) {
-    const std::string path = write_file("rows.csr", file);
-    const auto dataset = load(path);
-    return dataset ? "accepted" : dataset.error().message().substr(path.size() + 2);
-  };
-  const auto with = [&](std::size_t at, auto number) {
-    std::string changed = original;
-    std::memcpy(changed.data() + at, &number, sizeof number);
-    return load_error(changed);
-  };
-  constexpr std::size_t kFeatures = kHeaderBytes + 3 * 8;
-  constexpr std::size_t kValues = kFeatures + 4 * 4;
-  constexpr std::size_t kLabels = kValues + 4 * 4;
-  constexpr float kNan = std::numeric_limits<float>::quiet_NaN();
-  BOOST_TEST(load_error(original) == "accepted");
-  for (std::size_t size = 1; size < original.size(); ++size) {
-    BOOST_TEST(load_error(original.substr(0, size)) != "accepted");
-  }
-  BOOST_TEST(load_error(to_csr_bytes({.rows = RowMatrix(0, 0)})) ==
-             "no rows; expected at least one");
-  BOOST_TEST(load_error(original + "x") ==
-             "has 105 bytes, which does not match 2 rows with 4 nonzeros");
-  BOOST_TEST(with(8, ~std::uint64_t{0})
-                 .ends_with("does not match 18446744073709551615 rows with 4 nonzeros"));
-  BOOST_TEST(with(24, std::uint64_t{7}) ==
-             "the weights flag in the header is 7; expected 1 for rows with weights, else 0");
-  BOOST_TEST(with(kHeaderBytes + 8, std::uint64_t{5}) ==
-             "its row offsets do not ascend from 0 to 4");
-  BOOST_TEST(with(kFeatures + 4, std::uint32_t{0}) ==
-             "row 0, counted from 0: feature 0 after 0; expected strictly ascending features");
-  BOOST_TEST(with(kFeatures + 12, std::uint32_t{0x7fffffff}) ==
-             "row 1, counted from 0: feature 2147483647; expected less than 2147483647");
-  BOOST_TEST(with(kValues + 8, kNan) ==
-             "row 1, counted from 0: the value of feature 1 is nan; expected a finite number");
-  BOOST_TEST(with(kLabels, std::numeric_limits<double>::infinity()) ==
-             "row 0, counted from 0: label inf; expected a finite number, or NaN for none");
+  write_file("rows.svm", text + "1 1:x\n" + text + "y\n");
+  BOOST_TEST(load(path, 3).error().line == 120'001U);
 }
 
 BOOST_AUTO_TEST_CASE(all_formats_give_the_same_row_weights) {
@@ -210,14 +173,14 @@ BOOST_AUTO_TEST_CASE(all_formats_give_the_same_row_weights) {
   const auto weighted = load(path, 3);
   BOOST_TEST_REQUIRE(weighted.has_value());
   BOOST_TEST((weighted->weight == std::vector{0.5F, 2.0F, 0.0F}));
-  BOOST_TEST(weighted->fingerprint != plain->fingerprint);
-  BOOST_TEST(equal_contents(*load(write_file("rows.csr", to_csr_bytes(*weighted))), *weighted));
-  BOOST_TEST(equal_contents(*load(write_file("rows.hwd", to_cache_bytes(*weighted))), *weighted));
+  BOOST_TEST(fingerprint(*weighted) != fingerprint(*plain));
+  BOOST_TEST(
+      equal_contents(*load(write_file("rows.hwd", to_row_file(to_batches(*weighted)))), *weighted));
   const std::string csv = "label,n,a\n1,0.5,3\n-1,2,4\n1,0,5\n";
-  RecipeContext context{.options = RecipeOptions{.columns = {{"n", ColumnKind::kWeight}}}};
-  const auto table =
-      load_data(*parse_data_source(write_file("rows.csv", csv)), 1, {.recipe_context = &context});
-  BOOST_TEST((table.value().weight == weighted->weight));
+  const auto table = load_table(
+      write_file("rows.csv", csv),
+      {.fitting = {.format = InputFormat::kCsv, .columns = {{"n", ColumnKind::kWeight}}}});
+  BOOST_TEST((table.value().dataset.weight == weighted->weight));
   write_file("rows.svm.weight", "1\n1\n1\n");
   BOOST_TEST(equal_contents(*load(path), *plain));
 }

@@ -144,21 +144,20 @@ BOOST_AUTO_TEST_CASE(segments_give_every_record_once_wherever_they_are_cut) {
   for (const std::string_view mark : {std::string_view(), kByteOrderMark}) {
     const std::string text = fmt::format("{}{}", mark, kQuotedBreaks);
     const std::string path = write_file("g", text);
-    const TableSegmentReader reader(path, recipe, {});
     for (std::uint64_t cut = 0; cut <= text.size(); ++cut) {
-      BOOST_TEST((valid(read_labels_in_segments(reader, path, {cut, text.size()})) == expected),
+      BOOST_TEST((valid(read_labels_in_segments(recipe, {}, path, {cut, text.size()})) == expected),
                  "cut at " << cut);
     }
     std::vector<std::uint64_t> every_byte(text.size());
     std::iota(every_byte.begin(), every_byte.end(), 1U);
-    BOOST_TEST((valid(read_labels_in_segments(reader, path, every_byte)) == expected));
+    BOOST_TEST((valid(read_labels_in_segments(recipe, {}, path, every_byte)) == expected));
   }
 }
 
 BOOST_AUTO_TEST_CASE(error_in_a_segment_has_the_line_of_the_file) {
   const Recipe recipe = fit_csv("a,label\n1,0\n2,1\n").recipe;
   const std::string path = write_file("g", "a,label\n1,0\n2,1\n3,0\nx,1\n");
-  const auto labels = read_labels_in_segments({path, recipe, {}}, path, {14, 24});
+  const auto labels = read_labels_in_segments(recipe, {}, path, {14, 24});
   BOOST_TEST(error_message(labels).starts_with(path + ":5:1: found \"x\""));
 }
 

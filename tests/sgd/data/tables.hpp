@@ -10,9 +10,9 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/data/dataset/dataset_builder.hpp"
 #include "sgd/data/features/row_converter.hpp"
-#include "sgd/data/features/table_loader.hpp"
+#include "sgd/data/features/table_source.hpp"
+#include "sgd/data/features/table_stream.hpp"
 #include "sgd/data/features/tokenizer.hpp"
 #include "tests/sgd/data/datasets.hpp"
 #include "tests/sgd/data/files.hpp"
@@ -21,7 +21,7 @@ namespace hogwild::sgd {
 
 using Strings = std::vector<std::string>;
 
-/// The outcome of feed_table().
+/// The outcome of load_table().
 struct LoadedTable {
   Recipe recipe{};
   Dataset dataset{};
@@ -30,26 +30,27 @@ struct LoadedTable {
   int passes = 0;
 };
 
-/// Loads the table at `path`, and fits a recipe on it unless `context` has one.
-inline Result<LoadedTable> load_table(const std::string& path, RecipeContext context,
+/// Loads the table at `path`, and fits a recipe on it unless `options` has one.
+inline Result<LoadedTable> load_table(const std::string& path, SourceOptions options,
                                       unsigned threads = 1) {
-  LoadedTable table;
-  std::optional<DatasetBuilder> builder;
-  const auto make_sink = [&]() -> RowSink& {
-    ++table.passes;
-    return builder.emplace(SpillPolicy{});
-  };
-  const InputFormat format = context.recipe ? context.recipe->format : context.options.format;
-  const auto fed =
-      feed_table(path, format, context, {.threads = threads, .finds_names = true}, make_sink);
-  if (!fed) return std::unexpected(fed.error());
-  table.recipe = std::move(*context.recipe);
-  table.notes = std::move(context.notes);
-  table.dataset = std::move(*builder).finish(path, threads);
-  std::vector<std::uint32_t> features(table.dataset.feature_count);
-  std::iota(features.begin(), features.end(), 0U);
-  const std::string joined = fed->names->join(features);
+  options.threads = threads;
+  options.finds_names = true;
+  const auto source =
+      open_table(path, options.recipe ? options.recipe->format : options.fitting.format, options);
+  if (!source) return std::unexpected(source.error());
+  LoadProgress progress;
+  const auto batches = read_all_rows(**source, path, RowStore(), {threads, &progress});
+  if (!batches) return std::unexpected(batches.error());
+  const SourceFindings& findings = (*source)->findings();
+  LoadedTable table{*findings.recipe, join_rows(RowSelection(*batches)), findings.summary};
+  table.notes.insert(table.notes.end(), findings.warnings.begin(), findings.warnings.end());
+  table.passes =
+      static_cast<int>(progress.total_bytes / std::ranges::max((*source)->segment_bytes()));
+  const auto features = make_consecutive_features(table.dataset.feature_count);
+  const std::string joined =
+      join_names(findings.names, FeatureIndex::from_features(features.span()));
   for (const std::string_view name : split_names(joined)) table.names.emplace_back(name);
+  table.names.resize(features.size());
   const auto unhashed = list_unhashed_features(table.recipe);
   for (std::size_t i = 0; i < std::min(unhashed.size(), table.names.size()); ++i)
     table.names[i] = unhashed[i].name;
@@ -60,7 +61,7 @@ inline Result<LoadedTable> load_table(const std::string& path, RecipeContext con
 struct Tables : Files {
   /// Fits a recipe on `text` and converts it. Errors call the file "f".
   Result<LoadedTable> try_fit(RecipeOptions options, std::string_view text) const {
-    auto table = load_table(write_file("f", text), {.options = std::move(options)});
+    auto table = load_table(write_file("f", text), {.fitting = std::move(options)});
     if (!table) table.error().file = "f";
     return table;
   }
@@ -111,22 +112,24 @@ inline void check_entries(const Dataset& dataset, std::size_t row, ExpectedRow e
 
 /// Reads the file at `path` in segments that end at the ascending offsets `cuts`, and returns the
 /// labels of all rows in order.
-inline Result<std::vector<double>> read_labels_in_segments(const TableSegmentReader& reader,
+inline Result<std::vector<double>> read_labels_in_segments(const Recipe& recipe,
+                                                           const CsvOptions& csv,
                                                            const std::string& path,
                                                            const std::vector<std::uint64_t>& cuts) {
-  struct LabelSink : RowSink {
-    void take(Dataset batch, std::uint64_t /*first_row*/) override {
-      labels.insert(labels.end(), batch.label.begin(), batch.label.end());
+  const TableFileReader head({path, path}, {recipe.format, csv, &recipe}, nullptr, false);
+  if (!head.status()) return std::unexpected(head.status().error());
+  const RowConverter converter(recipe, {.use = TableUse::kTrainShare, .skips_unlabeled = true});
+  std::vector<double> labels;
+  for (std::uint64_t first = 0; const std::uint64_t cut : cuts) {
+    const TextSegment records = valid(align_to_records({path, first, cut - first}, *head.file()));
+    for (TableFileReader reader(head.file(), records); const auto chunk = reader.next();) {
+      const auto converted = converter.convert(*chunk);
+      if (!converted) return std::unexpected(locate_error(records, converted.error()));
+      std::ranges::copy(converted->rows.label, std::back_inserter(labels));
     }
-    std::vector<double> labels;
-  } sink;
-  std::uint64_t first = 0;
-  for (const std::uint64_t cut : cuts) {
-    const auto fed = reader.feed({path, first, cut - first}, sink);
-    if (!fed) return std::unexpected(fed.error());
     first = cut;
   }
-  return std::move(sink.labels);
+  return labels;
 }
 
 }  // namespace hogwild::sgd

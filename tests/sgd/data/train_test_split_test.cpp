@@ -8,8 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/data/dataset/dataset_builder.hpp"
-#include "sgd/data/features/table_loader.hpp"
+#include "sgd/data/features/table_source.hpp"
 #include "tests/sgd/data/datasets.hpp"
 
 namespace hogwild::sgd {
@@ -32,13 +31,9 @@ struct SplitData {
   Dataset test;
 };
 
-/// Splits `dataset`, feeding its batches from several threads and thus out of order.
 SplitData hold_out(const Dataset& dataset, Holdout holdout) {
-  DatasetBuilder train;
-  DatasetBuilder test;
-  TrainTestSplitter splitter(holdout, train, test);
-  feed_dataset(dataset, 3, splitter);
-  return {.train = std::move(train).finish("f", 1), .test = std::move(test).finish("f", 1)};
+  return {join_rows(RowSelection({&dataset, 1}, holdout)),
+          join_rows(RowSelection({&dataset, 1}, holdout, DataSplit::kTest))};
 }
 
 }  // namespace
@@ -55,7 +50,7 @@ BOOST_AUTO_TEST_CASE(split_holds_out_the_fraction_and_preserves_order_labels_and
     for (std::size_t row = 0; row < side->row_count(); ++row) {
       expected += rows(side->lines.line_number(row), side->lines.line_number(row) + 1);
     }
-    BOOST_TEST(side->fingerprint == parse_valid(expected).fingerprint);
+    BOOST_TEST(fingerprint(*side) == fingerprint(parse_valid(expected)));
     BOOST_TEST(side->feature_count == dataset.feature_count);
   }
 }
@@ -104,10 +99,18 @@ BOOST_FIXTURE_TEST_CASE(csv_and_svmlight_hold_out_the_same_rows, Files) {
     table += fmt::format("{},{}\n", i % 11, i % 7);
     svmlight += fmt::format("{} 1:{}\n", i % 11, i % 7);
   }
-  const DataSource source = parse_data_source(write_file("f.csv", table)).value();
-  RecipeContext context;
-  BOOST_TEST(valid(load_with_holdout(source, 0.2, 2, {.recipe_context = &context})).second.label ==
+  BOOST_TEST(hold_out(valid(load(write_file("f.csv", table))), 0.2).test.label ==
              hold_out(parse_valid(svmlight), 0.2).test.label);
+}
+
+BOOST_AUTO_TEST_CASE(a_selection_may_start_at_any_row) {
+  for (const std::uint64_t first : {1U, 9'990U, 10'000U, 34'567U}) {
+    HoldoutSelector whole(1.0 / 7);
+    whole.count_next(first);
+    HoldoutSelector part(1.0 / 7, first);
+    for (int row = 0; row < 100; ++row)
+      BOOST_TEST_REQUIRE(part.select_next() == whole.select_next());
+  }
 }
 
 BOOST_AUTO_TEST_SUITE_END()

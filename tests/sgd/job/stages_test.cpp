@@ -5,13 +5,14 @@
 #include <utility>
 #include <vector>
 
+#include "sgd/job/data_summary.hpp"
 #include "sgd/job/stages/advice.hpp"
 #include "sgd/job/stages/conclusion.hpp"
 #include "sgd/job/stages/outcome.hpp"
 #include "sgd/job/stages/plan.hpp"
 #include "sgd/job/stages/stepwise_evaluation.hpp"
 #include "sgd/job/stages/stop_rule.hpp"
-#include "sgd/job/summary_collector.hpp"
+#include "tests/sgd/data/datasets.hpp"
 #include "tests/sgd/learn/toy_rows.hpp"
 
 namespace hogwild::sgd {
@@ -19,16 +20,15 @@ namespace {
 
 /// A job on 100 rows, whose one feature equals the label. Its plan has an exact finish.
 struct SmallJob {
-  static TrainingSet make_set() {
-    std::vector<Entries> rows;
-    std::vector<float> labels;
-    for (int i = 0; i < 100; ++i) {
-      labels.push_back(i % 2 == 0 ? 1.0F : -1.0F);
-      rows.push_back({{0, labels.back()}});
-    }
-    TrainingSet set = make_training_set(rows, labels, 1);
-    set.feature_index = FeatureIndex::from_features(make_consecutive_features(1).span());
-    return set;
+  static Dataset read_rows() {
+    std::string text;
+    for (int i = 0; i < 50; ++i) text += "1 1:1\n-1 1:-1\n";
+    return parse_valid(text);
+  }
+  static RunSpec make_spec() {
+    return derive_spec({}, {},
+                       std::array{std::make_shared<const DataSummary>(summarize(read_rows()))})
+        .value();
   }
 
   [[nodiscard]] EvaluationReport conclude(const JobRows& rows,
@@ -57,10 +57,8 @@ struct SmallJob {
     return advise(spec, {.metrics = metrics}, history, stop_reason::kEpochs).value_or("");
   }
 
-  TrainingSet set = make_set();
-  RunSpec spec = plan_job({}, {}, {derive_constants(summarize_rows(set), set.labels), 100}, nullptr)
-                     .value()
-                     .spec;
+  TrainingSet set = prepare_training(to_batches(read_rows()));
+  RunSpec spec = plan_job(make_spec(), {}, nullptr).value().spec;
 };
 
 }  // namespace
@@ -133,10 +131,9 @@ BOOST_AUTO_TEST_CASE(a_bad_model_has_diverged_unless_the_initial_model_was_as_ba
 
 BOOST_AUTO_TEST_CASE(a_job_gets_no_finish_that_would_exceed_the_memory) {
   for (const bool fits : {true, false}) {
-    RunSpec stated;
+    RunSpec stated = make_spec();
     stated.memory_bytes = estimate_finish_bytes(spec) - (fits ? 0 : 1);
-    const auto planned =
-        plan_job(stated, {}, {derive_constants(summarize_rows(set), set.labels), 100}, nullptr);
+    const auto planned = plan_job(stated, {}, nullptr);
     BOOST_TEST((planned.value().spec.settings.finish != Finish::kNone) == fits);
   }
 }

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "sgd/base/decimal.hpp"
-#include "sgd/job/summary_collector.hpp"
+#include "sgd/job/data_summary.hpp"
 #include "tests/sgd/data/datasets.hpp"
 
 namespace hogwild::sgd {
@@ -35,21 +35,18 @@ struct SourceRows {
     if (!weights.empty()) dataset.weight.assign(weights.data() + first, weights.data() + last);
     return dataset;
   }
-  [[nodiscard]] TrainingSet prepare(std::size_t first, std::size_t last) const {
-    return prepare_training(read(first, last), 1, kind).value();
+  [[nodiscard]] RunConstants decide(std::size_t first = 0, std::size_t last = kTableRows) const {
+    return merge_all({summarize(read(first, last), kind)}, {.bias = true}).value();
   }
-  [[nodiscard]] TrainingSet whole() const { return prepare(0, lines.size()); }
+  [[nodiscard]] Dataset whole() const { return read(0, lines.size()); }
   /// Returns the constants of a run on three shards of very different sizes.
   [[nodiscard]] RunConstants merge(bool bias = true) const {
     std::vector<DataSummary> summaries;
     for (const auto& [first, last] :
          {std::pair<std::size_t, std::size_t>{0, 100}, {100, 2000}, {2000, lines.size()}}) {
-      summaries.push_back(
-          decode<DataSummary>(
-              encode(summarize_rows(prepare(first, last), 0, nullptr, kind == LabelKind::kGuess)))
-              .value());
+      summaries.push_back(decode<DataSummary>(encode(summarize(read(first, last), kind))).value());
     }
-    return merge_summaries(summaries, {.bias = bias}).value();
+    return merge_all(summaries, {.bias = bias}).value();
   }
 };
 
@@ -85,33 +82,27 @@ std::vector<OutlierFeature> list_damped_features(const RunConstants& constants) 
 }
 
 /// Checks that `merged` scales and centres each feature as a run on `whole` does.
-void check_standardization(const RunConstants& merged, TrainingSet whole, bool bias) {
+void check_standardization(const RunConstants& merged, const Dataset& whole, bool bias) {
   constexpr double kTolerance = 1e-3;
-  const Standardization expected = fit_to_rows(whole, {.has_intercept = bias});
-  BOOST_TEST_REQUIRE(expected.changes_rows());
-  BOOST_TEST_REQUIRE(merged.is_standardized());
-  const auto one = static_cast<double>(whole.scale.factor);
-  standardize(whole.rows, expected, 1);
-  whole.scale.factor *= expected.common_factor;
-  BOOST_TEST(std::abs(merged.scale_exponent - std::ilogb(whole.scale.factor)) <= 1);
+  const RunConstants expected = merge_all({summarize(whole)}, {.bias = bias}).value();
+  BOOST_TEST_REQUIRE((expected.is_standardized() && merged.is_standardized()));
+  const TrainingRows rows = valid(encode_for_run(whole, expected));
+  const auto order = FeatureIndex::from_features(expected.feature_ids);
+  BOOST_TEST(std::abs(merged.scale_exponent - expected.scale_exponent) <= 1);
   BOOST_TEST(merged.outliers.size() == expected.outliers.size());
-  std::vector<double> squares(whole.rows.feature_count());
-  for (std::uint64_t row = 0; row < whole.rows.row_count(); ++row) {
-    whole.rows.for_each_nonzero(row,
-                                [&](std::uint32_t index, double x) { squares[index] += x * x; });
+  std::vector<double> squares(rows.feature_count());
+  for (std::uint64_t row = 0; row < rows.row_count(); ++row) {
+    rows.for_each_nonzero(row, [&](std::uint32_t index, double x) { squares[index] += x * x; });
   }
   for (std::uint32_t j = 0; j < merged.feature_ids.size(); ++j) {
     BOOST_TEST_INFO_SCOPE("feature " << merged.feature_ids[j] + 1);
-    const std::uint32_t index = whole.feature_index.to_index(merged.feature_ids[j]);
-    const auto factor = static_cast<double>(expected.factor[index] / expected.common_factor);
+    const std::uint32_t index = order.to_index(merged.feature_ids[j]);
+    const auto factor = static_cast<double>(expected.feature_scale[index]);
     BOOST_TEST(static_cast<double>(merged.feature_scale[j]) == factor, tolerance(kTolerance));
-    BOOST_TEST(
-        std::abs(merged.subtracted_mean(j) - static_cast<double>(expected.mean[index]) / one) *
-            factor <
-        kTolerance);
-    if (!whole.rows.weights().empty()) continue;  // `squares` includes rows of weight 0.
-    const double root =
-        std::sqrt(squares[index] / kTableRows) / static_cast<double>(whole.scale.factor);
+    BOOST_TEST(std::abs(merged.subtracted_mean(j) - expected.subtracted_mean(index)) * factor <
+               kTolerance);
+    if (!rows.weights().empty()) continue;  // `squares` includes rows of weight 0.
+    const double root = std::sqrt(squares[index] / kTableRows) / std::exp2(expected.scale_exponent);
     BOOST_TEST(
         std::ldexp(static_cast<double>(merged.preconditioner[j]), -merged.scale_exponent) == root,
         tolerance(kTolerance));
@@ -153,9 +144,7 @@ BOOST_AUTO_TEST_CASE(skewed_columns_get_the_scale_of_the_median_row) {
       line += " " + std::to_string(id) + ":" + format_number(value);
     }
   }
-  const TrainingSet whole = table.whole();
-  BOOST_TEST(derive_constants(summarize_rows(whole), whole.labels, {.bias = true}).scale_exponent ==
-             -1);
+  BOOST_TEST(table.decide().scale_exponent == -1);
   BOOST_TEST(table.merge().scale_exponent == -1);
 }
 
@@ -164,24 +153,21 @@ BOOST_AUTO_TEST_CASE(sample_weights_count_in_scales_class_shares_and_the_mean_we
   for (std::size_t row = 0; row < kTableRows; ++row)
     table.weights.push_back(row < 100 ? 1.0F : row < 2000 ? static_cast<float>(row % 3) : 8.0F);
   const RunConstants merged = table.merge();
-  const TrainingSet whole = table.whole();
-  check_standardization(merged, whole, true);
-  BOOST_TEST(merged.mean_weight == whole.rows.labels().mean_weight(), tolerance(1e-12));
+  check_standardization(merged, table.whole(), true);
+  BOOST_TEST(merged.mean_weight == table.decide().mean_weight, tolerance(1e-12));
   const std::vector<double> shares{100 / 10'000.0, 5'900 / 10'000.0, 4'000 / 10'000.0};
   BOOST_TEST(merged.positive_shares == shares, tolerance(1e-12)
                                                    << boost::test_tools::per_element());
   // The first shard has no weights of its own, but its rows are lighter than the others.
-  const TrainingSet first = remap_shard(table.prepare(0, 100), merged).value();
-  BOOST_TEST(first.rows.labels().mean_weight() == merged.mean_weight);
-  BOOST_TEST(std::ranges::count(first.rows.weights(), 1.0F) == 100);
+  const TrainingRows first = encode_for_run(table.read(0, 100), merged).value();
+  BOOST_TEST(first.labels().mean_weight() == merged.mean_weight);
+  BOOST_TEST(std::ranges::count(first.weights(), 1.0F) == 100);
 }
 
 BOOST_AUTO_TEST_CASE(a_sample_that_misses_an_outlier_gives_nearly_the_same_scale) {
   const SourceRows table = make_sorted_table();
-  SummaryCollector collector(LabelKind::kClasses);
-  collector.add(table.read(0, kTableRows), /*share=*/0.001);
   const RunConstants merged =
-      merge_summaries(std::vector{std::move(collector).finish()}, {.bias = true}).value();
+      merge_all({summarize(table.whole(), table.kind, /*share=*/0.001)}, {.bias = true}).value();
   const RunConstants exact = table.merge();
   BOOST_TEST_REQUIRE(list_damped_features(merged).size() == 1U);
   const std::uint32_t index = list_damped_features(merged)[0].index;
@@ -204,9 +190,9 @@ BOOST_AUTO_TEST_CASE(text_keeps_its_columns_and_gets_the_scale_of_the_median_row
   }
   const RunConstants merged = text.merge();
   BOOST_TEST(!merged.is_standardized());
-  BOOST_TEST(merged.scale_exponent == std::ilogb(text.whole().scale.factor));
+  BOOST_TEST(merged.scale_exponent == text.decide().scale_exponent);
   BOOST_TEST(merged.positive_shares == std::vector{0.25});
-  BOOST_TEST(remap_shard(text.prepare(0, 100), merged).has_value());
+  BOOST_TEST(encode_for_run(text.read(0, 100), merged).has_value());
 
   text.lines.back() += " 20000:1e6";  // a rare feature with a huge value
   check_standardization(text.merge(), text.whole(), true);
@@ -221,12 +207,12 @@ BOOST_AUTO_TEST_CASE(shards_of_skewed_targets_get_the_target_statistics_of_the_w
                           " 1:" + format_number(static_cast<float>(x)));
   }
   const TargetStats merged = table.merge().target_stats;
-  const TrainingSet all = table.whole();
+  const Dataset all = table.whole();
   ValueSketch targets;
-  for (const float target : all.rows.targets()) targets.push_back({target, 1.0});
+  for (const double target : all.label) targets.push_back({target, 1.0});
   TargetStats whole = compute_target_stats(targets);
   whole.huber_halvings =
-      count_huber_halvings(whole, estimate_residual_spread(all.rows, whole.median).value());
+      count_huber_halvings(whole, summarize(all, table.kind).labels.residual_spread);
   BOOST_TEST(merged.mean == whole.mean, tolerance(1e-9));
   BOOST_TEST(merged.stddev == whole.stddev, tolerance(1e-9));
   BOOST_TEST(std::abs(merged.median - whole.median) < 0.05 * whole.median_abs_deviation);
@@ -241,7 +227,7 @@ BOOST_AUTO_TEST_CASE(sorted_shards_of_large_targets_keep_all_digits_under_a_comm
     table.lines.push_back(std::to_string(1'800'000'000 + row) + " 1:1");
   const RunConstants merged = table.merge();
   BOOST_TEST(std::abs(merged.labels.offset + merged.target_stats.mean - 1'800'001'499.5) < 1e-3);
-  const double target = remap_shard(table.prepare(7, 8), merged).value().rows.target(0);
+  const double target = encode_for_run(table.read(7, 8), merged).value().target(0);
   BOOST_TEST(std::abs(merged.labels.offset + target - 1'800'000'007) < 1e-3);
   BOOST_TEST(table.merge(/*bias=*/false).labels.offset == 0.0);
 }
@@ -255,45 +241,39 @@ BOOST_AUTO_TEST_CASE(the_labels_of_all_shards_together_decide_the_task) {
   };
   // No shard has enough of these years to take them for numbers.
   const SourceRows years = make_table(1990, 30);
-  BOOST_TEST_REQUIRE(!years.prepare(100, 2000).labels.is_regression());
+  BOOST_TEST_REQUIRE(!years.decide(100, 2000).labels.is_regression());
   BOOST_TEST(years.merge().labels.is_regression());
-  BOOST_TEST(remap_shard(years.prepare(100, 101), years.merge()).value().rows.target(0) == 1991.0F);
+  BOOST_TEST(encode_for_run(years.read(100, 101), years.merge()).value().target(0) == 1991.0F);
   // The last shard cannot see that these classes are numbered from 0.
   const SourceRows classes = make_table(0, 75);
-  const TrainingSet last = classes.prepare(2000, kTableRows);
-  BOOST_TEST_REQUIRE(last.labels.is_regression());
-  BOOST_CHECK(classes.merge().labels == classes.whole().labels);
-  BOOST_TEST(remap_shard(last, classes.merge()).value().rows.labels().counts().at(74) == 40U);
+  const Dataset last = classes.read(2000, kTableRows);
+  BOOST_TEST_REQUIRE(classes.decide(2000).labels.is_regression());
+  BOOST_CHECK(classes.merge().labels == classes.decide().labels);
+  BOOST_TEST(encode_for_run(last, classes.merge()).value().labels().counts().at(74) == 40U);
 }
 
 BOOST_AUTO_TEST_CASE(segments_get_the_column_scales_of_the_whole_table) {
   const SourceRows table = make_sorted_table();
   std::vector<DataSummary> summaries;
   for (const std::size_t member : {0U, 1U, 2U}) {
-    SummaryCollector collector(LabelKind::kGuess);
+    Batches batches;
     for (std::size_t first = 250 * member; first < kTableRows; first += 750)
-      collector.add(table.read(first, first + 250), /*share=*/1.0 / 12);
-    summaries.push_back(std::move(collector).finish());
+      batches.push_back(table.read(first, first + 250));
+    summaries.push_back(
+        valid(summarize_rows(RowSelection(batches), LabelKind::kGuess, 2, /*share=*/1.0 / 3)));
   }
-  check_standardization(merge_summaries(summaries, {.bias = true}).value(), table.whole(), true);
+  check_standardization(merge_all(summaries, {.bias = true}).value(), table.whole(), true);
 }
 
 BOOST_AUTO_TEST_CASE(a_class_that_occurs_only_in_held_out_rows_gets_an_output) {
   const SourceRows table = make_sorted_table();
-  const Dataset held_out = table.read(2999, 3000);
-  const DataSummary summary = summarize_rows(table.prepare(0, 200), 0, &held_out);
-  const RunConstants merged = merge_summaries(std::vector{summary}).value();
+  Dataset rows = table.read(0, 200);
+  const Fold fold{0, 2};
+  rows.label[fold.contains(0) ? 0 : 1] = 3;
+  const DataSummary summary = valid(summarize_rows(RowSelection({&rows, 1}, fold), table.kind, 1));
+  const RunConstants merged = merge_all(std::vector{summary}).value();
   BOOST_TEST(merged.labels.labels == (std::vector<float>{1, 2, 3}));
   BOOST_TEST(merged.positive_shares == (std::vector{0.5, 0.5, 0.0}));
-}
-
-BOOST_AUTO_TEST_CASE(the_fingerprint_of_a_summary_identifies_the_rows_of_its_shard) {
-  const SourceRows table = make_sorted_table();
-  const auto fingerprint = [&](std::size_t first) {
-    return summarize_rows(table.prepare(first, first + 10), 0).fingerprint;
-  };
-  BOOST_TEST(fingerprint(0) == fingerprint(0));
-  BOOST_TEST(fingerprint(0) != fingerprint(1));
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -3,7 +3,7 @@
 #include <cmath>
 #include <numeric>
 
-#include "sgd/data/load.hpp"
+#include "sgd/data/data_source.hpp"
 #include "tests/sgd/learn/lockstep_cluster.hpp"
 #include "tests/sgd/learn/unbalanced_set.hpp"
 #include "tests/support/labels.hpp"
@@ -16,8 +16,7 @@ BOOST_AUTO_TEST_SUITE(convergence)
 namespace {
 
 const TrainingSet& documents() {
-  static const TrainingSet set =
-      *load_training(*parse_data_source("synth:rcv1?n=20000"), /*threads=*/2);
+  static const TrainingSet set = load_training("synth:rcv1?n=20000");
   return set;
 }
 

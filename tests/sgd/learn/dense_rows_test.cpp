@@ -9,6 +9,7 @@
 #include "sgd/learn/solver/kronecker_hessian.hpp"
 #include "sgd/learn/solver/mean_loss.hpp"
 #include "sgd/learn/solver/solver.hpp"
+#include "tests/sgd/data/training_set.hpp"
 #include "tests/sgd/learn/dense_problem.hpp"
 
 namespace hogwild::sgd {
@@ -136,7 +137,7 @@ BOOST_AUTO_TEST_CASE(the_loss_and_its_derivatives_are_the_same_in_both_layouts) 
   for (const auto& [task, loss] : kProblems) {
     TrainingRows sparse = make_dense_rows(random_matrix(700, 9), task, true);
     const TrainingRows dense = to_dense_layout(sparse, 2);
-    sparse.reshape(dense.feature_count());
+    sparse = reshape(sparse, sparse.labels(), dense.feature_count());
     const UpdateRule rule = make_l2_rule(loss, 0.0);
     const Eigen::VectorXd point = random_matrix(12 * dense.output_count(), 1);
     const LossPoint expected = LocalProblem(sparse, rule).loss.evaluate(point);

@@ -35,7 +35,9 @@ MetricSums evaluate_part(const LabelEncoding& encoding, const LabelRule& find_la
     metadata.weight.push_back(static_cast<float>(1 + row / 1000));
     entries.push_back({{0, x}});
   }
-  const TrainingRows rows = make_rows(entries, encode_labels(metadata, encoding).value(), 1);
+  metadata.rows = RowMatrix(entries.size(), 0);
+  const TrainingRows rows =
+      make_rows(entries, encode_labels(RowSelection({&metadata, 1}), encoding).value(), 1);
   const Weights weights = rows.output_count() == 1
                               ? Weights{.w = {2.0}, .bias = {0.1}}
                               : Weights{.w = {-2.0, 0.0, 2.0}, .bias = {0.0, 0.5, 0.0}};

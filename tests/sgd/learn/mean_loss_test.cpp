@@ -6,6 +6,7 @@
 #include <functional>
 #include <set>
 
+#include "tests/sgd/data/training_set.hpp"
 #include "tests/sgd/learn/dense_problem.hpp"
 
 namespace hogwild::sgd {
@@ -90,7 +91,7 @@ BOOST_AUTO_TEST_CASE(validation_rows_count_like_rows_of_weight_zero) {
   }
   labels.set_weights(weights);
   TrainingRows masked = rows;
-  masked.reshape(labels, 4);
+  masked = reshape(masked, labels, 4);
   const Eigen::VectorXd parameters = random_matrix(5, 1);
   local.request.validation = Validation::kByContent;
   const LossPoint got = local.loss.evaluate(parameters);
@@ -136,7 +137,7 @@ BOOST_AUTO_TEST_CASE(the_census_counts_observations_and_not_copies_or_units) {
     for (std::size_t i = 0; i < rows.row_count(); ++i) targets.push_back(label(i));
     RowLabels labels(targets);
     labels.set_weights(std::vector(targets.size(), weight));
-    rows.reshape(labels, rows.feature_count());
+    rows = reshape(rows, labels, rows.feature_count());
     LocalProblem local(rows, {.loss = Loss::kSquared, .preconditioner = {}});
     local.partitions = {{0, 1'000}, {1'000, rows.row_count()}};
     return local.loss.take_census().observations;

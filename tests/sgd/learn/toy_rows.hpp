@@ -8,6 +8,7 @@
 
 #include "sgd/data/training/training_rows.hpp"
 #include "sgd/learn/rule/weights.hpp"
+#include "tests/sgd/data/training_set.hpp"
 
 namespace hogwild::sgd {
 

@@ -9,6 +9,7 @@
 
 #include "sgd/learn/metrics/evaluate.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
+#include "tests/sgd/data/training_set.hpp"
 #include "tests/sgd/learn/toy_rows.hpp"
 
 namespace hogwild::sgd {
@@ -99,7 +100,7 @@ BOOST_AUTO_TEST_CASE(the_mean_loss_uses_sample_weights) {
   std::fill(sample_weights.begin() + 50, sample_weights.end(), 0.5F);
   RowLabels labels = rows.labels();
   labels.set_weights(sample_weights);
-  rows.reshape(std::move(labels), 64);
+  rows = reshape(rows, std::move(labels), 64);
   BOOST_TEST(compute_loss(0, 100) == (3.0 * first + 0.5 * second) / 3.5,
              boost::test_tools::tolerance(1e-12));
 }
@@ -118,7 +119,7 @@ BOOST_AUTO_TEST_CASE(the_loss_of_the_zero_model_follows_from_the_labels) {
   std::fill(sample_weights.begin() + 50, sample_weights.end(), 0.5F);
   RowLabels labels = rows.labels();
   labels.set_weights(sample_weights);
-  rows.reshape(std::move(labels), 64);
+  rows = reshape(rows, std::move(labels), 64);
   const std::vector<ClassWeight> three{{2.0F, 0.5F}, {3.0F, 0.25F}, {5.0F, 1.0F}};
   for (const Loss loss : {Loss::kHinge, Loss::kLogistic, Loss::kSquaredHinge}) {
     check(rows, {.loss = loss, .preconditioner = {}});
@@ -264,12 +265,12 @@ BOOST_AUTO_TEST_CASE(multilabel_evaluation_matches_evaluating_each_output_separa
     for (std::uint32_t c = 0; c < kOutputs; ++c) {
       Weights alone{.w = {}, .bias = {weights.bias[c]}};
       for (std::uint32_t j = 0; j < 64; ++j) alone.w.push_back(weights.w[j * kOutputs + c]);
-      rows.reshape(RowLabels(sign[c]), 64);
+      rows = reshape(rows, RowLabels(sign[c]), 64);
       const Metrics output = evaluate(alone, rows, loss, 1);
       loss_sum += output.mean_loss;
       right += output.correct;
     }
-    rows.reshape(RowLabels(kOutputs, true, start, positive), 64);
+    rows = reshape(rows, RowLabels(kOutputs, true, start, positive), 64);
     const Metrics all = evaluate(weights, rows, loss, 1);
     BOOST_TEST(std::abs(all.mean_loss - loss_sum) < 1e-12 * loss_sum);
     // Micro-F1 follows from fp + fn, which is kOutputs·rows minus the correct decisions.

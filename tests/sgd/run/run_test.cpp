@@ -25,28 +25,20 @@ constexpr PeerId kFaulty = 2;
 constexpr OriginId kFaultyOrigin = 22;
 constexpr std::chrono::milliseconds kTick = 20ms;
 
-/// Returns constants with one column that is centred and scaled.
-RunConstants standardized() {
-  RunConstants standardized = toy_constants();
-  standardized.feature_scale = {1.0F, 0.5F};
-  standardized.feature_mean = {0.0F, 293.0F};
-  return standardized;
-}
-
 LocalData local_data() {
   LocalData data = toy_data();
   data.has_test = false;
-  data.constants = std::make_shared<const RunConstants>(standardized());
   return data;
 }
 
 /// Returns the first snapshot of a run that the faulty peer has created from `data`.
-Snapshot make_first_snapshot(LocalData data = local_data()) {
+Snapshot make_first_snapshot(const LocalData& data = local_data()) {
   return build_first_snapshot({.id = 7,
                                .settings = {},
                                .explicit_settings = {},
                                .initial_members = {kSelf, kFaulty},
-                               .data = std::make_shared<const LocalData>(std::move(data))})
+                               .data = std::make_shared<const LocalData>(data),
+                               .summaries = {data.summary}})
       .value();
 }
 
@@ -194,19 +186,19 @@ struct Creator : SingleNode {
 
 }  // namespace
 
-BOOST_FIXTURE_TEST_CASE(a_run_uses_the_standardized_columns_of_its_creator, Creator) {
-  BOOST_CHECK(run.spec()->constants == standardized());
-}
-
-// The creator may have left the columns unchanged, for example with --l1.
-BOOST_AUTO_TEST_CASE(an_initial_member_adopts_the_columns_of_the_creator) {
-  for (const bool is_standardized : {false, true}) {
+// The creator may have scaled the columns in another way, for example because of --init.
+BOOST_AUTO_TEST_CASE(a_member_encodes_its_rows_again_only_if_the_run_has_another_encoding) {
+  for (const bool is_other : {false, true}) {
+    Snapshot snapshot = make_first_snapshot();
+    if (is_other) {
+      snapshot.spec.constants.feature_scale = {1.0F, 0.5F};
+      snapshot.spec.constants.feature_mean = {0.0F, 293.0F};
+    }
     SingleNode node;
     node.load();
-    node.offer(make_first_snapshot(is_standardized ? local_data() : toy_data()));
-    BOOST_TEST_REQUIRE(node.run.is_training());
-    BOOST_TEST(node.run.spec()->id == 7);
-    BOOST_CHECK(node.run.spec()->constants == (is_standardized ? standardized() : toy_constants()));
+    node.offer(snapshot);
+    BOOST_TEST(node.run.is_training() == !is_other);
+    BOOST_TEST(count_events<command::EncodeRows>(node.events) == (is_other ? 1U : 0U));
   }
 }
 
@@ -257,7 +249,7 @@ BOOST_AUTO_TEST_CASE(no_run_starts_without_a_shard_whose_summary_is_unavailable_
     node.object = encode(forged);
     node.response = is_served ? SingleNode::Response::kObject : SingleNode::Response::kTimeout;
     LocalData data = local_data();
-    data.constants.reset();
+    data.shard = ShardKey{local.fingerprint, local.rows()};
     data.summary = std::make_shared<const DataSummary>(local);
     LocalMember twin(node.run.options(), kFaulty, 5, 1, node.now);
     twin.set_data(data);
@@ -387,15 +379,14 @@ BOOST_AUTO_TEST_CASE(an_overflow_names_its_feature) {
   BOOST_TEST(node.run.stop_order().value().reason == "overflow");
 }
 
-BOOST_FIXTURE_TEST_CASE(a_run_for_regression_is_not_joined_by_a_member_with_class_labels,
-                        SingleNode) {
+BOOST_FIXTURE_TEST_CASE(a_member_does_not_train_a_regression_on_class_labels, SingleNode) {
   Snapshot snapshot = make_first_snapshot();
   snapshot.spec.settings.loss = Loss::kSquared;
   snapshot.spec.constants.labels = LabelEncoding::regression();
   load();
   offer(snapshot);
-  BOOST_TEST(run.spec() == nullptr);
-  BOOST_TEST(std::get<command::LeaveRefused>(events.at(0)).reason.contains("--labels"));
+  BOOST_TEST(!run.is_training());
+  BOOST_TEST(count_events<command::EncodeRows>(events) == 1U);
 }
 
 // Near the update limit, a node waits for the updates of other trainers, but not of a silent

@@ -23,7 +23,7 @@ Snapshot full_snapshot() {
   snapshot.spec.recipe = std::make_shared<Recipe>(Recipe{.document_count = 3});
   snapshot.spec.settings.recipe = hash_recipe(snapshot.spec.recipe);
   snapshot.spec.feature_names = std::string("age\0town=Ulm\0", 13);
-  snapshot.spec.settings.train_source = "synth:rcv1";
+  snapshot.spec.settings.holdout = 0.1;
   snapshot.spec.constants.rows = 100;
   snapshot.spec.constants.scale_exponent = -3;
   snapshot.spec.constants.preconditioner = {0.5F, 0.25F, 2.0F};

@@ -37,10 +37,16 @@ Event last_event(const std::vector<RunEvent>& events) {
 
 /// Returns the description of training and test rows with toy_constants().
 inline LocalData toy_data() {
+  const RunConstants constants = toy_constants();
+  const DataSummary summary{.columns = {.rows = constants.rows,
+                                        .nonzeros = 500'000,
+                                        .features = {{0, 1.0F, 1.0F}, {1, 1.0F, 1.0F}}},
+                            .labels = {.classes = {{-1, 500, 500}, {1, 500, 500}}},
+                            .fingerprint = constants.train_fingerprint};
   return {.has_train = true,
           .has_test = true,
-          .constants = std::make_shared<const RunConstants>(toy_constants()),
-          .nonzeros = 500'000};
+          .summary = std::make_shared<const DataSummary>(summary),
+          .encoding_key = hash_encoding(constants)};
 }
 
 /// Returns a snapshot of the run `id` on toy_constants(), before its first update.

@@ -2,7 +2,7 @@
 #include <boost/test/unit_test.hpp>
 #include <vector>
 
-#include "sgd/data/load.hpp"
+#include "sgd/data/data_source.hpp"
 #include "tests/sgd/learn/lockstep_cluster.hpp"
 #include "tests/sgd/sampling/sampler_cluster.hpp"
 #include "tests/support/labels.hpp"
@@ -46,7 +46,7 @@ std::pair<double, double> objectives(const TrainingSet& set, LockstepOptions opt
 
 // The baseline is an ideal cluster whose nodes take rows from one shared cursor.
 BOOST_AUTO_TEST_CASE(slow_nodes_barely_worsen_the_objective, *expensive()) {
-  const TrainingSet set = *load_training(*parse_data_source("synth:rcv1?n=50000"), /*threads=*/2);
+  const TrainingSet set = load_training("synth:rcv1?n=50000");
   for (const std::size_t slow : {0U, 2U, 4U, 7U}) {
     if (slow != 4 && !is_thorough()) continue;
     LockstepOptions options{.rows_per_tick = std::vector<std::uint32_t>(8, 48)};

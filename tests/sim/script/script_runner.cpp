@@ -256,8 +256,8 @@ void ScriptRunner::start(const std::string& name, sgd::RunId replaced_run) {
         find_file(options.learn.train), find_file(options.learn.test),
         options.learn.settings.is_split && options.learn.train.ends_with(".svm") ? 8U : 0U};
   }
-  for (const http::HostPort& seed : options.join) {
-    process.seeds.push_back(find_or_add_machine(seed.host).address);
+  for (const http::HostPort& peer : options.join) {
+    process.seeds.push_back(find_or_add_machine(peer.host).address);
   }
   const bool has_state = !options.state.empty();
   machine.checkpoint_interval =

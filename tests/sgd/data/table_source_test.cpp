@@ -1,4 +1,4 @@
-#include "sgd/data/features/table_loader.hpp"
+#include "sgd/data/features/table_source.hpp"
 
 #include <fmt/format.h>
 #include <unistd.h>
@@ -11,7 +11,7 @@
 
 namespace hogwild::sgd {
 
-BOOST_FIXTURE_TEST_SUITE(table_loader, Tables)
+BOOST_FIXTURE_TEST_SUITE(table_source, Tables)
 
 namespace {
 
@@ -50,7 +50,7 @@ BOOST_AUTO_TEST_CASE(large_table_is_read_again_only_if_it_contradicts_its_sample
                           .columns = {{"padding", ColumnKind::kIgnored}}};
     for (const std::string& name : ignored)
       options.columns.emplace_back(name, ColumnKind::kIgnored);
-    LoadedTable table = valid(load_table(path, {.options = options}, 2));
+    LoadedTable table = valid(load_table(path, {.fitting = options}, 2));
     BOOST_TEST_REQUIRE(table.dataset.row_count() == kPaddedRows + kUnusualRows);
     return table;
   };
@@ -87,7 +87,7 @@ BOOST_AUTO_TEST_CASE(rows_recipe_names_and_lines_do_not_depend_on_the_thread_cou
   }
   const std::string path = write_file("g", text);
   // With few buckets, many names compete for each.
-  const RecipeContext context{.options = {.format = InputFormat::kCsv,
+  const SourceOptions context{.fitting = {.format = InputFormat::kCsv,
                                           .hash_bits = 8,
                                           .columns = {{"padding", ColumnKind::kIgnored}}}};
   const LoadedTable one = valid(load_table(path, context, 1));
@@ -101,7 +101,8 @@ BOOST_AUTO_TEST_CASE(rows_recipe_names_and_lines_do_not_depend_on_the_thread_cou
   }
   // The earliest of many errors is reported.
   const Recipe numeric = fit_csv("label,town\n1,1\n").recipe;
-  BOOST_TEST(error_message(load_table(path, {.recipe = numeric}, 3)).starts_with(path + ":2:7: "));
+  BOOST_TEST(error_message(load_table(path, {.recipe = std::make_shared<Recipe>(numeric)}, 3))
+                 .starts_with(path + ":2:7: "));
 }
 
 BOOST_AUTO_TEST_CASE(pipe_gives_the_same_recipe_and_rows_as_a_file) {
@@ -111,7 +112,7 @@ BOOST_AUTO_TEST_CASE(pipe_gives_the_same_recipe_and_rows_as_a_file) {
   BOOST_TEST(::write(ends[1], text.data(), text.size()) == std::ssize(text));
   ::close(ends[1]);
   const auto piped = load_table(fmt::format("/dev/fd/{}", ends[0]),
-                                {.options = {.format = InputFormat::kCsv, .hash_bits = 8}});
+                                {.fitting = {.format = InputFormat::kCsv, .hash_bits = 8}});
   ::close(ends[0]);
   BOOST_TEST_REQUIRE(error_message(piped) == "accepted");
   const LoadedTable stored = fit_csv(text, {.hash_bits = 8});
@@ -156,14 +157,15 @@ BOOST_AUTO_TEST_CASE(training_leaves_out_rows_without_a_label_and_says_so) {
 BOOST_AUTO_TEST_CASE(unknown_class_is_an_error_in_training_with_a_given_recipe) {
   const Recipe recipe = fit_csv("a,label\n1,no\n2,yes\n").recipe;
   const std::string path = write_file("g", "a,label\n1,maybe\n");
-  BOOST_TEST(error_message(load_table(path, {.recipe = recipe}))
+  BOOST_TEST(error_message(load_table(path, {.recipe = std::make_shared<Recipe>(recipe)}))
                  .starts_with(path + ":2:3: found the label \"maybe\"; expected one of no, yes"));
 }
 
 BOOST_AUTO_TEST_CASE(further_training_widens_the_ranges_but_keeps_the_features) {
   const Recipe recipe = fit_csv("a,label\n1,0\n3,1\n").recipe;
   const std::string path = write_file("g", "a,label\n50,1\n");
-  const Recipe widened = valid(load_table(path, {.recipe = recipe})).recipe;
+  const Recipe widened =
+      valid(load_table(path, {.recipe = std::make_shared<Recipe>(recipe)})).recipe;
   BOOST_TEST((widened.columns[0].range == NumberRange{1, 50}));
   BOOST_TEST(hash_recipe(std::make_shared<Recipe>(widened)) ==
              hash_recipe(std::make_shared<Recipe>(recipe)));

@@ -1,0 +1,35 @@
+#include "sgd/data/dataset/row_selection.hpp"
+
+#include <fmt/core.h>
+
+namespace hogwild::sgd {
+
+RowSelection::RowSelection(std::span<const Dataset> batches, std::optional<Holdout> holdout,
+                           DataSplit split, std::uint64_t first_row)
+    : batches_(batches) {
+  HoldoutSelector selector(holdout.value_or(0.0), holdout ? first_row : 0);
+  for (const Dataset& batch : batches) {
+    std::uint64_t& end = first_number_.emplace_back(row_count());
+    if (holdout) {
+      std::vector<bool>& is_selected = is_selected_.emplace_back(batch.row_count());
+      for (std::size_t row = 0; row < is_selected.size(); ++row) {
+        if (selector.select_next() != (split == DataSplit::kTest)) continue;
+        is_selected[row] = true;
+        ++end;
+        nonzeros_ += batch.rows.nonzero_count(row);
+      }
+    } else if (split == DataSplit::kTrain) {
+      end += batch.row_count();
+      nonzeros_ += batch.rows.nonzero_count();
+    }
+  }
+}
+
+std::expected<void, std::string> validate_holdout(std::uint64_t held_out, std::uint64_t rows) {
+  if (held_out > 0 && held_out < rows) return {};
+  return std::unexpected(fmt::format(
+      "{} of {} rows would be held out; use more rows, a different fraction, or --test DATA",
+      held_out, rows));
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,51 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "sgd/data/dataset/dataset.hpp"
+#include "sgd/data/dataset/holdout.hpp"
+
+namespace hogwild::sgd {
+
+/// A view of the training rows or of the held-out rows in some batches. It numbers these rows from
+/// 0, so that nothing that is computed from them depends on where the batches end.
+class RowSelection {
+ public:
+  /// Selects the `split` of `batches`, which must outlive this object, and start at the row
+  /// `first_row` of their data set. Without a `holdout`, all rows are training rows.
+  explicit RowSelection(std::span<const Dataset> batches, std::optional<Holdout> holdout = {},
+                        DataSplit split = DataSplit::kTrain, std::uint64_t first_row = 0);
+
+  [[nodiscard]] std::span<const Dataset> batches() const { return batches_; }
+  [[nodiscard]] std::uint64_t row_count() const { return first_number_.back(); }
+  [[nodiscard]] std::uint64_t nonzero_count() const { return nonzeros_; }
+
+  /// Calls visit(batch, row, number) for each selected row of batches()[index].
+  template <class Visit>
+  void for_each_row(std::size_t index, const Visit& visit) const {
+    std::uint64_t number = first_number_[index];
+    for (std::size_t row = 0; number < first_number_[index + 1]; ++row) {
+      if (is_selected_.empty() || is_selected_[index][row]) visit(batches_[index], row, number++);
+    }
+  }
+  /// Calls visit(batch, row, number) for all selected rows, in order.
+  template <class Visit>
+  void for_each_row(const Visit& visit) const {
+    for (std::size_t index = 0; index < batches_.size(); ++index) for_each_row(index, visit);
+  }
+
+ private:
+  std::span<const Dataset> batches_;
+  std::vector<std::vector<bool>> is_selected_;  ///< By batch and row; empty without a holdout.
+  std::vector<std::uint64_t> first_number_{0};  ///< For each batch, and for the end.
+  std::uint64_t nonzeros_ = 0;
+};
+
+/// Checks that holding out `held_out` of `rows` rows leaves both training and test rows.
+[[nodiscard]] std::expected<void, std::string> validate_holdout(std::uint64_t held_out,
+                                                                std::uint64_t rows);
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,141 @@
+#include "sgd/data/dataset/row_store.hpp"
+
+#include <fcntl.h>
+#include <fmt/core.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstddef>
+#include <cstring>
+#include <mutex>
+#include <span>
+
+namespace hogwild::sgd {
+
+/// Hands out pages of large mappings. A mapping for each batch would get no huge pages, and Linux
+/// allows only 65,530 mappings. The heap would not give the pages of a freed batch back.
+class RowStore::Arena {
+ public:
+  explicit Arena(StorageLimits limits) : limits_(std::move(limits)) {}
+  ~Arena() {
+    if (file_ >= 0) close(file_);
+  }
+
+  [[nodiscard]] const StorageLimits& limits() const { return limits_; }
+
+  std::shared_ptr<void> allocate_in_memory(std::size_t bytes) {
+    bytes = round_to_pages(bytes);
+    const std::lock_guard lock(mutex_);
+    if (memory_.unused.size() < bytes) {
+      memory_ = map(bytes, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+      advise_pages(memory_.unused, MADV_HUGEPAGE);
+    }
+    return memory_.take(bytes, MADV_DONTNEED);
+  }
+
+  std::shared_ptr<void> allocate_in_file(std::size_t bytes) {
+    bytes = round_to_pages(bytes);
+    const std::lock_guard lock(mutex_);
+    if (file_ < 0) file_ = limits_.create_file();
+    // Reserve the disk space now: writing to a mapped page on a full disk would raise SIGBUS.
+    const auto offset = static_cast<off_t>(file_bytes_);
+    const int error = file_bytes_ + bytes > limits_.file_bytes
+                          ? ENOSPC
+                          : posix_fallocate(file_, offset, static_cast<off_t>(bytes));
+    if (error != 0) {
+      throw std::system_error(error, std::generic_category(),
+                              fmt::format("the rows fit neither into {} MiB of memory nor into {}; "
+                                          "free some space or set TMPDIR",
+                                          limits_.memory_bytes >> 20U, limits_.directory));
+    }
+    if (disk_.unused.size() < bytes)
+      disk_ = map(std::max(bytes, file_bytes_ / 16), MAP_SHARED, file_, offset);
+    file_bytes_ += bytes;
+    return disk_.take(bytes, MADV_REMOVE);
+  }
+
+ private:
+  struct Mapping {
+    std::shared_ptr<void> owner;
+    std::span<std::byte> unused;
+
+    /// Returns the next `bytes` bytes, whose pages the advice `release` frees after their last use.
+    std::shared_ptr<void> take(std::size_t bytes, int release) {
+      return {std::exchange(unused, unused.subspan(bytes)).data(),
+              [mapping = owner, bytes, release](void* pages) { madvise(pages, bytes, release); }};
+    }
+  };
+
+  static std::size_t round_to_pages(std::size_t bytes) {
+    const auto page = static_cast<std::size_t>(getpagesize());
+    return (bytes + page - 1) / page * page;
+  }
+
+  static Mapping map(std::size_t min_bytes, int flags, int file, off_t offset) {
+    constexpr std::size_t kMinMappingBytes = 32 << 20;
+    const std::size_t bytes = std::max(min_bytes, kMinMappingBytes);
+    void* const pages = mmap(nullptr, bytes, PROT_READ | PROT_WRITE, flags, file, offset);
+    if (pages == MAP_FAILED) throw std::bad_alloc();
+    return {{pages, [bytes](void* mapped) { munmap(mapped, bytes); }},
+            {static_cast<std::byte*>(pages), bytes}};
+  }
+
+  const StorageLimits limits_;
+  std::mutex mutex_;  ///< Guards all members below.
+  Mapping memory_;
+  Mapping disk_;
+  int file_ = -1;
+  std::size_t file_bytes_ = 0;
+};
+
+RowStore::RowStore(StorageLimits limits)
+    : arena_(std::make_shared<Arena>(std::move(limits))),
+      memory_bytes_(static_cast<double>(arena_->limits().memory_bytes)) {}
+
+RowStore RowStore::share(double fraction) const { return {arena_, fraction * memory_bytes_}; }
+
+std::shared_ptr<void> RowStore::allocate_bytes(std::size_t bytes) {
+  constexpr std::uint64_t kMaxHeapBytes = 2 << 20;  // Fewer rows would not fill a huge page.
+  const std::uint64_t total = allocated_bytes_ += bytes;
+  try {
+    if (static_cast<double>(total) > memory_bytes_) return arena_->allocate_in_file(bytes);
+  } catch (const std::system_error& error) {
+    const DiskFullHandler& on_disk_full = arena_->limits().on_disk_full;
+    if (!on_disk_full) throw;
+    if (!on_disk_full(error.code().message(), bytes)) is_overfull_ = true;
+  }
+  if (total > kMaxHeapBytes) return arena_->allocate_in_memory(bytes);
+  return {allocate_array(bytes), [](void* memory) { std::free(memory); }};
+}
+
+RowMatrix RowStore::allocate(const RowShape& shape) {
+  const auto pad = [](std::size_t bytes) { return (bytes / kArrayPadding + 2) * kArrayPadding; };
+  const bool is_dense = shape.dense_columns > 0;
+  const std::size_t entry_bytes = pad(shape.entries * sizeof(float));
+  const std::size_t start_bytes = pad((shape.rows + 1) * sizeof(std::uint64_t));
+  const std::shared_ptr<void> owner =
+      allocate_bytes(is_dense ? entry_bytes : 2 * entry_bytes + start_bytes);
+  const auto view = [&]<class T>(std::size_t offset, std::size_t count, T /*type*/) {
+    T* const first = static_cast<T*>(owner.get()) + offset / sizeof(T);
+    std::memset(first + count, 0, kArrayPadding);
+    return Array<T>::view({first, count}, owner);
+  };
+  Array<float> values = view(0, shape.entries, float{});
+  if (is_dense)
+    return RowMatrix::dense(make_consecutive_features(shape.dense_columns).span(),
+                            std::move(values), shape.entries);
+  return {view(2 * entry_bytes, shape.rows + 1, std::uint64_t{}),
+          view(entry_bytes, shape.entries, std::uint32_t{}), std::move(values)};
+}
+
+RowMatrix RowStore::copy(const RowMatrix& rows) {
+  RowMatrix copy = allocate({rows.row_count(), rows.entry_count(), rows.dense_columns()});
+  std::copy_n(rows.starts().data(), rows.starts().size(), copy.starts().data());
+  std::copy_n(rows.all_features().data(), rows.all_features().size(), copy.all_features().data());
+  std::copy_n(rows.all_values().data(), rows.entry_count(), copy.all_values().data());
+  if (rows.is_dense()) copy.set_nonzero_count(rows.nonzero_count());
+  return copy;
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,96 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "sgd/base/parallel.hpp"
+#include "sgd/data/dataset/dataset.hpp"
+#include "sgd/data/dataset/row_store.hpp"
+
+namespace hogwild::sgd {
+
+struct Recipe;
+
+/// The readable names of some hashed features. They reveal the data, so models never keep them.
+struct HashedNames {
+  std::vector<std::uint32_t> features{};
+  std::string joined{};  ///< The name of each of `features`, terminated by a zero byte.
+};
+
+/// What a Source has found out about its input, apart from the rows.
+struct SourceFindings {
+  std::shared_ptr<const Recipe> recipe{};  ///< Null unless it converts a table or text.
+  HashedNames names{};
+  std::vector<std::string> summary{};   ///< Lines for the user that list the columns.
+  std::vector<std::string> warnings{};  ///< Lines for the user about possible mistakes.
+};
+
+/// The resources for reading rows.
+struct ReadOptions {
+  unsigned threads = 1;
+  LoadProgress* progress = nullptr;
+  CancelCheck is_cancelled{};
+};
+
+/// A callback for the batches of one segment. Calls overlap until they wait for the ticket, and
+/// then go on in the order of the rows. An error ends the reading.
+using BatchSink = std::function<Result<void>(Dataset batch, const OrderedTicket& ticket)>;
+
+/// The rows of one input. Each format implements this interface, and open_source() chooses one.
+///
+/// The input consists of *segments*, which can be read independently: files, or ranges of them if
+/// nodes divide the input. A segment arrives in *batches* of about a megabyte, so it may be larger
+/// than the memory, compressed, or a pipe.
+class Source {
+ public:
+  virtual ~Source() = default;
+
+  /// Returns the size of each segment in bytes, or 0 where it is unknown.
+  [[nodiscard]] const std::vector<std::uint64_t>& segment_bytes() const { return segment_bytes_; }
+  /// Returns the findings so far. confirm() completes them.
+  [[nodiscard]] SourceFindings& findings() { return findings_; }
+
+  /// Validates the rows of `segment` and passes them to `sink`. Returns the earliest error,
+  /// whatever the number of threads. Different segments may be read concurrently.
+  [[nodiscard]] virtual Result<void> read(std::size_t segment, const ReadOptions& options,
+                                          const BatchSink& sink) = 0;
+  /// Checks the guesses of this source against the segments that were read since the last call.
+  /// Returns false if it has corrected a guess, so that these segments must be read again.
+  [[nodiscard]] virtual Result<bool> confirm() { return true; }
+  /// Returns the error for an input called `name` that has turned out to have no rows.
+  [[nodiscard]] virtual DataError no_rows_error(const std::string& name) const {
+    return {.file = name,
+            .reason = "no rows; expected at least one",
+            .cause = DataError::Cause::kNoRows};
+  }
+
+ protected:
+  void add_segment(std::uint64_t bytes) { segment_bytes_.push_back(bytes); }
+
+ private:
+  std::vector<std::uint64_t> segment_bytes_;
+  SourceFindings findings_;
+};
+
+/// Reads the `segments` of `source` into `store`, several at a time, and returns the batches of
+/// each. The result lacks the last segments if the store has become overfull.
+[[nodiscard]] Result<std::vector<Batches>> read_segments(Source& source,
+                                                         std::span<const std::uint32_t> segments,
+                                                         RowStore& store,
+                                                         const ReadOptions& options);
+
+/// Reads all rows of `source`, which is called `name`, until it confirms them. Fails if there are
+/// none. The rows may take all the memory of `store`. REQUIRES: `store` has no DiskFullHandler.
+[[nodiscard]] Result<Batches> read_all_rows(Source& source, const std::string& name,
+                                            const RowStore& store, const ReadOptions& options);
+
+/// Passes all rows of `source`, which is called `name`, to `sink` in order, without keeping them.
+/// Fails if there are none. Otherwise returns the result of Source::confirm().
+[[nodiscard]] Result<bool> stream_rows(Source& source, const std::string& name,
+                                       const ReadOptions& options, const BatchSink& sink);
+
+}  // namespace hogwild::sgd

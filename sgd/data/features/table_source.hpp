@@ -1,0 +1,30 @@
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "sgd/data/dataset/source.hpp"
+#include "sgd/data/features/row_converter.hpp"
+
+namespace hogwild::sgd {
+
+/// How an input is to be read. Formats with numeric features need only `is_divided`.
+struct SourceOptions {
+  /// True if each node reads only some segments. Large files are then cut into several, and the
+  /// rows cannot correct a recipe, because all nodes must have the same.
+  bool is_divided = false;
+  SharedRecipe recipe{};            ///< If null, a recipe is fitted on a sample of the input.
+  RecipeOptions fitting{};          ///< With a given recipe, only `csv` and `needs_labels` apply.
+  TableUse use = TableUse::kTrain;  ///< The purpose of the rows. Never kFit or kPredict.
+  bool finds_names = false;         ///< If true, SourceFindings::names is filled in.
+  unsigned threads = 1;             ///< For fitting.
+  TempFileFactory create_file{};  ///< Stores a large pipe, which fitting must read more than once.
+};
+
+/// Returns the source of the CSV or text files that `path` expands to. Its findings have the recipe
+/// at once, and Source::confirm() widens the ranges in it by those of the training rows.
+/// Errors: unreadable or malformed input; a recipe for another format; those of RecipeFitter.
+[[nodiscard]] Result<std::unique_ptr<Source>> open_table(const std::string& path,
+                                                         InputFormat format, SourceOptions options);
+
+}  // namespace hogwild::sgd

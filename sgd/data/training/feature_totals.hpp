@@ -1,0 +1,38 @@
+#pragma once
+
+#include <cmath>
+#include <cstdint>
+#include <vector>
+
+#include "sgd/data/dataset/row_selection.hpp"
+
+namespace hogwild::sgd {
+
+/// What all rows together say about one feature. Rows of weight 0 only make a feature occur.
+struct FeatureTotal {
+  static constexpr std::uint32_t kAbsent = UINT32_MAX;
+  static constexpr unsigned kKeyBits = 31;
+
+  double squares = 0.0;
+  float extreme = 0.0F;  ///< The value of the largest magnitude.
+  /// The leading bits of the least row_key() of the sparse rows with this feature; 0 in dense rows.
+  std::uint32_t first_key = kAbsent;
+};
+
+/// The result of sum_features().
+struct FeatureTotals {
+  std::vector<std::uint32_t> ids{};  ///< The features that occur, ascending.
+  std::vector<FeatureTotal, HugePageAllocator<FeatureTotal>> totals{};  ///< Parallel to `ids`.
+  double max_norm = 0.0;  ///< The norm of the longest row.
+};
+
+/// Replaces `extreme` by `value` if that has a larger magnitude.
+inline void keep_extreme(float& extreme, float value) {
+  extreme = std::abs(value) > std::abs(extreme) ? value : extreme;
+}
+
+/// Adds up all entries of `rows` by feature. Threads get tables of their own only while these are
+/// small beside the rows. The result does not depend on `threads`.
+[[nodiscard]] FeatureTotals sum_features(const RowSelection& rows, unsigned threads);
+
+}  // namespace hogwild::sgd

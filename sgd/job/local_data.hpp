@@ -1,0 +1,45 @@
+#pragma once
+
+#include <cstdint>
+#include <expected>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "sgd/job/data_summary.hpp"
+#include "sgd/learn/rule/weights.hpp"
+
+namespace hogwild::sgd {
+
+/// A description of the rows that one process has read, from which it can plan a job.
+struct LocalData {
+  bool has_train = false;
+  bool has_test = false;
+  std::uint64_t test_fingerprint = 0;  ///< A hash of the test rows, unless they are private.
+  /// The statistics of the rows that were read: all rows, a shard, or the segments of the last
+  /// ComputeStatistics command. Null if there are none, or if they were downloaded.
+  std::shared_ptr<const DataSummary> summary{};
+  std::optional<ShardKey> shard{};  ///< Set if the rows are a private shard (--shard).
+  /// The size of each segment, if the members divide the reading (--split).
+  std::vector<std::uint64_t> segment_bytes{};
+  std::uint64_t text_id = 0;               ///< Identifies the files of those segments; else 0.
+  std::uint64_t text_changed_unix_ms = 0;  ///< When those files last changed, or 0.
+  std::uint64_t encoding_key = 0;          ///< The rows' hash_encoding(), or 0.
+  /// Converts the --init model for a run. Empty without --init. Any thread may call it.
+  std::function<std::expected<std::shared_ptr<const InitialWeights>, std::string>(const RunSpec&)>
+      warm_start{};
+  SharedRecipe recipe{};  ///< RunSpec::recipe for a run that this process creates.
+  std::string names{};    ///< RunSpec::feature_names for a run that this process creates.
+  /// The loss that suits the training rows, if the user has not given one.
+  std::optional<Loss> loss{};
+  /// True if the labels of all partitions together decide between classes and numbers.
+  bool guesses_task = false;
+  /// The memory that was free when the rows had been loaded, if it is known.
+  std::optional<std::uint64_t> memory_bytes{};
+  /// How fast this machine computes, which sets its share of the segments; 0 if it is unknown.
+  std::uint32_t speed = 0;
+};
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,109 @@
+#include <algorithm>
+#include <boost/unordered/unordered_flat_map.hpp>
+#include <cmath>
+#include <cstdint>
+#include <limits>
+#include <optional>
+#include <span>
+#include <utility>
+#include <vector>
+
+#include "sgd/job/data_summary.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// Returns the classes in all batches of `rows`, with the counts of the selected rows. Returns none
+/// if the labels cannot be classes, which is an error unless they `may_be_targets`.
+Result<std::optional<std::vector<ClassCount>>> count_classes(const RowSelection& rows,
+                                                             bool may_be_targets) {
+  boost::unordered_flat_map<double, ClassCount> classes;
+  bool has_fraction = false;
+  std::optional<double> unfit;
+  const auto declare = [&](double label) {
+    label += 0.0;  // −0 becomes 0
+    if (!classes.try_emplace(label, ClassCount{label}).second) return;
+    has_fraction |= label != std::nearbyint(label);
+    const bool are_numbers = may_be_targets && has_fraction && classes.size() > 2;
+    if (are_numbers || classes.size() > kMaxOutputs || std::abs(label) > kMaxClassLabel)
+      unfit = label;
+  };
+  for (const Dataset& batch : rows.batches()) {
+    for (std::size_t row = 0; row < batch.label.size(); ++row) {
+      batch.for_each_label(row, declare);
+      if (unfit && may_be_targets) return std::nullopt;
+      if (unfit) return batch.row_error(row, describe_unfit_class(static_cast<float>(*unfit)));
+    }
+  }
+  rows.for_each_row([&](const Dataset& batch, std::size_t row, std::uint64_t /*number*/) {
+    batch.for_each_label(row, [&](double label) {
+      ClassCount& count = classes[label + 0.0];
+      ++count.rows;
+      count.weight += batch.row_weight(row);
+    });
+  });
+  std::vector<ClassCount> sorted;
+  for (const auto& [label, count] : classes) sorted.push_back(count);
+  std::ranges::sort(sorted, {}, &ClassCount::label);
+  return sorted;
+}
+
+/// Returns the sketch of the labels of those `rows` that have a positive weight. `classes` counts
+/// these labels if they are few.
+ValueSketch sketch_targets(const RowSelection& rows, std::span<const ClassCount> classes) {
+  constexpr std::size_t kMaxBufferedTargets = std::size_t{1} << 16U;
+  ValueSketch targets;
+  if (!classes.empty() && std::ranges::none_of(rows.batches(), &Dataset::has_weights)) {
+    for (const ClassCount& count : classes) targets.push_back({count.label, count.weight});
+  } else {
+    rows.for_each_row([&](const Dataset& batch, std::size_t row, std::uint64_t /*number*/) {
+      if (batch.row_weight(row) > 0.0F) targets.push_back({batch.label[row], 1.0});
+      if (targets.size() >= kMaxBufferedTargets)
+        targets = compress_values(std::move(targets), 2 * kTargetResolution);
+    });
+  }
+  return compress_values(std::move(targets), kTargetResolution);
+}
+
+Result<LabelSummary> summarize_labels(const RowSelection& rows, LabelKind kind) {
+  const auto has_several = [](const Dataset& batch) { return !batch.extra_labels.empty(); };
+  LabelSummary labels{.may_be_classes = kind != LabelKind::kRegression};
+  labels.is_multilabel = labels.may_be_classes && std::ranges::any_of(rows.batches(), has_several);
+  labels.may_be_targets = kind != LabelKind::kClasses && !labels.is_multilabel;
+  for (const Dataset& batch : rows.batches()) {
+    Result<void> valid = validate_weights(batch);
+    if (valid && !labels.is_multilabel)
+      valid = validate_single_labels(batch, labels.may_be_classes ? "a class" : "a number");
+    if (!valid) return std::unexpected(valid.error());
+  }
+  if (labels.may_be_classes) {
+    auto classes = count_classes(rows, labels.may_be_targets);
+    if (!classes) return std::unexpected(classes.error());
+    labels.may_be_classes = classes->has_value();
+    if (*classes) labels.classes = std::move(**classes);
+  }
+  if (labels.may_be_targets) labels.targets = sketch_targets(rows, labels.classes);
+  return labels;
+}
+
+}  // namespace
+
+Result<DataSummary> summarize_rows(const RowSelection& rows, LabelKind kind, unsigned threads,
+                                   double share) {
+  auto labels = summarize_labels(rows, kind);
+  if (!labels) return std::unexpected(labels.error());
+  DataSummary summary{
+      .columns = summarize_columns(rows, threads, share),
+      .labels = std::move(*labels),
+      .array_columns = rows.batches().empty() ? 0 : rows.batches().front().array_columns};
+  // Only the Huber loss needs the residuals, and that loss is never guessed.
+  if (kind != LabelKind::kRegression || summary.labels.targets.empty()) return summary;
+  const auto spread = estimate_residual_spread(rows, summary.columns.features,
+                                               find_weighted_median(summary.labels.targets));
+  // An exact fit must differ from 0, which stands for an unknown spread.
+  if (spread && std::isfinite(*spread))
+    summary.labels.residual_spread = std::max(*spread, std::numeric_limits<double>::min());
+  return summary;
+}
+
+}  // namespace hogwild::sgd
