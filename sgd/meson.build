@@ -69,7 +69,7 @@ sgd_control_sources = files(
   'data/io/archive.cpp', 'data/io/input_file.cpp', 'data/io/line_reader.cpp',
   'job/data_summary.cpp', 'job/defaults.cpp', 'job/exact_finish.cpp', 'job/hyperparameters.cpp',
   'job/stages/outcome.cpp', 'job/outlier_warning.cpp',
-  'job/repeated_work.cpp', 'job/run_spec.cpp', 'job/settings.cpp', 'job/statement.cpp',
+  'job/recipe_merge.cpp', 'job/repeated_work.cpp', 'job/run_spec.cpp', 'job/settings.cpp', 'job/statement.cpp',
   'job/stages/advice.cpp', 'job/stages/conclusion.cpp', 'job/stages/divergence.cpp', 'job/stages/plan.cpp',
   'job/stages/leak_warning.cpp',
   'job/stages/row_sums.cpp', 'job/stages/stepwise_evaluation.cpp', 'job/stages/stop_rule.cpp',

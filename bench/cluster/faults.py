@@ -16,7 +16,16 @@ import re
 import signal
 import time
 
-from bench.harness import Node, RunError, Swarm, add_jobs, make_cache, make_parser, scratch_directory, wait_for_results
+from bench.harness import (
+    Node,
+    RunError,
+    Swarm,
+    add_jobs,
+    make_parser,
+    make_row_file,
+    scratch_directory,
+    wait_for_results,
+)
 
 LEARNER = "--solver", "sgd", "--loss", "hinge", "--lambda", 1e-4
 COMMON_FLAGS = "--threads", 1, "--log-level", 2  # used with --rate, so that the nodes do not compete for CPUs
@@ -179,7 +188,7 @@ def main():
     add_jobs(parser, JOBS)
     options = parser.parse_args()
     with scratch_directory() as directory:
-        train = make_cache(options.hogwild, "synth:rcv1?n=23149", directory / "train.hwd")
+        train = make_row_file(options.hogwild, "synth:rcv1?n=23149", directory / "train.hwd")
 
         def start_swarm(count, *flags, folder=""):
             return Swarm(options.hogwild, directory / folder, count, "--train", train, *LEARNER, *flags)

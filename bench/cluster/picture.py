@@ -10,7 +10,7 @@ import time
 
 from playwright.sync_api import sync_playwright
 
-from bench.harness import REPOSITORY, Node, RunError, Swarm, make_cache, make_parser, scratch_directory
+from bench.harness import REPOSITORY, Node, RunError, Swarm, make_parser, make_row_file, scratch_directory
 
 DATA = {"train": "synth:rcv1?n=300000&part=train", "test": "synth:rcv1?n=20000&part=test"}
 PACE = ["--threads", 1, "--rate", 2_500, "--cluster", "demo"]
@@ -23,7 +23,7 @@ def prepare_data(hogwild, directory):
     """Generates the rows once, so that a node starts at once. Returns the options that name them."""
     options = []
     for name, source in DATA.items():
-        options += [f"--{name}", make_cache(hogwild, source, directory / f"{name}.hwd")]
+        options += [f"--{name}", make_row_file(hogwild, source, directory / f"{name}.hwd")]
     return options
 
 

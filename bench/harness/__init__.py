@@ -5,7 +5,7 @@ A benchmark gets its arguments and the program from `options`, and its data from
 `limits`, `network` and `groups` imitate several machines on one host.
 """
 
-from .files import cache_directory, cached_file, drop_from_page_cache, make_cache, scratch_directory, synthetic_text
+from .files import cache_directory, cached_file, drop_from_page_cache, make_row_file, scratch_directory, synthetic_text
 from .limits import limit_cpu, limit_disk, limit_memory
 from .nodes import Node, Swarm, fetch, wait_for_results
 from .options import REPOSITORY, add_jobs, find_program, make_parser, parse_counts, require_tool, use_python_package
@@ -40,7 +40,7 @@ __all__ = [
     "limit_cpu",
     "limit_disk",
     "limit_memory",
-    "make_cache",
+    "make_row_file",
     "make_parser",
     "measure_peak_mib",
     "median_by_field",

@@ -45,7 +45,7 @@ def synthetic_text(hogwild: Path, part: str, rows: int) -> Path:
     return cached_file(f"rcv1-{rows}.{part}.svm", lambda path: run([hogwild, "data", "synth", source, path]))
 
 
-def make_cache(hogwild: Path, source: str | Path, path: Path) -> Path:
+def make_row_file(hogwild: Path, source: str | Path, path: Path) -> Path:
     """Convert `source` to hogwild's binary format, which nodes map instead of parsing it. Return `path`."""
     run([hogwild, "data", "convert", source, path])
     return path

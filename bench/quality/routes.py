@@ -102,20 +102,16 @@ def load_job(name: str) -> list[Rows]:
     return [read_table(path, table.label, table.label_type) for path in prepare_split(name, table, 1)]
 
 
-def divide_rows(hogwild: Path, rows: Rows, source: str, route: str, nodes: int) -> list[Command]:
+def divide_rows(rows: Rows, source: str, route: str, nodes: int) -> list[Command]:
     """Return the options that give each node its rows. `source` has all of them."""
     if route == "replicated":
         return [["--train", source]] * nodes
     if route == "split":
         return [["--train", source, "--split"]] * nodes
-    flags = ["--shard"]
-    if source.endswith(".csv"):
-        run([hogwild, "data", "convert", "--model", "recipe", source, "converted.hwd"])
-        flags += ["--recipe", "recipe"]
     order = np.random.default_rng(1).permutation(len(rows.y)) if route == "shuffled" else rows.y.argsort(kind="stable")
     ends = np.linspace(1, 10 if route == "unequal" else 1, nodes).cumsum()
     shards = np.split(order, np.ceil(ends[:-1] / ends[-1] * len(order)).astype(int))
-    return [["--train", rows.write(f"shard-{i}", shard), *flags] for i, shard in enumerate(shards)]
+    return [["--train", rows.write(f"shard-{i}", shard), "--shard"] for i, shard in enumerate(shards)]
 
 
 def read_loss(result: dict) -> float:
@@ -130,7 +126,7 @@ def compare_routes(name: str, options: argparse.Namespace) -> Iterator[str]:
     alone = json.loads(Path("train.json").read_text())["result"]
     tolerance = 0.001 if name in SMALL_JOBS else 0.02
     for route, nodes in itertools.product(options.route or ROUTES, options.nodes):
-        own_flags = divide_rows(hogwild, rows, source, route, nodes)
+        own_flags = divide_rows(rows, source, route, nodes)
         for mode in options.mode or MODES:
             case, flags = f"{name}-{route}-{mode}-{nodes}", ("--mode", mode, "--threads", 1, "--test", test)
             try:

@@ -1,6 +1,6 @@
 """Text larger than the memory, beside Vowpal Wabbit.
 
-cache   training from the output of `data convert`, which always runs first: on one node, and on four with --split
+rows    training from the output of `data convert`, which always runs first: on one node, and on four with --split
 text    the same training from the text
 vw      one epoch of Vowpal Wabbit from the text, and one from its cache
 
@@ -25,8 +25,8 @@ from bench.harness import (
     drop_from_page_cache,
     limit_disk,
     limit_memory,
-    make_cache,
     make_parser,
+    make_row_file,
     print_header,
     print_row,
     run,
@@ -55,8 +55,8 @@ class Bench:
         self.options, self.hogwild, self.work = options, options.hogwild, work
         self.rows = round(ROWS_PER_GIGABYTE * options.gigabytes)
         self.text = synthetic_text(self.hogwild, "train", self.rows)
-        self.cache = work / "rows.hwd"
-        self.test = make_cache(self.hogwild, "synth:rcv1?part=test", work / "test.hwd")
+        self.row_file = work / "rows.hwd"
+        self.test = make_row_file(self.hogwild, "synth:rcv1?part=test", work / "test.hwd")
 
     @contextlib.contextmanager
     def limit_resources(self, megabytes):
@@ -79,12 +79,12 @@ class Bench:
         return timing.seconds, completed.stdout
 
     def convert(self):
-        print_result("data convert", self.run(self.hogwild, "data", "convert", self.text, self.cache)[0])
+        print_result("data convert", self.run(self.hogwild, "data", "convert", self.text, self.row_file)[0])
 
-    def train_from_cache(self):
-        seconds, _ = self.run("sh", "-c", 'cat "$0" >/dev/null', self.cache)
-        print_result(f"cat of the cache, {self.cache.stat().st_size / 1e9:.1f} GB", seconds)
-        self.train("cache", self.cache)
+    def train_from_row_file(self):
+        seconds, _ = self.run("sh", "-c", 'cat "$0" >/dev/null', self.row_file)
+        print_result(f"cat of the row file, {self.row_file.stat().st_size / 1e9:.1f} GB", seconds)
+        self.train("row file", self.row_file)
 
     def train_from_text(self):
         self.train("text", self.text)
@@ -101,7 +101,7 @@ class Bench:
             [point["t_seconds"] for point in points],
             points[-1]["test_accuracy"],
         )
-        in_memory_megabytes = round(self.cache.stat().st_size / 4e6 + 400, -2)
+        in_memory_megabytes = round(self.row_file.stat().st_size / 4e6 + 400, -2)
         for memory in [self.options.memory, in_memory_megabytes]:
             self.train_split(name, data, 4, memory)
 
@@ -133,7 +133,7 @@ class Bench:
         text.unlink()
 
 
-JOBS = {"cache": Bench.train_from_cache, "text": Bench.train_from_text, "vw": Bench.train_vw}
+JOBS = {"rows": Bench.train_from_row_file, "text": Bench.train_from_text, "vw": Bench.train_vw}
 
 
 def main():

@@ -26,8 +26,8 @@ from bench.harness import (
     REPOSITORY,
     Command,
     Timing,
-    make_cache,
     make_parser,
+    make_row_file,
     measure_peak_mib,
     median_by_field,
     print_header,
@@ -80,8 +80,8 @@ def prepare_vowpal_wabbit(bits: int, train: Path, test: Path) -> Trainer:
 def prepare_trainers(options: argparse.Namespace, train: Path, test: Path) -> Iterator[Trainer]:
     """Yield the trainers that are installed. Each one runs once, for its error."""
     predict = [options.hogwild, "predict", test, "--model", "model", "--output", "/dev/null"]
-    cache = make_cache(options.hogwild, train, Path("train.hwd"))
-    for name, data, threads in ("2 threads", train, 2), ("1 thread", train, 1), ("from a row file", cache, 2):
+    row_file = make_row_file(options.hogwild, train, Path("train.hwd"))
+    for name, data, threads in ("2 threads", train, 2), ("1 thread", train, 1), ("from a row file", row_file, 2):
         command = train_command(options.hogwild, data, threads)
         yield Trainer(f"hogwild, {name}", command, measure_error(command, predict))
     if vowpal_wabbit.is_installed():

@@ -134,11 +134,11 @@ PredictionResult predict_rows(const sgd::DataSource& input, const sgd::Predictor
   const auto predict = [&](sgd::Dataset batch,
                            const sgd::OrderedTicket& turn) -> sgd::Result<void> {
     if (auto valid = validate(sgd::InputSchema::from_rows({&batch, 1})); !valid) return valid;
-    if (auto valid = sgd::validate_weights(batch); !valid) return valid;
     std::string lines;
-    sgd::PredictionStats stats = predictor.predict(batch, 1, sgd::make_string_sink(lines)).value();
+    auto stats = predictor.predict(batch, lines);
+    if (!stats) return std::unexpected(stats.error());
     if (!turn.wait()) return {};
-    sum += std::move(stats);
+    sum += std::move(*stats);
     given.add(batch);
     written = write(lines);
     return written ? sgd::Result<void>() : sgd::file_error(batch.name, written.error());

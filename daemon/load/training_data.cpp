@@ -5,10 +5,12 @@
 
 #include <algorithm>
 #include <array>
+#include <cassert>
 #include <cmath>
 #include <expected>
 #include <filesystem>
 
+#include "sgd/base/block_hash.hpp"
 #include "sgd/data/features/feature_names.hpp"
 #include "sgd/data/formats/row_file.hpp"
 #include "sgd/job/defaults.hpp"
@@ -20,6 +22,7 @@ namespace {
 
 /// The test rows may take this share of the memory for rows, in addition to the training rows.
 constexpr double kTestMemoryShare = 0.25;
+constexpr const char* kChangedRowsMessage = "the rows have changed since they were first read";
 
 double choose_memory_share(sgd::DataSplit split) {
   return split == sgd::DataSplit::kTrain ? 1.0 : kTestMemoryShare;
@@ -257,18 +260,49 @@ DataResult<void> RowLoader::read_own_rows() {
   auto summary = sgd::summarize_rows(rows, label_kind(), learn_.threads);
   if (!summary) return explain(summary.error(), sgd::DataSplit::kTrain);
   if (summary->columns.features.empty()) {
-    auto failure = bad_data({.file = learn_.train,
-                             .reason = sgd::kNoFeaturesMessage,
-                             .cause = sgd::DataError::Cause::kNoFeatures});
+    auto failure = bad_data({.file = learn_.train, .reason = sgd::kNoFeaturesMessage});
     // The notes say why each column of a table was ignored.
     for (const SensitiveText& note : data_.notes) failure.error().message.text += "; " + note.text;
     return failure;
   }
-  summary->fingerprint = compute_fingerprint(train_) + learn_.shard_id.value_or(0);
+  train_fingerprint_ = compute_fingerprint(train_);
+  summary->fingerprint = train_fingerprint_ + learn_.shard_id.value_or(0);
+  if (is_shard && description_.recipe && !inputs_.recipe)
+    return propose_recipe(std::move(*summary));
   if (is_shard) description_.shard = {summary->fingerprint, summary->rows()};
   if (holdout && !is_shard)
     description_.test_fingerprint = sgd::mix64(summary->fingerprint + summary->rows());
   if (auto done = identify_test_rows(description_.recipe, is_shard); !done) return done;
+  return set_summary(std::move(*summary));
+}
+
+// The shard keeps the key of this first reading, which a restarted node can repeat alone. Its
+// test rows wait for the common recipe.
+DataResult<void> RowLoader::propose_recipe(sgd::DataSummary summary) {
+  if (!can_divide())
+    return data_failure(kUsage, "--shard reads CSV or text twice; use regular files, or --recipe");
+  summary.proposed_recipe = description_.recipe;
+  summary.fingerprint += sgd::hash_chunk(sgd::hash_recipe(description_.recipe));
+  description_.shard = {summary.fingerprint, summary.rows()};
+  train_.clear();
+  return set_summary(std::move(summary));
+}
+
+DataResult<void> RowLoader::adopt_recipe(const sgd::SharedRecipe& recipe) {
+  assert(description_.proposes_recipe());
+  auto batches = read(sgd::DataSplit::kTrain, recipe);
+  if (!batches) return std::unexpected(batches.error());
+  train_ = std::move(*batches);
+  train_fingerprint_ = compute_fingerprint(train_);
+  const sgd::RowSelection rows(train_, find_holdout(learn_.settings));
+  if (rows.row_count() != description_.shard->rows)
+    return bad_data({.file = learn_.train, .reason = kChangedRowsMessage});
+  auto summary = sgd::summarize_rows(rows, label_kind(), learn_.threads);
+  if (!summary) return explain(summary.error(), sgd::DataSplit::kTrain);
+  summary->fingerprint = description_.summary->fingerprint;
+  summary->proposed_recipe = description_.summary->proposed_recipe;
+  description_.common_recipe = sgd::hash_recipe(recipe);
+  if (auto done = identify_test_rows(recipe, /*is_read_in_parts=*/true); !done) return done;
   return set_summary(std::move(*summary));
 }
 
@@ -375,6 +409,9 @@ DataResult<void> RowLoader::encode(const sgd::RunSpec& spec) {
   const sgd::RunConstants& constants = spec.constants;
   const std::uint64_t key = sgd::hash_encoding(constants);
   if (description_.encoding_key == key) return {};
+  if (description_.proposes_recipe() && description_.common_recipe != spec.settings.recipe) {
+    if (auto done = adopt_recipe(spec.recipe); !done) return done;
+  }
   data_.train = data_.test = std::nullopt;
   data_.encoding = std::make_shared<const sgd::Encoding>(sgd::make_encoding(constants));
   trained_ = {.array_columns = constants.array_columns,
@@ -404,15 +441,12 @@ DataResult<sgd::EncodedRows> RowLoader::encode_own_rows(const sgd::RunSpec& spec
   if (!segments_ && train_.empty()) {
     auto batches = read(sgd::DataSplit::kTrain, description_.recipe);
     if (!batches) return std::unexpected(batches.error());
-    if (compute_fingerprint(*batches) + learn_.shard_id.value_or(0) !=
-        description_.summary->fingerprint)
-      return bad_data(
-          {.file = learn_.train, .reason = "the rows have changed since they were first read"});
+    if (compute_fingerprint(*batches) != train_fingerprint_)
+      return bad_data({.file = learn_.train, .reason = kChangedRowsMessage});
     train_ = std::move(*batches);
   }
   sgd::RowStore store(limits_);
-  // The run has counted the rows of a shard as its own node has divided them.
-  const auto holdout = find_holdout(description_.shard ? learn_.settings : spec.settings);
+  const auto holdout = find_holdout(spec.settings);
   auto encoded =
       segments_
           ? segments_->encode(spec, data_.encoding)
@@ -428,6 +462,9 @@ DataResult<sgd::EncodedRows> RowLoader::encode_own_rows(const sgd::RunSpec& spec
 DataResult<void> RowLoader::encode_training_rows(const sgd::RunSpec& spec) {
   auto encoded = encode_own_rows(spec);
   if (!encoded) return std::unexpected(encoded.error());
+  if (spec.settings.holdout > 0 && !spec.is_read_in_parts() &&
+      encoded->held_out.labels().mean_weight() == 0)
+    return bad_data({.file = "--test " + learn_.test, .reason = sgd::kNoWeightMessage});
   data_.train = std::move(encoded->rows);
   if (encoded->held_out.row_count() > 0) data_.test = std::move(encoded->held_out);
   data_.unknown_test_entries = encoded->unknown_entries;

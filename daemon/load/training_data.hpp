@@ -76,6 +76,7 @@ class RowLoader {
  public:
   RowLoader(LearnOptions learn, JobInputs inputs, LoadContext context)
       : learn_(std::move(learn)), inputs_(std::move(inputs)), context_(std::move(context)) {}
+  RowLoader(const RowLoader&) = delete;  // `description_` refers to a member.
 
   /// Goes as far as this process can alone. It lists the segments of --split, and reads and
   /// summarizes other rows. If these are all rows, it also encodes them, and returns the result of
@@ -83,6 +84,9 @@ class RowLoader {
   [[nodiscard]] DataResult<std::optional<sgd::RunSpec>> open();
   /// Reads and summarizes some segments. REQUIRES: open() has listed them, and there is one.
   [[nodiscard]] DataResult<void> summarize(std::span<const std::uint32_t> segments);
+  /// Reads and summarizes the shard again, by the `recipe` on which all shards agree.
+  /// REQUIRES: LocalData::proposes_recipe().
+  [[nodiscard]] DataResult<void> adopt_recipe(const sgd::SharedRecipe& recipe);
   /// Encodes the rows for the run `spec`. Rows that were encoded differently are read again.
   [[nodiscard]] DataResult<void> encode(const sgd::RunSpec& spec);
   /// Adds the `split` of the run `spec` from the row file `path`, which another member has sent.
@@ -106,6 +110,7 @@ class RowLoader {
   [[nodiscard]] DataResult<sgd::Batches> read(sgd::DataSplit split, sgd::SharedRecipe recipe);
   [[nodiscard]] DataResult<void> open_segments();
   [[nodiscard]] DataResult<void> read_own_rows();
+  [[nodiscard]] DataResult<void> propose_recipe(sgd::DataSummary summary);
   [[nodiscard]] DataResult<void> identify_test_rows(const sgd::SharedRecipe& recipe,
                                                     bool is_read_in_parts);
   [[nodiscard]] DataResult<void> validate_schema(const sgd::InputSchema& given,
@@ -134,6 +139,7 @@ class RowLoader {
 
   // The rows before they are encoded.
   sgd::Batches train_;
+  std::uint64_t train_fingerprint_ = 0;
   sgd::Batches test_;
   sgd::HashedNames names_;
   std::shared_ptr<SplitSegments> segments_;  ///< Replaces `train_` if the nodes divide the files.

@@ -104,8 +104,27 @@ void import_training_state(const sgd::TrainingState& state, const OutputMap& map
   });
 }
 
-/// Returns the name of an option in `learn` that contradicts `recipe`, or an
-/// empty string if there is none.
+/// Gives `learn` the settings of `model` that the user has not given.
+std::expected<void, std::string> keep_settings(const sgd::LinearModel& model,
+                                               const ExplicitOptions& given, LearnOptions& learn) {
+  if (!learn.settings.given_loss()) learn.settings.set_loss(model.loss);
+  if (!learn.settings.threshold) learn.settings.threshold = model.threshold;
+  if (!given.contains("bias")) learn.settings.bias = !model.intercept.empty();
+  if (!given.contains("keep-state")) learn.settings.keeps_state = !model.state.feature.empty();
+  if (!model.settings) return {};
+  if (!given.contains("lambda") && !model.settings->is_lambda_automatic) {
+    learn.settings.lambda = model.settings->lambda;
+  }
+  if (!given.contains("l1")) learn.settings.l1 = model.settings->l1;
+  if (!learn.settings.class_weight.empty()) return {};
+  auto weights = sgd::ClassWeightSetting::parse(model.settings->class_weight);
+  if (!weights) return std::unexpected(weights.error());
+  learn.settings.class_weight = std::move(*weights);
+  return {};
+}
+
+}  // namespace
+
 std::string_view find_conflicting_option(const sgd::SharedRecipe& recipe,
                                          const sgd::SharedRecipe& given,
                                          const LearnOptions& learn) {
@@ -137,27 +156,6 @@ std::string_view find_conflicting_option(const sgd::SharedRecipe& recipe,
   }
   return {};
 }
-
-/// Gives `learn` the settings of `model` that the user has not given.
-std::expected<void, std::string> keep_settings(const sgd::LinearModel& model,
-                                               const ExplicitOptions& given, LearnOptions& learn) {
-  if (!learn.settings.given_loss()) learn.settings.set_loss(model.loss);
-  if (!learn.settings.threshold) learn.settings.threshold = model.threshold;
-  if (!given.contains("bias")) learn.settings.bias = !model.intercept.empty();
-  if (!given.contains("keep-state")) learn.settings.keeps_state = !model.state.feature.empty();
-  if (!model.settings) return {};
-  if (!given.contains("lambda") && !model.settings->is_lambda_automatic) {
-    learn.settings.lambda = model.settings->lambda;
-  }
-  if (!given.contains("l1")) learn.settings.l1 = model.settings->l1;
-  if (!learn.settings.class_weight.empty()) return {};
-  auto weights = sgd::ClassWeightSetting::parse(model.settings->class_weight);
-  if (!weights) return std::unexpected(weights.error());
-  learn.settings.class_weight = std::move(*weights);
-  return {};
-}
-
-}  // namespace
 
 DataResult<JobInputs> load_job_inputs(LearnOptions& learn, const ExplicitOptions& given) {
   JobInputs inputs;

@@ -37,6 +37,12 @@ struct JobInputs {
 [[nodiscard]] DataResult<JobInputs> load_job_inputs(LearnOptions& learn,
                                                     const ExplicitOptions& given);
 
+/// Returns the name of an option in `learn` that contradicts `recipe`, or "" if there is none.
+/// `given` is the --recipe, or null.
+[[nodiscard]] std::string_view find_conflicting_option(const sgd::SharedRecipe& recipe,
+                                                       const sgd::SharedRecipe& given,
+                                                       const LearnOptions& learn);
+
 /// Adds to `summary` what the run needs of `model`: its features, even those that occur in no row,
 /// its width and the offset of its targets.
 void add_to_summary(const sgd::LinearModel& model, sgd::DataSummary& summary);

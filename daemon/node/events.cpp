@@ -94,8 +94,9 @@ void Node::on_refusal(const RefusalEvent& refusal) {
 
 // ── Commands ──
 
+void Node::handle(const sgd::command::LoadRows& command) { loader_.load(command.rules); }
 void Node::handle(const sgd::command::ComputeStatistics& command) {
-  loader_.run_statistics_pass(command.segments);
+  loader_.run_statistics_pass(command);
 }
 void Node::handle(const sgd::command::EncodeRows&) { loader_.encode_rows(); }
 void Node::handle(const sgd::command::ObtainRows&) { loader_.obtain_rows(); }

@@ -8,6 +8,7 @@
 #include <cstdio>
 #include <random>
 
+#include "daemon/load/reading_rules.hpp"
 #include "daemon/net/addresses.hpp"
 #include "daemon/node/api/backend.hpp"
 #include "daemon/node/context/join_command.hpp"
@@ -63,13 +64,13 @@ Node::Node(NodeOptions options, KeyRing keys, std::optional<sgd::Snapshot> check
 void Node::open_ports() {
   NodeOptions& options = context_.options;
   const auto requested_http_port = options.http.port;
-  // A node without data must not bind the loopback port that it is told to join, because the node
+  // A joiner must not bind the loopback port that it is told to join, because the node
   // that is meant to listen there may start a moment later.
   const auto is_own_seed = [&](const HostPort& seed) {
     const bool would_bind =
         (seed.port == options.gossip.port && !options.explicit_options.contains("gossip")) ||
         (seed.port == options.http.port && !options.explicit_options.contains("http"));
-    return seed.is_loopback() && would_bind && options.learn.train.empty() &&
+    return seed.is_loopback() && would_bind && !make_run_options(options).states_job() &&
            options.mode != NodeMode::kIdle;
   };
   for (int attempts_left = kMaxPortAttempts;; --attempts_left) {
@@ -130,6 +131,9 @@ void Node::create_core(KeyRing keys) {
   core.max_bytes_per_second = static_cast<double>(context_.options.bandwidth_bits_per_second) / 8;
   core.random_seed = random_uint64();
   core.run = make_run_options(context_.options);
+  core.run.reading = state_reading_rules(context_.options, loader_.inputs());
+  core.run.reads_by_job =
+      core.run.brings_rows() && !core.run.states_job() && !loader_.inputs().loaded;
   // Serving data and snapshots may use half of the bandwidth. The rest is reserved for training.
   core.run.donor_bytes_per_second = core.max_bytes_per_second / 2;
   context_.core = std::make_unique<NodeCore>(std::move(core), context_.started_at);
@@ -141,7 +145,7 @@ int Node::run() {
   seeds_.start();
   wait_monitor_.start();
   wait_for_signal();
-  loader_.load();
+  if (!context_.run().options().reads_by_job) loader_.load();
   notify_systemd("READY=1\nSTATUS=" + context_.options.http_url());
   feed_watchdog();
   checkpointer_.start();

@@ -121,7 +121,7 @@ constexpr OptionSpec kOptions[] = {
     {"init", {"MODEL", ValueKind::kFile}, kLearning, {}, "zeros",
      "Continue training this model on new data (warm start). It is weighted by the rows it was "
      "trained on. It keeps its loss, regularization, class "
-     "weights and threshold unless they are given. In a cluster, all nodes with --train need the same --init.",
+     "weights and threshold unless they are given. Nodes that join need no --init.",
      member_target<&Options::learn, &LearnOptions::init>()},
     {"keep-state", {}, kLearning, {}, "off",
      "Store the optimizer state in the model file, so that --init can continue where this run "

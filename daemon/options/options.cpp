@@ -322,10 +322,6 @@ void validate_shard(const Options& options, UsageErrors& errors) {
   errors.add_if(!learn.init.empty(),
                 "--shard and --init: no node has the features of all shards before the run begins; "
                 "use only one of them");
-  errors.add_if(
-      learn.recipe.empty() && is_csv_or_text(learn.train, learn),
-      "--shard: each node would fit its own recipe for CSV or text; use --recipe with one "
-      "recipe for all, see hogwild data convert --model");
   errors.add_if(learn.train.empty() || options.mode == NodeMode::kIdle,
                 "{}: expected --train with this node's shard of the data",
                 options.option_source("shard"));
@@ -435,6 +431,8 @@ std::expected<Options, std::string> parse_command(const CommandSpec& command,
         errors.add("{} '{}': {}", source, format_value_for_error(*option, text), set.error());
       } else if (!option->name.empty()) {
         options.explicit_options[std::string(option->name)] = source;
+        if (is_reading_option(option->name, text))
+          options.learn.reading_options.emplace_back(option->name, text);
       } else if (options.mode != mode_before && options.option_source("mode") == "--mode") {
         errors.add("'{}' and --mode differ; expected one mode", text);
       }
@@ -505,6 +503,13 @@ std::expected<Options, std::string> parse_options(std::span<const std::string> a
     return make_print_command(format_general_help(HelpLength::kFull, columns));
   }
   return usage_error(std::array{describe_unknown_command(arguments[0])}, "");
+}
+
+bool is_reading_option(std::string_view name, std::string_view value) {
+  constexpr std::array kNames{"from",   "label",     "columns",      "cross",     "splines", "hash",
+                              "ngrams", "delimiter", "decimal",      "quoting",   "header",  "loss",
+                              "bias",   "labels",    "class-weight", "threshold", "split"};
+  return name == "test" ? value.ends_with('%') : std::ranges::count(kNames, name) > 0;
 }
 
 std::string default_node_name(std::string_view host_name, std::uint16_t gossip_port) {

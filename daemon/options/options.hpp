@@ -119,6 +119,8 @@ struct LearnOptions {
   std::optional<sgd::InputFormat> from{};
   /// The options for turning CSV or text input into features. The fitted conversion is a recipe.
   sgd::RecipeOptions recipe_options{};
+  /// The values that the user gave for options with is_reading_option(), unparsed.
+  std::vector<std::pair<std::string, std::string>> reading_options{};
   std::filesystem::path init;  ///< The model to warm-start from; may be empty.
   /// The maximum number of training rows that the `init` model counts as (--forget). A lower value
   /// lets new rows change that model faster.
@@ -241,6 +243,10 @@ struct Options : NodeOptions {
 [[nodiscard]] std::expected<Options, std::string> parse_options(
     std::span<const std::string> arguments, std::span<const std::string> environment, unsigned cpus,
     std::size_t columns = 80);
+
+/// Returns true if the option `name` with `value` says how rows are read, rather than where they
+/// are. A joiner takes such options from its job.
+[[nodiscard]] bool is_reading_option(std::string_view name, std::string_view value);
 
 /// Returns `host_name` as a valid node name: truncated, and with invalid characters replaced by
 /// `-`. Appends `-PORT` unless `gossip_port` is the default port.

@@ -301,7 +301,8 @@ std::expected<JsonInput, std::string> convert_json_features(std::span<const Json
   }
   auto dataset = sgd::parse_svmlight_lines(sgd::TextBuffer::copy_of(lines), "body");
   if (!dataset) return row_error(dataset.error().line - 1, dataset.error().reason);
-  if (auto valid = sgd::validate_input(trained, sgd::InputSchema::from_rows({&*dataset, 1})); !valid)
+  if (auto valid = sgd::validate_input(trained, sgd::InputSchema::from_rows({&*dataset, 1}));
+      !valid)
     return std::unexpected(valid.error());
   return JsonInput{std::move(*dataset), std::move(*warnings)};
 }

@@ -176,8 +176,8 @@ ServedModel::Answer ServedModel::predict_lines(const http::PredictionQuery& quer
   }
   const sgd::Predictor& chosen = predictor(query.with_probabilities);
   std::string lines;
-  const auto done = chosen.predict(input->rows, /*threads=*/1, sgd::make_string_sink(lines));
-  if (!done) return std::unexpected(done.error().message);
+  const auto done = chosen.predict(input->rows, lines);
+  if (!done) return std::unexpected(done.error().message());
   if (!sgd::can_predict_table(model_)) return lines;
   return sgd::format_prediction_table(chosen, *model_.recipe, *input->records, lines);
 }

@@ -61,11 +61,11 @@ class Array {
       : data_(size == 0 ? nullptr : static_cast<T*>(allocate_array(size * sizeof(T)))),
         size_(size) {}
   /// Returns an Array that refers to `values` without copying them, and keeps `owner` (such as a
-  /// file mapping) alive. Unless that memory is writable, only const members may be used.
-  [[nodiscard]] static Array view(std::span<const T> values, std::shared_ptr<const void> owner) {
+  /// file mapping) alive.
+  [[nodiscard]] static Array view(std::span<T> values, std::shared_ptr<const void> owner) {
     assert(owner != nullptr);
     Array array;
-    array.data_ = {const_cast<T*>(values.data()), Free{std::move(owner)}};
+    array.data_ = {values.data(), Free{std::move(owner)}};
     array.size_ = values.size();
     return array;
   }

@@ -9,7 +9,7 @@
 //                  end in zero padding, so SIMD code and parsers may read slightly past the end.
 //   Serialization  ByteWriter and ByteReader encode integers and varints. Codec builds on them, so
 //                  that one function both writes and reads a record and enforces its limits.
-//   Hashing        mix64() mixes one word; hash_bytes() checksums a buffer. Their results are
+//   Hashing        mix64() mixes one word; hash_chunk() checksums a buffer. Their results are
 //                  stored in files and compared between nodes, so they must never change.
 //   Threads        parallel_for() runs independent tasks. parallel_for_ordered() adds a critical
 //                  section that tasks enter in order, which makes results independent of the
@@ -36,7 +36,7 @@ namespace hogwild::sgd {
 struct DataError {
   /// Identifies the errors that callers treat specially, so that they need not inspect `reason`.
   /// kUnreadable is a fault of the system and not of the content, so a later attempt may succeed.
-  enum class Cause { kOther, kMissingLabel, kSvmlightSyntax, kNoFeatures, kNoRows, kUnreadable };
+  enum class Cause { kOther, kMissingLabel, kSvmlightSyntax, kNoRows, kUnreadable };
 
   std::string file{};
   std::uint64_t line = 0;    ///< 1-based; 0 if the error concerns the whole file

@@ -43,11 +43,6 @@ bool OrderedTicket::wait() const {
   return current_ != kFailed;
 }
 
-void OrderedTicket::release() {
-  if (auto expected = position_; current_.compare_exchange_strong(expected, expected + 1))
-    current_.notify_all();
-}
-
 std::optional<std::size_t> run_ordered_loop(unsigned threads,
                                             const std::function<bool(std::size_t)>& fetch,
                                             const std::function<bool(OrderedTicket&)>& work) {
@@ -65,12 +60,14 @@ std::optional<std::size_t> run_ordered_loop(unsigned threads,
     if (std::exchange(is_done, true)) return false;  // stays true if fetch() throws
     if (!fetch(thread)) return false;
     is_done = false;
-    OrderedTicket ticket(current, fetched++, thread);
+    std::uint32_t position = fetched++;
+    OrderedTicket ticket(current, position, thread);
     lock.unlock();
     const bool has_succeeded = work(ticket);
     if (!ticket.wait()) return false;
     if (has_succeeded) {
-      ticket.release();
+      // A later item may have thrown meanwhile, and kFailed must stay.
+      if (current.compare_exchange_strong(position, position + 1)) current.notify_all();
       return true;
     }
     failed_thread = thread;

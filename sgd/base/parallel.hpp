@@ -28,7 +28,7 @@ void parallel_for_ranges(std::size_t size, std::size_t step, unsigned threads,
 
 /// A work item's ticket for the ordered critical section of parallel_for_ordered().
 ///
-/// Between wait() and release(), the holder has exclusive access to state that all items share.
+/// From wait() until its work ends, the holder has exclusive access to state that all items share.
 /// Items enter this section in sequence order, as with a ticket lock.
 /// Thread safety: const members may be called from any thread.
 class OrderedTicket {
@@ -45,13 +45,8 @@ class OrderedTicket {
 
   /// Returns the 0-based index of the thread that processes this item.
   [[nodiscard]] std::size_t thread() const { return thread_; }
-  /// Returns true if wait() would not block.
-  [[nodiscard]] bool is_ready() const { return current_ >= position_; }
-  /// Blocks until all earlier items have released their tickets. Returns false if an item failed.
+  /// Blocks until all earlier items have finished. Returns false if an item failed.
   [[nodiscard]] bool wait() const;
-  /// Leaves the critical section early and admits the next item. Otherwise that happens when the
-  /// work function returns. REQUIRES: wait() returned true, and this item will not return an error.
-  void release();
 
  private:
   Current& current_;

@@ -128,6 +128,7 @@ void code(Codec& codec, DataSummary& summary) {
   codec.fixed(summary.fingerprint, summary.test_fingerprint);
   codec.list(summary.segments, kMaxTextSegments);
   codec.list(summary.ranges, kMaxFeatures);
+  code(codec, summary.proposed_recipe);
   // Unlike a shard, a segment may have no rows.
   codec.check([&] {
     return summary.segments.empty() ? summary.rows() > 0 && !summary.columns.features.empty()

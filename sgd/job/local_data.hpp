@@ -40,6 +40,10 @@ struct LocalData {
   std::optional<std::uint64_t> memory_bytes{};
   /// How fast this machine computes, which sets its share of the segments; 0 if it is unknown.
   std::uint32_t speed = 0;
+  std::string common_recipe{};  ///< hash_recipe() of the one that has replaced the proposed recipe.
+
+  /// Returns true for a shard that must agree on a recipe with the other shards.
+  [[nodiscard]] bool proposes_recipe() const { return summary && summary->proposed_recipe; }
 };
 
 }  // namespace hogwild::sgd

@@ -229,6 +229,7 @@ void code(Codec& codec, RunSpec& spec) {
   codec.fixed(spec.creator_start_time);
   code(codec, spec.settings);
   code_job(codec, spec.job);
+  code(codec, spec.reading);
   code(codec, spec.constants);
   codec.counter(spec.nonzeros);
   codec.fixed(spec.memory_bytes);

@@ -79,10 +79,10 @@ struct RunConstants {
   /// feature index. Empty if the data are not standardized.
   std::vector<float> feature_mean{};
   std::vector<OutlierFeature> outliers{};  ///< the features that need shorter steps
-  /// Identifies the text files that are read with --split, by a hash of their segment sizes. It is
-  /// 0 for other data.
+  /// Identifies the files that --split divides, by a hash of their sizes and of samples. It is 0
+  /// for other data.
   std::uint64_t text_id = 0;
-  std::vector<SegmentSummary> segments{};  ///< one per segment of the text; empty if text_id is 0
+  std::vector<SegmentSummary> segments{};  ///< one per segment; empty if text_id is 0
   std::vector<ShardKey> shards{};          ///< in ascending order; empty without --shard
 
   /// Returns true if the run centres or scales individual features before training on them.
@@ -130,6 +130,7 @@ struct RunSpec {
   /// hold a result of this run.
   std::uint64_t creator_start_time = 0;
   JobStatement job{};  ///< The job as it was stated, against which later members are checked.
+  ReadingRules reading{};
   std::uint64_t nonzeros = 0;  ///< The number of values in all training rows.
   /// The least free memory of any process with rows, when the job was planned.
   std::uint64_t memory_bytes = UINT64_MAX;

@@ -18,7 +18,7 @@ constexpr std::size_t kMaxStatedValueBytes = 100;
 
 /// The entries that depend on the rows. A difference in one of them may follow from a difference in
 /// an option, or in an earlier one.
-constexpr std::array kDataEntries{"loss", "task", "text", "train", "recipe", "test"};
+constexpr std::array kDataEntries{"loss", "text", "train", "recipe", "test"};
 
 std::string abbreviate_setting(const std::string& text) {
   if (text.size() <= kMaxStatedValueBytes) return text;
@@ -53,7 +53,6 @@ JobStatement state_job(const RunSettings& settings, const SettingValues& explici
     statement["broadcast-interval"] = "";  // apply_defaults() chooses the length of a round
   if (!data) return statement;
   statement["loss"] = data->loss ? to_string(*data->loss) : "";
-  if (data->loss) statement["task"] = is_regression(*data->loss) ? "numbers" : "classes";
   statement["text"] = format_fingerprint(data->text_id);
   statement["train"] = format_fingerprint(data->train_fingerprint);
   statement["recipe"] = data->recipe;
@@ -63,7 +62,7 @@ JobStatement state_job(const RunSettings& settings, const SettingValues& explici
 
 JobStatement to_requirements(JobStatement statement, const SettingValues& explicit_settings) {
   // Leaving out --shard is a statement about the rows, and not a request for a default.
-  constexpr std::array kRowEntries{"shard", "task", "text", "train"};
+  constexpr std::array kRowEntries{"shard", "text", "train"};
   const bool has_own_rows = has_rows(statement);
   // Other rows have a fingerprint that covers their recipe.
   const bool has_text = statement.contains("text") && !statement["text"].empty();
@@ -82,11 +81,10 @@ bool has_rows(const JobStatement& statement) { return statement.contains("train"
 std::uint64_t hash_job(const JobStatement& statement) {
   std::string text;
   for (const auto& [name, value] : statement) text += name + '=' + value + '\n';
-  return std::max<std::uint64_t>(1, hash_bytes(std::as_bytes(std::span(text)), 1));
+  return std::max<std::uint64_t>(1, hash_chunk(text));
 }
 
 std::string JobConflict::option() const {
-  if (name == "task") return "--loss";
   if (name == "text") return "--train";
   return name == "holdout" ? "--test N%" : "--" + name;
 }
@@ -97,7 +95,6 @@ std::string JobConflict::describe(std::string_view source) const {
                              display_setting(name, other_value) + " " + there;
   const bool is_one_sided = value.empty() || other_value.empty();
   const std::string sides = value.empty() ? there + ", but not here" : "here, but not " + there;
-  if (name == "task") return "the labels are read as " + values + "; expected the same --loss";
   if (name == "text" && is_one_sided) {
     return "the files are divided by --split " + sides +
            "; expected the same --split and --train on all nodes";
@@ -132,6 +129,13 @@ std::optional<JobConflict> find_conflict(const JobStatement& statement, const Jo
     if (auto conflict = compare(name)) return conflict;
   }
   return std::nullopt;
+}
+
+void code(Codec& codec, ReadingRules& rules) {
+  constexpr std::size_t kMaxOptions = 1'000'000;  // --columns and --cross may be repeated
+  codec.fixed(rules.key);
+  codec.string_pairs(rules.options, kMaxOptions, Codec::kAnySize);
+  code(codec, rules.recipe);
 }
 
 void code_job(Codec& codec, JobStatement& statement) {

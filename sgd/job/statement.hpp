@@ -4,7 +4,10 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
+#include "sgd/data/features/recipe.hpp"
 #include "sgd/job/settings.hpp"
 
 // A job is what one command line says: its options, the defaults of the other options, and the rows
@@ -17,6 +20,18 @@ namespace hogwild::sgd {
 /// Maps the name of each option to its value, and "train" and "test" to the identity of the rows.
 /// An entry that is unknown or open is absent, and agrees with every value.
 using JobStatement = SettingValues;
+
+/// The part of a job that says how its rows are read. A joiner receives it before it reads its own.
+struct ReadingRules {
+  std::uint64_t key = 0;  ///< A nonzero hash of the other fields, by which heartbeats name them.
+  std::vector<std::pair<std::string, std::string>> options{};  ///< Such as ("label", "price").
+  SharedRecipe recipe{};  ///< From --recipe or --init; null if the recipe is to be fitted.
+
+  friend bool operator==(const ReadingRules&, const ReadingRules&) = default;
+};
+
+/// Encodes or decodes `rules`, depending on the direction of `codec`.
+void code(Codec& codec, ReadingRules& rules);
 
 /// The properties of a node's rows that belong to its job.
 struct JobData {

@@ -102,9 +102,9 @@ std::expected<LabelEncoding, std::string> choose_encoding(const DataSummary& all
   const LabelSummary& labels = all.labels;
   const bool is_regression = are_targets(labels, kind);
   if (is_regression ? !labels.may_be_targets : !labels.may_be_classes) {
-    return std::unexpected(fmt::format(
-        "some nodes have labels that cannot be read as {}; check --loss, and give it on all nodes",
-        is_regression ? "numbers" : "classes"));
+    return std::unexpected(
+        fmt::format("some nodes have labels that cannot be read as {}; check --loss",
+                    is_regression ? "numbers" : "classes"));
   }
   // Only an intercept can take up an offset.
   if (is_regression) return LabelEncoding::regression(settings.bias ? choose_offset(all) : 0.0);
@@ -139,7 +139,7 @@ std::vector<SegmentSummary> merge_segments(std::span<const DataSummary* const> s
   return segments;
 }
 
-/// Returns a hash of the training rows. For text, it does not depend on the number of members.
+/// Returns a hash of the training rows. For segments, it does not depend on the number of members.
 std::uint64_t hash_training_data(std::span<const DataSummary* const> parts,
                                  const std::vector<SegmentSummary>& segments) {
   std::uint64_t hash = 0;

@@ -131,8 +131,8 @@ std::expected<TablePrediction, PredictionError> predict_table(const LinearModel&
     auto converted = converter.convert(chunk);
     if (!converted) return to_prediction_error(converted.error());
     std::string lines;
-    auto stats = predictor.predict(converted->rows, 1, make_string_sink(lines));
-    if (!stats) return std::unexpected(stats.error());
+    auto stats = predictor.predict(converted->rows, lines);
+    if (!stats) return to_prediction_error(stats.error());
     if (joiner) lines = joiner->join(chunk, lines);
     if (!turn.wait()) return {};
     if (std::exchange(is_first, false) && joiner) lines.insert(0, joiner->format_header());

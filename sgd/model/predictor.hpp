@@ -5,7 +5,7 @@
 //
 //   LinearModel         is a sparse model with its labels and feature recipe.
 //                       model_file.hpp reads and writes it, and liblinear.hpp exports it.
-//   Predictor           scores rows in parallel, and writes one line per row in input order. If the
+//   Predictor           scores a batch of rows, and writes one line per row. If the
 //                       rows have labels, it also returns PredictionStats.
 //   predict_table()     streams CSV or text through the model's recipe and a Predictor.
 //   FeatureImportance   describes the features and columns that affect predictions most.
@@ -51,7 +51,7 @@ enum class PredictionFormat : std::uint8_t { kLabels, kScores, kProbabilities };
 /// Returns true if `model` has probabilities that need kShiftedProbabilitiesWarning.
 [[nodiscard]] bool has_shifted_probabilities(const LinearModel& model);
 
-/// An error that stopped Predictor::predict(). The output of earlier chunks of rows was written.
+/// An error that stopped a prediction pass. The output of earlier chunks of rows was written.
 struct PredictionError {
   bool is_data_error = false;  ///< True if the input is invalid; false if writing failed.
   std::string message{};
@@ -93,11 +93,9 @@ class Predictor {
   Predictor(const LinearModel& model, PredictionFormat format,
             std::span<const std::string> names = {}, char separator = '\0');
 
-  /// Predicts `rows` with `threads` threads, and passes the lines to `write` in row order. The
-  /// output does not depend on `threads`. Returns an error if a weight is invalid or `write`
-  /// fails. Takes O(nonzeros·outputs) time.
-  [[nodiscard]] PredictionResult predict(const Dataset& rows, unsigned threads,
-                                         const ByteSink& write) const;
+  /// Predicts `rows` on the calling thread, and appends their lines to `lines`. Fails if the rows
+  /// do not fit the model, or if a weight is invalid. Takes O(nonzeros·outputs) time.
+  [[nodiscard]] Result<PredictionStats> predict(const Dataset& rows, std::string& lines) const;
   /// Predicts `rows` on the calling thread, and passes each result to `visit` in row order. The
   /// format and the names of this predictor have no effect.
   void for_each_prediction(const Dataset& rows,

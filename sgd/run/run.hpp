@@ -193,7 +193,9 @@ class Run {
            (run_ && run_->is_evaluating());
   }
   /// Returns true from the ComputeStatistics command until on_data_loaded().
-  [[nodiscard]] bool is_in_statistics_pass() const { return !run_ && local_.awaits_data(); }
+  [[nodiscard]] bool is_in_statistics_pass() const {
+    return !run_ && local_.data() && local_.awaits_data();
+  }
   /// Returns true if the other members no longer need this member, after leave().
   [[nodiscard]] bool has_left() const { return lifecycle().has_left(); }
   /// Returns true if this member has left without a result or a ballot, so that it no longer counts
@@ -357,6 +359,10 @@ class Run {
   void request_missing_state(Instant now, RunOutbox& out);
   [[nodiscard]] RunJob make_snapshot_decoder(FetchResult fetched);
   [[nodiscard]] RunJob make_report_decoder(FetchResult fetched);
+  [[nodiscard]] const ReadingRules& reading_rules() const {
+    return run_ ? run_->spec().reading : options().reading;
+  }
+  void on_reading_rules(FetchResult fetched, Instant now, RunOutbox& out);
   void on_fetched(Snapshot snapshot, PeerId from, Instant now, RunOutbox& out);
   void on_fetched(RunReport report, PeerId from, Instant now, RunOutbox& out);
   [[nodiscard]] bool can_serve(TransferKind kind) const;

@@ -163,6 +163,7 @@ Heartbeat Run::build_heartbeat(Instant now) const {
                       .sent_us = to_timestamp(now),
                       .progress = local_.progress(),
                       .phase = phase(),
+                      .reading_key = reading_rules().key,
                       .rows = row_state(),
                       .shard = data ? data->shard : std::nullopt,
                       .speed = data ? data->speed : 0,

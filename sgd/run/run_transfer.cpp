@@ -33,6 +33,8 @@ std::optional<FetchTarget> Run::find_fetch_target() const {
                                 peer.heartbeat.phase >= Phase::kTraining;
                        })};
   }
+  if (auto donors = bootstrap_.list_rule_donors(last_tick_at_); !donors.empty())
+    return FetchTarget{TransferKind::kReadingRules, 0, std::move(donors)};
   if (!run_) return std::nullopt;
   const RunId run = run_->spec().id;
   if (auto donors = run_->anti_entropy.donors(); !donors.empty()) {
@@ -82,10 +84,19 @@ void Run::on_response(std::uint64_t token, std::optional<std::span<const std::by
       return start_input_job(bytes, make_snapshot_decoder(std::move(*result)), now, out);
     case TransferKind::kReport:
       return start_input_job(bytes, make_report_decoder(std::move(*result)), now, out);
+    case TransferKind::kReadingRules:
+      return on_reading_rules(std::move(*result), now, out);
     case TransferKind::kSumTask:
     case TransferKind::kSumAnswer:
       return;  // Each has a Fetcher of its own.
   }
+}
+
+void Run::on_reading_rules(FetchResult fetched, Instant now, RunOutbox& out) {
+  auto rules = decode<ReadingRules>(concatenate(std::move(fetched.parts)));
+  if (!rules) return local_.peers().record_response(fetched.from, false, now);
+  if (std::ranges::count(bootstrap_.list_rule_donors(now), fetched.from) > 0)
+    local_.load_rows(std::move(*rules), out);
 }
 
 RunJob Run::make_snapshot_decoder(FetchResult fetched) {
@@ -218,6 +229,7 @@ Run::Encoder Run::try_make_encoder(TransferKind kind, Instant now) {
 
 std::expected<Bytes, Unavailable> Run::serialize(const ChunkRequest& request, Instant now) {
   const TransferKind kind = request.kind;
+  if (kind == TransferKind::kReadingRules) return encode(reading_rules());
   if (!can_serve(kind) || request.run != run_->spec().id)
     return std::unexpected(Unavailable::kAbsent);
   Bytes bytes;

@@ -23,15 +23,14 @@ inline void code(Codec& codec, ShardKey& shard) {
   codec.check([&] { return shard.rows > 0; });
 }
 
-/// A fixed set of training rows that one member works on at a time: a shard, a segment of text, or
+/// A fixed set of training rows that one member works on at a time: a shard, a segment, or
 /// a range of rows that all members have. The members that have these rows are its *readers*.
 struct Partition {
   std::uint64_t first_row = 0;  ///< The position of the first row in each reader's TrainingRows.
-  std::uint64_t rows = 0;       ///< May be 0 for a segment of text.
+  std::uint64_t rows = 0;       ///< May be 0 for a segment.
   /// The shard that a reader must hold. Without it, every member with training rows is a reader.
   std::optional<ShardKey> shard{};
-  std::uint64_t bytes =
-      0;  ///< The size of a segment of text, which is known before its rows; else 0.
+  std::uint64_t bytes = 0;  ///< The size of a segment, which is known before its rows; else 0.
 
   // The rows that a segment holds out, among each reader's test rows.
   std::uint64_t first_test_row = 0;

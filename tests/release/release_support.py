@@ -36,7 +36,7 @@ def assert_trains(*hogwild, **variables):
     """Checks that the command `hogwild` trains a good model."""
     data = ["--train", "synth:rcv1?n=20000", "--test", "synth:rcv1?n=2000&part=test"]
     output = check_output(*hogwild, "train", *data, **variables)
-    assert re.search(r"test accuracy 9\d", output), output
+    assert re.search(r"(?m)^accuracy +9\d\.\d+ % on 2000 test rows", output), output
 
 
 def create_venv(directory):

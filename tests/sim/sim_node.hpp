@@ -50,7 +50,7 @@ struct SimOptions {
   bool is_sharded = false;          ///< `--shard`; `rows` is then the size of each shard.
   bool is_split = false;            ///< `--split`
   bool is_regression = false;       ///< `--loss squared`
-  /// The segments of text under `--split`, or 0 for a cache file.
+  /// The segments under `--split`, or 0 for a pipe, of which each node reads all rows.
   std::uint32_t text_segments = 0;
   /// The flags that the user set, by name.
   std::map<std::string, std::string> explicit_settings{};

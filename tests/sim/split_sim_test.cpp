@@ -14,7 +14,7 @@ BOOST_AUTO_TEST_SUITE(split)
 
 namespace {
 
-/// Runs `test` with four initial members, in both modes, and on both a cache file and text.
+/// Runs `test` with four initial members, in both modes, and with and without segments.
 void in_each_mode_and_format(SimOptions options, FunctionRef<void(SimCluster&)> test) {
   options.expect = 4;
   options.is_split = true;

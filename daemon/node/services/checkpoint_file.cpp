@@ -26,7 +26,7 @@ std::uint64_t read_word(std::string_view text, std::size_t at) {
 }
 
 std::uint64_t compute_checksum(std::string_view text) {
-  return sgd::hash_bytes(std::as_bytes(std::span(text)).subspan(kChecksumStart), 1);
+  return sgd::hash_chunk(std::as_bytes(std::span(text)).subspan(kChecksumStart));
 }
 
 }  // namespace

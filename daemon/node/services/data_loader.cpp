@@ -7,6 +7,7 @@
 #include <cassert>
 #include <filesystem>
 
+#include "daemon/load/reading_rules.hpp"
 #include "daemon/log/console.hpp"
 #include "daemon/log/load_display.hpp"
 #include "daemon/os/exit_code.hpp"
@@ -32,10 +33,14 @@ std::string_view split_name(sgd::DataSplit split) {
 
 }  // namespace
 
-void DataLoader::load() {
-  const LearnOptions& learn = context_.options.learn;
-  rows_.emplace(learn, inputs_, LoadContext{&progress_, read_monitor_.make_handlers()});
-  if (learn.train.empty() || context_.options.mode == NodeMode::kIdle) {
+void DataLoader::load(const sgd::ReadingRules& rules) {
+  assert(!is_loading());
+  JobInputs inputs = inputs_;
+  const auto learn = apply_reading_rules(rules, context_.options, inputs);
+  if (!learn) return reject_data(learn.error());
+  data_.reset();
+  rows_.emplace(*learn, inputs, LoadContext{&progress_, read_monitor_.make_handlers()});
+  if (learn->train.empty() || context_.options.mode == NodeMode::kIdle) {
     // Test data without training data are loaded later, once the run's recipe is known.
     return context_.call_run(&sgd::Run::on_data_loaded, sgd::LocalData{});
   }
@@ -147,7 +152,10 @@ void DataLoader::on_loaded(DataResult<TrainingData> loaded) {
   exchange_rows();
 }
 
-void DataLoader::run_statistics_pass(const std::vector<std::uint32_t>& segments) {
+void DataLoader::run_statistics_pass(const sgd::command::ComputeStatistics& command) {
+  if (command.recipe)
+    return start_loading([command](RowLoader& rows) { return rows.adopt_recipe(command.recipe); });
+  const std::vector<std::uint32_t>& segments = command.segments;
   context_.log.event(
       LogLevel::kMembership, "statistics_pass_started",
       {{"segments", segments.size()}, {"of", data_->description.segment_bytes.size()}});

@@ -27,12 +27,11 @@ class DataLoader {
   DataLoader(NodeContext& context, JobInputs inputs)
       : context_(context), inputs_(std::move(inputs)) {}
 
-  /// Starts to load --train and --test, and notifies the run when they are ready. If the data are
-  /// invalid, the node leaves.
-  void load();
-  /// Starts the statistics pass over `segments` of the text files under --split, which counts their
-  /// rows and features.
-  void run_statistics_pass(const std::vector<std::uint32_t>& segments);
+  /// Starts to load --train and --test, as a joiner by the `rules` of its job, and notifies the run
+  /// when they are ready. If the data are invalid, the node leaves. REQUIRES: !is_loading().
+  void load(const sgd::ReadingRules& rules = {});
+  /// Starts the statistics pass, which counts the rows and features of this node's share.
+  void run_statistics_pass(const sgd::command::ComputeStatistics& command);
   /// Starts to encode the local rows for the run.
   void encode_rows();
   /// Starts to download the run's training and test rows, as far as this node names none.
@@ -43,6 +42,7 @@ class DataLoader {
   /// Writes a downloaded chunk to disk in the background. Loads the data once all chunks are there.
   void store_chunk(sgd::FetchResult chunk);
 
+  [[nodiscard]] const JobInputs& inputs() const { return inputs_; }
   /// Returns the data, or null if nothing is loaded yet.
   [[nodiscard]] const std::shared_ptr<const TrainingData>& loaded() const { return data_; }
   /// Returns the run's feature order if the loaded rows have it, which saves building it; else

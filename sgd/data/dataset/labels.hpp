@@ -128,8 +128,6 @@ class RowLabels {
 
   /// Returns the target of each row, or an empty span if there are several outputs.
   [[nodiscard]] std::span<const float> targets() const { return target_; }
-  /// Returns the positive outputs of all rows, concatenated. Empty if there is one output.
-  [[nodiscard]] std::span<const std::uint32_t> all_positives() const { return positive_; }
 
   /// Returns the number of positive rows for each output, followed by those for each unseen label.
   /// With one output, returns {rows with target <= 0, rows with target > 0}. Scans all labels.

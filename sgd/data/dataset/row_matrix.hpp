@@ -12,17 +12,12 @@
 
 namespace hogwild::sgd {
 
-/// Returns the largest number of columns with which a matrix belongs in the dense layout: at least
-/// a quarter of its values must be nonzero. It then takes at most twice the memory of the sparse
-/// layout, and products with it are several times as fast.
-[[nodiscard]] constexpr std::uint64_t max_dense_columns(std::uint64_t nonzeros,
-                                                        std::uint64_t rows) {
-  return rows == 0 ? 0 : 4 * nonzeros / rows;
-}
-/// Returns true if a matrix of this size belongs in the dense layout; see max_dense_columns().
+/// Returns true if a matrix of this size belongs in the dense layout: at least a quarter of its
+/// values must be nonzero. It then takes at most twice the memory of the sparse layout, and
+/// products with it are several times as fast.
 [[nodiscard]] constexpr bool is_dense_enough(std::uint64_t nonzeros, std::uint64_t rows,
                                              std::uint64_t columns) {
-  return columns > 0 && columns <= max_dense_columns(nonzeros, rows);
+  return rows > 0 && columns > 0 && columns <= 4 * nonzeros / rows;
 }
 
 /// A move-only matrix of floats that is stored by rows, in one of two layouts:
@@ -77,10 +72,6 @@ class RowMatrix {
     assert(is_dense());
     dense_nonzeros_ = nonzeros;
   }
-  /// Returns the total size of the arrays in bytes.
-  [[nodiscard]] std::size_t byte_count() const {
-    return start_.span().size_bytes() + feature_.span().size_bytes() + value_.span().size_bytes();
-  }
 
   /// Returns the 0-based features of `row`. In a Dataset, feature j is svmlight id j + 1.
   /// REQUIRES: row < row_count().
@@ -90,10 +81,6 @@ class RowMatrix {
   }
   /// Returns the values of `row`, parallel to features(row). REQUIRES: row < row_count().
   [[nodiscard]] std::span<const float> values(std::size_t row) const {
-    return value_.span().subspan(offset(row), offset(row + 1) - offset(row));
-  }
-  /// Returns the values of `row` for writing. REQUIRES: the offsets of the row are set.
-  [[nodiscard]] std::span<float> mutable_values(std::size_t row) {
     return value_.span().subspan(offset(row), offset(row + 1) - offset(row));
   }
   /// Calls visit(feature, value) for each entry that `row` has in the sparse layout, so that the

@@ -45,7 +45,7 @@ struct NameVotes {
 ///
 /// If several names hash to one feature, a majority vote (Boyer and Moore) over its first few
 /// occurrences picks one. Only the first 2^20 hashed features get names, of at most 100 bytes.
-/// These names reveal the data, so training sets keep them, but models and logs do not.
+/// These names reveal the data, so row files keep them, but models and logs do not.
 /// Thread safety: any thread may call is_decided(). Calls of the other members must not overlap.
 class FeatureNames {
  public:

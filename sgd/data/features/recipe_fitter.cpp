@@ -68,16 +68,6 @@ bool is_kind_contradicted(const Recipe& recipe, const TableStats& stats, std::si
                          4 * invalid > stats.numbers[index].count);
 }
 
-/// Returns, for each of kCalendarParts, whether it has more than one value in the mask `calendar`.
-auto find_varying_parts(std::uint64_t calendar) {
-  std::array<bool, kCalendarParts.size()> varies{};
-  for (std::size_t part = 0; part < varies.size(); ++part) {
-    const auto [first, count] = kCalendarParts[part];
-    varies[part] = std::popcount(calendar >> first & ((std::uint64_t{1} << count) - 1)) > 1;
-  }
-  return varies;
-}
-
 /// Returns a copy of `recipe` that leaves all numbers unchanged, if the table may hold the weights
 /// of words. The learner then sees and judges the same values as in other formats.
 std::optional<Recipe> fit_term_matrix(const Recipe& recipe, const TableStats& stats) {
@@ -206,6 +196,15 @@ class RecipeFitter::SampledColumns {
   std::vector<std::vector<SampledValue>> columns_;
   std::deque<std::string> unescaped_;  ///< Copies of the values that are not views of a chunk.
 };
+
+std::array<bool, kCalendarParts.size()> find_varying_parts(std::uint64_t calendar) {
+  std::array<bool, kCalendarParts.size()> varies{};
+  for (std::size_t part = 0; part < varies.size(); ++part) {
+    const auto [first, count] = kCalendarParts[part];
+    varies[part] = std::popcount(calendar >> first & ((std::uint64_t{1} << count) - 1)) > 1;
+  }
+  return varies;
+}
 
 RecipeFitter::RecipeFitter(RecipeOptions options, std::string name)
     : options_(std::move(options)),

@@ -79,6 +79,9 @@ class RecipeFitter {
   std::vector<std::string> column_notes_;     ///< Parallel to Recipe::columns; some are empty.
 };
 
+/// Returns, for each of kCalendarParts, whether it has more than one value in the mask `calendar`.
+[[nodiscard]] std::array<bool, kCalendarParts.size()> find_varying_parts(std::uint64_t calendar);
+
 /// Widens the ranges in `recipe` to include the training rows that `stats` describes. A numeric
 /// column without a range keeps none.
 void widen_ranges(const TableStats& stats, Recipe& recipe);

@@ -72,8 +72,7 @@ class LineReader {
   [[nodiscard]] const Result<void>& status() const { return input_.status(); }
 
   /// Returns the result of reading, given that of parsing the chunks so far. Corrupt compressed
-  /// data
-  /// yield garbage before a checksum fails, so it reads on for about a second to find that cause.
+  /// data yield garbage before a checksum fails, so it reads on for about a second to find out.
   [[nodiscard]] Result<void> finish(Result<void> parsed);
   [[nodiscard]] const std::string& name() const { return input_.name(); }
   /// Returns true if the chunks so far hold all of the input.

@@ -73,7 +73,7 @@ std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& r
                                  reason == stop_reason::kUpdates || reason == stop_reason::kMaxTime;
   if (spec.has_test_rows() && metrics.rows == 0) {
     add("the test metrics are missing, because the test rows were not available at the end of the "
-        "run: hogwild predict can measure the model");
+        "run, or all have the weight 0: hogwild predict can measure the model");
   } else if (spec.settings.min_loss > 0 && has_reached_limit && !history.empty() &&
              !meets_min_loss(spec.settings, history.back())) {
     add(fmt::format("--min-loss {} was not reached within the limit of {:.4g} epochs",

@@ -41,7 +41,6 @@ std::expected<RunSpec, std::string> derive_spec(
 
 std::expected<PlannedJob, std::string> plan_job(RunSpec spec,
                                                 const SettingValues& explicit_settings,
-
                                                 const InitialWeights* initial) {
   spec.settings.recipe = hash_recipe(spec.recipe);
   apply_defaults(explicit_settings, spec.nonzeros, spec, initial);

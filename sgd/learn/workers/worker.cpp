@@ -64,7 +64,6 @@ void Worker::run() {
   try {
     context_.barrier != nullptr ? run_rounds() : run_windows();
   } catch (const UnreadableRows&) {
-    context_.control.has_read_error = true;
     if (context_.barrier == nullptr) return;
     do {  // The other workers must not wait for this one.
       context_.barrier->finish(index_);

@@ -28,8 +28,6 @@ struct WorkerControl {
   /// True once a worker has computed a value that is not finite or too large for its cell. All
   /// workers then stop. Workers set it, and the network thread reads it.
   std::atomic<bool> has_overflowed{false};
-  /// True once a worker has stopped because its rows cannot be read.
-  std::atomic<bool> has_read_error{false};
   /// The value of RowQueue::popped() at which a worker requests more rows, or kNever. The network
   /// thread sets it when it fills the queue, and the requesting worker resets it to kNever.
   std::atomic<std::uint64_t> refill_at{kNever};

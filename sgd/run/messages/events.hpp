@@ -14,6 +14,7 @@
 #include "sgd/base/ids.hpp"
 #include "sgd/job/data_summary.hpp"
 #include "sgd/job/stages/row_sums.hpp"
+#include "sgd/job/statement.hpp"
 
 namespace hogwild::sgd {
 
@@ -34,10 +35,15 @@ enum class SnapshotSource : std::uint8_t {
 
 namespace command {
 
-/// Compute the DataSummary of exactly these `segments` of the text, then call
-/// Run::on_data_loaded().
+/// Read the local rows by `rules`, dropping any earlier ones, then call Run::on_data_loaded().
+struct LoadRows {
+  ReadingRules rules;
+};
+/// Compute the DataSummary of exactly these `segments` of the text, or of the local shard as
+/// `recipe` converts it. Then call Run::on_data_loaded().
 struct ComputeStatistics {
   std::vector<std::uint32_t> segments;  ///< Ascending positions in LocalData::segment_bytes.
+  SharedRecipe recipe{};
 };
 /// Encode the local rows by the run's constants, then call Run::on_data_loaded().
 struct EncodeRows {};
@@ -162,13 +168,13 @@ struct CoordinatorLost {
 
 /// A command or a notice from Run to its caller.
 using RunEvent = std::variant<
-    command::ComputeStatistics, command::EncodeRows, command::ObtainRows, command::StartWorkers,
-    command::StopWorkers, command::Evaluate, command::ContinueEvaluation, command::ComputeSum,
-    command::ExportModel, command::LeaveRefused, command::LeaveOverflowed, command::LeaveTimedOut,
-    command::BeginNextJob, notice::RunEntered, notice::RunAbandoned, notice::RunIgnored,
-    notice::DataMissing, notice::ShardLost, notice::HistoryChanged, notice::StopOrdered,
-    notice::StateConfirmed, notice::FellBehind, notice::LeaderBypassed, notice::WorkLost,
-    notice::DigestMismatch, notice::InvalidObject, notice::SumOverflowed, notice::RoundCommitted,
-    notice::CoordinatorChanged, notice::CoordinatorLost>;
+    command::LoadRows, command::ComputeStatistics, command::EncodeRows, command::ObtainRows,
+    command::StartWorkers, command::StopWorkers, command::Evaluate, command::ContinueEvaluation,
+    command::ComputeSum, command::ExportModel, command::LeaveRefused, command::LeaveOverflowed,
+    command::LeaveTimedOut, command::BeginNextJob, notice::RunEntered, notice::RunAbandoned,
+    notice::RunIgnored, notice::DataMissing, notice::ShardLost, notice::HistoryChanged,
+    notice::StopOrdered, notice::StateConfirmed, notice::FellBehind, notice::LeaderBypassed,
+    notice::WorkLost, notice::DigestMismatch, notice::InvalidObject, notice::SumOverflowed,
+    notice::RoundCommitted, notice::CoordinatorChanged, notice::CoordinatorLost>;
 
 }  // namespace hogwild::sgd

@@ -87,7 +87,7 @@ void code(Codec& codec, Heartbeat& heartbeat) {
   codec.bounded(heartbeat.phase, Phase::kDone);
   codec.bounded(heartbeat.rows, RowState::kReady);
   codec.bounded(heartbeat.speed, UINT32_MAX);
-  codec.fixed(heartbeat.run, heartbeat.job_key);
+  codec.fixed(heartbeat.run, heartbeat.job_key, heartbeat.reading_key);
   code_job(codec, heartbeat.job);
   codec.flags(heartbeat.replaces_receivers_run, heartbeat.has_test, heartbeat.has_leader_task,
               heartbeat.is_leaving, heartbeat.knows_receiver_leaves, heartbeat.has_answer);

@@ -132,6 +132,7 @@ struct Heartbeat {
   RunId run = 0;  ///< The run that the sender is in or is joining; 0 in kNoRun.
   /// RunContext::job_key(), or before kTraining the hash of the job that the sender accepts, or 0.
   std::uint64_t job_key = 0;
+  std::uint64_t reading_key = 0;  ///< ReadingRules::key of the sender's run, or else of its `job`.
   /// The job that the sender states, if any. In a run, only with `replaces_receivers_run`.
   JobStatement job{};
   /// True if the sender has an unfinished `job` that differs from the receiver's finished run.
@@ -157,6 +158,7 @@ struct Heartbeat {
   /// Returns true if the run and the sections are those that the phase requires.
   [[nodiscard]] bool fits_phase() const;
   [[nodiscard]] bool has_train() const { return rows == RowState::kReady; }
+  [[nodiscard]] bool states_job() const { return waiting && !is_leaving && !job.empty(); }
   [[nodiscard]] bool has_checkpoint() const { return waiting && waiting->has_checkpoint; }
   /// Returns the id under which the sender publishes deltas, or 0 if it holds no run.
   [[nodiscard]] OriginId origin() const { return running ? running->origin : 0; }

@@ -33,12 +33,13 @@ struct PeerRequest {
 
 /// The kinds of objects that one member can fetch from another over TCP.
 enum class TransferKind : std::uint8_t {
-  kSnapshot,   ///< A Snapshot, for a member that joins or has fallen behind.
-  kReport,     ///< A RunReport, with the history and the final record.
-  kSumTask,    ///< A SumTask, from the leader.
-  kSumAnswer,  ///< The SumAnswer to that task, for the leader.
-  kTrain,      ///< The run's training rows, as a row file.
-  kTest,       ///< The run's test rows, as a row file.
+  kSnapshot,      ///< A Snapshot, for a member that joins or has fallen behind.
+  kReport,        ///< A RunReport, with the history and the final record.
+  kReadingRules,  ///< The ReadingRules of a job, for a joiner with rows of its own.
+  kSumTask,       ///< A SumTask, from the leader.
+  kSumAnswer,     ///< The SumAnswer to that task, for the leader.
+  kTrain,         ///< The run's training rows, as a row file.
+  kTest,          ///< The run's test rows, as a row file.
 };
 
 /// Returns true for the training and test rows, which are passed on chunk by chunk instead of being

@@ -216,7 +216,7 @@ void code(Codec& codec, PartitionSet& partitions) {
 void code(Codec& codec, SumRequest& request, const SumFormat& format) {
   codec.bounded(request.kind, SumKind::kMetrics);
   codec.check([&] { return (request.kind == SumKind::kStatistics) == (format.spec == nullptr); });
-  if (format.spec == nullptr) return;
+  if (format.spec == nullptr) return code(codec, request.recipe);
   const RunSpec& spec = *format.spec;
   if (request.kind == SumKind::kPass) {
     code(codec, request.pass);

@@ -10,7 +10,7 @@ void LocalMember::set_data(LocalData data) {
   // Later descriptions are of rows that were converted for a run, or downloaded from it.
   if (!data_ && data.has_train) {
     settings_.loss = data.loss.value_or(settings_.loss);
-    settings_.recipe = hash_recipe(data.recipe);
+    settings_.recipe = data.proposes_recipe() ? "" : hash_recipe(data.recipe);
     const bool has_all_rows = data.summary && !data.shard;
     set_job(JobData{.loss = data.guesses_task ? std::nullopt : std::optional(settings_.loss),
                     .recipe = settings_.recipe,
@@ -26,6 +26,14 @@ void LocalMember::request_data(RunEvent command, RunOutbox& out) {
   assert(!awaits_data_);
   awaits_data_ = true;
   out.events.push_back(std::move(command));
+}
+
+void LocalMember::load_rows(ReadingRules rules, RunOutbox& out) {
+  assert(lifecycle_.phase() == Phase::kNoRun);
+  reading_key_ = rules.key;
+  data_.reset();
+  set_job(std::nullopt);
+  request_data(command::LoadRows{std::move(rules)}, out);
 }
 
 void LocalMember::start_job(RunJob job, RunOutbox& out) {

@@ -49,6 +49,8 @@ struct RunOptions {
   RunId replaced_run = 0;      ///< The finished run that this node has left for the next job, or 0.
   bool saves_checkpoints = false;  ///< True if this member has --state.
   bool waits_for_job = false;      ///< True if `join_timeout` applies only in a run.
+  ReadingRules reading{};          ///< Those of the job that this member states.
+  bool reads_by_job = false;  ///< True if this member reads its rows only after a LoadRows command.
 
   /// Returns true if this member is meant to train on rows of its own.
   [[nodiscard]] bool brings_rows() const { return is_trainer && names_training_data; }
@@ -94,6 +96,10 @@ class LocalMember {
   /// Adds `command`, which the caller of Run answers with new data, to `out`.
   /// REQUIRES: !awaits_data().
   void request_data(RunEvent command, RunOutbox& out);
+  /// Drops the data, and requests them anew by `rules`. REQUIRES: !awaits_data(), and no run.
+  void load_rows(ReadingRules rules, RunOutbox& out);
+  /// Returns the ReadingRules::key of the last load_rows(), if there was one.
+  [[nodiscard]] std::optional<std::uint64_t> reading_key() const { return reading_key_; }
   /// Returns true from request_data() until set_data().
   [[nodiscard]] bool awaits_data() const { return awaits_data_; }
   /// Adds `job` to `out`. Its completion is an input, so a tick follows it.
@@ -136,6 +142,7 @@ class LocalMember {
   RunSettings settings_ = options_.settings;
   JobStatement job_;
   std::shared_ptr<const LocalData> data_;
+  std::optional<std::uint64_t> reading_key_;
   bool awaits_data_ = false;
   std::uint64_t progress_ = 0;
   Peers peers_;

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "sgd/base/decimal.hpp"
+#include "sgd/job/recipe_merge.hpp"
 #include "sgd/job/stages/outcome.hpp"
 #include "sgd/run/steps/compatibility.hpp"
 
@@ -82,16 +83,22 @@ Bootstrap::Step Bootstrap::step(Instant now, RunOutbox& out) {
   is_collecting_ = false;
   drop_checkpoint_of_other_shards();
   if (auto refusal = find_refusal()) return std::move(*refusal);
+  const RunOptions& options = local_.options();
   if (will_resume()) {
+    const ReadingRules& rules = checkpoint_->spec.reading;
+    if (options.reads_by_job && !local_.awaits_data() && local_.reading_key() != rules.key)
+      local_.load_rows(rules, out);
     if (auto wait = find_wait_to_resume(now)) return std::move(*wait);
     return resume_unless_replaced();
   }
   if (needs_seed_) return wait_for_cluster();
+  if (const auto donors = list_rule_donors(now); !donors.empty())
+    return local_.peers().wait_for_transfer("the job", donors);
+  const bool is_loading = !local_.data() && (!options.reads_by_job || local_.awaits_data());
   // An existing run has a job of its own, which is checked when its snapshot arrives.
-  if (auto wait = find_wait_for_run()) return local_.data() ? *wait : wait_for_own_data();
+  if (auto wait = find_wait_for_run()) return is_loading ? wait_for_own_data() : *wait;
 
   // The seed's first heartbeat may bring a job to which the local job yields.
-  const RunOptions& options = local_.options();
   if (accepted_job_ == 0 && options.must_meet_peer && options.states_job() && local_.data()) {
     if (auto wait = find_wait_for_newcomers(now)) return std::move(*wait);
   }
@@ -103,7 +110,7 @@ Bootstrap::Step Bootstrap::step(Instant now, RunOutbox& out) {
     if (auto wait = find_wait_for_newcomers(now)) return std::move(*wait);
     return std::move(*refusal);
   }
-  if (!local_.data()) return wait_for_own_data();
+  if (is_loading) return wait_for_own_data();
   if (job != nullptr) return plan_run(*job, now, out);
   Wait wait = find_wait_for_heartbeats(local_.peers()).value_or(std::get<Wait>(choice));
   const auto finished =
@@ -241,7 +248,8 @@ Bootstrap::Step Bootstrap::plan_run(const JobStatement& job, Instant now, RunOut
                .initial_members = {},
                .data = local_.data(),
                .creator_start_time = local_.start_time(),
-               .job = job};
+               .job = job,
+               .reading = local_.options().reading};
   for (const PeerId id : *members) {
     const Peer* peer = local_.peers().find(id);
     plan.members.push_back(
@@ -255,6 +263,7 @@ Bootstrap::Step Bootstrap::plan_run(const JobStatement& job, Instant now, RunOut
   }
   std::ranges::sort(plan.initial_members);
   if (auto wait = await_statistics(plan.initial_members, now, out)) return std::move(*wait);
+  if (auto next = agree_on_recipe(now)) return std::move(*next);
   plan.id = RunId(local_.generate_id());
   plan.summaries = statistics_ ? statistics_->summaries : std::vector{data.summary};
   return plan;
@@ -301,10 +310,8 @@ std::optional<Wait> Bootstrap::await_statistics(const std::vector<PeerId>& reade
   std::vector<Partition> partitions = list_partitions(readers);
   if (partitions.empty()) return std::nullopt;
   if (partitions != collector_.partitions()) {
-    statistics_.reset();
     collector_.reset(SumFormat(), SumOwners(local_, std::move(partitions)));
-    collector_.start(std::make_shared<const SumRequest>(SumRequest{SumKind::kStatistics}));
-    local_.ticks().note_change();
+    start_statistics(nullptr);
   }
   if (!statistics_) statistics_ = collector_.on_tick(readers, now, out);
   if (statistics_) return std::nullopt;
@@ -318,6 +325,32 @@ std::optional<Wait> Bootstrap::await_statistics(const std::vector<PeerId>& reade
   Wait wait = peers.wait_for_transfer("the statistics of the rows", awaited);
   wait.reason = Wait::Reason::kPeers;  // Their progress in reading the rows counts.
   return with_timer(std::move(wait), now);
+}
+
+void Bootstrap::start_statistics(SharedRecipe common_recipe) {
+  statistics_.reset();
+  common_recipe_ = hash_recipe(common_recipe);
+  collector_.start(std::make_shared<const SumRequest>(
+      SumRequest{.kind = SumKind::kStatistics, .recipe = std::move(common_recipe)}));
+  local_.ticks().note_change();
+}
+
+std::optional<Bootstrap::Step> Bootstrap::agree_on_recipe(Instant now) {
+  const bool has_agreed = !common_recipe_.empty() && common_recipe_ == local_.data()->common_recipe;
+  if (!statistics_ || has_agreed) return std::nullopt;
+  std::map<std::uint64_t, SharedRecipe> proposals;  // Every creator merges them in this order.
+  for (const auto& summary : statistics_->summaries) {
+    if (summary->proposed_recipe) proposals[summary->fingerprint] = summary->proposed_recipe;
+  }
+  if (proposals.empty()) return std::nullopt;
+  if (proposals.size() < statistics_->summaries.size())
+    return Refusal{
+        "only some shards are CSV or text; give all nodes the --recipe that converted the others"};
+  const auto recipes = proposals | std::views::values;
+  auto merged = merge_recipes({recipes.begin(), recipes.end()});
+  if (!merged) return Refusal{std::move(merged.error())};
+  start_statistics(std::make_shared<const Recipe>(std::move(*merged)));
+  return with_timer(wait_for_own_data(), now);
 }
 
 // After a member has failed on its segments, the statistics go on although the members are too few
@@ -338,15 +371,43 @@ Wait Bootstrap::check_text_after_failure(Wait wait, Instant now, RunOutbox& out)
 
 // ── Joining the run of another member ──
 
+// A newcomer may state a job that replaces a finished run.
+bool Bootstrap::is_joinable(const Heartbeat& heartbeat, Instant now) const {
+  return heartbeat.running && is_open(heartbeat) &&
+         (heartbeat.phase != Phase::kDone || !has_newcomers(now));
+}
+
+// The precedence is that of step(): a checkpoint, a run, and then the order of choose_job().
+std::vector<PeerId> Bootstrap::list_rule_donors(Instant now) const {
+  if (!local_.options().reads_by_job || local_.lifecycle().phase() != Phase::kNoRun ||
+      local_.awaits_data() || will_resume())
+    return {};
+  const Peers& peers = local_.peers();
+  const auto list_stating = [&](bool has_seeds) {
+    return peers.filter([=](const Peer& peer) {
+      return peer.heartbeat.states_job() && peer.heartbeat.waiting->has_seeds == has_seeds;
+    });
+  };
+  auto donors = peers.filter([&](const Peer& peer) { return is_joinable(peer.heartbeat, now); });
+  if (donors.empty()) donors = list_stating(/*has_seeds=*/false);
+  if (donors.empty()) donors = list_stating(/*has_seeds=*/true);
+  for (const PeerId id : donors) {
+    if (peers.find(id)->heartbeat.reading_key == local_.reading_key()) return {};
+  }
+  return donors;
+}
+
 bool Bootstrap::should_join(const Peer& peer, const RunContext* current, Instant now) const {
   const Heartbeat& heartbeat = peer.heartbeat;
   const Lifecycle& lifecycle = local_.lifecycle();
   if (!heartbeat.running || heartbeat.run == lifecycle.target_run()) return false;
   if (!local_.data() || lifecycle.phase() >= Phase::kConfirmed || now < peer.retry_at ||
-      !is_open(heartbeat) || is_checkpoint_ahead_of(peer)) {
+      !is_joinable(heartbeat, now) || is_checkpoint_ahead_of(peer)) {
     return false;
   }
-  if (heartbeat.phase == Phase::kDone && has_newcomers(now)) return false;  // One may state a job.
+  if (current == nullptr && local_.options().reads_by_job &&
+      heartbeat.reading_key != local_.reading_key())
+    return false;
   if (current != nullptr && (heartbeat.job_key != current->job_key() ||
                              RunPriority(*current).wins_over(RunPriority(heartbeat)))) {
     return false;
@@ -467,9 +528,7 @@ Bootstrap::Step Bootstrap::resume_unless_replaced() const {
   if (state.final_record || local_.options().states_job()) return Resume{};
   for (const auto& [id, peer] : local_.peers()) {
     const Heartbeat& heartbeat = peer.heartbeat;
-    if (!heartbeat.waiting || heartbeat.job.empty() || heartbeat.has_checkpoint() ||
-        heartbeat.is_leaving)
-      continue;
+    if (!heartbeat.states_job() || heartbeat.has_checkpoint()) continue;
     if (const auto conflict = find_run_conflict(heartbeat.job, spec, state)) {
       return Refusal{
           fmt::format("the unfinished run in --state differs in {} from the job that {} states; "

@@ -78,6 +78,8 @@ class Bootstrap {
   }
 
   // ── Joining the run of another member ──
+  /// Returns the members that have the ReadingRules which this member needs now, if it needs any.
+  [[nodiscard]] std::vector<PeerId> list_rule_donors(Instant now) const;
   /// Returns true if this member should aim at the run that `peer` announces. That run must take
   /// precedence over the previous target and over this member's `current` run, which is null if it
   /// is in none.
@@ -107,6 +109,7 @@ class Bootstrap {
  private:
   /// Returns true if the sender of `heartbeat` has a run that this member should try to enter.
   [[nodiscard]] bool is_open(const Heartbeat& heartbeat) const;
+  [[nodiscard]] bool is_joinable(const Heartbeat& heartbeat, Instant now) const;
   [[nodiscard]] bool has_newcomers(Instant now) const;
   /// Returns the reason why this member fits into none of the unfinished runs, if there are any.
   [[nodiscard]] std::optional<Refusal> find_refusal() const;
@@ -127,6 +130,9 @@ class Bootstrap {
   /// Returns nothing once this member must create the run, and has the statistics for it.
   [[nodiscard]] std::optional<Wait> await_statistics(const std::vector<PeerId>& readers,
                                                      Instant now, RunOutbox& out);
+  void start_statistics(SharedRecipe common_recipe);
+  /// Merges the recipes that shards have proposed, if that is due, and asks for new statistics.
+  [[nodiscard]] std::optional<Step> agree_on_recipe(Instant now);
   [[nodiscard]] Wait check_text_after_failure(Wait wait, Instant now, RunOutbox& out);
   void drop_checkpoint_of_other_shards();
   [[nodiscard]] std::optional<Wait> find_wait_to_resume(Instant now) const;
@@ -138,6 +144,8 @@ class Bootstrap {
   std::map<RunId, std::string> rejected_runs_;
   TakeoverTimer takeover_timer_;
   std::optional<SumAnswer> statistics_;  ///< The total over the partitions of `collector_`.
+  std::string
+      common_recipe_;  ///< hash_recipe() of the recipe of those statistics, if they have one.
   std::set<ShardKey> unfit_shards_;
   bool is_collecting_ = false;  ///< See has_leader_task().
   std::optional<Snapshot> checkpoint_;

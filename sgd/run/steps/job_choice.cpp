@@ -23,7 +23,7 @@ std::vector<StatedJob> list_stated_jobs(const LocalMember& local) {
     stated.push_back({options.name, &local.job(), options.must_meet_peer, local.data() != nullptr});
   for (const auto& [id, peer] : local.peers()) {
     const Heartbeat& heartbeat = peer.heartbeat;
-    if (!heartbeat.waiting || heartbeat.is_leaving || heartbeat.job.empty()) continue;
+    if (!heartbeat.states_job()) continue;
     stated.push_back({peer.name, &heartbeat.job, heartbeat.waiting->has_seeds,
                       heartbeat.rows != RowState::kLoading});
   }

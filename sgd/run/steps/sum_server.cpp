@@ -202,7 +202,7 @@ void SumServer::compute_sum(const std::shared_ptr<Task>& task, RunOutbox& out) {
   out.events.push_back(command::ComputeSum{compute, on_done});
 }
 
-// The task stays ready until the loader has the right summary. A shard has it from the start.
+// The task stays ready until the loader has the right summary.
 void SumServer::compute_statistics(const std::shared_ptr<Task>& task, RunOutbox& out) {
   if (local_.awaits_data()) return;
   const LocalData& data = *local_.data();
@@ -216,6 +216,9 @@ void SumServer::compute_statistics(const std::shared_ptr<Task>& task, RunOutbox&
                                                           &SegmentSummary::index))) {
     return local_.request_data(command::ComputeStatistics{indices}, out);
   }
+  const SharedRecipe& recipe = task->request->recipe;
+  if (recipe && data.proposes_recipe() && hash_recipe(recipe) != data.common_recipe)
+    return local_.request_data(command::ComputeStatistics{{}, recipe}, out);
   task->state = Task::State::kComputing;
   const auto answer = [task, summary = data.summary]() -> JobCompletion {
     task->set_answer({.summaries = {summary}}, SumFormat());

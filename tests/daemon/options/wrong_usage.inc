@@ -154,8 +154,6 @@ $ node --test 10%
 --test 10%: a percentage needs training data; add --train
 $ node --shard-id 1 --train a.svm
 --shard-id: expected --shard too
-$ node --shard --train a.csv
---shard: each node would fit its own recipe for CSV or text; use --recipe with one recipe for all
 $ data convert --hash 9 in out.svm
 --hash: applies only to CSV or text input; add --from text or --from csv
 $ train a.svm --label y

@@ -168,7 +168,9 @@ def test_a_node_with_a_damaged_cache_leaves_and_says_why(swarm):
     cache = bytearray(pathlib.Path(TRAIN).read_bytes())
     cache[len(cache) // 2] ^= 1
     observer = swarm.start("observer", *IDLE)
-    node = swarm.start("node", "--train", swarm.write("damaged.hwd", bytes(cache)), "--join", observer.gossip)
+    node = swarm.start(
+        "node", "--train", swarm.write("damaged.hwd", bytes(cache)), "--expect", 1, "--join", observer.gossip
+    )
     node.assert_ends(3, "(?s)damaged.hwd: .*damaged.*event=left exit_code=3")
 
 

@@ -168,7 +168,8 @@ def test_a_joiner_that_reads_a_split_table_differently_is_refused(swarm):
         swarm.write("t.csv", ["x,z,label\n", *(f"{i % 9},{i % 7},{i % 2}\n" for i in range(600))]),
     ]
     first = swarm.start("first", *table, "--columns", "z=ignored", "--expect", 2)
-    swarm.launch("joiner", *table, "--join", first.gossip).assert_ends(4, "the same options for tables")
+    joiner = swarm.launch("joiner", *table, "--columns", "x=ignored", "--join", first.gossip)
+    joiner.assert_ends(4, "the same options for tables")
     await_wait(first, "more_nodes", "1 of 2")
 
 

@@ -162,14 +162,14 @@ def test_a_node_with_different_files_is_refused(swarm):
         other.assert_ends(4, "files here differ from those in the run")
 
 
-def test_a_node_without_split_is_refused_before_the_statistics_pass_and_test_data_is_optional(swarm):
+def test_a_node_that_rejects_split_is_refused_before_the_statistics_pass_and_test_data_is_optional(swarm):
     text = write(swarm, "right.svm", synthetic_rows(4000))
     first = swarm.start(
         "first", "--split", "--train", text, "--test", TEST, "--expect", 2, *SGD, "--epochs", 2, "--log-level", 2
     )
     first.await_status(lambda s: "more node" in (s["node"]["waiting_for"] or ""), "the node has listed its files")
-    other = swarm.launch("other", "--train", text, "--join", first.gossip)
-    other.assert_ends(4, "expected the same --split")
+    other = swarm.launch("other", "--split=false", "--train", text, "--join", first.gossip)
+    other.assert_ends(4, "--split is false here")
     swarm.assert_same_result([first, swarm.start("second", "--split", "--train", text, "--join", first.gossip)])
     assert first.log.count("event=statistics_pass_started") == 1
     assert "seconds=-" not in first.log
@@ -214,11 +214,14 @@ def test_no_option_makes_a_node_parse_all_rows_and_the_result_is_that_of_one_mac
         hogwild("train", text, *SGD, "--epochs", 1, "--model", data[-1])
     if option == "weights":
         write(swarm, "all.svm.weight", [f"{1 + row % 3}\n" for row in range(20000)])
-    expected = trained(*data)["result"]
-    for node in swarm.start_swarm(4, "--split", "--on-finish", "serve", data=data):
+    # --init has no exact finish, so its result depends on the order of the rows. A seed and rounds fix that order.
+    data += ["--seed", 1]
+    rounds, tolerance = (["--mode", "sync", "--broadcast-interval", "100i"], 0.01) if option == "init" else ([], 2e-3)
+    expected = trained(*data, "--threads", 1)["result"]
+    for node in swarm.start_swarm(4, "--split", *rounds, "--on-finish", "serve", data=data):
         status = node.await_finished()
         assert "each node reads all rows" not in node.log
-        assert status["result"]["test_loss"] == pytest.approx(expected["test_loss"], rel=2e-3)
+        assert status["result"]["test_loss"] == pytest.approx(expected["test_loss"], rel=tolerance)
         if option != "weights":  # To find its weights, a node counts the lines before its own.
             assert count_bytes_read(node) < 0.5 * text.stat().st_size
 

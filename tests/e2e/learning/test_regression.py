@@ -108,8 +108,9 @@ def test_shards_train_one_regression_model(swarm):
     assert float(re.search(r"RMSE +([\d.]+)", predicted)[1]) == pytest.approx(10, abs=1)
 
 
-def test_a_classification_node_cannot_join_a_regression_run_and_logs_why(swarm):
+def test_a_joiner_reads_its_labels_by_the_loss_of_the_run_unless_it_names_another(swarm):
     numbers = swarm.write("numbers.svm", [f"{i % 50} 1:{i % 50}\n" for i in range(500)])
     first = swarm.start("first", "--train", numbers, "--loss", "squared", *ENDLESS)
-    other = swarm.launch("other", "--join", first.gossip, "--train", numbers)
-    other.assert_ends(4, "read as classes here and numbers .*; expected the same --loss")
+    joiner = ["--join", first.gossip, "--train", numbers]
+    swarm.start("plain", *joiner).await_own_updates()
+    swarm.launch("other", *joiner, "--loss", "logistic").assert_ends(4, "--loss is logistic here and squared")

@@ -96,6 +96,7 @@ def test_a_mixed_table_sorted_by_label_trains_and_predicts_on_the_executors(api,
     np.testing.assert_allclose([row.rawPrediction[1] for row in rows], local.decision_function(new))
 
 
+@pytest.mark.filterwarnings("ignore:class_weight inflates")
 def test_a_pipeline_with_vectors_is_saved_loaded_and_evaluated(api, nodes, distribute, tmp_path):
     from pyspark.ml import Pipeline, PipelineModel
     from pyspark.ml.evaluation import MulticlassClassificationEvaluator

@@ -279,6 +279,11 @@ def test_clients_prefer_an_active_run_to_a_finished_run(swarm):
     new.assert_ends()
 
 
+def test_a_joiner_with_rows_leaves_the_default_ports_to_its_seed(swarm):
+    with Terminal([HOGWILD, "node", "--train", TRAIN, "--join", "localhost", "--out", swarm.directory]) as terminal:
+        terminal.await_text(r"http://\S+:7423")
+
+
 def test_a_seed_node_reports_that_the_default_ports_are_in_use(swarm):
     start_on_port(swarm, "a", 7421, "--expect", 2)
     with Terminal(

@@ -26,7 +26,7 @@ BOOST_AUTO_TEST_CASE(tickets_are_served_in_order_until_the_first_failure) {
 }
 
 BOOST_AUTO_TEST_CASE(exceptions_propagate_and_leave_no_thread_blocked) {
-  for (const int step : {0, 1, 2, 3}) {
+  for (const int step : {0, 1, 2}) {
     const auto reach = [step](int place, int item) {
       if (place == step && item == 20) throw std::bad_alloc();
     };
@@ -38,8 +38,6 @@ BOOST_AUTO_TEST_CASE(exceptions_propagate_and_leave_no_thread_blocked) {
       reach(1, item);
       if (!ticket.wait()) return {};
       reach(2, item);
-      ticket.release();
-      reach(3, item);
       return {};
     };
     BOOST_CHECK_THROW((void)parallel_for_ordered(4, next, work), std::bad_alloc);

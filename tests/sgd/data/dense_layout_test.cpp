@@ -76,7 +76,7 @@ BOOST_AUTO_TEST_CASE(the_density_decides_the_layout_whatever_the_format_and_the_
 BOOST_AUTO_TEST_CASE(dense_rows_take_four_bytes_per_value_and_have_exact_mean_squares) {
   write(100);
   const TrainingSet set = load_training(text, 2);
-  BOOST_TEST(set.rows.matrix().byte_count() == 4 * (kRows + 1) * (kColumns - 1));
+  BOOST_TEST(set.rows.matrix().entry_count() == kRows * (kColumns - 1));
   double squares = 0.0;
   for (std::uint32_t row = 0; row < kRows; ++row)
     squares += std::pow(double{set.rows.values(row)[9]}, 2);

@@ -25,18 +25,15 @@ inline LinearModel dense(LinearModel model) {
 
 struct Outcome {
   std::string lines{};
-  PredictionResult stats{};
+  Result<PredictionStats> stats{};
 
   [[nodiscard]] Metrics metrics() const { return compute_metrics(stats.value().metrics); }
 };
 
-/// Runs a Predictor on a Dataset or on svmlight text, and returns its output and statistics.
-template <class Rows>
-Outcome predict(const LinearModel& model, PredictionFormat format, Rows&& rows,
-                unsigned threads = 1) {
+/// Runs a Predictor on `rows`, and returns its output and statistics.
+inline Outcome predict(const LinearModel& model, PredictionFormat format, const Dataset& rows) {
   Outcome outcome;
-  outcome.stats = Predictor(model, format)
-                      .predict(std::forward<Rows>(rows), threads, make_string_sink(outcome.lines));
+  outcome.stats = Predictor(model, format).predict(rows, outcome.lines);
   return outcome;
 }
 

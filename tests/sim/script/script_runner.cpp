@@ -4,6 +4,7 @@
 #include <array>
 #include <stdexcept>
 
+#include "daemon/load/reading_rules.hpp"
 #include "daemon/node/context/run_options.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/report/report_types.hpp"
@@ -50,7 +51,7 @@ std::optional<SimFile> find_file(const std::string& name) {
   const std::size_t digits = name.find_first_of("123456789");
   return SimFile{.rows = digits == name.npos ? 512 : std::stoull(name.substr(digits)),
                  .features = 32,
-                 .seed = sgd::hash_bytes(std::as_bytes(std::span(name)), 1)};
+                 .seed = sgd::hash_chunk(name)};
 }
 
 /// Returns the options of `hogwild node` with `arguments`. They are cached for the other variants.
@@ -250,6 +251,8 @@ void ScriptRunner::start(const std::string& name, sgd::RunId replaced_run) {
   process.run = daemon::make_run_options(options);
   const std::uint64_t seed = random_();
   if (!options.explicit_options.contains("seed")) process.run.settings.seed = seed;
+  process.run.reading = daemon::state_reading_rules(options, {});
+  process.run.reads_by_job = process.run.brings_rows() && !states_job;
   process.run.replaced_run = replaced_run;
   if (process.run.is_trainer) {
     process.files = {

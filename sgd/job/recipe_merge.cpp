@@ -1,0 +1,159 @@
+#include "sgd/job/recipe_merge.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cassert>
+#include <cmath>
+#include <map>
+#include <set>
+#include <tuple>
+
+#include "sgd/base/spline.hpp"
+#include "sgd/data/features/recipe_fitter.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// Adds `more` to the ascending, distinct `values`.
+template <typename Value>
+void add_distinct(const std::vector<Value>& more, std::vector<Value>& values) {
+  std::vector<Value> all;
+  std::ranges::set_union(values, more, std::back_inserter(all));
+  values = std::move(all);
+}
+
+/// Keeps at most `count` evenly spaced `values`, among them the first and the last.
+template <typename Value>
+void thin_out(std::size_t count, std::vector<Value>& values) {
+  if (values.size() <= count) return;
+  for (std::size_t i = 1; i < count; ++i) values[i] = values[i * (values.size() - 1) / (count - 1)];
+  values.resize(count);
+}
+
+/// Returns the properties in which the recipes of all shards must be equal.
+auto extract_outline(const Recipe& recipe) {
+  std::set<std::string> names;
+  for (const RecipeColumn& column : recipe.columns) names.insert(column.name);
+  for (std::size_t i = 0; i < recipe.crosses.size(); ++i) names.insert(recipe.cross_name(i));
+  return std::tuple(recipe.format, recipe.hash_bits, recipe.ngrams, recipe.label_column, names);
+}
+
+/// One column of the shards that have been added so far.
+struct PooledColumn {
+  RecipeColumn column{.is_empty = true};
+  double rows = 0;
+  bool has_misread_dates = false;  ///< True if the statistics lack a shard for that reason.
+  bool has_several_zones = false;
+
+  /// Adds a shard with `part_rows` rows. Returns false if it reads the column in another way.
+  bool add(const RecipeColumn& part, double part_rows) {
+    if (column.is_empty || (rows == 0 && !part.is_empty)) column = part;
+    if (part.kind == ColumnKind::kIgnored) return true;
+    if (part.kind != column.kind || part.unit != column.unit) return false;
+    // Dates such as 3/4/2026 fit both orders, so a shard with 13/4/2026 decides.
+    if (part.date_order != column.date_order) {
+      has_misread_dates = true;
+      if (part.is_date_order_guessed) return true;
+      if (!column.is_date_order_guessed) return false;
+      column = part;
+      rows = 0;
+    }
+    column.is_date_order_guessed &= part.is_date_order_guessed;
+    add_distinct(part.categories, column.categories);
+    add_distinct(part.knots, column.knots);
+    rows += part_rows;
+    if (!part.range) return true;
+    if (part.type.zone && column.type.zone) add_zone(*part.type.zone);
+    add_numbers(part, part_rows / rows);
+    return part.first_year == column.first_year || centre_century();
+  }
+
+  /// Offsets within an hour are one zone with summer time. Several zones are read in UTC.
+  void add_zone(const TimeZone& part) {
+    auto& [min, max, name] = *column.type.zone;
+    min = std::min(min, part.min_offset_minutes);
+    max = std::max(max, part.max_offset_minutes);
+    has_several_zones |= name != part.name || (name.empty() && max - min > 60);
+    if (has_several_zones) column.type.zone = TimeZone();
+  }
+
+  /// Makes two-digit years stand for those around the range. Returns false if it is too wide.
+  bool centre_century() {
+    const double first = 1970 + column.range->min / 365.25;
+    const double last = 1970 + column.range->max / 365.25;
+    column.first_year =
+        static_cast<unsigned>(std::clamp<double>((first + last) / 2 - 50, 1, kMaxFirstYear));
+    return last - first < 98;
+  }
+
+  void add_numbers(const RecipeColumn& part, double share) {
+    const double shift = part.mean - column.mean;
+    const double within =
+        std::lerp(std::pow(column.deviation, 2), std::pow(part.deviation, 2), share);
+    column.deviation = std::sqrt(within + share * (1 - share) * shift * shift);
+    column.mean += share * shift;
+    const NumberRange range = column.range.value_or(*part.range);
+    column.range = {std::min(range.min, part.range->min), std::max(range.max, part.range->max)};
+    // A shard with one or two values has no knots, but all shards together may need a curve.
+    if (part.kind == ColumnKind::kNumeric && part.knots.empty()) {
+      for (const double end : {part.range->min, part.range->max}) add_distinct({end}, column.knots);
+    }
+    column.calendar |= part.calendar;
+    column.calendar_parts = find_varying_parts(column.calendar);
+    column.is_lenient |= part.is_lenient;
+    column.has_mixed_types |=
+        part.has_mixed_types || (part.type != column.type && !(part.type.zone && column.type.zone));
+  }
+};
+
+void pool_terms(const std::vector<SharedRecipe>& parts, Recipe& all) {
+  std::vector<std::uint32_t> frequency(std::size_t{1} << all.hash_bits);
+  all.document_count = 0;
+  for (const SharedRecipe& part : parts) {
+    all.document_count += part->document_count;
+    for (const auto& [bucket, count] : part->document_frequency) frequency[bucket] += count;
+  }
+  all.document_frequency.clear();
+  for (std::uint32_t bucket = 0; bucket < frequency.size(); ++bucket) {
+    if (frequency[bucket] > 0) all.document_frequency.emplace_back(bucket, frequency[bucket]);
+  }
+}
+
+}  // namespace
+
+std::expected<Recipe, std::string> merge_recipes(const std::vector<SharedRecipe>& parts) {
+  assert(!parts.empty());
+  Recipe all = *parts.front();
+  std::map<std::string, PooledColumn> pooled;
+  bool has_splines = false;
+  for (const SharedRecipe& part : parts) {
+    if (extract_outline(*part) != extract_outline(all))
+      return std::unexpected("the shards differ in their columns, or in options such as --label");
+    add_distinct(part->classes, all.classes);
+    for (const RecipeColumn& column : part->columns) {
+      has_splines |= !column.knots.empty();
+      if (pooled[column.name].add(column, static_cast<double>(part->document_count))) continue;
+      return std::unexpected(fmt::format(
+          "the shards differ in the kind, unit, date order or century of column \"{0}\"; "
+          "correct its values, or use --columns '{0}=KIND'",
+          column.name));
+    }
+  }
+  if (all.classes.size() > kMaxOutputs)
+    return std::unexpected(fmt::format("the shards have more than {} classes", kMaxOutputs));
+  for (RecipeColumn& column : all.columns) {
+    column = std::move(pooled[column.name].column);
+    if (pooled[column.name].has_misread_dates) {  // They may vary where the others do not.
+      column.calendar_parts.fill(true);
+      column.deviation = std::max(column.deviation, 1.0);
+    }
+    thin_out(kMaxCategories, column.categories);  // The others are hashed.
+    if (!has_splines || column.knots.size() < kMinKnots) column.knots.clear();
+    thin_out(kMaxKnots, column.knots);
+  }
+  pool_terms(parts, all);
+  return all;
+}
+
+}  // namespace hogwild::sgd
