@@ -272,7 +272,7 @@ def test_the_report_of_train_shows_names_as_text_and_needs_no_other_file(swarm, 
     assert re.search(r"100.00 %\s+always predicting “.*”: \d\d", report.text("#accuracy-tile"))
     assert re.search(rf"(?m)^{re.escape(HOSTILE)}\s+[1-9]\d\s+0$", report.text(".matrix tbody"))
     assert "higher <b>mass" in report.text("#effects")
-    assert report.curves("#thresholds")["recall"][0] == 1
+    assert report.curves("#thresholds")["recall"][-1] == 1  # the first class is the rarer one
     assert report.page.is_visible("#calibration canvas")
     assert "rows/s" not in report.text("main")
     assert not report.page.is_visible("#throughput")
@@ -351,7 +351,7 @@ def test_it_works_in_many_tabs_and_behind_a_proxy_with_a_path_prefix(swarm, brow
 
 def test_a_finished_run_is_usable_on_a_phone_in_dark_mode(browser, finished_url):
     page = open_tab(browser, finished_url, new_context(browser, 360, 740, dark=True))
-    page.wait_for_text("#loss-tile", "the saved model, after epoch")
+    page.wait_for_text("#loss-tile", "exact passes")
     page.open_details()
     assert page.evaluate("document.documentElement.scrollWidth") == 360, "the page scrolls horizontally"
     assert page.evaluate("getComputedStyle(document.body).backgroundColor") == "rgb(15, 18, 22)"
