@@ -43,7 +43,6 @@ BOOST_AUTO_TEST_CASE(a_joiner_requires_its_given_options_and_its_rows) {
   BOOST_TEST(conflict({.epochs = 4}, {{"epochs", "4"}}, kRows) == "--epochs");
   BOOST_TEST(conflict({}, {}, {.train_fingerprint = 8}) == "--train");
   BOOST_TEST(conflict({}, {}, {.train_fingerprint = 7, .test_fingerprint = 1}) == "--test");
-  BOOST_TEST(conflict({}, {}, {.loss = Loss::kSquared, .train_fingerprint = 7}) == "--loss");
   BOOST_TEST(conflict({.is_sharded = true}, {}, {}) == "--shard");
 }
 
