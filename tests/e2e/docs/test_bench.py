@@ -156,4 +156,4 @@ def test_the_documents_show_the_stored_results(plots, tmp_path):
 
 @pytest.mark.slow
 def test_a_missing_result_is_named(plots):
-    assert "the table summary needs: articles, train on 1" in plots("--results", "none", code=1).stderr
+    assert "the table speed needs: articles, train on 1" in plots("--results", "none", code=1).stderr

@@ -284,8 +284,8 @@ def test_readme_example(swarm, reader):
 @pytest.mark.system
 def test_readme_sections_with_fixed_ports(reader):
     def check_nodes():
-        reader.await_output(reader.screens["hogwild watch"], "identical on both nodes")
-        assert "97.10 %" in reader.screens["curl localhost:7421/"].read()
+        reader.await_output(reader.screens["hogwild watch"], "(?s)accuracy +97.10 %.*identical on both nodes")
+        assert "2 alive" in reader.screens["curl localhost:7421/"].read()
 
     reader.run_guide("README.md", after={"Clusters": check_nodes}, skip={"Python"})
 

@@ -61,8 +61,9 @@ def test_packet_loss_under_full_cpu_load_causes_no_false_failures(lab):
 
 @pytest.mark.timing
 def test_a_broken_link_causes_no_false_failures_and_delays_neither_rounds_nor_termination(lab):
-    # Host 1 is the coordinator and ends the run. Its link to host 2 is cut once the cluster has formed.
+    # Host 1 is the coordinator and ends the run. Its link to host 2 is cut once the run has begun, which needs it.
     start_hosts(lab, "--mode", "sync", "--train", TRAIN, "--expect", HOSTS, "--rate", 2000, *SGD, "--max-time", "12s")
+    lab.nodes[2].await_log("training_started")
     lab.run("partition 1 2")
     results = await_same_result(lab)
     assert [result["unreached"] for result in results] == [[]] * HOSTS
