@@ -5,6 +5,7 @@ import glob
 import importlib
 import os
 import pickle
+import warnings
 
 import pytest
 from customers import np, pd
@@ -176,8 +177,8 @@ def test_a_column_counts_although_the_sample_misses_its_values(nodes, distribute
 
 
 @engines
-@pytest.mark.filterwarnings("ignore:class_weight inflates")
 def test_weights_of_rows_and_of_classes_apply_across_workers(nodes, distribute):
+    warnings.filterwarnings("ignore", "class_weight inflates")
     weights = pd.Series(np.where(X.index < 4000, 0, np.where(Y == "leaves", 3, 0.5)))
     table = distribute(*cut(X.assign(status=Y, weight=weights), 4000, 8000))
     for class_weight, new_weights in [(None, np.where(NEW_Y == "leaves", 3, 0.5)), ("balanced", None)]:

@@ -1,5 +1,7 @@
 """The Spark estimators on a cluster with two executor processes."""
 
+import warnings
+
 import pytest
 from customers import np
 from engines import (
@@ -96,13 +98,13 @@ def test_a_mixed_table_sorted_by_label_trains_and_predicts_on_the_executors(api,
     np.testing.assert_allclose([row.rawPrediction[1] for row in rows], local.decision_function(new))
 
 
-@pytest.mark.filterwarnings("ignore:class_weight inflates")
 def test_a_pipeline_with_vectors_is_saved_loaded_and_evaluated(api, nodes, distribute, tmp_path):
     from pyspark.ml import Pipeline, PipelineModel
     from pyspark.ml.evaluation import MulticlassClassificationEvaluator
     from pyspark.ml.feature import VectorAssembler
     from sklearn.metrics import log_loss
 
+    warnings.filterwarnings("ignore", "class_weight inflates")
     # The assembler makes a sparse or a dense vector of each row, whichever is smaller.
     random = np.random.default_rng(0)
     matrix = random.normal(size=(9000, 8)) * (random.random((9000, 8)) < 0.5)
