@@ -10,7 +10,7 @@ namespace hogwild::daemon {
                                                     const JobInputs& inputs);
 
 /// Returns the options of the joiner `own`, completed by `rules`, and gives `inputs` their recipe.
-/// What the joiner's user gave stays, so that it is checked against the job later. Fails with
+/// The joiner keeps its explicit options, which are checked against the job later. Fails with
 /// kRefused if a rule is invalid, or if an option contradicts the recipe.
 [[nodiscard]] DataResult<LearnOptions> apply_reading_rules(const sgd::ReadingRules& rules,
                                                            const NodeOptions& own,

@@ -58,7 +58,7 @@ struct TrainingData {
 [[nodiscard]] std::uint64_t make_download_id(const sgd::RunConstants& constants,
                                              sgd::DataSplit split);
 
-/// What the caller of a RowLoader contributes, besides the job.
+/// Holds the parameters of a RowLoader that do not belong to the job.
 struct LoadContext {
   sgd::LoadProgress* progress = nullptr;
   /// Set by a node, which can read segments while it trains. Otherwise even --split reads all rows.

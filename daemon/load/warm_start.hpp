@@ -20,7 +20,7 @@ struct WarmStartModel {
 
 struct TrainingData;
 
-/// What a job has been given besides its options. Each member may be null.
+/// Holds the inputs of a job other than its options. Each member may be null.
 struct JobInputs {
   std::shared_ptr<const WarmStartModel> initial{};
   sgd::SharedRecipe recipe{};  ///< From --recipe, or else from the --init model.

@@ -21,7 +21,7 @@ struct HashedNames {
   std::string joined{};  ///< The name of each of `features`, terminated by a zero byte.
 };
 
-/// What a Source has found out about its input, apart from the rows.
+/// Holds the facts that a Source has found in its input, apart from the rows.
 struct SourceFindings {
   std::shared_ptr<const Recipe> recipe{};  ///< Null unless it converts a table or text.
   HashedNames names{};

@@ -8,7 +8,7 @@
 
 namespace hogwild::sgd {
 
-/// What all rows together say about one feature. Rows of weight 0 only make a feature occur.
+/// Holds the totals of one feature over all rows. Rows of weight 0 only make a feature occur.
 struct FeatureTotal {
   static constexpr std::uint32_t kAbsent = UINT32_MAX;
   static constexpr unsigned kKeyBits = 31;
