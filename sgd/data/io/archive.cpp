@@ -11,6 +11,7 @@
 
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/strings.hpp"
+#include "sgd/base/text_buffer.hpp"
 
 namespace hogwild::sgd {
 namespace {
