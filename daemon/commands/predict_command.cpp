@@ -105,78 +105,40 @@ sgd::PredictionFormat select_prediction_format(const Options& options) {
   return options.scores ? sgd::PredictionFormat::kScores : sgd::PredictionFormat::kLabels;
 }
 
-using sgd::PredictionResult;
-
-PredictionResult to_prediction_failure(const sgd::DataError& error) {
-  return std::unexpected(sgd::PredictionError{.is_data_error = true, .message = error.message()});
-}
-
-/// Predicts the numeric rows of `input`, one batch at a time.
-PredictionResult predict_rows(const sgd::DataSource& input, const sgd::Predictor& predictor,
-                              const LearnOptions& learn, const sgd::ByteSink& write,
-                              LoadDisplay& display) {
-  const sgd::InputSchema trained = predictor.model().input();
-  const auto validate = [&](const sgd::InputSchema& given) -> sgd::Result<void> {
-    const auto valid = sgd::validate_input(trained, given, !learn.recipe.empty());
-    if (!valid) return sgd::file_error(input.name(), valid.error());
-    return {};
-  };
+/// Predicts the rows of `input`, and prints the warnings. If the input has exactly one class that
+/// `recipe` lacks, appends its name to `classes`.
+sgd::PredictionResult predict_input(const Options& options, const sgd::DataSource& input,
+                                    const sgd::Predictor& predictor,
+                                    const sgd::SharedRecipe& recipe,
+                                    std::optional<sgd::TableFormat> table, OutputFile& output,
+                                    std::vector<std::string>& classes) {
+  const sgd::LinearModel& model = predictor.model();
+  const bool is_converted = !options.learn.recipe.empty();
   // Text in another format would otherwise be reported as malformed.
-  if (const auto valid = validate({}); !valid && input.kind == sgd::DataSource::Kind::kSvmlight)
-    return to_prediction_failure(valid.error());
-  const auto source = sgd::open_source(input);
-  if (!source) return to_prediction_failure(source.error());
+  if (const auto valid = sgd::validate_input(model.input(), {}, is_converted);
+      !valid && input.kind == sgd::DataSource::Kind::kSvmlight)
+    return sgd::to_prediction_failure({.file = input.name(), .reason = valid.error()});
+  const auto source = sgd::open_source(input, {.recipe = recipe,
+                                               .fitting = {.csv = options.learn.recipe_options.csv},
+                                               .use = sgd::TableUse::kPredict,
+                                               .model_features = model.feature});
+  if (!source) return sgd::to_prediction_failure(source.error());
 
-  // Batches access these three variables only in their turn, one at a time.
-  sgd::PredictionStats sum;
-  sgd::InputSchema given;
-  sgd::WriteResult written;
-  const auto predict = [&](sgd::Dataset batch,
-                           const sgd::OrderedTicket& turn) -> sgd::Result<void> {
-    if (auto valid = validate(sgd::InputSchema::from_rows({&batch, 1})); !valid) return valid;
-    std::string lines;
-    auto stats = predictor.predict(batch, lines);
-    if (!stats) return std::unexpected(stats.error());
-    if (!turn.wait()) return {};
-    sum += std::move(*stats);
-    given.add(batch);
-    written = write(lines);
-    return written ? sgd::Result<void>() : sgd::file_error(batch.name, written.error());
-  };
-  const auto done =
-      sgd::stream_rows(**source, input.path, {learn.threads, display.progress()}, predict);
-  if (!written) return std::unexpected(sgd::PredictionError{.message = written.error()});
-  if (!done) return to_prediction_failure(done.error());
-  display.finish();
-  if (const auto note = sgd::describe_input_assumption(trained, given))
-    report_data_warning(input.name() + ": " + *note);
-  return sum;
-}
-
-/// Predicts the records of CSV or text input, and prints the warnings. If the input has exactly one
-/// label that the model does not know, appends its name to `classes`.
-PredictionResult predict_records(const Options& options, const sgd::DataSource& source,
-                                 const sgd::LinearModel& model, const sgd::Recipe& recipe,
-                                 const sgd::ByteSink& write, std::vector<std::string>& classes,
-                                 LoadDisplay& display) {
-  const auto table =
-      sgd::can_predict_table(model) ? find_table_format(options.output) : std::nullopt;
   // Keep the input's byte order mark, which Excel needs to detect UTF-8.
-  if (table && sgd::read_file_prefix(options.data, 3) == sgd::kByteOrderMark) {
-    static_cast<void>(write(sgd::kByteOrderMark));
-  }
-  auto result = sgd::predict_table(model, recipe, sgd::TableInput(source.path),
-                                   {.format = select_prediction_format(options),
-                                    .table = table,
-                                    .csv = options.learn.recipe_options.csv,
-                                    .threads = options.learn.threads,
-                                    .progress = display.progress()},
-                                   write);
+  if (table && sgd::read_file_prefix(options.data, 3) == sgd::kByteOrderMark)
+    static_cast<void>(output.write(sgd::kByteOrderMark));
+  LoadDisplay display("predicting");
+  if (is_terminal(options.output)) display.finish();  // The predictions show the progress.
+  auto stats =
+      sgd::predict_source(**source, input.name(), predictor,
+                          {table, is_converted, {options.learn.threads, display.progress()}},
+                          [&output](std::string_view lines) { return output.write(lines); });
   display.finish();
-  if (!result) return std::unexpected(result.error());
-  for (const std::string& warning : result->warnings) report_data_warning(warning);
-  if (result->unknown_labels.size() == 1) classes.push_back(result->unknown_labels.front());
-  return std::move(result->stats);
+  if (!stats) return stats;
+  const sgd::SourceFindings& findings = (*source)->findings();
+  for (const std::string& warning : findings.warnings) report_data_warning(warning);
+  if (findings.unknown_classes.size() == 1) classes.push_back(findings.unknown_classes.front());
+  return stats;
 }
 
 /// Returns true if the lines of `predictor` are also a valid table, of one column.
@@ -209,8 +171,7 @@ int run_predict(const Options& options) {
       return report_error("predict", sgd::kThresholdRequirement, kBadData);
     model->threshold = options.learn.settings.threshold;
   }
-  std::optional<sgd::Recipe> recipe;
-  if (model->recipe) recipe = *model->recipe;
+  const auto recipe = model->recipe ? std::make_shared<sgd::Recipe>(*model->recipe) : nullptr;
   if (recipe && !options.learn.recipe.empty()) {
     const auto given = sgd::load_recipe(options.learn.recipe.string());
     if (!given) return report_error("predict", given.error().message(), kBadData);
@@ -242,28 +203,24 @@ int run_predict(const Options& options) {
   }
   const auto report = OutputFile::open_optional(options.report);
   if (!report) return report_error("predict", report.error(), kFailed);
-  // predict_rows() checks numeric rows as they are read.
+  // predict_source() checks numeric rows as they are read.
   if (const auto valid =
           sgd::validate_input(model->input(), {source->format}, /*is_converted=*/true);
       !valid) {
     return report_error("predict", source->path + ": " + valid.error(), kBadData);
   }
   std::vector<std::string> classes = source->format ? recipe->classes : model->class_names;
-  const sgd::Predictor predictor(*model, select_prediction_format(options), classes);
-  const bool is_table =
-      (source->format && sgd::can_predict_table(*model)) || writes_single_column(predictor);
-  if (find_table_format(options.output) && !is_table)
+  const auto table = source->format && sgd::can_predict_table(*model)
+                         ? find_table_format(options.output)
+                         : std::nullopt;
+  const sgd::Predictor predictor(*model, select_prediction_format(options), classes,
+                                 table ? sgd::kUnitSeparator : '\0');
+  if (find_table_format(options.output) && !table && !writes_single_column(predictor))
     return report_error("predict", "--output: only the predictions for CSV form a table; use .txt",
                         kUsage);
   const auto output = OutputFile::open(options.output, OutputFile::CompressionMode::kByExtension);
   if (!output) return report_error("predict", output.error(), kFailed);
-  const sgd::ByteSink write = [&output](std::string_view lines) { return (*output)->write(lines); };
-  LoadDisplay display("predicting");
-  if (is_terminal(options.output)) display.finish();  // The predictions show the progress.
-  auto stats = source->kind == sgd::DataSource::Kind::kCsvOrText
-                   ? predict_records(options, *source, *model, *recipe, write, classes, display)
-                   : predict_rows(*source, predictor, options.learn, write, display);
-  display.finish();
+  auto stats = predict_input(options, *source, predictor, recipe, table, **output, classes);
   if (!stats) {
     const bool may_be_csv_or_text =
         stats.error().is_data_error && source->kind == sgd::DataSource::Kind::kSvmlight && recipe;

@@ -11,6 +11,7 @@
 #include "daemon/serving/json_output.hpp"
 #include "daemon/serving/json_rows.hpp"
 #include "sgd/data/formats/svmlight.hpp"
+#include "sgd/data/io/line_reader.hpp"
 #include "sgd/model/feature_importance.hpp"
 #include "sgd/model/prediction_table.hpp"
 

@@ -2,24 +2,34 @@
 
 #include <algorithm>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <utility>
 
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/parallel.hpp"
-#include "sgd/data/features/row_converter.hpp"
+#include "sgd/data/features/input_schema.hpp"
 
 namespace hogwild::sgd {
 namespace {
+
+char choose_output_delimiter(TableFormat format, const TableFile& input) {
+  if (format == TableFormat::kTsv) return '\t';
+  if (input.dialect.delimiter != '\t') return input.dialect.delimiter;
+  return input.decimal_separator == ',' ? ';' : ',';
+}
 
 /// Appends the Predictor's lines to the records of CSV chunks, as new columns.
 /// Thread safety: join() may be called concurrently.
 class TableJoiner {
  public:
-  /// Creates a joiner whose output has the columns and the syntax of `first`, but `delimiter`.
+  /// Creates a joiner whose output has the columns and the syntax of `first`, in `format`.
   TableJoiner(const Predictor& predictor, const Recipe& recipe,
-              std::shared_ptr<const TableFile> first, char delimiter)
-      : predictor_(predictor), recipe_(recipe), first_(std::move(first)), delimiter_(delimiter) {}
+              std::shared_ptr<const TableFile> first, TableFormat format)
+      : predictor_(predictor),
+        recipe_(recipe),
+        first_(std::move(first)),
+        delimiter_(choose_output_delimiter(format, *first_)) {}
 
   /// Returns the header line, or nothing if the input has none.
   [[nodiscard]] std::string format_header() const {
@@ -85,72 +95,51 @@ class TableJoiner {
   bool fits_float_ = predictor_.model().find_label_offset() == 0.0;
 };
 
-std::unexpected<PredictionError> to_prediction_error(const DataError& error) {
-  return std::unexpected(PredictionError{.is_data_error = true, .message = error.message()});
-}
-
-char choose_output_delimiter(TableFormat format, const TableFile& input) {
-  if (format == TableFormat::kTsv) return '\t';
-  if (input.dialect.delimiter != '\t') return input.dialect.delimiter;
-  return input.decimal_separator == ',' ? ';' : ',';
-}
-
 }  // namespace
 
 std::string format_prediction_table(const Predictor& predictor, const Recipe& recipe,
                                     const TableChunk& chunk, std::string_view lines) {
-  const TableJoiner joiner(predictor, recipe, chunk.file,
-                           choose_output_delimiter(TableFormat::kCsv, *chunk.file));
+  const TableJoiner joiner(predictor, recipe, chunk.file, TableFormat::kCsv);
   return joiner.format_header() + joiner.join(chunk, lines);
 }
 
-std::expected<TablePrediction, PredictionError> predict_table(const LinearModel& model,
-                                                              const Recipe& recipe,
-                                                              const TableInput& input,
-                                                              const TablePredictionOptions& options,
-                                                              const ByteSink& write) {
-  const Predictor predictor(model, options.format, recipe.classes,
-                            options.table ? kUnitSeparator : '\0');
-  const RowConverter converter(recipe,
-                               {.use = TableUse::kPredict, .model_features = model.feature});
-  TableStream stream(input, {recipe.format, options.csv, &recipe}, options.progress);
+PredictionResult predict_source(Source& source, const std::string& name, const Predictor& predictor,
+                                const PredictionOptions& options, const ByteSink& write) {
+  const InputSchema trained = predictor.model().input();
+  const SharedRecipe recipe = source.findings().recipe;
   std::optional<TableJoiner> joiner;
-  const auto next = [&] {
-    auto chunk = stream.next();
-    if (chunk && options.table && !joiner)
-      joiner.emplace(predictor, recipe, chunk->file,
-                     choose_output_delimiter(*options.table, *chunk->file));
-    return chunk;
-  };
-  // Chunks access these three variables only in their turn, one chunk at a time.
-  TablePrediction result;
-  TableStats observed;
-  bool is_first = true;
-  const auto predict = [&](const TableChunk& chunk,
-                           OrderedTicket& turn) -> std::expected<void, PredictionError> {
-    auto converted = converter.convert(chunk);
-    if (!converted) return to_prediction_error(converted.error());
+  std::once_flag has_joiner;
+  // Batches access these three variables only in their turn, one at a time.
+  PredictionStats sum;
+  InputSchema given;
+  WriteResult written;
+  const auto predict = [&](Dataset batch, const OrderedTicket& turn) -> Result<void> {
+    const auto valid = validate_input(trained, InputSchema::from_rows({&batch, 1}),
+                                      recipe || options.is_converted);
+    if (!valid) return file_error(name, valid.error());
     std::string lines;
-    auto stats = predictor.predict(converted->rows, lines);
-    if (!stats) return to_prediction_error(stats.error());
-    if (joiner) lines = joiner->join(chunk, lines);
+    auto stats = predictor.predict(batch, lines);
+    if (!stats) return std::unexpected(stats.error());
+    if (options.table) {
+      // Files are read one at a time, so the earliest batch is from the first file with rows.
+      std::call_once(has_joiner, [&] {
+        joiner.emplace(predictor, *recipe, batch.records->file, *options.table);
+      });
+      lines = joiner->join(*batch.records, lines);
+    }
     if (!turn.wait()) return {};
-    if (std::exchange(is_first, false) && joiner) lines.insert(0, joiner->format_header());
-    result.stats += std::move(*stats);
-    observed.merge(std::move(converted->stats));
-    const WriteResult written = write(lines);
-    if (!written) return std::unexpected(PredictionError{.message = written.error()});
-    return {};
+    if (joiner && sum.rows == 0) lines.insert(0, joiner->format_header());
+    sum += std::move(*stats);
+    given.add(batch);
+    written = write(lines);
+    return written ? Result<void>() : file_error(name, written.error());
   };
-  if (auto done = parallel_for_ordered(options.threads, next, predict); !done)
-    return std::unexpected(done.error());
-  if (!stream.status()) return to_prediction_error(stream.status().error());
-  if (observed.rows == 0) return to_prediction_error(stream.no_rows_error());
-  result.warnings = stream.notes();
-  std::ranges::move(describe_invalid_values(recipe, observed), std::back_inserter(result.warnings));
-  std::ranges::move(describe_novel_values(recipe, observed), std::back_inserter(result.warnings));
-  for (const auto& [label, occurrences] : observed.labels) result.unknown_labels.push_back(label);
-  return result;
+  const auto done = stream_rows(source, name, options.reading, predict);
+  if (!written) return std::unexpected(PredictionError{.message = written.error()});
+  if (!done) return to_prediction_failure(done.error());
+  if (const auto note = describe_input_assumption(trained, given); note && !recipe)
+    source.findings().warnings.push_back(name + ": " + *note);
+  return sum;
 }
 
 }  // namespace hogwild::sgd

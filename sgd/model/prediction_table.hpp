@@ -1,13 +1,12 @@
 #pragma once
 
-#include <expected>
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "sgd/base/error.hpp"
+#include "sgd/data/dataset/source.hpp"
 #include "sgd/data/features/recipe.hpp"
-#include "sgd/data/features/table_stream.hpp"
+#include "sgd/data/features/table_file.hpp"
 #include "sgd/model/model_file.hpp"
 #include "sgd/model/predictor.hpp"
 
@@ -24,37 +23,29 @@ enum class TableFormat : std::uint8_t { kCsv, kTsv };
   return model.input().format == InputFormat::kCsv && !model.is_multilabel;
 }
 
-/// The settings of predict_table().
-struct TablePredictionOptions {
-  PredictionFormat format = PredictionFormat::kLabels;
+/// The settings of predict_source().
+struct PredictionOptions {
   /// If set, the output is the input table with more columns: `predicted_` plus the name of the
   /// label column, and then any scores or probabilities. It has the decimal
-  /// separator of the first input file. REQUIRES: can_predict_table().
+  /// separator of the first input file.
+  /// REQUIRES: can_predict_table(); the source is a table; the predictor has kUnitSeparator.
   std::optional<TableFormat> table{};
-  CsvOptions csv{};
-  unsigned threads = 1;
-  LoadProgress* progress = nullptr;  ///< If not null, counts the bytes read.
+  bool is_converted = false;  ///< True if numeric rows are known to come from the model's recipe.
+  ReadOptions reading{};
 };
 
-/// The result of predict_table().
-struct TablePrediction {
-  PredictionStats stats{};
-  /// Lines for the user about guesses, invalid values, and values that are unlike the training
-  /// data.
-  std::vector<std::string> warnings{};
-  std::vector<std::string> unknown_labels{};  ///< The sorted labels that the model does not know.
-};
-
-/// Predicts every record of the CSV or text `input`, and passes exactly one result per record to
-/// `write`, in input order. Each thread holds only one chunk of the input in memory.
+/// Predicts every row of `source`, which is called `name`, and passes exactly one result per row to
+/// `write`, in input order. Each thread holds only one batch in memory. Warnings go to the findings
+/// of the source.
 ///
-/// `recipe` is the recipe of `model`. Returns an error if the input is invalid or has no records,
-/// or if `write` fails; the results of earlier chunks have then been written.
-[[nodiscard]] std::expected<TablePrediction, PredictionError> predict_table(
-    const LinearModel& model, const Recipe& recipe, const TableInput& input,
-    const TablePredictionOptions& options, const ByteSink& write);
+/// Returns an error if the input is invalid, has no rows or does not fit the model, or if `write`
+/// fails. REQUIRES: a table was opened with the model's recipe, for TableUse::kPredict.
+[[nodiscard]] PredictionResult predict_source(Source& source, const std::string& name,
+                                              const Predictor& predictor,
+                                              const PredictionOptions& options,
+                                              const ByteSink& write);
 
-/// Returns the CSV that predict_table() writes for an input of one `chunk`. `lines` is the output
+/// Returns the CSV that predict_source() writes for an input of one `chunk`. `lines` is the output
 /// of `predictor` for its rows. REQUIRES: the predictor's separator is kUnitSeparator.
 [[nodiscard]] std::string format_prediction_table(const Predictor& predictor, const Recipe& recipe,
                                                   const TableChunk& chunk, std::string_view lines);

@@ -7,7 +7,7 @@
 //                       model_file.hpp reads and writes it, and liblinear.hpp exports it.
 //   Predictor           scores a batch of rows, and writes one line per row. If the
 //                       rows have labels, it also returns PredictionStats.
-//   predict_table()     streams CSV or text through the model's recipe and a Predictor.
+//   predict_source()    streams the rows of any Source through a Predictor.
 //   FeatureImportance   describes the features and columns that affect predictions most.
 //
 // sgd/job/export_model.hpp converts the Weights of a run to a LinearModel. `hogwild predict` gets
@@ -59,6 +59,11 @@ struct PredictionError {
 
 /// The statistics of a complete prediction pass, or the error that stopped it.
 using PredictionResult = std::expected<PredictionStats, PredictionError>;
+
+/// Returns the result of a prediction pass that `error` in the input has stopped.
+[[nodiscard]] inline PredictionResult to_prediction_failure(const DataError& error) {
+  return std::unexpected(PredictionError{.is_data_error = true, .message = error.message()});
+}
 
 /// The prediction for one row. The views are valid only during the call that receives them.
 struct RowPrediction {

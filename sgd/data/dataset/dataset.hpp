@@ -16,6 +16,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <limits>
+#include <memory>
 #include <span>
 #include <string>
 #include <vector>
@@ -63,6 +64,8 @@ struct ExtraLabel {
   friend bool operator==(const ExtraLabel&, const ExtraLabel&) = default;
 };
 
+struct TableChunk;
+
 /// Labeled rows in the order of their source, with the source's feature ids and labels.
 ///
 /// It is move-only. encode_rows() converts it to the form that is used for training.
@@ -77,6 +80,8 @@ struct Dataset {
   LineNumbers lines{};                     ///< maps rows to lines of the source text
   std::uint64_t lines_before = 0;          ///< the lines from `first_byte` to the start of `lines`
   std::uint64_t first_byte = 0;            ///< where the rows' segment starts in a text file
+  /// The text of the rows, one record each, if they come from a table and are read for prediction.
+  std::shared_ptr<const TableChunk> records{};
 
   [[nodiscard]] std::size_t row_count() const { return rows.row_count(); }
   /// Returns true if some row has a weight other than 1.

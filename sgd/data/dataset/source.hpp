@@ -25,8 +25,9 @@ struct HashedNames {
 struct SourceFindings {
   std::shared_ptr<const Recipe> recipe{};  ///< Null unless it converts a table or text.
   HashedNames names{};
-  std::vector<std::string> summary{};   ///< Lines for the user that list the columns.
-  std::vector<std::string> warnings{};  ///< Lines for the user about possible mistakes.
+  std::vector<std::string> summary{};          ///< Lines for the user that list the columns.
+  std::vector<std::string> warnings{};         ///< Lines for the user about possible mistakes.
+  std::vector<std::string> unknown_classes{};  ///< Sorted labels to predict that `recipe` lacks.
 };
 
 /// The resources for reading rows.

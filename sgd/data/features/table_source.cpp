@@ -6,6 +6,7 @@
 #include <map>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -79,11 +80,13 @@ class TableSource final : public Source {
     if (!reader.status()) return reader.status();
 
     TableStats stats;
-    const auto convert = [&](const TableChunk& chunk, OrderedTicket& ticket) -> Result<void> {
+    const auto convert = [&](TableChunk chunk, OrderedTicket& ticket) -> Result<void> {
       if (chunk.file->names.empty()) return {};  // The file has only blank lines.
       auto converted = converter_->convert(chunk, names_ ? &*names_ : nullptr);
       if (!converted) return std::unexpected(locate_error(*text, converted.error()));
       converted->rows.first_byte = text->first;
+      if (options_.use == TableUse::kPredict)
+        converted->rows.records = std::make_shared<const TableChunk>(std::move(chunk));
       const Result<void> taken = sink(std::move(converted->rows), ticket);
       if (!taken || !ticket.wait()) return taken;
       stats.merge(std::move(converted->stats));
@@ -101,11 +104,7 @@ class TableSource final : public Source {
 
   Result<bool> confirm() override {
     TableStats stats;
-    SyntaxNotes syntax;
-    for (Segment& segment : segments_) {
-      stats.merge(std::exchange(segment.stats, {}));
-      if (segment.syntax) syntax.add(*segment.syntax);
-    }
+    for (Segment& segment : segments_) stats.merge(std::exchange(segment.stats, {}));
     if (fitter_) {
       const Result<bool> is_confirmed = confirm_recipe(stats);
       if (!is_confirmed || !*is_confirmed) return is_confirmed;
@@ -113,7 +112,7 @@ class TableSource final : public Source {
       return std::unexpected(valid.error());
     }
     if (names_) findings().names = names_->list();
-    add_warnings("", syntax.lines());
+    warn_of_syntax();
     warn_of_values(stats);
     return true;
   }
@@ -174,7 +173,8 @@ class TableSource final : public Source {
     // The ranges do not cover the segments of other nodes yet, so they must not clamp any value.
     recipe_ = options_.is_divided ? copy_without_ranges(recipe) : recipe;
     const ConversionOptions given{.use = options_.is_divided ? TableUse::kTrainShare : options_.use,
-                                  .skips_unlabeled = options_.fitting.needs_labels};
+                                  .skips_unlabeled = options_.fitting.needs_labels,
+                                  .model_features = options_.model_features};
     converter_.emplace(*recipe_, fitter_ ? fitter_->conversion_options() : given);
     if (options_.finds_names) names_.emplace(*recipe_);
   }
@@ -204,6 +204,9 @@ class TableSource final : public Source {
   /// Checks `stats` against a recipe that cannot be corrected, and widens its ranges.
   Result<void> observe(const TableStats& stats) {
     if (options_.use == TableUse::kTest) return reject_third_class(*recipe_, stats);
+    if (options_.use == TableUse::kPredict) {
+      for (const auto& [label, rows] : stats.labels) findings().unknown_classes.push_back(label);
+    }
     if (options_.use == TableUse::kTrain) {
       const auto widened = std::make_shared<Recipe>(*findings().recipe);
       widen_ranges(stats, *widened);
@@ -250,12 +253,25 @@ class TableSource final : public Source {
     for (const std::string& line : lines) findings().warnings.push_back(prefix + line);
   }
 
+  /// Adds the notes on the syntax of the files. A note that they share appears once.
+  void warn_of_syntax() {
+    std::set<std::string> seen;
+    for (const Segment& segment : segments_) {
+      if (!segment.syntax) continue;
+      for (const std::string& note : segment.syntax->notes) {
+        if (seen.insert(note).second) add_warnings(segment.syntax->name + ": ", {note});
+      }
+    }
+  }
+
   void warn_of_values(const TableStats& stats) {
     const Recipe& recipe = *findings().recipe;
     const bool is_test = options_.use == TableUse::kTest;
     const std::string place = options_.is_divided ? "in this node's share, " : input_.name + ": ";
     const std::string prefix = is_test || options_.is_divided ? place : "";
     add_warnings(prefix, describe_invalid_values(recipe, stats));
+    if (options_.use == TableUse::kPredict)
+      return add_warnings(prefix, describe_novel_values(recipe, stats));
     add_warnings(prefix, is_test ? describe_novel_values(recipe, stats)
                                  : describe_unused_columns(recipe, stats));
     const bool needs_labels = options_.fitting.needs_labels;

@@ -15,10 +15,11 @@ struct SourceOptions {
   bool is_divided = false;
   SharedRecipe recipe{};            ///< If null, a recipe is fitted on a sample of the input.
   RecipeOptions fitting{};          ///< With a given recipe, only `csv` and `needs_labels` apply.
-  TableUse use = TableUse::kTrain;  ///< The purpose of the rows. Never kFit or kPredict.
+  TableUse use = TableUse::kTrain;  ///< The purpose of the rows. Never kFit.
   bool finds_names = false;         ///< If true, SourceFindings::names is filled in.
   unsigned threads = 1;             ///< For fitting.
   TempFileFactory create_file{};  ///< Stores a large pipe, which fitting must read more than once.
+  std::optional<std::span<const std::uint32_t>> model_features{};  ///< See ConversionOptions.
 };
 
 /// Returns the source of the CSV or text files that `path` expands to. Its findings have the recipe

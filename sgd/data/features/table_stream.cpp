@@ -93,14 +93,21 @@ Result<void> sample_file(const std::string& path, const std::shared_ptr<const Ta
 /// Reads all of `input` into `sample`. Returns false if it is too large for that.
 Result<bool> sample_everything(const TableInput& input, const TableHints& hints,
                                TableSample& sample) {
-  TableStream stream(input, hints);
+  std::shared_ptr<const TableFile> first;
   std::uint64_t bytes = 0;
-  while (auto chunk = stream.next()) {
-    bytes += sample.chunks.emplace_back(std::move(*chunk)).text.size();
-    if (bytes > kMaxCompleteBytes) return false;
+  for (const TableInput::File& file : input.files) {
+    TableFileReader reader(file, hints, first.get(), input.files.size() > 1);
+    if (!reader.status()) return std::unexpected(reader.status().error());
+    if (reader.file()->names.empty()) continue;  // The file has only blank lines.
+    if (!first) first = reader.file();
+    while (auto chunk = reader.next()) {
+      bytes += sample.chunks.emplace_back(std::move(*chunk)).text.size();
+      if (bytes > kMaxCompleteBytes) return false;
+    }
+    if (!reader.status()) return std::unexpected(reader.status().error());
   }
-  if (!stream.status()) return std::unexpected(stream.status().error());
-  if (sample.chunks.empty()) return std::unexpected(stream.no_rows_error());
+  if (sample.chunks.empty())
+    return std::unexpected(empty_table_error(input.name, hints.format, first != nullptr));
   return true;
 }
 
@@ -267,37 +274,6 @@ std::optional<TableChunk> TableFileReader::read_chunk() {
   chunk.line_count = count_newlines(text) + (text.ends_with('\n') ? 0 : 1);
   line_count_ += chunk.line_count;
   return chunk;
-}
-
-TableStream::TableStream(const TableInput& input, const TableHints& hints, LoadProgress* progress)
-    : input_(input), hints_(hints), progress_(progress) {
-  if (progress == nullptr) return;
-  for (const auto& file : input.files) progress->total_bytes += regular_file_size(file.path);
-}
-
-std::optional<TableChunk> TableStream::next() {
-  while (status_) {
-    if (reader_) {
-      auto chunk = reader_->next();
-      if (chunk && !chunk->file->names.empty()) {
-        notes_.add(*chunk->file);
-        return chunk;
-      }
-      status_ = reader_->status();
-      if (chunk) continue;  // The file has only blank lines.
-    }
-    if (!status_ || next_file_ == input_.files.size()) break;
-    open_next_file();
-  }
-  return std::nullopt;
-}
-
-void TableStream::open_next_file() {
-  reader_.emplace(input_.files[next_file_++], hints_, first_.get(), input_.files.size() > 1,
-                  progress_);
-  status_ = reader_->status();
-  if (!status_ || reader_->file()->names.empty()) return;
-  if (!first_) first_ = reader_->file();
 }
 
 DataError empty_table_error(std::string name, InputFormat format, bool has_header) {

@@ -4,7 +4,6 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -76,54 +75,8 @@ class TableFileReader {
   Result<void> status_;
 };
 
-/// Collects the notes on the syntax of several files. A note that they share appears once.
-class SyntaxNotes {
- public:
-  void add(const TableFile& file) {
-    for (const std::string& note : file.notes) {
-      if (seen_.insert(note).second) lines_.push_back(file.name + ": " + note);
-    }
-  }
-  [[nodiscard]] const std::vector<std::string>& lines() const { return lines_; }
-
- private:
-  std::set<std::string> seen_;
-  std::vector<std::string> lines_;
-};
-
 /// Returns the error for the input `name` without rows. `has_header` says that a file has columns.
 [[nodiscard]] DataError empty_table_error(std::string name, InputFormat format, bool has_header);
-
-/// Reads all files of a TableInput, one after the other, as chunks of whole records.
-/// Thread safety: calls must not overlap.
-class TableStream {
- public:
-  /// Creates a stream of `input`. `input` and the recipe in `hints` must outlive it.
-  TableStream(const TableInput& input, const TableHints& hints, LoadProgress* progress = nullptr);
-
-  /// Returns the next chunk, or nullopt at the end of the last file or after an error.
-  [[nodiscard]] std::optional<TableChunk> next();
-  /// Returns the error that ended the stream, or success.
-  [[nodiscard]] const Result<void>& status() const { return status_; }
-  /// Returns the notes on the syntax of the files so far.
-  [[nodiscard]] const std::vector<std::string>& notes() const { return notes_.lines(); }
-  /// Returns the error for an input that has turned out to have no rows.
-  [[nodiscard]] DataError no_rows_error() const {
-    return empty_table_error(input_.name, hints_.format, first_ != nullptr);
-  }
-
- private:
-  void open_next_file();
-
-  const TableInput& input_;
-  TableHints hints_;
-  LoadProgress* progress_;
-  std::optional<TableFileReader> reader_;
-  std::shared_ptr<const TableFile> first_;  ///< The first file that has columns.
-  std::size_t next_file_ = 0;
-  SyntaxNotes notes_;
-  Result<void> status_;
-};
 
 /// Moves both ends of a byte range of an uncompressed file forward to the next start of a record.
 /// Adjacent ranges stay adjacent, so each record belongs to exactly one of them.

@@ -20,15 +20,14 @@ TableFile inspect(std::string_view text, const TableHints& hints = {}) {
 
 /// Returns the records of the input `path`, with '|' between their fields.
 Result<Strings> read_records(const std::string& path) {
-  const TableInput input(path);
-  TableStream stream(input, {});
+  const auto sample = sample_table(TableInput(path), {});
+  if (!sample) return std::unexpected(sample.error());
   Strings all;
-  while (const auto chunk = stream.next()) {
-    RecordCursor records(*chunk);
+  for (const TableChunk& chunk : sample->chunks) {
+    RecordCursor records(chunk);
     while (records.next()) all.push_back(fmt::format("{}", fmt::join(records.fields(), "|")));
     if (!records.status()) return std::unexpected(records.status().error());
   }
-  if (!stream.status()) return std::unexpected(stream.status().error());
   return all;
 }
 

@@ -11,12 +11,17 @@ namespace {
 /// A fixture with a model whose score for "yes" is (a − 2), or −5 if a is missing.
 struct TableModel : Tables {
   /// Returns the output for the table `text`, or the error message, and sets `warnings`.
-  std::string predict_csv(std::string_view text, const TablePredictionOptions& options = {}) {
+  std::string predict_csv(std::string_view text, const PredictionOptions& options = {},
+                          PredictionFormat format = PredictionFormat::kLabels) {
+    const std::string path = write_file("g", text);
+    const auto source =
+        valid(open_table(path, InputFormat::kCsv,
+                         {.recipe = std::make_shared<Recipe>(recipe), .use = TableUse::kPredict}));
+    const Predictor predictor(model, format, recipe.classes, options.table ? kUnitSeparator : '\0');
     std::string out;
-    const auto result = predict_table(model, recipe, TableInput(write_file("g", text)), options,
-                                      make_string_sink(out));
+    const auto result = predict_source(*source, path, predictor, options, make_string_sink(out));
     if (!result) return result.error().message;
-    warnings = result->warnings;
+    warnings = source->findings().warnings;
     return out;
   }
 
@@ -31,7 +36,7 @@ BOOST_AUTO_TEST_CASE(every_record_gets_exactly_one_result) {
   BOOST_TEST(predict_csv("a,label,note\n3,,\"two\nlines\"\n,,\n1,no,\n,,\n") ==
              "yes\nno\nno\nno\n");
   // With one column, a blank line is a missing value.
-  BOOST_TEST(predict_csv("a\n3\n\n2.5\n", {.format = PredictionFormat::kScores}) ==
+  BOOST_TEST(predict_csv("a\n3\n\n2.5\n", {}, PredictionFormat::kScores) ==
              "yes 1\nno -5\nyes 0.5\n");
   BOOST_TEST(warnings.empty());
 }
@@ -45,12 +50,13 @@ BOOST_AUTO_TEST_CASE(results_of_several_threads_are_in_input_order_under_one_hea
     text += record + "\n";
     expected += record + (row % 7 == 0 ? ",yes\n" : ",no\n");
   }
-  BOOST_TEST((predict_csv(text, {.table = TableFormat::kCsv, .threads = 3}) == expected));
+  BOOST_TEST(
+      (predict_csv(text, {.table = TableFormat::kCsv, .reading = {.threads = 3}}) == expected));
 }
 
 BOOST_AUTO_TEST_CASE(appended_columns_use_the_syntax_of_the_input) {
-  BOOST_TEST(predict_csv("predicted_label;a\n\"x;y\";2,5\n",
-                         {.format = PredictionFormat::kScores, .table = TableFormat::kCsv}) ==
+  BOOST_TEST(predict_csv("predicted_label;a\n\"x;y\";2,5\n", {.table = TableFormat::kCsv},
+                         PredictionFormat::kScores) ==
              "predicted_label;a;predicted_label_;score_yes\n\"x;y\";\"2,5\";yes;\"0,5\"\n");
 }
 
