@@ -259,7 +259,7 @@ DataResult<void> RowLoader::read_own_rows() {
 
   auto summary = sgd::summarize_rows(rows, label_kind(), learn_.threads);
   if (!summary) return explain(summary.error(), sgd::DataSplit::kTrain);
-  if (summary->columns.features.empty()) {
+  if (summary->columns.features.empty() && !is_shard) {  // Other shards may have features.
     auto failure = bad_data({.file = learn_.train, .reason = sgd::kNoFeaturesMessage});
     // The notes say why each column of a table was ignored.
     for (const SensitiveText& note : data_.notes) failure.error().message.text += "; " + note.text;

@@ -102,6 +102,7 @@ struct LearnOptions {
     options.needs_labels = true;
     options.label_kind = label_kind();
     options.has_intercept = settings.bias;
+    options.is_proposal = settings.is_sharded;
     return options;
   }
   /// Returns how labels are interpreted. Without a loss or an option for classes, that is guessed.

@@ -131,7 +131,7 @@ void code(Codec& codec, DataSummary& summary) {
   code(codec, summary.proposed_recipe);
   // Unlike a shard, a segment may have no rows.
   codec.check([&] {
-    return summary.segments.empty() ? summary.rows() > 0 && !summary.columns.features.empty()
+    return summary.segments.empty() ? summary.rows() > 0
                                     : summary.rows() == count_segment_rows(summary.segments);
   });
 }

@@ -31,6 +31,12 @@ void thin_out(std::size_t count, std::vector<Value>& values) {
   values.resize(count);
 }
 
+/// Adds the unit of a shard to `unit`. Returns false if they conflict. Plain numbers fit any unit.
+bool add_unit(const std::string& part, std::string& unit) {
+  if (unit.empty()) unit = part;
+  return part.empty() || part == unit;
+}
+
 /// Returns the properties in which the recipes of all shards must be equal.
 auto extract_outline(const Recipe& recipe) {
   std::set<std::string> names;
@@ -45,12 +51,14 @@ struct PooledColumn {
   double rows = 0;
   bool has_misread_dates = false;  ///< True if the statistics lack a shard for that reason.
   bool has_several_zones = false;
+  std::vector<std::string> id_hashes{};
 
   /// Adds a shard with `part_rows` rows. Returns false if it reads the column in another way.
   bool add(const RecipeColumn& part, double part_rows) {
+    id_hashes.insert(id_hashes.end(), part.id_hashes.begin(), part.id_hashes.end());
     if (column.is_empty || (rows == 0 && !part.is_empty)) column = part;
     if (part.kind == ColumnKind::kIgnored) return true;
-    if (part.kind != column.kind || part.unit != column.unit) return false;
+    if (part.kind != column.kind || !add_unit(part.unit, column.unit)) return false;
     // Dates such as 3/4/2026 fit both orders, so a shard with 13/4/2026 decides.
     if (part.date_order != column.date_order) {
       has_misread_dates = true;
@@ -62,11 +70,22 @@ struct PooledColumn {
     column.is_date_order_guessed &= part.is_date_order_guessed;
     add_distinct(part.categories, column.categories);
     add_distinct(part.knots, column.knots);
+    if (part.is_number() && !part.range) return true;  // No row with a weight has a value.
     rows += part_rows;
     if (!part.range) return true;
     if (part.type.zone && column.type.zone) add_zone(*part.type.zone);
     add_numbers(part, part_rows / rows);
     return part.first_year == column.first_year || centre_century();
+  }
+
+  /// Returns true if ids repeat so often in all shards that infer_column() would find categories.
+  bool has_repeated_ids() {
+    if (id_hashes.empty()) return false;
+    std::ranges::sort(id_hashes);
+    id_hashes.resize(std::min(id_hashes.size(), kMaxIdHashes));
+    const std::size_t distinct = std::set(id_hashes.begin(), id_hashes.end()).size();
+    if (column.kind == ColumnKind::kNumeric) return 2 * distinct <= id_hashes.size();
+    return column.kind == ColumnKind::kIgnored && distinct < id_hashes.size();
   }
 
   /// Offsets within an hour are one zone with summer time. Several zones are read in UTC.
@@ -131,6 +150,9 @@ std::expected<Recipe, std::string> merge_recipes(const std::vector<SharedRecipe>
     if (extract_outline(*part) != extract_outline(all))
       return std::unexpected("the shards differ in their columns, or in options such as --label");
     add_distinct(part->classes, all.classes);
+    add_distinct(part->numeric_classes, all.numeric_classes);
+    if (!add_unit(part->label_unit, all.label_unit))
+      return std::unexpected("the shards differ in the unit of their labels; convert them to one");
     for (const RecipeColumn& column : part->columns) {
       has_splines |= !column.knots.empty();
       if (pooled[column.name].add(column, static_cast<double>(part->document_count))) continue;
@@ -140,11 +162,17 @@ std::expected<Recipe, std::string> merge_recipes(const std::vector<SharedRecipe>
           column.name));
     }
   }
+  if (!all.classes.empty()) add_distinct(all.numeric_classes, all.classes);
+  all.numeric_classes.clear();
   if (all.classes.size() > kMaxOutputs)
     return std::unexpected(fmt::format("the shards have more than {} classes", kMaxOutputs));
   for (RecipeColumn& column : all.columns) {
-    column = std::move(pooled[column.name].column);
-    if (pooled[column.name].has_misread_dates) {  // They may vary where the others do not.
+    PooledColumn& pool = pooled[column.name];
+    // No shard has listed these categories, so all are hashed.
+    if (pool.has_repeated_ids()) pool.column = {column.name, ColumnKind::kCategorical};
+    column = std::move(pool.column);
+    column.id_hashes.clear();
+    if (pool.has_misread_dates) {  // They may vary where the others do not.
       column.calendar_parts.fill(true);
       column.deviation = std::max(column.deviation, 1.0);
     }

@@ -122,6 +122,7 @@ class ColumnInference {
       return finish(ColumnKind::kIgnored, {});
     }
     if (has_codes()) {
+      has_ids_ = true;
       if (are_all_distinct()) return ignore_as_ids();
       return finish(ColumnKind::kCategorical, "has codes with leading zeros; " + option("numeric") +
                                                   " reads them as numbers");
@@ -129,6 +130,7 @@ class ColumnInference {
     if (is_mostly_valid(numbers_)) return finish_numbers();
     if (is_mostly_valid(dates())) return finish_dates({});
     if (is_text()) return finish(ColumnKind::kText, describe_near_miss());
+    has_ids_ = true;
     if (std::string note = describe_near_miss(); !note.empty()) {
       return finish(are_all_distinct() ? ColumnKind::kIgnored : ColumnKind::kCategorical, note);
     }
@@ -310,7 +312,8 @@ class ColumnInference {
     const bool are_integers =
         numbers.size() >= kMinValuesForPatterns &&
         std::ranges::all_of(numbers, [](double x) { return x == std::floor(x); });
-    if (are_integers && is_named_id() && 2 * distinct().size() <= values_.size()) {
+    has_ids_ = are_integers && is_named_id();
+    if (has_ids_ && 2 * distinct().size() <= values_.size()) {
       return finish(ColumnKind::kCategorical,
                     "is named like an id, so its numbers are read as categories; " +
                         option("numeric") + " reads them as numbers");
@@ -394,12 +397,14 @@ class ColumnInference {
     }
     if (kind != ColumnKind::kNumeric) column_.unit.clear();
     column_.kind = kind;
-    return {column_, note.empty() ? note : fmt::format(R"(column "{}" {})", column_.name, note)};
+    return {column_, note.empty() ? note : fmt::format(R"(column "{}" {})", column_.name, note),
+            has_ids_ && kind != ColumnKind::kCategorical};
   }
 
   std::vector<SampledValue> values_;
   RecipeColumn column_;
   Reading numbers_{values_, column_};
+  bool has_ids_ = false;
   // Computed on first use.
   std::optional<Reading> dates_;
   TextCounts distinct_;

@@ -21,6 +21,7 @@ struct SampledValue {
 struct InferredColumn {
   RecipeColumn column{};  ///< Has its name, kind, unit and date order, but no statistics.
   std::string note{};     ///< Explains a guess that the user may want to override, or is empty.
+  bool has_ids = false;   ///< True if the column would be categorical if its values repeated more.
 };
 
 /// Infers how to read the column `name` from a sample of its `values`, in input order. If the user

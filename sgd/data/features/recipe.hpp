@@ -63,6 +63,9 @@ template <std::size_t N, typename Enum>
 /// A fitted recipe lists at most this many values of one categorical column.
 inline constexpr std::size_t kMaxCategories = 10'000;
 
+/// The size limit of RecipeColumn::id_hashes.
+inline constexpr std::size_t kMaxIdHashes = 256;
+
 /// The smallest and the largest value of a column.
 struct NumberRange {
   double min = 0.0;
@@ -81,6 +84,9 @@ struct RecipeColumn {
   std::vector<std::string> categories{};
   /// True if training is known to have had no other values, which then need not be hashed.
   bool has_all_categories = false;
+  /// In the proposal of a shard, for a column that would be categorical if its values repeated: the
+  /// smallest hashes of its values, in ascending order. All shards thus sample the same values.
+  std::vector<std::string> id_hashes{};
   // The remaining fields apply only to numeric and date columns.
   double mean = 0.0;        ///< Subtracted from each value; 0 if most values are 0.
   double deviation = 0.0;   ///< Divides each value. If it is 0, the values give no feature.
@@ -162,6 +168,7 @@ struct RecipeOptions {
   std::vector<std::string> crosses{};     ///< Pairs of columns, as `A:B`.
   bool has_splines = false;               ///< If true, numeric columns get knots.
   std::optional<Holdout> holdout{};       ///< The test rows, whose words must stay unknown.
+  bool is_proposal = false;               ///< True for a shard, whose recipe is merged with others.
 };
 
 /// A fitted description of how CSV or text input is converted into rows.
@@ -212,6 +219,9 @@ struct Recipe {
   /// In a model, the ascending features that occurred in training but have no weight. It tells a
   /// useless category from an unknown one.
   std::vector<std::uint32_t> unweighted_features{};
+  /// In the proposal of a shard whose classes are all numbers, their sorted spellings. They become
+  /// names if another shard has names.
+  std::vector<std::string> numeric_classes{};
 
   /// Returns true if all features are the unchanged values of numeric columns.
   [[nodiscard]] bool is_plain_matrix() const;

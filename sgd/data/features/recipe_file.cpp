@@ -79,6 +79,8 @@ void archive_column(Archive& archive, RecipeColumn& column) {
   archive.field("name", column.name);
   archive.check(!column.name.empty());
   archive.field("kind", column.kind, kColumnKindNames);
+  if (archive.is_reading() || !column.id_hashes.empty())
+    archive.field("id_hashes", column.id_hashes);
   if (column.is_number()) archive_number_column(archive, column);
   if (column.kind == ColumnKind::kNumeric) archive_numeric_fields(archive, column);
   if (column.kind == ColumnKind::kDate) archive_date_fields(archive, column);
@@ -149,11 +151,17 @@ void archive_terms(Archive& archive, Recipe& recipe) {
   }
 }
 
+void archive_classes(Archive& archive, const char* field, std::vector<std::string>& classes) {
+  archive.field(field, classes);
+  archive.check(classes.size() <= kMaxOutputs && is_sorted_and_unique(classes) &&
+                (classes.empty() || !classes.front().empty()));
+}
+
 void archive_recipe_fields(Archive& archive, Recipe& recipe) {
   archive.field("format", recipe.format, kInputFormatNames);
-  archive.field("classes", recipe.classes);
-  archive.check(recipe.classes.size() <= kMaxOutputs && is_sorted_and_unique(recipe.classes) &&
-                (recipe.classes.empty() || !recipe.classes.front().empty()));
+  archive_classes(archive, "classes", recipe.classes);
+  if (archive.is_reading() || !recipe.numeric_classes.empty())
+    archive_classes(archive, "numeric_classes", recipe.numeric_classes);
   archive_table(archive, recipe);
   archive_terms(archive, recipe);
   archive.field("unweighted_features", recipe.unweighted_features);

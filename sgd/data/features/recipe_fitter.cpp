@@ -11,6 +11,7 @@
 #include <set>
 #include <utility>
 
+#include "sgd/base/block_hash.hpp"
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/mix64.hpp"
 #include "sgd/base/parallel.hpp"
@@ -96,6 +97,17 @@ std::optional<Recipe> fit_term_matrix(const Recipe& recipe, const TableStats& st
     column.deviation = column.is_number() ? 1.0 : 0.0;
   }
   return plain.is_plain_matrix() ? std::optional(std::move(plain)) : std::nullopt;
+}
+
+/// Returns RecipeColumn::id_hashes for a column with `values`.
+std::vector<std::string> hash_ids(std::span<const SampledValue> values) {
+  std::vector<std::string> hashes;
+  for (const SampledValue& value : values) {
+    if (!is_missing(value.text)) hashes.push_back(fmt::format("{:016x}", hash_chunk(value.text)));
+  }
+  std::ranges::sort(hashes);
+  hashes.resize(std::min(hashes.size(), kMaxIdHashes));
+  return hashes;
 }
 
 void append_values(const ColumnValues& more, ColumnValues& all) {
@@ -286,6 +298,10 @@ Result<void> RecipeFitter::infer_columns(const TableSample& sample, unsigned thr
   std::vector<InferredColumn> inferred(file.names.size());
   parallel_for(inferred.size(), threads, [&](std::size_t i) {
     inferred[i] = infer_column(file.names[i], sampled.values(i), find_declaration(file.names[i]));
+    auto& [column, note, has_ids] = inferred[i];
+    if (!options_.is_proposal || !has_ids) return;
+    column.id_hashes = hash_ids(sampled.values(i));
+    if (!note.empty()) note = "unless other shards repeat its values, " + note;
   });
   const Result<void> has_label = find_label(file);
   const bool is_label_named = !recipe_.label_column.empty() && options_.label_column != "last" &&
@@ -525,6 +541,7 @@ Result<bool> RecipeFitter::update_labels(const TableStats& stats, bool is_comple
     options_.label_kind = LabelKind::kRegression;
     recipe_.label_unit = label_unit_;
     recipe_.classes.clear();
+    recipe_.numeric_classes.clear();
     return true;
   }
   if (is_regression()) return false;
@@ -569,6 +586,7 @@ Result<bool> RecipeFitter::update_labels(const TableStats& stats, bool is_comple
                 : fmt::format("values in {} rows; expected --label with a column of a few classes",
                               stats.rows)));
   }
+  if (are_numbers && options_.is_proposal) recipe_.numeric_classes = names;
   if (are_numbers) names.clear();
   if (!allowed.empty()) names = allowed;
   return std::exchange(recipe_.classes, names) != names;

@@ -125,6 +125,7 @@ VALUES_BY_SHARD = {
     "summer time": lambda k, i: (f"2026-0{1 + 3 * k}-1{i % 7}T{i % 24:02}:00+0{1 + (k > 0)}:00", 3 * (i % 24 == 9)),
     "two-digit years": lambda k, i: (f"{13 + i % 9}/03/{(40 + k % 2 * 50 + i % 25) % 100:02}", k % 2 * 5 + i % 25 / 10),
     "constant": lambda k, _: (k, 3 * (k % 2)),
+    "unit": lambda k, i: (f"{i % 50}{' kg' * (k == 1)}", i % 50 / 10),
 }
 
 
@@ -139,6 +140,31 @@ def test_shards_agree_on_what_none_of_them_can_infer_alone(swarm, values):
     first, *_ = start_job(swarm, shards, "--splines", "--test", "20%")
     first.assert_ends()
     assert json.loads((first.out / "report.json").read_text())["result"]["test_loss"] < 0.01
+
+
+# For a shard and a row number, these return a value, a weight and a label.
+RECORDS_BY_SHARD = {
+    "repeated names": lambda k, i: (f"shop{i}", 1, i % 2),
+    "repeated numbers": lambda k, i: (1000 + i * 7 % 300, 1, i % 2),
+    "unique names": lambda k, i: (f"shop{k}x{i}", 1, i % 2),
+    "named class in one shard": lambda k, i: ("abc"[i % 3], 1, "more" if k == 1 and i % 3 == 2 else i % 3),
+    "no weight in one shard": lambda k, i: (i % 7 + 0.5, k, int(i % 7 > i % 5)),
+}
+
+
+@pytest.mark.parametrize("records", RECORDS_BY_SHARD)
+def test_shards_read_ids_labels_and_weights_as_one_machine_does(swarm, records):
+    header, rng = "x,shop_id,w,label\n", random.Random(1)
+    make_record = RECORDS_BY_SHARD[records]
+    parts = [["{},{},{},{}\n".format(rng.random(), *make_record(k, i)) for i in range(300)] for k in range(3)]
+    whole = swarm.write("all.csv", [header, *parts[0], *parts[1], *parts[2]])
+    job = ["--columns", "w=weight", "--lambda", 0.001, "--test", whole]
+    shards = [["--shard", "--train", swarm.write(f"{k}.csv", [header, *part])] for k, part in enumerate(parts)]
+    first, *_ = start_job(swarm, shards, *job)
+    first.assert_ends()
+    result = json.loads((first.out / "report.json").read_text())["result"]
+    assert result["test_loss"] == pytest.approx(trained(whole, *job)["result"]["test_loss"], rel=0.02)
+    assert b"id_hashes" not in (first.out / "model.bin").read_bytes()
 
 
 def test_a_restarted_shard_takes_the_recipe_of_the_run(swarm):
