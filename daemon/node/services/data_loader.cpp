@@ -123,7 +123,7 @@ void DataLoader::on_loaded(DataResult<TrainingData> loaded) {
       sgd::seconds_between(*std::exchange(loading_since_, {}), NodeContext::Clock::now());
   context_.reading_s += load_s;
   if (!loaded) {
-    if (!retry_download()) reject_data(loaded.error());
+    if (!retry_download(loaded.error())) reject_data(loaded.error());
     return;
   }
   // Data that are loaded after the node has joined a run must still be checked against that run.
@@ -259,20 +259,20 @@ void DataLoader::load_downloads() {
 }
 
 // A file in --state may be corrupt, and a peer may have sent invalid data.
-bool DataLoader::retry_download() {
-  const auto is_stored = [](const auto& split) { return split && !split->file; };
-  const auto is_downloaded = [](const auto& split) { return split && split->file; };
-  if (std::ranges::any_of(downloads_, is_downloaded)) {
+bool DataLoader::retry_download(const DataFailure& failure) {
+  const auto invalid = std::ranges::find_if(downloads_, [&](const auto& download) {
+    return download && failure.cause && failure.cause->file == download->path;
+  });
+  if (invalid == downloads_.end()) return false;
+  if ((*invalid)->file) {
     if (++bad_downloads_ == kMaxBadDownloads) return false;
     context_.log.warning(
         "fetched_data_unusable",
         {{"hint", "the data are downloaded again, from another node if possible"}});
     for (const sgd::DataSplit split : kSplits)
       context_.run().report_corrupt_data(split, NodeContext::Clock::now());
-  } else if (std::ranges::any_of(downloads_, is_stored)) {
-    context_.log.warning("stored_data_unusable", {{"directory", context_.options.state.string()}});
   } else {
-    return false;
+    context_.log.warning("stored_data_unusable", {{"directory", context_.options.state.string()}});
   }
   for (const sgd::DataSplit split : kSplits) {
     const auto& download = downloads_[static_cast<std::size_t>(split)];

@@ -71,8 +71,8 @@ class DataLoader {
   void reject_data(const DataFailure& failure);
   void start_download(sgd::DataSplit split);
   void load_downloads();
-  /// Discards invalid downloads and fetches them again. Returns false if a retry cannot help.
-  [[nodiscard]] bool retry_download();
+  /// Discards invalid downloads and fetches them again. Returns false if `failure` is in none.
+  [[nodiscard]] bool retry_download(const DataFailure& failure);
 
   /// The download of the training set or of the test set.
   struct SplitDownload {
