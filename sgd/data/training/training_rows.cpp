@@ -99,14 +99,12 @@ std::optional<TrainingRows::Lease> TrainingRows::load(std::uint64_t row,
 }
 
 std::uint64_t TrainingRows::hash_features(std::uint64_t row) const {
-  // The formats round differently, and should still agree on most rows.
-  constexpr unsigned kDroppedBits = 12;
   const std::span features = rows_->features(row);
   const std::span values = rows_->values(row);
   std::uint32_t sum = 0;  // With 32 bits and no branch, the loop is vectorized.
   for (std::size_t i = 0; i < values.size(); ++i) {
-    const auto bits = std::bit_cast<std::uint32_t>(values[i]) + (1U << (kDroppedBits - 1));
-    std::uint32_t hash = ((bits >> kDroppedBits) + std::rotl(features[i], 17)) * 0x9e3779b1U;
+    const auto bits = std::bit_cast<std::uint32_t>(values[i]);
+    std::uint32_t hash = ((bits ^ (bits >> 16U)) + features[i] * 0xc2b2ae35U) * 0x9e3779b1U;
     hash = (hash ^ (hash >> 15U)) * 0x85ebca6bU;
     hash ^= hash >> 13U;
     sum += hash & (values[i] != 0.0F ? ~0U : 0U);

@@ -124,7 +124,7 @@ class TrainingRows {
   [[nodiscard]] double weight(std::uint64_t row) const {
     return weights().empty() ? 1.0 : double{weights()[row]};
   }
-  /// Returns a hash of the nonzeros of `row`, which ignores their order and their last digits.
+  /// Returns a hash of the nonzeros of `row`, which ignores their order.
   /// REQUIRES: the rows are not lazy.
   [[nodiscard]] std::uint64_t hash_features(std::uint64_t row) const;
   /// Returns the byte in which ValidationRows keeps its hash of `row`. It starts as 0.
