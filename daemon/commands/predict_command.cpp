@@ -42,7 +42,7 @@ NodeReport make_prediction_report(const Options& options, const sgd::Predictor& 
   report.version = version();
   report.settings = boost::json::object{{"loss", sgd::to_string(model.loss)},
                                         {"threshold", http::to_json(model.threshold)}};
-  report.result.measures = make_metrics_report(metrics, predictor.ascending_labels(), classes);
+  report.result.measures = make_metrics_report(metrics, model.ascending_labels(), classes);
   if (!report.result.measures) return report;
   report.result.test_accuracy = if_finite(metrics.accuracy());
   report.result.test_rmse = report.result.measures->rmse;

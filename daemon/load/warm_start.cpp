@@ -40,26 +40,6 @@ std::string format_labels(const std::vector<float>& labels) {
   return text + (labels.size() > kMaxListedLabels ? ", …" : "");
 }
 
-/// Maps the outputs of a run to the outputs of the --init model.
-struct OutputMap {
-  /// The model's output for each output of the run. Empty if their labels differ.
-  std::vector<std::size_t> source;
-  double sign = 1;  ///< −1 if a binary model has its classes the other way round.
-
-  OutputMap(const sgd::LinearModel& model, const sgd::LabelEncoding& labels) {
-    if (model.is_multilabel != labels.is_multilabel ||
-        !std::ranges::is_permutation(model.labels, labels.labels)) {
-      return;
-    }
-    source.resize(labels.output_count());
-    // A positive score means the first label in a model file, but the larger label in a run.
-    if (labels.is_binary() && model.labels[0] != labels.positive()) sign = -1;
-    for (std::size_t i = 0; source.size() > 1 && i < source.size(); ++i) {
-      source[labels.find_output(model.labels[i])] = i;
-    }
-  }
-};
-
 /// Calls `visit(index, position)` for each feature of the run whose id is in the sorted list
 /// `features`. `index` is the run's feature index, and `position` is the position in the list.
 template <class Visit>
@@ -88,18 +68,17 @@ bool is_worse_than_baseline(const sgd::Weights& weights, const sgd::UpdateRule& 
 
 /// Converts the `state` saved by --keep-state to the run's feature order and units, and stores it
 /// in `start`.
-void import_training_state(const sgd::TrainingState& state, const OutputMap& map,
-                           const sgd::RunConstants& constants, sgd::InitialWeights& start) {
+void import_training_state(const sgd::TrainingState& state, const sgd::RunConstants& constants,
+                           sgd::InitialWeights& start) {
   if (state.feature.empty()) return;
-  const std::size_t outputs = state.subgradient.empty() ? 0 : map.source.size();
+  const std::size_t outputs = state.subgradient.empty() ? 0 : constants.labels.output_count();
   start.preconditioner.resize(constants.preconditioner.size());
   start.weights.subgradient.resize(constants.preconditioner.size() * outputs);
   for_each_common_feature(constants, state.feature, [&](std::size_t index, std::size_t position) {
     start.preconditioner[index] = sgd::TrainingState::to_scale(
         static_cast<double>(state.scale[position]) * constants.total_scale(index));
     for (std::size_t c = 0; c < outputs; ++c) {
-      start.weights.subgradient[index * outputs + c] =
-          static_cast<float>(map.sign) * state.subgradient[position * outputs + map.source[c]];
+      start.weights.subgradient[index * outputs + c] = state.subgradient[position * outputs + c];
     }
   });
 }
@@ -188,10 +167,7 @@ DataResult<JobInputs> load_job_inputs(LearnOptions& learn, const ExplicitOptions
     }
     if (!inputs.recipe) inputs.recipe = model->recipe;
   }
-  if (learn.settings.labels.empty()) {
-    learn.settings.labels = model->labels;
-    std::ranges::sort(learn.settings.labels);
-  }
+  if (learn.settings.labels.empty()) learn.settings.labels = model->ascending_labels();
   std::string& id = learn.settings.init = sgd::compute_model_digest(*model);
   if (learn.forget)
     model->rows = std::min(*learn.forget, model->rows > 0 ? model->rows : *learn.forget);
@@ -220,8 +196,8 @@ DataResult<WarmStart> prepare_warm_start(const WarmStartModel& initial, sgd::Run
   if (settings.lambda == sgd::kAutomaticLambda) spec.settings.lambda = sgd::default_lambda(spec);
   const sgd::RunConstants& constants = spec.constants;
   const sgd::UpdateRule rule = spec.rule();
-  const OutputMap map(model, constants.labels);
-  if (map.source.empty()) {
+  if (model.is_multilabel != constants.labels.is_multilabel ||
+      model.ascending_labels() != constants.labels.labels) {
     return init_failure(
         kBadData, initial.path,
         fmt::format("the model has the labels {}, but the training rows have {}; they "
@@ -232,18 +208,18 @@ DataResult<WarmStart> prepare_warm_start(const WarmStartModel& initial, sgd::Run
     return init_failure(kUsage, initial.path, "it has an intercept; add --bias");
   }
 
-  const std::size_t outputs = map.source.size();
+  const std::size_t outputs = model.output_count();
   sgd::Weights weights{.w = std::vector<double>(constants.preconditioner.size() * outputs),
                        .bias = std::vector<double>(outputs)};
   for_each_common_feature(constants, model.feature, [&](std::size_t index, std::size_t position) {
     for (std::size_t c = 0; c < outputs; ++c) {
-      const double w = map.sign * model.weight[position * outputs + map.source[c]];
+      const double w = model.weight[position * outputs + c];
       weights.w[index * outputs + c] = w / constants.total_scale(index);
       weights.bias[c] += w * constants.subtracted_mean(index);
     }
   });
   for (std::size_t c = 0; c < outputs && !model.intercept.empty(); ++c) {
-    weights.bias[c] += map.sign * model.intercept[map.source[c]] - constants.labels.offset;
+    weights.bias[c] += model.intercept[c] - constants.labels.offset;
   }
 
   std::string warning;
@@ -254,7 +230,7 @@ DataResult<WarmStart> prepare_warm_start(const WarmStartModel& initial, sgd::Run
   }
   sgd::InitialWeights start{std::move(weights), {}};
   if (model.settings && model.settings->is_lambda_automatic) start.lambda = model.settings->lambda;
-  import_training_state(model.state, map, constants, start);
+  import_training_state(model.state, constants, start);
   spec.prior_preconditioner = start.preconditioner;
   start.mean_squared_gradient = sgd::compute_squared_slopes(start.weights, spec, rows);
   if (!sgd::make_initial_sums(start, spec.rule())) {

@@ -82,9 +82,8 @@ http::ModelSummary describe_interface(const sgd::LinearModel& model) {
   summary.loss = sgd::to_string(model.loss);
   summary.has_probabilities = sgd::validate_probability_support(model).has_value();
   const std::vector<std::string>& names = recipe != nullptr ? recipe->classes : model.class_names;
-  std::vector<float> labels = model.labels;
-  std::ranges::sort(labels);
-  for (const float label : labels) summary.classes.push_back(sgd::format_label(label, names));
+  for (const float label : model.ascending_labels())
+    summary.classes.push_back(sgd::format_label(label, names));
   if (!model.is_regression() && model.output_count() == 1) {
     summary.positive_class = sgd::format_label(model.labels.front(), names);
   }

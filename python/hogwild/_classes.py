@@ -115,8 +115,7 @@ class ClassEncoding:
         """Return the output of `model` for each row of ``coef_``, and the sign by which their scores differ."""
         if model.weights.shape[1] == 1:
             return np.zeros(1, int), 1.0 if model.labels[0] == self.labels[1] else -1.0
-        order = model.labels.argsort()
-        return order[np.searchsorted(model.labels, self.labels, sorter=order)], 1.0
+        return np.searchsorted(model.labels, self.labels), 1.0
 
 
 def _parse_names(names: list[str]) -> np.ndarray:

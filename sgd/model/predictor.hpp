@@ -108,8 +108,6 @@ class Predictor {
 
   [[nodiscard]] const LinearModel& model() const { return model_; }
   [[nodiscard]] PredictionFormat format() const { return format_; }
-  /// Returns the model's labels in ascending order, which is the order of Metrics::labels.
-  [[nodiscard]] const std::vector<float>& ascending_labels() const { return ascending_.labels; }
   /// Returns the text that is written for model().labels[index].
   [[nodiscard]] const std::string& label_name(std::size_t index) const {
     return label_names_[index];
@@ -130,10 +128,8 @@ class Predictor {
   std::vector<std::uint32_t> feature_positions_;
   /// Replaces that table if the model has one output: the weight of each feature, and then a 0.
   std::vector<double> dense_weights_;
-  std::vector<std::string> label_names_;     ///< The text of each label of the model.
-  LabelEncoding ascending_;                  ///< The model's labels in ascending order.
-  std::vector<std::uint32_t> sorted_index_;  ///< Maps indices of model_.labels to ascending_.
-  std::vector<std::uint32_t> model_index_;   ///< The inverse of sorted_index_.
+  std::vector<std::string> label_names_;  ///< The text of each label of the model.
+  LabelEncoding ascending_;               ///< The model's labels in ascending order.
 };
 
 }  // namespace hogwild::sgd

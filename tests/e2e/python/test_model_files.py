@@ -151,11 +151,11 @@ def test_the_program_keeps_the_class_names_when_it_continues_a_model():
 @pytest.mark.parametrize(
     ("labels", "weights", "classes", "coef"),
     [
-        ([0, 1], [2], [0, 1], [[-2]]),
-        ([7, 0.1, 3], [1, 2, 3], [0.1, 3, 7], [[2], [3], [1]]),
+        ([1, 0], [2], [0, 1], [[2]]),
+        ([0.1, 3, 7], [2, 3, 1], [0.1, 3, 7], [[2], [3], [1]]),
     ],
 )
-def test_python_reads_compressed_models_whose_labels_are_not_sorted(labels, weights, classes, coef):
+def test_python_reads_compressed_models(labels, weights, classes, coef):
     with gzip.open("m.gz", "wb") as file:
         file.write(make_model_file(weights, labels))
     loaded = HogwildClassifier.load("m.gz")

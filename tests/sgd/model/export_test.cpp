@@ -141,7 +141,7 @@ BOOST_AUTO_TEST_CASE(predicts_the_same_with_our_models) {
   const Dataset& dataset = synthetic_rows(500);
   write_file("rows", write_all(dataset));
   std::mt19937 random(47);
-  for (const auto& classes : {std::vector<float>{1, -1}, {1, 2, 100000, 7, -3}}) {
+  for (const auto& classes : {std::vector<float>{1, -1}, {-3, 1, 2, 7, 100000}}) {
     LinearModel model{.labels = classes};
     const auto draw = [&random] { return static_cast<double>(random()) / 0x1p31 - 1.0; };
     std::generate_n(std::back_inserter(model.weight), model.output_count() * dataset.feature_count,
