@@ -6,11 +6,9 @@
 #include <algorithm>
 #include <cerrno>
 #include <csignal>
-#include <cstdint>
 #include <cstdio>
 #include <cstring>
 #include <exception>
-#include <fstream>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -40,37 +38,6 @@ void reserve_standard_streams() {
   }
 }
 
-/// Exits with a message if the fault `info` lies in a mapped file. The signal is synchronous, so
-/// its handler is not limited to async-signal-safe calls.
-void exit_if_file_is_truncated(const siginfo_t* info) {
-  const auto address = reinterpret_cast<std::uintptr_t>(info->si_addr);
-  std::ifstream maps("/proc/self/maps");
-  for (std::string line; std::getline(maps, line);) {  // BEGIN-END … /PATH
-    std::uintptr_t begin = 0;
-    std::uintptr_t end = 0;
-    const bool is_range = std::sscanf(line.c_str(), "%zx-%zx", &begin, &end) == 2;
-    const auto path = line.find('/');
-    if (!is_range || address < begin || address >= end || path == std::string::npos) continue;
-    print_to(stderr, "hogwild: {}: the file was truncated while in use, or its disk failed\n",
-             line.substr(path));
-    ::_exit(kBadData);
-  }
-}
-
-/// Explains SIGBUS, which a failing disk or an input file that is cut while it is read may cause.
-void install_fault_handler() {
-  static struct sigaction previous {};
-  struct sigaction action {};
-  action.sa_flags = SA_SIGINFO;
-  action.sa_sigaction = [](int, siginfo_t* info, void*) {
-    const bool is_fault = info->si_code > 0;  // Otherwise a process has sent the signal.
-    if (is_fault) exit_if_file_is_truncated(info);
-    ::sigaction(SIGBUS, &previous, nullptr);  // A bug: the instruction faults again, and crashes.
-    if (!is_fault) static_cast<void>(std::raise(SIGBUS));
-  };
-  ::sigaction(SIGBUS, &action, &previous);
-}
-
 /// Ignores SIGPIPE and SIGXFSZ, so that they become write errors. Installs handlers for the
 /// termination signals, which PID 1 in a container would otherwise ignore. `hogwild node` replaces
 /// those handlers.
@@ -81,7 +48,6 @@ void install_signal_handlers() {
     const auto end = [](int number) { ::_exit(128 + number); };
     if (std::signal(signal, end) == SIG_IGN) static_cast<void>(std::signal(signal, SIG_IGN));
   }
-  install_fault_handler();
 }
 
 /// Validates the token, certificate and key files, so that a mistake is found before a long run.

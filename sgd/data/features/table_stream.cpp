@@ -16,6 +16,8 @@ namespace {
 constexpr std::uint64_t kMiB = std::uint64_t{1} << 20U;
 /// A longer record almost certainly comes from a quote that is never closed.
 constexpr std::size_t kMaxQuotedBytes = 64 * kMiB;
+/// A quote within this distance helps to decide if a line starts a record.
+constexpr std::uint64_t kLookaheadBytes = kMiB / 4;
 /// An input of at most this size is its own sample.
 constexpr std::uint64_t kMaxCompleteBytes = 16 * kMiB;
 constexpr std::size_t kSamplePlaces = 64;
@@ -37,34 +39,66 @@ void append_to_file(int file, std::span<const std::byte> bytes) {
   }
 }
 
-/// Returns the offset of the first line at or after `offset` from which `text` reads as records.
-std::size_t find_record_start(std::string_view text, std::size_t offset, const TableFile& file) {
+/// Returns whether the lines `text` start with well-formed records, or nullopt if that depends on
+/// later lines. `is_last` says that there are none.
+std::optional<bool> starts_records(std::string_view text, bool is_last, const TableFile& file) {
   constexpr std::size_t kVerifiedRecords = 16;
-  constexpr std::size_t kLookaheadBytes = kMiB / 4;
-  const auto starts_records = [&file](std::string_view rest) {
-    CsvReader reader(rest, file.dialect);
-    for (std::size_t i = 0; i < kVerifiedRecords && reader.next(); ++i) {
-      if (reader.record().empty()) continue;
-      // The last line of a quoted field can have the right width, but then it has a bare quote.
-      if (reader.fields().size() != file.names.size()) return false;
-      if (!file.has_bare_quotes && reader.has_bare_quote()) return false;
+  CsvReader reader(text, file.dialect);
+  for (std::size_t i = 0; i < kVerifiedRecords; ++i) {
+    const std::string_view rest = text.substr(reader.offset());
+    if (!reader.next()) {
+      if (!is_last && rest.size() <= kMaxQuotedBytes && find_whole_records(rest, file.dialect) == 0)
+        return std::nullopt;
+      return reader.status().has_value();
     }
-    return reader.status().has_value();
-  };
-  if (offset == 0) return 0;
-  offset = std::max(offset, file.header_bytes + kByteOrderMark.size());
-  for (--offset; (offset = text.find('\n', offset)) != std::string_view::npos;) {
-    ++offset;
-    if (file.dialect.quoting == Quoting::kNone) return offset;
-    const std::string_view rest = text.substr(offset);
-    if (!starts_records(rest)) continue;
-    // A field may have many lines that look like records. Only the next quote can tell.
-    const std::size_t quote = rest.substr(0, kLookaheadBytes).find('"');
-    if (quote == std::string_view::npos) return offset;
-    if (starts_records(rest.substr(rest.rfind('\n', quote) + 1))) return offset;  // npos + 1 is 0
-    offset += quote;
+    if (reader.record().empty()) continue;
+    // The last line of a quoted field can have the right width, but then it has a bare quote.
+    if (reader.fields().size() != file.names.size()) return false;
+    if (!file.has_bare_quotes && reader.has_bare_quote()) return false;
   }
-  return text.size();
+  return true;
+}
+
+/// Removes lines from `text` until it reads as records. Returns false if it needs later lines.
+bool skip_to_records(std::string_view& text, bool is_last, const TableFile& file) {
+  if (file.dialect.quoting == Quoting::kNone) return true;
+  for (; is_last || text.size() >= kLookaheadBytes; std::ignore = take_until(text, '\n')) {
+    const std::optional<bool> fits = starts_records(text, is_last, file);
+    if (!fits) return false;
+    if (!*fits) continue;
+    // A field may have many lines that look like records. Only the next quote can tell.
+    const std::size_t quote = text.substr(0, kLookaheadBytes).find('"');
+    if (quote == std::string_view::npos) return true;
+    const std::size_t line = text.rfind('\n', quote) + 1;  // npos + 1 is 0
+    const std::optional<bool> fits_quote = starts_records(text.substr(line), is_last, file);
+    if (!fits_quote) return false;
+    if (*fits_quote) return true;
+    text.remove_prefix(quote);
+  }
+  return false;
+}
+
+/// Returns the offset of the first line at or after `offset` from which `path` reads as records.
+Result<std::uint64_t> find_record_start(const std::string& path, std::uint64_t offset,
+                                        const TableFile& file) {
+  if (offset == 0) return 0;
+  InputFile input(path);
+  const std::uint64_t size = regular_file_size(path);
+  if (input.status() && size < offset) return file_error(path, "became shorter while it was read");
+  const auto find_line = [&](std::uint64_t at) {
+    return std::min(size, input.find_line_start(at));
+  };
+  offset = find_line(std::max<std::uint64_t>(offset, file.header_bytes + kByteOrderMark.size()));
+  for (std::uint64_t end = offset;;) {
+    end = find_line(end + std::max(kLookaheadBytes, end - offset));
+    std::string window(end - offset, '\0');
+    if (const auto done = input.read_at(offset, std::as_writable_bytes(std::span(window))); !done)
+      return std::unexpected(done.error());
+    std::string_view rest = window;
+    const bool is_found = skip_to_records(rest, end == size, file);
+    offset = end - rest.size();
+    if (is_found) return offset;
+  }
 }
 
 /// Appends to `sample` the parts of the file at `path` that start near `offsets`. A compressed file
@@ -286,11 +320,11 @@ DataError empty_table_error(std::string name, InputFormat format, bool has_heade
 }
 
 Result<TextSegment> align_to_records(const TextSegment& segment, const TableFile& file) {
-  const auto mapped = InputFile(segment.file).map();
-  if (!mapped) return std::unexpected(mapped.error());
-  const std::size_t first = find_record_start(**mapped, segment.first, file);
-  const std::size_t last = find_record_start(**mapped, segment.first + segment.bytes, file);
-  return TextSegment{segment.file, first, last - first};
+  const auto first = find_record_start(segment.file, segment.first, file);
+  if (!first) return std::unexpected(first.error());
+  const auto last = find_record_start(segment.file, segment.first + segment.bytes, file);
+  if (!last) return std::unexpected(last.error());
+  return TextSegment{segment.file, *first, *last - *first};
 }
 
 Result<TableSample> sample_table(const TableInput& input, const TableHints& hints) {

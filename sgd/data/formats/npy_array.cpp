@@ -168,22 +168,40 @@ Result<void> NpyArray::locate_elements() {
     return file_error(name(), fmt::format("has {} bytes, which does not match the shape {}",
                                           file_bytes, format_shape()));
   }
-  if (!is_fortran_order_ || column_count() <= 1) return {};
-  if (file_bytes == 0) {
+  is_fortran_order_ &= column_count() > 1;
+  if (is_fortran_order_ && file_bytes == 0) {
     return file_error(name(),
                       "an array in Fortran order cannot come through a pipe; "
                       "write numpy.ascontiguousarray(X)");
   }
-  auto mapped = input_.map();
-  if (!mapped) return std::unexpected(mapped.error());
-  if ((*mapped)->size() != file_bytes) return file_error(name(), "changed while it was read");
-  mapped_ = std::move(*mapped);
+  return {};
+}
+
+// Each column takes a system call, so the few rows in a batch of a wide matrix are not read alone.
+Result<void> NpyArray::buffer_band(std::uint64_t first, std::uint64_t rows) {
+  constexpr std::uint64_t kReadAheadRows = 250;
+  constexpr std::uint64_t kMaxReadAheadBytes = 32U << 20U;
+  if (rows == 0 || first + rows <= band_first_ + band_rows_) return {};
+  const std::uint64_t fitting = kMaxReadAheadBytes / (column_count() * element_bytes_);
+  const std::uint64_t batches =
+      std::max<std::uint64_t>(1, std::min(kReadAheadRows, fitting) / rows);
+  band_first_ = first;
+  band_rows_ = std::min(batches * rows, shape_[0] - first);
+  const std::size_t bytes = band_rows_ * element_bytes_;
+  buffer_.resize(column_count() * bytes);
+  for (std::uint64_t column = 0; column < column_count(); ++column) {
+    const auto done =
+        input_.read_at(input_.offset() + (column * shape_[0] + first) * element_bytes_,
+                       std::as_writable_bytes(std::span(buffer_).subspan(column * bytes, bytes)));
+    if (!done) return done;
+  }
   return {};
 }
 
 void NpyArray::skip_rows(std::uint64_t rows) {
   next_row_ += rows;
-  if (rows > 0 && !mapped_) input_.seek(input_.offset() + rows * column_count() * element_bytes_);
+  if (rows > 0 && !is_fortran_order_)
+    input_.seek(input_.offset() + rows * column_count() * element_bytes_);
 }
 
 template <class Number>
@@ -193,11 +211,11 @@ Result<Array<Number>> NpyArray::read_rows(std::uint64_t rows) {
   const std::uint64_t columns = column_count();
   const std::uint64_t first = std::exchange(next_row_, next_row_ + rows);
   Array<Number> values(rows * columns);
-  if (mapped_) {
-    const char* const elements = mapped_->data() + input_.offset();
+  if (is_fortran_order_) {
+    if (const auto done = buffer_band(first, rows); !done) return std::unexpected(done.error());
     for (std::uint64_t row = 0; row < rows; ++row) {
-      convert(elements + (first + row) * element_bytes_, shape_[0] * element_bytes_, columns,
-              values.data() + row * columns);
+      convert(buffer_.data() + (first - band_first_ + row) * element_bytes_,
+              band_rows_ * element_bytes_, columns, values.data() + row * columns);
     }
     return values;
   }

@@ -48,6 +48,7 @@ class NpyArray {
   [[nodiscard]] Result<void> parse_dictionary(std::string_view text);
   [[nodiscard]] Result<void> locate_elements();
   [[nodiscard]] Result<void> read_exactly(std::span<char> buffer);
+  [[nodiscard]] Result<void> buffer_band(std::uint64_t first, std::uint64_t rows);
   [[nodiscard]] std::uint64_t column_count() const { return shape_.size() > 1 ? shape_[1] : 1; }
 
   InputFile input_;
@@ -55,12 +56,14 @@ class NpyArray {
   std::vector<std::uint64_t> shape_;
   Converters converters_{};
   std::size_t element_bytes_ = 0;
-  bool is_native_float_ = false;  ///< true if the elements need no conversion
-  bool is_fortran_order_ = false;
-  MappedFile mapped_;  ///< set only for a matrix in Fortran order
+  bool is_native_float_ = false;   ///< true if the elements need no conversion
+  bool is_fortran_order_ = false;  ///< false for a single column, where the orders agree
 
   std::uint64_t next_row_ = 0;
   std::vector<char> buffer_;
+  // In Fortran order, buffer_ holds these rows, column by column.
+  std::uint64_t band_first_ = 0;
+  std::uint64_t band_rows_ = 0;
 };
 
 }  // namespace hogwild::sgd

@@ -27,8 +27,8 @@ struct NpyPaths {
 /// feature j, which is svmlight id j + 1.
 ///
 /// Elements may be booleans, integers or floats of up to 64 bits in either byte order, and become
-/// 32-bit floats. Files are read sequentially, a few batches at a time, except that an array in
-/// Fortran order is mapped. If `is_divided`, they are cut; see choose_segment_bytes().
+/// 32-bit floats. Files are read sequentially, a few batches at a time, unless an array is in
+/// Fortran order. If `is_divided`, they are cut; see choose_segment_bytes().
 /// Errors: an unreadable, truncated or malformed file; a wrong shape or element type; a value that
 /// is not finite. Source: the format is described in NumPy's documentation of `numpy.lib.format`.
 [[nodiscard]] Result<std::unique_ptr<Source>> open_npy_files(const NpyPaths& paths,

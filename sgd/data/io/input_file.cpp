@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <glob.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -107,21 +106,6 @@ void InputFile::fail(std::string reason, DataError::Cause cause) {
   status_ = std::unexpected(DataError{.file = name_, .reason = std::move(reason), .cause = cause});
 }
 
-Result<MappedFile> InputFile::map() const {
-  if (!status_) return std::unexpected(status_.error());
-  if (size_ == 0) {
-    return file_error(name_,
-                      "cannot be mapped; expected the name of a regular file that is not empty");
-  }
-  void* const memory = mmap(nullptr, size_, PROT_READ, MAP_PRIVATE, descriptor_, 0);
-  if (memory == MAP_FAILED) return file_error(name_, describe_read_error());
-  const auto unmap = [memory](const std::string_view* bytes) {
-    munmap(memory, bytes->size());
-    delete bytes;
-  };
-  return MappedFile(new std::string_view(static_cast<const char*>(memory), size_), unmap);
-}
-
 bool InputFile::has_changed() const {
   struct stat now {};
   return fstat(descriptor_, &now) != 0 || now.st_mtim.tv_sec != modified_.tv_sec ||
@@ -144,7 +128,6 @@ Result<void> InputFile::read_at(std::uint64_t position, std::span<std::byte> buf
   return status_;
 }
 
-/// Returns the offset of the first line that starts at or after `offset`, or the end of the file.
 std::uint64_t InputFile::find_line_start(std::uint64_t offset) {
   if (offset == 0) return 0;
   for (--offset;;) {

@@ -3,7 +3,7 @@
 // sgd/data/io/ turns paths into bytes and lines. It knows nothing about rows or features.
 //
 // list_files() expands a path, directory or glob pattern into file names. InputFile reads one file,
-// pipe or standard input sequentially, or maps a regular file into memory.
+// pipe or standard input sequentially, or a regular file at any position.
 // LineReader sits on top of InputFile. It detects gzip, bzip2, xz and zstd by their
 // magic numbers, decompresses as it reads, and returns chunks of about 1 MiB that end at line
 // boundaries, so that the parsers in sgd/data/formats/ can work on several chunks in parallel:
@@ -22,7 +22,6 @@
 #include <cstdint>
 #include <ctime>
 #include <limits>
-#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
@@ -54,10 +53,6 @@ inline constexpr std::string_view kWeightSuffix = ".weight";
 /// 64 KiB to 64 MiB, more of them above 16 GiB, and larger ones above 1 TiB.
 [[nodiscard]] std::uint64_t choose_segment_bytes(const std::vector<std::string>& files);
 
-/// A read-only memory mapping of a file, which is unmapped when the last copy of the pointer is
-/// destroyed. Access raises SIGBUS if another process truncates the file.
-using MappedFile = std::shared_ptr<const std::string_view>;
-
 /// Returns up to `size` leading bytes of a regular file, or an empty string for any other path.
 /// It never opens a pipe, because closing it again would break the pipe for the writer.
 [[nodiscard]] std::string read_file_prefix(const std::string& path, std::size_t size);
@@ -78,12 +73,12 @@ class InputFile {
   InputFile& operator=(const InputFile&) = delete;
   ~InputFile();
 
-  /// Maps the whole file into memory. Fails for a pipe, standard input or an empty file.
-  [[nodiscard]] Result<MappedFile> map() const;
   /// Returns true if the file has been written to since it was opened.
   [[nodiscard]] bool has_changed() const;
   /// Fills `buffer` from the byte `position` on, or fails. Any thread may call this.
   [[nodiscard]] Result<void> read_at(std::uint64_t position, std::span<std::byte> buffer) const;
+  /// Returns the offset of the first line that starts at or after `offset`, or the file's end.
+  [[nodiscard]] std::uint64_t find_line_start(std::uint64_t offset);
   /// Limits the input to the lines whose first byte lies in the byte range [first, last).
   /// REQUIRES: the input is a regular file, and nothing has been read yet.
   void restrict_to_lines(std::uint64_t first, std::uint64_t last);
@@ -107,7 +102,6 @@ class InputFile {
   [[nodiscard]] const Result<void>& status() const { return status_; }
 
  private:
-  [[nodiscard]] std::uint64_t find_line_start(std::uint64_t offset);
   [[nodiscard]] std::size_t read_file(std::span<char> buffer);
 
   // Fixed after construction.

@@ -63,6 +63,11 @@ def test_every_finite_half_precision_number_is_read_exactly(swarm):
     np.testing.assert_array_equal(np.array([entry.split(":")[1] for entry in entries], "f4"), values)
 
 
+def test_a_wide_array_in_fortran_order_has_the_rows_of_its_copy(swarm):
+    X, y = np.random.default_rng(1).random((601, 3000), np.float32), np.arange(601) % 2
+    assert convert(swarm, save(swarm, "f", np.asfortranarray(X), y)) == convert(swarm, save(swarm, "c", X, y))
+
+
 def test_a_large_array_in_fortran_order_has_the_rows_of_its_copy(swarm):
     X, y = make_embeddings(3000, 100, 3)
     assert convert(swarm, save(swarm, "f", np.asfortranarray(X), y)) == convert(swarm, save(swarm, "c", X, y))

@@ -100,6 +100,18 @@ BOOST_AUTO_TEST_CASE(each_file_has_its_own_syntax_and_may_lack_the_header) {
   BOOST_TEST((valid(read_records(temp_path("?"))) == Strings{"1|2", "3,5|4", "5|6"}));
 }
 
+BOOST_AUTO_TEST_CASE(alignment_skips_a_long_field_and_notices_a_truncated_file) {
+  std::string record = "\"";
+  for (int line = 0; line < 100'000; ++line) record += "words\n";
+  record += "end\",1\n";
+  const std::string head = "text,label\n" + record;
+  const TableFile file = inspect(kQuotedBreaks);
+  const std::string path = write_file("f", head + record + record);
+  BOOST_TEST(valid(align_to_records({path, 0, 100}, file)).bytes == head.size());
+  write_file("f", "text,label\n");
+  BOOST_TEST(error_message(align_to_records({path, 0, 100}, file)).contains("became shorter"));
+}
+
 BOOST_AUTO_TEST_CASE(chunks_of_any_size_hold_whole_records) {
   const std::string path = write_file("f", kQuotedBreaks);
   const auto file = std::make_shared<const TableFile>(inspect(kQuotedBreaks));
