@@ -9,10 +9,9 @@ from functools import cached_property
 from typing import Any, NamedTuple
 from urllib.parse import unquote
 
-from ._archive import escape, write_archive
+from ._archive import escape
 
 NUMBER_KINDS = ("numeric", "date")
-MAX_CATEGORIES = 10_000  # that a fitted recipe lists per column
 _CALENDAR_VALUES = (
     *(f"hour {hour}" for hour in range(24)),
     *("Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"),
@@ -52,11 +51,6 @@ class Recipe:
         ]
         label_fields = {"label_column": escape(label), "label_position": len(means), "classes": []}
         return cls({"format": "csv", "columns": columns, "document_count": 1, **label_fields})
-
-    @property
-    def content(self) -> bytes:
-        """The bytes of a model file that has only this recipe."""
-        return write_archive({"recipe": self.fields})
 
     @property
     def is_for_text(self) -> bool:
@@ -112,15 +106,6 @@ class Recipe:
             names += [f"{column.name}={value}" for value in categories.get(column.name, [])]
             names += [f"{column.name}~{index}" for index in range(len(knots.get(column.name, [])) - 1)]
         return names
-
-    def with_categories_of(self, other: "Recipe") -> "Recipe":
-        """Return a copy without observations, in which the columns that `other` has too get its categories."""
-        lists = other._find_lists("categories")
-        columns = [column | {"range": None, "has_all_categories": False} for column in self.fields["columns"]]
-        for column in columns:
-            if column["kind"] == "categorical":
-                column["categories"] = lists.get(unquote(column["name"]), column["categories"])
-        return Recipe(self.fields | {"columns": columns, "unweighted_features": None})
 
     def with_class_names(self, names: Iterable[str]) -> "Recipe":
         """Return a copy in which the labels 1, 2, … have the ascending `names`, or are numbers if there are none."""

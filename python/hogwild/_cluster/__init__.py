@@ -6,7 +6,7 @@ that called ``fit`` is the *driver*. It runs no node, and only coordinates the t
 
     task                              driver
     Summary      ------------------>  the classes, and a sample of the rows
-                 <------------------  Prepare: the plan, with the recipe and the options
+                 <------------------  Prepare: the plan, with the kinds of columns and the options
     Ready        ------------------>  the rows are in a file
                  <------------------  Start: the addresses of the other nodes
     Listening, Training, Exited  -->

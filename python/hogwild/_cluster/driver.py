@@ -40,14 +40,12 @@ def fit(estimator: Any, run_tasks: Callable[..., None]) -> Any:
 
 def make_task_settings(estimator: Any, shard_count: int, has_missing_values: bool) -> TaskSettings:
     """Return the settings for the tasks of a fit."""
-    kinds = _options.resolve_column_kinds(estimator)
     return TaskSettings(
         shard_count,
         is_regressor(estimator),
         estimator.n_jobs,
         bool(estimator.verbose),
         as_table=has_missing_values or bool(estimator.splines),
-        declared_categorical=tuple(name for name, kind in kinds.items() if kind == "categorical"),
     )
 
 
@@ -102,7 +100,10 @@ def fit_shards(
     finally:
         _close_tasks(link, last_seen)
     plan, model = coordinator.plan, coordinator.model
-    result = model.result._replace(feature_names=plan.feature_names)
+    recipe = model.result.model.recipe
+    first_hashed = len(recipe.list_feature_names()) if recipe else 0
+    names = {first_hashed + bucket: name for bucket, name in plan.bucket_names.items()}
+    result = model.result._replace(feature_names=names)
     set_fitted_state(estimator, result, plan.encoding, plan.n_features if columns is None else columns, plan.means)
     for message, workers in workers_by_warning.items():
         warn(f"{message} (on the worker {' and '.join(sorted(workers))})")

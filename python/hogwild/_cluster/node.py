@@ -65,8 +65,6 @@ class Node(ProgramLog):
                 "--log-level=2",
                 "--exit-with-parent",
             ]
-            if plan.recipe:
-                arguments.append(f"--recipe={self._write_private('recipe', plan.recipe.content)}")
             self._process = stack.enter_context(start_program(arguments, data.fds))
             self._reader = threading.Thread(target=self._follow_log, daemon=True)
             self._reader.start()

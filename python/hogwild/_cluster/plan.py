@@ -10,13 +10,12 @@ from typing import Any
 import numpy as np
 from sklearn.base import is_regressor
 
-from .. import _frames, _options, _validation
+from .. import _options, _validation
 from .._classes import ClassEncoding, find_classes
 from .._data import Rows, open_rows
 from .._messages import collect_warnings
-from .._recipe import Recipe
 from .._training import TrainingResult, train
-from .summary import ShardSummary, add_categories, concatenate_samples
+from .summary import ShardSummary, concatenate_samples
 
 # The driver reports a missing shard first, because it knows the reason.
 _NODE_TIMEOUT_MARGIN_S = 5
@@ -36,10 +35,12 @@ class Plan:
         Content of the key file.
     encoding : ClassEncoding or None
         Labels of the classes. None for regression.
-    recipe : Recipe or None
-        Conversion of a table to features. None for a matrix.
-    feature_names : dict
-        Names of the hashed features that occur in the sample. Nodes with --shard keep no names.
+    label_name : str
+        Name of the label column of a table.
+    column_kinds : dict
+        Kind of each column of a table. One shard may not show it. The nodes agree on the rest of the recipe.
+    bucket_names : dict
+        Names of the hashed features that occur in the sample, by bucket. Nodes with --shard keep no names.
     n_features : int
         Number of columns of X.
     means : list of float or None
@@ -49,8 +50,9 @@ class Plan:
     options: list[str]
     key: bytes = field(repr=False)
     encoding: ClassEncoding | None
-    recipe: Recipe | None
-    feature_names: dict[int, str] = field(repr=False)
+    label_name: str
+    column_kinds: dict[str, str]
+    bucket_names: dict[int, str] = field(repr=False)
     n_features: int
     means: list[float] | None = field(repr=False)
 
@@ -76,11 +78,15 @@ def make_plan(estimator: Any, label_name: str, summaries: list[ShardSummary]) ->
     options = [*_options.make_learning_options(estimator, _options.resolve_alpha(estimator), epochs), *label_options]
     if summaries[0].sample is not None:
         trial = _train_on_sample(estimator, _pool_samples(summaries, encoding, label_name), encoding)
-        recipe, feature_names = _complete_categories(trial, summaries)
+        recipe = trial.model.recipe
+        kinds = {column.name: column.kind for column in recipe.input_columns} | _options.resolve_column_kinds(estimator)
+        first_hashed = len(recipe.list_feature_names())
+        names = {index - first_hashed: name for index, name in trial.feature_names.items() if index >= first_hashed}
+        options += _options.make_recipe_options(estimator)
     elif estimator.column_kinds or estimator.crosses:
         raise ValueError("column_kinds and crosses need a table as X, not an array or a column of vectors")
     else:
-        recipe, feature_names = None, {}
+        kinds, names = {}, {}
 
     options += [
         f"--expect={len(summaries)}",
@@ -91,7 +97,7 @@ def make_plan(estimator: Any, label_name: str, summaries: list[ShardSummary]) ->
     n_rows = sum(summary.n_rows for summary in summaries)
     is_dense = sum(count for _, count in dense) == n_rows
     means = (sum(mean * count for mean, count in dense) / n_rows).tolist() if is_dense else None
-    return Plan(options, key, encoding, recipe, feature_names, widths[0], means)
+    return Plan(options, key, encoding, label_name, kinds, names, widths[0], means)
 
 
 def _pool_samples(summaries: list[ShardSummary], encoding: ClassEncoding | None, label_name: str) -> Rows:
@@ -105,28 +111,8 @@ def _pool_samples(summaries: list[ShardSummary], encoding: ClassEncoding | None,
     return Rows(table, encoding.encode(y) if encoding else y, weights if has_weights else None, label_name)
 
 
-def _complete_categories(trial: TrainingResult, summaries: list[ShardSummary]) -> tuple[Recipe, dict[int, str]]:
-    """Return the recipe of `trial` with the categories that its sample has missed, and the names of hashed features."""
-    recipe, found = trial.model.recipe, {}
-    listed, first_hashed = recipe.categories, len(recipe.list_feature_names())
-    for summary in summaries:
-        for name in listed.keys() & summary.categories.keys():
-            add_categories(found, name, summary.categories[name])
-    missed = {name: values for name, values in found.items() if values is not None and len(values) > len(listed[name])}
-    if missed:
-        # Only the program knows how it spells a value, so it lists them from a table that has each of them.
-        rows = np.arange(max(map(len, missed.values())))
-        table = _frames.import_pyarrow().table({name: each.take(rows % len(each)) for name, each in missed.items()})
-        kinds = dict.fromkeys(missed, "categorical")
-        with open_rows([Rows(table, rows % 2, None, recipe.label)], column_kinds=kinds) as data, collect_warnings():
-            listing = train(data, ["--solver=sgd", "--threads=1", "--lambda=1000", "--epochs=1"])
-        recipe = recipe.with_categories_of(listing.model.recipe)
-    added = len(recipe.list_feature_names()) - first_hashed
-    return recipe, {feature + added: name for feature, name in trial.feature_names.items() if feature >= first_hashed}
-
-
 def _train_on_sample(estimator: Any, sample: Rows, encoding: ClassEncoding | None) -> TrainingResult:
-    """Train briefly on `sample`, for the recipe, the names of the features, and the warnings that need these names."""
+    """Train briefly on `sample`, for the kinds, the names of the features, and the warnings that need these names."""
     _validation.validate_column_parameters(estimator, sample.X.column_names)
     options = [f"--loss={estimator._losses[estimator.loss]}", "--solver=sgd", "--threads=1", "--seed=1"]
     options += [f"--bias={int(estimator.fit_intercept)}", *_options.make_recipe_options(estimator)]

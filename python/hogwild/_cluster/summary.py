@@ -1,7 +1,7 @@
 """Validates the partitions of a shard, and summarizes them for the driver."""
 
 from collections import Counter
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
@@ -12,13 +12,10 @@ from sklearn.utils import assert_all_finite, check_array
 from .. import _frames, _validation
 from .._classes import ClassEncoding, find_classes
 from .._data import Rows
-from .._recipe import MAX_CATEGORIES
 
 # The size of the sample of all shards together, and the least that one shard contributes if it can.
 _SAMPLE_ROWS, _MIN_SHARD_SAMPLE_ROWS = 30_000, 500
 _SAMPLE_BYTES = 16 * 2**20
-# A column whose distinct values take more is text, for which a list is of no use.
-_MAX_CATEGORY_BYTES = 2**20
 
 
 class Partition(NamedTuple):
@@ -128,7 +125,7 @@ class _Sampler:
 class _Witnesses:
     """Collects rows that show two different values of each column.
 
-    A recipe gives no weight to a column that is constant or empty in its sample, as a rare flag easily is.
+    The sample alone may miss all values of a sparse column, and with them its kind.
     """
 
     def __init__(self) -> None:
@@ -157,26 +154,6 @@ class _Witnesses:
             self.samples.append(rows.take(np.array(sorted(indices))))
 
 
-def add_categories(categories: dict[str, Any], name: str, column: Any) -> None:
-    """Add the distinct values of an Arrow `column` to ``categories[name]``. In both, None stands for too many."""
-    pyarrow = _frames.import_pyarrow()
-    known = categories.get(name, pyarrow.nulls(0))
-    if known is None or column is None:
-        categories[name] = None
-        return
-    values = _simplify_column(column.unique())
-    if pyarrow.types.is_dictionary(values.type):
-        values = values.dictionary_decode()
-    merged = _concatenate_tables([pyarrow.table({name: part}) for part in (known, values)])[name].unique()
-    categories[name] = merged if len(merged) <= MAX_CATEGORIES and merged.nbytes <= _MAX_CATEGORY_BYTES else None
-
-
-def _may_be_categorical(column: Any) -> bool:
-    types = _frames.import_pyarrow().types
-    checks = types.is_string, types.is_large_string, types.is_dictionary, types.is_null
-    return any(check(column.type) for check in checks)
-
-
 @dataclass
 class ShardSummary:
     """What the driver needs to know of a shard.
@@ -197,8 +174,6 @@ class ShardSummary:
         Random rows of a table, in random order.
     witnesses : list of Sample
         Rows of a table that show which columns vary.
-    categories : dict
-        Distinct values of the columns that may be categorical; see `add_categories`.
     means : list of tuple
         Column means and number of rows of each partition of an array.
     """
@@ -210,16 +185,11 @@ class ShardSummary:
     class_totals: Counter = field(default_factory=Counter)
     sample: Sample | None = None
     witnesses: list[Sample] = field(default_factory=list)
-    categories: dict[str, Any] = field(default_factory=dict)
     means: list[tuple[np.ndarray, int]] = field(default_factory=list)
 
 
 def summarize_shard(
-    parts: Iterable[tuple[Rows, np.ndarray]],
-    is_regression: bool,
-    shard: int,
-    shard_count: int,
-    declared_categorical: Collection[str] = (),
+    parts: Iterable[tuple[Rows, np.ndarray]], is_regression: bool, shard: int, shard_count: int
 ) -> ShardSummary:
     """Summarize the result of validate_partitions() for one of `shard_count` shards."""
     summary, witnesses = ShardSummary(), _Witnesses()
@@ -237,9 +207,6 @@ def summarize_shard(
             table = Sample(rows.X, y, np.ones(len(y), np.float32) if rows.weights is None else rows.weights)
             sampler.add(table)
             witnesses.add(table)
-            for name, column in zip(rows.X.column_names, rows.X.columns):
-                if name in declared_categorical or _may_be_categorical(column):
-                    add_categories(summary.categories, name, column)
         elif isinstance(rows.X, np.ndarray):
             summary.means.append((_frames.estimate_means(rows.X), len(y)))
     if sample := sampler.sample:

@@ -30,7 +30,6 @@ class TaskSettings:
     n_jobs: int | None
     is_verbose: bool
     as_table: bool  # whether a matrix is read as a table
-    declared_categorical: tuple[str, ...]  # by column_kinds
 
 
 @dataclass(frozen=True)
@@ -105,13 +104,7 @@ class ShardTask:
 
     def _serve(self, partitions: Iterable[Partition]) -> None:
         settings = self._settings
-        summary = summarize_shard(
-            self._read(partitions),
-            settings.is_regression,
-            self._shard,
-            settings.shard_count,
-            settings.declared_categorical,
-        )
+        summary = summarize_shard(self._read(partitions), settings.is_regression, self._shard, settings.shard_count)
         self._emit(messages.Summary(summary))
         prepare = self._commands.get()
         if not isinstance(prepare, messages.Prepare):
@@ -119,7 +112,7 @@ class ShardTask:
         with ExitStack() as stack:
             rows = self._label_rows(partitions, prepare.plan)
             create_file = partial(tempfile.TemporaryFile, dir=self._worker.directory)
-            data = stack.enter_context(open_rows(rows, prepare.plan.recipe, None, self._threads, create_file))
+            data = stack.enter_context(open_rows(rows, None, prepare.plan.column_kinds, self._threads, create_file))
             stack.callback(self._close_node)
             self._emit(messages.Ready())
             self._run_nodes(prepare.plan, data)
@@ -144,7 +137,7 @@ class ShardTask:
 
     def _label_rows(self, partitions: Iterable[Partition], plan: Plan) -> Iterator[Rows]:
         for rows, y in self._read(partitions):
-            yield replace(rows, labels=plan.encoding.encode(y) if plan.encoding else y)
+            yield replace(rows, labels=plan.encoding.encode(y) if plan.encoding else y, label_name=plan.label_name)
 
     def _start_node(self, start: messages.Start, plan: Plan, data: ProgramInput) -> None:
         host = f"[{self._worker.host}]" if ":" in self._worker.host else self._worker.host
