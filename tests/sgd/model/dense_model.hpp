@@ -23,7 +23,7 @@ inline LinearModel dense(LinearModel model) {
   return model;
 }
 
-struct Outcome {
+struct Predictions {
   std::string lines{};
   Result<PredictionStats> stats{};
 
@@ -31,8 +31,8 @@ struct Outcome {
 };
 
 /// Runs a Predictor on `rows`, and returns its output and statistics.
-inline Outcome predict(const LinearModel& model, PredictionFormat format, const Dataset& rows) {
-  Outcome outcome;
+inline Predictions predict(const LinearModel& model, PredictionFormat format, const Dataset& rows) {
+  Predictions outcome;
   outcome.stats = Predictor(model, format).predict(rows, outcome.lines);
   return outcome;
 }
