@@ -46,7 +46,7 @@ def synthetic_text(hogwild: Path, part: str, rows: int) -> Path:
 
 
 def make_row_file(hogwild: Path, source: str | Path, path: Path) -> Path:
-    """Convert `source` to hogwild's binary format, which nodes map instead of parsing it. Return `path`."""
+    """Convert `source` to hogwild's binary format, which needs no parsing. Return `path`."""
     run([hogwild, "data", "convert", source, path])
     return path
 
