@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <cmath>
+#include <functional>
 #include <numeric>
 #include <utility>
 
@@ -28,18 +29,52 @@ EntryStats to_entry_stats(const Moments& moments, double total_weight) {
           .deviation = static_cast<float>(moments.deviation())};
 }
 
-/// Returns a small rank for each feature of `sums`. Frequent features come first. The others follow
-/// in the order in which the shuffled rows first have them.
-std::vector<std::uint32_t> rank_features(const RowSelection& rows, const FeatureTotals& sums) {
+/// Starts to load a row into the CPU cache. The rows of a sample are scattered over the memory.
+/// Unless it is inlined, GCC may remove a function that only prefetches.
+[[gnu::always_inline]] inline void prefetch_sampled_row(SampledRow sampled) {
+  constexpr std::size_t kEntriesPerCacheLine = 16;
+  const auto features = sampled.batch->rows.features(sampled.row);
+  const auto values = sampled.batch->rows.values(sampled.row);
+  for (std::size_t i = 0; i < values.size(); i += kEntriesPerCacheLine) {
+    __builtin_prefetch(&features[i]);
+    __builtin_prefetch(&values[i]);
+  }
+}
+
+/// Calls visit(index, value, weight) for the entries of `rows` whose index is below `limit`.
+template <class Visit>
+void for_each_entry(std::span<const SampledRow> rows, const FeatureIndex& index, std::size_t limit,
+                    const Visit& visit) {
+  std::vector<std::pair<std::uint32_t, float>> entries;
+  for (std::size_t i = 0; i < rows.size(); ++i) {
+    if (i + 1 < rows.size()) prefetch_sampled_row(rows[i + 1]);
+    const auto [batch, row] = rows[i];
+    entries.resize(std::max(entries.size(), batch->rows.values(row).size()));
+    auto* end = entries.data();
+    batch->rows.for_each_nonzero(row, [&](std::uint32_t id, float value) {
+      *end = {index.to_index(id), value};
+      end += end->first < limit ? 1 : 0;  // A branch would be unpredictable.
+    });
+    const double weight = batch->row_weight(row);
+    for (const auto& [j, value] : std::span(entries.data(), end)) visit(j, double{value}, weight);
+  }
+}
+
+/// Returns a small rank for each slot of `sums`, of whose features `width` occur. Frequent features
+/// come first. The others follow in the order in which the shuffled rows first have them. Absent
+/// features come last, because their key exceeds all others.
+std::vector<std::uint32_t> rank_features(const RowSelection& rows, const FeatureTotals& sums,
+                                         std::size_t width) {
   constexpr std::uint64_t kCountedRows = 8192;
-  std::vector<std::uint32_t> ranks(sums.ids.size());
-  if (is_dense_enough(rows.nonzero_count(), rows.row_count(), ranks.size())) return ranks;
-  const FeatureIndex positions = FeatureIndex::from_features(sums.ids);
+  std::vector<std::uint32_t> ranks(sums.totals.size());
+  if (is_dense_enough(rows.nonzero_count(), rows.row_count(), width)) {
+    std::ranges::transform(sums.totals, ranks.begin(), std::not_fn(&FeatureTotal::occurs));
+    return ranks;
+  }
   const std::vector<SampledRow> sample = sample_rows(rows, kCountedRows);
-  for (const auto [batch, row] : sample)
-    batch->rows.for_each_nonzero(row,
-                                 [&](std::uint32_t id, float) { ++ranks[positions.to_index(id)]; });
-  const std::uint64_t rare_ranks = std::min(rows.row_count(), ranks.size());
+  for_each_entry(sample, sums.slots, ranks.size(),
+                 [&](std::uint32_t slot, double, double) { ++ranks[slot]; });
+  const std::uint64_t rare_ranks = std::min(rows.row_count(), width);
   for (std::size_t i = 0; i < ranks.size(); ++i) {
     const std::size_t count = std::min<std::size_t>(ranks[i], sample.size());
     const std::uint64_t first_row = sums.totals[i].first_key * rare_ranks >> FeatureTotal::kKeyBits;
@@ -50,18 +85,27 @@ std::vector<std::uint32_t> rank_features(const RowSelection& rows, const Feature
 }
 
 /// Returns the features of `rows` in training order, by a counting sort of their ranks.
-std::vector<FeatureSize> order_features(const RowSelection& rows, const FeatureTotals& sums) {
-  if (sums.ids.empty()) return {};
-  const std::vector<std::uint32_t> ranks = rank_features(rows, sums);
+std::vector<FeatureSize> order_features(const RowSelection& rows, const FeatureTotals& sums,
+                                        unsigned threads) {
+  constexpr std::size_t kSlotsPerTask = 1 << 16;
+  std::vector<FeatureSize> features(
+      static_cast<std::size_t>(std::ranges::count_if(sums.totals, &FeatureTotal::occurs)));
+  if (features.empty()) return {};
+  std::vector<std::uint32_t> ranks = rank_features(rows, sums, features.size());
   std::vector<std::uint32_t> next(std::ranges::max(ranks) + 2);
   for (const std::uint32_t rank : ranks) ++next[rank + 1];
   std::partial_sum(next.begin(), next.end(), next.begin());
-  std::vector<FeatureSize> features(ranks.size());
-  for (std::size_t i = 0; i < ranks.size(); ++i) {
-    const double mean_square = sums.totals[i].squares / static_cast<double>(rows.row_count());
-    features[next[ranks[i]]++] = {sums.ids[i], static_cast<float>(std::sqrt(mean_square)),
-                                  sums.totals[i].extreme};
-  }
+  for (std::uint32_t& rank : ranks) rank = next[rank]++;  // Each rank is now a position.
+  parallel_for_ranges(
+      ranks.size(), kSlotsPerTask, threads, [&](std::size_t first, std::size_t last) {
+        for (auto slot = static_cast<std::uint32_t>(first); slot < last; ++slot) {
+          const FeatureTotal& total = sums.totals[slot];
+          if (!total.occurs()) continue;
+          const double mean_square = total.squares / static_cast<double>(rows.row_count());
+          features[ranks[slot]] = {sums.slots.to_feature(slot),
+                                   static_cast<float>(std::sqrt(mean_square)), total.extreme};
+        }
+      });
   return features;
 }
 
@@ -101,17 +145,13 @@ void add_extreme(std::uint32_t index, float sampled, ColumnSummary& summary) {
 /// Measures the distributions of the leading features on a sample of the rows.
 class SampleSurvey {
  public:
-  SampleSurvey(const RowSelection& rows, std::uint64_t count, std::span<const FeatureSize> features,
-               unsigned threads)
-      : threads_(threads),
-        rows_per_task_(1 +
-                       kTaskEntries * rows.row_count() / (rows.nonzero_count() + rows.row_count())),
-        sample_(sample_rows(rows, count)),
-        pilot_(sample_rows(rows, kPilotRows)) {
+  SampleSurvey(const RowSelection& rows, std::uint64_t count, std::span<const FeatureSize> features)
+      : sample_(sample_rows(rows, count)),
+        pilot_(sample_rows(rows, kPilotRows)),
+        extremes_(std::min<std::size_t>(features.size(), kMaxMeasuredFeatures)) {
     std::vector<std::uint32_t> ids;
-    for (const FeatureSize& feature : features) ids.push_back(feature.id);
+    for (const FeatureSize& feature : features.first(extremes_.size())) ids.push_back(feature.id);
     index_ = FeatureIndex::from_features(ids);
-    extremes_.resize(std::min(index_.size(), kMaxMeasuredFeatures));
     for (const auto [batch, row] : sample_) weight_ += batch->row_weight(row);
   }
 
@@ -125,48 +165,13 @@ class SampleSurvey {
   }
 
  private:
-  /// Calls visit(index, value, weight) for the entries of `rows` whose index is below `features`.
-  /// The calls are in order, but all threads fetch the entries, which are scattered over the
-  /// memory.
-  template <class Visit>
-  void for_each_entry(std::span<const SampledRow> rows, std::size_t features,
-                      const Visit& visit) const {
-    struct Entry {
-      std::uint32_t index;
-      float value;
-      float weight;
-    };
-    const auto visit_range = [&](std::size_t first, std::size_t last, OrderedTicket& ticket) {
-      const auto range = rows.subspan(first, last - first);
-      std::size_t capacity = 0;
-      for (const auto [batch, row] : range) {
-        capacity += batch->rows.values(row).size();
-        __builtin_prefetch(batch->rows.values(row).data());
-      }
-      Array<Entry> entries(capacity);
-      Entry* end = entries.data();
-      for (const auto [batch, row] : range) {
-        const float weight = batch->row_weight(row);
-        batch->rows.for_each_nonzero(row, [&](std::uint32_t id, float value) {
-          *end = {index_.to_index(id), value, weight};
-          end += end->index < features ? 1 : 0;
-        });
-      }
-      if (ticket.wait()) {
-        for (const auto [index, value, weight] : std::span(entries.data(), end))
-          visit(index, double{value}, double{weight});
-      }
-      return Result<void>();
-    };
-    parallel_for_ranges_ordered(rows.size(), rows_per_task_, threads_, visit_range).value();
-  }
-
   void measure_entries(ColumnSummary& summary) {
     std::vector<Moments> moments(extremes_.size());
-    for_each_entry(sample_, moments.size(), [&](std::uint32_t j, double value, double weight) {
-      moments[j].add(value, weight);
-      keep_extreme(extremes_[j], static_cast<float>(value));
-    });
+    for_each_entry(sample_, index_, moments.size(),
+                   [&](std::uint32_t j, double value, double weight) {
+                     moments[j].add(value, weight);
+                     keep_extreme(extremes_[j], static_cast<float>(value));
+                   });
     while (!moments.empty() && moments.back().weight() == 0.0) moments.pop_back();
     for (const Moments& each : moments) summary.entries.push_back(to_entry_stats(each, weight_));
   }
@@ -184,14 +189,15 @@ class SampleSurvey {
     }
     if (slots.empty()) return;
     std::vector<ValueSketch> pilots(summary.sketches.size());
-    for_each_entry(pilot_, slots.size(), [&](std::uint32_t j, double value, double weight) {
+    for_each_entry(pilot_, index_, slots.size(), [&](std::uint32_t j, double value, double weight) {
       if (slots[j] != kNone) pilots[slots[j]].push_back({value, weight});
     });
     std::vector<SketchBuilder> builders;
     for (ValueSketch& pilot : pilots) builders.emplace_back(std::move(pilot), kColumnResolution);
-    for_each_entry(sample_, slots.size(), [&](std::uint32_t j, double value, double weight) {
-      if (slots[j] != kNone) builders[slots[j]].add(value, weight);
-    });
+    for_each_entry(sample_, index_, slots.size(),
+                   [&](std::uint32_t j, double value, double weight) {
+                     if (slots[j] != kNone) builders[slots[j]].add(value, weight);
+                   });
     for (auto& [j, values] : summary.sketches) {
       values = builders[slots[j]].finish();
       if (summary.entries[j].share < 1.0F)
@@ -200,10 +206,6 @@ class SampleSurvey {
     }
   }
 
-  static constexpr std::uint64_t kTaskEntries = 1 << 15;
-
-  unsigned threads_;
-  std::size_t rows_per_task_;
   std::vector<SampledRow> sample_;
   std::vector<SampledRow> pilot_;
   FeatureIndex index_;
@@ -325,7 +327,7 @@ ColumnSummary summarize_columns(const RowSelection& rows, unsigned threads, doub
   {
     const FeatureTotals sums = sum_features(rows, threads);
     summary.max_norm = sums.max_norm;
-    summary.features = order_features(rows, sums);
+    summary.features = order_features(rows, sums, threads);
   }
   const std::uint64_t width = summary.features.size();
   const std::uint64_t length = is_dense_enough(summary.nonzeros, summary.rows, width)
@@ -333,7 +335,7 @@ ColumnSummary summarize_columns(const RowSelection& rows, unsigned threads, doub
                                    : std::max<std::uint64_t>(1, summary.nonzeros / summary.rows);
   const auto wanted = static_cast<std::uint64_t>(share * kSampleValues) / length;
   summary.sampled_rows = std::min(summary.rows, std::max(kMinSampleRows, wanted));
-  SampleSurvey(rows, summary.sampled_rows, summary.features, threads).add_to(summary);
+  SampleSurvey(rows, summary.sampled_rows, summary.features).add_to(summary);
   return summary;
 }
 

@@ -3,12 +3,10 @@
 #include <algorithm>
 #include <bit>
 #include <boost/sort/spreadsort/integer_sort.hpp>
-#include <optional>
 #include <span>
 #include <utility>
 
 #include "sgd/base/parallel.hpp"
-#include "sgd/data/training/feature_index.hpp"
 #include "sgd/data/training/training_rows.hpp"
 
 namespace hogwild::sgd {
@@ -17,8 +15,6 @@ namespace {
 /// A slot of a table should stand for this many entries. All tables then take a sixteenth of the
 /// memory of the rows.
 constexpr std::uint64_t kEntriesPerSlot = 32;
-/// A table of this size stays in the CPU cache.
-constexpr std::size_t kCachedSlots = 1 << 16;
 
 /// Returns the features in the batches of `rows` in ascending order. All are below `id_count`.
 std::vector<std::uint32_t> list_features(const RowSelection& rows, std::uint32_t id_count) {
@@ -56,8 +52,7 @@ void add_sparse_batch(const RowSelection& rows, std::size_t index,
     const float factor = batch.row_weight(row) > 0.0F ? 1.0F : 0.0F;
     const std::span<const float> values = batch.rows.values(row);
     const auto rest = slots.subspan(batch.rows.offset(row));
-    const bool prefetches = sums.totals.size() > kCachedSlots &&
-                            rest.size() >= values.size() + FeatureIndex::kPrefetchDistance;
+    const bool prefetches = rest.size() >= values.size() + FeatureIndex::kPrefetchDistance;
     double squared_norm = 0.0;
     for (std::size_t i = 0; i < values.size(); ++i) {
       if (prefetches) __builtin_prefetch(totals + rest[i + FeatureIndex::kPrefetchDistance], 1);
@@ -101,24 +96,30 @@ FeatureTotals sum_features(const RowSelection& rows, unsigned threads) {
   for (const Dataset& batch : batches) id_count = std::max(id_count, batch.feature_count);
   // A table has a slot for each id, or if that is too large, for each feature that occurs.
   const std::uint64_t affordable_slots = rows.nonzero_count() / kEntriesPerSlot;
-  std::optional<FeatureIndex> compact;
-  if (id_count > affordable_slots)
-    compact = FeatureIndex::from_features(list_features(rows, id_count));
-  const std::uint32_t slot_count = compact ? compact->size() : id_count;
+  const bool is_compact = id_count > affordable_slots;
+  FeatureIndex slots =
+      is_compact ? FeatureIndex::from_features(list_features(rows, id_count))
+                 : FeatureIndex::from_features(make_consecutive_features(id_count).span());
+  const std::uint32_t slot_count = slots.size();
   const std::size_t tables = std::bit_floor(std::clamp<std::uint64_t>(
       std::min(affordable_slots / (slot_count + 1), batches.size()), 1, kMaxTables));
+  const unsigned table_threads = is_compact && threads >= 2 * tables ? 2 : 1;
 
   FeatureTotals all;
   const auto add_table = [&](std::size_t table, std::size_t /*last*/, OrderedTicket& ticket) {
     FeatureTotals sums;
     sums.totals.assign(slot_count, FeatureTotal());
-    for (std::size_t i = table; i < batches.size(); i += tables) {
-      const RowMatrix& matrix = batches[i].rows;
-      const auto add_batch = matrix.is_dense() ? add_dense_batch : add_sparse_batch;
-      add_batch(rows, i,
-                compact ? compact->to_indices(matrix.all_features()).span() : matrix.all_features(),
-                sums);
-    }
+    // One thread at a time adds to the table, while a second one looks up the next slots.
+    const auto add_batch = [&](std::size_t first, std::size_t /*last*/, OrderedTicket& turn) {
+      const RowMatrix& matrix = batches[table + first].rows;
+      const auto found =
+          is_compact ? slots.to_indices(matrix.all_features()) : Array<std::uint32_t>();
+      const auto add = matrix.is_dense() ? add_dense_batch : add_sparse_batch;
+      if (turn.wait())
+        add(rows, table + first, is_compact ? found.span() : matrix.all_features(), sums);
+      return Result<void>();
+    };
+    parallel_for_ranges_ordered(batches.size() - table, tables, table_threads, add_batch).value();
     if (table == 0) {
       all = std::move(sums);
     } else if (ticket.wait()) {
@@ -129,13 +130,7 @@ FeatureTotals sum_features(const RowSelection& rows, unsigned threads) {
     return Result<void>();
   };
   parallel_for_ranges_ordered(tables, 1, threads, add_table).value();
-
-  for (std::uint32_t slot = 0; slot < slot_count; ++slot) {
-    if (all.totals[slot].first_key == FeatureTotal::kAbsent) continue;
-    all.totals[all.ids.size()] = all.totals[slot];
-    all.ids.push_back(compact ? compact->to_feature(slot) : slot);
-  }
-  all.totals.resize(all.ids.size());
+  all.slots = std::move(slots);
   return all;
 }
 

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "sgd/data/dataset/row_selection.hpp"
+#include "sgd/data/training/feature_index.hpp"
 
 namespace hogwild::sgd {
 
@@ -17,12 +18,15 @@ struct FeatureTotal {
   float extreme = 0.0F;  ///< The value of the largest magnitude.
   /// The leading bits of the least row_key() of the sparse rows with this feature; 0 in dense rows.
   std::uint32_t first_key = kAbsent;
+
+  [[nodiscard]] bool occurs() const { return first_key != kAbsent; }
 };
 
 /// The result of sum_features().
 struct FeatureTotals {
-  std::vector<std::uint32_t> ids{};  ///< The features that occur, ascending.
-  std::vector<FeatureTotal, HugePageAllocator<FeatureTotal>> totals{};  ///< Parallel to `ids`.
+  /// Numbers the features in ascending order. It may also have features that do not occur.
+  FeatureIndex slots{};
+  std::vector<FeatureTotal, HugePageAllocator<FeatureTotal>> totals{};  ///< By slot.
   double max_norm = 0.0;  ///< The norm of the longest row.
 };
 
