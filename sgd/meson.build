@@ -83,7 +83,7 @@ sgd_control_sources = files(
   'run/async/async_mode.cpp', 'run/async/send_window.cpp',
   'run/messages/heartbeat.cpp', 'run/messages/round_messages.cpp', 'run/messages/snapshot.cpp',
   'run/state/evaluator.cpp', 'run/state/lifecycle.cpp', 'run/state/peers.cpp', 'run/state/run_context.cpp',
-  'run/state/local_member.cpp', 'run/state/quorum.cpp', 'run/state/timeouts.cpp', 'run/state/transfer.cpp',
+  'run/state/local_member.cpp', 'run/state/attendance.cpp', 'run/state/timeouts.cpp', 'run/state/transfer.cpp',
   'run/steps/anti_entropy.cpp', 'run/steps/bootstrap.cpp', 'run/steps/compatibility.cpp', 'run/steps/departure.cpp',
   'run/steps/first_snapshot.cpp', 'run/steps/row_feeder.cpp', 'run/steps/stop_rules.cpp',
   'run/steps/job_choice.cpp', 'run/steps/final_sums.cpp', 'run/steps/sum_collector.cpp',

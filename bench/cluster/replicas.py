@@ -130,8 +130,7 @@ def find_failed_checks(run, nodes, single, tolerance):
     checks = {
         f"{len(run.reports)} results": len(run.reports) == survivors,
         f"{len(digests)} digests": len(digests) == 1,
-        "outcome": {report["result"]["outcome"] for report in run.reports}
-        == {"complete" if 2 * survivors > nodes else "partial"},
+        "outcome": {report["result"]["outcome"] for report in run.reports} == {"complete"},
         f"{len(false_deaths)} false deaths": not false_deaths,
         "warnings": " event=" not in run.output,
         "idle nodes": run.contributors == survivors,

@@ -37,7 +37,7 @@ namespace {
 /// it is unreadable or belongs to another cluster. A node that would adopt the cluster name of a
 /// seed takes that of the checkpoint instead, so that its run cannot reach another cluster.
 std::expected<std::optional<sgd::Snapshot>, DataFailure> load_checkpoint(NodeOptions& options) {
-  if (options.state.empty() || options.replaced_run != 0) return std::nullopt;
+  if (options.state.empty()) return std::nullopt;
   const auto path = checkpoint_path(options.state);
   auto file = read_checkpoint(path);
   if (!file) return std::unexpected(DataFailure{kBadData, file.error()});
@@ -55,13 +55,6 @@ std::expected<std::optional<sgd::Snapshot>, DataFailure> load_checkpoint(NodeOpt
         kBadData,
         path.string() +
             ": this version of hogwild cannot read the checkpoint; remove it to start over"});
-  }
-  // With --split, a job knows only the sizes of its text, and a finished run reads no rows again.
-  if (checkpoint->state.final_record && checkpoint->spec.constants.text_id != 0 &&
-      sgd::find_last_change_ms(sgd::list_source_files(options.learn.train)) >
-          sgd::find_last_change_ms({path.string()})) {
-    options.replaced_run = checkpoint->spec.id;
-    return std::nullopt;
   }
   return checkpoint;
 }
@@ -159,9 +152,9 @@ class TerminalView {
   std::filesystem::path directory_;
 };
 
-/// Runs a node for one job. Returns the exit code, or nothing if the next job follows with the
-/// changed `options`. REQUIRES: SIGHUP is blocked.
-std::optional<int> run_job(NodeOptions& options, Logging& log, JobInputs inputs) {
+/// Runs a node until it has left the cluster, and returns the exit code.
+/// REQUIRES: SIGHUP is blocked.
+int run_job(NodeOptions& options, Logging& log, JobInputs inputs) {
   KeyRing keys;
   if (!options.key_file.empty()) {
     auto read = read_key_file(options.key_file);
@@ -184,7 +177,7 @@ std::optional<int> run_job(NodeOptions& options, Logging& log, JobInputs inputs)
   set_sighup_blocked(false);
   const int exit_code = node->run();
   set_sighup_blocked(true);
-  return node->prepare_next_job(options) ? std::nullopt : std::optional(exit_code);
+  return exit_code;
 }
 
 }  // namespace
@@ -216,10 +209,9 @@ int run_node(Options options, const JobInputs* loaded) {
   const auto inputs =
       loaded != nullptr ? *loaded : load_job_inputs(options.learn, options.explicit_options);
   if (!inputs) return report_error("node", inputs.error().message, inputs.error().exit_code);
-  std::optional<int> exit_code;
-  while (!exit_code) exit_code = run_job(options, **log, *inputs);
-  view.finish(*exit_code);
-  return *exit_code;
+  const int exit_code = run_job(options, **log, *inputs);
+  view.finish(exit_code);
+  return exit_code;
 }
 
 }  // namespace hogwild::daemon

@@ -137,11 +137,11 @@ StageResult prepare_run(TrainJob& job) {
   for (const SensitiveText& note : job.prints_text(1) ? data.notes : data.warnings) {
     if (job.prints_text(0)) print_prose(stdout, note.text);
   }
-  job.spec.memory_bytes = available_memory_bytes();
   auto planned =
       sgd::plan_job(std::move(job.spec), job.options.explicit_settings(), data.initial.get());
   if (!planned) return data_failure(kBadData, planned.error());
   job.spec = std::move(planned->spec);
+  job.lacks_memory = available_memory_bytes() < sgd::estimate_finish_bytes(job.spec);
   job.initial_sums = std::move(planned->initial_sums);
   return {};
 }
@@ -169,10 +169,9 @@ DataResult<TrainingOutcome> run_epochs(const TrainJob& job, LocalTrainer& traine
     trained.history.back().train_loss = progress.train_loss;
     print_evaluation(job, trained, table);
     trained.stop_reason =
-        sgd::find_stop_reason(job.spec, {progress.updates, trainer.elapsed_s()}, trained.history)
-            .value_or("");
+        sgd::find_stop_reason(job.spec, {progress.updates, trainer.elapsed_s()}, trained.history);
   };
-  while (!progress.is_done && trained.stop_reason.empty() && !Interruption::is_requested())
+  while (!progress.is_done && !trained.stop_reason && !Interruption::is_requested())
     Interruption::catch_failure(train_and_evaluate);
   show_status(job, "");
   if (progress.has_overflowed) {
@@ -189,8 +188,10 @@ DataResult<TrainingOutcome> run_epochs(const TrainJob& job, LocalTrainer& traine
 
 /// Runs the final evaluation, which includes the exact finish.
 void conclude(const TrainJob& job, const LocalTrainer& trainer, TrainingOutcome& trained) {
-  const sgd::EvaluationRequest request{
-      .is_final = true, .sums = trained.sums, .skips_finish = Interruption::is_requested()};
+  const sgd::EvaluationRequest request{.is_final = true,
+                                       .sums = trained.sums,
+                                       .skips_finish = Interruption::is_requested(),
+                                       .lacks_memory = job.lacks_memory};
   const auto show_pass = [&](std::uint64_t pass) {
     show_status(job, fmt::format("finishing  exact pass {}", pass));
   };
@@ -205,8 +206,8 @@ void conclude(const TrainJob& job, const LocalTrainer& trainer, TrainingOutcome&
     trained.evaluation = sgd::evaluate_state(request, job.spec, trainer.rule(), rows, options);
   });
   show_status(job, "");
-  if (trained.evaluation.is_out_of_time) trained.stop_reason = sgd::stop_reason::kMaxTime;
-  if (Interruption::is_requested()) trained.stop_reason = sgd::stop_reason::kInterrupted;
+  if (trained.evaluation.is_out_of_time) trained.stop_reason = sgd::StopReason::kMaxTime;
+  if (Interruption::is_requested()) trained.stop_reason = sgd::StopReason::kInterrupted;
 }
 
 DataResult<TrainingOutcome> train(const TrainJob& job) {

@@ -14,6 +14,7 @@
 #include "daemon/report/result_text.hpp"
 #include "daemon/training/local_trainer.hpp"
 #include "sgd/job/stages/outcome.hpp"
+#include "sgd/job/stages/stop_rule.hpp"
 #include "sgd/learn/metrics/evaluation_report.hpp"
 #include "sgd/model/feature_importance.hpp"
 
@@ -46,6 +47,7 @@ struct TrainJob {
   TrainingData data{};
   sgd::RunSpec spec;                                ///< The settings and the constants of the run.
   std::optional<sgd::SumsSnapshot> initial_sums{};  ///< Empty without --init.
+  bool lacks_memory = false;  ///< True if the exact finish does not fit into the free memory.
   std::optional<CrossValidationReport> cross_validation{};
   double reading_s = 0;  ///< The wall time for loading the data and planning the job.
 };
@@ -56,7 +58,7 @@ struct TrainingOutcome {
   std::shared_ptr<const sgd::SumsSnapshot> sums{};
   sgd::EvaluationReport evaluation{};        ///< The latest evaluation; in the end the final one.
   std::vector<sgd::HistoryPoint> history{};  ///< All evaluations, oldest first.
-  std::string_view stop_reason{};            ///< Empty while training goes on.
+  std::optional<sgd::StopReason> stop_reason{};  ///< Empty while training goes on.
 };
 
 /// The exported model of `hogwild train`, with its feature names, the outcome and the report.

@@ -133,17 +133,17 @@ void print_evaluation(const TrainJob& job, const TrainingOutcome& trained, Evalu
 
 TrainResult make_result(const TrainJob& job, const TrainingOutcome& trained) {
   const sgd::EvaluationReport& evaluation = trained.evaluation;
-  const bool is_interrupted = trained.stop_reason == sgd::stop_reason::kInterrupted;
+  const sgd::StopReason reason = trained.stop_reason.value_or(sgd::StopReason::kEpochs);
+  const bool is_interrupted = reason == sgd::StopReason::kInterrupted;
   TrainResult result;
   auto& [model, feature_info, outcome, report] = result;
   model = sgd::to_linear_model({trained.sums, evaluation.solution}, job.spec, job.spec.rule(),
                                &job.data.encoding->index, job.learn.threads);
   if (job.initial && !model.recipe) model.class_names = job.initial->model.class_names;
   feature_info = sgd::make_feature_info(model, job.spec);
-  outcome = sgd::derive_outcome(job.spec, evaluation, {is_interrupted, trained.stop_reason});
+  outcome = sgd::derive_outcome(job.spec, evaluation, {reason});
 
-  report = make_job_report(job.spec, trained.progress.updates, evaluation, trained.history,
-                           trained.stop_reason);
+  report = make_job_report(job.spec, trained.progress.updates, evaluation, trained.history, reason);
   report.node.state = is_interrupted ? "left" : "finished";
   report.history = make_history_rows(job.spec, trained.history);
   report.data = explain_model(model, feature_info, evaluation.column_shares, evaluation.metrics);

@@ -11,11 +11,6 @@
 namespace hogwild::daemon {
 namespace {
 
-/// The first byte of a leave reason; see sgd::Quorum. A removal by an operator has no reason.
-constexpr std::byte kResigned{0};
-constexpr std::byte kEndedRun{1};
-constexpr std::byte kFailedShare{2};  ///< Resigned because of a failure in the statistics pass.
-
 using membership::Swim;
 
 /// Returns a nonzero hash of a member's name that is the same on all nodes and in all runs.
@@ -243,13 +238,7 @@ void NodeCore::on_tick(Instant now, NodeOutbox& out) {
     swim_.set_queueing_delay(run_.timeouts().queueing_delay());
   }
   // Leave the run first, so that peers have all deltas of this node before it leaves the cluster.
-  if (is_leaving_ && run_.has_left()) {
-    Bytes reason{run_.has_resigned() ? kResigned : kEndedRun};
-    if (run_.is_in_statistics_pass() && !leave_reason_.empty()) reason = {kFailedShare};
-    std::ranges::copy(leave_reason_, std::back_inserter(reason));
-    swim_.set_leave_reason(std::move(reason));
-    call_swim(now, out, &Swim::leave);
-  }
+  if (is_leaving_ && run_.has_left()) call_swim(now, out, &Swim::leave);
 }
 
 Instant NodeCore::next_deadline() const {
@@ -330,11 +319,11 @@ void NodeCore::route(membership::Outbox& actions, Instant now, NodeOutbox& out) 
   std::vector<sgd::MemberView> members;
   for (const membership::Member& member : swim_.members().all()) {
     const sgd::PeerId id(member.short_id());
-    const std::byte reason = member.leave_reason.empty() ? kResigned : member.leave_reason.front();
-    const bool has_resigned = member.state == membership::MemberState::kLeft && reason != kEndedRun;
-    if (member.is_self || !(member.is_live() || member.is_lost || has_resigned)) continue;
+    const bool has_left = member.state == membership::MemberState::kLeft;
+    if (member.is_self || !(member.is_live() || member.is_lost || has_left)) continue;
     members.push_back({id, member.profile.start_time_unix_ms, hash_member_name(member.profile.name),
-                       member.is_lost, has_resigned, member.profile.name, reason == kFailedShare});
+                       member.is_lost, has_left, member.profile.name,
+                       !member.leave_reason.empty()});
   }
   call_run(now, out, &sgd::Run::set_members, members);
 }

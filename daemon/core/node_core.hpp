@@ -230,9 +230,9 @@ class NodeCore {
   /// gossip packets to `out`. Returns false, and changes nothing, for any other member.
   bool remove(std::uint64_t short_id, Instant now, NodeOutbox& out);
   /// Sets the opaque data that this node sends to the other members when it leaves the cluster.
-  /// They find it after the first byte of Member::leave_reason.
+  /// They find it in Member::leave_reason.
   /// REQUIRES: leave_reason.size() < membership::kMaxLeaveReasonBytes.
-  void set_leave_reason(Bytes leave_reason) { leave_reason_ = std::move(leave_reason); }
+  void set_leave_reason(Bytes leave_reason) { swim_.set_leave_reason(std::move(leave_reason)); }
   /// Starts a graceful shutdown: leaves the run, and then the cluster. Appends the first messages
   /// and events of the shutdown to `out`. Keep driving the node until has_left() returns true.
   void leave(Instant now, NodeOutbox& out);
@@ -359,7 +359,6 @@ class NodeCore {
   /// Limits the rate of hints, so that many misconfigured senders cause little work.
   sgd::TokenBucket hint_limiter_;
   bool is_leaving_ = false;
-  Bytes leave_reason_;
   bool is_tracing_ = false;
 };
 

@@ -12,6 +12,7 @@
 #include "daemon/os/exit_code.hpp"
 #include "daemon/report/result_events.hpp"
 #include "sgd/job/defaults.hpp"
+#include "sgd/job/stages/advice.hpp"
 #include "sgd/job/stages/conclusion.hpp"
 
 namespace hogwild::daemon {
@@ -192,12 +193,14 @@ void Node::handle(const sgd::command::LeaveTimedOut& command) {
   context_.leave(context_.run().joined() != nullptr ? kIncomplete : kRefused, command.reason);
 }
 
-void Node::handle(const sgd::command::BeginNextJob& command) {
-  context_.log.event(LogLevel::kMinimal, "next_job", {{"stated_by", name_of(command.peer)}});
-  context_.leave_for_next_job();
-}
-
 // ── Notices ──
+
+void Node::handle(const sgd::notice::JobInherited&) {
+  context_.log.warning(
+      "job_inherited",
+      {{"reason", "the node that stated the job is gone, so the others do the job without it"},
+       {"hint", "if only that node had the --test rows, start it again to get test metrics"}});
+}
 
 void Node::handle(const sgd::notice::RunEntered& notice) {
   const sgd::RunSpec& spec = *context_.run().spec();
@@ -221,6 +224,10 @@ void Node::handle(const sgd::notice::RunEntered& notice) {
                       {"seed", spec.settings.seed}});
   if (const auto reason = sgd::explain_missing_finish(spec); !reason.empty())
     context_.log.event(LogLevel::kEvaluations, "no_exact_passes", {{"reason", reason}});
+  if (context_.run().joined()->lacks_memory()) {
+    context_.log.warning("memory_low", {{"reason", sgd::kMemoryWarning},
+                                        {"hint", "one node with enough memory suffices"}});
+  }
   timeline_.start();
   results_.on_run_entered();
   if (context_.options.mode == NodeMode::kIdle) return;

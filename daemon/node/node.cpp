@@ -154,21 +154,12 @@ int Node::run() {
     run_turn();
   } while (context_.io.run_one() > 0);
   // Threads that read data cannot be cancelled, so do not wait for them.
-  if (loader_.is_loading() && !context_.has_next_job) {
+  if (loader_.is_loading()) {
     context_.log.drain();
     std::fflush(nullptr);
     ::_exit(context_.exit_code);
   }
   return context_.exit_code;
-}
-
-bool Node::prepare_next_job(NodeOptions& options) const {
-  if (!context_.has_next_job) return false;
-  options.replaced_run = context_.run().spec()->id;
-  options.gossip = context_.options.gossip;
-  options.http = context_.options.http;
-  options.on_start = nullptr;
-  return true;
 }
 
 void Node::log_start() {

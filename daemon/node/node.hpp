@@ -68,9 +68,6 @@ class Node {
 
   /// Runs the event loop until the node has left the cluster. Returns the process's exit code.
   int run();
-  /// Returns true if run() has ended because another job replaces the finished run. It then changes
-  /// `options` for the Node that takes part in that job, under the same addresses.
-  [[nodiscard]] bool prepare_next_job(NodeOptions& options) const;
 
  private:
   using Clock = NodeContext::Clock;
@@ -112,7 +109,7 @@ class Node {
   void handle(const sgd::command::LeaveRefused& command);
   void handle(const sgd::command::LeaveOverflowed&);
   void handle(const sgd::command::LeaveTimedOut& command);
-  void handle(const sgd::command::BeginNextJob& command);
+  void handle(const sgd::notice::JobInherited&);
   void handle(const sgd::notice::RunEntered& notice);
   void handle(const sgd::notice::RunAbandoned& notice);
   void handle(const sgd::notice::RunIgnored& notice);

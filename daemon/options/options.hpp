@@ -199,8 +199,6 @@ struct NodeOptions {
   std::vector<std::string> notices;
   /// Called once the node is listening, with its actual name, ports and `advertise` filled in.
   std::function<void(const NodeOptions&)> on_start{};
-  /// The finished run that this process has left for the next job, or 0.
-  sgd::RunId replaced_run = 0;
 };
 
 /// The output format of the client commands (--format) and of `data info` (--json).

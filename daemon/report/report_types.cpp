@@ -172,7 +172,7 @@ std::optional<std::string> find_link(const std::optional<ReportedLinks>& links,
 NodeReport make_job_report(const sgd::RunSpec& spec, std::uint64_t updates,
                            const sgd::EvaluationReport& evaluation,
                            std::span<const sgd::HistoryPoint> history,
-                           std::string_view stop_reason) {
+                           sgd::StopReason stop_reason) {
   // Reports may be uploaded, so class names, which are user data, are replaced by class numbers.
   sgd::RunSettings settings = spec.settings;
   settings.class_weight =
@@ -185,7 +185,7 @@ NodeReport make_job_report(const sgd::RunSpec& spec, std::uint64_t updates,
   report.result = to_reported_result(spec, updates, evaluation);
   if (history.empty()) return report;
   add_times(history, report.result);
-  report.result.stop_reason = stop_reason;
+  report.result.stop_reason = to_string(stop_reason);
   report.result.advice = sgd::advise(spec, evaluation, history, stop_reason);
   return report;
 }

@@ -20,6 +20,7 @@
 #include "http/api/timeline.hpp"
 #include "sgd/job/run_spec.hpp"
 #include "sgd/job/stages/outcome.hpp"
+#include "sgd/job/stages/stop_rule.hpp"
 #include "sgd/learn/metrics/evaluation_report.hpp"
 #include "sgd/model/feature_importance.hpp"
 
@@ -176,7 +177,7 @@ BOOST_DESCRIBE_STRUCT(NodeReport, (),
 [[nodiscard]] NodeReport make_job_report(const sgd::RunSpec& spec, std::uint64_t updates,
                                          const sgd::EvaluationReport& evaluation = {},
                                          std::span<const sgd::HistoryPoint> history = {},
-                                         std::string_view stop_reason = {});
+                                         sgd::StopReason stop_reason = {});
 
 /// Converts evaluations of the run `spec` to rows for reports, the API and terminals.
 [[nodiscard]] http::HistoryRow make_history_row(const sgd::RunSpec& spec,

@@ -134,20 +134,19 @@ std::string describe_model(const http::ResultInfo& result, const std::string& pa
                             : result.nodes > 0 ? "not saved on this node"
                                                : "not saved; --model FILE saves it";
   if (result.nodes < 2) return place;
-  const std::string nodes = result.partial      ? std::to_string(result.nodes)
-                            : result.nodes == 2 ? "both"
-                                                : fmt::format("all {}", result.nodes);
+  const std::string nodes = !result.lost.empty() ? std::to_string(result.nodes)
+                            : result.nodes == 2  ? "both"
+                                                 : fmt::format("all {}", result.nodes);
   return fmt::format("{}, identical on {} nodes ({:.8})", place, nodes, to_display(result.digest));
 }
 
 void add_problems(const NodeReport& report, http::Summary& summary) {
   const http::ResultInfo& result = report.result;
-  if (result.stop_reason && result.stop_reason != sgd::stop_reason::kEpochs)
+  if (result.stop_reason && result.stop_reason != to_string(sgd::StopReason::kEpochs))
     summary.push_back({"stopped", fmt::format("{}, after {} epochs", *result.stop_reason,
                                               format_fixed(result.epochs, 2))});
-  if (const auto& names = result.partial ? result.unreached : result.lost; !names.empty())
-    summary.push_back(
-        {result.partial ? "unreached" : "lost", fmt::to_string(fmt::join(names, ", "))});
+  if (!result.lost.empty())
+    summary.push_back({"lost", fmt::to_string(fmt::join(result.lost, ", "))});
   if (result.outcome_reason)
     summary.push_back({"outcome", http::format_outcome(result.outcome, result.outcome_reason)});
   if (result.advice) summary.push_back({result.diverged ? "FAILED" : "advice", *result.advice});

@@ -51,6 +51,7 @@ void add_cluster_result(const sgd::Run& run, http::ResultInfo& result) {
   if (const auto& record = run.final_record()) {
     if (const auto warning = describe_absent_shards(*record); warning && !result.diverged)
       result.advice = warning;
+    result.stop_reason = record->stop.text();
     result.missing_rows = record->missing_rows();
     result.shards = list_shards(*record);
   }
@@ -58,9 +59,7 @@ void add_cluster_result(const sgd::Run& run, http::ResultInfo& result) {
   if (const auto outcome = run.outcome()) {
     result.outcome = outcome->name();
     result.outcome_reason = outcome->reason();
-    result.partial = !outcome->has_majority;
   }
-  result.unreached = run.confirmation().unreached;
   result.lost = run.confirmation().lost;
   result.nodes = run.confirmation().confirmed;
 }

@@ -91,7 +91,7 @@ BOOST_DESCRIBE_STRUCT(ShardInfo, (), (fingerprint, node, rows, epochs, absent))
 
 /// The outcome of a job and the figures of its model.
 struct ResultInfo {
-  std::optional<std::string> outcome;         ///< "complete", "partial" or "incomplete".
+  std::optional<std::string> outcome;         ///< "complete" or "incomplete".
   std::optional<std::string> outcome_reason;  ///< Why the outcome is not complete.
   std::optional<std::string> stop_reason;
   std::optional<std::string> advice;  ///< A warning about the model, with a suggested fix.
@@ -125,19 +125,17 @@ struct ResultInfo {
   std::optional<std::string> state_digest;  ///< A checksum of the state, equal on nodes that agree.
   std::optional<SamplingInfo> sampling;
   std::uint64_t nodes = 0;  ///< The number of nodes with the final model, including this node.
-  bool partial = false;     ///< True if some members may have ended with another model.
-  std::vector<std::string> unreached;  ///< The names of those members.
-  std::vector<std::string> lost;       ///< The members that fell silent and did not return.
-  std::uint64_t missing_rows = 0;      ///< The training rows that absent shards took with them.
-  std::vector<ShardInfo> shards;       ///< Empty without `--shard`.
+  std::vector<std::string> lost;   ///< The members that fell silent and did not return.
+  std::uint64_t missing_rows = 0;  ///< The training rows that absent shards took with them.
+  std::vector<ShardInfo> shards;   ///< Empty without `--shard`.
 };
 BOOST_DESCRIBE_STRUCT(ResultInfo, (),
                       (test_accuracy, test_rmse, test_loss, micro_f1, macro_f1, train_accuracy,
                        train_rmse, train_loss, objective, digest, nonzero_weights, outcome,
                        outcome_reason, stop_reason, advice, diverged, updates, epochs, exact_passes,
                        finish, far_from_optimum, optimality_gap, reading_seconds, sgd_seconds,
-                       exact_seconds, elapsed_seconds, state_digest, sampling, nodes, partial,
-                       unreached, lost, missing_rows, shards, measures))
+                       exact_seconds, elapsed_seconds, state_digest, sampling, nodes, lost,
+                       missing_rows, shards, measures))
 
 /// One line of the summary of a result. Its wording may change, so programs should read ResultInfo.
 struct SummaryRow {

@@ -87,18 +87,16 @@ function renderSummary(run) {
 }
 
 /// Returns the tile on the nodes of a finished run. `result` is that of the status or of report.json.
-function describeFinalNodes({nodes, lost, unreached}) {
-  const missing = new Set([...lost, ...unreached]).size;
+function describeFinalNodes({nodes, lost}) {
+  const missing = lost.length;
   return {value: missing > 0 ? `${nodes} of ${nodes + missing}` : `${nodes}`, note: nodes > 1 ? "have the same model" : "has the model"};
 }
 
 /// Returns the warnings about a finished run, as sentences.
-function describeResultProblems({outcome, outcome_reason: reason, nodes, partial, lost, unreached, advice}, events) {
+function describeResultProblems({outcome, outcome_reason: reason, nodes, lost, advice}, events) {
   const problems = [];
   if (outcome === "incomplete") problems.push(`Incomplete result (${reason.replaceAll("_", " ")}): the job was not done as stated.`);
-  if (partial) {
-    problems.push(`Partial result: ${formatNames(unreached)} did not confirm this model, and may have ended with another one.`);
-  } else if (lost.length > 0) {
+  if (lost.length > 0) {
     const death = lost.length === 1 && events.findLast(({change, name}) => change === "failed" && name === lost[0]);
     const when = death ? `at ${formatDuration(death.t_seconds)}` : "during the run";
     const others = nodes > 1 ? `the other ${nodes} nodes have the same model` : "the remaining node has the model";

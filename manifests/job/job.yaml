@@ -72,7 +72,7 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.annotations['batch.kubernetes.io/job-completion-index']
-            # A replacement takes the name of the lost pod, which would otherwise count against the majority.
+            # A replacement takes the name of the lost pod, which would otherwise be reported as lost.
             - name: HOGWILD_NAME
               value: hogwild-$(POD_INDEX)
             - name: HOGWILD_ADVERTISE

@@ -16,7 +16,7 @@ from ._messages import describe_event, warn
 _FORWARDED_VARIABLES = ("HOGWILD_CLUSTER", "HOGWILD_ADVERTISE")
 _INVALID_INPUT_CODES = (2, 3)
 # The events that warn of the data or the model, and not of the cluster.
-_WARNING_EVENTS = ("data_warning", "features_badly_scaled", "result_partial")
+_WARNING_EVENTS = ("data_warning", "features_badly_scaled")
 _FAILURE_EVENTS = ("error", "failed", "data_unusable", "diverged", "result_incomplete")
 
 

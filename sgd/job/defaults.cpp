@@ -63,8 +63,6 @@ double choose_epochs(const RunSpec& spec, const ProblemSize& size) {
 std::string_view explain_missing_finish(const RunSpec& spec) {
   if (spec.settings.solver == SolverKind::kSgd) return {};
   if (!spec.settings.init.empty()) return "they would forget the rows of the --init model";
-  if (estimate_finish_bytes(spec) > spec.memory_bytes)
-    return "the model is too large for them in the free memory";
   return {};
 }
 

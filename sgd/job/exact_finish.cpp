@@ -54,6 +54,7 @@ Problem make_problem(const RunSpec& spec, const UpdateRule& rule) {
 }
 
 std::uint64_t estimate_finish_bytes(const RunSpec& spec) {
+  if (spec.settings.finish == Finish::kNone) return 0;
   const ProblemSize size = measure_problem(spec);
   // A leader also has the request in two forms, its own answer, and one that it decodes.
   const std::uint64_t messages = spec.initial_members.size() > 1 ? kMaxHeldAnswers + 4 : 0;

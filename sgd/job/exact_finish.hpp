@@ -16,7 +16,8 @@ namespace hogwild::sgd {
 
 /// The number of large answers from other members that a leader holds at a time.
 inline constexpr std::size_t kMaxHeldAnswers = 3;
-/// Returns the peak memory of the process that leads the finish of `spec`, beside its rows.
+/// Returns the peak memory of the process that leads the finish of `spec`, beside its rows, or 0
+/// if there is no finish.
 [[nodiscard]] std::uint64_t estimate_finish_bytes(const RunSpec& spec);
 
 /// The resources of a sum over rows.

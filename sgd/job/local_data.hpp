@@ -36,8 +36,8 @@ struct LocalData {
   std::optional<Loss> loss{};
   /// True if the labels of all partitions together decide between classes and numbers.
   bool guesses_task = false;
-  /// The memory that was free when the rows had been loaded, if it is known.
-  std::optional<std::uint64_t> memory_bytes{};
+  /// The memory that was free when the rows had been loaded.
+  std::uint64_t memory_bytes = UINT64_MAX;
   /// How fast this machine computes, which sets its share of the segments; 0 if it is unknown.
   std::uint32_t speed = 0;
   std::string common_recipe{};  ///< hash_recipe() of the one that has replaced the proposed recipe.

@@ -232,7 +232,6 @@ void code(Codec& codec, RunSpec& spec) {
   code(codec, spec.reading);
   code(codec, spec.constants);
   codec.counter(spec.nonzeros);
-  codec.fixed(spec.memory_bytes);
   codec.array(spec.initial_members, kMaxInitialMembers);
   code(codec, spec.recipe);
   codec.array(spec.feature_names, Codec::kAnySize);

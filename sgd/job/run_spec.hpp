@@ -132,8 +132,6 @@ struct RunSpec {
   JobStatement job{};  ///< The job as it was stated, against which later members are checked.
   ReadingRules reading{};
   std::uint64_t nonzeros = 0;  ///< The number of values in all training rows.
-  /// The least free memory of any process with rows, when the job was planned.
-  std::uint64_t memory_bytes = UINT64_MAX;
 
   /// Returns the share of the training rows on which λ is chosen, or 0 if it needs none.
   [[nodiscard]] double validation_share() const;

@@ -79,8 +79,33 @@ void code_setting(Codec& codec, std::vector<float>& labels) {
   code_as_text(codec, labels, parse_label_list);
 }
 
+template <typename Number>
+void parse_setting(const std::string& text, Number& value) {
+  value = parse_number<Number>(text).value_or(value);
+}
+void parse_setting(const std::string& text, std::optional<double>& value) {
+  value = parse_number<double>(text);
+}
+void parse_setting(const std::string& text, std::string& value) { value = text; }
+void parse_setting(const std::string& text, bool& flag) { flag = text == "true"; }
+void parse_setting(const std::string& text, Loss& loss) { loss = parse_loss(text).value_or(loss); }
+void parse_setting(const std::string& text, SolverKind& solver) {
+  solver = text == "sgd" ? SolverKind::kSgd : SolverKind::kAuto;
+}
+void parse_setting(const std::string&, Finish&) {}  // apply_defaults() chooses it.
+void parse_setting(const std::string& text, Interval& interval) {
+  interval.in_updates = text.ends_with('i');
+  parse_setting(text.substr(0, text.find_first_of("im")), interval.amount);
+}
+void parse_setting(const std::string& text, ClassWeightSetting& weights) {
+  weights = ClassWeightSetting::parse(text).value_or(weights);
+}
+void parse_setting(const std::string& text, std::vector<float>& labels) {
+  labels = parse_label_list(text).value_or(labels);
+}
+
 /// Calls `visit(name, field)` for each setting. The field's type selects the overloads of
-/// format_setting() and code_setting().
+/// format_setting(), parse_setting() and code_setting().
 void for_each_setting(auto& settings, const auto& visit) {
   visit("mode", settings.mode);
   visit("solver", settings.solver);
@@ -120,6 +145,12 @@ Items RunSettings::items() const {
     items.emplace_back(name, format_setting(value));
   });
   return items;
+}
+
+void RunSettings::assign(const SettingValues& values) {
+  for_each_setting(*this, [&](const char* name, auto& value) {
+    if (values.contains(name)) parse_setting(values.at(name), value);
+  });
 }
 
 std::string hash_text(std::string_view text) {

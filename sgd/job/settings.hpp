@@ -113,6 +113,8 @@ struct RunSettings {
   /// Returns all settings as (option name, value) pairs, in a fixed order. Settings are
   /// displayed and compared in this form.
   [[nodiscard]] std::vector<std::pair<std::string, std::string>> items() const;
+  /// Sets each setting for which `values` has a valid text in the form of items().
+  void assign(const SettingValues& values);
   friend bool operator==(const RunSettings&, const RunSettings&) = default;
 };
 

@@ -53,11 +53,12 @@ const Confirmation& Run::confirmation() const {
 
 std::optional<Outcome> Run::outcome() const {
   if (phase() != Phase::kDone) return std::nullopt;
-  return derive_outcome(run_->spec(), final_record()->result,
-                        {.is_interrupted = lifecycle().is_interrupted(),
-                         .stop_reason = final_record()->stop.reason,
-                         .missing_rows = final_record()->missing_rows(),
-                         .has_majority = !confirmation().is_partial()});
+  return judge_record();
+}
+
+Outcome Run::judge_record() const {
+  const FinalRecord& record = final_record().value();
+  return derive_outcome(run_->spec(), record.result, {record.stop.reason, record.missing_rows()});
 }
 
 const Solution* Run::solution() const {
@@ -92,8 +93,8 @@ std::optional<SharedSnapshot> Run::try_copy_run(Instant now) {
   copy.state.replica = run_->replica().snapshot_without_sums();
   copy.state.history = history();
   copy.state.stop = stop_order();
-  copy.state.members = run_->quorum().others();
-  copy.state.has_majority = run_->termination.has_majority();
+  copy.state.finish = run_->finish().saved();
+  copy.state.members = run_->attendance().others();
   run_->mode().save(copy.state);
   return copy;
 }
@@ -102,26 +103,18 @@ std::optional<SharedSnapshot> Run::try_copy_checkpoint(Instant now) {
   assert(joined());
   auto copy = try_copy_run(now);
   if (!copy) return std::nullopt;
-  copy->state.has_vote = run_->quorum().has_vote();
-  copy->state.ballot = run_->quorum().ballot();
   // A restart makes up for an interruption, missing rows or a skipped step. Any other end is final.
-  if (const auto end = outcome(); end && end->shortfall != Shortfall::kInterrupted &&
-                                  end->shortfall != Shortfall::kRowsMissing &&
-                                  end->shortfall != Shortfall::kStepSkipped) {
-    copy->state.final_record = final_record();
+  if (phase() >= Phase::kConfirmed) {
+    const std::optional<Shortfall> shortfall = judge_record().shortfall;
+    if (!shortfall || shortfall == Shortfall::kDiverged || shortfall == Shortfall::kOverflowed)
+      copy->state.final_record = final_record();
   }
-  if (stop_order() && (stop_order()->reason == stop_reason::kInterrupted ||
-                       stop_order()->reason == stop_reason::kDataMissing)) {
+  if (stop_order() && (stop_order()->reason == StopReason::kInterrupted ||
+                       stop_order()->reason == StopReason::kDataMissing)) {
     copy->state.stop.reset();  // A restart continues the run.
   }
+  if (!copy->state.stop || copy->state.final_record) copy->state.finish.reset();
   return copy;
-}
-
-void Run::on_checkpoint_written(std::uint64_t ballot, bool is_saved, Instant now) {
-  assert(joined());
-  if (run_->quorum().ballot() != ballot || !run_->quorum().is_ballot_pending()) return;
-  run_->quorum().settle_ballot(is_saved);
-  on_input(now);
 }
 
 // ── Members ──
@@ -130,6 +123,7 @@ void Run::set_members(const std::vector<MemberView>& members, Instant now, RunOu
   if (has_left()) return;
   const Peers::Changes change = local_.peers().set_members(members, now);
   for (const auto& [id, peer] : change.departed) {
+    bootstrap_.on_member_departed(id, peer);
     const std::optional<ShardKey>& shard = peer.heartbeat.shard;
     if (phase() == Phase::kTraining && lifecycle().is_staying() && shard &&
         peers().is_in_run(peer) && std::ranges::count(run_->find_missing_shards(), *shard) > 0) {
@@ -141,7 +135,7 @@ void Run::set_members(const std::vector<MemberView>& members, Instant now, RunOu
   const bool may_yield = options().states_job() && !bootstrap_.will_resume();
   if (!peers().empty() && !may_yield) bootstrap_.allow_start(now);
   if (run_) {
-    drop_resigned_members();
+    run_->attendance().drop_departed(peers());
     run_->mode().on_members_changed(now);
   }
   if (!change.joined.empty()) {
@@ -149,12 +143,6 @@ void Run::set_members(const std::vector<MemberView>& members, Instant now, RunOu
     heartbeats_.last_change = now;  // that heartbeat may be lost, so keep the period short
   }
   on_input(now);
-}
-
-void Run::drop_resigned_members() {
-  for (const MemberView& member : peers().gone()) {
-    if (member.has_resigned) run_->quorum().remove(member.id);
-  }
 }
 
 // ── Workers and evaluations ──
@@ -240,13 +228,14 @@ void Run::on_delta(std::span<const std::byte> payload, Instant now, RunOutbox& o
 
 // ── Stopping and leaving ──
 
-void Run::request_stop(std::string reason, Instant now, RunOutbox& out) {
+void Run::request_stop(std::string note, Instant now, RunOutbox& out) {
   assert(joined());
   on_input(now);
   if (stop_order()) return run_->final_sums.cancel(now);
-  if (!run_->find_missing_shards().empty()) reason = stop_reason::kDataMissing;
+  const bool has_all_shards = run_->find_missing_shards().empty();
   if (run_->find_wait_for_partitions()) give_up_on_rows();
-  run_->request_stop(std::move(reason), now, out);
+  run_->request_stop(has_all_shards ? StopReason::kRequested : StopReason::kDataMissing, now, out,
+                     std::move(note));
 }
 
 void Run::leave(Instant now, RunOutbox& out) {
@@ -266,7 +255,6 @@ void Run::complete_leave_if_due(Instant now, RunOutbox& out) {
   if (outcome == DepartureOutcome::kLastOut && has_model) {
     run_->termination.end_alone(now, out);
   } else {
-    run_->quorum().give_up_vote();
     local_.lifecycle().complete_leave();
   }
 }

@@ -146,10 +146,10 @@ class Run {
   /// Starts a sum for the final evaluation with the EvaluationRequest::number `evaluation`, unless
   /// that is outdated. A ContinueEvaluation command brings the total.
   void start_sum(std::uint64_t evaluation, SumRequest request, Instant now);
-  /// Orders all members to stop training and finish the run. `reason` is a short name for the
-  /// cause. If a partition has no reader, the run then ends as incomplete. If training has already
-  /// stopped, it cancels the exact finish instead. REQUIRES: joined().
-  void request_stop(std::string reason, Instant now, RunOutbox& out);
+  /// Orders all members to stop training and finish the run. `note` has the words of
+  /// the user. If a partition has no reader, the run then ends as incomplete. If training has
+  /// already stopped, it cancels the exact finish instead. REQUIRES: joined().
+  void request_stop(std::string note, Instant now, RunOutbox& out);
   /// Makes the end of the run do without the rows that it would wait for. REQUIRES: joined().
   void give_up_on_rows() {
     assert(joined());
@@ -176,10 +176,6 @@ class Run {
   [[nodiscard]] std::optional<ModelState> try_copy_model();
   /// Returns the run as it goes into a checkpoint. REQUIRES: joined().
   [[nodiscard]] std::optional<SharedSnapshot> try_copy_checkpoint(Instant now);
-  /// Reports that the write of a checkpoint with this StateSnapshot::ballot has ended. With
-  /// RunOptions::saves_checkpoints, write one whenever Quorum::version() changes. REQUIRES:
-  /// joined().
-  void on_checkpoint_written(std::uint64_t ballot, bool is_saved, Instant now);
 
   // ── This member ──
   [[nodiscard]] const RunOptions& options() const { return local_.options(); }
@@ -192,18 +188,8 @@ class Run {
     return (is_training() && !is_paused_) || input_jobs_ > 0 || sum_server_.is_computing() ||
            (run_ && run_->is_evaluating());
   }
-  /// Returns true from the ComputeStatistics command until on_data_loaded().
-  [[nodiscard]] bool is_in_statistics_pass() const {
-    return !run_ && local_.data() && local_.awaits_data();
-  }
   /// Returns true if the other members no longer need this member, after leave().
   [[nodiscard]] bool has_left() const { return lifecycle().has_left(); }
-  /// Returns true if this member has left without a result or a ballot, so that it no longer counts
-  /// in the Quorum of any run.
-  [[nodiscard]] bool has_resigned() const {
-    return lifecycle().presence() == Lifecycle::Presence::kGone && phase() < Phase::kConfirmed &&
-           !(run_ && run_->quorum().ballot() != 0);
-  }
   /// Returns true if this member was the last to leave, and has not reached ExportModel yet.
   [[nodiscard]] bool is_ending_alone() const {
     return lifecycle().presence() == Lifecycle::Presence::kLastOut && phase() != Phase::kDone;
@@ -306,9 +292,10 @@ class Run {
 
   // run.cpp: members, workers and datagrams.
   void on_delta(std::span<const std::byte> payload, Instant now, RunOutbox& out);
-  void drop_resigned_members();
   void check_workers(const WorkerChannel& workers, Instant now, RunOutbox& out);
   void complete_leave_if_due(Instant now, RunOutbox& out);
+  /// Returns the outcome that the final record implies. REQUIRES: there is one.
+  [[nodiscard]] Outcome judge_record() const;
   [[nodiscard]] std::optional<SharedSnapshot> try_copy_run(Instant now);
 
   // run_heartbeat.cpp: heartbeats.
@@ -325,8 +312,6 @@ class Run {
 
   // run_join.cpp: entering a run.
   void refuse(std::string reason, Instant now, RunOutbox& out);
-  [[nodiscard]] bool replaces_run_of(const Peer& peer) const;
-  void consider_next_job(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out);
   void check_shard(PeerId from, const Peer& peer, Instant now, RunOutbox& out);
   void consider_run(PeerId from, const Peer& peer, Instant now, RunOutbox& out);
   void resume_checkpoint(Instant now, RunOutbox& out);
@@ -346,6 +331,7 @@ class Run {
   [[nodiscard]] std::optional<Wait> tick_training(Instant now, RunOutbox& out);
   [[nodiscard]] std::optional<Wait> tick_stopped(Instant now, RunOutbox& out);
   [[nodiscard]] std::optional<Wait> tick_done(Instant now);
+  void notice_stall(Instant now);
   void maintain_run(Instant now, RunOutbox& out);
   void collect_garbage(Instant now);
   [[nodiscard]] Instant find_next_timer(Instant now) const;

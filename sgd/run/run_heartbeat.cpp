@@ -71,24 +71,12 @@ class VersionVectorRotation {
   std::size_t turn_;
 };
 
-/// Returns `heartbeat` for a member whose finished run `job` replaces. The job takes the room of
-/// the parts that concern only the sender's own run.
-Heartbeat to_job_offer(Heartbeat heartbeat, const JobStatement& job) {
-  heartbeat.replaces_receivers_run = true;
-  heartbeat.job = job;
-  if (heartbeat.ending) heartbeat.ending->stop = {};
-  if (heartbeat.running) {
-    heartbeat.running->recent_rows.clear();
-    heartbeat.running->version_vector.clear();
-  }
-  return heartbeat;
-}
-
 }  // namespace
 
 bool Run::is_ending() const {
   // The finish may take long, and needs the CPU more than it needs ticks and heartbeats.
-  const bool is_at_barrier = phase() == Phase::kStopped && run_->finish_pass() == 0;
+  const bool is_at_barrier =
+      phase() == Phase::kStopped && run_->finish().last_pass() == 0 && !run_->finish().saved();
   return is_at_barrier || phase() == Phase::kConfirmed || !lifecycle().is_staying();
 }
 
@@ -144,7 +132,7 @@ RunningSection Run::build_running_section() const {
       std::span(history()).last(std::min(history().size(), kRecentRowsPerHeartbeat));
   return {.origin = replica.self(),
           .has_workers = is_training(),
-          .has_vote = run_->quorum().has_vote(),
+          .lacks_memory = run_->lacks_memory(),
           .updates = run_->updates(),
           .last_seq = replica.last_seq(),
           .rate = static_cast<std::uint64_t>(run_->feeder.rate()),
@@ -176,8 +164,7 @@ Heartbeat Run::build_heartbeat(Instant now) const {
     if (options().states_job()) heartbeat.job = local_.job();
     heartbeat.has_leader_task = bootstrap_.has_leader_task();
     heartbeat.waiting = {.has_checkpoint = bootstrap_.will_resume(),
-                         .has_seeds = options().must_meet_peer,
-                         .memory_bytes = heartbeat.has_train() ? data->memory_bytes : std::nullopt};
+                         .has_seeds = options().must_meet_peer};
     return heartbeat;
   }
   heartbeat.run = run_->spec().id;
@@ -188,8 +175,8 @@ Heartbeat Run::build_heartbeat(Instant now) const {
     heartbeat.ending = {.stop = *stop_order(),
                         .is_barrier_complete = run_->termination.is_barrier_complete(),
                         .is_finish_cancelled = run_->final_sums.is_cancelled(),
-                        .has_majority = run_->termination.has_majority(),
-                        .finish_pass = run_->finish_pass(),
+                        .finish_pass = run_->finish().last_pass(),
+                        .saved_pass = run_->finish().saved_pass(),
                         .final_record_id = final_record() ? final_record()->id() : 0};
   }
   return heartbeat;
@@ -213,14 +200,7 @@ void Run::send_heartbeat_to(std::span<const PeerId> to, Instant now, RunOutbox& 
             : 0;
     heartbeat.knows_receiver_leaves = peer.heartbeat.is_leaving;
     heartbeat.has_answer = sum_server_.has_unread_answer(id);
-    if (replaces_run_of(peer)) {
-      out.datagrams.push_back({id, encode(to_job_offer(heartbeat, local_.job()))});
-      continue;
-    }
-    if (rotation) {
-      heartbeat.running->counts_receiver = run_->quorum().contains(id, peer.name);
-      rotation->choose(peer, heartbeat.running->version_vector);
-    }
+    if (rotation) rotation->choose(peer, heartbeat.running->version_vector);
     for (Bytes& fragment : encode_heartbeat(heartbeat))
       out.datagrams.push_back({id, std::move(fragment)});
   }
@@ -229,6 +209,7 @@ void Run::send_heartbeat_to(std::span<const PeerId> to, Instant now, RunOutbox& 
 void Run::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out) {
   const Peer* peer = peers().find(from);
   if (peer == nullptr) return;  // not a member yet; heartbeats are repeated
+  notice_stall(now);
   const bool is_first = !peer->has_heartbeat;
   const bool begins_leave = heartbeat.is_leaving && !peer->heartbeat.is_leaving;
   const bool is_another_origin = peer->heartbeat.origin() != heartbeat.origin();
@@ -240,12 +221,11 @@ void Run::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, Run
   if (!local_.peers().record_heartbeat(from, heartbeat, now)) return;
   if (is_another_origin && run_) run_->mode().on_members_changed(now);
   check_shard(from, *peer, now, out);
-  consider_next_job(from, heartbeat, now, out);
   if (is_first || begins_leave) send_heartbeat_to(std::array{from}, now, out);
   if (heartbeat.run == 0) return;
   if (!run_ || run_->spec().id != heartbeat.run) return consider_run(from, *peer, now, out);
 
-  run_->quorum().note_member(from, *peer);
+  run_->attendance().note_member(from, *peer);
   if (const auto& running = heartbeat.running) {
     run_->anti_entropy.on_heartbeat(from, *running, now, out);
     if (!run_->stop_rules.on_heartbeat(from, *running, now, out)) run_->needs_report = true;

@@ -8,7 +8,6 @@
 
 #include "sgd/run/async/async_mode.hpp"
 #include "sgd/run/run.hpp"
-#include "sgd/run/steps/compatibility.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -122,23 +121,6 @@ void Run::consider_run(PeerId from, const Peer& peer, Instant now, RunOutbox& ou
   fetcher_.wait_until(now + kSnapshotRequestDelay);
 }
 
-bool Run::replaces_run_of(const Peer& peer) const {
-  const Heartbeat& heartbeat = peer.heartbeat;
-  if (heartbeat.phase != Phase::kDone || phase() >= Phase::kConfirmed || !options().states_job())
-    return false;
-  return bootstrap_.has_rejected(heartbeat.run) || (run_ && heartbeat.job_key != run_->job_key());
-}
-
-void Run::consider_next_job(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out) {
-  if (!heartbeat.replaces_receivers_run || heartbeat.is_leaving || phase() != Phase::kDone ||
-      !options().keeps_serving || !lifecycle().is_staying() ||
-      find_conflict(local_.job(), heartbeat.job)) {
-    return;
-  }
-  out.events.push_back(command::BeginNextJob{from});
-  leave(now, out);
-}
-
 void Run::resume_checkpoint(Instant now, RunOutbox& out) {
   Snapshot checkpoint = bootstrap_.take_checkpoint();
   local_.lifecycle().aim_at(checkpoint.spec.id, now);
@@ -179,20 +161,7 @@ void Run::on_run_prepared(PreparedRun run, SnapshotSource source, Instant now, R
   const RunId id = run.spec->id;
   if (id != lifecycle().target_run()) return;  // This member has left, or its own run has ended.
   if (source == SnapshotSource::kDonor) {
-    auto valid = validate_compatibility(local_, *run.spec, run.state);
-    const auto& saved = bootstrap_.checkpoint();
-    const bool is_returning = saved && saved->spec.id == id;
-    run.state.has_vote = is_returning && saved->state.has_vote;
-    run.state.ballot = is_returning ? saved->state.ballot : 0;
-    if (valid && saved && saved->spec.id != id && !saved->state.final_record) {
-      valid = std::unexpected("the checkpoint in --state belongs to run " + hex(saved->spec.id) +
-                              ", but the cluster trains run " + hex(id));
-    }
-    // With --split, a job knows only a sample of its text, and a finished run reads no rows again.
-    const bool has_newer_text = local_.data()->text_changed_unix_ms > run.spec->creator_start_time;
-    if (valid && run.state.final_record && has_newer_text && options().states_job() &&
-        !is_returning && !run_)
-      valid = std::unexpected("the --train files have changed since the run began");
+    auto valid = bootstrap_.validate_run(*run.spec, run.state);
     if (!valid) {  // A member without a run is refused once it has tried all runs.
       bootstrap_.reject_run(id, std::move(valid.error()));
       return local_.lifecycle().drop_target(now);
@@ -212,8 +181,8 @@ void Run::enter_run(PreparedRun run, SnapshotSource source, Instant now, RunOutb
   local_.lifecycle().enter_run(source, now, out);
   run_ = std::make_unique<ActiveRun>(local_, sum_collector_, run, source, now);
   sum_server_.enter_run(*run_);
-  for (const auto& [id, peer] : peers().in_run()) run_->quorum().note_member(id, peer);
-  drop_resigned_members();
+  for (const auto& [id, peer] : peers().in_run()) run_->attendance().note_member(id, peer);
+  run_->attendance().drop_departed(peers());
   run_->mode().start(state, source, now, out);
   adopt_termination(state, now, out);
   const bool lacks_rows = !local_.data()->has_train && !options().names_training_data;
@@ -225,9 +194,8 @@ void Run::enter_run(PreparedRun run, SnapshotSource source, Instant now, RunOutb
 
 void Run::adopt_termination(const StateSnapshot& state, Instant now, RunOutbox& out) {
   if (state.stop) local_.lifecycle().adopt_stop(*state.stop, now, out);
-  if (!state.final_record) return;
-  if (state.has_majority) run_->termination.note_majority(state.final_record->id());
-  run_->termination.adopt(*state.final_record, now, out);
+  run_->finish().save(state.finish);
+  if (state.final_record) run_->termination.adopt(*state.final_record, now, out);
 }
 
 }  // namespace hogwild::sgd

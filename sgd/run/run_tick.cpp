@@ -15,6 +15,7 @@ Instant Run::next_deadline() const {
 }
 
 void Run::on_tick(Instant now, RunOutbox& out) {
+  notice_stall(now);
   local_.ticks().clear_deadline();
   is_paused_ = false;
   complete_leave_if_due(now, out);
@@ -92,15 +93,27 @@ std::optional<Wait> Run::tick_stopped(Instant now, RunOutbox& out) {
 }
 
 std::optional<Wait> Run::tick_done(Instant now) {
-  run_->set_last_sum(nullptr);
   return options().keeps_serving ? std::nullopt : run_->termination.find_wait_to_exit(now);
 }
 
 // ── The work of all states ──
 
-// An evaluation outlasts the state in which it began, and a vote counts in each state.
+// A tick that is long overdue shows that this process was frozen, which is nobody else's fault.
+void Run::notice_stall(Instant now) {
+  const Instant due = std::max(next_deadline(), peers().stalled_until());
+  if (now - kHeartbeatFreshness < due) return;
+  local_.peers().note_stall(now);
+  local_.waits().note_progress(now);
+  if (run_) run_->discount_pause(now - std::exchange(last_tick_at_, now), now);
+}
+
+// An evaluation outlasts the state in which it began.
 void Run::maintain_run(Instant now, RunOutbox& out) {
-  if (run_->quorum().try_gain_vote(peers())) local_.ticks().note_change();
+  const auto is_silent_shard = [&](const Peer& peer) {
+    return peer.heartbeat.shard && !peers().is_fresh(peer, now);
+  };
+  if (!final_record() && (run_->find_wait_for_partitions() || peers().any_in_run(is_silent_shard)))
+    run_->discount_pause(now - last_tick_at_, now);
   run_->continue_evaluation(now, out);
   if (final_record()) run_->final_sums.abandon(out);
 }
@@ -148,7 +161,6 @@ std::optional<Wait> Run::find_training_wait(Instant now) {
   if (auto wait = run_->find_wait_for_partitions()) {
     is_paused_ = true;
     last_update_at_ = now;
-    run_->discount_pause(now - last_tick_at_, now);
     return wait;
   }
   const auto has_train = [](const Peer& peer) { return peer.heartbeat.has_train(); };
@@ -190,7 +202,7 @@ void Run::set_wait(std::optional<Wait> wait, Instant now, RunOutbox& out) {
   if (is_paused_ && run_->can_train()) {
     waits.note_progress(now);
     give_up_on_rows();
-    return run_->request_stop(std::string(stop_reason::kDataMissing), now, out);
+    return run_->request_stop(StopReason::kDataMissing, now, out);
   }
   out.events.push_back(
       command::LeaveTimedOut{"--join-timeout has passed in the wait for " + waits.current()->text});

@@ -48,6 +48,8 @@ std::optional<FetchTarget> Run::find_fetch_target() const {
     });
     if (!donors.empty()) return FetchTarget{TransferKind::kReport, run, std::move(donors)};
   }
+  if (auto donors = run_->find_members_ahead_in_finish(); !donors.empty())
+    return FetchTarget{TransferKind::kReport, run, std::move(donors)};
   return std::nullopt;
 }
 
@@ -160,6 +162,7 @@ void Run::on_fetched(RunReport report, PeerId /*from*/, Instant now, RunOutbox& 
     run_->termination.adopt(*report.final_record, now, out);
   } else if (!final_record()) {
     run_->stop_rules.copy_rows(0, report.history, now, out);
+    run_->finish().save(std::move(report.finish));
   }
 }
 
@@ -175,12 +178,8 @@ Bytes Run::on_request(PeerId from, std::span<const std::byte> request, Instant n
   if (!chunk_request || has_left()) return Donor::absent_response();
   on_input(now);
   check_invariants();
-  if (const Peer* peer = peers().find(from);
-      peer && run_ && chunk_request->run == run_->spec().id) {
-    // The heartbeats of a joiner may be lost, but no member may enter the run unnoticed.
-    if (peer->heartbeat.run == 0) run_->quorum().note_member(from, *peer);
-    if (phase() == Phase::kDone) local_.waits().note_progress(now);
-  }
+  if (phase() == Phase::kDone && chunk_request->run == run_->spec().id)
+    local_.waits().note_progress(now);
   if (const auto [kind, run, id, offset] = *chunk_request; is_part_of_sum(kind)) {
     if (run != (run_ ? run_->spec().id : 0)) return Donor::absent_response();
     const auto object = kind == TransferKind::kSumTask ? sum_collector_.find_task(from, id, now)
@@ -202,8 +201,8 @@ bool Run::can_serve(TransferKind kind) const {
 std::size_t Run::estimate_bytes(TransferKind kind) const {
   assert(can_serve(kind));
   const auto& record = final_record();
-  const bool has_model = kind == TransferKind::kSnapshot ||
-                         (kind == TransferKind::kReport && record && record->result.solution);
+  const bool has_model = kind == TransferKind::kSnapshot || run_->finish().saved() ||
+                         (record && record->result.solution);
   return has_model ? sizeof(std::int32_t) * run_->spec().layout().sum_count() : 0;
 }
 
@@ -211,19 +210,15 @@ std::size_t Run::estimate_bytes(TransferKind kind) const {
 Run::Encoder Run::try_make_encoder(TransferKind kind, Instant now) {
   assert(can_serve(kind));
   if (kind == TransferKind::kReport) {
-    return [report = RunReport{history(), final_record()}, spec = run_->shared_spec()] {
+    const auto finish = final_record() ? nullptr : run_->finish().saved();
+    return [report = RunReport{history(), final_record(), finish}, spec = run_->shared_spec()] {
       return encode(report, *spec);
     };
   }
   auto copy = try_copy_run(now);
   if (!copy) return nullptr;
   copy->state.final_record = final_record();
-  // Another joiner may be refused before the receiver meets it, and would then count for ever.
-  std::erase_if(copy->state.members, [this](const RunMember& member) {
-    const Peer* peer = peers().find(member.id);
-    return !member.has_vote && peer != nullptr && peer->heartbeat.phase < Phase::kTraining;
-  });
-  copy->state.members.push_back({local_.id(), options().name, run_->quorum().has_vote()});
+  copy->state.members.push_back({local_.id(), options().name});
   return [snapshot = std::move(*copy)] { return snapshot.encode(); };
 }
 

@@ -192,7 +192,7 @@ void repair_as_operator(SimCluster& cluster) {
 
 }  // namespace
 
-// Seed 7182: a partition began as members entered the run, and both sides counted a majority.
+// Seed 7182: a partition began as members entered the run.
 BOOST_AUTO_TEST_CASE(every_async_seed_ends_with_identical_states) {
   for_each_seed(seeds_to_run(200, {7182}), [](FaultInjector& faults) {
     SimOptions options = faults.bad_network();

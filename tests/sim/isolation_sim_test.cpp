@@ -25,7 +25,7 @@ BOOST_AUTO_TEST_CASE(two_runs_that_meet_both_finish_unless_they_are_the_same_job
         for (const std::size_t node : cluster.up_nodes()) {
           BOOST_TEST(cluster.run(node).spec()->id == (node < 2 ? first : second));
           BOOST_TEST(cluster.run(node).confirmation().confirmed == 2U);
-          BOOST_TEST(!cluster.run(node).confirmation().is_partial());
+          BOOST_TEST(cluster.run(node).confirmation().lost.empty());
         }
         BOOST_TEST(cluster.events<notice::RunIgnored>().size() == 4U);
       });

@@ -40,7 +40,7 @@ BOOST_AUTO_TEST_CASE(only_the_last_node_out_exports_the_model) {
       BOOST_TEST(cluster.node(node).model.has_value() == (node == 2));
     }
     BOOST_TEST(count_exported_updates(cluster) == cluster.total_trained_updates());
-    BOOST_TEST(cluster.run(2).final_record()->stop.reason == "interrupted");
+    BOOST_TEST(cluster.run(2).final_record()->stop.text() == "interrupted");
     BOOST_TEST(!cluster.checkpoint(2).state.stop.has_value());  // A restart continues the run.
   });
 }

@@ -93,16 +93,14 @@ void check_run(SimCluster& cluster) {
   BOOST_TEST(cluster.false_deaths() == 0U);
 
   std::size_t idle_nodes = 0;
-  std::size_t unreached_live_nodes = 0;
+  std::size_t lost_live_nodes = 0;
   for (const std::size_t node : cluster.up_nodes()) {
-    const auto misses_node = [&](std::size_t other) {
-      return lists_as_unreached(cluster, other, node);
-    };
+    const auto misses_node = [&](std::size_t other) { return lists_as_lost(cluster, other, node); };
     idle_nodes += cluster.trained_updates(node) == 0;
-    unreached_live_nodes += cluster.find(misses_node).has_value();
+    lost_live_nodes += cluster.find(misses_node).has_value();
   }
   BOOST_TEST(idle_nodes == 0U);
-  BOOST_TEST(unreached_live_nodes == 0U);
+  BOOST_TEST(lost_live_nodes == 0U);
   // Only a crash may lose work, so each node's updates are part of the result.
   if (cluster.up_nodes().size() == cluster.size())
     BOOST_TEST(updates == cluster.total_trained_updates());

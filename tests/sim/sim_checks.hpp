@@ -39,8 +39,8 @@ inline void require_within(SimCluster& cluster, milliseconds timeout,
 }
 
 /// Returns true if `node` says that `other` may have ended with another model.
-inline bool lists_as_unreached(SimCluster& cluster, std::size_t node, std::size_t other) {
-  return std::ranges::count(cluster.run(node).confirmation().unreached, node_name(other)) > 0;
+inline bool lists_as_lost(SimCluster& cluster, std::size_t node, std::size_t other) {
+  return std::ranges::count(cluster.run(node).confirmation().lost, node_name(other)) > 0;
 }
 
 /// Checks that two finished nodes have the same state, history and model.
@@ -68,7 +68,6 @@ inline void require_consistent_result(SimCluster& cluster, milliseconds timeout,
   BOOST_TEST_CONTEXT(cluster.describe()) {
     check_invariants(cluster);
     std::map<std::uint64_t, std::size_t> first_with_record;
-    std::map<sgd::RunId, std::map<std::uint64_t, bool>> is_partial_by_digest;
     for (const std::size_t node : cluster.up_nodes()) {
       const sgd::Run& run = cluster.run(node);
       const sgd::FinalRecord& record = *run.final_record();
@@ -81,17 +80,13 @@ inline void require_consistent_result(SimCluster& cluster, milliseconds timeout,
       BOOST_TEST(run.history().back().updates == record.updates);
       if (const auto& sums = cluster.node(node).model->sums)
         BOOST_TEST(record.updates == sums->updates());
-      is_partial_by_digest[record.run][record.digest] |= run.confirmation().is_partial();
-      // The result may not have clearly fewer updates than a node had, unless it was unreached.
+      // The result may not have clearly fewer updates than a node had, unless it was lost.
       const auto misses_node = [&](std::size_t other) {
-        return lists_as_unreached(cluster, other, node);
+        return lists_as_lost(cluster, other, node);
       };
       BOOST_TEST((cluster.node(node).max_applied_updates <= record.updates * 5 / 4 + 1000 ||
                   cluster.find(misses_node)));
     }
-    // If a run has several results, only that of a majority may count as complete.
-    for (const auto& [run, by_digest] : is_partial_by_digest)
-      BOOST_TEST(std::ranges::count(by_digest | std::views::values, false) <= 1);
     BOOST_TEST((allows_partitions || first_with_record.size() == 1));
   }
 }

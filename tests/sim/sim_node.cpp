@@ -94,8 +94,16 @@ SimNode::SimNode(const SimOptions& options, SimProcess started, std::mt19937_64&
       options_(options),
       random_(random) {}
 
+sgd::LocalData SimNode::describe_data() const {
+  sgd::LocalData description = data.description();
+  if (process.address < options_.small_nodes) description.memory_bytes = 0;
+  return description;
+}
+
 void SimNode::leave(LeaveCause cause, Instant now, NodeOutbox& out) {
   if (leave_cause == LeaveCause::kNone) leave_cause = cause;
+  if (cause == LeaveCause::kRefused || cause == LeaveCause::kTimedOut)
+    core.set_leave_reason(Bytes(1));
   core.leave(now, out);
 }
 

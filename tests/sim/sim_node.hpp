@@ -33,8 +33,9 @@ struct SimOptions {
   std::uint32_t features = 300;
   double epochs = 2;
   double updates_per_second = 40'000;  ///< The speed of each worker while it has a core.
-  std::size_t slow_nodes = 0;  ///< This many of the first nodes run at a quarter of the speed.
-  std::uint32_t expect = 1;    ///< `--expect`
+  std::size_t slow_nodes = 0;   ///< This many of the first nodes run at a quarter of the speed.
+  std::size_t small_nodes = 0;  ///< The first nodes, which have no memory for an exact finish.
+  std::uint32_t expect = 1;     ///< `--expect`
   std::size_t delta_log_bytes = std::size_t{64} << 20U;
   std::uint64_t early_stopping = 0;
   /// The size of the training data that nodes without data download. 0 disables downloads.
@@ -114,7 +115,6 @@ enum class LeaveCause : std::uint8_t {
   kSignal,
   kRefused,
   kTimedOut,
-  kNextJob,
   kOverflow,
   kDiskFull
 };
@@ -133,6 +133,8 @@ class SimNode {
   void fetch_data(Instant now);
   /// Starts to leave the cluster, unless the node is already leaving.
   void leave(LeaveCause cause, Instant now, NodeOutbox& out);
+  /// Returns the description of `data`, with the free memory of this node.
+  [[nodiscard]] sgd::LocalData describe_data() const;
   /// Stores a downloaded chunk. Returns true if the download is now complete and correct.
   [[nodiscard]] bool store_chunk(const sgd::FetchResult& chunk, Instant now, NodeOutbox& out);
   /// Starts the worker. It calls `wake` when it needs a turn of the network thread.

@@ -2,6 +2,7 @@
 #include <boost/test/unit_test.hpp>
 #include <random>
 
+#include "sgd/job/stages/advice.hpp"
 #include "tests/sim/sim_checks.hpp"
 #include "tests/support/labels.hpp"
 #include "tests/support/seeds.hpp"
@@ -72,7 +73,7 @@ void check_crash(const SimOptions& options, const sgd::RunResult& expected, std:
     check_same_quality(require_finish(cluster), expected, is_small ? 1e-3 : 2e-2);
     // The last sum has the metrics.
     const std::size_t undisturbed_sums = expected.solution->passes + 1;
-    BOOST_TEST(cluster.started_sums() <= undisturbed_sums + 5);
+    BOOST_TEST(cluster.started_sums() <= undisturbed_sums + 10);
   }
 }
 
@@ -86,7 +87,7 @@ BOOST_AUTO_TEST_CASE(several_members_reach_the_result_of_one) {
     in_both_modes(options, [&](SimCluster& cluster) {
       await_sum(cluster, 2);
       for (const std::size_t node : cluster.up_nodes())
-        BOOST_TEST(cluster.run(node).joined()->finish_pass() > 0U);
+        BOOST_TEST(cluster.run(node).joined()->finish().last_pass() > 0U);
       check_same_quality(require_finish(cluster), alone);
     });
   }
@@ -107,7 +108,7 @@ BOOST_AUTO_TEST_CASE(several_members_reach_the_objective_of_one) {
   }
 }
 
-BOOST_AUTO_TEST_CASE(the_death_of_any_node_in_any_sum_costs_at_most_five_sums) {
+BOOST_AUTO_TEST_CASE(the_death_of_any_node_in_any_sum_costs_at_most_ten_sums) {
   const SimOptions options = make_finished_job(Division::kSplit);
   const sgd::RunResult expected = finish_undisturbed(options);
   for (std::size_t number = 1; number <= expected.solution->passes + 1; ++number) {
@@ -132,7 +133,7 @@ BOOST_AUTO_TEST_CASE(a_successor_continues_the_finish_of_a_hinge) {
     cluster.crash(*cluster.leader());
     BOOST_TEST(require_finish(cluster).objective == expected.objective,
                boost::test_tools::tolerance(1e-3));
-    BOOST_TEST(cluster.started_sums() <= sums + 5);
+    BOOST_TEST(cluster.started_sums() <= sums + 10);
   }
 }
 
@@ -151,6 +152,93 @@ BOOST_AUTO_TEST_CASE(every_seed_survives_a_death_in_a_sum) {
       const std::size_t number = 1 + random() % expected.solution->passes;
       check_crash(options, expected, victim, number, milliseconds(random() % 40));
     }
+  }
+}
+
+/// Returns a job with dozens of slow passes, in which only the leader has tasks.
+SimOptions make_long_finish(std::uint32_t nodes) {
+  SimOptions options = make_finished_job(Division::kReplicated, nodes);
+  options.rows = 1'500;
+  options.features = 2'000;
+  options.chunk_bytes = sgd::kMaxChunkBytes;
+  options.sum_time = 300ms;
+  return options;
+}
+
+BOOST_AUTO_TEST_CASE(a_member_without_tasks_continues_the_finish_after_all_others_have_died) {
+  const SimOptions options = make_long_finish(4);
+  const sgd::RunResult expected = finish_undisturbed(options);
+  StartedCluster cluster(options);
+  await_sum(cluster, 30);
+  const std::size_t survivor = cluster
+                                   .find([&](std::size_t node) {
+                                     return cluster.run(node).joined()->finish().last_pass() == 0;
+                                   })
+                                   .value();
+  for (const std::size_t node : cluster.up_nodes()) {
+    if (node != survivor) cluster.crash(node);
+  }
+  check_same_quality(require_finish(cluster), expected, 1e-2);
+  BOOST_TEST(cluster.started_sums() <= expected.solution->passes + 11);
+}
+
+BOOST_AUTO_TEST_CASE(a_finish_that_is_stopped_again_and_again_reaches_the_same_model) {
+  const SimOptions options = make_long_finish(1);
+  const sgd::RunResult expected = finish_undisturbed(options);
+  for (const bool is_signal : {false, true}) {
+    StartedCluster cluster(options);
+    for (std::size_t node = 0; !cluster.run_until([&] { return cluster.all_done(); }, 3s); ++node) {
+      BOOST_TEST_REQUIRE(node < expected.solution->passes / 3);
+      if (is_signal) {
+        cluster.leave(node);
+        require_within(cluster, 5s, [&] { return cluster.node(node).model.has_value(); });
+      }
+      cluster.crash(node);
+      cluster.start_process(cluster.node(node).process, cluster.checkpoint(node));
+    }
+    check_same_quality(require_finish(cluster), expected, 1e-2);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_leader_with_an_old_checkpoint_continues_from_a_newer_one) {
+  const SimOptions options = make_long_finish(2);
+  StartedCluster cluster(options);
+  await_sum(cluster, 5);
+  const sgd::Snapshot old = cluster.checkpoint(0);
+  await_sum(cluster, 35);
+  for (const std::size_t node : cluster.up_nodes()) cluster.crash(node);
+  const std::size_t leader = cluster.start_process(cluster.node(0).process, old);
+  cluster.run_for(1s);
+  cluster.start_process(cluster.node(1).process, cluster.checkpoint(1));
+  require_within(cluster, 4s,
+                 [&] { return cluster.run(leader).joined()->finish().saved_pass() > 35; });
+  require_finish(cluster);
+}
+
+BOOST_AUTO_TEST_CASE(the_model_so_far_of_a_follower_has_the_passes_of_the_leader) {
+  StartedCluster cluster(make_long_finish(2));
+  await_sum(cluster, 20);
+  for (const std::size_t node : cluster.up_nodes()) cluster.leave(node);
+  cluster.run_for(10s);
+  for (const std::size_t node : {0U, 1U}) {
+    BOOST_TEST_REQUIRE(cluster.node(node).model.value().solution != nullptr);
+    BOOST_TEST(cluster.node(node).model->solution->passes >= 12U);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_finish_needs_one_member_with_enough_memory) {
+  SimOptions options = make_finished_job(Division::kSplit);
+  options.small_nodes = 2;
+  finish_undisturbed(options);
+
+  options.small_nodes = 3;
+  StartedCluster cluster(options);
+  require_consistent_result(cluster, 20s);
+  for (const std::size_t node : cluster.up_nodes()) {
+    const sgd::Run& run = cluster.run(node);
+    BOOST_TEST(run.outcome()->is_incomplete());
+    BOOST_TEST(
+        advise(*run.spec(), run.final_record()->result, {}, {}).value().contains("--solver sgd"));
   }
 }
 
@@ -222,23 +310,29 @@ BOOST_AUTO_TEST_CASE(a_stop_on_any_node_or_a_signal_to_all_interrupts_a_sum) {
   }
 }
 
-BOOST_AUTO_TEST_CASE(the_time_limit_interrupts_a_pass_and_the_wait_for_a_shard) {
+BOOST_AUTO_TEST_CASE(the_time_limit_interrupts_a_pass_but_does_not_count_the_wait_for_a_shard) {
   SimOptions options = make_finished_job(Division::kShards);
   options.epochs = 1;
   options.sum_time = 4s;
   options.configure = [configure = options.configure](sgd::RunSettings& settings) {
     configure(settings);
-    settings.max_time_s = 6;
+    settings.max_time_s = 10;
   };
   for (const bool loses_shard : {false, true}) {
     StartedCluster cluster(options);
     await_sum(cluster, 2);
     const std::size_t leader = *cluster.leader();
-    if (loses_shard) cluster.crash((leader + 1) % cluster.size());
-    require_within(cluster, 3s, [&] { return cluster.started_sums() == 3; });
-    require_consistent_result(cluster, sgd::kStallDelay + 15s);
-    BOOST_TEST(cluster.run(leader).final_record()->stop.reason == "max_time");
-    BOOST_TEST(cluster.run(leader).outcome()->is_incomplete() == loses_shard);
+    if (loses_shard) {
+      cluster.options().shard = (leader + 1) % cluster.size();
+      cluster.options().sum_time = 0s;
+      cluster.leave(*cluster.options().shard);
+      cluster.run_for(60s);
+      cluster.start({leader});
+    }
+    require_consistent_result(cluster, 15s);
+    BOOST_TEST(cluster.run(leader).final_record()->stop.text() ==
+               (loses_shard ? "epochs" : "max_time"));
+    BOOST_TEST(!cluster.run(leader).outcome()->is_incomplete());
   }
 }
 

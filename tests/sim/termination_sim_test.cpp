@@ -65,7 +65,7 @@ BOOST_AUTO_TEST_CASE(early_stopping_ends_a_run_that_overfits) {
                           .is_learning = true});
   require_consistent_result(cluster, 60s);
   const sgd::Run& run = cluster.run(0);
-  BOOST_TEST(run.stop_order()->reason == "early_stopping");
+  BOOST_TEST(run.stop_order()->text() == "early_stopping");
   BOOST_TEST(run.spec()->to_epochs(run.history().back().updates) >= 4.0);
 }
 
@@ -168,7 +168,7 @@ BOOST_AUTO_TEST_CASE(a_final_record_is_recreated_if_its_state_is_lost_with_the_l
 }
 
 // Large packets to one member are lost, so it stays alive but never learns that the run has ended.
-BOOST_AUTO_TEST_CASE(a_majority_completes_the_run_without_a_member_that_cannot_confirm) {
+BOOST_AUTO_TEST_CASE(the_run_ends_without_a_member_that_cannot_confirm) {
   // At this speed and width, every delta is large. With all deltas, the member could finish alone.
   StartedCluster cluster(
       {.seed = 5, .features = 20'000, .epochs = 80, .updates_per_second = 160'000, .expect = 4});
@@ -186,7 +186,7 @@ BOOST_AUTO_TEST_CASE(a_majority_completes_the_run_without_a_member_that_cannot_c
   for (const std::size_t i : cluster.up_nodes()) {
     if (i == unreachable) continue;
     BOOST_TEST(cluster.run(i).confirmation().confirmed == 3U);
-    BOOST_TEST(!cluster.run(i).confirmation().is_partial());
+    BOOST_TEST(cluster.run(i).confirmation().lost == std::vector{node_name(unreachable)});
   }
 }
 
@@ -202,9 +202,7 @@ BOOST_AUTO_TEST_CASE(a_joiner_lists_a_member_that_was_lost_before_it_joined) {
   });
 }
 
-// Without a majority, the silent members could be the larger side of a partition.
-BOOST_AUTO_TEST_CASE(silent_members_are_lost_and_make_the_result_partial_only_without_a_majority,
-                     *expensive()) {
+BOOST_AUTO_TEST_CASE(silent_members_are_lost_and_leave_the_result_complete, *expensive()) {
   for (const std::size_t silent : {1U, 2U}) {
     in_both_modes({.seed = 4, .epochs = 300, .expect = 4}, [&](SimCluster& cluster) {
       cluster.run_for(1s);
@@ -213,7 +211,7 @@ BOOST_AUTO_TEST_CASE(silent_members_are_lost_and_make_the_result_partial_only_wi
       require_consistent_result(cluster, 120s);
       for (const std::size_t node : cluster.up_nodes()) {
         BOOST_TEST(cluster.run(node).confirmation().lost.size() == silent);
-        BOOST_TEST(cluster.run(node).confirmation().is_partial() == (silent == 2));
+        BOOST_TEST(!cluster.run(node).outcome()->is_incomplete());
       }
     });
   }

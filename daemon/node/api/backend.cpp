@@ -285,13 +285,8 @@ http::ApiResult<void> NodeBackend::request_stop(std::string_view reason) {
     context_.cancels_finish = true;
     context_.run().give_up_on_rows();
   }
-  static_assert(http::kMaxStopReasonBytes <= sgd::StopOrder::kMaxReasonBytes);
-  // These reasons decide the outcome, which a user's words must not do.
-  const bool is_reserved =
-      reason == sgd::stop_reason::kOverflow || reason == sgd::stop_reason::kInterrupted ||
-      reason == sgd::stop_reason::kMaxTime || reason == sgd::stop_reason::kDataMissing;
-  context_.call_run(&sgd::Run::request_stop,
-                    std::string(is_reserved ? "requested: " : "").append(reason));
+  static_assert(http::kMaxStopReasonBytes <= sgd::StopOrder::kMaxNoteBytes);
+  context_.call_run(&sgd::Run::request_stop, std::string(reason));
   return {};
 }
 

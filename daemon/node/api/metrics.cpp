@@ -81,7 +81,7 @@ void NodeBackend::add_training_metrics(http::MetricsWriter& out) const {
   }
   out.gauge("hogwild_run_outcome", "1 for the outcome of a run that has ended, 0 for the others.");
   const auto outcome = run.outcome();
-  for (const std::string_view name : {"complete", "partial", "incomplete"}) {
+  for (const std::string_view name : {"complete", "incomplete"}) {
     out.sample(outcome && outcome->name() == name, {{"outcome", name}});
   }
   out.counter("hogwild_updates_total",

@@ -39,7 +39,7 @@ std::optional<http::FinishingInfo> describe_finishing(const sgd::Run& run) {
     info.pass = std::max(info.pass, pass);
     if (pass > 0) info.working_nodes.push_back(name);
   };
-  add_member(run.options().name, run.joined()->finish_pass());
+  add_member(run.options().name, run.joined()->finish().last_pass());
   for (const auto& [id, peer] : run.peers().in_run()) {
     if (const auto& ending = peer.heartbeat.ending) add_member(peer.name, ending->finish_pass);
   }
@@ -137,8 +137,8 @@ http::TrainingInfo NodeBackend::training() const {
   }
   training.sampling = to_sampling_info(*run.replica());
   training.finishing = describe_finishing(run);
-  if (run.stop_order()) training.stop_reason = run.stop_order()->reason;
-  if (run.final_record()) training.stop_reason = run.final_record()->stop.reason;
+  if (run.stop_order()) training.stop_reason = run.stop_order()->text();
+  if (run.final_record()) training.stop_reason = run.final_record()->stop.text();
   if (is_progressing)
     training.eta_seconds = if_finite(estimate_remaining_s(run, NodeContext::Clock::now()));
   return training;

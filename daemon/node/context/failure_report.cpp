@@ -35,8 +35,7 @@ std::vector<std::byte> encode_failure_report(FailureReport failure) {
 
 std::optional<FailureReport> find_failure_report(const membership::Member& member) {
   if (member.leave_reason.empty()) return std::nullopt;
-  // NodeCore uses the first byte.
-  auto failure = sgd::decode<FailureReport>(std::span(member.leave_reason).subspan(1));
+  auto failure = sgd::decode<FailureReport>(member.leave_reason);
   if (failure) failure->reason = http::to_printable(failure->reason);
   return failure;
 }

@@ -71,7 +71,6 @@ struct NodeContext {
   bool has_failed = false;  ///< True after fail().
   std::atomic<bool> is_leaving = false;  ///< True after leave(). Any thread may read it.
   bool is_closed = false;                ///< True after shutdown. Scheduled actions no longer run.
-  bool has_next_job = false;             ///< True if the process goes on after this node has left.
   /// True once sums should make no exact pass and load no rows. Any thread may read it.
   std::atomic<bool> cancels_finish{false};
   // Five threads, so that a long evaluation or a slow disk delays no joiner and no prediction.
@@ -107,20 +106,12 @@ struct NodeContext {
   /// If `code` is a failure, the other members receive it with `reason`. So `reason`
   /// must make sense in their logs, and must not quote the data.
   void leave(int code, std::string_view reason) {
-    has_next_job = false;
     if (exit_code == kDone && is_failure(code)) set_failure(code, reason);
     // An earlier failure code is kept. Only Ctrl-C overrides it.
     if (exit_code == kDone || code == kInterrupted) exit_code = code;
     if (is_leaving.exchange(true)) return;
     log.event(LogLevel::kMembership, "leave_begins", {{"why", reason}});
     notify_systemd("STOPPING=1");
-    core->leave(Clock::now(), outbox);
-  }
-  /// Starts to leave the cluster in order to join it again for the next job, unless leave()
-  /// follows.
-  void leave_for_next_job() {
-    has_next_job = true;
-    is_leaving = true;
     core->leave(Clock::now(), outbox);
   }
   /// Sets the exit code, and the explanation that the other members receive when this node leaves.

@@ -27,7 +27,7 @@ void Checkpointer::start() {
 Checkpointer::Milestone Checkpointer::milestone() const {
   const sgd::RunContext* run = context_.run().joined();
   if (run == nullptr) return {};
-  return {run->spec().id, run->quorum().version(), run->phase() == sgd::Phase::kDone};
+  return {run->spec().id, run->phase()};
 }
 
 void Checkpointer::save_if_run_changed() {
@@ -39,7 +39,9 @@ bool Checkpointer::save() {
   const bool is_enabled =
       !context_.options.state.empty() && run.replica() != nullptr && !context_.has_failed;
   if (!is_enabled || is_saving_) return false;
-  if (milestone() == saved_ && run.replica()->digest() == saved_digest_) return false;
+  if (milestone() == saved_ && run.replica()->digest() == saved_digest_ &&
+      run.joined()->finish().saved_pass() == saved_pass_)
+    return false;
   is_saving_ = true;
   context_.repeat_until_done(
       [this] { return context_.run().try_copy_checkpoint(NodeContext::Clock::now()); },
@@ -51,7 +53,7 @@ void Checkpointer::write(sgd::SharedSnapshot snapshot) {
   attempted_ = milestone();
   const std::uint64_t updates = snapshot.sums->updates();
   const std::uint64_t digest = snapshot.state.replica.digest;
-  const std::uint64_t ballot = snapshot.state.ballot;
+  const std::uint64_t pass = context_.run().joined()->finish().saved_pass();
   context_.run_on(
       context_.disk_thread,
       [snapshot = std::move(snapshot), path = checkpoint_path(context_.options.state),
@@ -61,14 +63,14 @@ void Checkpointer::write(sgd::SharedSnapshot snapshot) {
         return std::pair(std::move(bytes),
                          sgd::seconds_between(started_at, NodeContext::Clock::now()));
       },
-      [this, digest, updates, ballot](const auto& result) {
+      [this, digest, updates, pass](const auto& result) {
         const auto& [bytes, seconds] = result;
         is_saving_ = false;
         counters_.write_seconds = seconds;
-        context_.run().on_checkpoint_written(ballot, bytes.has_value(), NodeContext::Clock::now());
         if (!bytes) return on_write_failed(bytes.error());
         saved_ = attempted_;
         saved_digest_ = digest;
+        saved_pass_ = pass;
         ++counters_.written_total;
         counters_.updates = updates;
         counters_.bytes = *bytes;

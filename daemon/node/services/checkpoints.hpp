@@ -21,9 +21,7 @@ class Checkpointer {
 
   /// Saves a checkpoint now and then every --checkpoint-interval, or less often if writes are slow.
   void start();
-  /// Saves a checkpoint at once if the run has a result, or its Quorum has changed since the last
-  /// one. Whoever resumes it must know whether the run is over, and who may have finished it. Call
-  /// it in every turn.
+  /// Saves a checkpoint at once if the run has entered another phase. Call it in every turn.
   void save_if_run_changed();
   /// Saves the latest state. Returns true while a write is in progress; poll it until it returns
   /// false before the process exits.
@@ -36,8 +34,7 @@ class Checkpointer {
   /// The facts about a run that must not wait for the next interval.
   struct Milestone {
     sgd::RunId run = 0;
-    std::uint64_t quorum_version = 0;
-    bool is_done = false;
+    sgd::Phase phase = sgd::Phase::kNoRun;
 
     friend bool operator==(const Milestone&, const Milestone&) = default;
   };
@@ -55,6 +52,7 @@ class Checkpointer {
   Milestone attempted_;  ///< The milestone of the last write, even if that has failed.
   Milestone saved_;
   std::uint64_t saved_digest_ = 0;
+  std::uint64_t saved_pass_ = 0;
   bool is_saving_ = false;
   bool has_started_final_save_ = false;
   std::string logged_reason_;

@@ -52,17 +52,13 @@ bool should_write_to(const std::filesystem::path& path, const sgd::Outcome& outc
       ::stat(path.c_str(), &file) == 0 && S_ISREG(file.st_mode) &&
       std::cmp_greater(file.st_mtim.tv_sec * 1000 + file.st_mtim.tv_nsec / 1'000'000,
                        began_unix_ms);
-  if (!outcome.is_incomplete() && !(outcome.is_partial() && is_of_this_run)) return true;
+  if (!outcome.is_incomplete() && !is_of_this_run) return true;
   log.warning("file_not_written", {{"file", path.native()}, {"outcome", outcome.name()}});
   return false;
 }
 
 void warn_of_outcome(const sgd::Outcome& outcome, Logging& log) {
-  if (outcome.is_partial()) {
-    log.warning("result_partial", {{"reason",
-                                    "the result is partial: no majority of the nodes has confirmed "
-                                    "this model, so other nodes may have ended with another one"}});
-  } else if (outcome.is_incomplete()) {
+  if (outcome.is_incomplete()) {
     log.warning(
         "result_incomplete",
         {{"reason", "the result is " + http::format_outcome(outcome.name(), outcome.reason())}});

@@ -63,14 +63,15 @@ bool is_far_from_optimum(const EvaluationReport& result) {
 }
 
 std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& result,
-                                  std::span<const HistoryPoint> history, std::string_view reason) {
+                                  std::span<const HistoryPoint> history, StopReason reason) {
   constexpr double kMinDominantClassShare = 0.8;
   if (result.has_diverged) return std::string(kDivergedWarning);
+  if (result.lacks_memory) return std::string(kMemoryWarning);
   std::optional<std::string> advice;
   const auto add = [&](const std::string& text) { advice = advice ? *advice + "; " + text : text; };
   const Metrics& metrics = result.metrics;
-  const bool has_reached_limit = reason == stop_reason::kEpochs ||
-                                 reason == stop_reason::kUpdates || reason == stop_reason::kMaxTime;
+  const bool has_reached_limit = reason == StopReason::kEpochs || reason == StopReason::kUpdates ||
+                                 reason == StopReason::kMaxTime;
   if (spec.has_test_rows() && metrics.rows == 0) {
     add("the test metrics are missing, because the test rows were not available at the end of the "
         "run, or all have the weight 0: hogwild predict can measure the model");
@@ -80,7 +81,7 @@ std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& r
                     spec.settings.min_loss, spec.to_epochs(history.back().updates)));
   }
   const bool is_cut_short =
-      spec.settings.solver == SolverKind::kAuto && reason == stop_reason::kMaxTime;
+      spec.settings.solver == SolverKind::kAuto && reason == StopReason::kMaxTime;
   std::string remedy = is_cut_short
                            ? "--max-time cut training short: more time may give a better model"
                            : diagnose_length(spec, result, history, has_reached_limit);

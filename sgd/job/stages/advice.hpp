@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "sgd/job/run_spec.hpp"
+#include "sgd/job/stages/stop_rule.hpp"
 #include "sgd/learn/metrics/evaluation_report.hpp"
 
 namespace hogwild::sgd {
@@ -15,6 +16,11 @@ inline constexpr std::string_view kDivergedWarning =
     "training diverged: the model fits the training rows far worse than no model, so do not use "
     "it; try more --epochs, fewer nodes, or clipping extreme values in the data";
 
+/// The advice if no process has the memory for the exact finish.
+inline constexpr std::string_view kMemoryWarning =
+    "the model is too large for the exact passes in the free memory: use a larger machine or fewer "
+    "features, or train with --solver sgd";
+
 /// Returns true if the exact finish ended before it had found the optimum, or the best λ.
 [[nodiscard]] bool is_far_from_optimum(const EvaluationReport& result);
 
@@ -23,6 +29,6 @@ inline constexpr std::string_view kDivergedWarning =
 /// quotes nothing from the data.
 [[nodiscard]] std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& result,
                                                 std::span<const HistoryPoint> history,
-                                                std::string_view reason);
+                                                StopReason reason);
 
 }  // namespace hogwild::sgd

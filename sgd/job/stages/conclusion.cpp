@@ -11,38 +11,6 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Returns how many bytes of SumRequest::earlier_totals the successor of a leader may hold.
-std::uint64_t choose_replay_bytes(const RunSpec& spec) {
-  constexpr std::uint64_t kMaxReplayBytes = std::uint64_t{1} << 30U;
-  if (spec.initial_members.size() < 2) return 0;
-  const std::uint64_t spare =
-      spec.memory_bytes - std::min(spec.memory_bytes, estimate_finish_bytes(spec));
-  return std::min(kMaxReplayBytes, spare / 4);
-}
-
-/// Continues the call of solve() with these arguments, whose `last` request came from another
-/// leader. A replay of the earlier totals restores the line search and the steps that L-BFGS
-/// remembers. If that does not lead to `last`, because totals are missing or that leader had
-/// another `start`, the solver resumes without them.
-Solution resume_solver(const Problem& problem, const Weights& start, const SumFunction& sum,
-                       const SumRequest& last) {
-  bool has_caught_up = false;
-  auto next = last.earlier_totals.begin();
-  const auto replay = [&](const PassRequest& pass) -> SumFunction::result_type {
-    if (next != last.earlier_totals.end()) {
-      const std::vector<double>& total = **next++;
-      return total.size() == count_sums(pass, problem) ? std::optional(total) : std::nullopt;
-    }
-    has_caught_up = has_caught_up || pass.parameters == last.pass->parameters;
-    return has_caught_up ? sum(pass) : std::nullopt;
-  };
-  if (last.earlier_totals.size() + 1 == last.passes()) {
-    Solution solution = solve(problem, start, replay);
-    if (has_caught_up) return solution;
-  }
-  return solve(problem, start, sum, last.pass.get());
-}
-
 /// The steps of a final evaluation. Each step adds its results to the report.
 class Conclusion {
  public:
@@ -57,7 +25,7 @@ class Conclusion {
         report_{.number = request.number} {}
 
   EvaluationReport run() && {
-    if (spec_.settings.finish != Finish::kNone && !request_.skips_finish) finish();
+    if (spec_.settings.finish != Finish::kNone) finish();
     const auto is_finite = [](double value) { return std::isfinite(value); };
     if (is_finite(compute_penalty()) && std::ranges::all_of(model_->weights.bias, is_finite)) {
       measure_all_partitions();
@@ -79,41 +47,31 @@ class Conclusion {
     return answer_sum(request, spec_, rule_, rows_, spec_.partitions(), options_.resources);
   }
 
-  /// Takes the current model to the minimum. Continues from the request `resume` of another leader,
-  /// if that is not null. Returns null if no pass succeeds.
-  [[nodiscard]] std::shared_ptr<const Solution> fit(const SumRequest* resume) {
-    const std::uint64_t max_replay_bytes = resume == nullptr ? choose_replay_bytes(spec_) : 0;
-    std::uint64_t total_bytes = 0;
-    SumRequest next;
+  /// Takes the current model, or that of `resume`, to the minimum. Returns null if neither this
+  /// process nor an earlier leader has made a pass.
+  [[nodiscard]] std::shared_ptr<const Solution> fit(const PassRequest* resume) {
+    const bool may_sum = !request_.skips_finish && !request_.lacks_memory;
+    if (!may_sum && resume == nullptr) return nullptr;
     const auto sum_pass = [&](const PassRequest& pass) -> SumFunction::result_type {
       report_.is_out_of_time = options_.is_out_of_time && options_.is_out_of_time();
-      if (report_.is_out_of_time) return std::nullopt;
+      if (!may_sum || report_.is_out_of_time) return std::nullopt;
       if (options_.on_pass) options_.on_pass(pass.progress.passes);
       // Only a sum on the network may outlive this call, and so needs a copy of the weights.
       const std::shared_ptr<const PassRequest> borrowed(std::shared_ptr<void>(), &pass);
-      next.pass = options_.sum ? std::make_shared<const PassRequest>(pass) : borrowed;
-      auto total = sum(std::exchange(next, {}));
+      auto total =
+          sum({.pass = options_.sum ? std::make_shared<const PassRequest>(pass) : borrowed});
       if (!total) return std::nullopt;
-      total_bytes += std::span(total->pass).size_bytes();
-      if (total_bytes <= max_replay_bytes)
-        next.earlier_totals = {std::make_shared<const std::vector<double>>(total->pass)};
       return std::move(total->pass);
     };
-    const Problem problem = make_problem(spec_, rule_);
-    Solution solution = resume != nullptr
-                            ? resume_solver(problem, model_->weights, sum_pass, *resume)
-                            : solve(problem, model_->weights, sum_pass);
-    return total_bytes > 0 ? std::make_shared<const Solution>(std::move(solution)) : nullptr;
+    Solution solution = solve(make_problem(spec_, rule_), model_->weights, sum_pass, resume);
+    return solution.passes > 0 ? std::make_shared<const Solution>(std::move(solution)) : nullptr;
   }
 
   void finish() {
-    const SumRequest* resume = options_.resume;
-    if (resume != nullptr && resume->model) {
-      if (resume->model->passes > 0) report_.solution = model_ = resume->model;
-      if (is_finished()) return;
-      resume = nullptr;
-    }
-    if (const auto solution = fit(resume)) report_.solution = model_ = solution;
+    const SumRequest saved = options_.resume != nullptr ? *options_.resume : SumRequest();
+    report_.solution = saved.model ? saved.model : fit(saved.pass.get());
+    report_.lacks_memory = request_.lacks_memory && !is_finished();
+    if (report_.solution) model_ = report_.solution;
   }
 
   [[nodiscard]] bool is_finished() const {

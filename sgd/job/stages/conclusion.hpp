@@ -12,7 +12,7 @@ struct EvaluationOptions {
   /// Returns true once --max-time is reached, which ends the exact finish. May be empty.
   CancelCheck is_out_of_time{};
   SumOverPartitions sum{};             ///< Empty if this process sums all partitions itself.
-  const SumRequest* resume = nullptr;  ///< The last known request of an earlier leader.
+  const SumRequest* resume = nullptr;  ///< A pass or the finished model of an earlier leader.
   std::function<void(std::uint64_t pass)> on_pass{};  ///< If set, is called before each exact pass.
 };
 

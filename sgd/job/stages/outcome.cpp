@@ -8,26 +8,26 @@
 namespace hogwild::sgd {
 namespace {
 
-bool has_all_steps(const RunSpec& spec, const EvaluationReport& result, std::string_view reason) {
+bool has_all_steps(const RunSpec& spec, const EvaluationReport& result, StopReason reason) {
   // With --max-time, the user has asked for the model so far.
   const bool is_finished =
-      reason == stop_reason::kMaxTime || (result.solution && !result.solution->is_cancelled);
+      reason == StopReason::kMaxTime || (result.solution && !result.solution->is_cancelled);
   return result.is_checked && (spec.settings.finish == Finish::kNone || is_finished);
 }
 
 /// Returns true if the run went on without the test rows that were meant to stop it.
 bool has_lost_stop_rule(const RunSettings& settings, const EvaluationReport& result,
-                        std::string_view reason) {
+                        StopReason reason) {
   return (settings.early_stopping > 0 || settings.min_loss > 0) && std::isnan(result.test_loss) &&
-         reason != stop_reason::kEarlyStopping && reason != stop_reason::kMinLoss;
+         reason != StopReason::kEarlyStopping && reason != StopReason::kMinLoss;
 }
 
 std::optional<Shortfall> find_shortfall(const RunSpec& spec, const EvaluationReport& result,
                                         const RunEnd& end) {
-  if (end.is_interrupted) return Shortfall::kInterrupted;
+  if (end.stop_reason == StopReason::kInterrupted) return Shortfall::kInterrupted;
   if (result.has_diverged) return Shortfall::kDiverged;
-  if (end.stop_reason == stop_reason::kOverflow) return Shortfall::kOverflowed;
-  if (end.missing_rows > 0 || end.stop_reason == stop_reason::kDataMissing)
+  if (end.stop_reason == StopReason::kOverflow) return Shortfall::kOverflowed;
+  if (end.missing_rows > 0 || end.stop_reason == StopReason::kDataMissing)
     return Shortfall::kRowsMissing;
   if (!has_all_steps(spec, result, end.stop_reason) ||
       has_lost_stop_rule(spec.settings, result, end.stop_reason))
@@ -37,13 +37,9 @@ std::optional<Shortfall> find_shortfall(const RunSpec& spec, const EvaluationRep
 
 }  // namespace
 
-std::string_view Outcome::name() const {
-  if (is_incomplete()) return "incomplete";
-  return is_partial() ? "partial" : "complete";
-}
+std::string_view Outcome::name() const { return is_incomplete() ? "incomplete" : "complete"; }
 
 std::optional<std::string_view> Outcome::reason() const {
-  if (is_partial()) return "no_majority";
   if (!shortfall) return std::nullopt;
   switch (*shortfall) {
     case Shortfall::kInterrupted:
@@ -61,7 +57,7 @@ std::optional<std::string_view> Outcome::reason() const {
 }
 
 Outcome derive_outcome(const RunSpec& spec, const EvaluationReport& result, const RunEnd& end) {
-  return {find_shortfall(spec, result, end), end.has_majority};
+  return {find_shortfall(spec, result, end)};
 }
 
 }  // namespace hogwild::sgd

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "sgd/job/run_spec.hpp"
+#include "sgd/job/stages/stop_rule.hpp"
 #include "sgd/learn/metrics/evaluation_report.hpp"
 
 // Compares the end of a run with its job. The exit code, --model, the checkpoint and every report
@@ -21,15 +22,12 @@ enum class Shortfall : std::uint8_t {
   kStepSkipped,  ///< A planned step after SGD, such as the exact finish, was not done.
 };
 
-/// Says whether a job was done as stated: complete, partial or incomplete.
+/// Says whether a job was done as stated: complete or incomplete.
 struct Outcome {
   std::optional<Shortfall> shortfall{};
-  bool has_majority = true;  ///< False if other members may have ended with another model.
 
   [[nodiscard]] bool is_incomplete() const { return shortfall.has_value(); }
-  /// Returns true if the job was done, but no majority of the members has confirmed the model.
-  [[nodiscard]] bool is_partial() const { return !shortfall && !has_majority; }
-  /// Returns "complete", "partial" or "incomplete".
+  /// Returns "complete" or "incomplete".
   [[nodiscard]] std::string_view name() const;
   /// Returns the reason as an identifier, such as "rows_missing", unless the outcome is complete.
   [[nodiscard]] std::optional<std::string_view> reason() const;
@@ -37,10 +35,8 @@ struct Outcome {
 
 /// The facts about the end of a run that its final evaluation does not show.
 struct RunEnd {
-  bool is_interrupted = false;
-  std::string_view stop_reason{};  ///< One of stop_reason, or the words of a user.
+  StopReason stop_reason = StopReason::kEpochs;
   std::uint64_t missing_rows = 0;
-  bool has_majority = true;  ///< True if a majority of the run's members hold this result.
 };
 
 /// Returns the outcome of the run `spec`, whose final evaluation is `result`.

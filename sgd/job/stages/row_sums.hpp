@@ -31,9 +31,6 @@ struct SumRequest {
   std::shared_ptr<const PassRequest> pass{};  ///< Only for kPass.
   /// The model that kMetrics measures. It has no passes unless it comes from the finish.
   std::shared_ptr<const Solution> model{};
-  /// The totals of the passes just before this one, oldest first. A leader passes each total on to
-  /// its successor. With all of them, the successor can repeat the solver's steps without any sum.
-  std::vector<std::shared_ptr<const std::vector<double>>> earlier_totals{};
   SharedRecipe recipe{};  ///< For kStatistics, the recipe that replaces those proposed by shards.
 
   /// Returns the number of passes that the finish has requested so far.

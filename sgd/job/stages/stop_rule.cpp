@@ -1,6 +1,7 @@
 #include "sgd/job/stages/stop_rule.hpp"
 
 #include <algorithm>
+#include <array>
 #include <cmath>
 
 namespace hogwild::sgd {
@@ -25,26 +26,33 @@ std::uint64_t count_epochs_without_improvement(std::span<const HistoryPoint> his
 
 }  // namespace
 
+std::string_view to_string(StopReason reason) {
+  constexpr std::array kNames{"epochs",      "updates",        "max_time",
+                              "min_loss",    "early_stopping", "overflow",
+                              "interrupted", "data_missing",   "requested"};
+  return kNames[static_cast<std::size_t>(reason)];
+}
+
 bool meets_min_loss(const RunSettings& settings, const HistoryPoint& point) {
   const double loss = is_regression(settings.loss) ? point.test_rmse : point.test_loss;
   return settings.min_loss > 0 && loss <= settings.min_loss;
 }
 
-std::optional<std::string_view> find_stop_reason(const RunSpec& spec, const JobProgress& progress,
-                                                 std::span<const HistoryPoint> history) {
+std::optional<StopReason> find_stop_reason(const RunSpec& spec, const JobProgress& progress,
+                                           std::span<const HistoryPoint> history) {
   const RunSettings& settings = spec.settings;
   const std::uint64_t rows = spec.constants.rows;
   if (settings.epochs > 0 && !progress.must_finish_epoch &&
       static_cast<double>(progress.updates) >= settings.epochs * static_cast<double>(rows)) {
-    return stop_reason::kEpochs;
+    return StopReason::kEpochs;
   }
-  if (settings.updates > 0 && progress.updates >= settings.updates) return stop_reason::kUpdates;
+  if (settings.updates > 0 && progress.updates >= settings.updates) return StopReason::kUpdates;
   if (settings.max_time_s > 0 && progress.elapsed_s >= settings.max_time_s)
-    return stop_reason::kMaxTime;
-  if (!history.empty() && meets_min_loss(settings, history.back())) return stop_reason::kMinLoss;
+    return StopReason::kMaxTime;
+  if (!history.empty() && meets_min_loss(settings, history.back())) return StopReason::kMinLoss;
   if (settings.early_stopping > 0 &&
       count_epochs_without_improvement(history, rows) >= settings.early_stopping) {
-    return stop_reason::kEarlyStopping;
+    return StopReason::kEarlyStopping;
   }
   return std::nullopt;
 }

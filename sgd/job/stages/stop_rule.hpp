@@ -10,18 +10,21 @@
 
 namespace hogwild::sgd {
 
-/// The reasons for a stop that the program gives itself. `hogwild stop` may give any other.
-namespace stop_reason {
-inline constexpr std::string_view kEpochs = "epochs";
-inline constexpr std::string_view kUpdates = "updates";
-inline constexpr std::string_view kMaxTime = "max_time";
-inline constexpr std::string_view kMinLoss = "min_loss";
-inline constexpr std::string_view kEarlyStopping = "early_stopping";
-inline constexpr std::string_view kOverflow = "overflow";
-inline constexpr std::string_view kInterrupted = "interrupted";
-/// The run was paused for a partition without a reader, and has given up.
-inline constexpr std::string_view kDataMissing = "data_missing";
-}  // namespace stop_reason
+/// The reason why the SGD of a job has stopped.
+enum class StopReason : std::uint8_t {
+  kEpochs,
+  kUpdates,
+  kMaxTime,
+  kMinLoss,
+  kEarlyStopping,
+  kOverflow,
+  kInterrupted,  ///< A signal or a failure has ended the last process.
+  kDataMissing,  ///< The run was paused for a partition without a reader, and has given up.
+  kRequested,    ///< A user has asked for the stop.
+};
+
+/// Returns the name of `reason` in logs and reports, such as "max_time".
+[[nodiscard]] std::string_view to_string(StopReason reason);
 
 /// How far the training of a job has come.
 struct JobProgress {
@@ -32,8 +35,9 @@ struct JobProgress {
 
 /// Returns the reason why the job `spec` should stop, or nullopt if it should go on. Only
 /// --min-loss and --early-stopping read the `history`; the latter takes O(points) time.
-[[nodiscard]] std::optional<std::string_view> find_stop_reason(
-    const RunSpec& spec, const JobProgress& progress, std::span<const HistoryPoint> history);
+[[nodiscard]] std::optional<StopReason> find_stop_reason(const RunSpec& spec,
+                                                         const JobProgress& progress,
+                                                         std::span<const HistoryPoint> history);
 
 /// Returns true if `point` has a test loss, or for regression an RMSE, of at most --min-loss.
 [[nodiscard]] bool meets_min_loss(const RunSettings& settings, const HistoryPoint& point);

@@ -20,7 +20,8 @@ struct EvaluationRequest {
   bool is_final = false;  ///< True if the training set is evaluated too, to compute the objective.
   /// The state from which the model's weights are computed.
   std::shared_ptr<const SumsSnapshot> sums;
-  bool skips_finish = false;  ///< True if a final evaluation must leave out the exact finish.
+  bool skips_finish = false;  ///< True if a final evaluation must make no exact pass.
+  bool lacks_memory = false;  ///< True if this process is too small to lead the exact finish.
 };
 
 /// The relative cost of leaving out one column of a table, or several that replace each other.
@@ -55,6 +56,7 @@ struct EvaluationReport {
   std::vector<ColumnShare> column_shares{};  ///< The largest shares, in descending order.
   /// True if --max-time cut the exact finish short. Other members see that in the stop reason.
   bool is_out_of_time = false;
+  bool lacks_memory = false;  ///< True if the exact finish was left undone for lack of memory.
 };
 
 /// Stores the metrics of the `test` rows in `report`. They stay unknown if there are no rows.

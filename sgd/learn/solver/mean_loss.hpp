@@ -60,6 +60,8 @@ class MeanLoss {
   [[nodiscard]] ColumnMoments measure_columns(const Eigen::MatrixXd& directions,
                                               bool is_second_sample);
   [[nodiscard]] Census take_census();
+  /// Notes in all later requests that the parameters of the last pass are the best so far.
+  void accept_last_pass() { request_.progress.accepted_pass = request_.progress.passes; }
 
   [[nodiscard]] const PassRequest& request() const { return request_; }
 

@@ -200,6 +200,7 @@ bool Minimizer::search_line(Eigen::VectorXd step, double promised) {
       if (hessian_age_) ++*hessian_age_;
       model_.add_step(point_, next);
       point_ = std::move(next);
+      loss_.accept_last_pass();
       return true;
     }
     // The minimum of the parabola through both points. It is NaN after an overflow.

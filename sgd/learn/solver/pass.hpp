@@ -38,8 +38,9 @@ enum class Validation : std::uint8_t {
 
 /// Holds the state of the solver, apart from the weights, that a resumed solver needs.
 struct SolverProgress {
-  std::uint64_t passes = 0;  ///< The passes so far, including the requested one.
-  double l2 = 0.0;           ///< The current value of Problem::l2.
+  std::uint64_t passes = 0;         ///< The passes so far, including the requested one.
+  std::uint64_t accepted_pass = 0;  ///< The last pass whose parameters a line search accepted.
+  double l2 = 0.0;                  ///< The current value of Problem::l2.
   bool is_l2_final = false;
   bool is_l2_at_bound = false;
   bool has_validated = false;         ///< True once any search has had validation rows.

@@ -23,7 +23,7 @@ void code(Codec& codec, PassRequest& request) {
   codec.flags(request.is_second_sample, progress.is_l2_final, progress.is_l2_at_bound,
               progress.has_validated);
   codec.fixed(request.width, progress.l2);
-  codec.counter(progress.passes);
+  codec.counter(progress.passes, progress.accepted_pass);
   codec.list(progress.trials, LambdaSearch::kMaxTrials);
   codec.array(progress.best_steps, kMaxSearches);
   codec.check([&] {

@@ -102,8 +102,7 @@ class Solver {
     request_.directions.clear();
   }
 
-  /// Returns `fallback` as the weights if the first pass is cancelled.
-  Solution run(const Weights& fallback) && {
+  Solution run() && {
     Solution solution;
     try {
       start();
@@ -115,8 +114,7 @@ class Solver {
     } catch (const PassCancelled&) {
       solution.is_cancelled = true;
       if (best_trial_) return_to_best_trial();
-      if (point().parameters.size() == 0)
-        minimizer_.move_to({to_vector(to_parameters(fallback, problem_))});
+      if (point().parameters.size() == 0) minimizer_.move_to({to_vector(request_.parameters)});
     }
     solution.weights = to_weights();
     solution.lambda_ratio = problem_.chooses_l2 ? progress_.l2 / problem_.l2 : 1.0;
@@ -381,7 +379,7 @@ Solution solve(const Problem& problem, const Weights& start, const SumFunction& 
                const PassRequest* resume) {
   assert(problem.l1 == 0.0 || !problem.chooses_l2);
   return Solver(problem, sum, resume != nullptr ? *resume : make_first_request(problem, start))
-      .run(start);
+      .run();
 }
 
 }  // namespace hogwild::sgd

@@ -80,16 +80,13 @@ struct LeaveOverflowed {};
 struct LeaveTimedOut {
   std::string reason;
 };
-/// Leave the cluster and start afresh, because `peer` states a job that replaces this member's
-/// finished run. Pass the id of that run as RunOptions::replaced_run, and no checkpoint.
-struct BeginNextJob {
-  PeerId peer;
-};
 
 }  // namespace command
 
 namespace notice {
 
+/// All members that stated the job are gone before its run began, so this joiner states it.
+struct JobInherited {};
 /// This member now holds the spec and the state of a run.
 struct RunEntered {
   SnapshotSource source;
@@ -171,7 +168,7 @@ using RunEvent = std::variant<
     command::LoadRows, command::ComputeStatistics, command::EncodeRows, command::ObtainRows,
     command::StartWorkers, command::StopWorkers, command::Evaluate, command::ContinueEvaluation,
     command::ComputeSum, command::ExportModel, command::LeaveRefused, command::LeaveOverflowed,
-    command::LeaveTimedOut, command::BeginNextJob, notice::RunEntered, notice::RunAbandoned,
+    command::LeaveTimedOut, notice::JobInherited, notice::RunEntered, notice::RunAbandoned,
     notice::RunIgnored, notice::DataMissing, notice::ShardLost, notice::HistoryChanged,
     notice::StopOrdered, notice::StateConfirmed, notice::FellBehind, notice::LeaderBypassed,
     notice::WorkLost, notice::DigestMismatch, notice::InvalidObject, notice::SumOverflowed,

@@ -49,17 +49,17 @@ void code(Codec& codec, Ack& ack) {
 void code(Codec& codec, StopOrder& stop) {
   codec.counter(stop.updates);
   codec.fixed(stop.peer);
-  codec.array(stop.reason, StopOrder::kMaxReasonBytes);
+  codec.bounded(stop.reason, StopReason::kRequested);
+  codec.array(stop.note, StopOrder::kMaxNoteBytes);
 }
 
 static void code(Codec& codec, WaitingSection& waiting) {
-  codec.flags(waiting.has_checkpoint, waiting.has_seeds, waiting.memory_bytes);
-  if (waiting.memory_bytes) codec.fixed(*waiting.memory_bytes);
+  codec.flags(waiting.has_checkpoint, waiting.has_seeds);
 }
 
 static void code(Codec& codec, RunningSection& running) {
   codec.fixed(running.origin, running.applied_hash, running.digest);
-  codec.flags(running.has_workers, running.has_vote, running.counts_receiver, running.rate_limit);
+  codec.flags(running.has_workers, running.lacks_memory, running.rate_limit);
   if (running.rate_limit) codec.fixed(*running.rate_limit);
   codec.counter(running.updates, running.last_seq, running.rate, running.first_epoch,
                 running.history_size);
@@ -70,8 +70,8 @@ static void code(Codec& codec, RunningSection& running) {
 
 static void code(Codec& codec, EndingSection& ending) {
   code(codec, ending.stop);
-  codec.flags(ending.is_barrier_complete, ending.is_finish_cancelled, ending.has_majority);
-  codec.counter(ending.finish_pass);
+  codec.flags(ending.is_barrier_complete, ending.is_finish_cancelled);
+  codec.counter(ending.finish_pass, ending.saved_pass);
   codec.fixed(ending.final_record_id);
 }
 
@@ -89,8 +89,8 @@ void code(Codec& codec, Heartbeat& heartbeat) {
   codec.bounded(heartbeat.speed, UINT32_MAX);
   codec.fixed(heartbeat.run, heartbeat.job_key, heartbeat.reading_key);
   code_job(codec, heartbeat.job);
-  codec.flags(heartbeat.replaces_receivers_run, heartbeat.has_test, heartbeat.has_leader_task,
-              heartbeat.is_leaving, heartbeat.knows_receiver_leaves, heartbeat.has_answer);
+  codec.flags(heartbeat.has_test, heartbeat.has_leader_task, heartbeat.is_leaving,
+              heartbeat.knows_receiver_leaves, heartbeat.has_answer);
   codec.flags(heartbeat.shard, heartbeat.waiting, heartbeat.running, heartbeat.ending);
   if (heartbeat.shard) code(codec, *heartbeat.shard);
   if (heartbeat.waiting) code(codec, *heartbeat.waiting);

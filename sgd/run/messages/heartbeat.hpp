@@ -55,11 +55,14 @@ enum class Phase : std::uint8_t {
 struct StopOrder {
   std::uint64_t updates = 0;  ///< The run's update count when the order was issued.
   PeerId peer = 0;            ///< The member that issued the order.
-  std::string reason;         ///< For example "epochs" or "max_time"; at most kMaxReasonBytes.
+  StopReason reason = StopReason::kEpochs;
+  std::string note{};  ///< For kRequested, the words of the user; at most kMaxNoteBytes.
 
-  static constexpr std::size_t kMaxReasonBytes = 200;
-  /// The reason if a run ends because its last member leaves.
-  static constexpr const char* kInterrupted = stop_reason::kInterrupted.data();
+  static constexpr std::size_t kMaxNoteBytes = 200;
+  /// Returns the reason as logs and reports show it.
+  [[nodiscard]] std::string text() const {
+    return reason == StopReason::kRequested ? note : std::string(to_string(reason));
+  }
   /// Returns true if this order takes precedence over `other`.
   [[nodiscard]] bool is_before(const StopOrder& other) const {
     return std::pair(updates, peer) < std::pair(other.updates, other.peer);
@@ -80,16 +83,14 @@ enum class RowState : std::uint8_t {
 struct WaitingSection {
   bool has_checkpoint = false;  ///< True if the sender is about to resume a checkpoint.
   bool has_seeds = false;       ///< True if the sender has --join.
-  std::optional<std::uint64_t> memory_bytes{};  ///< See LocalData::memory_bytes.
 };
 
 /// The section of a Heartbeat from a member that holds the state of a run.
 struct RunningSection {
-  OriginId origin = 0;       ///< The id under which the sender publishes deltas. Never 0.
-  bool has_workers = false;  ///< True if the sender's workers run, so that more deltas may follow.
-  bool has_vote = false;     ///< See Quorum.
-  bool counts_receiver = false;        ///< True if the sender's Quorum has the receiver.
-  std::uint64_t updates = 0;           ///< The updates of all members in the sender's replica.
+  OriginId origin = 0;        ///< The id under which the sender publishes deltas. Never 0.
+  bool has_workers = false;   ///< True if the sender's workers run, so that more deltas may follow.
+  bool lacks_memory = false;  ///< See RunContext::lacks_memory().
+  std::uint64_t updates = 0;  ///< The updates of all members in the sender's replica.
   std::uint64_t last_seq = 0;          ///< The sequence number of the sender's last delta.
   std::uint64_t rate = 0;              ///< The sender's recent updates per second; 0 if unknown.
   std::optional<double> rate_limit{};  ///< See RowFeeder::rate_limit().
@@ -110,9 +111,9 @@ struct EndingSection {
   /// In kDone, true if all live members have confirmed the final state. Receivers trust this flag,
   /// so a broken link between two members does not delay the end of the run.
   bool is_barrier_complete = false;
-  bool is_finish_cancelled = false;  ///< See FinalSums::cancel().
-  bool has_majority = false;      ///< True if a majority has confirmed the sender's final record.
-  std::uint64_t finish_pass = 0;  ///< See RunContext::finish_pass().
+  bool is_finish_cancelled = false;   ///< See FinalSums::cancel().
+  std::uint64_t finish_pass = 0;      ///< See FinishProgress::last_pass().
+  std::uint64_t saved_pass = 0;       ///< See FinishProgress::saved_pass().
   std::uint64_t final_record_id = 0;  ///< FinalRecord::id(), or 0 without a final record.
 };
 
@@ -133,10 +134,8 @@ struct Heartbeat {
   /// RunContext::job_key(), or before kTraining the hash of the job that the sender accepts, or 0.
   std::uint64_t job_key = 0;
   std::uint64_t reading_key = 0;  ///< ReadingRules::key of the sender's run, or else of its `job`.
-  /// The job that the sender states, if any. In a run, only with `replaces_receivers_run`.
+  /// The job that the sender states, if any. Empty in a run.
   JobStatement job{};
-  /// True if the sender has an unfinished `job` that differs from the receiver's finished run.
-  bool replaces_receivers_run = false;
   RowState rows = RowState::kNone;
   std::optional<ShardKey> shard{};  ///< The partition that only the sender can read, if any.
   std::uint32_t speed = 0;          ///< See LocalData::speed.
@@ -162,6 +161,7 @@ struct Heartbeat {
   [[nodiscard]] bool has_checkpoint() const { return waiting && waiting->has_checkpoint; }
   /// Returns the id under which the sender publishes deltas, or 0 if it holds no run.
   [[nodiscard]] OriginId origin() const { return running ? running->origin : 0; }
+  [[nodiscard]] std::uint64_t saved_pass() const { return ending ? ending->saved_pass : 0; }
   /// Returns the FinalRecord::id() of the sender's final record, or 0 if it has none.
   [[nodiscard]] std::uint64_t final_record_id() const {
     return ending ? ending->final_record_id : 0;

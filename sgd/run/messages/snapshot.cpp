@@ -41,9 +41,9 @@ struct UnseenCount {
 std::uint64_t FinalRecord::id() const {
   const std::uint64_t hash =
       mix64(run.bits ^ mix64(leader.bits ^ mix64(applied_hash ^ mix64(digest))));
-  // The lower id wins, so a leader that gave up on some rows cannot displace a finished model.
-  constexpr std::uint64_t kUncheckedBit = std::uint64_t{1} << 63U;
-  return (hash >> 1U) | 1U | (result.is_checked ? 0 : kUncheckedBit);
+  const bool is_finished = result.solution && !result.solution->is_cancelled;
+  return (hash >> 2U) | 1U | (is_finished ? 0 : kUnfinishedBit) |
+         (result.is_checked ? 0 : kUncheckedBit);
 }
 
 std::uint64_t FinalRecord::missing_rows() const {
@@ -134,7 +134,7 @@ void code(Codec& codec, EvaluationReport& result, const RunSpec& spec) {
               result.macro_f1, result.test_rmse, result.test_r2, result.train_loss,
               result.train_accuracy, result.train_rmse);
   bool has_solution = result.solution != nullptr;
-  codec.flags(result.has_diverged, result.is_checked, has_solution);
+  codec.flags(result.has_diverged, result.is_checked, result.lacks_memory, has_solution);
   if (has_solution) code(codec, result.solution, spec);
   code(codec, result.metrics, spec);
   codec.list(result.column_shares, kMaxColumnShares);
@@ -151,7 +151,6 @@ static void code(Codec& codec, ShardResult& result) {
 static void code(Codec& codec, RunMember& member) {
   codec.fixed(member.id, member.confirmed_record);
   codec.array(member.name, kMaxMemberNameBytes);
-  codec.flags(member.has_vote);
 }
 
 static void code(Codec& codec, FinalRecord& record, const RunSpec& spec) {
@@ -184,13 +183,23 @@ static void code(Codec& codec, ReplicaSnapshot& replica, const RunSpec& spec) {
   });
 }
 
+static void code_finish(Codec& codec, std::shared_ptr<const SumRequest>& saved,
+                        const RunSpec& spec) {
+  bool is_present = saved != nullptr;
+  codec.flags(is_present);
+  if (!is_present || !codec.ok()) return;
+  const std::shared_ptr<const RunSpec> borrowed(std::shared_ptr<void>(), &spec);
+  code(codec, saved, SumFormat{borrowed, std::make_shared<const UpdateRule>(spec.rule())});
+}
+
 static void code(Codec& codec, StateSnapshot& state, const RunSpec& spec) {
-  codec.fixed(state.elapsed_s, state.ballot);
+  codec.fixed(state.elapsed_s);
   code(codec, state.replica, spec);
   codec.list(state.history, kMaxHistoryPoints);
-  codec.flags(state.stop, state.final_record, state.commit, state.has_vote, state.has_majority);
+  codec.flags(state.stop, state.final_record, state.commit);
   codec.list(state.members, kMaxRunMembers);
   if (state.stop) code(codec, *state.stop);
+  code_finish(codec, state.finish, spec);
   if (state.final_record) code(codec, *state.final_record, spec);
   if (state.commit) code(codec, *state.commit);
   codec.check([&] {
@@ -202,6 +211,7 @@ void code(Codec& codec, RunReport& report, const RunSpec& spec) {
   codec.list(report.history, kMaxHistoryPoints);
   codec.flags(report.final_record);
   if (report.final_record) code(codec, *report.final_record, spec);
+  code_finish(codec, report.finish, spec);
 }
 
 void code(Codec& codec, PartitionSet& partitions) {
@@ -231,16 +241,7 @@ void code(Codec& codec, SumRequest& request, const SumFormat& format) {
 
 void code(Codec& codec, SumTask& task, const SumFormat& format) {
   code(codec, task.partitions);
-  std::uint64_t total_size = task.previous_total.size();
-  codec.counter(total_size);
   code(codec, task.request, format);
-  codec.raw(task.previous_total, total_size);
-}
-
-Bytes encode_task_head(const PartitionSet& partitions, std::uint64_t total_size) {
-  Bytes head = encode(partitions);
-  ByteWriter(head).varint(total_size);
-  return head;
 }
 
 void code(Codec& codec, SumAnswer& answer, const SumRequest& request, const SumFormat& format) {

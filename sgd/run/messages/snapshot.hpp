@@ -33,6 +33,10 @@ struct ShardResult {
 /// The agreed outcome of a run. It identifies the final state and holds the metrics of the final
 /// model. The leader creates it, and every member obtains it before it exports the model.
 struct FinalRecord {
+  // The lower id wins, so a leader that gave up on a step cannot displace a finished model.
+  static constexpr std::uint64_t kUncheckedBit = std::uint64_t{1} << 63U;
+  static constexpr std::uint64_t kUnfinishedBit = std::uint64_t{1} << 62U;
+
   RunId run = 0;
   PeerId leader = 0;               ///< The member that created this record.
   std::uint64_t applied_hash = 0;  ///< Identifies the set of deltas in the final state.
@@ -71,20 +75,16 @@ struct SumFormat {
   [[nodiscard]] RunId run() const { return spec ? spec->id : 0; }
 };
 
-/// One member's part of a sum. Its encoding is encode_task_head() and then the other two fields, so
-/// the leader encodes these only once for all members.
+/// One member's part of a sum. The leader encodes the request only once for all members.
 struct SumTask {
   PartitionSet partitions;
-  SumRequest request;  ///< Its earlier totals are not encoded.
-  /// For the leader's successor, the last of these totals. It follows as plain bytes.
-  std::vector<double> previous_total{};
+  SumRequest request;
 };
 
-/// A name that has entered a run, and the last known state of its process; see Quorum.
+/// A name that has entered a run, and the last known state of its process; see Attendance.
 struct RunMember {
   PeerId id = 0;
   std::string name{};
-  bool has_vote = false;
   std::uint64_t confirmed_record = 0;  ///< The FinalRecord::id() that it has confirmed, or 0.
 };
 /// The maximum number of names that a run remembers.
@@ -97,15 +97,13 @@ struct StateSnapshot {
   ReplicaSnapshot replica;  ///< The sums, and the version vector of the deltas that they contain.
   std::vector<HistoryPoint> history;
   std::optional<StopOrder> stop;
+  std::shared_ptr<const SumRequest> finish;  ///< See FinishProgress::saved().
   /// In a checkpoint, present only if the run cannot be continued.
   std::optional<FinalRecord> final_record;
   /// In a synchronous run, the commit that produced this state.
   std::optional<RoundCommit> commit;
   /// The members of the run. A checkpoint leaves out its author, who may return under a new name.
   std::vector<RunMember> members;
-  bool has_vote = false;      ///< In a checkpoint, true if its author had a vote.
-  std::uint64_t ballot = 0;   ///< In a checkpoint, its author's Quorum::ballot().
-  bool has_majority = false;  ///< True if a majority has confirmed `final_record`.
 };
 
 /// A complete copy of a run, which is all that a member needs to join or resume the run.
@@ -115,10 +113,11 @@ struct Snapshot {
 };
 
 /// A member's evaluation history and its knowledge of the run's outcome. Other members fetch it
-/// over TCP when a heartbeat shows that they miss history rows or the final record.
+/// over TCP when a heartbeat shows that they miss history rows, exact passes or the final record.
 struct RunReport {
   std::vector<HistoryPoint> history;
   std::optional<FinalRecord> final_record;
+  std::shared_ptr<const SumRequest> finish{};  ///< See FinishProgress::saved().
 };
 
 /// Serializes a run's fixed description `spec` and its changing `state` as one Snapshot, without
@@ -139,8 +138,6 @@ void code(Codec& codec, EvaluationReport& result, const RunSpec& spec);
 void code(Codec& codec, PartitionSet& partitions);
 /// Encodes or decodes `request`, which must suit `format`.
 void code(Codec& codec, SumRequest& request, const SumFormat& format);
-/// Returns the start of a SumTask for `partitions`, whose previous total has `total_size` numbers.
-[[nodiscard]] Bytes encode_task_head(const PartitionSet& partitions, std::uint64_t total_size);
 /// Encodes or decodes `task`.
 void code(Codec& codec, SumTask& task, const SumFormat& format);
 /// Encodes or decodes one member's `answer`, which must have the shape that `request` asks for.

@@ -53,6 +53,9 @@ class Evaluator {
   [[nodiscard]] EvaluationRequest begin(EvaluationKind kind,
                                         std::shared_ptr<const SumsSnapshot> sums, double at_s);
 
+  /// Gives up the evaluation in progress, so that its report is ignored.
+  void cancel() { pending_.reset(); }
+
   /// The result of a completed evaluation.
   struct Outcome {
     EvaluationKind kind;

@@ -28,6 +28,7 @@ struct LeaderRank {
   /// True if the member cannot do the next task: a joiner cannot create a run, and a member without
   /// training rows cannot conclude one.
   bool is_unable = false;
+  bool lacks_memory = false;  ///< True if the member is too small to lead the exact finish.
   /// True if the run has stopped and another member has clearly more updates.
   bool is_behind = false;
   bool is_missing_test = false;   ///< True if the member has no test rows.

@@ -111,7 +111,7 @@ void Lifecycle::adopt_stop(const StopOrder& order, Instant now, RunOutbox& out) 
   if (stop_order_ && !order.is_before(*stop_order_)) return;
   ticks_.announce_change(now);
   if (std::exchange(stop_order_, order)) return;
-  out.events.push_back(notice::StopOrdered{order.peer, order.reason});
+  out.events.push_back(notice::StopOrdered{order.peer, order.text()});
   if (state_ == State::kTraining) stop_workers(now, out);
   if (state_ == State::kFollowing) become(State::kStopped, now);
 }

@@ -30,7 +30,7 @@ void LocalMember::request_data(RunEvent command, RunOutbox& out) {
 
 void LocalMember::load_rows(ReadingRules rules, RunOutbox& out) {
   assert(lifecycle_.phase() == Phase::kNoRun);
-  reading_key_ = rules.key;
+  rules_ = rules;
   data_.reset();
   set_job(std::nullopt);
   request_data(command::LoadRows{std::move(rules)}, out);
@@ -53,7 +53,28 @@ void LocalMember::note_progress(Instant now) {
     ticks_.announce_change(now);  // Heartbeats may be rare.
 }
 
+bool LocalMember::try_inherit_job(JobStatement job) {
+  if (!job_data_ || !options_.brings_rows()) return false;
+  SettingValues given = job;
+  std::erase_if(given, [](const auto& entry) { return entry.second.empty(); });
+  RunSettings settings = settings_;
+  settings.assign(given);
+  JobStatement own = state_job(settings, given, job_data_);
+  if (!data_->has_test) own.erase("test");  // They only measure the model, and may yet return.
+  const bool can_stop = !settings.stops_on_test_loss() || data_->has_test || settings.holdout > 0;
+  if (!can_stop || settings.init != settings_.init || find_conflict(own, job)) return false;
+
+  settings_ = std::move(settings);
+  options_.explicit_settings = std::move(given);
+  if (rules_) options_.reading = *rules_;
+  job_ = std::move(job);
+  job_.merge(own);
+  ticks_.note_change();
+  return true;
+}
+
 void LocalMember::set_job(const std::optional<JobData>& data) {
+  job_data_ = data;
   job_ = state_job(settings_, options_.explicit_settings, data);
   if (!options_.states_job()) job_ = to_requirements(std::move(job_), options_.explicit_settings);
 }

@@ -46,10 +46,8 @@ struct RunOptions {
   /// The time without progress after which this member gives up a wait (--join-timeout).
   std::optional<std::chrono::nanoseconds> join_timeout{};
   bool keeps_serving = false;  ///< True if this member stays after the run (--on-finish serve).
-  RunId replaced_run = 0;      ///< The finished run that this node has left for the next job, or 0.
-  bool saves_checkpoints = false;  ///< True if this member has --state.
-  bool waits_for_job = false;      ///< True if `join_timeout` applies only in a run.
-  ReadingRules reading{};          ///< Those of the job that this member states.
+  bool waits_for_job = false;  ///< True if `join_timeout` applies only in a run.
+  ReadingRules reading{};      ///< Those of the job that this member states.
   bool reads_by_job = false;  ///< True if this member reads its rows only after a LoadRows command.
 
   /// Returns true if this member is meant to train on rows of its own.
@@ -99,7 +97,9 @@ class LocalMember {
   /// Drops the data, and requests them anew by `rules`. REQUIRES: !awaits_data(), and no run.
   void load_rows(ReadingRules rules, RunOutbox& out);
   /// Returns the ReadingRules::key of the last load_rows(), if there was one.
-  [[nodiscard]] std::optional<std::uint64_t> reading_key() const { return reading_key_; }
+  [[nodiscard]] std::optional<std::uint64_t> reading_key() const {
+    return rules_ ? std::optional(rules_->key) : std::nullopt;
+  }
   /// Returns true from request_data() until set_data().
   [[nodiscard]] bool awaits_data() const { return awaits_data_; }
   /// Adds `job` to `out`. Its completion is an input, so a tick follows it.
@@ -118,6 +118,9 @@ class LocalMember {
   [[nodiscard]] const RunSettings& settings() const { return settings_; }
   /// Returns the job that this member states. For a joiner, returns what it requires of a job.
   [[nodiscard]] const JobStatement& job() const { return job_; }
+  /// Makes this joiner state `job`, as if its command line had those options. Returns false, and
+  /// changes nothing, if it lacks the rows or another input of that job.
+  bool try_inherit_job(JobStatement job);
 
   [[nodiscard]] Lifecycle& lifecycle() { return lifecycle_; }
   [[nodiscard]] const Lifecycle& lifecycle() const { return lifecycle_; }
@@ -141,8 +144,9 @@ class LocalMember {
   RunOptions options_;
   RunSettings settings_ = options_.settings;
   JobStatement job_;
+  std::optional<JobData> job_data_;
   std::shared_ptr<const LocalData> data_;
-  std::optional<std::uint64_t> reading_key_;
+  std::optional<ReadingRules> rules_;
   bool awaits_data_ = false;
   std::uint64_t progress_ = 0;
   Peers peers_;

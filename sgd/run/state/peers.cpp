@@ -31,7 +31,7 @@ Peers::Changes Peers::set_members(const std::vector<MemberView>& members, Instan
   Changes change{.joined = {}, .departed = std::exchange(live_, {})};
   gone_.clear();
   for (const MemberView& member : members) {
-    if (member.is_lost || member.has_resigned) {
+    if (member.is_lost || member.has_left) {
       gone_.push_back(member);
     } else if (auto known = change.departed.extract(member.id); known.empty()) {
       Peer& peer = live_[member.id];
@@ -127,7 +127,8 @@ bool Peers::record_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant no
 }
 
 void Peers::measure_round_trip(Peer& peer, const Heartbeat& heartbeat, Instant now) {
-  if (heartbeat.echo_us == 0 || heartbeat.echo_us > to_timestamp(now)) return;
+  if (heartbeat.echo_us <= to_timestamp(stalled_until_) || heartbeat.echo_us > to_timestamp(now))
+    return;
   const std::chrono::nanoseconds measured =
       std::chrono::microseconds(static_cast<std::int64_t>(to_timestamp(now) - heartbeat.echo_us));
   peer.best_round_trip = std::min(peer.best_round_trip, measured);

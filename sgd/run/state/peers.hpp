@@ -30,10 +30,10 @@ struct MemberView {
   std::uint64_t name_key = 0;
   /// True if the member was declared dead only for its silence, so it may just be partitioned.
   bool is_lost = false;
-  /// True if the member has left before the end of its run, or has been removed; see Quorum.
-  bool has_resigned = false;
+  /// True if the member has left the cluster, or has been removed from it.
+  bool has_left = false;
   std::string name{};
-  bool has_failed_share = false;  ///< True if the member has failed in the statistics pass.
+  bool has_failed = false;  ///< True if the member has left because of an error or a refusal.
 };
 
 /// The protocol state that this member tracks for one other live member.
@@ -89,12 +89,16 @@ class Peers {
     std::vector<PeerId> joined;
     std::map<PeerId, Peer> departed;
   };
-  /// Replaces the set of other members by `members`, which lists live, lost and resigned members.
+  /// Replaces the set of other members by `members`, which lists live, lost and departed members.
   /// Returns the members that joined and departed.
   Changes set_members(const std::vector<MemberView>& members, Instant now);
   /// Records that this member has entered `run`.
   /// REQUIRES: `initial_members` is sorted.
   void enter_run(RunId run, std::vector<PeerId> initial_members);
+  /// Records that this process has been suspended until `now`. Heartbeats that have waited for it
+  /// say nothing about the network's delays.
+  void note_stall(Instant now) { stalled_until_ = now; }
+  [[nodiscard]] Instant stalled_until() const { return stalled_until_; }
   /// Forgets all live members, because this member has left the cluster.
   void drop_all();
   /// Stores a heartbeat from `from` and measures the round-trip time from it. Returns false, and
@@ -165,7 +169,7 @@ class Peers {
   [[nodiscard]] bool any_in_run(auto&& predicate) const {
     return std::ranges::any_of(in_run() | std::views::values, predicate);
   }
-  /// Returns the lost and the resigned members of the last call to set_members().
+  /// Returns the lost and the departed members of the last call to set_members().
   [[nodiscard]] const std::vector<MemberView>& gone() const { return gone_; }
   /// Returns the name of the last member that announced `shard`, or "" if none did.
   [[nodiscard]] std::string find_shard_holder(const ShardKey& shard) const;
@@ -197,6 +201,7 @@ class Peers {
   /// The live member that announces each origin in its heartbeats.
   std::map<OriginId, PeerId> owners_;
   Timeouts timeouts_;
+  Instant stalled_until_{};
   std::vector<MemberView> gone_;
   std::map<ShardKey, std::string> shard_holders_;
   RunId run_ = 0;

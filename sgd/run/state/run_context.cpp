@@ -23,11 +23,6 @@ bool is_reader(const Heartbeat& heartbeat) {
   return heartbeat.phase >= Phase::kTraining && heartbeat.has_train();
 }
 
-bool enters_with_vote(PeerId id, const StateSnapshot& state) {
-  const auto member = std::ranges::find(state.members, id, &RunMember::id);
-  return state.has_vote || (member != state.members.end() && member->has_vote);
-}
-
 }  // namespace
 
 PreparedRun prepare_run(Snapshot snapshot, OriginId origin, std::size_t delta_log_bytes) {
@@ -50,15 +45,14 @@ RunContext::RunContext(LocalMember& local, PreparedRun& run, SnapshotSource sour
       job_key_(compute_job_key(*spec_)),
       replica_(std::move(run.replica)),
       evaluator_(*spec_, now),
-      quorum_(local.options().name, enters_with_vote(local.id(), run.state), run.state.ballot,
-              run.state.members),
+      attendance_(local.options().name, run.state.members),
       entered_at_(now),
       created_at_(now - std::chrono::duration_cast<std::chrono::nanoseconds>(
                             std::chrono::duration<double>(run.state.elapsed_s))),
       start_(created_at_) {
   StateSnapshot& state = run.state;
   if (source == SnapshotSource::kCheckpoint) {
-    resumed_ = {updates(), state.replica.version_vector.size() > 1, state.stop.has_value(), now};
+    resumed_ = {updates(), state.final_record.has_value(), now};
     // The leader may have evaluated a newer state than the checkpoint contains.
     std::erase_if(state.history,
                   [this](const HistoryPoint& point) { return point.updates > updates(); });
@@ -143,9 +137,10 @@ LeaderRanking RunContext::ranking(Instant seen_since) const {
   const std::optional<FinalRecord>& record = final_record();
   const bool has_stopped = phase() >= Phase::kStopped;
   const auto compute_rank = [&](PeerId id, std::uint64_t start_time, std::uint64_t updates,
-                                bool has_test, bool has_train) {
+                                bool has_test, bool has_train, bool is_small) {
     return LeaderRank{.is_not_record_author = record && record->leader != id,
                       .is_unable = has_stopped && !has_train,
+                      .lacks_memory = has_stopped && is_small,
                       .is_behind = has_stopped && is_clearly_ahead(max_seen, updates),
                       .is_missing_test = !has_test,
                       .is_missing_train = !has_train,
@@ -153,13 +148,13 @@ LeaderRanking RunContext::ranking(Instant seen_since) const {
                       .start_time = start_time,
                       .id = id};
   };
-  LeaderRanking ranking(
-      compute_rank(local_.id(), local_.start_time(), updates(), can_evaluate(), can_train()));
+  LeaderRanking ranking(compute_rank(local_.id(), local_.start_time(), updates(), can_evaluate(),
+                                     can_train(), lacks_memory()));
   for (const auto& [id, peer] : peers().in_run()) {
     const Heartbeat& heartbeat = peer.heartbeat;
     if (!heartbeat.running || peer.last_heartbeat_at < seen_since) continue;
     ranking.add(compute_rank(id, peer.start_time, heartbeat.running->updates, heartbeat.has_test,
-                             heartbeat.has_train()),
+                             heartbeat.has_train(), heartbeat.running->lacks_memory),
                 peer.last_active_at);
   }
   return ranking;
@@ -181,10 +176,10 @@ bool RunContext::try_take_task(Instant now, RunOutbox& out) {
 
 // ── Stopping ──
 
-void RunContext::request_stop(std::string reason, Instant now, RunOutbox& out) {
-  assert(reason.size() <= StopOrder::kMaxReasonBytes);
+void RunContext::request_stop(StopReason reason, Instant now, RunOutbox& out, std::string note) {
+  assert(note.size() <= StopOrder::kMaxNoteBytes);
   if (stop_order()) return;
-  lifecycle().adopt_stop({updates(), local_.id(), std::move(reason)}, now, out);
+  lifecycle().adopt_stop({updates(), local_.id(), reason, std::move(note)}, now, out);
 }
 
 void RunContext::check_overflow(Instant now, RunOutbox& out) {
@@ -192,10 +187,9 @@ void RunContext::check_overflow(Instant now, RunOutbox& out) {
   if (const std::int64_t index = sums.overflowed_index(); index >= 0 && !stop_order()) {
     const std::size_t rank = static_cast<std::size_t>(index) / sums.layout().outputs();
     out.events.push_back(notice::SumOverflowed{spec_->constants.feature_ids[rank]});
-    request_stop(std::string(stop_reason::kOverflow), now, out);
+    request_stop(StopReason::kOverflow, now, out);
   }
-  if (sums.updates() > ByteReader::kMaxCounter / 2)
-    request_stop(std::string(stop_reason::kOverflow), now, out);
+  if (sums.updates() > ByteReader::kMaxCounter / 2) request_stop(StopReason::kOverflow, now, out);
 }
 
 // ── Copies and evaluations ──
@@ -226,7 +220,17 @@ void RunContext::continue_evaluation(Instant now, RunOutbox& out) {
   const double at_s = kind == EvaluationKind::kPeriodic ? elapsed_s(now) : stopped_at_s();
   EvaluationRequest request = evaluator_.begin(kind, std::move(sums), at_s);
   request.skips_finish = lifecycle().is_interrupted();
-  out.events.push_back(command::Evaluate{std::move(request), last_sum_});
+  request.lacks_memory = lacks_memory();
+  out.events.push_back(command::Evaluate{std::move(request), finish_.saved()});
+}
+
+std::vector<PeerId> RunContext::find_members_ahead_in_finish() const {
+  if (final_record()) return {};
+  // A member with tasks needs no transfer, because its next task will say what to save.
+  const std::uint64_t known = std::max(finish_.saved_pass(), finish_.last_pass());
+  return peers().filter_in_run([&](const Peer& peer) {
+    return peer.heartbeat.saved_pass() >= known + FinishProgress::kMaxLag;
+  });
 }
 
 // ── Time ──
@@ -268,7 +272,7 @@ std::optional<Wait> RunContext::find_wait_for_rows() const {
 
 bool RunContext::is_lost_member_expected() const {
   return std::ranges::any_of(peers().gone(), [this](const MemberView& member) {
-    return member.is_lost && quorum_.contains(member.id, member.name);
+    return member.is_lost && attendance_.contains(member.id, member.name);
   });
 }
 

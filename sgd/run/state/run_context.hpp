@@ -10,7 +10,8 @@
 // * RunContext (this file) lives as long as this member is in one run. It owns the RunSpec, the
 //   Replica and the Evaluator.
 // * Peers has the other members and their newest heartbeats. It feeds round-trip times to Timeouts.
-// * Quorum has the names that have entered the run, and decides whether a result has a majority.
+// * Attendance has the names that have entered the run.
+// * FinishProgress has the state from which the exact finish resumes.
 // * WaitTimer (wait.hpp) has the reason why this member waits, and limits that wait.
 // * timeouts.hpp has every time constant of the protocol.
 // * LeaderRanking and TakeoverTimer (leader.hpp) choose the member that does a task for all.
@@ -26,9 +27,10 @@
 
 #include "sgd/job/stages/stop_rule.hpp"
 #include "sgd/replica/replica.hpp"
+#include "sgd/run/state/attendance.hpp"
 #include "sgd/run/state/evaluator.hpp"
+#include "sgd/run/state/finish_progress.hpp"
 #include "sgd/run/state/local_member.hpp"
-#include "sgd/run/state/quorum.hpp"
 #include "sgd/run/state/training_mode.hpp"
 
 namespace hogwild::sgd {
@@ -50,10 +52,8 @@ struct PreparedRun {
 /// Describes the checkpoint from which this member resumed its run.
 struct ResumeInfo {
   std::uint64_t updates = 0;  ///< The number of updates in the checkpoint.
-  /// True if other members took part, whose checkpoints may be newer.
-  bool has_other_origins = false;
-  bool was_stopped = false;  ///< True if the run had already stopped, so no training follows.
-  Instant at{};              ///< The time at which the run was resumed.
+  bool had_result = false;    ///< True if the checkpoint had the final record.
+  Instant at{};               ///< The time at which the run was resumed.
 };
 
 /// The run that this member is in. The steps of the protocol (sgd/run/steps/) share one instance,
@@ -87,8 +87,10 @@ class RunContext {
   [[nodiscard]] const Replica& replica() const { return *replica_; }
   [[nodiscard]] Evaluator& evaluator() { return evaluator_; }
   [[nodiscard]] const Evaluator& evaluator() const { return evaluator_; }
-  [[nodiscard]] Quorum& quorum() { return quorum_; }
-  [[nodiscard]] const Quorum& quorum() const { return quorum_; }
+  [[nodiscard]] Attendance& attendance() { return attendance_; }
+  [[nodiscard]] const Attendance& attendance() const { return attendance_; }
+  [[nodiscard]] FinishProgress& finish() { return finish_; }
+  [[nodiscard]] const FinishProgress& finish() const { return finish_; }
 
   // ── Partitions ──
   /// Returns the fixed list of the run's partitions. Messages name a partition by its index here.
@@ -122,8 +124,8 @@ class RunContext {
 
   // ── Stopping ──
   /// Orders all members to stop training, unless a stop order is already known.
-  /// REQUIRES: `reason` has at most StopOrder::kMaxReasonBytes.
-  void request_stop(std::string reason, Instant now, RunOutbox& out);
+  /// REQUIRES: `note` has at most StopOrder::kMaxNoteBytes.
+  void request_stop(StopReason reason, Instant now, RunOutbox& out, std::string note = {});
   /// Stops the run if a gradient sum or the update counter is about to overflow.
   void check_overflow(Instant now, RunOutbox& out);
 
@@ -138,15 +140,15 @@ class RunContext {
   void continue_evaluation(Instant now, RunOutbox& out);
   /// Returns true from begin_evaluation() until the report has arrived.
   [[nodiscard]] bool is_evaluating() const { return wanted_evaluation_ || evaluator_.is_busy(); }
-  /// Returns the last sum that this member has worked on, or null. If this member comes to lead,
-  /// its final evaluation resumes from there.
-  [[nodiscard]] const std::shared_ptr<const SumRequest>& last_sum() const { return last_sum_; }
-  void set_last_sum(std::shared_ptr<const SumRequest> request) { last_sum_ = std::move(request); }
-  /// Returns the last pass of the exact finish that this member has worked on, or 0.
-  [[nodiscard]] std::uint64_t finish_pass() const { return last_sum_ ? last_sum_->passes() : 0; }
+  /// Returns true if the free memory of this member is too small to lead the exact finish.
+  [[nodiscard]] bool lacks_memory() const {
+    return local_.data() && local_.data()->memory_bytes < finish_bytes_;
+  }
+  /// Returns the members whose saved request is FinishProgress::kMaxLag passes ahead, or more.
+  [[nodiscard]] std::vector<PeerId> find_members_ahead_in_finish() const;
 
   // ── Time ──
-  /// Returns the seconds since training began, without pauses for missing data.
+  /// Returns the seconds since training began, without pauses.
   [[nodiscard]] double elapsed_s(Instant now) const;
   /// Makes elapsed_s() count from `now`, unless training has begun. Call it on each tick.
   void restart_clock(Instant now) {
@@ -159,7 +161,7 @@ class RunContext {
   [[nodiscard]] double stopped_at_s() const { return stopped_at_s_.value(); }
   /// Records the time at which this member stopped training. Only the first call counts.
   void note_stopped(Instant time);
-  /// Leaves the last `duration` out of elapsed_s(), because a partition had no reader.
+  /// Leaves the last `duration` out of elapsed_s(), because the run could not go on.
   void discount_pause(std::chrono::nanoseconds duration, Instant now) {
     start_ = std::min(now, start_ + duration);
   }
@@ -236,7 +238,7 @@ class RunContext {
   std::vector<Partition> partitions_ = spec_->partitions();
   std::unique_ptr<Replica> replica_;
   Evaluator evaluator_;
-  Quorum quorum_;
+  Attendance attendance_;
   TrainingMode* mode_ = nullptr;
 
   Instant entered_at_;
@@ -253,7 +255,8 @@ class RunContext {
   std::uint64_t last_copy_digest_ = 0;
   /// The evaluation that waits for try_copy_sums().
   std::optional<EvaluationKind> wanted_evaluation_;
-  std::shared_ptr<const SumRequest> last_sum_;
+  FinishProgress finish_;
+  std::uint64_t finish_bytes_ = estimate_finish_bytes(*spec_);
 };
 
 }  // namespace hogwild::sgd

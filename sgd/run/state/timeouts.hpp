@@ -52,6 +52,8 @@ inline constexpr std::chrono::minutes kTaskTimeout{10};
 
 /// The wait for the first heartbeat of a live member, which may have a run. Extended.
 inline constexpr std::chrono::seconds kMaxSilenceWait{10};
+/// The wait of a member with a checkpoint for its seeds, which may have a newer state or job.
+inline constexpr std::chrono::seconds kMaxSeedWait{2};
 /// The time within which all fragments of a member's first heartbeat are expected to arrive.
 inline constexpr std::chrono::milliseconds kHeartbeatFragmentWait{200};
 /// A joiner waits this long before it requests a snapshot, so that its kJoining heartbeat arrives
@@ -128,8 +130,6 @@ inline constexpr std::chrono::seconds kSlowChunkLatency{2};
 /// The leader's wait for all members to stop with the same deltas. It outlasts the detection of a
 /// dead member. Extended.
 inline constexpr std::chrono::seconds kMaxBarrierWait{10};
-/// A member's wait for its disk before it confirms without a vote. The others wait longer for it.
-inline constexpr std::chrono::seconds kMaxBallotWait{10};
 /// The limit of the time between two questions for the answer to a sum, which grows with the wait.
 inline constexpr std::chrono::milliseconds kMaxSumPollInterval{500};
 /// The minimum wait for a slow member's part of a sum before others do it. It outlasts a busy
@@ -145,8 +145,8 @@ inline constexpr std::chrono::seconds kMaxConfirmationWait{15};
 inline constexpr std::chrono::seconds kMaxJoinWait{2};
 /// A finished member's wait for members that still need the result, but show no progress. Extended.
 inline constexpr std::chrono::seconds kMaxExitWait{5};
-/// A resumed run does not end before this time, because other members may have newer checkpoints.
-inline constexpr std::chrono::seconds kMinTimeAfterResume{10};
+/// The time in which the other members of a resumed run are expected back, perhaps with a result.
+inline constexpr std::chrono::seconds kMaxRestartWait{10};
 /// A leaving member's wait for the others to take its deltas. It covers a change of coordinator,
 /// and leaves most of the 10 s that `docker stop` allows. Extended.
 inline constexpr std::chrono::seconds kLeaveTimeout{3};

@@ -64,12 +64,6 @@ std::optional<Wait> find_wait_for_heartbeats(const Peers& peers) {
 
 }  // namespace
 
-Bootstrap::Bootstrap(LocalMember& local, SumCollector& collector)
-    : local_(local), collector_(collector) {
-  if (const RunId run = local.options().replaced_run; run != 0)
-    reject_run(run, "another job has replaced the run");
-}
-
 void Bootstrap::allow_start(Instant now) {
   if (std::exchange(needs_seed_, false)) local_.waits().note_progress(now);
 }
@@ -92,6 +86,7 @@ Bootstrap::Step Bootstrap::step(Instant now, RunOutbox& out) {
     return resume_unless_replaced();
   }
   if (needs_seed_) return wait_for_cluster();
+  track_expected_members(out);
   if (const auto donors = list_rule_donors(now); !donors.empty())
     return local_.peers().wait_for_transfer("the job", donors);
   const bool is_loading = !local_.data() && (!options.reads_by_job || local_.awaits_data());
@@ -186,15 +181,42 @@ LeaderRank Bootstrap::compute_rank(PeerId id) const {
       .id = id};
 }
 
+std::vector<PeerId> Bootstrap::list_candidates(const RunSettings& settings) const {
+  return local_.peers().filter([&](const Peer& peer) {
+    const Heartbeat& heartbeat = peer.heartbeat;
+    return peer.has_heartbeat && !has_rejected(heartbeat.run) &&
+           (!settings.divides_rows() || heartbeat.rows != RowState::kNone);
+  });
+}
+
+void Bootstrap::track_expected_members(RunOutbox& out) {
+  const JobStatement* job = local_.options().states_job() ? &local_.job() : nullptr;
+  for (const auto& [id, peer] : local_.peers()) {
+    if (is_open(peer.heartbeat)) return;
+    if (job == nullptr && !peer.heartbeat.job.empty()) job = &peer.heartbeat.job;
+  }
+  if (job == nullptr) {
+    if (met_job_ && local_.try_inherit_job(*met_job_)) out.events.push_back(notice::JobInherited{});
+    return;
+  }
+  const RunSettings settings = adopt_settings({}, *job);
+  const bool is_met = (met_job_ && !find_conflict(*met_job_, *job)) ||
+                      list_candidates(settings).size() + 1 >= settings.expect;
+  met_job_ = is_met && !settings.is_sharded ? std::optional(*job) : std::nullopt;
+}
+
+// A member that is refused, or whose input is unusable, was never one of the expected members.
+void Bootstrap::on_member_departed(PeerId id, const Peer& peer) {
+  for (const MemberView& member : local_.peers().gone()) {
+    if (member.id == id && member.has_failed && peer.heartbeat.job_key == 0) met_job_.reset();
+  }
+}
+
 std::expected<std::vector<PeerId>, Wait> Bootstrap::count_members(
     const RunSettings& settings, std::optional<std::uint64_t> job_key) const {
   const Peers& peers = local_.peers();
   const bool counts_parts = settings.divides_rows();
-  std::vector<PeerId> candidates = peers.filter([&](const Peer& peer) {
-    const Heartbeat& heartbeat = peer.heartbeat;
-    return peer.has_heartbeat && !heartbeat.is_leaving && !has_rejected(heartbeat.run) &&
-           (!counts_parts || heartbeat.rows != RowState::kNone);
-  });
+  std::vector<PeerId> candidates = list_candidates(settings);
   // Of two members with the same shard, the younger counts. If the older is alive, it refuses the
   // younger; otherwise the younger is its successor.
   std::ranges::sort(candidates, std::greater{},
@@ -209,7 +231,9 @@ std::expected<std::vector<PeerId>, Wait> Bootstrap::count_members(
   for (const PeerId id : candidates) {
     const Heartbeat& heartbeat = peers.find(id)->heartbeat;
     const char* task = nullptr;
-    if (heartbeat.rows == RowState::kLoading) {
+    if (heartbeat.is_leaving) {
+      task = " to leave";
+    } else if (heartbeat.rows == RowState::kLoading) {
       task = " to load its data";
     } else if (job_key && heartbeat.job_key != *job_key) {
       task = " to accept the job";
@@ -222,11 +246,12 @@ std::expected<std::vector<PeerId>, Wait> Bootstrap::count_members(
     unready[task].push_back(id);
     ++unready_count;
   }
+  if (met_job_ && unready.empty()) return ready;
   // A run takes no shard later, so it waits for each known one, even beyond --expect.
   if (ready.size() >= settings.expect && (shards.empty() || unready.empty())) return ready;
 
   const std::size_t present = ready.size() + unready_count;
-  if (present >= settings.expect) {
+  if (met_job_ || present >= settings.expect) {
     const auto& [task, ids] = *unready.rbegin();
     return std::unexpected(Wait{Wait::Reason::kPeers, peers.format_names(ids) + task});
   }
@@ -240,7 +265,7 @@ Bootstrap::Step Bootstrap::plan_run(const JobStatement& job, Instant now, RunOut
   const LocalData& data = *local_.data();
   const RunSettings settings = adopt_settings(local_.settings(), job);
   const auto members = count_members(settings, accepted_job_);
-  if (!members) return check_text_after_failure(members.error(), now, out);
+  if (!members) return members.error();
   if (auto wait = find_wait_for_newcomers(now)) return std::move(*wait);
 
   RunPlan plan{.settings = settings,
@@ -252,14 +277,9 @@ Bootstrap::Step Bootstrap::plan_run(const JobStatement& job, Instant now, RunOut
                .reading = local_.options().reading};
   for (const PeerId id : *members) {
     const Peer* peer = local_.peers().find(id);
-    plan.members.push_back(
-        {id, peer != nullptr ? peer->name : local_.options().name, /*has_vote=*/true});
+    plan.members.push_back({id, peer != nullptr ? peer->name : local_.options().name});
     if (peer != nullptr ? peer->heartbeat.has_train() : data.has_train)
       plan.initial_members.push_back(id);
-    if (peer != nullptr && !peer->heartbeat.waiting) continue;
-    if (const auto bytes =
-            peer != nullptr ? peer->heartbeat.waiting->memory_bytes : data.memory_bytes)
-      plan.memory_bytes = std::min(plan.memory_bytes, *bytes);
   }
   std::ranges::sort(plan.initial_members);
   if (auto wait = await_statistics(plan.initial_members, now, out)) return std::move(*wait);
@@ -353,22 +373,6 @@ std::optional<Bootstrap::Step> Bootstrap::agree_on_recipe(Instant now) {
   return with_timer(wait_for_own_data(), now);
 }
 
-// After a member has failed on its segments, the statistics go on although the members are too few
-// for the run. If the fault is in files that all of them share, each finds it in turn and reports
-// it.
-Wait Bootstrap::check_text_after_failure(Wait wait, Instant now, RunOutbox& out) {
-  const Peers& peers = local_.peers();
-  if (local_.data()->segment_bytes.empty() || statistics_ ||
-      std::ranges::none_of(peers.gone(), &MemberView::has_failed_share))
-    return wait;
-  std::vector<PeerId> readers = peers.filter([this](const Peer& peer) {
-    return peer.heartbeat.has_train() && peer.heartbeat.job_key == accepted_job_;
-  });
-  readers.push_back(local_.id());
-  if (const auto pending = await_statistics(readers, now, out)) wait.until = pending->until;
-  return wait;
-}
-
 // ── Joining the run of another member ──
 
 // A newcomer may state a job that replaces a finished run.
@@ -424,7 +428,7 @@ bool Bootstrap::should_join(const Peer& peer, const RunContext* current, Instant
 // ── Resuming a checkpoint ──
 
 // --expect is the only setting of a resumed run that may change, because a host may be gone for
-// good. The user then also vouches that the absent members have not finished the run.
+// good.
 void Bootstrap::set_checkpoint(Snapshot checkpoint) {
   const RunOptions& options = local_.options();
   RunSpec& spec = checkpoint.spec;
@@ -435,16 +439,31 @@ void Bootstrap::set_checkpoint(Snapshot checkpoint) {
   }
   if (options.explicit_settings.contains("expect") &&
       spec.settings.expect != options.settings.expect && !checkpoint.state.final_record) {
-    if (options.settings.expect < spec.settings.expect) checkpoint.state.members.clear();
     spec.settings.expect = options.settings.expect;
     spec.job["expect"] = local_.job().at("expect");
   }
   checkpoint_ = std::move(checkpoint);
 }
 
+std::expected<void, std::string> Bootstrap::validate_run(const RunSpec& spec,
+                                                         const StateSnapshot& state) const {
+  if (auto valid = validate_compatibility(local_, spec, state); !valid) return valid;
+  if (checkpoint_ && !checkpoint_->state.final_record) {
+    if (checkpoint_->spec.id == spec.id) return {};
+    return std::unexpected("the checkpoint in --state belongs to run " + hex(checkpoint_->spec.id) +
+                           ", but the cluster trains run " + hex(spec.id));
+  }
+  // With --split, a job knows only a sample of its text, and a finished run reads no rows again.
+  const bool is_new =
+      local_.options().states_job() && local_.lifecycle().phase() < Phase::kTraining;
+  if (is_new && state.final_record && local_.data()->text_changed_unix_ms > spec.creator_start_time)
+    return std::unexpected("the --train files have changed since the run began");
+  return {};
+}
+
 std::expected<void, std::string> Bootstrap::validate_checkpoint() {
   if (!checkpoint_) return {};
-  auto valid = validate_compatibility(local_, checkpoint_->spec, checkpoint_->state);
+  auto valid = validate_run(checkpoint_->spec, checkpoint_->state);
   if (valid || !checkpoint_->state.final_record) return valid;
   reject_run(take_checkpoint().spec.id, std::move(valid.error()));
   return {};
@@ -452,7 +471,7 @@ std::expected<void, std::string> Bootstrap::validate_checkpoint() {
 
 // A finished run is another job if a new run would start with other shards now.
 void Bootstrap::drop_checkpoint_of_other_shards() {
-  if (!checkpoint_ || !local_.data() || local_.options().keeps_serving) return;
+  if (!checkpoint_ || !local_.data()) return;
   const auto& [spec, state] = *checkpoint_;
   if (!state.final_record || spec.constants.shards.empty()) return;
   std::set<ShardKey> shards;
@@ -470,14 +489,13 @@ void Bootstrap::drop_checkpoint_of_other_shards() {
 }
 
 // A joiner's command line does not say which job it is started for, so it must not exit with the
-// result of an earlier job. It may serve that result until the next job comes.
+// result of an earlier job.
 bool Bootstrap::will_resume() const {
   if (!checkpoint_) return false;
   const auto is_in_saved_run = [this](const Peer& peer) {
     return peer.heartbeat.run == checkpoint_->spec.id;
   };
-  const RunOptions& options = local_.options();
-  return !checkpoint_->state.final_record || options.states_job() || options.keeps_serving ||
+  return !checkpoint_->state.final_record || local_.options().states_job() ||
          !local_.peers().filter(is_in_saved_run).empty();
 }
 
@@ -485,6 +503,10 @@ bool Bootstrap::is_checkpoint_ahead_of(const Peer& peer) const {
   if (!checkpoint_ || !peer.heartbeat.running || peer.heartbeat.run != checkpoint_->spec.id)
     return false;
   if (checkpoint_->state.final_record) return true;
+  const auto& finish = checkpoint_->state.finish;
+  if (finish && finish->passes() > peer.heartbeat.saved_pass() &&
+      peer.heartbeat.final_record_id() == 0)
+    return true;
   const ReplicaSnapshot& saved = checkpoint_->state.replica;
   // A peer that has trained further may omit an origin because it has retired that origin.
   const bool may_have_retired = peer.version_vector.size() >= local_.options().max_ended_origins &&
@@ -499,9 +521,9 @@ std::optional<Wait> Bootstrap::find_wait_to_resume(Instant now) const {
   if (!local_.data()) return wait_for_own_data();
   const Peers& peers = local_.peers();
   const auto& [spec, state] = *checkpoint_;
-  if (state.final_record && (local_.options().keeps_serving || spec.constants.shards.empty()))
-    return std::nullopt;
-  if (needs_seed_) return wait_for_cluster();
+  if (state.final_record && spec.constants.shards.empty()) return std::nullopt;
+  if (needs_seed_ && now < local_.lifecycle().state_since() + kMaxSeedWait)
+    return with_timer(wait_for_cluster(), now);
 
   const auto has_run = [this](const Peer& peer) {
     return peer.heartbeat.phase >= Phase::kTraining && !has_rejected(peer.heartbeat.run);
@@ -529,7 +551,7 @@ Bootstrap::Step Bootstrap::resume_unless_replaced() const {
   for (const auto& [id, peer] : local_.peers()) {
     const Heartbeat& heartbeat = peer.heartbeat;
     if (!heartbeat.states_job() || heartbeat.has_checkpoint()) continue;
-    if (const auto conflict = find_run_conflict(heartbeat.job, spec, state)) {
+    if (const auto conflict = find_run_conflict(heartbeat.job, spec, /*is_finished=*/false)) {
       return Refusal{
           fmt::format("the unfinished run in --state differs in {} from the job that {} states; "
                       "remove the checkpoint to join that job",

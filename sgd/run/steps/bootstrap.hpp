@@ -45,13 +45,14 @@ namespace hogwild::sgd {
 /// or resume its checkpoint.
 ///
 /// Each member accepts the job of choose_job() in its heartbeats, or leaves. When --expect members
-/// have accepted it, one of the members that state it creates the run.
+/// have accepted it, one of the members that state it creates the run. Once that many members
+/// have been there, the survivors go on without those that die, unless these have shards.
 ///
 /// Thread safety: network thread only.
 class Bootstrap {
  public:
   /// Both arguments must outlive this object.
-  Bootstrap(LocalMember& local, SumCollector& collector);
+  Bootstrap(LocalMember& local, SumCollector& collector) : local_(local), collector_(collector) {}
 
   /// Tells the caller of step() to resume the run of take_checkpoint().
   struct Resume {};
@@ -72,6 +73,8 @@ class Bootstrap {
   [[nodiscard]] std::uint64_t accepted_job() const { return accepted_job_; }
   /// Returns true if this member collects the statistics for a new run from responsive members.
   [[nodiscard]] bool has_leader_task() const { return is_collecting_; }
+  /// Handles the departure of `peer`, which was the member `id`.
+  void on_member_departed(PeerId id, const Peer& peer);
   /// Records that `shards` cannot be combined with the local shard, so their members do not count.
   void reject_shards(const std::vector<ShardKey>& shards) {
     unfit_shards_.insert(shards.begin(), shards.end());
@@ -84,6 +87,9 @@ class Bootstrap {
   /// precedence over the previous target and over this member's `current` run, which is null if it
   /// is in none.
   [[nodiscard]] bool should_join(const Peer& peer, const RunContext* current, Instant now) const;
+  /// Checks that the run `spec` with `state`, from a donor or the checkpoint, is this member's job.
+  [[nodiscard]] std::expected<void, std::string> validate_run(const RunSpec& spec,
+                                                              const StateSnapshot& state) const;
   /// Records that this member does not fit into `run`, for the given `reason`.
   void reject_run(RunId run, std::string reason) { rejected_runs_.emplace(run, std::move(reason)); }
   [[nodiscard]] bool has_rejected(RunId run) const { return rejected_runs_.contains(run); }
@@ -118,6 +124,10 @@ class Bootstrap {
   [[nodiscard]] std::optional<Wait> find_wait_for_run() const;
   /// Returns the wait for the first heartbeat of new members, which may have a run or another job.
   [[nodiscard]] std::optional<Wait> find_wait_for_newcomers(Instant now) const;
+  /// Returns the peers that may count for --expect, whether or not they are ready.
+  [[nodiscard]] std::vector<PeerId> list_candidates(const RunSettings& settings) const;
+  /// Notes whether --expect has been met, and inherits the job if no member states it any more.
+  void track_expected_members(RunOutbox& out);
   /// Returns the members that count for the --expect of `settings`, including this member if it
   /// does, or the wait for more. Only peers that accept `job_key` count, if it is given.
   [[nodiscard]] std::expected<std::vector<PeerId>, Wait> count_members(
@@ -133,7 +143,6 @@ class Bootstrap {
   void start_statistics(SharedRecipe common_recipe);
   /// Merges the recipes that shards have proposed, if that is due, and asks for new statistics.
   [[nodiscard]] std::optional<Step> agree_on_recipe(Instant now);
-  [[nodiscard]] Wait check_text_after_failure(Wait wait, Instant now, RunOutbox& out);
   void drop_checkpoint_of_other_shards();
   [[nodiscard]] std::optional<Wait> find_wait_to_resume(Instant now) const;
 
@@ -141,6 +150,7 @@ class Bootstrap {
   SumCollector& collector_;
   bool needs_seed_ = local_.options().must_meet_peer;
   std::uint64_t accepted_job_ = 0;
+  std::optional<JobStatement> met_job_;  ///< The stated job, once its --expect has been met.
   std::map<RunId, std::string> rejected_runs_;
   TakeoverTimer takeover_timer_;
   std::optional<SumAnswer> statistics_;  ///< The total over the partitions of `collector_`.

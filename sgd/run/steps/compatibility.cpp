@@ -7,9 +7,9 @@
 namespace hogwild::sgd {
 
 std::optional<JobConflict> find_run_conflict(JobStatement job, const RunSpec& spec,
-                                             const StateSnapshot& state) {
+                                             bool is_finished) {
   // --expect only says when a run starts, but the shards of a finished run are part of its job.
-  if (!state.final_record || spec.constants.shards.empty()) job.erase("expect");
+  if (!is_finished || spec.constants.shards.empty()) job.erase("expect");
   // A node may name the loss that the run has chosen from its labels.
   if (job.contains("loss") && job["loss"] == to_string(spec.settings.loss)) job.erase("loss");
   return find_conflict(job, spec.job);
@@ -19,7 +19,7 @@ std::expected<void, std::string> validate_compatibility(const LocalMember& local
                                                         const RunSpec& spec,
                                                         const StateSnapshot& state) {
   assert(local.data());
-  if (const auto conflict = find_run_conflict(local.job(), spec, state))
+  if (const auto conflict = find_run_conflict(local.job(), spec, state.final_record.has_value()))
     return std::unexpected(conflict->describe("in the run"));
   const LocalData& data = *local.data();
   const bool has_downloaded = data.has_train && !local.options().names_training_data;
@@ -38,11 +38,9 @@ std::expected<void, std::string> validate_test_data(std::uint64_t fingerprint,
     return std::unexpected(
         "each node of the run holds out its own test rows; expected --test N% here, or no --test");
   }
-  const std::uint64_t run_fingerprint = spec.constants.test_fingerprint;
-  if (fingerprint == 0 || fingerprint == run_fingerprint) return {};
-  const JobConflict conflict{"test", hex(fingerprint),
-                             run_fingerprint == 0 ? "" : hex(run_fingerprint)};
-  return std::unexpected(conflict.describe("in the run"));
+  const auto conflict = find_conflict({{"test", hex(fingerprint)}}, spec.job);
+  if (fingerprint == 0 || fingerprint == spec.constants.test_fingerprint || !conflict) return {};
+  return std::unexpected(conflict->describe("in the run"));
 }
 
 }  // namespace hogwild::sgd

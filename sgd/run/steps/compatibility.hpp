@@ -12,9 +12,9 @@
 
 namespace hogwild::sgd {
 
-/// Returns the entry, if any, in which `job` contradicts the run `spec`, which has the `state`.
+/// Returns the entry, if any, in which `job` contradicts the run `spec`.
 [[nodiscard]] std::optional<JobConflict> find_run_conflict(JobStatement job, const RunSpec& spec,
-                                                           const StateSnapshot& state);
+                                                           bool is_finished);
 
 /// Checks that this member may enter the run `spec`, which has the `state`. `local` supplies its
 /// job and the description of its data. REQUIRES: these data are loaded.

@@ -10,13 +10,10 @@ FinalSums::FinalSums(RunContext& run, SumCollector& collector) : run_(run), coll
 }
 
 void FinalSums::start(SumRequest request, Instant now) {
-  const bool is_first = !std::exchange(has_started_, true);
-  const bool is_pass = request.kind == SumKind::kPass;
-  // The weights of an earlier leader would be lost without one more pass.
-  const bool is_resumed = is_first && run_.last_sum() && !run_.last_sum()->model;
-  sum_ = {.is_pass = is_pass, .is_time_limited = is_pass && !is_resumed, .started_at = now};
-  run_.set_last_sum(std::make_shared<const SumRequest>(std::move(request)));
-  collector_.start(run_.last_sum());
+  sum_ = {.is_pass = request.kind == SumKind::kPass, .pass = request.passes(), .started_at = now};
+  const auto shared = std::make_shared<const SumRequest>(std::move(request));
+  run_.finish().note_request(shared);
+  collector_.start(shared);
 }
 
 void FinalSums::cancel(Instant now) {
@@ -28,7 +25,11 @@ void FinalSums::cancel(Instant now) {
 
 std::optional<Wait> FinalSums::on_tick(Instant now, RunOutbox& out) {
   if (!sum_) return std::nullopt;
-  if (should_interrupt(now)) {
+  if (sum_->is_pass && run_.finish().saved_pass() >= sum_->pass + FinishProgress::kMaxLag) {
+    // A checkpoint or another leader has got further, so Termination starts again from there.
+    run_.evaluator().cancel();
+    abandon(out);
+  } else if (should_interrupt(now)) {
     abandon(out);
   } else if (auto total = collector_.on_tick(run_.find_readers(), now, out)) {
     end_sum(std::move(total), out);
@@ -55,12 +56,12 @@ void FinalSums::end_sum(std::optional<SumAnswer> total, RunOutbox& out) {
 // The clock of the member that has stopped the run may be a little ahead.
 bool FinalSums::is_out_of_time(Instant now) const {
   const double limit = run_.spec().settings.max_time_s;
-  return run_.stop_order()->reason == stop_reason::kMaxTime ||
+  return run_.stop_order()->reason == StopReason::kMaxTime ||
          (limit > 0 && run_.elapsed_s(now) >= limit);
 }
 
 bool FinalSums::should_interrupt(Instant now) {
-  if (sum_->is_time_limited && is_out_of_time(now)) {
+  if (sum_->is_pass && is_out_of_time(now)) {
     has_run_out_of_time_ = true;
     return true;
   }

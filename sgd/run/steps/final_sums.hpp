@@ -38,7 +38,7 @@ class FinalSums {
  private:
   struct CurrentSum {
     bool is_pass;
-    bool is_time_limited = false;  ///< True if --max-time ends it.
+    std::uint64_t pass;
     Instant started_at;
   };
 
@@ -51,7 +51,6 @@ class FinalSums {
   RunContext& run_;
   SumCollector& collector_;
   std::optional<CurrentSum> sum_;
-  bool has_started_ = false;
   bool may_wait_ = true;
   std::optional<Instant> cancelled_at_;
   bool has_run_out_of_time_ = false;

@@ -28,7 +28,6 @@ std::expected<Snapshot, std::string> build_first_snapshot(const RunPlan& plan) {
   spec->creator_start_time = plan.creator_start_time;
   spec->job = plan.job;
   spec->reading = plan.reading;
-  spec->memory_bytes = plan.memory_bytes;
   auto planned = plan_job(std::move(*spec), plan.explicit_settings, initial->get());
   if (!planned) return std::unexpected(planned.error());
   Snapshot snapshot{.spec = std::move(planned->spec), .state = {}};

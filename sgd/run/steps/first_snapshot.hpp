@@ -21,8 +21,7 @@ struct RunPlan {
   std::uint64_t creator_start_time = 0;  ///< See RunSpec::creator_start_time.
   JobStatement job{};
   ReadingRules reading{};
-  std::vector<RunMember> members{};         ///< All members that have accepted the job.
-  std::uint64_t memory_bytes = UINT64_MAX;  ///< See RunSpec::memory_bytes.
+  std::vector<RunMember> members{};  ///< All members that have accepted the job.
 };
 
 /// Builds the snapshot with which a new run begins. It merges the summaries, applies the defaults,

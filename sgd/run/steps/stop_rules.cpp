@@ -11,7 +11,7 @@ void StopRules::on_tick(Instant now, RunOutbox& out) {
   if (!run_.lifecycle().is_staying() || run_.stop_order()) return;
   // The history is too long to read on every tick, so on_evaluated() checks it.
   if (const auto reason = find_stop_reason(run_.spec(), run_.progress(now), /*history=*/{}))
-    return run_.request_stop(std::string(*reason), now, out);
+    return run_.request_stop(*reason, now, out);
   Evaluator& evaluator = run_.evaluator();
   const std::uint64_t updates = run_.updates();
   if (updates == 0) evaluator.schedule_after(0, now);  // intervals count from the first update
@@ -28,7 +28,7 @@ void StopRules::on_evaluated(Evaluator::Outcome outcome, Instant now, RunOutbox&
   run_.evaluator().append(outcome.point, outcome.sums->scalars, out);
   run_.local().ticks().note_change();
   if (const auto reason = find_stop_reason(run_.spec(), run_.progress(now), history))
-    run_.request_stop(std::string(*reason), now, out);
+    run_.request_stop(*reason, now, out);
 }
 
 bool StopRules::on_heartbeat(PeerId from, const RunningSection& heartbeat, Instant now,

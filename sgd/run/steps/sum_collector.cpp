@@ -39,22 +39,16 @@ struct SumCollector::Task {
   std::optional<std::uint64_t> progress{};  ///< The member's progress counter at `active_at`.
   State state = State::kPending;
   bool is_trial = false;
-  // These four fields are not used for this member's own task.
+  // These three fields are not used for this member's own task.
   std::uint64_t id = 0;
   std::optional<Fetcher> fetcher{};
   Bytes head{};
-  bool is_for_successor = false;
   // In kAdding, the remaining fields belong to another thread.
   std::vector<Bytes> parts{};
   std::optional<SumAnswer> answer{};
 };
 
 struct SumCollector::Sum {
-  [[nodiscard]] std::span<const double> previous_total() const {
-    if (request->earlier_totals.empty()) return {};
-    return *request->earlier_totals.back();
-  }
-
   std::shared_ptr<const SumRequest> request;
   std::vector<std::uint32_t> unassigned;
   Instant next_assignment_at{};
@@ -66,7 +60,7 @@ struct SumCollector::Sum {
   std::map<PeerId, Instant> first_failure_at{};
   std::chrono::nanoseconds failing_time{};
   bool is_encoding_started = false;
-  std::optional<Bytes> encoded_request{};  ///< Ends with the previous total.
+  std::optional<Bytes> encoded_request{};
   SumAnswer total{};  ///< Belongs to another thread while a task is in kAdding.
 };
 
@@ -172,14 +166,11 @@ std::shared_ptr<SumCollector::Task> SumCollector::start_task(PeerId member, Part
     return task;
   }
   task->id = local_.generate_id();
-  task->is_for_successor = member == owners_.successor();
-  task->head = encode_task_head(task->partitions,
-                                task->is_for_successor ? sum_->previous_total().size() : 0);
+  task->head = encode(task->partitions);
   task->fetcher.emplace(local_.peers(), local_.random());
   task->fetcher->start_from(member, {TransferKind::kSumAnswer, format_.run(), task->id});
   const auto encode_request = [sum = sum_, format = format_]() -> JobCompletion {
     Bytes encoded = encode(*sum->request, format);
-    ByteWriter(encoded).raw(sum->previous_total());
     return [sum, bytes = std::move(encoded)](Instant, RunOutbox&) mutable {
       sum->encoded_request = std::move(bytes);
     };
@@ -197,8 +188,7 @@ std::expected<OfferedData, Unavailable> SumCollector::find_task(PeerId member, s
   if (task.id != id || task.sum.lock() != sum_) return std::unexpected(Unavailable::kAbsent);
   task.active_at = now;
   const std::span<const std::byte> tail = *sum_->encoded_request;
-  const std::size_t omitted = task.is_for_successor ? 0 : sum_->previous_total().size_bytes();
-  return view_as_offer(id, task.head, tail.first(tail.size() - omitted));
+  return view_as_offer(id, task.head, tail);
 }
 
 // ── Watching the members ──

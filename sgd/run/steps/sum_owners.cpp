@@ -29,9 +29,7 @@ SumOwners::SumOwners(const LocalMember& local, const RunSpec& spec)
       must_parse_(spec.is_read_in_parts()),
       initial_members_(spec.initial_members) {
   if (spec.settings.divides_rows()) return;
-  // Only a member with a task can resume a finish, so the leader's successor needs one.
-  const std::size_t min_owners = spec.settings.finish == Finish::kNone ? 1 : 2;
-  max_owners_ = std::max(min_owners, count_useful_members(measure_problem(spec)));
+  max_owners_ = count_useful_members(measure_problem(spec));
 }
 
 void SumOwners::set_readers(const std::vector<PeerId>& readers) {

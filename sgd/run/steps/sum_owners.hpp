@@ -33,8 +33,6 @@ class SumOwners {
   [[nodiscard]] const std::vector<Partition>& partitions() const { return partitions_; }
   /// Returns the member that should sum the partition `index`, or 0 if it has no reader.
   [[nodiscard]] PeerId owner(std::uint32_t index) const { return owners_[index]; }
-  /// Returns the reader that would lead after this member, or 0 if there is none.
-  [[nodiscard]] PeerId successor() const { return readers_.size() > 1 ? readers_[1] : 0; }
   [[nodiscard]] bool is_suspect(PeerId member) const { return suspects_.contains(member); }
   /// Returns the partitions that each suspect has lost to other members.
   [[nodiscard]] std::map<PeerId, PartitionSet> find_lost_shares() const;

@@ -11,18 +11,6 @@ namespace {
 /// Each task may be as large as the model. Further leaders wait for the result of the first ones.
 constexpr std::size_t kMaxServedLeaders = 3;
 
-/// Returns `request` with the totals of the `last` request before its own, if none is missing.
-std::shared_ptr<const SumRequest> with_earlier_totals(SumRequest request, const SumRequest* last) {
-  auto& totals = request.earlier_totals;
-  const std::uint64_t needed =
-      request.passes() - 2;  // The request brings one total, and asks for one.
-  if (last != nullptr && !totals.empty() && last->earlier_totals.size() >= needed) {
-    const auto earlier = std::span(last->earlier_totals).first(needed);
-    totals.insert(totals.begin(), earlier.begin(), earlier.end());
-  }
-  return std::make_shared<const SumRequest>(std::move(request));
-}
-
 }  // namespace
 
 struct SumServer::Task {
@@ -34,8 +22,6 @@ struct SumServer::Task {
     auto decoded = decode<SumTask>(concatenate(std::move(parts)), format);
     if (!decoded) return false;
     partitions = std::move(decoded->partitions);
-    if (auto& total = decoded->previous_total; !total.empty())
-      decoded->request.earlier_totals = {std::make_shared<std::vector<double>>(std::move(total))};
     request = std::make_shared<const SumRequest>(std::move(decoded->request));
     return true;
   }
@@ -163,8 +149,7 @@ bool SumServer::on_response(std::uint64_t token, std::optional<std::span<const s
 void SumServer::on_tick(Instant now, RunOutbox& out) {
   if (computing_ && computing_->state == Task::State::kDone) {
     if (run_ != nullptr && computing_->fetcher && computing_->request)
-      run_->set_last_sum(with_earlier_totals(*std::exchange(computing_->request, nullptr),
-                                             run_->last_sum().get()));
+      run_->finish().note_request(std::exchange(computing_->request, nullptr));
     computing_.reset();
   }
   drop_idle_tasks(now);

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "sgd/job/stages/outcome.hpp"
+#include "sgd/run/steps/compatibility.hpp"
 
 namespace hogwild::sgd {
 
@@ -15,13 +16,12 @@ void Termination::on_heartbeat(const Heartbeat& heartbeat, Instant now, RunOutbo
   if (heartbeat.ending->is_finish_cancelled) sums_.cancel(now);
   if (heartbeat.phase == Phase::kDone && done_origins_.size() < kMaxRunMembers)
     done_origins_.insert(heartbeat.origin());
-  if (heartbeat.ending->has_majority) note_majority(heartbeat.final_record_id());
 }
 
 void Termination::end_alone(Instant now, RunOutbox& out) {
   run_.mode().apply_all_deltas();
   run_.peers().drop_all();
-  run_.lifecycle().leave_as_last({run_.updates(), run_.local().id(), StopOrder::kInterrupted}, now,
+  run_.lifecycle().leave_as_last({run_.updates(), run_.local().id(), StopReason::kInterrupted}, now,
                                  out);
 }
 
@@ -64,10 +64,6 @@ std::optional<Wait> Termination::find_wait_for_barrier(Instant now) const {
   const auto wait_for = [](std::string text) {
     return Wait{Wait::Reason::kPeers, std::move(text), /*ends_by_itself=*/true};
   };
-  if (run_.resumed() && run_.resumed()->has_other_origins &&
-      now < run_.resumed()->at + kMinTimeAfterResume) {
-    return wait_for("members that may return with newer checkpoints");
-  }
   if (now - run_.lifecycle().state_since() > run_.timeouts().extended(kMaxBarrierWait))
     return std::nullopt;
   if (!is_barrier_passed()) {
@@ -86,7 +82,13 @@ std::optional<Wait> Termination::await_leader(Instant now, RunOutbox& out) {
   if (auto wait = run_.find_wait_for_rows()) return sums_.may_wait() ? wait : std::nullopt;
   const Peers& peers = run_.peers();
   auto wait_for_reader = run_.find_wait_for_partitions();
-  if (run_.can_train()) {
+  const auto is_large = [](const Peer& peer) {
+    const Heartbeat& heartbeat = peer.heartbeat;
+    return heartbeat.rows >= RowState::kEncoding &&
+           !(heartbeat.running && heartbeat.running->lacks_memory);
+  };
+  const bool may_lead = run_.can_train() && !(run_.lacks_memory() && peers.any_in_run(is_large));
+  if (may_lead) {
     const auto& waits = run_.local().waits();
     const auto stagger =
         std::max(0, run_.ranking().members_ahead() - 1) * run_.timeouts().leader_timeout();
@@ -108,13 +110,13 @@ std::optional<Wait> Termination::await_leader(Instant now, RunOutbox& out) {
       authors.empty() && peers.contains(leader)
           ? Wait{Wait::Reason::kPeers, peers.format_names({leader}) + " to finish the model"}
           : peers.wait_for_transfer("the result", authors);
-  wait.ends_by_itself = run_.can_train();
+  wait.ends_by_itself = may_lead;
   return wait;
 }
 
 std::optional<Wait> Termination::await_record(Instant now, RunOutbox& out) {
   assert(run_.phase() == Phase::kStopped && !run_.final_record());
-  if (run_.stop_order()->reason == stop_reason::kDataMissing) sums_.stop_waiting();
+  if (run_.stop_order()->reason == StopReason::kDataMissing) sums_.stop_waiting();
   if (run_.is_evaluating()) return sums_.on_tick(now, out);
   if (!run_.lifecycle().has_left()) {
     if (auto wait = find_wait_for_barrier(now)) {
@@ -158,17 +160,16 @@ void Termination::on_evaluated(const EvaluationReport& report, Evaluator::Outcom
                      .history = evaluator.history(),
                      .closed_epochs = replica.block_counts().closed_epochs()};
   record.shards = run_.list_shards(/*has_given_up=*/!sums_.may_wait());
-  if (sums_.has_run_out_of_time() && record.stop.reason != stop_reason::kDataMissing &&
-      record.stop.reason != stop_reason::kOverflow)
-    record.stop.reason = stop_reason::kMaxTime;
-  if (run_.lifecycle().is_interrupted()) record.stop.reason = StopOrder::kInterrupted;
+  if (sums_.has_run_out_of_time() && record.stop.reason != StopReason::kDataMissing &&
+      record.stop.reason != StopReason::kOverflow)
+    record.stop.reason = StopReason::kMaxTime;
+  if (run_.lifecycle().is_interrupted()) record.stop.reason = StopReason::kInterrupted;
   adopt(record, now, out);
 }
 
 void Termination::adopt(const FinalRecord& record, Instant now, RunOutbox& out) {
   if (run_.phase() == Phase::kDone || record.id() == abandoned_record_id_) return;
-  if (run_.final_record() && !run_.final_record()->is_superseded_by(record.updates, record.id()))
-    return;
+  if (!prefers_record(record.updates, record.id())) return;
   if (is_clearly_ahead(run_.updates(), record.updates)) {
     abandoned_record_id_ = record.id();
     return;
@@ -185,23 +186,23 @@ void Termination::confirm_if_equal(Instant now, RunOutbox& out) {
   const FinalRecord& record = *run_.final_record();
   run_.replica().freeze();
   if (!run_.has_final_state()) return;  // AntiEntropy fetches the final state.
-  if (!try_vote(now)) return;
   run_.replica().block_counts().set_closed_epochs(record.closed_epochs);
   run_.lifecycle().confirm(now, out);
 }
 
-// Returns false while the ballot is on its way to the disk. An incomplete result takes no vote,
-// because a restart may still complete the run.
-bool Termination::try_vote(Instant now) {
-  const FinalRecord& record = *run_.final_record();
-  const RunEnd end{run_.lifecycle().is_interrupted(), record.stop.reason, record.missing_rows()};
-  if (derive_outcome(run_.spec(), record.result, end).is_incomplete()) return true;
-  Quorum& quorum = run_.quorum();
-  if (quorum.ballot() == 0) voted_at_ = now;
-  quorum.vote_for(record.id());
-  if (!run_.local().options().saves_checkpoints || quorum.others().empty()) return true;
-  if (now - voted_at_ >= kMaxBallotWait) quorum.settle_ballot(/*is_saved=*/false);
-  return !quorum.is_ballot_pending();
+bool Termination::is_exported(std::uint64_t record) const {
+  return run_.peers().any_in_run([record](const Peer& peer) {
+    return peer.heartbeat.phase == Phase::kDone && peer.heartbeat.has_confirmed(record);
+  });
+}
+
+// A member that has exported its model cannot change it, so the others follow that member.
+bool Termination::prefers_record(std::uint64_t updates, std::uint64_t id) const {
+  const std::optional<FinalRecord>& own = run_.final_record();
+  if (!own || own->id() == id) return !own;
+  const bool has_same_steps = (own->id() ^ id) < FinalRecord::kUnfinishedBit;
+  if (has_same_steps && is_exported(id) != is_exported(own->id())) return is_exported(id);
+  return own->is_superseded_by(updates, id);
 }
 
 bool Termination::needs_report_from(const Heartbeat& heartbeat) const {
@@ -209,9 +210,9 @@ bool Termination::needs_report_from(const Heartbeat& heartbeat) const {
   if (heartbeat.final_record_id() == 0 || heartbeat.final_record_id() == abandoned_record_id_)
     return false;
   // A member that has confirmed a record has as many updates as the record.
-  return !run_.final_record() || (heartbeat.phase >= Phase::kConfirmed &&
-                                  run_.final_record()->is_superseded_by(
-                                      heartbeat.running->updates, heartbeat.final_record_id()));
+  return !run_.final_record() ||
+         (heartbeat.phase >= Phase::kConfirmed &&
+          prefers_record(heartbeat.running->updates, heartbeat.final_record_id()));
 }
 
 // Drops the final record if no live member has held its state for some time. That happens if the
@@ -221,8 +222,6 @@ std::optional<Wait> Termination::await_final_state(bool is_fetching, Instant now
   assert(run_.phase() == Phase::kStopped && run_.final_record());
   confirm_if_equal(now, out);
   if (run_.phase() == Phase::kConfirmed) return std::nullopt;
-  if (run_.has_final_state())
-    return Wait{Wait::Reason::kOwnData, "its checkpoint to be written", /*ends_by_itself=*/true};
   const std::uint64_t id = run_.final_record()->id();
   const auto donors = run_.peers().filter_in_run(
       [id](const Peer& peer) { return peer.heartbeat.has_confirmed(id); });
@@ -242,11 +241,14 @@ std::optional<Wait> Termination::await_final_state(bool is_fetching, Instant now
 
 // ── Confirmation ──
 
-bool Termination::has_majority() const {
-  if (run_.phase() != Phase::kConfirmed)
-    return run_.phase() == Phase::kDone && !confirmation_.is_partial();
-  const std::uint64_t record = run_.final_record()->id();
-  return record == majority_record_ || run_.quorum().has_majority(record);
+// Members that restart together should end with the same model, although each can finish alone.
+bool Termination::expects_restarts(Instant now) const {
+  const std::optional<ResumeInfo>& resumed = run_.resumed();
+  if (!resumed || resumed->had_result || run_.lifecycle().has_left()) return false;
+  return now < resumed->at + kMaxRestartWait &&
+         std::ranges::any_of(run_.attendance().others(), [this](const RunMember& member) {
+           return member.confirmed_record == 0 && !run_.peers().contains(member.id);
+         });
 }
 
 std::optional<Wait> Termination::await_confirmations(Instant now, RunOutbox& out) {
@@ -261,35 +263,24 @@ std::optional<Wait> Termination::await_confirmations(Instant now, RunOutbox& out
            waited < run_.timeouts().extended(kMaxJoinWait);
   });
   // Another member's word is enough, so that a broken link between two members causes no delay.
-  const auto is_done = [record](const Peer& peer) {
-    return peer.heartbeat.phase == Phase::kDone && peer.heartbeat.has_confirmed(record);
-  };
-  const bool is_complete = has_majority();
   has_reached_all_ = late.empty() || peers.any_in_run([&](const Peer& peer) {
-    return is_done(peer) && peer.heartbeat.ending->is_barrier_complete;
+    const Heartbeat& heartbeat = peer.heartbeat;
+    return heartbeat.phase == Phase::kDone && heartbeat.has_confirmed(record) &&
+           heartbeat.ending->is_barrier_complete;
   });
-  if (!late.empty() && !(is_complete && peers.any_in_run(is_done)) &&
+  if ((!late.empty() || expects_restarts(now)) && !is_exported(record) &&
       waited <= run_.timeouts().extended(kMaxConfirmationWait)) {
     return Wait{Wait::Reason::kPeers, peers.format_names(late) + " to confirm the result",
                 /*ends_by_itself=*/true};
   }
 
-  // Another member may know of a resignation that this member has missed, and so find a majority.
-  if (const auto counting = peers.filter_in_run(std::not_fn(is_done));
-      !is_complete && !counting.empty() && waited <= run_.timeouts().leader_timeout()) {
-    return Wait{Wait::Reason::kPeers, peers.format_names(counting) + " to count the confirmations",
-                /*ends_by_itself=*/true};
-  }
-
   confirmation_.confirmed = 1;
-  for (const RunMember& member : run_.quorum().others()) {
-    const bool is_live = peers.contains(member.id);
-    if (member.confirmed_record == record || (is_live && is_complete && has_reached_all_)) {
+  for (const RunMember& member : run_.attendance().others()) {
+    if (member.confirmed_record == record || (peers.contains(member.id) && has_reached_all_)) {
       ++confirmation_.confirmed;
-      continue;
+    } else {
+      confirmation_.lost.push_back(member.name);
     }
-    if (!is_live) confirmation_.lost.push_back(member.name);
-    if (!is_complete) confirmation_.unreached.push_back(member.name);
   }
   run_.lifecycle().finish(now, out);
   return std::nullopt;
@@ -302,13 +293,14 @@ std::optional<Wait> Termination::find_wait_to_exit(Instant now) const {
   const WaitTimer& waits = run_.local().waits();
   const auto late = peers.filter([&](const Peer& peer) {
     const Heartbeat& heartbeat = peer.heartbeat;
-    if (!peer.has_heartbeat || heartbeat.is_leaving || heartbeat.replaces_receivers_run)
+    if (!peer.has_heartbeat || heartbeat.is_leaving ||
+        find_run_conflict(heartbeat.job, run_.spec(), /*is_finished=*/true))
       return false;
     return peers.is_in_run(peer) ? heartbeat.phase != Phase::kDone : heartbeat.run == 0;
   });
   // After a restart, the joiners wait for a member with the job before they return its result.
-  const bool expects_members = run_.resumed() && run_.resumed()->was_stopped &&
-                               done_origins_.size() < run_.quorum().others().size();
+  const bool expects_members = run_.resumed() && run_.resumed()->had_result &&
+                               done_origins_.size() < run_.attendance().others().size();
   const Instant done_at = run_.lifecycle().state_since();
   const auto patience = std::min(run_.timeouts().extended(kMaxExitWait),
                                  run_.local().options().join_timeout.value_or(kTaskTimeout));

@@ -13,14 +13,8 @@ namespace hogwild::sgd {
 /// Says which members hold the result of a run, as far as this member knows.
 struct Confirmation {
   std::size_t confirmed = 0;  ///< The members that hold the final state, including this member.
-  /// The names of the members that died or fell silent, and have neither been removed nor returned.
+  /// The names of the members that have neither confirmed the result nor left in good order.
   std::vector<std::string> lost;
-  /// The names of the members that may have ended with another model: all that have not confirmed
-  /// this one, unless a majority has.
-  std::vector<std::string> unreached;
-
-  /// Returns true if the run may have another result besides this one.
-  [[nodiscard]] bool is_partial() const { return !unreached.empty(); }
 };
 
 /// Ends a run after the stop order, so that all members export the same model.
@@ -50,20 +44,17 @@ class Termination {
 
   /// Adopts the ending section of `heartbeat`, which is from this run. REQUIRES: it has one.
   void on_heartbeat(const Heartbeat& heartbeat, Instant now, RunOutbox& out);
-  /// Notes that a majority has confirmed the final record with the id `record`.
-  void note_majority(std::uint64_t record) { majority_record_ = record; }
   /// Handles the result of the final evaluation. `report` has the metrics that the caller
   /// computed, and `outcome` has the evaluated state and its history row. Creates the final
   /// record, adopts it, and adds the resulting events to `out`.
   void on_evaluated(const EvaluationReport& report, Evaluator::Outcome outcome, Instant now,
                     RunOutbox& out);
   /// Adopts `record` as the run's agreed outcome, unless the current record wins over it or the
-  /// local state is clearly ahead of it. A partition can produce two records, of which the record
-  /// with more updates wins. Adds HistoryChanged to `out`, and the events of stopping and
-  /// confirming if they follow.
+  /// local state is clearly ahead of it. A partition can produce two records, of which an exported
+  /// record wins, or else the record with more updates. Adds HistoryChanged to `out`, and the
+  /// events of stopping and confirming if they follow.
   void adopt(const FinalRecord& record, Instant now, RunOutbox& out);
-  /// Enters kConfirmed if this member has stopped, its state equals that of the final record, and
-  /// its vote for that record is saved.
+  /// Enters kConfirmed if this member has stopped, and its state equals that of the final record.
   void confirm_if_equal(Instant now, RunOutbox& out);
   /// Ends the run without the other members, because this member is the last one out.
   void end_alone(Instant now, RunOutbox& out);
@@ -71,8 +62,6 @@ class Termination {
   /// Returns true if all live members have stopped with the same deltas (in kStopped), or all
   /// members have confirmed the final state (in kDone).
   [[nodiscard]] bool is_barrier_complete() const;
-  /// Returns true if this member and a majority of the run have confirmed the final record.
-  [[nodiscard]] bool has_majority() const;
   /// Returns true if the sender of `heartbeat` has a final record that this member should adopt.
   [[nodiscard]] bool needs_report_from(const Heartbeat& heartbeat) const;
   /// Returns which members hold the result. It is empty before kDone.
@@ -88,17 +77,19 @@ class Termination {
   [[nodiscard]] bool is_barrier_passed() const;
   [[nodiscard]] std::optional<Wait> find_wait_for_barrier(Instant now) const;
   [[nodiscard]] std::optional<Wait> await_leader(Instant now, RunOutbox& out);
-  [[nodiscard]] bool try_vote(Instant now);
+  /// Returns true if a live member has exported the model of the final record with the id `record`.
+  [[nodiscard]] bool is_exported(std::uint64_t record) const;
+  /// Returns true if the final record with `updates` and `id` should replace that of this member.
+  [[nodiscard]] bool prefers_record(std::uint64_t updates, std::uint64_t id) const;
+  [[nodiscard]] bool expects_restarts(Instant now) const;
 
   RunContext& run_;
   RowFeeder& feeder_;
   FinalSums& sums_;
   Confirmation confirmation_;
-  Instant voted_at_{};
   std::set<OriginId> done_origins_;  ///< The processes that have been seen with a result.
   bool has_reached_all_ =
       false;  ///< True if all live members had confirmed when this one finished.
-  std::uint64_t majority_record_ = 0;  ///< The id of a record that is known to have a majority.
   /// The id of a final record that was rejected or whose state no member has.
   std::uint64_t abandoned_record_id_ = 0;
   /// The time since which no live member has held the final state.

@@ -21,7 +21,6 @@ using namespace std::chrono_literals;
 std::optional<FailureReport> send_and_receive(const FailureReport& failure) {
   membership::Member member;
   member.leave_reason = encode_failure_report(failure);
-  member.leave_reason.insert(member.leave_reason.begin(), std::byte{0});  // as NodeCore does
   BOOST_TEST(member.leave_reason.size() <= membership::kMaxLeaveReasonBytes);
   return find_failure_report(member);
 }

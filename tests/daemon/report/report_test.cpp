@@ -160,7 +160,7 @@ BOOST_FIXTURE_TEST_CASE(only_a_good_result_displaces_the_archive, TemporaryDirec
   BOOST_TEST(archive("first", "complete") == "first");
   BOOST_TEST(archive("second", "incomplete") == "first");
   BOOST_TEST(read_file_to_string(path() / "earlier/incomplete/model.bin") == "second");
-  BOOST_TEST(archive("third", "partial") == "third");
+  BOOST_TEST(archive("third", "complete") == "third");
 }
 
 BOOST_FIXTURE_TEST_CASE(a_directory_is_locked_while_its_lock_exists, TemporaryDirectory) {
@@ -173,7 +173,7 @@ BOOST_FIXTURE_TEST_CASE(a_directory_is_locked_while_its_lock_exists, TemporaryDi
 
 BOOST_AUTO_TEST_CASE(the_exit_code_follows_from_the_outcome_and_its_cause) {
   using sgd::Shortfall;
-  BOOST_TEST(choose_exit_code({.has_majority = false}, kDone) == kDone);
+  BOOST_TEST(choose_exit_code({}, kDone) == kDone);
   BOOST_TEST(choose_exit_code({}, kTerminated) == kDone);
   BOOST_TEST(choose_exit_code({}, kFailed) == kFailed);
   BOOST_TEST(choose_exit_code({Shortfall::kDiverged}, kTerminated) == kFailed);

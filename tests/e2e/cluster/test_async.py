@@ -144,8 +144,8 @@ def test_a_run_survives_the_loss_of_half_its_nodes_including_the_first(swarm):
         node.await_members(alive=2, dead=2)
     survivors[0].await_updates(EPOCH)
     survivors[0].stop_run()
-    report = swarm.assert_same_result(survivors, silent=[first, last])
-    assert report["result"]["outcome"] == "partial"  # half is no majority
+    report = swarm.assert_same_result(survivors)
+    assert report["result"]["outcome"] == "complete"
     states = {node["name"]: node["state"] for node in report["nodes"]}
     assert [states["node-1"], states["node-4"]] == ["dead", "dead"]
 

@@ -23,7 +23,7 @@ def finish(swarm, *nodes, dead=()):
     nodes[-1].await_own_updates()
     nodes[0].await_updates(1500)
     nodes[0].stop_run()
-    return swarm.assert_same_result(nodes, accuracy=0.5, silent=dead)
+    return swarm.assert_same_result(nodes, accuracy=0.5)
 
 
 def test_a_joiner_becomes_ready_after_fetching_the_data_even_if_a_donor_dies(swarm):

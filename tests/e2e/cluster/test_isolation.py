@@ -23,7 +23,7 @@ def test_an_unrelated_run_on_the_port_of_a_dead_member_does_not_end_the_run(swar
     for node in [survivor, stranger]:
         node.await_log("event=run_ignored")
     survivor.stop_run()
-    assert swarm.assert_same_result([survivor], accuracy=None, silent=[dead])["run"]["id"] == run
+    assert swarm.assert_same_result([survivor], accuracy=None)["run"]["id"] == run
     assert stranger.status()["node"]["state"] == "training"
 
 

@@ -99,7 +99,7 @@ def test_a_run_survives_two_coordinator_failures_and_admits_a_joiner_without_dat
         "the joiner is in the roster",
     )
     nodes[-1].stop_run()
-    swarm.assert_same_result(nodes, silent=set(swarm.nodes) - set(nodes))
+    swarm.assert_same_result(nodes)
 
 
 def test_a_finished_node_does_not_wait_for_nodes_that_have_exited(swarm):

@@ -142,7 +142,7 @@ def assert_completes(lab, job, task=0):
     assert await_end(lab, job) == "COMPLETED", read_output(lab, job)
     lab.assert_predicts_well(f"hogwild-{job}/model.bin")
     report = json.loads((lab.directory / f"hogwild-{job}/node-{task}/report.json").read_text())
-    assert not report["result"]["partial"]
+    assert report["result"]["outcome"] == "complete"
     return report
 
 

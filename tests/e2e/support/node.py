@@ -316,11 +316,10 @@ class Swarm:
             node.await_alive(count)
         return nodes
 
-    def assert_same_result(self, nodes, accuracy=0.85, silent=(), code=0):
+    def assert_same_result(self, nodes, accuracy=0.85, code=0):
         """Checks that all nodes exit with `code` and have identical models. Returns the first node's report.
 
-        The test accuracy must be at least `accuracy`, unless that is None. Only the nodes in `silent` may be reported
-        as unreached.
+        The test accuracy must be at least `accuracy`, unless that is None.
         """
         for node in nodes:
             node.assert_ends(code)
@@ -333,6 +332,5 @@ class Swarm:
             assert versions == 1, f"{name} differs"
         if accuracy is not None:
             assert result["test_accuracy"] >= accuracy
-        assert set(result["unreached"]) <= {node.name for node in silent}
-        assert result["partial"] == bool(result["unreached"])
+        assert not set(result["lost"]) & {node.name for node in nodes}
         return report

@@ -82,5 +82,5 @@ def run_chaos(swarm, mode, seconds, size, seed):
         node.await_status(lambda status: status["run"]["id"] is not None, "the node has joined the run")
     assert members[0].request("/v1/stop?reason=calm", method="POST")[0] == 202
     # A killed node is indistinguishable from a partitioned node.
-    report = swarm.assert_same_result(members, accuracy=0.8, silent=killed)
+    report = swarm.assert_same_result(members, accuracy=0.8)
     assert report["result"]["stop_reason"] == "calm"

@@ -66,7 +66,7 @@ def test_a_broken_link_causes_no_false_failures_and_delays_neither_rounds_nor_te
     lab.nodes[2].await_log("training_started")
     lab.run("partition 1 2")
     results = await_same_result(lab)
-    assert [result["unreached"] for result in results] == [[]] * HOSTS
+    assert [result["lost"] for result in results] == [[]] * HOSTS
     assert results[0]["updates"] > 0.8 * HOSTS * 2000 * 12
     assert_no_member_declared_dead(lab)
 

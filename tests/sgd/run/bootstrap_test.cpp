@@ -199,7 +199,7 @@ BOOST_AUTO_TEST_CASE(a_checkpoint_with_more_deltas_is_resumed_and_only_expect_ma
   Snapshot saved;
   saved.spec.id = 7;
   saved.state.replica.version_vector = {{20, 5, {}}};
-  saved.state.stop = StopOrder{100, kSelf, "epochs"};
+  saved.state.stop = StopOrder{100, kSelf, StopReason::kEpochs};
   NewMember member;
   member.bootstrap.set_checkpoint(saved);
   for (const std::uint64_t has : {4U, 5U}) {

@@ -19,7 +19,7 @@ Heartbeat full_heartbeat() {
   heartbeat.number = 3;
   set_phase(heartbeat, Phase::kStopped);
   heartbeat.has_test = false;
-  heartbeat.ending->stop = StopOrder{1'000, 77, "epochs"};
+  heartbeat.ending->stop = StopOrder{1'000, 77, StopReason::kEpochs};
   heartbeat.running->updates = 5;
   heartbeat.running->last_seq = 6;
   heartbeat.running->rate = 7;
@@ -64,17 +64,15 @@ BOOST_AUTO_TEST_CASE(a_rate_limit_round_trips_and_must_be_positive) {
   }
 }
 
-BOOST_AUTO_TEST_CASE(the_job_the_shard_and_the_memory_of_a_member_round_trip) {
+BOOST_AUTO_TEST_CASE(the_job_and_the_shard_of_a_member_round_trip) {
   Heartbeat sent = make_heartbeat(0);
   const auto without = decode<Heartbeat>(encode(sent)).value();
-  BOOST_TEST((!without.shard && !without.waiting->memory_bytes));
+  BOOST_TEST(!without.shard);
   sent.job_key = 0xfedc'ba98'7654'3210U;
   sent.shard = ShardKey{0x8000'0000'0000'0001U, 600};
-  sent.waiting->memory_bytes = 0;
   const auto got = checked_decode<Heartbeat>(encode(sent));
   BOOST_TEST(got.job_key == sent.job_key);
   BOOST_CHECK(got.shard == sent.shard);
-  BOOST_CHECK(got.waiting->memory_bytes == sent.waiting->memory_bytes);
   sent.shard->rows = 0;
   BOOST_TEST(!decode<Heartbeat>(encode(sent)));
 }
@@ -82,17 +80,12 @@ BOOST_AUTO_TEST_CASE(the_job_the_shard_and_the_memory_of_a_member_round_trip) {
 BOOST_AUTO_TEST_CASE(each_flag_round_trips_on_its_own) {
   const auto list_flags = [](Heartbeat& heartbeat) -> std::vector<bool*> {
     if (auto& waiting = heartbeat.waiting) {
-      return {&heartbeat.has_test,
-              &heartbeat.has_leader_task,
-              &heartbeat.is_leaving,
-              &heartbeat.knows_receiver_leaves,
-              &heartbeat.replaces_receivers_run,
-              &waiting->has_checkpoint,
-              &waiting->has_seeds};
+      return {&heartbeat.has_test,      &heartbeat.has_leader_task,
+              &heartbeat.is_leaving,    &heartbeat.knows_receiver_leaves,
+              &waiting->has_checkpoint, &waiting->has_seeds};
     }
-    return {&heartbeat.running->has_workers,        &heartbeat.running->has_vote,
-            &heartbeat.running->counts_receiver,    &heartbeat.ending->is_barrier_complete,
-            &heartbeat.ending->is_finish_cancelled, &heartbeat.ending->has_majority};
+    return {&heartbeat.running->has_workers, &heartbeat.running->lacks_memory,
+            &heartbeat.ending->is_barrier_complete, &heartbeat.ending->is_finish_cancelled};
   };
   for (Heartbeat sent : {make_loading_heartbeat(), full_heartbeat()}) {
     for (bool* const flag : list_flags(sent)) {
@@ -158,7 +151,8 @@ BOOST_AUTO_TEST_CASE(the_longest_stop_reason_leaves_room_for_the_longest_version
   Heartbeat sent = full_heartbeat();
   sent.number = sent.sent_us = sent.echo_us = sent.running->updates = sent.running->last_seq =
       sent.running->rate = kLarge;
-  sent.ending->stop = StopOrder{kLarge, 1, std::string(StopOrder::kMaxReasonBytes, 'x')};
+  sent.ending->stop =
+      StopOrder{kLarge, 1, StopReason::kRequested, std::string(StopOrder::kMaxNoteBytes, 'x')};
   sent.shard = ShardKey{1, kLarge};
   sent.running->history_size = kLarge;
   sent.running->recent_rows.assign(4, {.updates = kLarge});
@@ -167,9 +161,8 @@ BOOST_AUTO_TEST_CASE(the_longest_stop_reason_leaves_room_for_the_longest_version
     sent.running->version_vector[0].selective_acks.push_back(
         {kLarge + 400 * i, kLarge + 400 * i + 200});
   BOOST_TEST(encode(sent).size() <= kMaxPayloadBytes);
-  BOOST_TEST(decode<Heartbeat>(encode(sent)).value().ending->stop.reason ==
-             sent.ending->stop.reason);
-  sent.ending->stop.reason += 'x';
+  BOOST_TEST(decode<Heartbeat>(encode(sent)).value().ending->stop.note == sent.ending->stop.note);
+  sent.ending->stop.note += 'x';
   BOOST_TEST(encode(sent).empty());
 }
 
@@ -210,9 +203,9 @@ BOOST_AUTO_TEST_CASE(a_member_of_a_run_must_name_its_origin) {
 }
 
 BOOST_AUTO_TEST_CASE(stop_orders_are_ordered_by_updates_and_then_by_member) {
-  const StopOrder early{100, 9, "epochs"};
-  const StopOrder late{200, 1, "user"};
-  const StopOrder other{100, 3, "user"};
+  const StopOrder early{100, 9, StopReason::kEpochs};
+  const StopOrder late{200, 1, StopReason::kRequested};
+  const StopOrder other{100, 3, StopReason::kRequested};
   BOOST_TEST(early.is_before(late));
   BOOST_TEST(!late.is_before(early));
   BOOST_TEST(other.is_before(early));

@@ -20,8 +20,8 @@ using enum Lifecycle::State;
 
 constexpr RunId kRun = 5;
 constexpr RunId kOtherRun = 6;
-const StopOrder kOrder{100, 3, "epochs"};
-const StopOrder kInterruption{50, 1, "interrupted"};
+const StopOrder kOrder{100, 3, StopReason::kEpochs};
+const StopOrder kInterruption{50, 1, StopReason::kInterrupted};
 
 FinalRecord make_record(PeerId leader) {
   return {.run = kRun, .leader = leader, .stop = kOrder, .result = {}};
@@ -178,7 +178,7 @@ BOOST_AUTO_TEST_CASE(a_stop_order_stops_a_member_without_workers_at_once) {
   BOOST_TEST(member.has_emitted<notice::StopOrdered>());
   const auto ordered = last_event<notice::StopOrdered>(member.out.events);
   BOOST_TEST(ordered.peer == kOrder.peer);
-  BOOST_TEST(ordered.reason == kOrder.reason);
+  BOOST_TEST(ordered.reason == kOrder.text());
 }
 
 BOOST_AUTO_TEST_CASE(a_member_with_workers_is_stopped_only_when_they_have_exited) {
@@ -201,11 +201,12 @@ BOOST_AUTO_TEST_CASE(a_member_with_workers_is_stopped_only_when_they_have_exited
 BOOST_AUTO_TEST_CASE(only_an_earlier_stop_order_replaces_the_first_and_it_causes_no_transition) {
   for (const State state : {kStopped, kConfirmed, kDone}) {
     Member member(state);
-    member.lifecycle.adopt_stop({kOrder.updates + 1, 1, "user"}, member.now, member.out);
+    member.lifecycle.adopt_stop({kOrder.updates + 1, 1, StopReason::kRequested}, member.now,
+                                member.out);
     member.lifecycle.adopt_stop(kOrder, member.now, member.out);
     BOOST_CHECK(member.lifecycle.stop_order() == kOrder);
     BOOST_TEST(!member.has_announced());
-    const StopOrder earlier{kOrder.updates - 1, 9, "user"};
+    const StopOrder earlier{kOrder.updates - 1, 9, StopReason::kRequested};
     member.lifecycle.adopt_stop(earlier, member.now, member.out);
     BOOST_CHECK(member.lifecycle.stop_order() == earlier);
     BOOST_TEST(member.has_announced());

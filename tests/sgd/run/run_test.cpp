@@ -278,7 +278,7 @@ BOOST_AUTO_TEST_CASE(the_next_member_stops_and_finishes_a_run_whose_leader_is_in
     return node.run.phase() == Phase::kDone;
   };
   BOOST_TEST((node.until(add_row_until_done) < 40s));
-  BOOST_TEST(node.run.confirmation().unreached == std::vector<std::string>{"faulty"});
+  BOOST_TEST(node.run.confirmation().lost == std::vector<std::string>{"faulty"});
   BOOST_TEST(count_events<notice::LeaderBypassed>(node.events) == 1U);
   BOOST_TEST(count_events<command::ExportModel>(node.events) == 1U);
 }
@@ -326,7 +326,7 @@ BOOST_FIXTURE_TEST_CASE(a_run_of_another_job_is_reported_once_and_has_no_effect,
   repeated_heartbeat->job_key += 1;
   repeated_heartbeat->running->updates = 1'000'000;
   set_phase(*repeated_heartbeat, Phase::kDone);
-  repeated_heartbeat->ending->stop = StopOrder{1'000'000, kFaulty, "epochs"};
+  repeated_heartbeat->ending->stop = StopOrder{1'000'000, kFaulty, StopReason::kEpochs};
   repeated_heartbeat->ending->final_record_id = 9;
   step(10s);
   BOOST_TEST(count_events<notice::RunIgnored>(events) == 1U);
@@ -376,7 +376,7 @@ BOOST_AUTO_TEST_CASE(an_overflow_names_its_feature) {
   node.workers->pending.add_scalar(SumsLayout::kUpdatesCell, 1);
   node.drive_workers();
   BOOST_TEST(last_event<notice::SumOverflowed>(node.out.events).feature == 1U);
-  BOOST_TEST(node.run.stop_order().value().reason == "overflow");
+  BOOST_TEST(node.run.stop_order().value().text() == "overflow");
 }
 
 BOOST_FIXTURE_TEST_CASE(a_member_does_not_train_a_regression_on_class_labels, SingleNode) {

@@ -42,7 +42,7 @@ Snapshot full_snapshot() {
   sums.add({7, -3});
   snapshot.state.replica = {sums.snapshot(), sums.digest(), 99, {{21, 4, {{6, 7}}}}};
   snapshot.state.history = {{0.5, 64, 0.4, 0.8, 0.3, 0.9, 2.5, 0.25}};
-  snapshot.state.stop = StopOrder{64, 11, "epochs"};
+  snapshot.state.stop = StopOrder{64, 11, StopReason::kEpochs};
   FinalRecord record;
   record.run = 5;
   record.leader = 11;
@@ -66,7 +66,7 @@ Snapshot full_snapshot() {
   record.history = snapshot.state.history;
   record.shards = {{{31, 60}, "a", 2.0, false}, {{32, 40}, "", 0.25, true}};
   snapshot.state.final_record = record;
-  snapshot.state.members = {{13, "c"}, {14, "d", /*has_vote=*/true, /*confirmed_record=*/9}};
+  snapshot.state.members = {{13, "c"}, {14, "d", /*confirmed_record=*/9}};
   return snapshot;
 }
 
@@ -113,8 +113,8 @@ BOOST_AUTO_TEST_CASE(a_synchronous_snapshot_carries_its_commit) {
 BOOST_AUTO_TEST_CASE(the_members_of_the_run_round_trip) {
   const auto members = decode<Snapshot>(encoded(full_snapshot())).value().state.members;
   BOOST_TEST_REQUIRE(members.size() == 2U);
-  BOOST_TEST((members[0].id == 13 && members[0].name == "c" && !members[0].has_vote));
-  BOOST_TEST((members[1].name == "d" && members[1].has_vote && members[1].confirmed_record == 9));
+  BOOST_TEST((members[0].id == 13 && members[0].name == "c"));
+  BOOST_TEST((members[1].name == "d" && members[1].confirmed_record == 9));
   BOOST_TEST(is_refused([](Snapshot& s) { s.state.members[0].name.resize(64, 'c'); }));
 }
 
@@ -268,7 +268,7 @@ BOOST_AUTO_TEST_CASE(a_snapshot_holds_the_largest_values_that_options_and_data_c
     settings.epochs = std::numeric_limits<double>::denorm_min();
     s.spec.constants.feature_ids[0] = kMaxFeatures - 1;
     s.state.history.resize(kMaxHistoryPoints);
-    s.state.stop->reason.resize(StopOrder::kMaxReasonBytes);
+    s.state.stop->note.resize(StopOrder::kMaxNoteBytes);
     Metrics& metrics = s.state.final_record->result.metrics;  // Test rows may have any labels.
     metrics.unseen.resize(kMaxOutputs + 1);
     metrics.labels.resize(3 + metrics.unseen.size());

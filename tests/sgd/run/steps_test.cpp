@@ -40,7 +40,7 @@ struct Cluster : ToyMember {
     heartbeat.number = ++heartbeat_number;
     change(heartbeat);
     local.peers().record_heartbeat(from, heartbeat, now);
-    run.quorum().note_member(from, *local.peers().find(from));
+    run.attendance().note_member(from, *local.peers().find(from));
   }
   /// Applies a delta that contains `updates` updates.
   void train(OriginId origin, std::uint64_t seq, std::int64_t updates) {
@@ -71,7 +71,7 @@ struct Cluster : ToyMember {
   void drive_workers() { static_cast<void>(mode->drive(workers, kIdleLink, now, out)); }
   /// Ends the run with a final record that `leader` has created.
   void finish(PeerId leader) {
-    run.request_stop("user", now, out);
+    run.request_stop(StopReason::kRequested, now, out);
     local.lifecycle().adopt_record({.leader = leader, .stop = {}, .result = {}}, now);
     local.lifecycle().confirm(now, out);
     local.lifecycle().finish(now, out);
@@ -116,7 +116,7 @@ BOOST_FIXTURE_TEST_CASE(a_member_that_is_far_behind_does_not_lead_the_terminatio
   add_members({3, 12});
   send_heartbeat(12, [](Heartbeat& heartbeat) { heartbeat.running->updates = 100'000; });
   BOOST_TEST(run.ranking().leader() == 3);
-  run.request_stop("user", now, out);
+  run.request_stop(StopReason::kRequested, now, out);
   BOOST_TEST(run.ranking().leader() == 12);
 }
 
@@ -161,7 +161,7 @@ BOOST_AUTO_TEST_CASE(reaching_min_loss_stops_the_run) {
     const EvaluationReport report{.number = alone.evaluation_number(), .test_loss = loss};
     alone.stop_rules.on_evaluated(alone.run.evaluator().complete(report).value(), alone.now,
                                   alone.out);
-    BOOST_TEST((alone.run.stop_order() && alone.run.stop_order()->reason == "min_loss") ==
+    BOOST_TEST((alone.run.stop_order() && alone.run.stop_order()->text() == "min_loss") ==
                (loss == 0.3));
   }
 }
@@ -211,10 +211,9 @@ BOOST_FIXTURE_TEST_CASE(a_snapshot_is_installed_if_no_work_is_lost, Cluster) {
   BOOST_TEST(anti_entropy.try_install(state, 3, now + 5s, out));
 }
 
-BOOST_FIXTURE_TEST_CASE(termination_waits_for_training_members_and_lists_unreached_members,
-                        Cluster) {
+BOOST_FIXTURE_TEST_CASE(termination_waits_for_training_members_and_lists_lost_members, Cluster) {
   add_members({12, 17});
-  run.request_stop("user", now, out);
+  run.request_stop(StopReason::kRequested, now, out);
   run.note_stopped(now);
   const auto stop = [](Heartbeat& heartbeat) { set_phase(heartbeat, Phase::kStopped); };
   const auto is_evaluating = [&] {
@@ -238,13 +237,13 @@ BOOST_FIXTURE_TEST_CASE(termination_waits_for_training_members_and_lists_unreach
   BOOST_CHECK(run.phase() == Phase::kConfirmed);
   termination.await_confirmations(now + 16s, out);
   BOOST_CHECK(run.phase() == Phase::kDone);
-  BOOST_TEST(termination.confirmation().unreached == std::vector<std::string>{"node17"});
+  BOOST_TEST(termination.confirmation().lost == std::vector<std::string>{"node17"});
 }
 
 BOOST_FIXTURE_TEST_CASE(a_member_with_different_deltas_delays_termination_for_ten_seconds,
                         Cluster) {
   add_members({12});
-  run.request_stop("user", now, out);
+  run.request_stop(StopReason::kRequested, now, out);
   run.note_stopped(now);
   send_heartbeat(12, [](Heartbeat& heartbeat) {
     set_phase(heartbeat, Phase::kStopped);

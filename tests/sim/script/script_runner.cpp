@@ -161,8 +161,6 @@ void ScriptRunner::run_node_command(const std::string& verb, const std::string& 
     cluster_.leave(process);
   } else if (verb == "freeze" || verb == "thaw") {
     cluster_.stall(process, verb == "freeze" ? kForever : 0s);
-  } else if (verb == "block-disk") {
-    machine.checkpoint_interval.reset();
   } else if (verb == "wipe") {
     machine.checkpoint.reset();
     machine.saved_peers.clear();
@@ -228,7 +226,7 @@ void ScriptRunner::start_in_some_order(std::vector<Words> starts) {
   counts_.orders = std::max(counts_.orders, orders);
 }
 
-void ScriptRunner::start(const std::string& name, sgd::RunId replaced_run) {
+void ScriptRunner::start(const std::string& name) {
   Machine& machine = find_or_add_machine(name);
   if (machine.process && cluster_.is_up(*machine.process))
     throw std::runtime_error(name + " is already running");
@@ -253,7 +251,6 @@ void ScriptRunner::start(const std::string& name, sgd::RunId replaced_run) {
   if (!options.explicit_options.contains("seed")) process.run.settings.seed = seed;
   process.run.reading = daemon::state_reading_rules(options, {});
   process.run.reads_by_job = process.run.brings_rows() && !states_job;
-  process.run.replaced_run = replaced_run;
   if (process.run.is_trainer) {
     process.files = {
         find_file(options.learn.train), find_file(options.learn.test),
@@ -298,28 +295,18 @@ void ScriptRunner::supervise(const std::string& name, Machine& machine) {
     add_to_journal(transitions_.emplace_back(name + " -> " + std::string(kStateNames[state])));
   if (machine.is_killed) return;
   const bool is_final = !node.is_up || run.phase() == sgd::Phase::kDone;
-  if (machine.checkpoint_interval) save_state_if_due(machine, has_changed && is_final);
-  if (!node.is_up && node.leave_cause == LeaveCause::kNextJob) {
-    machine.checkpoint.reset();
-    start(name, run.spec()->id);
-  } else if (is_final && node.leave_cause == LeaveCause::kNone && !run.options().keeps_serving &&
-             run.can_exit(cluster_.now())) {
+  if (machine.checkpoint_interval) save_state_if_due(machine, has_changed);
+  if (is_final && node.leave_cause == LeaveCause::kNone && !run.options().keeps_serving &&
+      run.can_exit(cluster_.now())) {
     cluster_.leave(*machine.process, LeaveCause::kFinished);
   }
 }
 
-void ScriptRunner::save_state_if_due(Machine& machine, bool has_just_ended) {
+void ScriptRunner::save_state_if_due(Machine& machine, bool has_new_state) {
   const sgd::Run& run = cluster_.run(*machine.process);
-  const auto quorum = run.joined() ? std::optional(run.joined()->quorum().version()) : std::nullopt;
-  const bool has_other_members = std::exchange(machine.saved_quorum, quorum) != quorum;
-  if (!has_just_ended && !has_other_members && cluster_.now() < machine.next_checkpoint_at) return;
+  if (!has_new_state && cluster_.now() < machine.next_checkpoint_at) return;
   machine.next_checkpoint_at = cluster_.now() + *machine.checkpoint_interval;
-  if (run.joined()) {
-    machine.checkpoint = cluster_.checkpoint(*machine.process);
-    cluster_.core(*machine.process)
-        .run()
-        .on_checkpoint_written(machine.checkpoint->state.ballot, /*is_saved=*/true, cluster_.now());
-  }
+  if (run.joined()) machine.checkpoint = cluster_.checkpoint(*machine.process);
   if (run.peers().empty()) return;
   machine.saved_peers.clear();
   for (const auto& [id, peer] : run.peers())

@@ -61,8 +61,7 @@ class ScriptRunner {
     std::optional<Duration> checkpoint_interval{};  ///< Set with --state.
     Instant next_checkpoint_at{};
     std::optional<sgd::Snapshot> checkpoint{};
-    std::optional<std::uint64_t> saved_quorum{};  ///< Quorum::version() of the checkpoint.
-    std::vector<std::size_t> saved_peers{};       ///< The addresses that --state remembers.
+    std::vector<std::size_t> saved_peers{};  ///< The addresses that --state remembers.
   };
 
   void run_command(const Words& words);
@@ -72,12 +71,12 @@ class ScriptRunner {
   /// Runs the cluster until `done()` is true. Returns false after `timeout`.
   bool advance(FunctionRef<bool()> done, Duration timeout);
   void start_in_some_order(std::vector<Words> starts);
-  void start(const std::string& name, sgd::RunId replaced_run = 0);
+  void start(const std::string& name);
   void partition(const Words& side);
 
   /// Does the daemon's work for the process of `machine`, and records its transitions.
   void supervise(const std::string& name, Machine& machine);
-  void save_state_if_due(Machine& machine, bool has_just_ended);
+  void save_state_if_due(Machine& machine, bool has_new_state);
   void add_to_journal(const std::string& line);
   [[nodiscard]] std::string describe(const Machine& machine);
   [[nodiscard]] Machine& find_or_add_machine(const std::string& name);
