@@ -20,7 +20,7 @@ ISOLATED = [
     (
         "training on one machine includes nothing of the network protocol",
         ("daemon/commands/train_", "daemon/load/", "daemon/training/"),
-        ("membership/", "sgd/replica/", "sgd/run/", "daemon/core/", "daemon/net/"),
+        ("membership/", "sgd/replica/", "sgd/cluster/", "daemon/core/", "daemon/net/"),
     ),
     (
         "the code that the simulator runs includes no socket and no clock",
@@ -48,7 +48,7 @@ FORBIDDEN = [
     ("use http::format_json_value(), which repairs invalid UTF-8", ("daemon/",), (), r"json::serialize"),
     (
         "the protocols and the learner do not sleep or lock",
-        ("membership/", "sgd/learn/", "sgd/sampling/", "sgd/replica/", "sgd/run/"),
+        ("membership/", "sgd/learn/", "sgd/sampling/", "sgd/replica/", "sgd/cluster/"),
         (),
         r"sleep_for|sleep_until|std::mutex|\.detach\(\)",
     ),

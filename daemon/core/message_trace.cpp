@@ -1,7 +1,7 @@
 #include "daemon/core/message_trace.hpp"
 
 #include "membership/types/wire.hpp"
-#include "sgd/run/messages/round_messages.hpp"
+#include "sgd/cluster/messages/round_messages.hpp"
 
 namespace hogwild::daemon {
 namespace {

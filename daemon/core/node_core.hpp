@@ -33,7 +33,7 @@
 #include "daemon/core/message_trace.hpp"
 #include "daemon/core/secure_channel.hpp"
 #include "membership/swim.hpp"
-#include "sgd/run/run.hpp"
+#include "sgd/cluster/run.hpp"
 
 namespace hogwild::daemon {
 

@@ -120,7 +120,7 @@ void Node::handle(const sgd::command::Evaluate& command) {
   sgd::FinishOptions resources = finish_resources();
   if (!command.request.is_final) resources.threads = 1;
   const auto evaluate = [command, resources, spec = run.shared_spec(), rule = run.rule(),
-                         data = encoded_data()](const sgd::SumOverPartitions& sum) {
+                         data = encoded_data()](const sgd::Reducer& sum) {
     if (!command.request.is_final) lower_thread_priority();
     return sgd::evaluate_state(
         command.request, *spec, *rule, data ? to_job_rows(*data) : sgd::JobRows(),
@@ -135,7 +135,7 @@ void Node::handle(const sgd::command::ContinueEvaluation& command) {
   advance_evaluation(std::move(*command.total));
 }
 
-void Node::advance_evaluation(std::optional<sgd::SumAnswer> total) {
+void Node::advance_evaluation(std::optional<sgd::ReduceAnswer> total) {
   const std::uint64_t number = evaluation_.number;
   context_.run_in_background(
       [steps = evaluation_.steps, total = std::move(total)]() mutable {
@@ -143,10 +143,10 @@ void Node::advance_evaluation(std::optional<sgd::SumAnswer> total) {
       },
       [this, number](sgd::StepwiseEvaluation::Step step) {
         if (number != evaluation_.number) return;  // This node has entered another run.
-        if (auto* request = std::get_if<sgd::SumRequest>(&step)) {
-          if (request->kind == sgd::SumKind::kPass)
+        if (auto* request = std::get_if<sgd::ReduceRequest>(&step)) {
+          if (request->kind == sgd::ReduceKind::kPass)
             context_.log.event(LogLevel::kMembership, "exact_pass", {{"pass", request->passes()}});
-          return context_.run().start_sum(number, std::move(*request), Clock::now());
+          return context_.run().start_reduction(number, std::move(*request), Clock::now());
         }
         backend_->observe_evaluation_duration(
             sgd::seconds_between(evaluation_.started_at, Clock::now()));
@@ -156,10 +156,10 @@ void Node::advance_evaluation(std::optional<sgd::SumAnswer> total) {
       /*on_error=*/[this, number] { on_evaluated({.number = number}); });
 }
 
-void Node::handle(const sgd::command::ComputeSum& command) {
+void Node::handle(const sgd::command::ComputeReduction& command) {
   const auto on_done = [report = command.on_done] { report(Clock::now()); };
   context_.run_on(
-      context_.sum_thread,
+      context_.reduce_thread,
       [compute = command.compute, data = encoded_data(), resources = finish_resources(), on_done] {
         compute(data ? to_job_rows(*data) : sgd::JobRows(), resources);
         return on_done;

@@ -105,7 +105,7 @@ class Node {
   void handle(const sgd::command::ExportModel&);
   void handle(const sgd::command::Evaluate& command);
   void handle(const sgd::command::ContinueEvaluation& command);
-  void handle(const sgd::command::ComputeSum& command);
+  void handle(const sgd::command::ComputeReduction& command);
   void handle(const sgd::command::LeaveRefused& command);
   void handle(const sgd::command::LeaveOverflowed&);
   void handle(const sgd::command::LeaveTimedOut& command);
@@ -132,7 +132,7 @@ class Node {
   }
   void log_evaluation();
   void on_evaluated(const sgd::EvaluationReport& report);
-  void advance_evaluation(std::optional<sgd::SumAnswer> total);
+  void advance_evaluation(std::optional<sgd::ReduceAnswer> total);
   /// Returns this node's rows if they have the feature order of the run, and otherwise null.
   [[nodiscard]] std::shared_ptr<const TrainingData> encoded_data() const;
   [[nodiscard]] sgd::FinishOptions finish_resources() const;

@@ -19,7 +19,7 @@
 #include <optional>
 
 #include "daemon/report/report_types.hpp"
-#include "sgd/run/run.hpp"
+#include "sgd/cluster/run.hpp"
 
 namespace hogwild::daemon {
 

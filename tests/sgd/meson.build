@@ -22,6 +22,6 @@ sgd_run_tests = files(
   'job/stages_test.cpp', 'job/statement_test.cpp',
   'job/summary_constants_test.cpp',
   'replica/delta_log_test.cpp', 'replica/delta_test.cpp', 'replica/replica_test.cpp', 'replica/seq_window_test.cpp',
-  'run/bootstrap_test.cpp', 'run/evaluator_test.cpp', 'run/heartbeat_test.cpp', 'run/leader_test.cpp',
-  'run/lifecycle_test.cpp', 'run/rounds_test.cpp', 'run/run_test.cpp', 'run/send_window_test.cpp', 'run/snapshot_test.cpp',
-  'run/steps_test.cpp', 'run/timeouts_test.cpp', 'run/transfer_test.cpp')
+  'cluster/bootstrap_test.cpp', 'cluster/evaluator_test.cpp', 'cluster/heartbeat_test.cpp', 'cluster/leader_test.cpp',
+  'cluster/lifecycle_test.cpp', 'cluster/rounds_test.cpp', 'cluster/run_test.cpp', 'cluster/send_window_test.cpp', 'cluster/snapshot_test.cpp',
+  'cluster/steps_test.cpp', 'cluster/timeouts_test.cpp', 'cluster/transfer_test.cpp')

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "membership/swim.hpp"
-#include "sgd/run/messages/events.hpp"
+#include "sgd/cluster/messages/events.hpp"
 
 namespace hogwild::sim {
 

@@ -6,7 +6,7 @@
 #include <map>
 #include <ranges>
 
-#include "tests/sgd/run/toy_run.hpp"
+#include "tests/sgd/cluster/toy_run.hpp"
 #include "tests/sim/sim_cluster.hpp"
 #include "tests/support/function_ref.hpp"
 

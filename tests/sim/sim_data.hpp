@@ -4,9 +4,9 @@
 #include <cstdint>
 #include <optional>
 
+#include "sgd/cluster/member/local_member.hpp"
 #include "sgd/data/training/training_rows.hpp"
 #include "sgd/job/stages/conclusion.hpp"
-#include "sgd/run/state/local_member.hpp"
 
 namespace hogwild::sim {
 

@@ -6,9 +6,9 @@
 #include <random>
 #include <utility>
 
+#include "sgd/cluster/member/run_context.hpp"
 #include "sgd/learn/workers/worker.hpp"
 #include "sgd/learn/workers/worker_channel.hpp"
-#include "sgd/run/state/run_context.hpp"
 #include "tests/sim/sim_resources.hpp"
 
 namespace hogwild::sim {

@@ -47,7 +47,7 @@ BOOST_AUTO_TEST_CASE(a_member_summarizes_trains_on_and_sums_the_same_segments) {
     require_consistent_result(cluster, 20s);
     BOOST_TEST(cluster.events<command::ComputeStatistics>().size() == cluster.size());
     const sgd::RunContext& run = *cluster.run(0).joined();
-    sgd::SumOwners owners(run.local(), run.spec());
+    sgd::ReduceOwners owners(run.local(), run.spec());
     owners.set_readers(run.find_readers());
     for (const std::size_t node : cluster.up_nodes()) {
       std::vector<std::uint32_t> visits(options.rows);

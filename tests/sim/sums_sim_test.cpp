@@ -303,7 +303,7 @@ BOOST_AUTO_TEST_CASE(a_stop_on_any_node_or_a_signal_to_all_interrupts_a_sum) {
       if (is_signal) cluster.leave(node);
     }
     if (!is_signal) cluster.request_stop((leader + 1) % cluster.size());
-    require_within(cluster, (is_signal ? 1 : 2) * sgd::kInterruptedSumTimeout + 1s,
+    require_within(cluster, (is_signal ? 1 : 2) * sgd::kInterruptedReduceTimeout + 1s,
                    [&] { return cluster.node(leader).model.has_value(); });
     BOOST_TEST(cluster.run(leader).outcome()->is_incomplete());
     BOOST_TEST(cluster.node(leader).model->solution != nullptr);

@@ -50,7 +50,7 @@ struct NodeContext {
   ~NodeContext() {
     is_leaving = true;
     for (boost::asio::thread_pool* thread :
-         {&background, &sum_thread, &serving_thread, &protocol_thread, &disk_thread}) {
+         {&background, &reduce_thread, &serving_thread, &protocol_thread, &disk_thread}) {
       thread->stop();
       thread->join();
     }
@@ -75,7 +75,7 @@ struct NodeContext {
   std::atomic<bool> cancels_finish{false};
   // Five threads, so that a long evaluation or a slow disk delays no joiner and no prediction.
   boost::asio::thread_pool background{1};       ///< Evaluates and writes the model.
-  boost::asio::thread_pool sum_thread{1};       ///< Computes this node's part of each sum.
+  boost::asio::thread_pool reduce_thread{1};    ///< Computes this node's part of each sum.
   boost::asio::thread_pool serving_thread{1};   ///< Answers HTTP requests that need the model.
   boost::asio::thread_pool protocol_thread{1};  ///< Runs the jobs of the core.
   boost::asio::thread_pool disk_thread{1};      ///< Writes checkpoints and downloads.

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "daemon/options/options.hpp"
-#include "sgd/run/state/run_context.hpp"
+#include "sgd/cluster/member/run_context.hpp"
 
 namespace hogwild::daemon {
 

@@ -13,9 +13,9 @@
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
+#include "sgd/cluster/start/compatibility.hpp"
 #include "sgd/data/data_source.hpp"
 #include "sgd/data/formats/row_file.hpp"
-#include "sgd/run/steps/compatibility.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -7,7 +7,7 @@
 #include <memory>
 #include <string>
 
-#include "sgd/run/messages/outbox.hpp"
+#include "sgd/cluster/messages/outbox.hpp"
 
 namespace hogwild::daemon {
 

@@ -42,9 +42,9 @@ class Conclusion {
   }
 
  private:
-  [[nodiscard]] std::optional<SumAnswer> sum(SumRequest request) const {
+  [[nodiscard]] std::optional<ReduceAnswer> sum(ReduceRequest request) const {
     if (options_.sum) return options_.sum(std::move(request));
-    return answer_sum(request, spec_, rule_, rows_, spec_.partitions(), options_.resources);
+    return answer_reduction(request, spec_, rule_, rows_, spec_.partitions(), options_.resources);
   }
 
   /// Takes the current model, or that of `resume`, to the minimum. Returns null if neither this
@@ -52,7 +52,7 @@ class Conclusion {
   [[nodiscard]] std::shared_ptr<const Solution> fit(const PassRequest* resume) {
     const bool may_sum = !request_.skips_finish && !request_.lacks_memory;
     if (!may_sum && resume == nullptr) return nullptr;
-    const auto sum_pass = [&](const PassRequest& pass) -> SumFunction::result_type {
+    const auto sum_pass = [&](const PassRequest& pass) -> PassFunction::result_type {
       report_.is_out_of_time = options_.is_out_of_time && options_.is_out_of_time();
       if (!may_sum || report_.is_out_of_time) return std::nullopt;
       if (options_.on_pass) options_.on_pass(pass.progress.passes);
@@ -68,7 +68,7 @@ class Conclusion {
   }
 
   void finish() {
-    const SumRequest saved = options_.resume != nullptr ? *options_.resume : SumRequest();
+    const ReduceRequest saved = options_.resume != nullptr ? *options_.resume : ReduceRequest();
     report_.solution = saved.model ? saved.model : fit(saved.pass.get());
     report_.lacks_memory = request_.lacks_memory && !is_finished();
     if (report_.solution) model_ = report_.solution;
@@ -90,7 +90,7 @@ class Conclusion {
   }
 
   void measure_all_partitions() {
-    const auto total = sum({.kind = SumKind::kMetrics, .model = model_});
+    const auto total = sum({.kind = ReduceKind::kMetrics, .model = model_});
     if (!total) return;
     const TrainingSums& training = total->training;
     const Metrics metrics = compute_metrics(training.metrics);
@@ -112,7 +112,7 @@ class Conclusion {
     const auto start = std::make_shared<Solution>(Solution{model_->weights});
     start->weights.w = rows_.initial->weights.w;
     start->weights.bias = rows_.initial->weights.bias;
-    const auto total = sum({.kind = SumKind::kMetrics, .model = start});
+    const auto total = sum({.kind = ReduceKind::kMetrics, .model = start});
     if (!total) return std::nullopt;
     return objective(start->weights, rule_, compute_metrics(total->training.metrics).mean_loss);
   }

@@ -2,7 +2,7 @@
 
 #include <functional>
 
-#include "sgd/job/stages/row_sums.hpp"
+#include "sgd/job/stages/reduction.hpp"
 
 namespace hogwild::sgd {
 
@@ -11,8 +11,8 @@ struct EvaluationOptions {
   FinishOptions resources{};
   /// Returns true once --max-time is reached, which ends the exact finish. May be empty.
   CancelCheck is_out_of_time{};
-  SumOverPartitions sum{};             ///< Empty if this process sums all partitions itself.
-  const SumRequest* resume = nullptr;  ///< A pass or the finished model of an earlier leader.
+  Reducer sum{};                          ///< Empty if this process sums all partitions itself.
+  const ReduceRequest* resume = nullptr;  ///< A pass or the finished model of an earlier leader.
   std::function<void(std::uint64_t pass)> on_pass{};  ///< If set, is called before each exact pass.
 };
 

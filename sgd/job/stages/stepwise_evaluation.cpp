@@ -16,7 +16,7 @@ class StepwiseEvaluation::Coroutine {
     if (thread_.joinable()) thread_.join();
   }
 
-  Step advance(std::optional<SumAnswer> total) {
+  Step advance(std::optional<ReduceAnswer> total) {
     total_ = std::move(total);
     give_turn(Turn::kBody);
     if (!thread_.joinable()) thread_ = std::thread([this] { run_body(); });
@@ -32,7 +32,7 @@ class StepwiseEvaluation::Coroutine {
 
   void run_body() {
     try {
-      step_ = body_([this](SumRequest request) {
+      step_ = body_([this](ReduceRequest request) {
         step_ = std::move(request);
         give_turn(Turn::kCaller);
         if (await_end_of(Turn::kCaller) == Turn::kAbandoned) throw Abandoned();
@@ -62,7 +62,7 @@ class StepwiseEvaluation::Coroutine {
   std::condition_variable turn_changed_;
   Turn turn_ = Turn::kCaller;
   // These fields belong to the thread whose turn it is.
-  std::optional<SumAnswer> total_;
+  std::optional<ReduceAnswer> total_;
   Step step_;
   std::exception_ptr error_;
 };
@@ -72,7 +72,7 @@ StepwiseEvaluation::StepwiseEvaluation(Body body)
 
 StepwiseEvaluation::~StepwiseEvaluation() = default;
 
-StepwiseEvaluation::Step StepwiseEvaluation::advance(std::optional<SumAnswer> total) {
+StepwiseEvaluation::Step StepwiseEvaluation::advance(std::optional<ReduceAnswer> total) {
   return coroutine_->advance(std::move(total));
 }
 

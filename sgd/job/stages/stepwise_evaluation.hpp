@@ -5,7 +5,7 @@
 #include <optional>
 #include <variant>
 
-#include "sgd/job/stages/row_sums.hpp"
+#include "sgd/job/stages/reduction.hpp"
 
 namespace hogwild::sgd {
 
@@ -17,9 +17,9 @@ namespace hogwild::sgd {
 /// Thread safety: one thread at a time.
 class StepwiseEvaluation {
  public:
-  using Body = std::function<EvaluationReport(const SumOverPartitions&)>;
+  using Body = std::function<EvaluationReport(const Reducer&)>;
   /// The sum that the evaluation needs next, or its result.
-  using Step = std::variant<SumRequest, EvaluationReport>;
+  using Step = std::variant<ReduceRequest, EvaluationReport>;
 
   explicit StepwiseEvaluation(Body body);
   /// Abandons an evaluation that waits for a sum.
@@ -27,7 +27,7 @@ class StepwiseEvaluation {
 
   /// Runs the evaluation up to its next step, and passes on its exceptions. `total` answers the
   /// previous step; the first call ignores it. REQUIRES: the evaluation has not ended.
-  [[nodiscard]] Step advance(std::optional<SumAnswer> total);
+  [[nodiscard]] Step advance(std::optional<ReduceAnswer> total);
 
  private:
   class Coroutine;

@@ -10,8 +10,8 @@
 //   probability.hpp   maps scores to probabilities, and decides by a threshold.
 //   history.hpp       HistoryPoint records one evaluation of a run.
 //   evaluation_report.hpp
-//                     EvaluationRequest and EvaluationReport, by which a Run (sgd/run/) asks its
-//                     caller to evaluate a model, and receives the result.
+//                     EvaluationRequest and EvaluationReport, by which a Run (sgd/cluster/) asks
+//                     its caller to evaluate a model, and receives the result.
 //
 // Results do not depend on the number of threads, because chunks of rows are combined in a fixed
 // order. The definitions of the metrics follow scikit-learn.

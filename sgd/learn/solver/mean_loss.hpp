@@ -38,7 +38,7 @@ struct ColumnMoments {
   Eigen::MatrixXd products{};  ///< (directions, features)
 };
 
-/// Thrown by MeanLoss if the SumFunction cancels. It does not leave solve().
+/// Thrown by MeanLoss if the PassFunction cancels. It does not leave solve().
 struct PassCancelled {};
 
 /// The weighted mean loss of all rows. Each function that measures something makes one pass.
@@ -47,7 +47,7 @@ class MeanLoss {
  public:
   /// `request` selects the loss and the validation rows of each pass, and the caller may change it
   /// between passes. This object fills in the rest. All arguments must outlive it.
-  MeanLoss(const Problem& problem, const SumFunction& sum, PassRequest& request)
+  MeanLoss(const Problem& problem, const PassFunction& sum, PassRequest& request)
       : size_(problem.size), sum_(sum), request_(request) {}
 
   /// Returns the loss and its gradient at `parameters`.
@@ -70,7 +70,7 @@ class MeanLoss {
   [[nodiscard]] std::vector<double> run_pass(PassKind kind, const Eigen::VectorXd& parameters);
 
   const ProblemSize& size_;
-  const SumFunction& sum_;
+  const PassFunction& sum_;
   PassRequest& request_;
 };
 

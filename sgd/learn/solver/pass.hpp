@@ -90,6 +90,6 @@ struct PassResources {
                                            const PassResources& resources = {});
 
 /// Returns the total of sum_rows() over all rows of a problem, or nullopt to cancel the solver.
-using SumFunction = std::function<std::optional<std::vector<double>>(const PassRequest&)>;
+using PassFunction = std::function<std::optional<std::vector<double>>(const PassRequest&)>;
 
 }  // namespace hogwild::sgd

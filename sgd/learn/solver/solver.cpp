@@ -93,7 +93,7 @@ double estimate_zero_loss(const Problem& problem) {
 /// One call of solve(). The request holds enough of its state for another call to resume from it.
 class Solver {
  public:
-  Solver(const Problem& problem, const SumFunction& sum, PassRequest request)
+  Solver(const Problem& problem, const PassFunction& sum, PassRequest request)
       : problem_(problem),
         size_(problem.size),
         request_(std::move(request)),
@@ -375,7 +375,7 @@ class Solver {
 
 }  // namespace
 
-Solution solve(const Problem& problem, const Weights& start, const SumFunction& sum,
+Solution solve(const Problem& problem, const Weights& start, const PassFunction& sum,
                const PassRequest* resume) {
   assert(problem.l1 == 0.0 || !problem.chooses_l2);
   return Solver(problem, sum, resume != nullptr ? *resume : make_first_request(problem, start))

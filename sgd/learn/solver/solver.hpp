@@ -32,7 +32,7 @@ inline constexpr double kGapTolerance = 1e-6;
 /// on another node. The width of a Huber loss is set to 1.345 standard deviations of the residuals
 /// (Huber 1964), and returned in Weights::unit. Memory: see estimate_solver_bytes().
 /// REQUIRES: `resume` passes is_valid().
-[[nodiscard]] Solution solve(const Problem& problem, const Weights& start, const SumFunction& sum,
+[[nodiscard]] Solution solve(const Problem& problem, const Weights& start, const PassFunction& sum,
                              const PassRequest* resume = nullptr);
 
 }  // namespace hogwild::sgd

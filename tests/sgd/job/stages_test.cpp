@@ -102,10 +102,10 @@ BOOST_AUTO_TEST_CASE(the_conclusion_needs_the_training_rows_even_without_a_finis
 BOOST_AUTO_TEST_CASE(a_leader_without_rows_concludes_from_the_answers_for_unequal_partitions) {
   StepwiseEvaluation leader([&](const auto& sum) { return conclude({}, {.sum = sum}); });
   StepwiseEvaluation::Step step = leader.advance(std::nullopt);
-  while (const auto* request = std::get_if<SumRequest>(&step)) {
-    SumAnswer total;
+  while (const auto* request = std::get_if<ReduceRequest>(&step)) {
+    ReduceAnswer total;
     for (const Partition& part : {Partition{0, 7}, Partition{7, 93}})
-      total.add(answer_sum(*request, spec, spec.rule(), {&set.rows}, {&part, 1}, {}).value());
+      total.add(answer_reduction(*request, spec, spec.rule(), {&set.rows}, {&part, 1}, {}).value());
     step = leader.advance(std::move(total));
   }
   const auto& result = std::get<EvaluationReport>(step);
@@ -117,8 +117,8 @@ BOOST_AUTO_TEST_CASE(a_leader_without_rows_concludes_from_the_answers_for_unequa
 
 BOOST_AUTO_TEST_CASE(a_bad_model_has_diverged_unless_the_initial_model_was_as_bad) {
   const auto diverges = [&](double weight, const InitialWeights* initial) {
-    const SumRequest last{
-        .kind = SumKind::kMetrics,
+    const ReduceRequest last{
+        .kind = ReduceKind::kMetrics,
         .model = std::make_shared<Solution>(Solution{.weights = {.w = {weight}}, .passes = 1})};
     return conclude({.train = &set.rows, .initial = initial}, {.resume = &last}).has_diverged;
   };
@@ -137,11 +137,11 @@ BOOST_AUTO_TEST_CASE(a_cancelled_finish_is_not_done) {
 }
 
 BOOST_AUTO_TEST_CASE(a_sum_that_is_abandoned_after_its_start_has_no_answer) {
-  const auto sum = [&](const SumRequest& request) {
+  const auto sum = [&](const ReduceRequest& request) {
     int checks = 0;
-    BOOST_TEST(!answer_sum(request, spec, spec.rule(), {&set.rows}, spec.partitions(), {},
-                           [&] { return ++checks > 1; }));
-    return answer_sum(request, spec, spec.rule(), {&set.rows}, spec.partitions(), {});
+    BOOST_TEST(!answer_reduction(request, spec, spec.rule(), {&set.rows}, spec.partitions(), {},
+                                 [&] { return ++checks > 1; }));
+    return answer_reduction(request, spec, spec.rule(), {&set.rows}, spec.partitions(), {});
   };
   BOOST_TEST(conclude({&set.rows}, {.sum = sum}).is_checked);
 }
@@ -163,18 +163,18 @@ BOOST_AUTO_TEST_CASE(the_time_limit_ends_the_finish_with_a_complete_result_and_a
 BOOST_AUTO_TEST_CASE(a_finish_needs_each_sum_and_resumes_from_any_of_them) {
   spec.settings.loss = Loss::kSquaredHinge;
   spec.initial_members = {PeerId(1), PeerId(2)};
-  std::vector<SumRequest> requests;
-  const auto conclude_within = [&](std::size_t max_sums, const SumRequest* resume = nullptr) {
+  std::vector<ReduceRequest> requests;
+  const auto conclude_within = [&](std::size_t max_sums, const ReduceRequest* resume = nullptr) {
     requests.clear();
-    const auto sum = [&](const SumRequest& request) -> std::optional<SumAnswer> {
+    const auto sum = [&](const ReduceRequest& request) -> std::optional<ReduceAnswer> {
       if (requests.size() == max_sums) return std::nullopt;
       requests.push_back(request);
-      return answer_sum(request, spec, spec.rule(), {&set.rows}, spec.partitions(), {});
+      return answer_reduction(request, spec, spec.rule(), {&set.rows}, spec.partitions(), {});
     };
     return conclude({}, {.sum = sum, .resume = resume});
   };
   const double minimum = conclude_within(SIZE_MAX).objective;
-  std::vector<SumRequest> all = requests;
+  std::vector<ReduceRequest> all = requests;
   for (std::size_t done = 0; done < all.size(); ++done) {
     BOOST_TEST(skips_a_step(conclude_within(done)));
     const EvaluationReport resumed = conclude_within(SIZE_MAX, &all[done]);

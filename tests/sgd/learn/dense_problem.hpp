@@ -116,7 +116,7 @@ struct LocalProblem {
   PassResources resources{};
   std::uint64_t max_passes = 10'000;
   Bytes last_request{};
-  SumFunction sum = [this](const PassRequest& next) { return sum_partitions(next); };
+  PassFunction sum = [this](const PassRequest& next) { return sum_partitions(next); };
   /// The request of `loss`.
   PassRequest request{.loss = problem.loss,
                       .width = problem.loss == Loss::kHuber ? double{kHuberWidth} : 1.0,

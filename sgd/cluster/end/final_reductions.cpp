@@ -1,0 +1,96 @@
+#include "sgd/cluster/end/final_reductions.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace hogwild::sgd {
+
+FinalReductions::FinalReductions(RunContext& run, ReduceCollector& collector)
+    : run_(run), collector_(collector) {
+  collector.reset({run.shared_spec(), run.rule()}, ReduceOwners(run.local(), run.spec()));
+}
+
+void FinalReductions::start(ReduceRequest request, Instant now) {
+  reduction_ = {
+      .is_pass = request.kind == ReduceKind::kPass, .pass = request.passes(), .started_at = now};
+  const auto shared = std::make_shared<const ReduceRequest>(std::move(request));
+  run_.finish().note_request(shared);
+  collector_.start(shared);
+}
+
+void FinalReductions::cancel(Instant now) {
+  if (cancelled_at_) return;
+  cancelled_at_ = now;
+  run_.local().ticks().note_change();
+  stop_waiting();
+}
+
+std::optional<Wait> FinalReductions::on_tick(Instant now, RunOutbox& out) {
+  if (!reduction_) return std::nullopt;
+  if (reduction_->is_pass &&
+      run_.finish().saved_pass() >= reduction_->pass + FinishProgress::kMaxLag) {
+    // A checkpoint or another leader has got further, so Termination starts again from there.
+    run_.evaluator().cancel();
+    abandon(out);
+  } else if (should_interrupt(now)) {
+    abandon(out);
+  } else if (auto total = collector_.on_tick(run_.find_readers(), now, out)) {
+    end_reduction(std::move(total), out);
+  } else if (auto wait = find_wait()) {
+    wait->ends_by_itself = true;
+    if (!should_give_up(now)) return wait;
+    stop_waiting();
+    abandon(out);
+  }
+  return std::nullopt;
+}
+
+void FinalReductions::abandon(RunOutbox& out) {
+  collector_.cancel();
+  if (reduction_) end_reduction(std::nullopt, out);
+}
+
+void FinalReductions::end_reduction(std::optional<ReduceAnswer> total, RunOutbox& out) {
+  reduction_.reset();
+  out.events.push_back(
+      command::ContinueEvaluation{std::make_shared<std::optional<ReduceAnswer>>(std::move(total))});
+}
+
+// The clock of the member that has stopped the run may be a little ahead.
+bool FinalReductions::is_out_of_time(Instant now) const {
+  const double limit = run_.spec().settings.max_time_s;
+  return run_.stop_order()->reason == StopReason::kMaxTime ||
+         (limit > 0 && run_.elapsed_s(now) >= limit);
+}
+
+bool FinalReductions::should_interrupt(Instant now) {
+  if (reduction_->is_pass && is_out_of_time(now)) {
+    has_run_out_of_time_ = true;
+    return true;
+  }
+  const bool is_stopped = cancelled_at_ && now - *cancelled_at_ >= kInterruptedReduceTimeout;
+  if (!is_stopped && !run_.lifecycle().has_left()) return false;
+  return reduction_->is_pass || now - reduction_->started_at >= kInterruptedReduceTimeout;
+}
+
+bool FinalReductions::should_give_up(Instant now) const {
+  if (!may_wait_ || run_.lifecycle().has_left()) return true;
+  auto timeout = run_.local().options().join_timeout.value_or(kDefaultJoinTimeout);
+  // A reader that is already on its way back, as after a restart of all members, shows progress.
+  if (is_out_of_time(now)) timeout = std::min<std::chrono::nanoseconds>(timeout, kStallDelay);
+  const WaitTimer& waits = run_.local().waits();
+  return collector_.failing_time() >= timeout ||
+         (waits.current() && now - waits.progress_at() >= timeout);
+}
+
+std::optional<Wait> FinalReductions::find_wait() const {
+  const Wait own_data{Wait::Reason::kOwnData, "its data"};
+  if (collector_.lacks_reader()) return run_.find_wait_for_partitions().value_or(own_data);
+  std::vector<PeerId> failing = collector_.list_failing_members();
+  if (failing.empty()) return std::nullopt;
+  std::erase_if(failing, [this](PeerId id) { return !run_.peers().contains(id); });
+  return failing.empty() ? own_data
+                         : run_.peers().wait_for_transfer("the sums of the rows", failing);
+}
+
+}  // namespace hogwild::sgd

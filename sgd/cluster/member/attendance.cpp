@@ -1,0 +1,36 @@
+#include "sgd/cluster/member/attendance.hpp"
+
+namespace hogwild::sgd {
+
+Attendance::Attendance(std::string name, const std::vector<RunMember>& members)
+    : name_(std::move(name)) {
+  for (const RunMember& member : members) set(member);
+}
+
+void Attendance::set(const RunMember& member) {
+  const bool has_room = others_.size() + 1 < kMaxRunMembers || others_.contains(member.name);
+  if (has_room && member.name != name_) others_[member.name] = member;
+}
+
+void Attendance::note_member(PeerId id, const Peer& peer) {
+  const Heartbeat& heartbeat = peer.heartbeat;
+  if (!heartbeat.running) return;
+  set({id, peer.name, heartbeat.phase >= Phase::kConfirmed ? heartbeat.final_record_id() : 0});
+}
+
+void Attendance::drop_departed(const Peers& peers) {
+  for (const MemberView& member : peers.gone()) {
+    if (member.has_left && contains(member.id, member.name) &&
+        others_[member.name].confirmed_record == 0) {
+      others_.erase(member.name);
+    }
+  }
+}
+
+std::vector<RunMember> Attendance::others() const {
+  std::vector<RunMember> members;
+  for (const auto& [name, member] : others_) members.push_back(member);
+  return members;
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,92 @@
+#include "sgd/cluster/member/evaluator.hpp"
+
+#include <algorithm>
+#include <cassert>
+#include <cmath>
+#include <utility>
+
+#include "sgd/job/stages/conclusion.hpp"
+#include "sgd/learn/rule/update_rule.hpp"
+
+namespace hogwild::sgd {
+
+Evaluator::Evaluator(const RunSpec& spec, Instant now)
+    : spec_(spec), loss_scale_(spec.loss_scale()), scalars_(spec.layout().scalar_count(), 0) {
+  schedule_after(0, now);
+}
+
+bool Evaluator::is_due(std::uint64_t updates, Instant now) const {
+  if (is_busy() || !can_add_history_point(history_, updates)) return false;
+  if (spec_.to_epochs(updates) >= next_milestone_) return true;
+  if (spec_.settings.loss_interval.in_updates) return updates >= next_updates_;
+  // A reproducible run must not depend on the clock.
+  return !spec_.settings.is_reproducible() && now >= next_at_;
+}
+
+void Evaluator::schedule_after(std::uint64_t updates, Instant now) {
+  const Interval& interval = spec_.settings.loss_interval;
+  const double epoch = spec_.to_epochs(updates);
+  next_milestone_ = next_milestone_epoch(epoch);
+  if (spec_.settings.stops_on_test_loss())
+    next_milestone_ = std::min(next_milestone_, std::floor(epoch) + 1);
+  next_at_ = now + std::chrono::milliseconds(interval.in_updates ? 0 : interval.amount);
+  next_updates_ = updates + std::min(interval.amount, ByteReader::kMaxCounter);
+}
+
+EvaluationRequest Evaluator::begin(EvaluationKind kind, std::shared_ptr<const SumsSnapshot> sums,
+                                   double at_s) {
+  assert(!pending_);
+  pending_ = {++last_number_, kind, at_s, sums, history_.size()};
+  return {last_number_, kind == EvaluationKind::kFinal, std::move(sums)};
+}
+
+std::optional<Evaluator::Outcome> Evaluator::complete(const EvaluationReport& report) {
+  if (!pending_ || report.number != pending_->number) return std::nullopt;
+  PendingEvaluation done = std::move(*pending_);
+  pending_.reset();
+  const std::vector<std::int64_t>& scalars = done.sums->scalars;
+  const auto increase = [&](std::uint32_t cell) {
+    return static_cast<double>(scalars[cell] - scalars_[cell]);
+  };
+  HistoryPoint point = make_history_point(report, done.at_s, done.sums->updates());
+  if (const double updates = increase(SumsLayout::kUpdatesCell); updates > 0 && !report.solution) {
+    const std::uint32_t width = spec_.constants.labels.output_count();
+    double loss = 0.0;
+    double errors = 0.0;
+    for (std::uint32_t c = 0; c < width; ++c) {
+      loss += increase(SumsLayout::loss_cell(c)) * kLossUnit;
+      errors += increase(SumsLayout::errors_cell(c));
+    }
+    point.train_loss = loss_scale_ * loss / updates;
+    // Sample weights average 1 over all rows, but may exceed that between two points.
+    if (!spec_.constants.labels.is_regression())
+      point.train_accuracy = std::max(0.0, 1.0 - errors / (updates * width));
+  } else if (!history_.empty() && !report.solution) {
+    point.train_loss = history_.back().train_loss;
+    point.train_accuracy = history_.back().train_accuracy;
+  }
+  return Outcome{done.kind, point, std::move(done.sums), history_.size() != done.rows};
+}
+
+bool Evaluator::append(HistoryPoint point, std::vector<std::int64_t> scalars, RunOutbox& out) {
+  if (history_.size() >= kMaxHistoryPoints) return false;
+  // Members that resumed from checkpoints disagree on when the run began.
+  if (!history_.empty()) point.t_seconds = std::max(point.t_seconds, history_.back().t_seconds);
+  history_.push_back(point);
+  scalars_ = std::move(scalars);
+  out.events.push_back(notice::HistoryChanged{});
+  return true;
+}
+
+void Evaluator::drop_finished_point() {
+  if (!history_.empty() && history_.back().exact_passes > 0) history_.pop_back();
+}
+
+void Evaluator::set_history(std::vector<HistoryPoint> history, std::vector<std::int64_t> scalars,
+                            Instant now) {
+  history_ = std::move(history);
+  scalars_ = std::move(scalars);
+  schedule_after(history_.empty() ? 0 : history_.back().updates, now);
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,104 @@
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "sgd/cluster/messages/outbox.hpp"
+#include "sgd/cluster/messages/snapshot.hpp"
+#include "sgd/job/run_spec.hpp"
+#include "sgd/learn/metrics/history.hpp"
+#include "sgd/learn/rule/sums_layout.hpp"
+
+namespace hogwild::sgd {
+
+/// The purpose of an evaluation, which also determines the state that is evaluated.
+enum class EvaluationKind : std::uint8_t {
+  kPeriodic,  ///< The current state during training, for a new history row.
+  kEndOfSgd,  ///< The final state, before the exact finish changes its model.
+  kFinal,     ///< The final state, on the training set too.
+};
+
+/// Holds a run's evaluation history, and schedules the next evaluation. It only creates requests
+/// and processes reports; the caller of Run computes the metrics.
+///
+/// Every member keeps a copy of the history, so that any member can take over from the leader. At
+/// most one evaluation is in progress at a time.
+///
+/// Thread safety: network thread only.
+class Evaluator {
+ public:
+  /// `spec` must outlive this object.
+  Evaluator(const RunSpec& spec, Instant now);
+
+  /// Returns true if a state with `updates` updates should be evaluated now. Evaluations are due
+  /// after each --loss-interval and at fixed epochs (0.1, 0.2, 0.5, 1, 2, …), or after every epoch
+  /// if the test loss can stop the run. Returns false while an evaluation is in progress, or if the
+  /// history has no capacity for the row.
+  [[nodiscard]] bool is_due(std::uint64_t updates, Instant now) const;
+  /// Schedules the next evaluation relative to an evaluation at `updates` and `now`. Any
+  /// evaluations that were due earlier are skipped.
+  void schedule_after(std::uint64_t updates, Instant now);
+
+  /// Returns true if an evaluation is in progress.
+  [[nodiscard]] bool is_busy() const { return pending_.has_value(); }
+  /// Returns true if the evaluation in progress has the EvaluationRequest::number `number`.
+  [[nodiscard]] bool is_busy_with(std::uint64_t number) const {
+    return pending_ && pending_->number == number;
+  }
+  /// Starts an evaluation of `sums` and returns the request for the caller to carry out. `at_s` is
+  /// the time since the start of the run, for the history row.
+  /// REQUIRES: !is_busy().
+  [[nodiscard]] EvaluationRequest begin(EvaluationKind kind,
+                                        std::shared_ptr<const SumsSnapshot> sums, double at_s);
+
+  /// Gives up the evaluation in progress, so that its report is ignored.
+  void cancel() { pending_.reset(); }
+
+  /// The result of a completed evaluation.
+  struct Outcome {
+    EvaluationKind kind;
+    HistoryPoint point;  ///< The history row, which complete() has not appended.
+    std::shared_ptr<const SumsSnapshot> sums;  ///< The state that was evaluated.
+    bool is_superseded;  ///< True if the history changed during the evaluation.
+  };
+  /// Completes the evaluation in progress, and combines `report` with the training loss since the
+  /// last history row. Returns nothing if `report` belongs to a different request.
+  [[nodiscard]] std::optional<Outcome> complete(const EvaluationReport& report);
+
+  /// Returns the run's evaluations so far, oldest first.
+  [[nodiscard]] const std::vector<HistoryPoint>& history() const { return history_; }
+  /// Appends `point` to the history, and adds a HistoryChanged notice to `out`. `scalars` are the
+  /// state's counters (SumsSnapshot::scalars) at that point, from which the next point's training
+  /// loss is measured. Returns false if the history is full.
+  bool append(HistoryPoint point, std::vector<std::int64_t> scalars, RunOutbox& out);
+  /// Removes the point of the finished model, if there is one, because the run will end anew.
+  void drop_finished_point();
+  /// Replaces the history and reschedules the next evaluation. `scalars` are the state's counters
+  /// at the last row.
+  void set_history(std::vector<HistoryPoint> history, std::vector<std::int64_t> scalars,
+                   Instant now);
+
+ private:
+  struct PendingEvaluation {
+    std::uint64_t number;
+    EvaluationKind kind;
+    double at_s;
+    std::shared_ptr<const SumsSnapshot> sums;
+    std::size_t rows;  ///< The size of the history when the evaluation began.
+  };
+
+  const RunSpec& spec_;
+  double loss_scale_;
+  double next_milestone_ = 0;  ///< In epochs; see next_milestone_epoch().
+  Instant next_at_{};
+  std::uint64_t next_updates_ = 0;
+  /// Starts at the run id, so that a late report from another run matches no request.
+  std::uint64_t last_number_ = spec_.id.bits;
+  std::optional<PendingEvaluation> pending_;
+  std::vector<HistoryPoint> history_;
+  std::vector<std::int64_t> scalars_;  ///< The state's counters at the last history row.
+};
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,44 @@
+#pragma once
+
+#include <memory>
+
+#include "sgd/job/stages/reduction.hpp"
+
+namespace hogwild::sgd {
+
+/// The progress of the exact finish, as far as one member knows it.
+///
+/// The *saved request* is the latest ReduceRequest from which the solver can resume. It is part of
+/// the run's state: checkpoints and snapshots hold it, a new leader continues from it, and its
+/// weights are the model so far. A line search also tries poor weights, so a request is saved only
+/// when the next request says that the solver has accepted them.
+class FinishProgress {
+ public:
+  /// A member that is this many passes behind another fetches that member's saved request.
+  static constexpr std::uint64_t kMaxLag = 3;
+
+  /// Records a request that this member has made or answered.
+  void note_request(std::shared_ptr<const ReduceRequest> request) {
+    const bool is_pass = request->kind == ReduceKind::kPass;
+    if (!is_pass && !request->model->is_cancelled) save(request);
+    if (is_pass && last_ && last_->pass && request->pass->progress.accepted_pass == last_->passes())
+      save(last_);
+    last_ = std::move(request);
+  }
+  /// Saves `request`, unless it is null or the saved request is further on.
+  void save(std::shared_ptr<const ReduceRequest> request) {
+    if (request && request->passes() > saved_pass()) saved_ = std::move(request);
+  }
+
+  /// Returns the saved request, or null before the solver's first step.
+  [[nodiscard]] const std::shared_ptr<const ReduceRequest>& saved() const { return saved_; }
+  [[nodiscard]] std::uint64_t saved_pass() const { return saved_ ? saved_->passes() : 0; }
+  /// Returns the last pass that this member has worked on, or 0.
+  [[nodiscard]] std::uint64_t last_pass() const { return last_ ? last_->passes() : 0; }
+
+ private:
+  std::shared_ptr<const ReduceRequest> last_;
+  std::shared_ptr<const ReduceRequest> saved_;
+};
+
+}  // namespace hogwild::sgd

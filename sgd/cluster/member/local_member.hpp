@@ -1,0 +1,159 @@
+#pragma once
+
+#include <algorithm>
+#include <cassert>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <random>
+#include <string>
+#include <utility>
+
+#include "sgd/cluster/member/lifecycle.hpp"
+#include "sgd/cluster/member/peers.hpp"
+#include "sgd/job/data_summary.hpp"
+#include "sgd/job/local_data.hpp"
+#include "sgd/job/run_spec.hpp"
+#include "sgd/learn/rule/weights.hpp"
+
+namespace hogwild::sgd {
+
+/// The configuration of one node for Run, which comes from its command line.
+struct RunOptions {
+  RunSettings settings;  ///< The settings of the run, if this node creates it.
+  /// The settings that the user gave. This node refuses to join a run with different values.
+  SettingValues explicit_settings;
+  /// True if the node has seeds (--join), and so creates no run until it has met one of them.
+  bool must_meet_peer = false;
+  bool is_trainer = true;  ///< False if this member only replicates the state.
+  /// True if the user named training data for this member, even if they turn out to be empty.
+  bool names_training_data = true;
+  double rate_limit = 0;  ///< The maximum number of updates per second; 0 if the user gave none.
+  /// The capacity of the log of deltas that are kept for retransmission.
+  std::size_t delta_log_bytes = std::size_t{64} << 20U;
+  /// The number of origins without a live owner that stay active; see Replica. Their deltas can
+  /// still be retransmitted, so it exceeds the number of members that may be cut off at once.
+  std::size_t max_ended_origins = 512;
+  std::string name{};          ///< This member's name.
+  std::uint64_t name_key = 0;  ///< A hash of this member's name, which selects its rows.
+  /// The rate limit for all TCP transfers to other members; 0 means no limit.
+  double donor_bytes_per_second = 0;
+  /// The maximum size of a chunk that this member serves.
+  std::size_t chunk_bytes = kMaxChunkBytes;
+  /// The most bytes that one call copies, encodes or decodes on the network thread, which takes a
+  /// few milliseconds. Larger states are copied in slices, and coded in a RunJob.
+  std::size_t max_inline_bytes = std::size_t{1} << 20U;
+  /// The time without progress after which this member gives up a wait (--join-timeout).
+  std::optional<std::chrono::nanoseconds> join_timeout{};
+  bool keeps_serving = false;  ///< True if this member stays after the run (--on-finish serve).
+  bool waits_for_job = false;  ///< True if `join_timeout` applies only in a run.
+  ReadingRules reading{};      ///< Those of the job that this member states.
+  bool reads_by_job = false;  ///< True if this member reads its rows only after a LoadRows command.
+
+  /// Returns true if this member is meant to train on rows of its own.
+  [[nodiscard]] bool brings_rows() const { return is_trainer && names_training_data; }
+  /// Returns true if this member's options define a job, so that it may create a run. Any other
+  /// member is a *joiner*, whose options are only checked against the job.
+  [[nodiscard]] bool states_job() const {
+    return brings_rows() && (!must_meet_peer || explicit_settings.contains("expect"));
+  }
+};
+
+/// The parts of this member that outlive any one run: its options, its data, its lifecycle and its
+/// table of peers. Run and all of its steps share one instance.
+///
+/// Thread safety: network thread only.
+class LocalMember {
+ public:
+  /// `start_time` is the start of the process, as Unix time in milliseconds. `seed` initializes all
+  /// random choices, and must differ between members.
+  LocalMember(RunOptions options, PeerId id, std::uint64_t start_time, std::uint64_t seed,
+              Instant now)
+      : id_(id),
+        start_time_(start_time),
+        options_(std::move(options)),
+        random_(seed),
+        ticks_(now),
+        lifecycle_(ticks_, now) {
+    set_job(std::nullopt);
+  }
+  LocalMember(const LocalMember&) = delete;
+  LocalMember& operator=(const LocalMember&) = delete;
+
+  [[nodiscard]] PeerId id() const { return id_; }
+  [[nodiscard]] std::uint64_t start_time() const { return start_time_; }
+  /// Returns true if the process of the member `id`, described by `peer`, started before this one.
+  [[nodiscard]] bool is_younger_than(PeerId id, const Peer& peer) const {
+    return std::pair(peer.start_time, id) < std::pair(start_time_, id_);
+  }
+  [[nodiscard]] const RunOptions& options() const { return options_; }
+  /// Returns the description of the loaded data, or null until loading has finished.
+  [[nodiscard]] const std::shared_ptr<const LocalData>& data() const { return data_; }
+  /// Replaces that description. The first one completes settings() and job().
+  void set_data(LocalData data);
+  /// Adds `command`, which the caller of Run answers with new data, to `out`.
+  /// REQUIRES: !awaits_data().
+  void request_data(RunEvent command, RunOutbox& out);
+  /// Drops the data, and requests them anew by `rules`. REQUIRES: !awaits_data(), and no run.
+  void load_rows(ReadingRules rules, RunOutbox& out);
+  /// Returns the ReadingRules::key of the last load_rows(), if there was one.
+  [[nodiscard]] std::optional<std::uint64_t> reading_key() const {
+    return rules_ ? std::optional(rules_->key) : std::nullopt;
+  }
+  /// Returns true from request_data() until set_data().
+  [[nodiscard]] bool awaits_data() const { return awaits_data_; }
+  /// Adds `job` to `out`. Its completion is an input, so a tick follows it.
+  void start_job(RunJob job, RunOutbox& out);
+  /// Records that a long task is getting on, so that no member gives up its wait for that task.
+  void note_progress(Instant now);
+  /// Returns the number of calls to note_progress().
+  [[nodiscard]] std::uint64_t progress() const { return progress_; }
+  /// Returns the shard of the member `id`, if any. REQUIRES: it is a live peer, or this member with
+  /// data.
+  [[nodiscard]] std::optional<ShardKey> find_shard(PeerId id) const {
+    assert(id == id_ ? data_ != nullptr : peers_.contains(id));
+    return id == id_ ? data_->shard : peers_.find(id)->heartbeat.shard;
+  }
+  /// Returns the settings of a run that this member creates, before apply_defaults().
+  [[nodiscard]] const RunSettings& settings() const { return settings_; }
+  /// Returns the job that this member states. For a joiner, returns what it requires of a job.
+  [[nodiscard]] const JobStatement& job() const { return job_; }
+  /// Makes this joiner state `job`, as if its command line had those options. Returns false, and
+  /// changes nothing, if it lacks the rows or another input of that job.
+  bool try_inherit_job(JobStatement job);
+
+  [[nodiscard]] Lifecycle& lifecycle() { return lifecycle_; }
+  [[nodiscard]] const Lifecycle& lifecycle() const { return lifecycle_; }
+  [[nodiscard]] Peers& peers() { return peers_; }
+  [[nodiscard]] const Peers& peers() const { return peers_; }
+  [[nodiscard]] TickSchedule& ticks() { return ticks_; }
+  [[nodiscard]] const TickSchedule& ticks() const { return ticks_; }
+  [[nodiscard]] WaitTimer& waits() { return waits_; }
+  [[nodiscard]] const WaitTimer& waits() const { return waits_; }
+  /// Returns the protocol's intervals and timeouts, adapted to the cluster's size and delays.
+  [[nodiscard]] const Timeouts& timeouts() const { return peers_.timeouts(); }
+  [[nodiscard]] std::mt19937_64& random() { return random_; }
+  /// Returns a random, nonzero id for a new run or origin.
+  [[nodiscard]] std::uint64_t generate_id() { return std::max<std::uint64_t>(random_(), 1); }
+
+ private:
+  void set_job(const std::optional<JobData>& data);
+
+  PeerId id_;
+  std::uint64_t start_time_;
+  RunOptions options_;
+  RunSettings settings_ = options_.settings;
+  JobStatement job_;
+  std::optional<JobData> job_data_;
+  std::shared_ptr<const LocalData> data_;
+  std::optional<ReadingRules> rules_;
+  bool awaits_data_ = false;
+  std::uint64_t progress_ = 0;
+  Peers peers_;
+  std::mt19937_64 random_;
+  TickSchedule ticks_;
+  WaitTimer waits_{options_.join_timeout};
+  Lifecycle lifecycle_;
+};
+
+}  // namespace hogwild::sgd

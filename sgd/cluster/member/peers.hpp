@@ -1,0 +1,212 @@
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <random>
+#include <ranges>
+#include <vector>
+
+#include "sgd/base/ids.hpp"
+#include "sgd/base/rates.hpp"
+#include "sgd/cluster/member/leader.hpp"
+#include "sgd/cluster/member/timeouts.hpp"
+#include "sgd/cluster/member/wait.hpp"
+#include "sgd/cluster/messages/snapshot.hpp"
+#include "sgd/job/run_spec.hpp"
+#include "sgd/replica/wire.hpp"
+
+namespace hogwild::sgd {
+
+/// The membership protocol's information about one other member, as passed to Run::set_members().
+struct MemberView {
+  PeerId id = 0;
+  /// The start of the member's process, as Unix time in milliseconds.
+  std::uint64_t start_time = 0;
+  /// A hash of the member's name. It selects the member's rows in synchronous runs and with
+  /// --split.
+  std::uint64_t name_key = 0;
+  /// True if the member was declared dead only for its silence, so it may just be partitioned.
+  bool is_lost = false;
+  /// True if the member has left the cluster, or has been removed from it.
+  bool has_left = false;
+  std::string name{};
+  bool has_failed = false;  ///< True if the member has left because of an error or a refusal.
+};
+
+/// The protocol state that this member tracks for one other live member.
+struct Peer {
+  std::uint64_t start_time = 0;  ///< The start of the process, as Unix time in milliseconds.
+  std::uint64_t name_key = 0;    ///< A hash of the peer's name, which selects its rows.
+  std::string name;
+  Instant joined_at{};  ///< The time at which this member learned of the peer.
+  bool has_heartbeat = false;
+  /// The newest heartbeat, without its history rows and version vector. It has no sections until
+  /// `has_heartbeat` is true.
+  Heartbeat heartbeat;
+  /// The deltas that the peer is known to have, collected from heartbeats and acks.
+  std::map<OriginId, VersionVectorEntry> version_vector;
+  Instant last_heartbeat_at{};
+  Instant last_active_at{};  ///< When the peer last reported work on a leader's task.
+  /// The arrival of the first heartbeat that named a run.
+  std::optional<Instant> first_seen_in_run_at;
+  /// The start of the current series of failed TCP requests.
+  std::optional<Instant> failing_since;
+  Instant retry_at{};  ///< Until this time, the peer's heartbeats cause no attempt to join its run.
+  /// The shortest round-trip time that was measured to the peer.
+  std::chrono::nanoseconds best_round_trip = std::chrono::nanoseconds::max();
+  /// The sequence number for which the peer awaits an Ack; 0 if there is none.
+  std::uint64_t requested_ack = 0;
+  /// The number of ack requests sent since the peer's last ack or heartbeat.
+  std::uint32_t unanswered_requests = 0;
+  /// Limits the deltas per second that are retransmitted to the peer. A correct peer needs fewer.
+  TokenBucket retransmit_limit{10'000, 2'000};
+
+  /// Returns the sequence number up to which the peer is known to have all deltas of `origin`.
+  [[nodiscard]] std::uint64_t cumulative_ack(OriginId origin) const;
+  /// Returns true if the peer is known to have at least one delta of `origin` in `ranges`.
+  [[nodiscard]] bool has_any_delta(OriginId origin, std::span<const SeqRange> ranges) const;
+  /// Records that the peer has all deltas of `origin` up to `seq`.
+  void acknowledge(OriginId origin, std::uint64_t seq);
+};
+
+/// The maximum number of witnesses. A member's witnesses are the few peers whose acknowledgements
+/// it uses for flow control and congestion control, so that the cost is independent of cluster
+/// size.
+inline constexpr std::size_t kMaxWitnesses = 8;
+
+/// The table of the other live members, with their newest heartbeats. It also remembers members
+/// that fell silent, measures round-trip times, and chooses which peer to send a request to.
+/// Iteration yields (PeerId, Peer) pairs in the order of the ids.
+///
+/// Thread safety: network thread only.
+class Peers {
+ public:
+  /// The members that a call to set_members() added and removed.
+  struct Changes {
+    std::vector<PeerId> joined;
+    std::map<PeerId, Peer> departed;
+  };
+  /// Replaces the set of other members by `members`, which lists live, lost and departed members.
+  /// Returns the members that joined and departed.
+  Changes set_members(const std::vector<MemberView>& members, Instant now);
+  /// Records that this member has entered `run`.
+  /// REQUIRES: `initial_members` is sorted.
+  void enter_run(RunId run, std::vector<PeerId> initial_members);
+  /// Records that this process has been suspended until `now`. Heartbeats that have waited for it
+  /// say nothing about the network's delays.
+  void note_stall(Instant now) { stalled_until_ = now; }
+  [[nodiscard]] Instant stalled_until() const { return stalled_until_; }
+  /// Forgets all live members, because this member has left the cluster.
+  void drop_all();
+  /// Stores a heartbeat from `from` and measures the round-trip time from it. Returns false, and
+  /// stores nothing, if a newer heartbeat arrived recently.
+  /// REQUIRES: contains(from).
+  bool record_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now);
+
+  [[nodiscard]] auto begin() const { return live_.begin(); }
+  [[nodiscard]] auto end() const { return live_.end(); }
+  [[nodiscard]] std::size_t size() const { return live_.size(); }
+  [[nodiscard]] bool empty() const { return live_.empty(); }
+  [[nodiscard]] bool contains(PeerId id) const { return live_.contains(id); }
+  /// Returns the live member `id`, or null if there is none.
+  [[nodiscard]] const Peer* find(PeerId id) const;
+  /// Returns the live member `id` for modification, or null if there is none.
+  [[nodiscard]] Peer* find(PeerId id);
+
+  /// Returns the live member of this run that publishes deltas as `origin`, or 0 if there is none.
+  [[nodiscard]] PeerId find_owner(OriginId origin) const;
+  /// Returns the timeouts, which are adapted to the cluster's size and its round-trip times.
+  [[nodiscard]] const Timeouts& timeouts() const { return timeouts_; }
+  /// Returns true if the last heartbeat of `peer` is less than 2 seconds old (more under load).
+  [[nodiscard]] bool is_fresh(const Peer& peer, Instant now) const;
+
+  /// Returns true if the newest heartbeat of `peer` names the run that this member is in.
+  [[nodiscard]] bool is_in_run(const Peer& peer) const {
+    return run_ != 0 && peer.has_heartbeat && peer.heartbeat.run == run_;
+  }
+  /// Returns a view of the (PeerId, Peer) pairs of the peers that are in this member's run or are
+  /// joining it.
+  [[nodiscard]] auto in_run() const {
+    return live_ |
+           std::views::filter([this](const auto& entry) { return is_in_run(entry.second); });
+  }
+  /// Returns the newest heartbeat of member `id`, or null unless it is alive and in this run.
+  [[nodiscard]] const Heartbeat* find_heartbeat(PeerId id) const;
+  /// Returns the running section of that heartbeat, or null unless `id` holds the state of this
+  /// run.
+  [[nodiscard]] const RunningSection* find_running(PeerId id) const;
+  /// Returns true if member `id` is one of the run's initial members but has not yet reported that
+  /// it holds the run's state.
+  [[nodiscard]] bool is_missing_initial_member(PeerId id, const Peer& peer) const;
+  /// Returns the ids of the peers for which `predicate(peer)` is true.
+  [[nodiscard]] std::vector<PeerId> filter(auto&& predicate) const {
+    std::vector<PeerId> found;
+    for (const auto& [id, peer] : live_) {
+      if (predicate(peer)) found.push_back(id);
+    }
+    return found;
+  }
+  /// Returns up to `count` peers for which `predicate(peer_id, peer)` is true. The search starts
+  /// after `id` and wraps around, treating the member ids as a ring.
+  [[nodiscard]] std::vector<PeerId> successors(PeerId id, std::size_t count,
+                                               auto&& predicate) const {
+    std::vector<PeerId> found;
+    auto next = live_.upper_bound(id);
+    for (std::size_t seen = 0; seen < live_.size() && found.size() < count; ++seen, ++next) {
+      if (next == live_.end()) next = live_.begin();
+      if (predicate(next->first, next->second)) found.push_back(next->first);
+    }
+    return found;
+  }
+  /// Returns the ids of the peers in this member's run for which `predicate(peer)` is true.
+  [[nodiscard]] std::vector<PeerId> filter_in_run(auto&& predicate) const {
+    return filter([&](const Peer& peer) { return is_in_run(peer) && predicate(peer); });
+  }
+  /// Returns true if `predicate(peer)` is true for any peer in this member's run.
+  [[nodiscard]] bool any_in_run(auto&& predicate) const {
+    return std::ranges::any_of(in_run() | std::views::values, predicate);
+  }
+  /// Returns the lost and the departed members of the last call to set_members().
+  [[nodiscard]] const std::vector<MemberView>& gone() const { return gone_; }
+  /// Returns the name of the last member that announced `shard`, or "" if none did.
+  [[nodiscard]] std::string find_shard_holder(const ShardKey& shard) const;
+  /// Returns the names of the live members `ids` as a phrase, such as "a, b, c and 4 others".
+  [[nodiscard]] std::string format_names(const std::vector<PeerId>& ids) const;
+  /// Returns the wait for `object` from one of the live members `donors`.
+  [[nodiscard]] Wait wait_for_transfer(const std::string& object,
+                                       const std::vector<PeerId>& donors) const;
+
+  /// Chooses a random member of `candidates` to send a request to, or returns 0 if the list is
+  /// empty. It prefers peers whose last request did not fail, and among them peers with a recent
+  /// heartbeat.
+  [[nodiscard]] PeerId choose_source(std::vector<PeerId> candidates, std::mt19937_64& random) const;
+  /// Records the success or failure of a TCP request to `from`. After a failure, attempts to join
+  /// that peer's run back off by a quarter of the time for which its requests have been failing.
+  void record_response(PeerId from, bool is_success, Instant now);
+  /// Returns true if the member that publishes as `origin` is alive and has a recent heartbeat.
+  [[nodiscard]] bool has_fresh_owner(OriginId origin, Instant now) const;
+
+  /// Counts a rejected message.
+  void record_rejection(Rejection reason);
+  /// Returns the number of rejected messages from all members since the process started, by reason.
+  [[nodiscard]] const RejectionCounts& rejections() const { return rejections_; }
+
+ private:
+  void measure_round_trip(Peer& peer, const Heartbeat& heartbeat, Instant now);
+
+  std::map<PeerId, Peer> live_;
+  /// The live member that announces each origin in its heartbeats.
+  std::map<OriginId, PeerId> owners_;
+  Timeouts timeouts_;
+  Instant stalled_until_{};
+  std::vector<MemberView> gone_;
+  std::map<ShardKey, std::string> shard_holders_;
+  RunId run_ = 0;
+  std::vector<PeerId> initial_members_;  ///< Sorted.
+  RejectionCounts rejections_{};
+};
+
+}  // namespace hogwild::sgd

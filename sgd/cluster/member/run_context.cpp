@@ -1,0 +1,354 @@
+#include "sgd/cluster/member/run_context.hpp"
+
+#include <algorithm>
+#include <cassert>
+#include <iterator>
+#include <limits>
+#include <utility>
+
+#include "sgd/job/repeated_work.hpp"
+#include "sgd/sampling/partition_sampler.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+// --expect only says when a run starts. The fingerprint adds the rows of all shards.
+std::uint64_t compute_job_key(const RunSpec& spec) {
+  JobStatement job = spec.job;
+  job.erase("expect");
+  return hash_job(job) ^ spec.constants.train_fingerprint;
+}
+
+bool is_reader(const Heartbeat& heartbeat) {
+  return heartbeat.phase >= Phase::kTraining && heartbeat.has_train();
+}
+
+}  // namespace
+
+PreparedRun prepare_run(Snapshot snapshot, OriginId origin, std::size_t delta_log_bytes) {
+  auto spec = std::make_shared<const RunSpec>(std::move(snapshot.spec));
+  auto replica = std::make_unique<Replica>(
+      spec->id, origin, spec->layout(), delta_log_bytes,
+      spec->settings.is_sync() ? ApplyMode::kOnCommit : ApplyMode::kImmediate,
+      BlockCounts(spec->block_count()));
+  const bool is_installed = replica->install(snapshot.state.replica);
+  assert(is_installed);
+  snapshot.state.replica.sums.sums = std::vector<std::int32_t>();
+  auto rule = std::make_shared<const UpdateRule>(spec->rule());
+  return {std::move(spec), std::move(rule), std::move(replica), std::move(snapshot.state)};
+}
+
+RunContext::RunContext(LocalMember& local, PreparedRun& run, SnapshotSource source, Instant now)
+    : local_(local),
+      spec_(run.spec),
+      rule_(run.rule),
+      job_key_(compute_job_key(*spec_)),
+      replica_(std::move(run.replica)),
+      evaluator_(*spec_, now),
+      attendance_(local.options().name, run.state.members),
+      entered_at_(now),
+      created_at_(now - std::chrono::duration_cast<std::chrono::nanoseconds>(
+                            std::chrono::duration<double>(run.state.elapsed_s))),
+      start_(created_at_) {
+  StateSnapshot& state = run.state;
+  if (source == SnapshotSource::kCheckpoint) {
+    resumed_ = {updates(), state.final_record.has_value(), now};
+    // The leader may have evaluated a newer state than the checkpoint contains.
+    std::erase_if(state.history,
+                  [this](const HistoryPoint& point) { return point.updates > updates(); });
+  }
+  evaluator_.set_history(std::move(state.history), state.replica.sums.scalars, now);
+  if (!state.final_record) evaluator_.drop_finished_point();
+}
+
+// ── Partitions ──
+
+std::vector<PeerId> RunContext::find_readers() const {
+  auto readers = peers().filter_in_run([](const Peer& peer) { return is_reader(peer.heartbeat); });
+  if (can_train()) readers.push_back(local_.id());
+  return readers;
+}
+
+std::vector<ShardKey> RunContext::find_missing_shards() const {
+  if (spec_->constants.shards.empty()) return {};
+  std::vector<ShardKey> present;
+  if (can_train()) present.push_back(*local_.data()->shard);
+  for (const auto& [id, peer] : peers().in_run()) {
+    if (is_reader(peer.heartbeat) && peer.heartbeat.shard) present.push_back(*peer.heartbeat.shard);
+  }
+  std::ranges::sort(present);
+  std::vector<ShardKey> missing;
+  std::ranges::set_difference(spec_->constants.shards, present, std::back_inserter(missing));
+  return missing;
+}
+
+std::optional<std::uint64_t> RunContext::rows_missing() const {
+  if (spec_->constants.shards.empty()) return std::nullopt;
+  std::uint64_t rows = 0;
+  for (const ShardKey& shard : find_missing_shards()) rows += shard.rows;
+  return rows;
+}
+
+std::optional<Wait> RunContext::find_wait_for_partitions() const {
+  std::vector<ShardKey> missing = find_missing_shards();
+  if (missing.empty()) return find_wait_for_rows();
+  if (will_train() && !can_train())
+    return Wait{Wait::Reason::kOwnData, "its data", /*ends_by_itself=*/true};
+  std::vector<PeerId> loading;
+  for (const auto& [id, peer] : peers().in_run()) {
+    if (std::erase(missing, peer.heartbeat.shard) > 0) loading.push_back(id);
+  }
+  if (missing.empty())
+    return Wait{Wait::Reason::kPeers, peers().format_names(loading) + " to load its data"};
+  const std::string holder = peers().find_shard_holder(missing.front());
+  std::string text = "a node with the shard of " +
+                     (holder.empty() ? std::to_string(missing.front().rows) + " rows" : holder);
+  if (missing.size() > 1) text += ", and for " + std::to_string(missing.size() - 1) + " more";
+  return Wait{Wait::Reason::kTrainingRows, std::move(text)};
+}
+
+std::vector<ShardResult> RunContext::list_shards(bool has_given_up) const {
+  const std::vector<ShardKey>& shards = spec_->constants.shards;
+  if (shards.empty()) return {};
+  const auto epochs = PartitionSampler::count_epochs(partitions_, replica_->block_counts());
+  const auto gone = has_given_up && !lifecycle().is_interrupted() ? find_missing_shards()
+                                                                  : std::vector<ShardKey>();
+  std::vector<ShardResult> results;
+  for (std::size_t i = 0; i < shards.size(); ++i) {
+    const bool is_local = local_.data()->shard == shards[i];
+    results.push_back(
+        {.shard = shards[i],
+         .holder = is_local ? local_.options().name : peers().find_shard_holder(shards[i]),
+         .epochs = epochs[i],
+         .is_missing = std::ranges::binary_search(gone, shards[i])});
+  }
+  return results;
+}
+
+// ── The leader's tasks ──
+
+LeaderRanking RunContext::ranking(Instant seen_since) const {
+  std::uint64_t max_seen = updates();
+  for (const auto& [id, peer] : peers().in_run()) {
+    if (const auto& running = peer.heartbeat.running)
+      max_seen = std::max(max_seen, running->updates);
+  }
+  const std::optional<PeerId> coordinator = mode_->coordinator();
+  const std::optional<FinalRecord>& record = final_record();
+  const bool has_stopped = phase() >= Phase::kStopped;
+  const auto compute_rank = [&](PeerId id, std::uint64_t start_time, std::uint64_t updates,
+                                bool has_test, bool has_train, bool is_small) {
+    return LeaderRank{.is_not_record_author = record && record->leader != id,
+                      .is_unable = has_stopped && !has_train,
+                      .lacks_memory = has_stopped && is_small,
+                      .is_behind = has_stopped && is_clearly_ahead(max_seen, updates),
+                      .is_missing_test = !has_test,
+                      .is_missing_train = !has_train,
+                      .is_not_coordinator = coordinator && *coordinator != id,
+                      .start_time = start_time,
+                      .id = id};
+  };
+  LeaderRanking ranking(compute_rank(local_.id(), local_.start_time(), updates(), can_evaluate(),
+                                     can_train(), lacks_memory()));
+  for (const auto& [id, peer] : peers().in_run()) {
+    const Heartbeat& heartbeat = peer.heartbeat;
+    if (!heartbeat.running || peer.last_heartbeat_at < seen_since) continue;
+    ranking.add(compute_rank(id, peer.start_time, heartbeat.running->updates, heartbeat.has_test,
+                             heartbeat.has_train(), heartbeat.running->lacks_memory),
+                peer.last_active_at);
+  }
+  return ranking;
+}
+
+bool RunContext::try_take_task(Instant now, RunOutbox& out) {
+  takeover_timer_.restart(lifecycle().state_since());  // Each state has tasks of its own.
+  const LeaderRanking current = ranking();
+  if (!takeover_timer_.try_take_task(current, current.has_equal_data(), timeouts().leader_timeout(),
+                                     now)) {
+    return false;
+  }
+  if (current.members_ahead() > 0 &&
+      std::exchange(bypassed_leader_, current.leader()) != current.leader()) {
+    out.events.push_back(notice::LeaderBypassed{bypassed_leader_});
+  }
+  return true;
+}
+
+// ── Stopping ──
+
+void RunContext::request_stop(StopReason reason, Instant now, RunOutbox& out, std::string note) {
+  assert(note.size() <= StopOrder::kMaxNoteBytes);
+  if (stop_order()) return;
+  lifecycle().adopt_stop({updates(), local_.id(), reason, std::move(note)}, now, out);
+}
+
+void RunContext::check_overflow(Instant now, RunOutbox& out) {
+  const SharedSums& sums = replica_->sums();
+  if (const std::int64_t index = sums.overflowed_index(); index >= 0 && !stop_order()) {
+    const std::size_t rank = static_cast<std::size_t>(index) / sums.layout().outputs();
+    out.events.push_back(notice::SumOverflowed{spec_->constants.feature_ids[rank]});
+    request_stop(StopReason::kOverflow, now, out);
+  }
+  if (sums.updates() > ByteReader::kMaxCounter / 2) request_stop(StopReason::kOverflow, now, out);
+}
+
+// ── Copies and evaluations ──
+
+std::shared_ptr<const SumsSnapshot> RunContext::try_copy_sums() {
+  SharedSums& sums = replica_->sums();
+  if (auto copy = last_copy_.lock(); copy && last_copy_digest_ == sums.digest()) return copy;
+  auto snapshot = sums.try_snapshot(local_.options().max_inline_bytes);
+  if (!snapshot) return nullptr;
+  auto copy = std::make_shared<const SumsSnapshot>(std::move(*snapshot));
+  last_copy_ = copy;
+  last_copy_digest_ = sums.digest();
+  return copy;
+}
+
+void RunContext::begin_evaluation(EvaluationKind kind, Instant now, RunOutbox& out) {
+  assert(!is_evaluating());
+  wanted_evaluation_ = kind;
+  continue_evaluation(now, out);
+}
+
+void RunContext::continue_evaluation(Instant now, RunOutbox& out) {
+  if (!wanted_evaluation_) return;
+  const EvaluationKind kind = *wanted_evaluation_;
+  auto sums = try_copy_sums();
+  if (!sums) return local_.ticks().wake_at(now);
+  wanted_evaluation_.reset();
+  const double at_s = kind == EvaluationKind::kPeriodic ? elapsed_s(now) : stopped_at_s();
+  EvaluationRequest request = evaluator_.begin(kind, std::move(sums), at_s);
+  request.skips_finish = lifecycle().is_interrupted();
+  request.lacks_memory = lacks_memory();
+  out.events.push_back(command::Evaluate{std::move(request), finish_.saved()});
+}
+
+std::vector<PeerId> RunContext::find_members_ahead_in_finish() const {
+  if (final_record()) return {};
+  // A member with tasks needs no transfer, because its next task will say what to save.
+  const std::uint64_t known = std::max(finish_.saved_pass(), finish_.last_pass());
+  return peers().filter_in_run([&](const Peer& peer) {
+    return peer.heartbeat.saved_pass() >= known + FinishProgress::kMaxLag;
+  });
+}
+
+// ── Time ──
+
+double RunContext::elapsed_s(Instant now) const {
+  return updates() == 0 ? 0 : seconds_between(start_, now);
+}
+
+void RunContext::note_stopped(Instant time) {
+  if (!stopped_at_s_) stopped_at_s_ = elapsed_s(time);
+}
+
+// ── Queries ──
+
+bool RunContext::has_final_state() const {
+  return final_record() && final_record()->applied_hash == replica_->applied_hash() &&
+         final_record()->digest == replica_->digest();
+}
+
+bool RunContext::has_encoded_rows() const {
+  return local_.data() && local_.data()->encoding_key == encoding_key_;
+}
+
+bool RunContext::will_train() const {
+  return local_.options().is_trainer && local_.data() && local_.data()->has_train;
+}
+
+std::optional<Wait> RunContext::find_wait_for_rows() const {
+  const auto has_train = [](const Peer& peer) { return peer.heartbeat.has_train(); };
+  if (will_train() || peers().any_in_run(has_train)) return std::nullopt;
+  const auto loading = peers().filter([this](const Peer& peer) {
+    const RowState rows = peer.heartbeat.rows;
+    return rows == RowState::kLoading || (rows == RowState::kEncoding && peers().is_in_run(peer));
+  });
+  if (loading.empty())
+    return Wait{Wait::Reason::kTrainingRows, "a node with training data, see --train"};
+  return Wait{Wait::Reason::kPeers, peers().format_names(loading) + " to load its data"};
+}
+
+bool RunContext::is_lost_member_expected() const {
+  return std::ranges::any_of(peers().gone(), [this](const MemberView& member) {
+    return member.is_lost && attendance_.contains(member.id, member.name);
+  });
+}
+
+bool RunContext::can_evaluate() const {
+  return local_.data() && local_.data()->has_test && has_encoded_rows();
+}
+
+bool RunContext::is_waiting_for_initial_members(Instant now) const {
+  return phase() == Phase::kTraining &&
+         now - created_at_ < timeouts().extended(kInitialMemberTimeout);
+}
+
+bool RunContext::is_trainer(PeerId id, const Peer& peer, Instant now) const {
+  if (peers().is_in_run(peer) && peer.heartbeat.phase == Phase::kTraining) {
+    return peer.heartbeat.has_train();
+  }
+  return is_waiting_for_initial_members(now) && peers().is_missing_initial_member(id, peer);
+}
+
+bool RunContext::must_finish_epoch() const {
+  return spec_->settings.divides_rows() &&
+         static_cast<double>(replica_->block_counts().progress().epoch + 1) <=
+             spec_->settings.epochs;
+}
+
+std::uint64_t RunContext::repeated_updates() const {
+  return estimate_repeated_updates(*spec_, replica_->block_counts(), updates());
+}
+
+double RunContext::max_updates() const {
+  const double limit =
+      must_finish_epoch() ? static_cast<double>(spec_->settings.updates) : spec_->max_updates();
+  return limit > 0.0 ? limit + static_cast<double>(repeated_updates())
+                     : std::numeric_limits<double>::infinity();
+}
+
+JobProgress RunContext::progress(Instant now) const {
+  return {.updates = updates() - repeated_updates(),
+          .elapsed_s = updates() > 0 ? elapsed_s(now) : 0,  // A slow start must not end the run.
+          .must_finish_epoch = must_finish_epoch()};
+}
+
+bool RunContext::is_acknowledged_by_all() const {
+  return !peers().any_in_run([this](const Peer& peer) {
+    return peer.cumulative_ack(replica_->self()) < replica_->last_seq();
+  });
+}
+
+// Deltas that no live member has are lost for good, and are not counted.
+std::uint64_t RunContext::divergence() const {
+  std::uint64_t sum = 0;
+  for (const Gap& gap : replica_->gaps()) {
+    const auto has_some = [&](const Peer& peer) {
+      return peer.has_any_delta(gap.origin, gap.missing);
+    };
+    const bool is_recoverable = peers().find_owner(gap.origin) != 0 || peers().any_in_run(has_some);
+    if (is_recoverable) sum += gap.count;
+  }
+  return sum;
+}
+
+std::uint64_t RunContext::lag() const {
+  std::vector<std::uint64_t> lags;
+  const auto knows_this_origin = [this](PeerId, const Peer& peer) {
+    return peers().is_in_run(peer) && peer.version_vector.contains(replica_->self());
+  };
+  for (const PeerId id : peers().successors(local_.id(), kMaxWitnesses, knows_this_origin)) {
+    const VersionVectorEntry& entry = peers().find(id)->version_vector.at(replica_->self());
+    std::uint64_t received = entry.cumulative_ack;
+    for (const SeqRange& range : entry.selective_acks) received += range.last - range.first + 1;
+    lags.push_back(replica_->last_seq() - std::min(received, replica_->last_seq()));
+  }
+  if (lags.empty()) return 0;
+  const auto middle = lags.begin() + static_cast<std::ptrdiff_t>(lags.size() / 2);
+  std::ranges::nth_element(lags, middle);
+  return *middle;
+}
+
+}  // namespace hogwild::sgd

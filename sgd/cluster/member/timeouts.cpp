@@ -1,0 +1,66 @@
+#include "sgd/cluster/member/timeouts.hpp"
+
+#include <algorithm>
+
+namespace hogwild::sgd {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// A leader is replaced when this many consecutive heartbeats are lost or show no activity.
+constexpr int kHeartbeatsPerLeaderTimeout = 6;
+/// A tick looks at every member, so ticks become rarer in step with heartbeats.
+constexpr int kTicksPerHeartbeat = 20;
+
+template <typename Samples>
+auto median(Samples samples) {
+  const auto middle = samples.begin() + samples.size() / 2;
+  std::ranges::nth_element(samples, middle);
+  return *middle;
+}
+
+}  // namespace
+
+void Timeouts::add_round_trip(Duration measured, Duration best) {
+  round_trips_[next_sample_] = std::clamp<Duration>(measured, 0s, kMaxRoundTrip);
+  queueing_delays_[next_sample_] = std::clamp<Duration>(measured - best, 0s, kMaxRoundTrip);
+  next_sample_ = (next_sample_ + 1) % kSampleCount;
+  round_trip_ = median(round_trips_);
+  queueing_delay_ = median(queueing_delays_);
+}
+
+Timeouts::Duration Timeouts::leader_heartbeat_interval() const {
+  return std::max<Duration>(kMinHeartbeatInterval, per_member(kHeartbeatIntervalPerMember));
+}
+
+Timeouts::Duration Timeouts::heartbeat_interval() const {
+  return std::max(leader_heartbeat_interval(), 2 * queueing_delay_);
+}
+
+// The interval is quadratic in the cluster's size. With 10 members it can reach the minimum, and
+// with 100 members it equals the regular interval.
+Timeouts::Duration Timeouts::fast_heartbeat_interval(Duration minimum) const {
+  const Duration interval = std::max(
+      {minimum, per_member(per_member(kFastHeartbeatIntervalPerPair)), 2 * queueing_delay_});
+  return std::min(interval, heartbeat_interval());
+}
+
+Timeouts::Duration Timeouts::tick_interval() const {
+  return heartbeat_interval() / kTicksPerHeartbeat;
+}
+
+Timeouts::Duration Timeouts::broadcast_interval(Duration minimum) const {
+  if (member_count_ == 1) return minimum;
+  return std::max({minimum, per_member(kBroadcastIntervalPerMember), 2 * queueing_delay_});
+}
+
+Timeouts::Duration Timeouts::retry_interval() const {
+  return std::max<Duration>({kMinRetryInterval, heartbeat_interval() / 5, 2 * round_trip_});
+}
+
+Timeouts::Duration Timeouts::leader_timeout() const {
+  return std::max<Duration>(kMinLeaderTimeout,
+                            kHeartbeatsPerLeaderTimeout * heartbeat_interval() + round_trip_);
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,179 @@
+#pragma once
+
+// The events that Run passes to its caller, in the order in which they must be handled. The caller
+// must carry out each command. A notice only informs, and goes to the log.
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "sgd/base/ids.hpp"
+#include "sgd/job/data_summary.hpp"
+#include "sgd/job/stages/reduction.hpp"
+#include "sgd/job/statement.hpp"
+
+namespace hogwild::sgd {
+
+/// The statistics of one committed synchronous round, as this member observed it.
+struct RoundSummary {
+  std::uint64_t round = 0;
+  std::uint64_t contributors = 0;  ///< The number of members whose deltas the round committed.
+  std::uint64_t updates = 0;       ///< The number of updates that the round committed.
+  double seconds = 0;              ///< The time since the previous commit.
+};
+
+/// The source of the snapshot from which a member enters a run.
+enum class SnapshotSource : std::uint8_t {
+  kNewRun,      ///< This member created the run.
+  kCheckpoint,  ///< This member resumes the run from --state.
+  kDonor,       ///< Another member sent the snapshot.
+};
+
+namespace command {
+
+/// Read the local rows by `rules`, dropping any earlier ones, then call Run::on_data_loaded().
+struct LoadRows {
+  ReadingRules rules;
+};
+/// Compute the DataSummary of exactly these `segments` of the text, or of the local shard as
+/// `recipe` converts it. Then call Run::on_data_loaded().
+struct ComputeStatistics {
+  std::vector<std::uint32_t> segments;  ///< Ascending positions in LocalData::segment_bytes.
+  SharedRecipe recipe{};
+};
+/// Encode the local rows by the run's constants, then call Run::on_data_loaded().
+struct EncodeRows {};
+/// Download the run's rows (Run::fetch_data()), then call Run::on_data_loaded().
+struct ObtainRows {};
+/// Start the workers, and call Run::drive_workers() until they have exited.
+struct StartWorkers {};
+/// Stop the workers, then call Run::on_workers_stopped().
+struct StopWorkers {};
+/// Compute the metrics that `request` asks for, then call Run::on_evaluated(). Pass each sum that a
+/// final evaluation needs to Run::start_reduction(); see StepwiseEvaluation.
+struct Evaluate {
+  EvaluationRequest request;
+  std::shared_ptr<const ReduceRequest> resume{};  ///< See EvaluationOptions::resume.
+};
+/// Continue the final evaluation with the result of Run::start_reduction().
+struct ContinueEvaluation {
+  std::shared_ptr<std::optional<ReduceAnswer>> total;  ///< Never null. The caller may move from it.
+};
+/// Call `compute` with the local rows on another thread, and then `on_done`, even after a failure.
+struct ComputeReduction {
+  std::function<void(const JobRows&, const FinishOptions&)> compute;
+  std::function<void(Instant now)> on_done;
+};
+/// Write the model, which is final now.
+struct ExportModel {};
+/// Leave the cluster, because this node's options or data conflict with the run.
+struct LeaveRefused {
+  std::string reason;  ///< May quote class names, which are user data.
+};
+/// Leave the cluster, because the workers computed a value that is too large.
+struct LeaveOverflowed {};
+/// Leave the cluster, because a wait has shown no progress for RunOptions::join_timeout.
+struct LeaveTimedOut {
+  std::string reason;
+};
+
+}  // namespace command
+
+namespace notice {
+
+/// All members that stated the job are gone before its run began, so this joiner states it.
+struct JobInherited {};
+/// This member now holds the spec and the state of a run.
+struct RunEntered {
+  SnapshotSource source;
+};
+/// This member gives up its run for `winner`, another run of the same job.
+struct RunAbandoned {
+  RunId winner;
+};
+/// `peer` is in a run with other data or settings, which has no effect on this member's run.
+struct RunIgnored {
+  RunId run;
+  PeerId peer;
+};
+/// No live member has training rows.
+struct DataMissing {
+  RunId run;  ///< 0 if there is no run yet.
+};
+/// `peer` is gone, and so are the `rows` of its shard.
+struct ShardLost {
+  PeerId peer;
+  std::uint64_t rows;
+};
+/// The evaluation history has a new row, or was replaced.
+struct HistoryChanged {};
+/// `peer` has ordered the run to stop.
+struct StopOrdered {
+  PeerId peer;
+  std::string reason;
+};
+/// This member holds the final state, whose record `leader` created.
+struct StateConfirmed {
+  PeerId leader;
+};
+/// Retransmission by `source` failed, so this member fetches a snapshot.
+struct FellBehind {
+  PeerId source;
+};
+/// This member does a task that `leader` left undone.
+struct LeaderBypassed {
+  PeerId leader;
+};
+/// This many of this member's `deltas` are lost for good.
+struct WorkLost {
+  std::uint64_t deltas;
+};
+/// `peer` has the same deltas but different sums, which means a bug or faulty hardware.
+struct DigestMismatch {
+  PeerId peer;
+};
+/// An object from `source` does not decode. If `source` is this member, it does not encode.
+struct InvalidObject {
+  PeerId source;
+  const char* kind;  ///< For example "snapshot".
+};
+/// The gradient sum of the feature with the 0-based id `feature` overflowed.
+struct SumOverflowed {
+  std::uint32_t feature;
+};
+/// A synchronous round was committed.
+struct RoundCommitted {
+  RoundSummary summary{};
+};
+/// `coordinator` now coordinates the synchronous rounds.
+struct CoordinatorChanged {
+  PeerId coordinator;
+  std::uint64_t term;
+  std::string reason;
+};
+/// The synchronous rounds have lost their `coordinator`.
+struct CoordinatorLost {
+  PeerId coordinator;
+  std::string reason;
+};
+
+}  // namespace notice
+
+/// A command or a notice from Run to its caller.
+using RunEvent =
+    std::variant<command::LoadRows, command::ComputeStatistics, command::EncodeRows,
+                 command::ObtainRows, command::StartWorkers, command::StopWorkers,
+                 command::Evaluate, command::ContinueEvaluation, command::ComputeReduction,
+                 command::ExportModel, command::LeaveRefused, command::LeaveOverflowed,
+                 command::LeaveTimedOut, notice::JobInherited, notice::RunEntered,
+                 notice::RunAbandoned, notice::RunIgnored, notice::DataMissing, notice::ShardLost,
+                 notice::HistoryChanged, notice::StopOrdered, notice::StateConfirmed,
+                 notice::FellBehind, notice::LeaderBypassed, notice::WorkLost,
+                 notice::DigestMismatch, notice::InvalidObject, notice::SumOverflowed,
+                 notice::RoundCommitted, notice::CoordinatorChanged, notice::CoordinatorLost>;
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,126 @@
+#include "sgd/cluster/messages/heartbeat.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "sgd/learn/rule/update_rule.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+constexpr std::size_t kMaxRangesPerOrigin = 64;
+constexpr std::size_t kMaxRecentRows = 16;
+
+}  // namespace
+
+/// Encodes or decodes one of a list of ascending ranges, as its distance from `end` and its length.
+/// `end` is the last number of the previous range, and is advanced to the end of this range.
+static void code(Codec& codec, SeqRange& range, std::uint64_t& end) {
+  std::uint64_t distance = range.first - end;
+  std::uint64_t length = range.last - range.first;
+  codec.counter(distance, length);
+  codec.check([&] { return distance > 0 && end <= ByteReader::kMaxCounter; });
+  if (codec.is_reading()) range = {end + distance, end + distance + length};
+  end = range.last;
+}
+
+void code(Codec& codec, VersionVectorEntry& entry, std::size_t max_ranges) {
+  codec.fixed(entry.origin);
+  codec.counter(entry.cumulative_ack);
+  std::uint64_t end = entry.cumulative_ack;
+  codec.list(entry.selective_acks, max_ranges, end);
+}
+
+void code(Codec& codec, Nack& nack) {
+  codec.tag(MessageType::kNack);
+  codec.fixed(nack.run, nack.origin);
+  std::uint64_t end = 0;
+  codec.list(nack.missing, kMaxRangesPerOrigin, end);
+}
+
+void code(Codec& codec, Ack& ack) {
+  codec.tag(MessageType::kAck);
+  codec.fixed(ack.run, ack.origin);
+  codec.counter(ack.seq);
+  codec.flags(ack.is_request);
+  codec.check([&] { return ack.origin != 0; });
+}
+
+void code(Codec& codec, StopOrder& stop) {
+  codec.counter(stop.updates);
+  codec.fixed(stop.peer);
+  codec.bounded(stop.reason, StopReason::kRequested);
+  codec.array(stop.note, StopOrder::kMaxNoteBytes);
+}
+
+static void code(Codec& codec, WaitingSection& waiting) {
+  codec.flags(waiting.has_checkpoint, waiting.has_seeds);
+}
+
+static void code(Codec& codec, RunningSection& running) {
+  codec.fixed(running.origin, running.applied_hash, running.digest);
+  codec.flags(running.has_workers, running.lacks_memory, running.rate_limit);
+  if (running.rate_limit) codec.fixed(*running.rate_limit);
+  codec.counter(running.updates, running.last_seq, running.rate, running.first_epoch,
+                running.history_size);
+  codec.list(running.recent_rows, std::min<std::uint64_t>(kMaxRecentRows, running.history_size));
+  codec.list(running.version_vector, ByteReader::kMaxCounter, kMaxRangesPerOrigin);
+  codec.check([&] { return running.origin != 0 && running.rate_limit.value_or(1) > 0; });
+}
+
+static void code(Codec& codec, EndingSection& ending) {
+  code(codec, ending.stop);
+  codec.flags(ending.is_barrier_complete, ending.is_finish_cancelled);
+  codec.counter(ending.finish_pass, ending.saved_pass);
+  codec.fixed(ending.final_record_id);
+}
+
+bool Heartbeat::fits_phase() const {
+  if ((run == 0) != (phase == Phase::kNoRun)) return false;
+  if (phase < Phase::kTraining) return waiting && !running && !ending;
+  return !waiting && running && (ending || phase == Phase::kTraining);
+}
+
+void code(Codec& codec, Heartbeat& heartbeat) {
+  codec.tag(MessageType::kHeartbeat);
+  codec.counter(heartbeat.number, heartbeat.sent_us, heartbeat.echo_us, heartbeat.progress);
+  codec.bounded(heartbeat.phase, Phase::kDone);
+  codec.bounded(heartbeat.rows, RowState::kReady);
+  codec.bounded(heartbeat.speed, UINT32_MAX);
+  codec.fixed(heartbeat.run, heartbeat.job_key, heartbeat.reading_key);
+  code_job(codec, heartbeat.job);
+  codec.flags(heartbeat.has_test, heartbeat.has_leader_task, heartbeat.is_leaving,
+              heartbeat.knows_receiver_leaves, heartbeat.has_answer);
+  codec.flags(heartbeat.shard, heartbeat.waiting, heartbeat.running, heartbeat.ending);
+  if (heartbeat.shard) code(codec, *heartbeat.shard);
+  if (heartbeat.waiting) code(codec, *heartbeat.waiting);
+  if (heartbeat.running) code(codec, *heartbeat.running);
+  if (heartbeat.ending) code(codec, *heartbeat.ending);
+  codec.check([&] { return heartbeat.fits_phase(); });
+}
+
+std::vector<Bytes> encode_heartbeat(const Heartbeat& complete) {
+  if (Bytes bytes = encode(complete); bytes.size() <= kMaxPayloadBytes || !complete.running)
+    return {std::move(bytes)};
+  Heartbeat heartbeat = complete;
+  std::vector<VersionVectorEntry> version_vector =
+      std::exchange(heartbeat.running->version_vector, {});
+  const std::size_t header_bytes =
+      encode(heartbeat).size() + 1;  // the count may take a second byte
+  std::vector<Bytes> fragments;
+  std::size_t size = header_bytes;
+  for (VersionVectorEntry& entry : version_vector) {
+    const std::size_t entry_bytes = encode(entry, kMaxRangesPerOrigin).size();
+    if (size > header_bytes && size + entry_bytes > kMaxPayloadBytes) {
+      fragments.push_back(encode(heartbeat));
+      heartbeat.running->version_vector.clear();
+      size = header_bytes;
+    }
+    heartbeat.running->version_vector.push_back(std::move(entry));
+    size += entry_bytes;
+  }
+  fragments.push_back(encode(heartbeat));
+  return fragments;
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,216 @@
+#pragma once
+
+// sgd/cluster/messages/ defines the messages that the members of a run exchange, and the output of
+// one step of the protocol. It holds only values and their wire encoding, and no protocol logic.
+//
+// * heartbeat.hpp: Heartbeat, the UDP message in which a member repeats its whole protocol state.
+//   Ack and Nack acknowledge deltas and request their retransmission.
+// * round_messages.hpp: RoundCommit and RoundReport, the UDP messages of synchronous rounds.
+// * snapshot.hpp: the large messages that travel over TCP. Snapshot is a whole run, for joiners and
+//   checkpoints. FinalRecord names the result of a run, and RunReport carries it. ReduceTask
+//   asks a member for its part of a sum over all partitions.
+// * outbox.hpp: RunOutbox, in which Run returns datagrams, TCP requests and events to its caller.
+// * events.hpp: those events, which are commands and notices.
+//
+// Deltas, which carry the training updates, are defined in sgd/replica/delta.hpp.
+//
+// Each message has one code() function that both encodes and decodes it (sgd/base/codec.hpp).
+// Decoding checks sizes and ranges, because any field may come from a faulty member.
+// docs/protocol.md describes when each message is sent.
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "sgd/base/ids.hpp"
+#include "sgd/job/run_spec.hpp"
+#include "sgd/job/stages/stop_rule.hpp"
+#include "sgd/learn/metrics/history.hpp"
+#include "sgd/replica/replica.hpp"
+
+namespace hogwild::sgd {
+
+/// The stage that a member has reached in its run, as far as it concerns the other members.
+/// sgd/cluster/member/lifecycle.hpp has the finer states and the transitions.
+enum class Phase : std::uint8_t {
+  kNoRun = 0,      ///< Waits for members, for data, or for a member that has a run.
+  kJoining = 1,    ///< Waits for a snapshot. Other members keep the later deltas for it.
+  kTraining = 2,   ///< Holds the state. Trains, or only applies deltas if it has no data.
+  kStopped = 3,    ///< Has published its last delta.
+  kConfirmed = 4,  ///< Holds exactly the state that the final record names.
+  kDone = 5,       ///< Knows that all live members have confirmed, or has stopped waiting for them.
+};
+
+/// Returns true if `updates` exceeds 1.25 × `other_updates` + 1,000. When two runs or states
+/// compete, the margin prevents slightly outdated counts from deciding which one wins.
+[[nodiscard]] inline bool is_clearly_ahead(std::uint64_t updates, std::uint64_t other_updates) {
+  return static_cast<double>(updates) > 1.25 * static_cast<double>(other_updates) + 1000;
+}
+
+/// An instruction to all members to stop training, which spreads through heartbeats. If several
+/// members issue an order, all members adopt the order with the smallest (updates, peer).
+struct StopOrder {
+  std::uint64_t updates = 0;  ///< The run's update count when the order was issued.
+  PeerId peer = 0;            ///< The member that issued the order.
+  StopReason reason = StopReason::kEpochs;
+  std::string note{};  ///< For kRequested, the words of the user; at most kMaxNoteBytes.
+
+  static constexpr std::size_t kMaxNoteBytes = 200;
+  /// Returns the reason as logs and reports show it.
+  [[nodiscard]] std::string text() const {
+    return reason == StopReason::kRequested ? note : std::string(to_string(reason));
+  }
+  /// Returns true if this order takes precedence over `other`.
+  [[nodiscard]] bool is_before(const StopOrder& other) const {
+    return std::pair(updates, peer) < std::pair(other.updates, other.peer);
+  }
+  friend bool operator==(const StopOrder&, const StopOrder&) = default;
+};
+
+/// Says how far a member is from training on rows.
+enum class RowState : std::uint8_t {
+  kNone,      ///< Has no training rows, and its user has named none.
+  kLoading,   ///< Loads the training data that its user has named.
+  kEmpty,     ///< Has loaded these data, but has no rows for the job.
+  kEncoding,  ///< Converts its rows to the feature order of its run.
+  kReady,     ///< Has rows, and is willing to train on them.
+};
+
+/// The section of a Heartbeat from a member that holds no run yet.
+struct WaitingSection {
+  bool has_checkpoint = false;  ///< True if the sender is about to resume a checkpoint.
+  bool has_seeds = false;       ///< True if the sender has --join.
+};
+
+/// The section of a Heartbeat from a member that holds the state of a run.
+struct RunningSection {
+  OriginId origin = 0;        ///< The id under which the sender publishes deltas. Never 0.
+  bool has_workers = false;   ///< True if the sender's workers run, so that more deltas may follow.
+  bool lacks_memory = false;  ///< See RunContext::lacks_memory().
+  std::uint64_t updates = 0;  ///< The updates of all members in the sender's replica.
+  std::uint64_t last_seq = 0;          ///< The sequence number of the sender's last delta.
+  std::uint64_t rate = 0;              ///< The sender's recent updates per second; 0 if unknown.
+  std::optional<double> rate_limit{};  ///< See RowFeeder::rate_limit().
+  std::uint64_t first_epoch = 0;       ///< The first epoch in which the sender owns rows.
+  std::uint64_t applied_hash = 0;      ///< See Replica::applied_hash().
+  std::uint64_t digest = 0;            ///< See Replica::digest().
+  std::uint64_t history_size = 0;      ///< The number of rows in the evaluation history.
+  std::vector<HistoryPoint> recent_rows{};  ///< The last few of these rows.
+  /// The deltas that the sender has received, for a subset of the origins; see
+  /// Run::send_heartbeat_to().
+  std::vector<VersionVectorEntry> version_vector{};
+};
+
+/// The section of a Heartbeat from a member that knows of an order to stop its run.
+struct EndingSection {
+  StopOrder stop{};  ///< The earliest order that the sender knows.
+  /// In kStopped, true if the sender knows that all live members have stopped with the same deltas.
+  /// In kDone, true if all live members have confirmed the final state. Receivers trust this flag,
+  /// so a broken link between two members does not delay the end of the run.
+  bool is_barrier_complete = false;
+  bool is_finish_cancelled = false;   ///< See FinalReductions::cancel().
+  std::uint64_t finish_pass = 0;      ///< See FinishProgress::last_pass().
+  std::uint64_t saved_pass = 0;       ///< See FinishProgress::saved_pass().
+  std::uint64_t final_record_id = 0;  ///< FinalRecord::id(), or 0 without a final record.
+};
+
+/// The UDP message in which a member periodically sends its protocol state to every other member.
+/// It is a header, and the sections that its phase allows. It carries state and no events, so the
+/// next heartbeat makes up for a lost heartbeat. Timeouts::heartbeat_interval() gives the period.
+struct Heartbeat {
+  /// Increases with each heartbeat. Fragments of one heartbeat share it.
+  std::uint64_t number = 0;
+  std::uint64_t sent_us = 0;  ///< The sender's clock, as returned by to_timestamp().
+  /// The latest `sent_us` from the receiver, plus the time since the sender received it. The
+  /// receiver subtracts this value from its clock to get the round-trip time. 0 if the sender has
+  /// had no heartbeat from the receiver.
+  std::uint64_t echo_us = 0;
+  std::uint64_t progress = 0;  ///< See LocalMember::progress().
+  Phase phase = Phase::kNoRun;
+  RunId run = 0;  ///< The run that the sender is in or is joining; 0 in kNoRun.
+  /// RunContext::job_key(), or before kTraining the hash of the job that the sender accepts, or 0.
+  std::uint64_t job_key = 0;
+  std::uint64_t reading_key = 0;  ///< ReadingRules::key of the sender's run, or else of its `job`.
+  /// The job that the sender states, if any. Empty in a run.
+  JobStatement job{};
+  RowState rows = RowState::kNone;
+  std::optional<ShardKey> shard{};  ///< The partition that only the sender can read, if any.
+  std::uint32_t speed = 0;          ///< See LocalData::speed.
+  bool has_test = false;            ///< True if the sender has test rows to evaluate the model on.
+  /// True if the sender is creating, evaluating or finishing the run, or is waiting to take over
+  /// the finishing. Members behind it in the ranking then do not take over
+  /// (sgd/cluster/member/leader.hpp).
+  bool has_leader_task = false;
+  bool is_leaving = false;             ///< True if the sender is about to leave the cluster.
+  bool knows_receiver_leaves = false;  ///< True if the sender has seen the receiver's `is_leaving`.
+  /// True if the sender has ended the receiver's task of a sum, and has not been asked since.
+  bool has_answer = false;
+
+  std::optional<WaitingSection> waiting{};  ///< Present exactly before kTraining.
+  std::optional<RunningSection> running{};  ///< Present exactly from kTraining on.
+  /// Present from kStopped on, and in kTraining while the workers obey a stop order.
+  std::optional<EndingSection> ending{};
+
+  /// Returns true if the run and the sections are those that the phase requires.
+  [[nodiscard]] bool fits_phase() const;
+  [[nodiscard]] bool has_train() const { return rows == RowState::kReady; }
+  [[nodiscard]] bool states_job() const { return waiting && !is_leaving && !job.empty(); }
+  [[nodiscard]] bool has_checkpoint() const { return waiting && waiting->has_checkpoint; }
+  /// Returns the id under which the sender publishes deltas, or 0 if it holds no run.
+  [[nodiscard]] OriginId origin() const { return running ? running->origin : 0; }
+  [[nodiscard]] std::uint64_t saved_pass() const { return ending ? ending->saved_pass : 0; }
+  /// Returns the FinalRecord::id() of the sender's final record, or 0 if it has none.
+  [[nodiscard]] std::uint64_t final_record_id() const {
+    return ending ? ending->final_record_id : 0;
+  }
+  /// Returns true if the sender has confirmed that it holds the run's final state, as named by the
+  /// FinalRecord whose id() is `record_id`.
+  [[nodiscard]] bool has_confirmed(std::uint64_t record_id) const {
+    return phase >= Phase::kConfirmed && final_record_id() == record_id;
+  }
+};
+
+/// Returns `time` in microseconds, modulo the range of Heartbeat::sent_us.
+[[nodiscard]] inline std::uint64_t to_timestamp(Instant time) {
+  const auto count = std::chrono::floor<std::chrono::microseconds>(time.time_since_epoch()).count();
+  return static_cast<std::uint64_t>(count) % ByteReader::kMaxCounter;
+}
+
+/// Encodes `heartbeat` as datagrams of at most kMaxPayloadBytes bytes. A long version vector is
+/// split over several datagrams, each of which decodes as a complete Heartbeat.
+[[nodiscard]] std::vector<Bytes> encode_heartbeat(const Heartbeat& heartbeat);
+
+/// A negative acknowledgement, which asks the receiver to retransmit lost deltas (datagrams of
+/// model changes) of one origin (the process that published them).
+struct Nack {
+  RunId run = 0;
+  OriginId origin = 0;
+  std::vector<SeqRange> missing;  ///< The sequence numbers to retransmit, in ascending order.
+};
+
+/// A cumulative acknowledgement that the sender has all deltas (datagrams of model changes) that
+/// the process `origin` published up to sequence number `seq`, or a request for such an
+/// acknowledgement. SendWindow uses it for flow control.
+struct Ack {
+  RunId run = 0;
+  OriginId origin = 0;
+  std::uint64_t seq = 0;
+  bool is_request = false;  ///< True if the receiver should acknowledge as soon as it has `seq`.
+};
+
+/// Encodes or decodes a message, depending on the direction of `codec`.
+void code(Codec& codec, Heartbeat& heartbeat);
+/// Encodes or decodes `ack`, depending on the direction of `codec`.
+void code(Codec& codec, Ack& ack);
+/// Encodes or decodes `nack`, depending on the direction of `codec`.
+void code(Codec& codec, Nack& nack);
+/// Encodes or decodes `entry`, depending on the direction of `codec`. Decoding rejects more than
+/// `max_ranges` selective acks.
+void code(Codec& codec, VersionVectorEntry& entry, std::size_t max_ranges);
+/// Encodes or decodes `stop`, depending on the direction of `codec`.
+void code(Codec& codec, StopOrder& stop);
+
+}  // namespace hogwild::sgd

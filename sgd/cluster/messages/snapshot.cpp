@@ -1,0 +1,284 @@
+#include "sgd/cluster/messages/snapshot.hpp"
+
+#include <algorithm>
+#include <cmath>
+
+#include "sgd/base/mix64.hpp"
+#include "sgd/data/dataset/labels.hpp"
+#include "sgd/learn/rule/update_rule.hpp"
+#include "sgd/model/model_file.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+constexpr std::size_t kMaxMemberNameBytes = 63;
+
+/// Returns true if the per-label arrays of `metrics` have the sizes that the run's labels imply.
+bool matches_labels(const Metrics& metrics, const RunSpec& spec) {
+  if (spec.constants.labels.is_regression()) {
+    return metrics.labels.empty() && metrics.unseen.empty() && metrics.confusion.empty();
+  }
+  const std::uint32_t outputs = spec.constants.labels.output_count();
+  const std::size_t labels = (outputs == 1 ? 2 : outputs) + metrics.unseen.size();
+  return metrics.labels.size() == labels &&
+         (metrics.confusion.empty() || metrics.confusion.size() == labels * labels) &&
+         std::ranges::all_of(metrics.unseen, [](float label) { return std::isfinite(label); });
+}
+
+bool has_valid_size(const std::vector<ProbabilityBin>& bins) {
+  return bins.empty() || bins.size() == kProbabilityBinEdges.size();
+}
+
+/// One entry of MetricSums::unseen, as it is sent.
+struct UnseenCount {
+  float label;
+  std::uint32_t predicted;
+  double weight;
+};
+
+}  // namespace
+
+std::uint64_t FinalRecord::id() const {
+  const std::uint64_t hash =
+      mix64(run.bits ^ mix64(leader.bits ^ mix64(applied_hash ^ mix64(digest))));
+  const bool is_finished = result.solution && !result.solution->is_cancelled;
+  return (hash >> 2U) | 1U | (is_finished ? 0 : kUnfinishedBit) |
+         (result.is_checked ? 0 : kUncheckedBit);
+}
+
+std::uint64_t FinalRecord::missing_rows() const {
+  std::uint64_t rows = 0;
+  for (const ShardResult& shard : shards) rows += shard.is_missing ? shard.shard.rows : 0;
+  return rows;
+}
+
+// These functions are static, because Codec would not find them in an unnamed namespace.
+
+static void code(Codec& codec, WeightedValue& score) {
+  codec.fixed(score.value, score.weight);
+  codec.check([&] { return !std::isnan(score.value) && score.weight > 0; });
+}
+
+static void code(Codec& codec, MetricSums& sums, const LabelEncoding& encoding) {
+  const MetricSums empty = MetricSums::create(encoding.labels.size(), encoding.is_multilabel);
+  codec.counter(sums.rows);
+  if (sums.rows == 0) return;
+  if (codec.is_reading()) sums.is_multilabel = empty.is_multilabel;
+  codec.fixed(sums.weight, sums.loss, sums.correct, sums.log_loss, sums.log_loss_weight,
+              sums.absolute_error, sums.squared_error, sums.target_mean, sums.target_scatter);
+  codec.raw(sums.labels, empty.labels.size());
+  codec.raw(sums.confusion, empty.confusion.size());
+  for (auto& scores : sums.scores) codec.list(scores, MetricSums::kMaxSummaryScores);
+  codec.array(sums.probability_bins, kProbabilityBinEdges.size());
+  codec.check([&] { return sums.weight > 0 && has_valid_size(sums.probability_bins); });
+  std::vector<UnseenCount> unseen;
+  for (const auto& [key, weight] : sums.unseen) unseen.push_back({key.first, key.second, weight});
+  codec.array(unseen, Codec::kAnySize);
+  for (const UnseenCount& count : unseen) {
+    codec.check([&] { return std::isfinite(count.label) && count.predicted < sums.labels.size(); });
+    if (codec.is_reading() && codec.ok())
+      sums.unseen[{count.label, count.predicted}] = count.weight;
+  }
+}
+
+static void code(Codec& codec, ColumnShare& column) {
+  codec.array(column.name, Codec::kAnySize);
+  codec.fixed(column.share);
+}
+
+static void code(Codec& codec, Metrics& metrics, const RunSpec& spec) {
+  codec.counter(metrics.rows);
+  if (metrics.rows == 0) return;
+  codec.flags(metrics.is_multilabel);
+  codec.array(metrics.labels, Codec::kAnySize);
+  codec.array(metrics.unseen, Codec::kAnySize);
+  codec.array(metrics.confusion, kMaxConfusionClasses * kMaxConfusionClasses);
+  codec.fixed(metrics.roc_auc, metrics.average_precision, metrics.log_loss, metrics.regression.rmse,
+              metrics.regression.mae, metrics.regression.r2, metrics.regression.mean_rmse,
+              metrics.weight, metrics.correct, metrics.mean_loss);
+  codec.array(metrics.probability_bins, kProbabilityBinEdges.size());
+  codec.check([&] { return has_valid_size(metrics.probability_bins); });
+  codec.array(metrics.predictions, kMaxSampledPredictions);
+  codec.check([&] { return matches_labels(metrics, spec); });
+}
+
+static void code(Codec& codec, Solution& solution, const RunSpec& spec) {
+  Weights& weights = solution.weights;
+  codec.raw(weights.w, spec.layout().sum_count());
+  codec.raw(weights.bias, spec.layout().outputs());
+  codec.raw(weights.subgradient, spec.settings.l1 > 0 ? spec.layout().sum_count() : 0);
+  codec.fixed(weights.unit, solution.lambda_ratio);
+  codec.counter(solution.passes);
+  codec.flags(solution.gap, solution.has_converged, solution.is_cancelled,
+              solution.is_lambda_at_bound);
+  if (solution.gap) codec.fixed(*solution.gap);
+  codec.check([&] {
+    const auto is_finite = [](double value) { return std::isfinite(value); };
+    const auto is_subgradient = [](float value) { return std::abs(value) <= 1; };
+    return std::ranges::all_of(weights.w, is_finite) &&
+           std::ranges::all_of(weights.bias, is_finite) &&
+           std::ranges::all_of(weights.subgradient, is_subgradient) && weights.unit > 0 &&
+           is_finite(weights.unit) && solution.gap.value_or(0) >= 0 &&
+           solution.gap.value_or(0) < 1 && is_storable_lambda(spec.final_lambda(&solution));
+  });
+}
+
+template <typename Record>
+static void code(Codec& codec, std::shared_ptr<const Record>& shared, const auto&... context) {
+  if (codec.is_reading()) shared = std::make_shared<Record>();
+  code(codec, const_cast<Record&>(*shared), context...);  // A writing Codec only reads it.
+}
+
+void code(Codec& codec, EvaluationReport& result, const RunSpec& spec) {
+  codec.fixed(result.test_loss, result.test_accuracy, result.objective, result.micro_f1,
+              result.macro_f1, result.test_rmse, result.test_r2, result.train_loss,
+              result.train_accuracy, result.train_rmse);
+  bool has_solution = result.solution != nullptr;
+  codec.flags(result.has_diverged, result.is_checked, result.lacks_memory, has_solution);
+  if (has_solution) code(codec, result.solution, spec);
+  code(codec, result.metrics, spec);
+  codec.list(result.column_shares, kMaxColumnShares);
+}
+
+static void code(Codec& codec, ShardResult& result) {
+  code(codec, result.shard);
+  codec.array(result.holder, kMaxMemberNameBytes);
+  codec.fixed(result.epochs);
+  codec.flags(result.is_missing);
+  codec.check([&] { return std::isfinite(result.epochs); });
+}
+
+static void code(Codec& codec, RunMember& member) {
+  codec.fixed(member.id, member.confirmed_record);
+  codec.array(member.name, kMaxMemberNameBytes);
+}
+
+static void code(Codec& codec, FinalRecord& record, const RunSpec& spec) {
+  codec.fixed(record.run, record.leader, record.applied_hash, record.digest);
+  codec.counter(record.updates);
+  code(codec, record.stop);
+  code(codec, record.result, spec);
+  codec.list(record.history, kMaxHistoryPoints);
+  codec.counter(record.closed_epochs);
+  codec.list(record.shards, kMaxInitialMembers);
+  codec.check([&] { return record.run == spec.id && !record.history.empty(); });
+}
+
+static void code(Codec& codec, SumsSnapshot& sums, const RunSpec& spec, std::uint64_t digest) {
+  codec.raw(sums.scalars, spec.layout().scalar_count());
+  codec.raw(sums.sums, spec.layout().sum_count());
+  codec.check(
+      [&] { return compute_digest(sums) == digest && sums.updates() <= ByteReader::kMaxCounter; });
+}
+
+// Leaves out the sums, which end the snapshot.
+static void code(Codec& codec, ReplicaSnapshot& replica, const RunSpec& spec) {
+  codec.fixed(replica.digest, replica.applied_hash);
+  codec.list(replica.version_vector, ByteReader::kMaxCounter, SeqWindow::kSize);
+  codec.list(replica.retired, ByteReader::kMaxCounter, SeqWindow::kSize);
+  code(codec, replica.block_counts);
+  codec.check([&] {
+    const std::uint64_t blocks = replica.block_counts.blocks_per_epoch();
+    return blocks == 0 || blocks == spec.block_count();
+  });
+}
+
+static void code_finish(Codec& codec, std::shared_ptr<const ReduceRequest>& saved,
+                        const RunSpec& spec) {
+  bool is_present = saved != nullptr;
+  codec.flags(is_present);
+  if (!is_present || !codec.ok()) return;
+  const std::shared_ptr<const RunSpec> borrowed(std::shared_ptr<void>(), &spec);
+  code(codec, saved, ReduceFormat{borrowed, std::make_shared<const UpdateRule>(spec.rule())});
+}
+
+static void code(Codec& codec, StateSnapshot& state, const RunSpec& spec) {
+  codec.fixed(state.elapsed_s);
+  code(codec, state.replica, spec);
+  codec.list(state.history, kMaxHistoryPoints);
+  codec.flags(state.stop, state.final_record, state.commit);
+  codec.list(state.members, kMaxRunMembers);
+  if (state.stop) code(codec, *state.stop);
+  code_finish(codec, state.finish, spec);
+  if (state.final_record) code(codec, *state.final_record, spec);
+  if (state.commit) code(codec, *state.commit);
+  codec.check([&] {
+    return is_valid_duration(state.elapsed_s) && (state.commit || !spec.settings.is_sync());
+  });
+}
+
+void code(Codec& codec, RunReport& report, const RunSpec& spec) {
+  codec.list(report.history, kMaxHistoryPoints);
+  codec.flags(report.final_record);
+  if (report.final_record) code(codec, *report.final_record, spec);
+  code_finish(codec, report.finish, spec);
+}
+
+void code(Codec& codec, PartitionSet& partitions) {
+  std::vector<std::uint32_t>& indices = partitions.indices;
+  codec.array(indices, Codec::kAnySize);
+  codec.check([&] {
+    return !indices.empty() &&
+           std::ranges::adjacent_find(indices, std::greater_equal{}) == indices.end();
+  });
+}
+
+void code(Codec& codec, ReduceRequest& request, const ReduceFormat& format) {
+  codec.bounded(request.kind, ReduceKind::kMetrics);
+  codec.check(
+      [&] { return (request.kind == ReduceKind::kStatistics) == (format.spec == nullptr); });
+  if (format.spec == nullptr) return code(codec, request.recipe);
+  const RunSpec& spec = *format.spec;
+  if (request.kind == ReduceKind::kPass) {
+    code(codec, request.pass);
+    codec.check([&] {
+      return spec.settings.finish != Finish::kNone &&
+             is_valid(*request.pass, make_problem(spec, *format.rule));
+    });
+  } else {
+    code(codec, request.model, spec);
+  }
+}
+
+void code(Codec& codec, ReduceTask& task, const ReduceFormat& format) {
+  code(codec, task.partitions);
+  code(codec, task.request, format);
+}
+
+void code(Codec& codec, ReduceAnswer& answer, const ReduceRequest& request,
+          const ReduceFormat& format) {
+  switch (request.kind) {
+    case ReduceKind::kStatistics:
+      if (codec.is_reading()) answer.summaries.emplace_back();
+      return code(codec, answer.summaries.front());
+    case ReduceKind::kPass:
+      return codec.raw(answer.pass,
+                       count_sums(*request.pass, make_problem(*format.spec, *format.rule)));
+    case ReduceKind::kMetrics:
+      TrainingSums& sums = answer.training;
+      code(codec, sums.metrics, format.spec->constants.labels);
+      codec.fixed(sums.zero_loss);
+      codec.array(sums.column_moments, Codec::kAnySize);
+      if (format.spec->has_private_test())
+        code(codec, answer.private_test, format.spec->constants.labels);
+  }
+}
+
+void code(Codec& codec, Snapshot& snapshot) {
+  code(codec, snapshot.spec);
+  if (codec.ok()) code(codec, snapshot.state, snapshot.spec);
+  ReplicaSnapshot& replica = snapshot.state.replica;
+  if (codec.ok()) code(codec, replica.sums, snapshot.spec, replica.digest);
+}
+
+Bytes encode_snapshot(const RunSpec& spec, const StateSnapshot& state, const SumsSnapshot& sums) {
+  Bytes bytes;
+  bytes.reserve(16 * spec.constants.preconditioner.size() + 4 * sums.sums.size());
+  if (!encode_into(bytes, spec) || !encode_into(bytes, state, spec) ||
+      !encode_into(bytes, sums, spec, state.replica.digest)) {
+    return {};
+  }
+  return bytes;
+}
+
+}  // namespace hogwild::sgd

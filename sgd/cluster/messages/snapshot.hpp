@@ -1,0 +1,147 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "sgd/base/ids.hpp"
+#include "sgd/cluster/messages/heartbeat.hpp"
+#include "sgd/cluster/messages/outbox.hpp"
+#include "sgd/cluster/messages/round_messages.hpp"
+#include "sgd/job/run_spec.hpp"
+#include "sgd/learn/metrics/history.hpp"
+#include "sgd/learn/metrics/metrics.hpp"
+#include "sgd/replica/replica.hpp"
+
+namespace hogwild::sgd {
+
+/// The evaluation of a run's final model.
+using RunResult = EvaluationReport;
+
+/// How much one private shard (--shard) has contributed to a run.
+struct ShardResult {
+  ShardKey shard;
+  std::string holder;       ///< The name of the last node that had the shard; empty if unknown.
+  double epochs = 0;        ///< The number of passes over its rows.
+  bool is_missing = false;  ///< True if the run has ended for lack of this shard.
+};
+
+/// The agreed outcome of a run. It identifies the final state and holds the metrics of the final
+/// model. The leader creates it, and every member obtains it before it exports the model.
+struct FinalRecord {
+  // The lower id wins, so a leader that gave up on a step cannot displace a finished model.
+  static constexpr std::uint64_t kUncheckedBit = std::uint64_t{1} << 63U;
+  static constexpr std::uint64_t kUnfinishedBit = std::uint64_t{1} << 62U;
+
+  RunId run = 0;
+  PeerId leader = 0;               ///< The member that created this record.
+  std::uint64_t applied_hash = 0;  ///< Identifies the set of deltas in the final state.
+  std::uint64_t digest = 0;        ///< The checksum of the final state.
+  std::uint64_t updates = 0;       ///< The number of updates in the final state.
+  StopOrder stop;
+  RunResult result;
+  /// The whole evaluation history. Its last row is the final state.
+  std::vector<HistoryPoint> history{};
+  /// The number of epochs for which the counts of missed and repeated rows are final.
+  std::uint64_t closed_epochs = 0;
+  std::vector<ShardResult> shards{};  ///< Empty unless the run uses --shard.
+
+  /// Returns the number of training rows in the missing shards.
+  [[nodiscard]] std::uint64_t missing_rows() const;
+  /// Returns a nonzero hash that identifies this record in heartbeats.
+  [[nodiscard]] std::uint64_t id() const;
+  /// Returns true if another final record of the same run wins over this record. The record with
+  /// more updates wins, and the lower id breaks a tie.
+  [[nodiscard]] bool is_superseded_by(std::uint64_t other_updates, std::uint64_t other_id) const {
+    return std::pair(other_updates, id()) > std::pair(updates, other_id);
+  }
+};
+
+/// Some of the partitions of a job.
+struct PartitionSet {
+  std::vector<std::uint32_t> indices;  ///< Positions in the list of all partitions, ascending.
+};
+
+/// The run whose model a sum concerns, which determines the shape of requests and answers. Both
+/// fields are null before a run, when the only kind of sum is ReduceKind::kStatistics.
+struct ReduceFormat {
+  std::shared_ptr<const RunSpec> spec{};
+  std::shared_ptr<const UpdateRule> rule{};
+
+  [[nodiscard]] RunId run() const { return spec ? spec->id : 0; }
+};
+
+/// One member's part of a sum. The leader encodes the request only once for all members.
+struct ReduceTask {
+  PartitionSet partitions;
+  ReduceRequest request;
+};
+
+/// A name that has entered a run, and the last known state of its process; see Attendance.
+struct RunMember {
+  PeerId id = 0;
+  std::string name{};
+  std::uint64_t confirmed_record = 0;  ///< The FinalRecord::id() that it has confirmed, or 0.
+};
+/// The maximum number of names that a run remembers.
+inline constexpr std::size_t kMaxRunMembers = 4096;
+
+/// A copy of everything that changes during a run. It is sent to members that join or have fallen
+/// behind, and is stored in checkpoints.
+struct StateSnapshot {
+  double elapsed_s = 0.0;   ///< The time since the start of the run.
+  ReplicaSnapshot replica;  ///< The sums, and the version vector of the deltas that they contain.
+  std::vector<HistoryPoint> history;
+  std::optional<StopOrder> stop;
+  std::shared_ptr<const ReduceRequest> finish;  ///< See FinishProgress::saved().
+  /// In a checkpoint, present only if the run cannot be continued.
+  std::optional<FinalRecord> final_record;
+  /// In a synchronous run, the commit that produced this state.
+  std::optional<RoundCommit> commit;
+  /// The members of the run. A checkpoint leaves out its author, who may return under a new name.
+  std::vector<RunMember> members;
+};
+
+/// A complete copy of a run, which is all that a member needs to join or resume the run.
+struct Snapshot {
+  RunSpec spec;
+  StateSnapshot state;
+};
+
+/// A member's evaluation history and its knowledge of the run's outcome. Other members fetch it
+/// over TCP when a heartbeat shows that they miss history rows, exact passes or the final record.
+struct RunReport {
+  std::vector<HistoryPoint> history;
+  std::optional<FinalRecord> final_record;
+  std::shared_ptr<const ReduceRequest> finish{};  ///< See FinishProgress::saved().
+};
+
+/// Serializes a run's fixed description `spec` and its changing `state` as one Snapshot, without
+/// copying them.
+/// It has `sums` in place of the sums of `state`.
+[[nodiscard]] Bytes encode_snapshot(const RunSpec& spec, const StateSnapshot& state,
+                                    const SumsSnapshot& sums);
+/// Encodes or decodes a message, depending on the direction of `codec`. Decoding fails if the sizes
+/// or digests in the message do not match the run's spec.
+void code(Codec& codec, Snapshot& snapshot);
+/// Encodes or decodes `report`, depending on the direction of `codec`. Decoding fails if it does
+/// not match the run that `spec` describes.
+void code(Codec& codec, RunReport& report, const RunSpec& spec);
+/// Encodes or decodes all fields of `result` except its number, depending on the direction of
+/// `codec`. Decoding fails if it does not match the run that `spec` describes.
+void code(Codec& codec, EvaluationReport& result, const RunSpec& spec);
+/// Encodes or decodes `partitions`. The receiver must check that it reads them.
+void code(Codec& codec, PartitionSet& partitions);
+/// Encodes or decodes `request`, which must suit `format`.
+void code(Codec& codec, ReduceRequest& request, const ReduceFormat& format);
+/// Encodes or decodes `task`.
+void code(Codec& codec, ReduceTask& task, const ReduceFormat& format);
+/// Encodes or decodes one member's `answer`, which must have the shape that `request` asks for.
+void code(Codec& codec, ReduceAnswer& answer, const ReduceRequest& request,
+          const ReduceFormat& format);
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,58 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "sgd/cluster/member/local_member.hpp"
+
+namespace hogwild::sgd {
+
+/// Decides which member sums each partition. Without faults, that is its owner by assign_owners().
+/// A *suspect*, which has failed or was slow, gets only partitions that no other member can read.
+///
+/// Thread safety: network thread only.
+class ReduceOwners {
+ public:
+  /// Divides `partitions` for the statistics before a run. `local` must outlive this object.
+  ReduceOwners(const LocalMember& local, std::vector<Partition> partitions)
+      : local_(&local), partitions_(std::move(partitions)) {}
+  /// Divides the partitions of the run `spec`.
+  ReduceOwners(const LocalMember& local, const RunSpec& spec);
+
+  /// Sets the live members that have rows. Call it first on each tick.
+  void set_readers(const std::vector<PeerId>& readers);
+  void set_suspect(PeerId member, bool is_suspect);
+  /// Records that `member` has parsed `partitions`.
+  void note_loaded(PeerId member, const PartitionSet& partitions);
+  /// Makes suspects of the `slow` members, if the next owners of their partitions have loaded them.
+  void bypass_if_loaded(const std::set<PeerId>& slow);
+
+  [[nodiscard]] const std::vector<Partition>& partitions() const { return partitions_; }
+  /// Returns the member that should sum the partition `index`, or 0 if it has no reader.
+  [[nodiscard]] PeerId owner(std::uint32_t index) const { return owners_[index]; }
+  [[nodiscard]] bool is_suspect(PeerId member) const { return suspects_.contains(member); }
+  /// Returns the partitions that each suspect has lost to other members.
+  [[nodiscard]] std::map<PeerId, PartitionSet> find_lost_shares() const;
+
+ private:
+  /// Returns the owner of each partition, which is none of `avoided` if possible.
+  [[nodiscard]] std::vector<PeerId> divide(const std::set<PeerId>& avoided) const;
+  [[nodiscard]] std::map<std::uint64_t, PeerId> choose_by_key(std::vector<PeerId> members) const;
+
+  const LocalMember* local_;
+  std::vector<Partition> partitions_;
+  bool must_parse_ = true;  ///< True if the first access to a partition is expensive.
+  std::optional<std::size_t> max_owners_;  ///< Set if all members train on all rows.
+  std::vector<PeerId> initial_members_;
+  std::vector<PeerId> given_readers_;  ///< The argument of set_readers().
+  std::vector<PeerId> readers_;  ///< This member, and then the others in the order of succession.
+  std::set<PeerId> suspects_;
+  std::vector<PeerId> owners_ = std::vector<PeerId>(partitions_.size());  ///< divide(suspects_)
+  std::set<std::pair<PeerId, std::uint32_t>>
+      loaded_;  ///< Members, and partitions that they parsed.
+};
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,383 @@
+#pragma once
+
+// sgd/cluster/ is the protocol by which the members of a cluster train one model together. A *run*
+// is one such training, from its creation to the agreed result. This file is the entry point.
+//
+//   start/      how a member creates, joins or resumes a run
+//   train/      SGD, asynchronously or in rounds
+//   reduce/     reductions: sums over all partitions, for the statistics and the exact finish
+//   end/        the finish, the agreement on the result, and leaving
+//   member/     the state that all of these share; member/lifecycle.hpp has the state machine
+//   messages/   the messages between members, and the events for the caller
+//
+// Run is deterministic and has no sockets, clocks or threads, so the daemon and the simulator drive
+// the same code. The caller passes in the time and each input, and then carries out the RunOutbox
+// that the call has filled. In outline:
+//
+//   Run run(options, id, start_time, seed, now);
+//   run.on_data_loaded(data, now, out);
+//   while (!run.can_exit(now)) {
+//     wait for an input, but no longer than until run.next_deadline():
+//       membership change:  run.set_members(members, now, out);
+//       datagram:           run.on_datagram(from, payload, now, out);
+//       TCP request:        respond with run.on_request(from, request, now);
+//       TCP response:       run.on_response(token, response, now, out);
+//       finished job:       completion(now, out);
+//       deadline:           run.on_tick(now, out);
+//     while the workers run: run.drive_workers(workers, link, now, out);
+//     send out.datagrams, out.broadcasts and out.requests; store out.chunks; start out.jobs;
+//     carry out the commands in out.events (messages/events.hpp); clear `out`;
+//   }
+//
+// No call takes time in proportion to the size of the model, except for installing a snapshot into
+// a running replica. Such work is done in slices, or in a RunJob on another thread.
+
+#include <cassert>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "sgd/cluster/end/termination.hpp"
+#include "sgd/cluster/member/transfer.hpp"
+#include "sgd/cluster/reduce/server.hpp"
+#include "sgd/cluster/start/bootstrap.hpp"
+#include "sgd/cluster/train/anti_entropy.hpp"
+#include "sgd/cluster/train/stop_rules.hpp"
+#include "sgd/cluster/train/sync_mode.hpp"
+#include "sgd/job/export_model.hpp"
+#include "sgd/job/stages/outcome.hpp"
+
+namespace hogwild::sgd {
+
+/// Cumulative counters of the snapshots that this member sent and received, for metrics.
+struct SnapshotCounters {
+  std::uint64_t received_total = 0;
+  /// The number of fetches that failed, were refused or were malformed.
+  std::uint64_t failed_total = 0;
+  std::uint64_t sent_total = 0;
+  std::uint64_t bytes_total = 0;  ///< The total size of the received and sent snapshots.
+};
+
+/// A copy of a run that shares its large parts, so that taking it is cheap.
+struct SharedSnapshot {
+  std::shared_ptr<const RunSpec> spec;
+  StateSnapshot state;  ///< Its gradient sums are in `sums` instead.
+  std::shared_ptr<const SumsSnapshot> sums;
+
+  /// Returns the bytes of the Snapshot. Takes O(cells) time; any thread may call it.
+  [[nodiscard]] Bytes encode() const;
+};
+
+/// One member's state machine for distributed training. It creates or joins a run, replicates the
+/// model state, and agrees with the other members on the result. It does no I/O; the comment at the
+/// top of this file shows how to drive it.
+///
+/// Run itself enters runs, sends heartbeats and fetches missing state. A tick follows each input
+/// other than the traffic of training. It calls the one function of the current state, which makes
+/// a transition or returns what this member waits for.
+///
+/// Invariants, which check_invariants() asserts before each send:
+/// * No delta is published from kStopped on.
+/// * kDone is reached only with the state that the final record names.
+///
+/// Thread safety: network thread only.
+/// Source: replicated counters with anti-entropy, and a barrier over the live members at the end.
+class Run {
+ public:
+  /// Creates member `self`, which is in no run yet. `start_time` is the start of its process as
+  /// Unix time in milliseconds. `seed` initializes all random choices, and must differ between
+  /// members.
+  Run(RunOptions options, PeerId self, std::uint64_t start_time, std::uint64_t seed, Instant now);
+
+  // ── Inputs ──
+  /// Sets the saved run that this member should resume. Call it before on_data_loaded().
+  void set_checkpoint(Snapshot checkpoint);
+  /// Sets the other members of the cluster; see MemberView. Call it after each membership change.
+  void set_members(const std::vector<MemberView>& members, Instant now, RunOutbox& out);
+  /// Reports that this node has loaded its data, or has none to load. No run is created or joined
+  /// before the first call. Call it again after each command that changes the data.
+  void on_data_loaded(LocalData data, Instant now, RunOutbox& out);
+  /// Handles a UDP payload from member `from`. Malformed payloads are counted and dropped. Adds any
+  /// replies and resulting events to `out`.
+  void on_datagram(PeerId from, std::span<const std::byte> payload, Instant now, RunOutbox& out);
+  /// Returns the response to a TCP request (a ChunkRequest) from member `from`. It is never empty.
+  [[nodiscard]] Bytes on_request(PeerId from, std::span<const std::byte> request, Instant now);
+  /// Handles the response to the TCP request (PeerRequest) with `token`. Pass no `response` if the
+  /// request failed. Adds downloaded chunks of rows and any resulting events to `out`.
+  void on_response(std::uint64_t token, std::optional<std::span<const std::byte>> response,
+                   Instant now, RunOutbox& out);
+  /// Lets other members download the run's training or test rows from this member.
+  /// REQUIRES: joined().
+  void offer_data(DataSplit split, OfferedData data);
+  /// Starts downloading the run's training or test rows from other members. The chunks appear in
+  /// RunOutbox::chunks. To resume a download, pass its OfferedData::id and the number of bytes that
+  /// are already stored; otherwise pass zeros.
+  /// REQUIRES: joined().
+  void fetch_data(DataSplit split, std::uint64_t id, std::uint64_t stored_bytes, Instant now);
+  /// Reports that the caller has stored a FetchResult of `bytes` bytes from RunOutbox::chunks. The
+  /// download pauses while 8 MiB are not stored.
+  void on_chunk_stored(DataSplit split, std::uint64_t bytes, Instant now);
+  /// Reports that the downloaded training or test rows failed validation. The next fetch_data()
+  /// prefers to download from other members.
+  void report_corrupt_data(DataSplit split, Instant now) {
+    fetcher_.report_corrupt_data(to_transfer_kind(split), now);
+  }
+  /// Runs all timers of the protocol. Call it when next_deadline() is reached. Adds the heartbeats,
+  /// other messages and events that are due to `out`.
+  void on_tick(Instant now, RunOutbox& out);
+  /// Returns the time at which on_tick() must be called next. Any input may make it earlier.
+  [[nodiscard]] Instant next_deadline() const;
+  /// Gives the `workers` rows, and publishes their updates as far as `link` allows. Returns the
+  /// time at which to call it again. Also call it after every input, and when the workers wake the
+  /// caller. REQUIRES: is_training().
+  [[nodiscard]] Instant drive_workers(WorkerChannel& workers, const LinkState& link, Instant now,
+                                      RunOutbox& out);
+  /// Reports that the `workers` have exited, and publishes their remaining updates.
+  /// REQUIRES: is_training().
+  void on_workers_stopped(WorkerChannel& workers, Instant now, RunOutbox& out);
+  /// Reports that the StartWorkers command has failed. REQUIRES: leave() has been called.
+  void on_workers_not_started(Instant now) { local_.lifecycle().on_workers_stopped(now); }
+  /// Handles the result of an Evaluate command. Reports for outdated requests are ignored.
+  void on_evaluated(const EvaluationReport& report, Instant now, RunOutbox& out);
+  /// Starts a sum for the final evaluation with the EvaluationRequest::number `evaluation`, unless
+  /// that is outdated. A ContinueEvaluation command brings the total.
+  void start_reduction(std::uint64_t evaluation, ReduceRequest request, Instant now);
+  /// Orders all members to stop training and finish the run. `note` has the words of
+  /// the user. If a partition has no reader, the run then ends as incomplete. If training has
+  /// already stopped, it cancels the exact finish instead. REQUIRES: joined().
+  void request_stop(std::string note, Instant now, RunOutbox& out);
+  /// Makes the end of the run do without the rows that it would wait for. REQUIRES: joined().
+  void give_up_on_rows() {
+    assert(joined());
+    run_->final_reductions.stop_waiting();
+  }
+  /// Reports that this node is getting on with a long task, such as loading or finishing. Call it
+  /// about once per second then, so that the members that wait for it do not give up.
+  void note_progress(Instant now) { local_.note_progress(now); }
+  /// Starts a graceful departure. This member stops training, and the run continues without it.
+  /// Keep driving this object until has_left() is true and is_ending_alone() is false.
+  void leave(Instant now, RunOutbox& out);
+  /// Returns true if this member waits for allow_start().
+  [[nodiscard]] bool needs_seed() const { return !run_ && bootstrap_.needs_seed(); }
+  /// Allows a member with --join to accept a job and create its run. Call it when one of those
+  /// addresses belongs to a member, or if they resolve only to this member.
+  void allow_start(Instant now) {
+    bootstrap_.allow_start(now);
+    on_input(now);
+  }
+
+  // ── Copies. For a large model, each call copies one slice; repeat it until it has a result. ──
+  /// Returns the model to export or to serve. Once the final record is confirmed, that is the model
+  /// that it names, and otherwise the current state. REQUIRES: joined().
+  [[nodiscard]] std::optional<ModelState> try_copy_model();
+  /// Returns the run as it goes into a checkpoint. REQUIRES: joined().
+  [[nodiscard]] std::optional<SharedSnapshot> try_copy_checkpoint(Instant now);
+
+  // ── This member ──
+  [[nodiscard]] const RunOptions& options() const { return local_.options(); }
+  [[nodiscard]] const Lifecycle& lifecycle() const { return local_.lifecycle(); }
+  [[nodiscard]] Phase phase() const { return lifecycle().phase(); }
+  /// Returns true from the StartWorkers command until on_workers_stopped().
+  [[nodiscard]] bool is_training() const { return lifecycle().has_workers(); }
+  /// Returns true while other threads train, evaluate or prepare a state for this member.
+  [[nodiscard]] bool has_background_work() const {
+    return (is_training() && !is_paused_) || input_jobs_ > 0 || reduce_server_.is_computing() ||
+           (run_ && run_->is_evaluating());
+  }
+  /// Returns true if the other members no longer need this member, after leave().
+  [[nodiscard]] bool has_left() const { return lifecycle().has_left(); }
+  /// Returns true if this member was the last to leave, and has not reached ExportModel yet.
+  [[nodiscard]] bool is_ending_alone() const {
+    return lifecycle().presence() == Lifecycle::Presence::kLastOut && phase() != Phase::kDone;
+  }
+  /// Returns true if the run is done and no other member needs this process any more.
+  [[nodiscard]] bool can_exit(Instant now) const { return run_ && run_->termination.can_exit(now); }
+  /// Returns the table of the other live members.
+  [[nodiscard]] const Peers& peers() const { return local_.peers(); }
+  /// Returns the protocol's intervals and timeouts, adapted to the cluster's size and delays.
+  [[nodiscard]] const Timeouts& timeouts() const { return local_.timeouts(); }
+  /// Returns what this member waited for at its last tick, if anything.
+  [[nodiscard]] const std::optional<Wait>& wait() const { return local_.waits().current(); }
+  /// Returns the time since which this member has waited for the reason of wait().
+  [[nodiscard]] Instant waiting_since() const { return local_.waits().since(); }
+  /// Returns the counters of the snapshots that this member has sent and received.
+  [[nodiscard]] const SnapshotCounters& snapshots() const { return snapshots_; }
+
+  // ── The run. Each result is null, empty or 0 if this member is in no run. ──
+  [[nodiscard]] const RunContext* joined() const { return run_.get(); }
+  [[nodiscard]] const RunSpec* spec() const { return run_ ? &run_->spec() : nullptr; }
+  [[nodiscard]] Replica* replica() { return run_ ? &run_->replica() : nullptr; }
+  [[nodiscard]] const Replica* replica() const { return run_ ? &run_->replica() : nullptr; }
+  /// Returns the synchronous mode with its statistics, or null in an asynchronous run.
+  [[nodiscard]] const SyncMode* sync_mode() const {
+    return run_ ? dynamic_cast<const SyncMode*>(run_->training_mode.get()) : nullptr;
+  }
+  /// Returns the state of the synchronous rounds, or null in an asynchronous run.
+  [[nodiscard]] const Rounds* rounds() const {
+    return sync_mode() != nullptr ? &sync_mode()->rounds() : nullptr;
+  }
+  /// Returns the run's evaluations so far, oldest first.
+  [[nodiscard]] const std::vector<HistoryPoint>& history() const;
+  /// Returns the earliest known order to stop training.
+  [[nodiscard]] const std::optional<StopOrder>& stop_order() const {
+    return lifecycle().stop_order();
+  }
+  /// Returns the run's agreed outcome, once this member has created or adopted it.
+  [[nodiscard]] const std::optional<FinalRecord>& final_record() const {
+    return lifecycle().final_record();
+  }
+  /// Returns the result of the exact finish, once the final record is confirmed.
+  [[nodiscard]] const Solution* solution() const;
+  /// Returns which members hold the result, once the run is done.
+  [[nodiscard]] const Confirmation& confirmation() const;
+  /// Returns whether the job was done as stated, once the run is done.
+  [[nodiscard]] std::optional<Outcome> outcome() const;
+  /// Returns the member that evaluates and finishes the run.
+  [[nodiscard]] PeerId leader() const { return run_ ? run_->ranking().leader() : 0; }
+  /// Returns this member's updates per second, or 0 if the rate is unknown.
+  [[nodiscard]] double local_rate() const { return run_ ? run_->feeder.rate() : 0.0; }
+  /// Returns this member's own or inherited limit in updates per second; see RowFeeder.
+  [[nodiscard]] std::optional<double> rate_limit() const {
+    return run_ ? run_->feeder.rate_limit() : std::nullopt;
+  }
+  /// Returns the updates per second of all training members together.
+  [[nodiscard]] double cluster_rate() const;
+
+ private:
+  /// A RunContext together with the steps that work on it. It is created again for each run.
+  struct ActiveRun : RunContext {
+    ActiveRun(LocalMember& local, ReduceCollector& collector, PreparedRun& run,
+              SnapshotSource source, Instant now);
+
+    RowFeeder feeder;
+    StopRules stop_rules{*this};
+    AntiEntropy anti_entropy{*this};
+    FinalReductions final_reductions;
+    Termination termination{*this, feeder, final_reductions};
+    std::unique_ptr<TrainingMode> training_mode;
+    /// True if a peer has history rows or a final record to fetch.
+    bool needs_report = false;
+    std::set<RunId> ignored_runs;  ///< The runs for which RunIgnored has been emitted.
+  };
+
+  /// Tracks when heartbeats were last sent to all members (a sweep), and limits early sweeps.
+  struct HeartbeatSchedule {
+    std::uint64_t number = 0;  ///< Heartbeat::number of the newest heartbeat.
+    std::uint64_t sweeps = 0;  ///< The number of sweeps so far.
+    Instant last{};            ///< The time of the last sweep.
+    Instant last_change{};     ///< The time of the last sweep that carried a change.
+    /// Limits the heartbeats of early sweeps. The burst suffices for a run with 100 members.
+    TokenBucket extra{/*per_second=*/100, /*burst=*/1000};
+  };
+
+  /// A large object that another member has requested, and that a RunJob encodes.
+  struct Encoding {
+    bool has_started = false;
+    std::optional<Bytes> bytes{};  ///< Set when the job has finished.
+    Instant finished_at{};
+  };
+  /// Returns the bytes of an object for another member. Any thread may call it.
+  using Encoder = std::move_only_function<Bytes()>;
+
+  /// Schedules the tick that follows an input.
+  void on_input(Instant now) { local_.ticks().wake_at(now); }
+  void check_invariants() const;
+  /// Runs `job`, which processes about `bytes` bytes, at once if it is small. Otherwise adds it to
+  /// `out`. No other run is considered and nothing else is fetched until it has completed.
+  void start_input_job(std::size_t bytes, RunJob job, Instant now, RunOutbox& out);
+
+  // run.cpp: members, workers and datagrams.
+  void on_delta(std::span<const std::byte> payload, Instant now, RunOutbox& out);
+  void check_workers(const WorkerChannel& workers, Instant now, RunOutbox& out);
+  void complete_leave_if_due(Instant now, RunOutbox& out);
+  /// Returns the outcome that the final record implies. REQUIRES: there is one.
+  [[nodiscard]] Outcome judge_record() const;
+  [[nodiscard]] std::optional<SharedSnapshot> try_copy_run(Instant now);
+
+  // run_heartbeat.cpp: heartbeats.
+  void on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out);
+  [[nodiscard]] RowState row_state() const;
+  [[nodiscard]] RunningSection build_running_section() const;
+  [[nodiscard]] Heartbeat build_heartbeat(Instant now) const;
+  void send_heartbeat_to(std::span<const PeerId> to, Instant now, RunOutbox& out);
+  [[nodiscard]] std::chrono::nanoseconds heartbeat_period(Instant now) const;
+  /// Returns true during the short exchanges that end a run or a membership.
+  [[nodiscard]] bool is_ending() const;
+  /// Sends a heartbeat to every member if a sweep is due. Returns the time of the next sweep.
+  Instant send_heartbeats_if_due(Instant now, RunOutbox& out);
+
+  // run_join.cpp: entering a run.
+  void refuse(std::string reason, Instant now, RunOutbox& out);
+  void check_shard(PeerId from, const Peer& peer, Instant now, RunOutbox& out);
+  void consider_run(PeerId from, const Peer& peer, Instant now, RunOutbox& out);
+  void resume_checkpoint(Instant now, RunOutbox& out);
+  void create_run(const RunPlan& plan, Instant now, RunOutbox& out);
+  /// Returns a function that prepares a snapshot for on_run_prepared(). Any thread may call it.
+  [[nodiscard]] std::function<JobCompletion(Snapshot)> make_preparer(SnapshotSource source);
+  void on_run_prepared(PreparedRun run, SnapshotSource source, Instant now, RunOutbox& out);
+  void enter_run(PreparedRun run, SnapshotSource source, Instant now, RunOutbox& out);
+  void adopt_termination(const StateSnapshot& state, Instant now, RunOutbox& out);
+  void request_rows(RunOutbox& out);
+  void start_workers_if_ready(Instant now, RunOutbox& out);
+
+  // run_tick.cpp: the tick of each state, and its wait.
+  [[nodiscard]] std::optional<Wait> tick_state(Instant now, RunOutbox& out);
+  [[nodiscard]] std::optional<Wait> tick_waiting(Instant now, RunOutbox& out);
+  [[nodiscard]] std::optional<Wait> tick_joining() const;
+  [[nodiscard]] std::optional<Wait> tick_training(Instant now, RunOutbox& out);
+  [[nodiscard]] std::optional<Wait> tick_stopped(Instant now, RunOutbox& out);
+  [[nodiscard]] std::optional<Wait> tick_done(Instant now);
+  void notice_stall(Instant now);
+  void maintain_run(Instant now, RunOutbox& out);
+  void collect_garbage(Instant now);
+  [[nodiscard]] Instant find_next_timer(Instant now) const;
+  void note_progress_of(const Peer& peer, const Heartbeat& heartbeat, Instant now);
+  [[nodiscard]] std::optional<Wait> find_training_wait(Instant now);
+  /// Stores the `wait` of this tick, and leaves if it has shown no progress for --join-timeout.
+  void set_wait(std::optional<Wait> wait, Instant now, RunOutbox& out);
+
+  // run_transfer.cpp: TCP transfers.
+  [[nodiscard]] std::optional<FetchTarget> find_fetch_target() const;
+  void request_missing_state(Instant now, RunOutbox& out);
+  [[nodiscard]] RunJob make_snapshot_decoder(FetchResult fetched);
+  [[nodiscard]] RunJob make_report_decoder(FetchResult fetched);
+  [[nodiscard]] const ReadingRules& reading_rules() const {
+    return run_ ? run_->spec().reading : options().reading;
+  }
+  void on_reading_rules(FetchResult fetched, Instant now, RunOutbox& out);
+  void on_fetched(Snapshot snapshot, PeerId from, Instant now, RunOutbox& out);
+  void on_fetched(RunReport report, PeerId from, Instant now, RunOutbox& out);
+  [[nodiscard]] bool can_serve(TransferKind kind) const;
+  [[nodiscard]] std::size_t estimate_bytes(TransferKind kind) const;
+  [[nodiscard]] Encoder try_make_encoder(TransferKind kind, Instant now);
+  [[nodiscard]] std::expected<Bytes, Unavailable> serialize(const ChunkRequest& request,
+                                                            Instant now);
+  void continue_encodings(Instant now, RunOutbox& out);
+
+  LocalMember local_;
+  ReduceServer reduce_server_{local_};
+  ReduceCollector reduce_collector_{local_, reduce_server_};
+  Bootstrap bootstrap_{local_, reduce_collector_};
+  std::unique_ptr<ActiveRun> run_;
+  /// A run that replaces `run_` as soon as the workers have stopped.
+  std::optional<PreparedRun> next_run_;
+  std::size_t input_jobs_ = 0;      ///< The number of running jobs; see start_input_job().
+  bool has_overflowed_ = false;     ///< True if the workers have failed, so the model is worthless.
+  std::uint64_t last_updates_ = 0;  ///< The run's updates, which changed at `last_update_at_`.
+  bool is_paused_ = false;          ///< True if training waited for a reader at the last tick.
+  Instant last_update_at_{};
+  Instant last_tick_at_;
+  Instant next_cleanup_at_;
+  HeartbeatSchedule heartbeats_;
+  Fetcher fetcher_;
+  Donor donor_;
+  std::map<TransferKind, Encoding> encodings_;
+  SnapshotCounters snapshots_;
+};
+
+}  // namespace hogwild::sgd

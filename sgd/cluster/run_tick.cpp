@@ -1,0 +1,212 @@
+// The tick of Run: the function of each state, the work that all states share, and the limit on all
+// waits (member/wait.hpp).
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "sgd/cluster/run.hpp"
+
+namespace hogwild::sgd {
+
+Instant Run::next_deadline() const {
+  const Instant earliest = last_tick_at_ + kMinTickIntervalPerMember * std::ssize(peers());
+  return std::max(earliest, local_.ticks().deadline());
+}
+
+void Run::on_tick(Instant now, RunOutbox& out) {
+  notice_stall(now);
+  local_.ticks().clear_deadline();
+  is_paused_ = false;
+  complete_leave_if_due(now, out);
+  if (lifecycle().presence() == Lifecycle::Presence::kGone) return reduce_server_.drop_all();
+  if (run_) maintain_run(now, out);
+  set_wait(tick_state(now, out), now, out);
+
+  check_invariants();
+  if (run_) run_->anti_entropy.send_nacks(now, out);
+  reduce_server_.on_tick(now, out);
+  if (const auto leaders = reduce_server_.take_leaders_to_notify(); !leaders.empty())
+    send_heartbeat_to(leaders, now, out);
+  request_missing_state(now, out);
+  continue_encodings(now, out);
+  if (now >= next_cleanup_at_) collect_garbage(now);
+  const Instant next_sweep = send_heartbeats_if_due(now, out);
+  local_.ticks().wake_at(std::min({next_sweep, fetcher_.next_deadline(now), find_next_timer(now)}));
+}
+
+// ── The states ──
+
+std::optional<Wait> Run::tick_state(Instant now, RunOutbox& out) {
+  switch (lifecycle().state()) {
+    case Lifecycle::State::kWaiting:
+      return tick_waiting(now, out);
+    case Lifecycle::State::kJoining:
+      return tick_joining();
+    case Lifecycle::State::kFollowing:
+    case Lifecycle::State::kTraining:
+    case Lifecycle::State::kDraining:  // These differ only in drive_workers().
+      return tick_training(now, out);
+    case Lifecycle::State::kStopped:
+      return tick_stopped(now, out);
+    case Lifecycle::State::kConfirmed:
+      return run_->termination.await_confirmations(now, out);
+    case Lifecycle::State::kDone:
+      return tick_done(now);
+  }
+  std::unreachable();
+}
+
+std::optional<Wait> Run::tick_waiting(Instant now, RunOutbox& out) {
+  if (input_jobs_ > 0) return std::nullopt;
+  Bootstrap::Step step = bootstrap_.step(now, out);
+  if (auto* wait = std::get_if<Wait>(&step)) return std::move(*wait);
+  if (auto* refusal = std::get_if<Refusal>(&step)) {
+    refuse(std::move(refusal->reason), now, out);
+  } else if (const auto* plan = std::get_if<RunPlan>(&step)) {
+    create_run(*plan, now, out);
+  } else {
+    resume_checkpoint(now, out);
+  }
+  return std::nullopt;
+}
+
+std::optional<Wait> Run::tick_joining() const {
+  const auto snapshot = find_fetch_target();
+  if (!snapshot) return std::nullopt;  // A job is preparing the run.
+  return peers().wait_for_transfer("the state of the run", snapshot->donors);
+}
+
+std::optional<Wait> Run::tick_training(Instant now, RunOutbox& out) {
+  run_->restart_clock(now);
+  run_->stop_rules.on_tick(now, out);
+  run_->mode().on_tick(now, out);
+  return find_training_wait(now);
+}
+
+std::optional<Wait> Run::tick_stopped(Instant now, RunOutbox& out) {
+  run_->note_stopped(lifecycle().state_since());
+  run_->mode().on_tick(now, out);  // Rounds must still commit the last deltas.
+  if (!final_record()) return run_->termination.await_record(now, out);
+  const bool is_fetching = input_jobs_ > 0 || fetcher_.is_fetching(TransferKind::kSnapshot);
+  return run_->termination.await_final_state(is_fetching, now, out);
+}
+
+std::optional<Wait> Run::tick_done(Instant now) {
+  return options().keeps_serving ? std::nullopt : run_->termination.find_wait_to_exit(now);
+}
+
+// ── The work of all states ──
+
+// A tick that is long overdue shows that this process was frozen, which is nobody else's fault.
+void Run::notice_stall(Instant now) {
+  const Instant due = std::max(next_deadline(), peers().stalled_until());
+  if (now - kHeartbeatFreshness < due) return;
+  local_.peers().note_stall(now);
+  local_.waits().note_progress(now);
+  if (run_) run_->discount_pause(now - std::exchange(last_tick_at_, now), now);
+}
+
+// An evaluation outlasts the state in which it began.
+void Run::maintain_run(Instant now, RunOutbox& out) {
+  const auto is_silent_shard = [&](const Peer& peer) {
+    return peer.heartbeat.shard && !peers().is_fresh(peer, now);
+  };
+  if (!final_record() && (run_->find_wait_for_partitions() || peers().any_in_run(is_silent_shard)))
+    run_->discount_pause(now - last_tick_at_, now);
+  run_->continue_evaluation(now, out);
+  if (final_record()) run_->final_reductions.abandon(out);
+}
+
+void Run::collect_garbage(Instant now) {
+  next_cleanup_at_ = now + timeouts().heartbeat_interval();
+  donor_.drop_idle_snapshots(now);
+  if (!run_) return;
+  const bool has_readers = donor_.has_readers(now) || !encodings_.empty();
+  run_->anti_entropy.collect_garbage(/*should_keep_deltas=*/has_readers, now);
+  run_->feeder.close_passed_epochs(now);
+}
+
+// A member may wait for a run for months, so it then ticks only when its wait says so.
+Instant Run::find_next_timer(Instant now) const {
+  if (phase() == Phase::kNoRun && wait() && !local_.ticks().has_change()) return wait()->until;
+  const bool is_busy = is_training() || (is_ending() && phase() != Phase::kDone);
+  auto interval = timeouts().tick_interval();
+  if (!is_busy) interval = std::max<std::chrono::nanoseconds>(interval, kIdleTickInterval);
+  return std::min<Instant>(now + interval,
+                           run_ ? run_->replica().next_repair_deadline() : Instant::max());
+}
+
+// ── Waits ──
+
+// The donors of a transfer train in the meantime, which does not help this member.
+void Run::note_progress_of(const Peer& peer, const Heartbeat& heartbeat, Instant now) {
+  // A node that is refused and restarted again and again must not prolong a pause for ever.
+  const auto timeout = options().join_timeout;
+  if (is_paused_ && timeout && peer.joined_at > local_.waits().since() + *timeout) return;
+  const bool is_foreign = run_ && heartbeat.run != 0 && heartbeat.run != run_->spec().id;
+  if (run_ && !is_foreign && heartbeat.ending && peer.heartbeat.ending &&
+      heartbeat.ending->finish_pass > peer.heartbeat.ending->finish_pass) {
+    run_->note_task_done(now);  // A finish may take any time, as long as its passes go on.
+    local_.waits().note_progress(now);
+  }
+  if (peer.has_heartbeat && heartbeat.progress > peer.heartbeat.progress && !is_foreign &&
+      !local_.waits().is_waiting_for(Wait::Reason::kTransfer)) {
+    local_.waits().note_progress(now);
+  }
+}
+
+std::optional<Wait> Run::find_training_wait(Instant now) {
+  if (std::exchange(last_updates_, run_->updates()) != run_->updates()) last_update_at_ = now;
+  if (auto wait = run_->find_wait_for_partitions()) {
+    is_paused_ = true;
+    last_update_at_ = now;
+    return wait;
+  }
+  const auto has_train = [](const Peer& peer) { return peer.heartbeat.has_train(); };
+  if (fetcher_.is_fetching(TransferKind::kTrain))
+    return peers().wait_for_transfer("the rows of the run", peers().filter_in_run(has_train));
+  if (rounds() != nullptr && rounds()->lacks_coordinator(now))
+    return Wait{Wait::Reason::kPeers, "the members of the run", /*ends_by_itself=*/true};
+
+  if (now - std::max(last_update_at_, run_->entered_at()) < timeouts().extended(kStallDelay))
+    return std::nullopt;
+  // Under --rate, any time may pass between two updates.
+  const auto is_limited = [](const Peer& peer) {
+    return peer.heartbeat.running && peer.heartbeat.running->rate_limit;
+  };
+  const auto trainers = peers().filter_in_run(
+      [](const Peer& peer) { return peer.heartbeat.rows != RowState::kNone; });
+  if (trainers.empty() || rate_limit() || peers().any_in_run(is_limited)) return std::nullopt;
+  return Wait{Wait::Reason::kPeers, "updates from " + peers().format_names(trainers)};
+}
+
+void Run::set_wait(std::optional<Wait> wait, Instant now, RunOutbox& out) {
+  WaitTimer& waits = local_.waits();
+  const Instant previous_tick = std::exchange(last_tick_at_, now);
+  waits.set(lifecycle().is_staying() ? std::move(wait) : std::nullopt, now);
+
+  if (waits.is_waiting_for(Wait::Reason::kTrainingRows)) {
+    const Instant warning_at = waits.since() + kMissingDataWarningDelay;
+    if (now < warning_at) {
+      local_.ticks().wake_at(warning_at);
+    } else if (previous_tick < warning_at && (run_ || options().is_trainer)) {
+      out.events.push_back(notice::DataMissing{run_ ? run_->spec().id : 0});
+    }
+  }
+
+  if (!run_ && options().waits_for_job) return waits.note_progress(now);
+  if (!waits.current() || waits.current()->ends_by_itself) return;
+  if (now < waits.deadline()) return local_.ticks().wake_at(waits.deadline());
+  // A member with rows cannot leave the wait to others, because its own rows would be missing next.
+  if (is_paused_ && run_->can_train()) {
+    waits.note_progress(now);
+    give_up_on_rows();
+    return run_->request_stop(StopReason::kDataMissing, now, out);
+  }
+  out.events.push_back(
+      command::LeaveTimedOut{"--join-timeout has passed in the wait for " + waits.current()->text});
+  leave(now, out);
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,46 @@
+#include "sgd/cluster/start/compatibility.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cassert>
+
+namespace hogwild::sgd {
+
+std::optional<JobConflict> find_run_conflict(JobStatement job, const RunSpec& spec,
+                                             bool is_finished) {
+  // --expect only says when a run starts, but the shards of a finished run are part of its job.
+  if (!is_finished || spec.constants.shards.empty()) job.erase("expect");
+  // A node may name the loss that the run has chosen from its labels.
+  if (job.contains("loss") && job["loss"] == to_string(spec.settings.loss)) job.erase("loss");
+  return find_conflict(job, spec.job);
+}
+
+std::expected<void, std::string> validate_compatibility(const LocalMember& local,
+                                                        const RunSpec& spec,
+                                                        const StateSnapshot& state) {
+  assert(local.data());
+  if (const auto conflict = find_run_conflict(local.job(), spec, state.final_record.has_value()))
+    return std::unexpected(conflict->describe("in the run"));
+  const LocalData& data = *local.data();
+  const bool has_downloaded = data.has_train && !local.options().names_training_data;
+  if (has_downloaded && data.encoding_key != hash_encoding(spec.constants))
+    return std::unexpected("this node has the rows of another run");
+  const auto shard = data.shard;
+  if (!shard || std::ranges::binary_search(spec.constants.shards, *shard)) return {};
+  return std::unexpected(
+      "the run began without this shard, and takes no other rows; for a new run, remove any "
+      "checkpoints, and set --expect to the number of shards");
+}
+
+std::expected<void, std::string> validate_test_data(std::uint64_t fingerprint,
+                                                    const RunSpec& spec) {
+  if (fingerprint != 0 && spec.has_private_test()) {
+    return std::unexpected(
+        "each node of the run holds out its own test rows; expected --test N% here, or no --test");
+  }
+  const auto conflict = find_conflict({{"test", hex(fingerprint)}}, spec.job);
+  if (fingerprint == 0 || fingerprint == spec.constants.test_fingerprint || !conflict) return {};
+  return std::unexpected(conflict->describe("in the run"));
+}
+
+}  // namespace hogwild::sgd

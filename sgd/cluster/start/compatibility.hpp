@@ -1,0 +1,30 @@
+#pragma once
+
+// The checks by which a member finds out whether it fits into a run. Each returns a message for the
+// user that describes the first difference.
+
+#include <cstdint>
+#include <expected>
+#include <optional>
+#include <string>
+
+#include "sgd/cluster/member/local_member.hpp"
+
+namespace hogwild::sgd {
+
+/// Returns the entry, if any, in which `job` contradicts the run `spec`.
+[[nodiscard]] std::optional<JobConflict> find_run_conflict(JobStatement job, const RunSpec& spec,
+                                                           bool is_finished);
+
+/// Checks that this member may enter the run `spec`, which has the `state`. `local` supplies its
+/// job and the description of its data. REQUIRES: these data are loaded.
+[[nodiscard]] std::expected<void, std::string> validate_compatibility(const LocalMember& local,
+                                                                      const RunSpec& spec,
+                                                                      const StateSnapshot& state);
+
+/// Checks that the local test data with `fingerprint` are the test data of the run `spec`. Succeeds
+/// if this member has no test data (fingerprint 0).
+[[nodiscard]] std::expected<void, std::string> validate_test_data(std::uint64_t fingerprint,
+                                                                  const RunSpec& spec);
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,51 @@
+#include "sgd/cluster/start/first_snapshot.hpp"
+
+#include <utility>
+
+#include "sgd/job/defaults.hpp"
+#include "sgd/job/stages/plan.hpp"
+
+namespace hogwild::sgd {
+
+std::vector<ShardKey> find_unfit_shards(const RunPlan& plan) {
+  const LocalData& data = *plan.data;
+  if (!data.shard || !derive_spec(plan.settings, data, std::array{data.summary})) return {};
+  std::vector<ShardKey> unfit;
+  for (const auto& other : plan.summaries) {
+    if (other != data.summary && !derive_spec(plan.settings, data, std::array{data.summary, other}))
+      unfit.push_back({other->fingerprint, other->rows()});
+  }
+  return unfit;
+}
+
+std::expected<Snapshot, std::string> build_first_snapshot(const RunPlan& plan) {
+  auto spec = derive_spec(plan.settings, *plan.data, plan.summaries);
+  if (!spec) return std::unexpected(spec.error());
+  const auto initial = plan.data->warm_start ? plan.data->warm_start(*spec) : nullptr;
+  if (!initial) return std::unexpected(initial.error());
+  spec->id = plan.id;
+  spec->initial_members = plan.initial_members;
+  spec->creator_start_time = plan.creator_start_time;
+  spec->job = plan.job;
+  spec->reading = plan.reading;
+  auto planned = plan_job(std::move(*spec), plan.explicit_settings, initial->get());
+  if (!planned) return std::unexpected(planned.error());
+  Snapshot snapshot{.spec = std::move(planned->spec), .state = {}};
+  snapshot.state.members = plan.members;
+  if (encode(snapshot.spec).empty()) {
+    return std::unexpected(
+        "the settings or the statistics of the data are too extreme to send to other nodes; "
+        "rescale the data, or use hogwild train");
+  }
+  ReplicaSnapshot& replica = snapshot.state.replica;
+  if (planned->initial_sums) {
+    replica.sums = std::move(*planned->initial_sums);
+    replica.digest = compute_digest(replica.sums);
+  } else {
+    replica.sums.scalars.resize(snapshot.spec.layout().scalar_count());
+    replica.sums.sums.resize(snapshot.spec.layout().sum_count());
+  }
+  return snapshot;
+}
+
+}  // namespace hogwild::sgd

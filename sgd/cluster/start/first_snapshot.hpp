@@ -1,0 +1,36 @@
+#pragma once
+
+#include <expected>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "sgd/cluster/member/local_member.hpp"
+
+namespace hogwild::sgd {
+
+/// Everything from which a new run is built. It is cheap to copy, whatever the size of the model.
+struct RunPlan {
+  RunId id = 0;
+  RunSettings settings;
+  SettingValues explicit_settings;      ///< The settings that defaults must not replace.
+  std::vector<PeerId> initial_members;  ///< Sorted.
+  std::shared_ptr<const LocalData> data;
+  /// The statistics of all parts of the data.
+  std::vector<std::shared_ptr<const DataSummary>> summaries{};
+  std::uint64_t creator_start_time = 0;  ///< See RunSpec::creator_start_time.
+  JobStatement job{};
+  ReadingRules reading{};
+  std::vector<RunMember> members{};  ///< All members that have accepted the job.
+};
+
+/// Builds the snapshot with which a new run begins. It merges the summaries, applies the defaults,
+/// and sets the sums to zero or to the --init model. Returns a message for the user if the data or
+/// the settings make a run impossible. Takes O(cells) time; any thread may call it.
+[[nodiscard]] std::expected<Snapshot, std::string> build_first_snapshot(const RunPlan& plan);
+
+/// Returns the shards in `plan` that cannot be combined with the local shard, unless that is
+/// unusable itself. Any thread may call it.
+[[nodiscard]] std::vector<ShardKey> find_unfit_shards(const RunPlan& plan);
+
+}  // namespace hogwild::sgd

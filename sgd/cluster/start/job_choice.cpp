@@ -1,0 +1,90 @@
+#include "sgd/cluster/start/job_choice.hpp"
+
+#include <algorithm>
+#include <cassert>
+#include <optional>
+#include <vector>
+
+namespace hogwild::sgd {
+namespace {
+
+/// A job, and the member that states it.
+struct StatedJob {
+  std::string member;
+  const JobStatement* job;
+  bool has_seeds;
+  bool is_loaded;
+};
+
+/// Returns the stated jobs in the order of their members' names, which keeps the messages stable.
+std::vector<StatedJob> list_stated_jobs(const LocalMember& local) {
+  std::vector<StatedJob> stated;
+  if (const RunOptions& options = local.options(); options.states_job())
+    stated.push_back({options.name, &local.job(), options.must_meet_peer, local.data() != nullptr});
+  for (const auto& [id, peer] : local.peers()) {
+    const Heartbeat& heartbeat = peer.heartbeat;
+    if (!heartbeat.states_job()) continue;
+    stated.push_back({peer.name, &heartbeat.job, heartbeat.waiting->has_seeds,
+                      heartbeat.rows != RowState::kLoading});
+  }
+  std::ranges::sort(stated, {}, &StatedJob::member);
+  return stated;
+}
+
+/// Returns the fullest of the `stated` jobs, if all of them and this member agree with it.
+JobChoice find_common_job(const std::vector<StatedJob>& stated, const LocalMember& local) {
+  assert(!stated.empty());
+  const StatedJob& fullest =
+      *std::ranges::max_element(stated, {}, [](const StatedJob& one) { return one.job->size(); });
+  for (const StatedJob& other : stated) {
+    auto conflict = find_conflict(*fullest.job, *other.job);
+    if (!conflict) conflict = find_conflict(*other.job, *fullest.job);
+    if (conflict) {
+      return Wait{Wait::Reason::kJob, fullest.member + " and " + other.member +
+                                          " to state the same job; they differ in " +
+                                          conflict->option()};
+    }
+  }
+  if (const auto conflict = find_conflict(local.job(), *fullest.job)) {
+    const std::string hint =
+        local.options().states_job() ? "; a node with --expect must repeat all its settings" : "";
+    return Refusal{conflict->describe("on " + fullest.member + ", which states the job") + hint};
+  }
+  const auto loading = std::ranges::find(stated, false, &StatedJob::is_loaded);
+  if (!has_rows(*fullest.job) && loading != stated.end())
+    return Wait{Wait::Reason::kPeers, loading->member + " to load its data"};
+  return *fullest.job;
+}
+
+Wait wait_for_statement(const LocalMember& local) {
+  const auto names_data = [](const Peer& peer) { return peer.heartbeat.rows != RowState::kNone; };
+  if (!local.options().brings_rows() && local.peers().filter(names_data).empty())
+    return {Wait::Reason::kTrainingRows, "a node with training data, see --train"};
+  return {Wait::Reason::kJob,
+          "a node that states the job: one with --train, and with --expect or without --join"};
+}
+
+}  // namespace
+
+JobChoice choose_job(const LocalMember& local) {
+  std::vector<StatedJob> stated = list_stated_jobs(local);
+  if (stated.empty()) return wait_for_statement(local);
+
+  std::vector<StatedJob> without_seeds = stated;
+  std::erase_if(without_seeds, [](const StatedJob& one) { return one.has_seeds; });
+  if (!without_seeds.empty()) {
+    JobChoice choice = find_common_job(without_seeds, local);
+    const auto* job = std::get_if<JobStatement>(&choice);
+    if (job == nullptr || has_rows(*job)) return choice;
+    // These members have empty shards, so others must complete their job.
+    std::erase_if(stated, [&](const StatedJob& one) { return find_conflict(*one.job, *job); });
+  }
+  JobChoice choice = find_common_job(stated, local);
+  if (const auto* job = std::get_if<JobStatement>(&choice); job != nullptr && !has_rows(*job)) {
+    return Wait{Wait::Reason::kJob, "a node with rows that repeats the settings and --expect of " +
+                                        stated.front().member + ", whose shard is empty"};
+  }
+  return choice;
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,244 @@
+#include "sgd/cluster/train/anti_entropy.hpp"
+
+#include <algorithm>
+
+namespace hogwild::sgd {
+namespace {
+
+/// The first requests for a missing delta go to its origin, and later requests to any member that
+/// has it.
+constexpr std::uint32_t kTriesAtOrigin = 3;
+/// After this many failed requests, which take about a second, a snapshot is cheaper.
+constexpr std::uint32_t kTriesBeforeSnapshot = 25;
+/// The maximum number of deltas that are retransmitted for one Nack.
+constexpr std::size_t kMaxRetransmitsPerNack = 256;
+/// The number of origins that one call of trim_delta_log() handles. Each origin takes a pass over
+/// all members.
+constexpr std::size_t kOriginsPerPass = 32;
+/// A peer's version vector is pruned once it has this many more entries than the replica has active
+/// origins. Pruning takes a pass over the vector, so it should be rare.
+constexpr std::size_t kMaxStaleEntries = 64;
+
+}  // namespace
+
+void AntiEntropy::on_heartbeat(PeerId from, const RunningSection& heartbeat, Instant now,
+                               RunOutbox& out) {
+  Replica& replica = run_.replica();
+  replica.revive(heartbeat.origin);  // its owner may have been unreachable for a long time
+  for (const VersionVectorEntry& entry : heartbeat.version_vector) {
+    if (replica.is_settled(entry)) continue;
+    const std::uint64_t highest =
+        entry.selective_acks.empty() ? entry.cumulative_ack : entry.selective_acks.back().last;
+    // Believe only the origin's own heartbeats while they arrive. After the stop, they may be too
+    // infrequent to wait for.
+    const bool is_secondhand = highest > replica.highest_known(entry.origin) &&
+                               run_.phase() < Phase::kStopped &&
+                               run_.peers().has_fresh_owner(entry.origin, now);
+    if (!is_secondhand) replica.note_published(entry.origin, highest, now);
+  }
+  replica.note_published(heartbeat.origin, heartbeat.last_seq, now);
+  if (heartbeat.applied_hash == replica.applied_hash() && heartbeat.digest != replica.digest() &&
+      !std::exchange(has_mismatch_, true)) {
+    out.events.push_back(notice::DigestMismatch{from});
+  }
+}
+
+void AntiEntropy::on_nack(PeerId from, const Nack& nack, Instant now, RunOutbox& out) {
+  Peer* peer = run_.peers().find(from);
+  if (nack.run != run_.spec().id || peer == nullptr) return;
+  std::size_t sent = 0;
+  std::size_t scanned = 0;
+  for (const SeqRange& range : nack.missing) {
+    for (std::uint64_t seq = range.first; seq <= range.last; ++seq) {
+      if (sent == kMaxRetransmitsPerNack || ++scanned > SeqWindow::kSize) return;
+      const auto datagram = run_.replica().find_datagram(nack.origin, seq);
+      if (datagram.empty()) continue;
+      if (!peer->retransmit_limit.try_spend_one(now)) return;
+      out.datagrams.push_back({from, Bytes(datagram.begin(), datagram.end())});
+      ++sent;
+    }
+  }
+}
+
+void AntiEntropy::on_ack(PeerId from, const Ack& ack, Instant now, RunOutbox& out) {
+  Peer* peer = run_.peers().find(from);
+  if (ack.run != run_.spec().id || peer == nullptr || !run_.peers().is_in_run(*peer)) return;
+  Replica& replica = run_.replica();
+  if (!ack.is_request) {
+    if (ack.origin != replica.self() || ack.seq > replica.last_seq()) return;
+    return peer->acknowledge(ack.origin, ack.seq);
+  }
+  if (ack.origin != peer->heartbeat.origin()) return;
+  peer->requested_ack = ack.seq;
+  replica.note_published(ack.origin, ack.seq, now);
+  if (replica.cumulative_ack(ack.origin) < ack.seq)
+    run_.local().ticks().wake_at(replica.next_repair_deadline());
+  send_requested_ack(ack.origin, out);
+}
+
+void AntiEntropy::send_requested_ack(OriginId origin, RunOutbox& out) {
+  const PeerId owner = run_.peers().find_owner(origin);
+  Peer* peer = run_.peers().find(owner);
+  const std::uint64_t received = run_.replica().cumulative_ack(origin);
+  if (peer == nullptr || peer->requested_ack == 0 || received < peer->requested_ack) return;
+  peer->requested_ack = 0;
+  out.datagrams.push_back({owner, encode(Ack{run_.spec().id, origin, received})});
+}
+
+PeerId AntiEntropy::choose_repair_source(const RepairRequest& request, Instant now) {
+  const Peers& peers = run_.peers();
+  const PeerId owner = peers.find_owner(request.origin);
+  const bool hears_owner = peers.has_fresh_owner(request.origin, now);
+  if (request.retries < kTriesAtOrigin && hears_owner) return owner;
+  const PeerId newest = run_.mode().newest_source();
+  if (request.retries % 2 == 0 && peers.contains(newest)) return newest;
+  const auto has_some = [&](const Peer& peer) {
+    return peer.has_any_delta(request.origin, request.missing);
+  };
+  std::vector<PeerId> sources = peers.filter_in_run(has_some);
+  // In a large cluster, heartbeats are too infrequent to show which member has a recent delta.
+  if (sources.empty()) return !hears_owner && peers.contains(newest) ? newest : owner;
+  return peers.choose_source(std::move(sources), run_.local().random());
+}
+
+void AntiEntropy::send_nacks(Instant now, RunOutbox& out) {
+  const Timeouts& timeouts = run_.timeouts();
+  run_.replica().set_delays(timeouts.round_trip(), timeouts.queueing_delay());
+  for (RepairRequest& request : run_.replica().take_due_repairs(now)) {
+    const PeerId source = choose_repair_source(request, now);
+    if (source == 0) continue;  // no live member has it
+    if (request.retries >= kTriesBeforeSnapshot && !needs_snapshot_ && now >= next_snapshot_at_) {
+      // The previous snapshot has helped if it advanced the origin that was stalled then.
+      const bool has_helped = run_.replica().cumulative_ack(stalled_origin_) > stalled_ack_;
+      snapshot_backoff_ =
+          has_helped ? kMinSnapshotBackoff
+                     : std::clamp<std::chrono::nanoseconds>(
+                           2 * snapshot_backoff_, kMinSnapshotBackoff, kMaxSnapshotBackoff);
+      next_snapshot_at_ = now + snapshot_backoff_;
+      stalled_origin_ = request.origin;
+      stalled_ack_ = run_.replica().cumulative_ack(stalled_origin_);
+      fall_back_to_snapshot(source, now, out);
+    }
+    out.datagrams.push_back(
+        {source, encode(Nack{run_.spec().id, request.origin, std::move(request.missing)})});
+  }
+}
+
+void AntiEntropy::collect_garbage(bool should_keep_deltas, Instant now) {
+  if (!should_keep_deltas) trim_delta_log(now);
+  run_.replica().drop_unconfirmed_origins([this](OriginId origin) {
+    const auto knows_origin = [&](const Peer& peer) {
+      return peer.version_vector.contains(origin);
+    };
+    return run_.peers().find_owner(origin) != 0 || run_.peers().any_in_run(knows_origin);
+  });
+  retire_origins();
+  if (behind_since_ && run_.divergence() == 0) behind_since_.reset();
+}
+
+// The peers' version vectors must forget these origins too. They are limited in size, and a full
+// vector could not record the acknowledgements for a new origin.
+void AntiEntropy::retire_origins() {
+  Replica& replica = run_.replica();
+  Peers& peers = run_.peers();
+  const auto has_owner = [&](OriginId origin) { return peers.find_owner(origin) != 0; };
+  replica.retire_ended_origins(run_.local().options().max_ended_origins, has_owner);
+  const auto has_stale_entries = [&](const Peer& peer) {
+    return peer.version_vector.size() > replica.active_origin_count() + kMaxStaleEntries;
+  };
+  for (const PeerId id : peers.filter_in_run(has_stale_entries)) {
+    std::erase_if(peers.find(id)->version_vector, [&](const auto& entry) {
+      const OriginId origin = entry.first;
+      return !replica.is_active(origin) && origin != replica.self() && !has_owner(origin);
+    });
+  }
+}
+
+// Drops the deltas that every live member of the run has, unless an absent member may still need
+// them.
+void AntiEntropy::trim_delta_log(Instant now) {
+  const bool is_recently_resumed = run_.resumed() && now < run_.resumed()->at + kRestartRetention;
+  if (run_.is_lost_member_expected() || is_recently_resumed) return;
+  const bool all_known = std::ranges::all_of(run_.peers(), [&](const auto& entry) {
+    const auto& [id, peer] = entry;
+    return peer.has_heartbeat && !(run_.is_waiting_for_initial_members(now) &&
+                                   run_.peers().is_missing_initial_member(id, peer));
+  });
+  if (!all_known) return;
+  const std::vector<VersionVectorEntry> version_vector = run_.replica().version_vector();
+  for (std::size_t left = std::min(kOriginsPerPass, version_vector.size()); left > 0; --left) {
+    const VersionVectorEntry& entry = version_vector[next_trim_index_++ % version_vector.size()];
+    std::uint64_t stable = entry.cumulative_ack;
+    for (const auto& [id, peer] : run_.peers().in_run()) {
+      stable = std::min(stable, peer.cumulative_ack(entry.origin));
+    }
+    run_.replica().discard_up_to(entry.origin, stable);
+  }
+}
+
+void AntiEntropy::fall_back_to_snapshot(PeerId source, Instant now, RunOutbox& out) {
+  if (std::exchange(needs_snapshot_, true)) return;
+  if (!behind_since_) behind_since_ = now;
+  out.events.push_back(notice::FellBehind{source});
+}
+
+// With a final record, only members that hold the final state can help. Before that, prefer the
+// members that have the missing deltas.
+std::vector<PeerId> AntiEntropy::donors() const {
+  const Peers& peers = run_.peers();
+  if (run_.final_record()) {
+    if (run_.phase() != Phase::kStopped || run_.has_final_state()) return {};
+    return peers.filter_in_run(
+        [&](const Peer& peer) { return peer.heartbeat.has_confirmed(run_.final_record()->id()); });
+  }
+  if (!needs_snapshot_) return {};
+  const auto has_state = [](const Peer& peer) { return peer.heartbeat.phase >= Phase::kTraining; };
+  const std::vector<PeerId> preferred = peers.filter_in_run([&](const Peer& peer) {
+    return has_state(peer) && !peer.failing_since &&
+           peer.cumulative_ack(stalled_origin_) > run_.replica().cumulative_ack(stalled_origin_);
+  });
+  return preferred.empty() ? peers.filter_in_run(has_state) : preferred;
+}
+
+// A member whose log still has all deltas that the snapshot is missing ends up with the union of
+// both states. If neither member can do that in time, the member with fewer updates yields.
+bool AntiEntropy::try_install(const StateSnapshot& state, PeerId donor, Instant now,
+                              RunOutbox& out) {
+  Replica& replica = run_.replica();
+  needs_snapshot_ = false;
+  // A final state replaces the local one, unless Termination is going to reject its record.
+  const bool is_final =
+      run_.final_record() ||
+      (state.final_record && !is_clearly_ahead(run_.updates(), state.final_record->updates));
+  if (!is_final) {
+    // The record of a running final evaluation must describe the state that is being evaluated.
+    if (replica.is_frozen() && run_.is_evaluating()) return false;
+    // The missing deltas may have arrived in the meantime.
+    if (!replica.would_gain_deltas(state.replica)) return false;
+    const bool should_yield =
+        behind_since_ && now - *behind_since_ > run_.timeouts().extended(kLosslessMergeTimeout) &&
+        std::pair(run_.updates(), run_.local().id()) <
+            std::pair(state.replica.sums.updates(), donor);
+    if (!should_yield && replica.would_lose_deltas(state.replica)) {
+      snapshot_backoff_ = {};  // retry soon, because another donor may have more
+      return false;
+    }
+  }
+  behind_since_.reset();
+  if (!replica.install(state.replica)) {
+    run_.peers().record_rejection(Rejection::kBadSnapshot);
+    return false;
+  }
+  run_.local().ticks().note_change();
+  if (run_.final_record()) return true;
+  // A gap that no member can fill would block all later deltas of this origin, so start a new
+  // origin.
+  if (const std::uint64_t lost = replica.lost_local_deltas(); lost > 0) {
+    out.events.push_back(notice::WorkLost{lost});
+    replica.switch_origin(OriginId(run_.local().generate_id()));
+  }
+  run_.mode().on_snapshot_installed(state, now);
+  return true;
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,80 @@
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "sgd/cluster/member/run_context.hpp"
+
+namespace hogwild::sgd {
+
+/// Repairs the local replica after lost deltas, and helps other members repair theirs. It sends and
+/// serves Nacks and Acks, and trims the delta log. If retransmission fails, or the local state
+/// differs from the final state, it falls back to another member's snapshot.
+///
+/// Thread safety: network thread only.
+class AntiEntropy {
+ public:
+  /// `run` must outlive this object.
+  explicit AntiEntropy(RunContext& run) : run_(run) {}
+
+  // ── Deltas ──
+  /// Learns from a heartbeat which deltas (datagrams of model changes) exist, so that missing ones
+  /// can be requested. Adds a DigestMismatch notice to `out`, once, if the sender has the same
+  /// deltas but a different state.
+  void on_heartbeat(PeerId from, const RunningSection& heartbeat, Instant now, RunOutbox& out);
+  /// Adds the deltas that `nack` requests to `out`, addressed to `from`, if they are still in the
+  /// log and within the rate limit for that member.
+  void on_nack(PeerId from, const Nack& nack, Instant now, RunOutbox& out);
+  /// Records an acknowledgement of this member's deltas, or handles a request for an
+  /// acknowledgement. If the requested deltas have arrived, adds the Ack to `out`.
+  void on_ack(PeerId from, const Ack& ack, Instant now, RunOutbox& out);
+  /// Adds to `out` the Ack that the member publishing as `origin` has requested, if all requested
+  /// deltas have arrived.
+  void send_requested_ack(OriginId origin, RunOutbox& out);
+  /// Adds retransmission requests (Nacks) to `out` for the missing deltas whose timers have
+  /// expired. Falls back to fetching a snapshot if 25 requests for the same deltas have failed.
+  void send_nacks(Instant now, RunOutbox& out);
+  /// Drops the logged deltas that all members have, forgets origins (publishers of deltas) that
+  /// exist only in old heartbeats, and retires origins that ended long ago. Pass
+  /// `should_keep_deltas` while another member is downloading a snapshot and will need the later
+  /// deltas.
+  void collect_garbage(bool should_keep_deltas, Instant now);
+
+  // ── Snapshots ──
+  /// Records that the missing deltas have arrived after all, so that no snapshot is needed.
+  void on_caught_up() { needs_snapshot_ = false; }
+  /// Gives up on retransmission, so that a snapshot is fetched, and adds a FellBehind notice to
+  /// `out`. `source` is the member that was asked for the missing deltas.
+  void fall_back_to_snapshot(PeerId source, Instant now, RunOutbox& out);
+  /// Returns the members to fetch a snapshot from, or an empty list if no snapshot is needed. A
+  /// stopped member needs one as long as it cannot confirm its final record.
+  [[nodiscard]] std::vector<PeerId> donors() const;
+  /// Replaces the local state by the snapshot `state` from member `donor`, and reapplies the logged
+  /// deltas that it is missing. Returns false if the snapshot is invalid, has no new deltas, or
+  /// would lose local deltas. After 4 seconds without a lossless snapshot, the member with fewer
+  /// updates accepts the loss. Lost deltas of this member are reported in `out` as a WorkLost
+  /// notice.
+  [[nodiscard]] bool try_install(const StateSnapshot& state, PeerId donor, Instant now,
+                                 RunOutbox& out);
+
+ private:
+  [[nodiscard]] PeerId choose_repair_source(const RepairRequest& request, Instant now);
+  void trim_delta_log(Instant now);
+  void retire_origins();
+
+  RunContext& run_;
+  bool has_mismatch_ = false;  ///< True once kDigestMismatch has been emitted.
+  /// The index of the origin at which trim_delta_log() continues.
+  std::size_t next_trim_index_ = 0;
+  bool needs_snapshot_ = false;
+  /// The time at which retransmission was given up. Absent once the replica has caught up.
+  std::optional<Instant> behind_since_;
+  OriginId stalled_origin_ = 0;    ///< The origin whose deltas could not be retransmitted.
+  std::uint64_t stalled_ack_ = 0;  ///< The cumulative ack of stalled_origin_ at that time.
+  std::chrono::nanoseconds snapshot_backoff_{};
+  Instant next_snapshot_at_{};
+};
+
+}  // namespace hogwild::sgd

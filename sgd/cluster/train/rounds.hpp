@@ -1,0 +1,231 @@
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "sgd/cluster/member/leader.hpp"
+#include "sgd/cluster/member/timeouts.hpp"
+#include "sgd/cluster/messages/outbox.hpp"
+#include "sgd/cluster/messages/round_messages.hpp"
+#include "sgd/replica/replica.hpp"
+
+namespace hogwild::sgd {
+
+/// The fixed configuration of the synchronous rounds.
+struct RoundOptions {
+  /// True if a round waits for the contribution of every live trainer, however long that takes.
+  bool waits_for_all = false;
+  /// The minimum training time of a round.
+  std::chrono::nanoseconds round_time = kDefaultRoundTime;
+};
+
+/// The state of the run and of this member that Rounds needs for its decisions. SyncMode
+/// refreshes it on every tick and after every commit.
+struct RoundInputs {
+  bool is_trainer = false;  ///< True if this member contributes to rounds.
+  /// True if this member has published its last delta and wants to leave the roster.
+  bool is_leaving = false;
+  /// True if the run is stopping, so rounds only commit outstanding deltas.
+  bool is_stopping = false;
+  bool is_final = false;   ///< True if the state is final, so no further deltas may be committed.
+  bool is_paused = false;  ///< True if this member must not end a round while it coordinates.
+  /// The number of trainers that the first round waits for; at least 1.
+  std::size_t initial_members = 1;
+  /// The number of members that would take over as coordinator before this member.
+  int members_ahead = 0;
+};
+
+/// Cumulative counters of the synchronous rounds, for metrics.
+struct RoundCounters {
+  /// The number of coordinator changes seen, including the first coordinator.
+  std::uint64_t elections_total = 0;
+  /// The number of contributions that missed their round while this member coordinated.
+  std::uint64_t stragglers_total = 0;
+};
+
+/// One member's state machine for the synchronous rounds of a run. It does no I/O.
+///
+/// All members train from the same state, broadcast their deltas, and report to the coordinator.
+/// The coordinator then broadcasts a RoundCommit, which lists the deltas that make up the next
+/// state. If the coordinator is silent for Timeouts::leader_timeout(), the next member in the
+/// ranking takes over. There is no voting, because commits merge and two simultaneous coordinators
+/// are harmless.
+///
+/// Members route around broken links. A member that receives an outdated commit responds with its
+/// newest commit. A member whose contribution stays uncommitted also sends its report to the other
+/// members in turn, which relay it.
+///
+/// Events: RoundCommitted for each applied commit of a later round, CoordinatorChanged,
+/// CoordinatorLost, and FellBehind if a commit includes deltas that are no longer in the log.
+/// Invariants: the number and the round of last_commit() never decrease, and applied deltas are
+/// never undone.
+/// Thread safety: network thread only.
+class Rounds {
+ public:
+  using Duration = std::chrono::nanoseconds;
+
+  /// Creates the state machine of member `self`. `replica` and `timeouts` must outlive it.
+  /// REQUIRES: `replica` uses ApplyMode::kOnCommit.
+  Rounds(PeerId self, RoundOptions options, Replica& replica, const Timeouts& timeouts,
+         Instant now);
+
+  // ── Inputs ──
+  /// Starts the rounds of a new run, with this member as the coordinator and only participant. Adds
+  /// a CoordinatorChanged notice to `out`.
+  void create_run(Instant now, RunOutbox& out);
+  /// Continues from the `commit` of a checkpoint, with this member as the coordinator. If other
+  /// members resume too, their commits merge. Adds a new commit for the other members and a
+  /// CoordinatorChanged notice to `out`.
+  void resume(const RoundCommit& commit, Instant now, RunOutbox& out);
+  /// Adopts `commit` as a follower, after the replica has received the state of that commit from a
+  /// snapshot.
+  void follow(const RoundCommit& commit, Instant now);
+  /// Sets the other live members of the cluster, each with its origin (the id under which it
+  /// publishes deltas). An origin is 0 if it is unknown.
+  void set_live_members(std::map<PeerId, OriginId> live, Instant now);
+  /// Sets the state of the run and of this member on which later decisions are based.
+  void set_inputs(const RoundInputs& inputs) { inputs_ = inputs; }
+  /// Records that this member has published all of its deltas for `round`, and adds a report for
+  /// the coordinator to `out`. If this member coordinates, it adds the commit instead, once the
+  /// round is complete.
+  void on_contributed(std::uint64_t round, Instant now, RunOutbox& out);
+  /// Handles a RoundMessage from member `from`. Returns false if it is malformed or its numbers are
+  /// implausibly large. Messages of other runs are ignored. Adds replies, relayed reports, commits
+  /// and events to `out`.
+  bool on_datagram(PeerId from, std::span<const std::byte> payload, Instant now, RunOutbox& out);
+  /// Handles the arrival of a new delta from the publisher `origin`, which may complete a member's
+  /// work for the round or a commit that waits for it. Adds any resulting commit and events to
+  /// `out`.
+  void on_delta(OriginId origin, Instant now, RunOutbox& out);
+  /// Runs the timers for round deadlines, keep-alives, repeated reports and coordinator takeover.
+  /// Adds the resulting commits, reports and events to `out`.
+  void on_tick(Instant now, RunOutbox& out);
+
+  // ── Accessors ──
+  /// Returns the newest commit that this member has applied.
+  [[nodiscard]] const RoundCommit& last_commit() const { return commit_; }
+  /// Returns the current coordinator, or 0 if this member knows of none.
+  [[nodiscard]] PeerId coordinator() const { return coordinator_.id; }
+  [[nodiscard]] bool is_coordinator() const { return coordinator_.id == self_; }
+  /// Returns the time at which the current coordinator took over, or at which the last was lost.
+  [[nodiscard]] Instant coordinator_since() const { return coordinator_.since; }
+  /// Returns a human-readable reason for the last change of coordinator.
+  [[nodiscard]] const std::string& coordinator_reason() const { return coordinator_.reason; }
+  /// Returns true if the last commit lists this member as a participant of the rounds.
+  [[nodiscard]] bool is_member() const { return commit_.find(replica_.self()) != nullptr; }
+  /// Returns true if the rounds are stalled, because there has been no coordinator for a second.
+  [[nodiscard]] bool lacks_coordinator(Instant now) const;
+  /// Returns the member that sent the newest commit or relayed report, and therefore has the deltas
+  /// that it names. Returns 0 if this member made the newest commit itself.
+  [[nodiscard]] PeerId source() const { return coordinator_.source; }
+  /// Returns the time for which members train in the current round.
+  [[nodiscard]] Duration round_time() const;
+  /// Returns the last round for which this member has published its contribution.
+  [[nodiscard]] std::uint64_t contributed_round() const { return contribution_.round; }
+  [[nodiscard]] const RoundCounters& counters() const { return counters_; }
+  /// Returns the time at which on_tick() must be called next.
+  [[nodiscard]] Instant next_deadline() const { return next_deadline_; }
+
+ private:
+  /// The newest report of one member, and when it arrived.
+  struct MemberReport {
+    RoundReport report;
+    Instant reported_at{};
+    /// The last report that was not relayed.
+    Instant direct_report_at{};
+    bool is_late = false;  ///< True if the member missed the last round and has not reported since.
+  };
+
+  /// This member's latest contribution, and the state of its reporting.
+  struct Contribution {
+    std::uint64_t round = 0;  ///< The last round that this member contributed to.
+    /// The sequence number of the last delta of that round.
+    std::uint64_t last_seq = 0;
+    PeerId relay = 0;        ///< An additional recipient of the reports; 0 if there is none.
+    Instant committed_at{};  ///< The last time that a commit included all of this member's work.
+    Instant next_report_at{};
+  };
+  /// This member's view of the coordinator.
+  struct CoordinatorState {
+    PeerId id = 0;    ///< 0 if there is no coordinator.
+    Instant since{};  ///< The last change of `id`.
+    std::string reason{};
+    Instant last_commit_at{};
+    PeerId source = 0;  ///< See Rounds::source().
+  };
+  /// The timers that only the coordinator uses.
+  struct Timing {
+    Instant opened_at{};  ///< The start of the current round.
+    /// The time at which half of this round's contributions had arrived.
+    std::optional<Instant> half_done_at{};
+    Instant broadcast_at{};
+    /// The last commit that included deltas of other members, or at which none were missing.
+    Instant deltas_received_at{};
+    /// The moving average of the time from a round's deadline to its last contribution.
+    Duration message_delay{};
+  };
+
+  // Used by every member.
+  [[nodiscard]] const RoundCommit& newest() const { return incoming_ ? *incoming_ : commit_; }
+  /// Returns the time without a commit after which reports are also sent through a relay.
+  [[nodiscard]] Duration relay_timeout() const { return timeouts_.leader_timeout() / 6; }
+  [[nodiscard]] bool is_alive(PeerId peer, OriginId origin) const;
+  void on_commit(PeerId from, RoundCommit commit, Instant now, RunOutbox& out);
+  void apply_incoming(Instant now, RunOutbox& out);
+  /// Applies `commit` to the replica. Returns false if some of its deltas are no longer in the log.
+  bool apply(RoundCommit commit, Instant now, RunOutbox& out);
+  void update_local_report(Instant now);
+  void send_report(Instant now, RunOutbox& out);
+  void send_commit(std::span<const PeerId> to, RunOutbox& out) const;
+  void on_report(PeerId from, const RoundReport& report, Instant now, RunOutbox& out);
+
+  // Change of coordinator.
+  void set_coordinator(PeerId peer, std::uint64_t term, std::string reason, Instant now,
+                       RunOutbox& out);
+  [[nodiscard]] bool has_recent_report(OriginId origin, Instant now) const;
+  [[nodiscard]] bool can_reach_others(Instant now) const;
+  void take_over(Instant now, RunOutbox& out);
+
+  // Used by the coordinator.
+  [[nodiscard]] const MemberReport* find(OriginId origin) const;
+  [[nodiscard]] bool has_contribution(OriginId origin) const;
+  [[nodiscard]] Duration min_commit_interval() const;
+  [[nodiscard]] Duration max_round_time() const;
+  [[nodiscard]] bool is_round_expired(Instant now);
+  [[nodiscard]] bool is_awaited(const RosterEntry& entry) const;
+  [[nodiscard]] RoundCommit build_next_commit() const;
+  void advance(Instant now, RunOutbox& out);
+  void commit_round(RoundCommit next, Instant now, RunOutbox& out);
+  /// Numbers `commit`, applies it, and sends it to all live members. Returns false if apply()
+  /// fails.
+  bool broadcast_commit(RoundCommit commit, Instant now, RunOutbox& out);
+
+  // Fixed after construction.
+  PeerId self_;
+  RoundOptions options_;
+  Replica& replica_;
+  const Timeouts& timeouts_;
+  // The state of this member.
+  RoundInputs inputs_;
+  Contribution contribution_;
+  // This member's view of the run.
+  std::map<PeerId, OriginId> live_;
+  /// The live members that have reported, including this member.
+  std::map<OriginId, MemberReport> members_;
+  RoundCommit commit_;
+  /// A commit that is newer than commit_ and still waits for some of its deltas.
+  std::optional<RoundCommit> incoming_;
+  CommitAssembler assembler_;
+  CoordinatorState coordinator_;
+  Timing timing_;
+  Instant next_deadline_{};
+  RoundCounters counters_;
+};
+
+}  // namespace hogwild::sgd

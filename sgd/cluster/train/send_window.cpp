@@ -1,0 +1,75 @@
+#include "sgd/cluster/train/send_window.hpp"
+
+#include <algorithm>
+#include <functional>
+#include <limits>
+#include <utility>
+
+namespace hogwild::sgd {
+namespace {
+
+/// A witness counts as silent only after this many unanswered requests. To a process that wakes
+/// from a pause, all members look silent until it has read its socket.
+constexpr std::uint32_t kRequestsBeforeSilent = 3;
+
+}  // namespace
+
+std::vector<PeerId> SendWindow::witnesses(Instant now) const {
+  const auto timeout = run_.timeouts().leader_timeout();
+  return run_.peers().successors(
+      run_.local().id(), kMaxWitnesses, [&](PeerId id, const Peer& peer) {
+        const bool is_silent = peer.unanswered_requests >= kRequestsBeforeSilent &&
+                               now - std::max(peer.last_heartbeat_at, peer.joined_at) > timeout;
+        return !is_silent && run_.is_trainer(id, peer, now);
+      });
+}
+
+void SendWindow::add_published(std::uint64_t rows) {
+  if (std::exchange(origin_, run_.replica().self()) != run_.replica().self()) {
+    unacknowledged_.clear();  // see Replica::switch_origin()
+    rows_ = 0;
+  }
+  unacknowledged_.push_back({run_.replica().last_seq(), rows});
+  rows_ += rows;
+  unrequested_rows_ += rows;
+}
+
+std::uint64_t SendWindow::update(Instant now) {
+  if (unacknowledged_.empty()) return 0;
+  // This member has all of its own deltas.
+  std::vector<std::uint64_t> received{std::numeric_limits<std::uint64_t>::max()};
+  if (origin_ == run_.replica().self()) {
+    for (const PeerId id : witnesses(now)) {
+      received.push_back(run_.peers().find(id)->cumulative_ack(origin_));
+    }
+  }
+  std::ranges::sort(received, std::greater());
+  const std::uint64_t acknowledged = received[received.size() / 2];
+  while (!unacknowledged_.empty() && unacknowledged_.front().last_seq <= acknowledged) {
+    rows_ -= unacknowledged_.front().rows;
+    unacknowledged_.pop_front();
+  }
+  return rows_;
+}
+
+void SendWindow::request_acks(std::uint64_t min_rows, bool is_blocked, Instant now,
+                              RunOutbox& out) {
+  if (update(now) == 0) return;
+  const bool is_overdue = now - requested_at_ >= run_.timeouts().retry_interval();
+  const bool is_due =
+      is_blocked ? unrequested_rows_ > 0 || is_overdue : unrequested_rows_ >= min_rows;
+  if (!is_due) return;
+  unrequested_rows_ = 0;
+  requested_at_ = now;
+  const std::uint64_t seq = unacknowledged_.back().last_seq;
+  const Bytes request =
+      encode(Ack{.run = run_.spec().id, .origin = origin_, .seq = seq, .is_request = true});
+  for (const PeerId id : witnesses(now)) {
+    Peer& witness = *run_.peers().find(id);
+    if (witness.cumulative_ack(origin_) >= seq) continue;
+    ++witness.unanswered_requests;
+    out.datagrams.push_back({id, request});
+  }
+}
+
+}  // namespace hogwild::sgd

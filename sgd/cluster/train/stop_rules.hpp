@@ -1,0 +1,46 @@
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "sgd/cluster/member/run_context.hpp"
+
+namespace hogwild::sgd {
+
+/// Triggers the periodic evaluations of a run, and stops the run when a limit, --min-loss or early
+/// stopping requires it.
+///
+/// The leader evaluates (sgd/cluster/member/leader.hpp), and the other members copy its history
+/// rows. Any member that sees a limit reached orders the stop, which is safe because all members
+/// adopt the earliest order.
+///
+/// Thread safety: network thread only.
+class StopRules {
+ public:
+  /// `run` must outlive this object.
+  explicit StopRules(RunContext& run) : run_(run) {}
+
+  /// Orders the run to stop if its limit on epochs, updates or time is reached. Otherwise starts an
+  /// evaluation, if one is due and this member is the leader or takes over for it. Adds the stop
+  /// events or the Evaluate command to `out`.
+  void on_tick(Instant now, RunOutbox& out);
+  /// Appends the result of this member's periodic evaluation to the history. Orders the stop if
+  /// --min-loss or --early-stopping is met. Adds HistoryChanged and any stop events to `out`.
+  void on_evaluated(Evaluator::Outcome outcome, Instant now, RunOutbox& out);
+  /// Copies new rows of the evaluation history from a heartbeat, and adds HistoryChanged notices to
+  /// `out`. Returns false if earlier rows are missing, in which case the caller must fetch a
+  /// RunReport.
+  /// REQUIRES: `from` is a live member.
+  [[nodiscard]] bool on_heartbeat(PeerId from, const RunningSection& heartbeat, Instant now,
+                                  RunOutbox& out);
+  /// Appends the entries of another member's `rows` that the local evaluation history does not have
+  /// yet, and adds HistoryChanged notices to `out`. `first` is the index of rows[0] in the history.
+  /// REQUIRES: the local history has at least `first` rows.
+  void copy_rows(std::uint64_t first, const std::vector<HistoryPoint>& rows, Instant now,
+                 RunOutbox& out);
+
+ private:
+  RunContext& run_;
+};
+
+}  // namespace hogwild::sgd

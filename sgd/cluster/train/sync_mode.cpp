@@ -1,0 +1,315 @@
+#include "sgd/cluster/train/sync_mode.hpp"
+
+#include <algorithm>
+#include <cassert>
+#include <cmath>
+#include <utility>
+
+namespace hogwild::sgd {
+namespace {
+
+/// The assumed speed of the workers until it has been measured.
+constexpr double kInitialRowsPerSecond = 1e6;
+
+/// Rounds `quota` up in some rounds and down in others, so that the mean over the rounds is exact.
+double round_quota(double quota, std::uint64_t round) {
+  const auto rounds = static_cast<double>(round);
+  return std::floor(quota * (rounds + 1)) - std::floor(quota * rounds);
+}
+
+RoundOptions to_round_options(const Interval& interval) {
+  RoundOptions options{.waits_for_all = interval.in_updates};
+  if (!interval.in_updates) options.round_time = std::chrono::milliseconds(interval.amount);
+  return options;
+}
+
+}  // namespace
+
+SyncMode::SyncMode(RunContext& run, RowFeeder& feeder, StopRules& stop_rules,
+                   AntiEntropy& anti_entropy, Instant now)
+    : run_(run),
+      feeder_(feeder),
+      stop_rules_(stop_rules),
+      anti_entropy_(anti_entropy),
+      rounds_(run.local().id(), to_round_options(run.spec().settings.broadcast_interval),
+              run.replica(), run.timeouts(), now) {}
+
+void SyncMode::step_rounds(Instant now, RunOutbox& out, const auto& step) {
+  if (run_.phase() > Phase::kStopped || run_.lifecycle().has_left()) return;
+  RunOutbox round_outbox;
+  step(round_outbox);
+  dispatch(round_outbox, now, out);
+}
+
+void SyncMode::start(const StateSnapshot& state, SnapshotSource source, Instant now,
+                     RunOutbox& out) {
+  on_members_changed(now);
+  if (source == SnapshotSource::kDonor) return on_snapshot_installed(state, now);
+  step_rounds(now, out, [&](RunOutbox& round_outbox) {
+    if (source == SnapshotSource::kNewRun) return rounds_.create_run(now, round_outbox);
+    rounds_.resume(*state.commit, now, round_outbox);
+  });
+}
+
+// ── Queries ──
+
+std::vector<PeerId> SyncMode::other_trainers(Instant /*now*/) const {
+  std::vector<PeerId> ids;
+  for (const RosterEntry& entry : rounds_.last_commit().roster) {
+    if (entry.is_trainer && entry.peer != run_.local().id()) ids.push_back(entry.peer);
+  }
+  return ids;
+}
+
+bool SyncMode::is_at_reproducible_end() const {
+  return run_.is_reproducible() && run_.stop_order() &&
+         run_.updates() >= run_.stop_order()->updates;
+}
+
+bool SyncMode::has_uncommitted_work() const {
+  const Replica& replica = run_.replica();
+  return replica.last_committed_seq(replica.self()) < replica.last_seq();
+}
+
+bool SyncMode::has_applied(OriginId origin, std::uint64_t seq) const {
+  return is_at_reproducible_end() || run_.replica().last_committed_seq(origin) >= seq;
+}
+
+// The coordinator takes a leaving member off the roster once it has all of that member's deltas.
+bool SyncMode::has_handed_over() const {
+  return (run_.phase() >= Phase::kConfirmed || !rounds_.is_member()) &&
+         run_.is_acknowledged_by_all();
+}
+
+// ── The workers ──
+
+// Early rounds change the model a lot, so one round of all members adds at most half of the updates
+// so far. Late rounds add at most the rest of the run. If rounds do not wait for all members, the
+// contributions of late or crashed members may arrive after the others have finished the run.
+SyncMode::BatchLimit SyncMode::compute_batch_limit(Instant now) const {
+  const std::size_t trainers = std::max<std::size_t>(1, feeder_.trainers(now).size());
+  const auto nodes = static_cast<double>(trainers);
+  const auto rows = static_cast<double>(run_.spec().constants.rows);
+  const auto updates = static_cast<double>(run_.updates());
+  const double max_uncommitted = is_regression(run_.spec().settings.loss)
+                                     ? max_regression_staleness(updates)
+                                     : std::max(2000.0, updates / 2);
+  const double stability_limit = std::min(rows / 2, max_uncommitted) / nodes;
+  const double left = std::ceil(std::max(0.0, run_.max_updates() - updates) / nodes);
+  double max_rows = std::min(std::max(1.0, std::floor(stability_limit)), left);
+  const Interval& interval = run_.spec().settings.broadcast_interval;
+  if (interval.in_updates) {
+    max_rows = std::min(max_rows, static_cast<double>(interval.amount));
+  } else if (trainers > 1) {
+    max_rows = std::min(max_rows, feeder_.max_overshoot(trainers));
+  }
+  if (const auto lead = feeder_.max_lead()) {
+    const double quota = std::min(max_rows * nodes, *lead) * *feeder_.fixed_share();
+    max_rows = round_quota(quota, rounds_.last_commit().round);
+  }
+  if (interval.in_updates) return {static_cast<std::uint64_t>(max_rows), true};
+  const double seconds = std::chrono::duration<double>(rounds_.round_time()).count();
+  const double time_limit =
+      2 * (rows_per_second_ > 0 ? rows_per_second_ : kInitialRowsPerSecond) * seconds + 256;
+  return {static_cast<std::uint64_t>(std::min(max_rows, time_limit)), max_rows <= time_limit};
+}
+
+// Further work on the same stale state would be added all at once when it is finally committed.
+bool SyncMode::can_start() const {
+  return rounds_.last_commit().has_started &&
+         rounds_.contributed_round() <= rounds_.last_commit().round && !has_uncommitted_work() &&
+         rounds_.is_member();
+}
+
+void SyncMode::start_round(RoundBarrier& barrier, Instant now) {
+  if (feeder_.is_waiting_to_meet_members(now) || run_.find_wait_for_partitions()) return;
+  const std::uint64_t next = rounds_.last_commit().round + 1;
+  if (static_cast<double>(run_.updates()) >= run_.max_updates()) return;  // A stop order follows.
+  BatchLimit batch = compute_batch_limit(now);
+  feeder_.refill_tokens(batch.rows, now);
+  const double tokens = feeder_.tokens();
+  if (static_cast<double>(batch.rows) > tokens) {
+    if (run_.is_reproducible()) return;  // wait, because the batch size must not depend on time
+    batch = {static_cast<std::uint64_t>(std::max(0.0, tokens)), false};
+  }
+  const std::vector<RowRange> rows = take_rows(batch.rows, now);
+  active_ = {.round = next,
+             .is_capped = batch.is_capped,
+             .started_at = now,
+             .deadline = run_.is_reproducible() ? Instant::max() : now + rounds_.round_time()};
+  for (const RowRange& range : rows) active_->rows += range.count;
+  barrier.open(rows);
+}
+
+std::vector<RowRange> SyncMode::take_rows(std::uint64_t max_rows, Instant now) {
+  assert(!has_uncommitted_work());
+  if (!feeder_.is_trainer(now)) return {};
+  // A member that has woken may coordinate rounds of its own until it has the others' deltas.
+  if (rounds_.is_coordinator() && feeder_.must_catch_up((run_.peers().size() + 1) * max_rows))
+    return {};
+  feeder_.update_partition(now);
+  if (const auto later_epoch = feeder_.epoch_to_skip_to()) feeder_.skip_to(*later_epoch);
+  std::vector<RowRange> rows;
+  while (max_rows > 0) {
+    if (requeued_.empty()) {
+      const auto range = feeder_.next_block();
+      if (!range) break;
+      requeued_.push_back(*range);
+    }
+    RowRange& range = requeued_.front();
+    const auto count = static_cast<std::uint32_t>(std::min<std::uint64_t>(range.count, max_rows));
+    rows.push_back({range.first, count});
+    feeder_.spend_tokens(count);
+    max_rows -= count;
+    range.first += count;
+    range.count -= count;
+    if (range.count == 0) requeued_.pop_front();
+  }
+  return rows;
+}
+
+// Requeues the rows that the parked workers did not reach, and measures the workers' speed.
+void SyncMode::collect(RoundBarrier& barrier, Instant now) {
+  const std::vector<RowRange> left = barrier.untrained_rows();
+  requeued_.insert(requeued_.begin(), left.begin(), left.end());
+  std::uint64_t done = active_->rows;
+  for (const RowRange& range : left) {
+    feeder_.refund_tokens(range.count);
+    done -= range.count;
+  }
+  if (const double seconds = seconds_between(active_->started_at, now); seconds > 0 && done > 0) {
+    const double speed = static_cast<double>(done) / seconds;
+    rows_per_second_ = rows_per_second_ > 0 ? 0.7 * rows_per_second_ + 0.3 * speed : speed;
+  }
+}
+
+Instant SyncMode::drive(WorkerChannel& workers, const LinkState& link, Instant now,
+                        RunOutbox& out) {
+  RoundBarrier& barrier = *workers.barrier;
+  const bool is_training = run_.lifecycle().state() == Lifecycle::State::kTraining;
+  // A reproducible round is never cut short by a stop order, whose arrival depends on time.
+  const bool must_end = !is_training && !(run_.is_reproducible() && run_.stop_order());
+  const bool is_over = must_end || (active_ && now >= active_->deadline);
+  if (barrier.is_running()) {
+    if (is_over) barrier.close();
+  } else {
+    if (active_ && !std::exchange(active_->is_collected, true)) collect(barrier, now);
+    // A batch that has its maximum size need not wait for the round's deadline.
+    if (active_ && (is_over || active_->is_capped) && link.can_send())
+      contribute(workers.pending, active_->round, now, out);
+    if (!active_ && run_.lifecycle().state() == Lifecycle::State::kTraining && can_start()) {
+      // The look-ahead changes only between rounds, so it is constant while the workers run.
+      feeder_.update_control(workers.control, /*latency_s=*/0, /*interval_s=*/0, now);
+      start_round(barrier, now);
+    }
+  }
+  return active_ && active_->deadline > now ? active_->deadline : Instant::max();
+}
+
+void SyncMode::publish_rest(PendingDelta& pending, Instant now, RunOutbox& out) {
+  contribute(pending, rounds_.last_commit().round + 1, now, out);
+}
+
+// If this member coordinates, the round's commit may follow at once.
+void SyncMode::contribute(PendingDelta& pending, std::uint64_t round, Instant now, RunOutbox& out) {
+  active_.reset();
+  std::vector<CellDelta> entries;
+  pending.take(entries);
+  feeder_.measure_rate(pending, now);
+  if (!entries.empty()) feeder_.publish(std::move(entries), requeued_.size(), out);
+  step_rounds(now, out,
+              [&](RunOutbox& round_outbox) { rounds_.on_contributed(round, now, round_outbox); });
+}
+
+// ── The rounds ──
+
+void SyncMode::on_delta(OriginId origin, Instant now, RunOutbox& out) {
+  step_rounds(now, out,
+              [&](RunOutbox& round_outbox) { rounds_.on_delta(origin, now, round_outbox); });
+}
+
+void SyncMode::on_round_message(PeerId from, std::span<const std::byte> payload, Instant now,
+                                RunOutbox& out) {
+  step_rounds(now, out, [&](RunOutbox& round_outbox) {
+    if (!rounds_.on_datagram(from, payload, now, round_outbox))
+      run_.peers().record_rejection(Rejection::kBadMessage);
+  });
+}
+
+void SyncMode::apply_all_deltas() {
+  if (!is_at_reproducible_end())
+    static_cast<void>(run_.replica().commit(run_.replica().uncommitted_cuts()));
+}
+
+void SyncMode::on_members_changed(Instant now) {
+  std::map<PeerId, OriginId> live;
+  for (const auto& [id, peer] : run_.peers()) {
+    live.emplace(id, run_.peers().is_in_run(peer) ? peer.heartbeat.origin() : 0);
+  }
+  rounds_.set_live_members(std::move(live), now);
+}
+
+void SyncMode::update_inputs(Instant now) {
+  const auto initial_members = std::ranges::count_if(
+      run_.spec().initial_members,
+      [this](PeerId id) { return id == run_.local().id() || run_.peers().contains(id); });
+  // Reproducible rounds also wait for a member that is still converting its rows.
+  const bool is_trainer = run_.is_reproducible() ? run_.will_train() : run_.can_train();
+  const Lifecycle& lifecycle = run_.lifecycle();
+  rounds_.set_inputs(
+      {.is_trainer = is_trainer && lifecycle.is_staying(),
+       .is_leaving = !lifecycle.is_staying() && !lifecycle.has_workers(),
+       .is_stopping = run_.stop_order().has_value(),
+       .is_final = is_at_reproducible_end(),
+       .is_paused = run_.is_reproducible() && run_.is_evaluating(),
+       .initial_members = std::max<std::size_t>(1, static_cast<std::size_t>(initial_members)),
+       .members_ahead =
+           run_.ranking(/*heard_since=*/now - run_.timeouts().leader_timeout()).members_ahead()});
+}
+
+void SyncMode::on_tick(Instant now, RunOutbox& out) {
+  update_inputs(now);
+  if (now < rounds_.next_deadline()) return;
+  step_rounds(now, out, [&](RunOutbox& round_outbox) { rounds_.on_tick(now, round_outbox); });
+}
+
+void SyncMode::dispatch(RunOutbox& round_outbox, Instant now, RunOutbox& out) {
+  std::ranges::move(round_outbox.datagrams, std::back_inserter(out.datagrams));
+  for (const RunEvent& event : round_outbox.events) {
+    if (std::holds_alternative<notice::RoundCommitted>(event)) {
+      anti_entropy_.on_caught_up();
+      on_round_committed(now, out);
+      run_.check_overflow(now, out);
+      stop_rules_.on_tick(now, out);  // before the next round changes the state
+      update_inputs(now);
+    } else if (const auto* behind = std::get_if<notice::FellBehind>(&event)) {
+      anti_entropy_.fall_back_to_snapshot(behind->source, now, out);
+    } else {
+      run_.local().ticks().note_change();
+      out.events.push_back(event);
+    }
+  }
+  run_.local().ticks().wake_at(rounds_.next_deadline());
+}
+
+void SyncMode::on_round_committed(Instant now, RunOutbox& out) {
+  run_.local().ticks().wake_at(now);
+  RoundSummary summary{.round = rounds_.last_commit().round};
+  auto previous_seqs = std::exchange(committed_seqs_, {});
+  for (const RosterEntry& entry : rounds_.last_commit().roster) {
+    const std::uint64_t last_seq = run_.replica().last_committed_seq(entry.origin);
+    committed_seqs_[entry.origin] = last_seq;
+    if (last_seq > previous_seqs[entry.origin]) ++summary.contributors;
+  }
+  summary.updates = run_.updates() - std::min(run_.updates(), updates_);
+  updates_ = run_.updates();
+  const Instant before = std::exchange(last_at_, now);
+  // Skip the first commit that this member applies, because it also covers all earlier rounds.
+  if (summary.contributors == 0 || before == Instant{}) return;
+  summary.seconds = seconds_between(before, now);
+  last_ = summary;
+  out.events.push_back(notice::RoundCommitted{summary});
+  ++(summary.contributors < feeder_.trainers(now).size() ? partial_total_ : complete_total_);
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,153 @@
+#include "sgd/job/stages/reduction.hpp"
+
+#include <algorithm>
+#include <atomic>
+#include <iterator>
+#include <utility>
+
+#include "sgd/base/parallel.hpp"
+#include "sgd/job/stages/column_shares.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// Calls `visit` with each loaded segment of `rows` that overlaps `span`, and with the overlap. A
+/// long overlap comes in parts, between which a sum can end.
+void for_each_loaded_part(const TrainingRows& rows, RowSpan span,
+                          const std::function<void(const TrainingRows&, RowSpan)>& visit) {
+  constexpr std::uint64_t kMaxPartRows = 1U << 20U;
+  while (span.count() > 0) {
+    const auto [segment, first] = rows.load(span.first, {}).value();
+    const std::uint64_t count =
+        std::min({span.count(), segment->row_count() - first, kMaxPartRows});
+    visit(*segment, {first, first + count});
+    span.first += count;
+  }
+}
+
+/// Returns the rows of `partitions` as spans that are each in random order.
+std::vector<RowSpan> to_shuffled_spans(std::span<const Partition> partitions, const RunSpec& spec) {
+  const bool is_shuffled_as_a_whole = !spec.is_read_in_parts();
+  std::vector<RowSpan> spans;
+  for (const Partition& partition : partitions) {
+    if (is_shuffled_as_a_whole && !spans.empty() && spans.back().last == partition.first_row) {
+      spans.back().last += partition.rows;
+    } else if (partition.rows > 0) {
+      spans.push_back({partition.first_row, partition.first_row + partition.rows});
+    }
+  }
+  return spans;
+}
+
+/// Parses the segments of text that this process has not read yet. Returns false if cancelled.
+bool load_spans(const TrainingRows& rows, std::vector<RowSpan> spans,
+                const FinishOptions& resources) {
+  std::erase_if(spans, [&](RowSpan span) { return rows.is_loaded(span.first); });
+  std::atomic<bool> is_complete = true;
+  parallel_for(spans.size(), resources.threads, [&](std::size_t i) {
+    if (is_complete && !rows.load(spans[i].first, resources.is_cancelled)) is_complete = false;
+  });
+  return is_complete;
+}
+
+TrainingSums sum_training_metrics(const ReduceRequest& request, const RunSpec& spec,
+                                  const UpdateRule& rule, const TrainingRows& rows,
+                                  std::span<const RowSpan> spans, unsigned threads,
+                                  const CancelCheck& is_abandoned) {
+  const Weights& weights = request.model->weights;
+  UpdateRule zero_rule = rule;
+  zero_rule.target.unit = weights.unit;  // The exact finish changes the Huber width.
+  const ColumnContributions columns(spec, weights);
+  TrainingSums sums{.column_moments = std::vector<double>(columns.moment_count())};
+  std::uint64_t total_rows = 0;
+  for (const RowSpan span : spans) total_rows += span.count();
+  const auto add_part = [&](const TrainingRows& segment, RowSpan span) {
+    if (is_abandoned && is_abandoned()) return;
+    const MetricSums part = sum_metrics(
+        weights, segment, span, {rule.loss, threads, rule.class_weight, spec.decision_rule()});
+    columns.add_moments(segment, span, total_rows, sums.column_moments);
+    sums.metrics += part;
+    sums.zero_loss += part.weight * zero_model_loss(segment, span, zero_rule);
+  };
+  for (const RowSpan span : spans) for_each_loaded_part(rows, span, add_part);
+  return sums;
+}
+
+/// Adds `terms` to `sums`, element by element. Missing elements count as 0.
+void add_elements(std::vector<double> terms, std::vector<double>& sums) {
+  if (sums.size() < terms.size()) sums.swap(terms);
+  std::ranges::transform(sums, terms, sums.begin(), std::plus{});
+}
+
+}  // namespace
+
+void ReduceAnswer::add(ReduceAnswer other) {
+  add_elements(std::move(other.pass), pass);
+  training.metrics += other.training.metrics;
+  training.zero_loss += other.training.zero_loss;
+  add_elements(std::move(other.training.column_moments), training.column_moments);
+  private_test += other.private_test;
+  std::ranges::move(other.summaries, std::back_inserter(summaries));
+}
+
+std::optional<ReduceAnswer> answer_reduction(const ReduceRequest& request, const RunSpec& spec,
+                                             const UpdateRule& rule, const JobRows& rows,
+                                             std::span<const Partition> partitions,
+                                             const FinishOptions& resources,
+                                             const CancelCheck& is_abandoned) try {
+  const auto is_set = [](const CancelCheck& check) { return check && check(); };
+  const CancelCheck is_cancelled = [&] {
+    return is_set(resources.is_cancelled) || is_set(is_abandoned);
+  };
+  const CancelCheck& must_end = request.kind == ReduceKind::kPass ? is_cancelled : is_abandoned;
+  if (rows.train == nullptr || is_set(must_end)) return std::nullopt;
+  const TrainingRows& train = *rows.train;
+  const std::vector<RowSpan> spans = to_shuffled_spans(partitions, spec);
+  if (!load_spans(train, spans, {.threads = resources.threads, .is_cancelled = is_cancelled}))
+    return std::nullopt;
+  ReduceAnswer answer;
+  switch (request.kind) {
+    case ReduceKind::kStatistics:
+      return std::nullopt;
+    case ReduceKind::kPass:
+      answer.pass = sum_rows(*request.pass, make_problem(spec, rule), train, spans,
+                             {resources.threads, resources.instruction_set, is_cancelled});
+      break;
+    case ReduceKind::kMetrics:
+      answer.training =
+          sum_training_metrics(request, spec, rule, train, spans, resources.threads, is_abandoned);
+      if (spec.has_private_test() && rows.test != nullptr) {
+        answer.private_test = sum_test_metrics(request.model->weights, spec, rule, *rows.test,
+                                               partitions, /*is_final=*/true, resources.threads);
+        answer.private_test.summarize();
+      }
+      break;
+  }
+  if (is_set(must_end)) return std::nullopt;  // The answer may lack rows.
+  return answer;
+} catch (const UnreadableRows&) {
+  return std::nullopt;  // The reader has reported the error.
+}
+
+MetricSums sum_test_metrics(const Weights& weights, const RunSpec& spec, const UpdateRule& rule,
+                            const TrainingRows& test, std::span<const Partition> partitions,
+                            bool is_final, unsigned threads) {
+  const MetricOptions options{rule.loss, threads, rule.class_weight, spec.decision_rule(),
+                              is_final};
+  MetricSums sums;
+  const auto add = [&](const TrainingRows& segment, RowSpan span) {
+    sums += sum_metrics(weights, segment, span, options);
+  };
+  if (spec.has_private_test() && !spec.constants.segments.empty()) {
+    for (const Partition& each : partitions)
+      for_each_loaded_part(test, {each.first_test_row, each.first_test_row + each.test_rows}, add);
+  } else {
+    add(test, {0, test.row_count()});
+  }
+  for (auto& [key, values] : sums.sample) {
+    for (double& value : values) value += spec.constants.labels.offset;
+  }
+  return sums;
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,81 @@
+#pragma once
+
+// After SGD, a job reaches its training rows in one way only: it asks for a *reduction*, a sum over
+// all partitions. An answer depends only on the request and the rows, so any reader may compute it,
+// at any time and more than once, and the answers of disjoint partitions add up to the total.
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "sgd/job/data_summary.hpp"
+#include "sgd/job/exact_finish.hpp"
+#include "sgd/job/stages/job_rows.hpp"
+#include "sgd/learn/metrics/evaluation_report.hpp"
+
+namespace hogwild::sgd {
+
+/// Selects what a ReduceRequest asks for.
+enum class ReduceKind : std::uint8_t {
+  kStatistics,  ///< The DataSummary, from which the job is planned. The loader computes it.
+  kPass,        ///< One pass of the exact finish.
+  kMetrics,     ///< The TrainingSums, and the results on private test rows.
+};
+
+/// A request for one sum. It also holds all that another leader needs to resume from it.
+struct ReduceRequest {
+  ReduceKind kind = ReduceKind::kPass;
+  std::shared_ptr<const PassRequest> pass{};  ///< Only for kPass.
+  /// The model that kMetrics measures. It has no passes unless it comes from the finish.
+  std::shared_ptr<const Solution> model{};
+  SharedRecipe recipe{};  ///< For kStatistics, the recipe that replaces those proposed by shards.
+
+  /// Returns the number of passes that the finish has requested so far.
+  [[nodiscard]] std::uint64_t passes() const {
+    return model ? model->passes : pass->progress.passes;
+  }
+};
+
+/// The sums from which the objective and the training metrics of a model follow.
+struct TrainingSums {
+  MetricSums metrics{};
+  double zero_loss = 0;                  ///< The weighted loss of a model whose weights are all 0.
+  std::vector<double> column_moments{};  ///< See ColumnContributions.
+};
+
+/// The answer to a ReduceRequest for some partitions. The fields of the other kinds are empty.
+struct ReduceAnswer {
+  std::vector<double> pass{};
+  TrainingSums training{};
+  MetricSums private_test{};
+  std::vector<std::shared_ptr<const DataSummary>> summaries{};  ///< One for each answer.
+
+  /// Adds `other`, which answers the same request for other partitions.
+  void add(ReduceAnswer other);
+};
+
+/// Returns the total over all partitions of a job, or nullopt if it is not to be had.
+using Reducer = std::function<std::optional<ReduceAnswer>(ReduceRequest)>;
+
+/// Answers `request` for `partitions` of the job `spec`, whose update rule is `rule`. Returns
+/// nullopt if the rows are missing or unreadable. Once `resources` cancel, it makes no pass of the
+/// finish and loads no more rows. Once `is_abandoned` returns true, it ends any kind of sum. The
+/// result does not depend on the threads. REQUIRES: `partitions` are in ascending order, and this
+/// process is one of their readers.
+[[nodiscard]] std::optional<ReduceAnswer> answer_reduction(
+    const ReduceRequest& request, const RunSpec& spec, const UpdateRule& rule, const JobRows& rows,
+    std::span<const Partition> partitions, const FinishOptions& resources,
+    const CancelCheck& is_abandoned = {});
+
+/// Returns the sums of `weights` on the `test` rows. May throw UnreadableRows.
+/// Of rows that segments hold out, only those of `partitions` count. If `is_final`, the sums
+/// include the details.
+[[nodiscard]] MetricSums sum_test_metrics(const Weights& weights, const RunSpec& spec,
+                                          const UpdateRule& rule, const TrainingRows& test,
+                                          std::span<const Partition> partitions, bool is_final,
+                                          unsigned threads);
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,398 @@
+// Tests the steps of a run without Run, using made-up heartbeats and states.
+#include <boost/test/unit_test.hpp>
+#include <chrono>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "tests/sgd/cluster/toy_member.hpp"
+#include "tests/support/function_ref.hpp"
+
+namespace hogwild::sgd {
+
+BOOST_AUTO_TEST_SUITE(steps)
+
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr PeerId kSelf = 10;
+constexpr RunId kRun = ToyMember::kRun;
+const LinkState kIdleLink{.can_send = [] { return true; }};
+
+/// One member's steps in a run, with peers whose heartbeats the test makes up.
+struct Cluster : ToyMember {
+  explicit Cluster(const RunSettings& settings = {}, RunOptions options = {})
+      : ToyMember(kSelf, settings, std::move(options)),
+        workers(run.spec().layout(), 1, settings.is_sync(), [] {}) {}
+  void add_members(const std::vector<PeerId>& others) {
+    std::vector<MemberView> members;
+    for (const PeerId id : others)
+      members.push_back(
+          {.id = id, .start_time = id.bits, .name = "node" + std::to_string(id.bits)});
+    local.peers().set_members(members, now);
+    for (const PeerId id : others) send_heartbeat(id);
+  }
+  /// Delivers a heartbeat of a training member with all data, after `change` has modified it.
+  void send_heartbeat(
+      PeerId from, FunctionRef<void(Heartbeat&)> change = [](Heartbeat&) {}) {
+    Heartbeat heartbeat = make_heartbeat(kRun, OriginId(10 * from.bits));
+    heartbeat.number = ++heartbeat_number;
+    change(heartbeat);
+    local.peers().record_heartbeat(from, heartbeat, now);
+    run.attendance().note_member(from, *local.peers().find(from));
+  }
+  /// Applies a delta that contains `updates` updates.
+  void train(OriginId origin, std::uint64_t seq, std::int64_t updates) {
+    BOOST_TEST_REQUIRE(
+        run.replica().apply(make_updates_delta({kRun, origin, seq}, updates), now).value() ==
+        origin);
+  }
+  /// Calls `tick` every 100 ms until an `Event` occurs, for at most a minute. Returns the
+  /// elapsed time.
+  template <typename Event>
+  std::chrono::nanoseconds time_until(auto&& tick) {
+    out.events.clear();
+    const Instant begin = now;
+    for (tick(); count_events<Event>(out.events) == 0; tick()) {
+      if ((now += 100ms) - begin == 1min) break;
+    }
+    return now - begin;
+  }
+  void set_has_test(bool has_test) {
+    LocalData data = toy_data();
+    data.has_test = has_test;
+    local.set_data(std::move(data));
+  }
+  void start_workers() {
+    feeder.start(now);
+    local.lifecycle().start_workers(now, out);
+  }
+  void drive_workers() { static_cast<void>(mode->drive(workers, kIdleLink, now, out)); }
+  /// Ends the run with a final record that `leader` has created.
+  void finish(PeerId leader) {
+    run.request_stop(StopReason::kRequested, now, out);
+    local.lifecycle().adopt_record({.leader = leader, .stop = {}, .result = {}}, now);
+    local.lifecycle().confirm(now, out);
+    local.lifecycle().finish(now, out);
+  }
+  /// Returns the number of the last evaluation that was requested.
+  [[nodiscard]] std::uint64_t evaluation_number() const {
+    return last_event<command::Evaluate>(out.events).request.number;
+  }
+
+  WorkerChannel workers;
+  std::uint64_t heartbeat_number = 0;
+};
+
+}  // namespace
+
+BOOST_FIXTURE_TEST_CASE(responsive_members_with_recent_heartbeats_are_preferred_as_sources,
+                        Cluster) {
+  add_members({1, 2, 3});
+  std::mt19937_64 random(1);
+  now += 10s;
+  send_heartbeat(1);
+  send_heartbeat(2);
+  local.peers().record_response(1, false, now);
+  for (int i = 0; i < 20; ++i) BOOST_TEST(local.peers().choose_source({1, 2, 3}, random) == 2);
+  BOOST_TEST(local.peers().choose_source({1, 3}, random) == 3);  // silent lately, but not failing
+  BOOST_TEST(local.peers().choose_source({1}, random) == 1);
+  BOOST_TEST(local.peers().choose_source({}, random) == 0);
+}
+
+BOOST_FIXTURE_TEST_CASE(the_leader_is_the_oldest_member_with_data_and_state, Cluster) {
+  add_members({3, 7, 12});
+  BOOST_TEST(run.ranking().leader() == 3);
+  BOOST_TEST(run.ranking().members_ahead() == 2);
+  send_heartbeat(3, [](Heartbeat& heartbeat) { heartbeat.has_test = false; });
+  BOOST_TEST(run.ranking().leader() == 7);
+  send_heartbeat(7, [](Heartbeat& heartbeat) { set_phase(heartbeat, Phase::kJoining); });
+  BOOST_TEST(run.ranking().leader() == kSelf);
+  BOOST_TEST(run.ranking().members_ahead() == 0);
+}
+
+BOOST_FIXTURE_TEST_CASE(a_member_that_is_far_behind_does_not_lead_the_termination, Cluster) {
+  add_members({3, 12});
+  send_heartbeat(12, [](Heartbeat& heartbeat) { heartbeat.running->updates = 100'000; });
+  BOOST_TEST(run.ranking().leader() == 3);
+  run.request_stop(StopReason::kRequested, now, out);
+  BOOST_TEST(run.ranking().leader() == 12);
+}
+
+BOOST_FIXTURE_TEST_CASE(a_member_evaluates_only_if_the_leader_does_not, Cluster) {
+  add_members({3});
+  const auto tick = [&] { stop_rules.on_tick(now, out); };
+  BOOST_CHECK(time_until<command::Evaluate>(tick) == 1min);  // nothing is trained yet
+  train(30, 1, 50);
+  const auto while_leader_is_active = [&] {
+    send_heartbeat(3, [](Heartbeat& heartbeat) { heartbeat.has_leader_task = true; });
+    tick();
+  };
+  BOOST_CHECK(time_until<command::Evaluate>(while_leader_is_active) == 1min);
+  const auto while_rows_are_missing = [&] {
+    BOOST_TEST(!stop_rules.on_heartbeat(3, {.history_size = 9}, now, out));
+    tick();
+  };
+  BOOST_CHECK(time_until<command::Evaluate>(while_rows_are_missing) == 1min);
+  set_has_test(false);  // its row would have no test loss
+  BOOST_CHECK(time_until<command::Evaluate>(tick) == 1min);
+  set_has_test(true);
+  stop_rules.copy_rows(0, {{.updates = 50}}, now, out);
+  BOOST_CHECK(time_until<command::Evaluate>(tick) == 1s + kMinLeaderTimeout);
+}
+
+// The local evaluation may be of an older state than the row that arrived.
+BOOST_FIXTURE_TEST_CASE(an_evaluation_is_dropped_if_another_history_row_arrived_meanwhile,
+                        Cluster) {
+  train(30, 1, 500);
+  stop_rules.on_tick(now, out);
+  const std::uint64_t number = evaluation_number();
+  stop_rules.copy_rows(0, {{.updates = 900}}, now, out);
+  stop_rules.on_evaluated(run.evaluator().complete({.number = number}).value(), now, out);
+  BOOST_TEST(run.evaluator().history().size() == 1U);
+}
+
+BOOST_AUTO_TEST_CASE(reaching_min_loss_stops_the_run) {
+  for (const double loss : {0.31, 0.3}) {
+    Cluster alone({.min_loss = 0.3});
+    alone.train(30, 1, 500);
+    alone.stop_rules.on_tick(alone.now, alone.out);
+    const EvaluationReport report{.number = alone.evaluation_number(), .test_loss = loss};
+    alone.stop_rules.on_evaluated(alone.run.evaluator().complete(report).value(), alone.now,
+                                  alone.out);
+    BOOST_TEST((alone.run.stop_order() && alone.run.stop_order()->text() == "min_loss") ==
+               (loss == 0.3));
+  }
+}
+
+BOOST_AUTO_TEST_CASE(rounds_have_the_configured_number_of_updates_and_the_last_round_has_the_rest) {
+  Cluster alone({.mode = "sync", .updates = 450, .broadcast_interval = {true, 200}});
+  PendingDelta& pending = alone.workers.pending;
+  RoundBarrier& barrier = *alone.workers.barrier;
+  alone.start_workers();
+  std::vector<std::uint64_t> lengths;
+  alone.time_until<notice::StopOrdered>([&] {
+    if (alone.run.evaluator().is_busy())
+      static_cast<void>(alone.run.evaluator().complete({alone.evaluation_number()}));
+    alone.mode->on_tick(alone.now, alone.out);
+    alone.drive_workers();
+    if (!barrier.is_running() || !barrier.wait_for_round(0)) return;
+    while (const auto rows = barrier.next(0))
+      pending.add_scalar(SumsLayout::kUpdatesCell, rows->count);
+    lengths.push_back(static_cast<std::uint64_t>(pending.unsent_scalar(SumsLayout::kUpdatesCell)));
+    barrier.finish(0);
+  });
+  BOOST_TEST(lengths == (std::vector<std::uint64_t>{200, 200, 50}));
+  const auto& sync_mode = dynamic_cast<const SyncMode&>(*alone.mode);
+  BOOST_TEST(sync_mode.last_round().updates == 50U);
+  BOOST_TEST(sync_mode.last_round().contributors == 1U);
+  BOOST_TEST(sync_mode.complete_total() == 3U);
+}
+
+BOOST_FIXTURE_TEST_CASE(a_snapshot_is_installed_if_no_work_is_lost, Cluster) {
+  add_members({3});
+  train(30, 1, 5);
+  StateSnapshot state;
+  state.replica = run.replica().snapshot();
+  train(30, 2, 5);
+  BOOST_TEST(!anti_entropy.try_install(state, 3, now, out));  // The snapshot has no new deltas.
+  state.replica.version_vector.push_back({40, 1, {}});
+  BOOST_TEST(anti_entropy.try_install(state, 3, now, out));
+  BOOST_TEST(run.updates() == 10U);  // the delta that the snapshot is missing is still in the log
+  run.replica().discard_up_to(30, 2);
+  state.replica.version_vector.push_back({50, 1, {}});
+  BOOST_TEST(!anti_entropy.try_install(state, 3, now, out));
+  // If no lossless snapshot arrives in time, the member with fewer updates yields.
+  anti_entropy.fall_back_to_snapshot(3, now, out);
+  state.replica.sums.scalars[SumsLayout::kUpdatesCell] = 1'000;
+  state.replica.digest = compute_digest(state.replica.sums);
+  BOOST_TEST(!anti_entropy.try_install(state, 3, now + 1s, out));
+  BOOST_TEST(anti_entropy.try_install(state, 3, now + 5s, out));
+}
+
+BOOST_FIXTURE_TEST_CASE(termination_waits_for_training_members_and_lists_lost_members, Cluster) {
+  add_members({12, 17});
+  run.request_stop(StopReason::kRequested, now, out);
+  run.note_stopped(now);
+  const auto stop = [](Heartbeat& heartbeat) { set_phase(heartbeat, Phase::kStopped); };
+  const auto is_evaluating = [&] {
+    termination.await_record(now, out);
+    return run.evaluator().is_busy();
+  };
+  send_heartbeat(12, stop);
+  BOOST_TEST(!termination.is_barrier_complete());
+  BOOST_TEST(!is_evaluating());
+  send_heartbeat(17, stop);
+  BOOST_TEST(termination.is_barrier_complete());
+  BOOST_TEST(is_evaluating());
+
+  termination.on_evaluated({}, *run.evaluator().complete({.number = evaluation_number()}), now,
+                           out);
+  send_heartbeat(12, [&](Heartbeat& heartbeat) {
+    set_phase(heartbeat, Phase::kConfirmed);
+    heartbeat.ending->final_record_id = run.final_record().value().id();
+  });
+  termination.await_confirmations(now + 10s, out);
+  BOOST_CHECK(run.phase() == Phase::kConfirmed);
+  termination.await_confirmations(now + 16s, out);
+  BOOST_CHECK(run.phase() == Phase::kDone);
+  BOOST_TEST(termination.confirmation().lost == std::vector<std::string>{"node17"});
+}
+
+BOOST_FIXTURE_TEST_CASE(a_member_with_different_deltas_delays_termination_for_ten_seconds,
+                        Cluster) {
+  add_members({12});
+  run.request_stop(StopReason::kRequested, now, out);
+  run.note_stopped(now);
+  send_heartbeat(12, [](Heartbeat& heartbeat) {
+    set_phase(heartbeat, Phase::kStopped);
+    heartbeat.running->applied_hash = 1;
+  });
+  BOOST_CHECK(time_until<command::Evaluate>([&] { termination.await_record(now, out); }) ==
+              10'100ms);
+}
+
+BOOST_FIXTURE_TEST_CASE(a_finished_member_without_peers_exits_at_once, Cluster) {
+  finish(kSelf);
+  BOOST_TEST(termination.can_exit(now));
+}
+
+BOOST_FIXTURE_TEST_CASE(a_final_record_with_far_fewer_updates_is_rejected, Cluster) {
+  add_members({3});
+  train(30, 1, 100'000);
+  FinalRecord record{.run = kRun, .leader = 3, .updates = 50'000, .stop = {}, .result = {}};
+  termination.adopt(record, now, out);
+  BOOST_TEST(!run.final_record());
+  Heartbeat heartbeat = make_heartbeat(kRun);
+  set_phase(heartbeat, Phase::kStopped);
+  heartbeat.ending->final_record_id = record.id();
+  BOOST_TEST(!termination.needs_report_from(heartbeat));
+  record.updates = 90'000;
+  record.digest = 1;
+  termination.adopt(record, now, out);
+  BOOST_TEST(run.final_record().has_value());
+}
+
+BOOST_FIXTURE_TEST_CASE(the_lookahead_weights_other_members_by_their_rates, Cluster) {
+  add_members({3, 7, 12});
+  feeder.start(now);
+  BOOST_TEST(feeder.lookahead(now) == 4.0);  // all members count equally until rates are known
+  PendingDelta work(run.spec().layout());
+  for (int i = 0; i <= 10; ++i) {
+    work.add_scalar(SumsLayout::kUpdatesCell, 100);
+    mode->publish_rest(work, now + i * 100ms, out);
+  }
+  BOOST_TEST(feeder.rate() == 1'000.0);
+  send_heartbeat(3, [](Heartbeat& heartbeat) { heartbeat.running->rate = 500; });
+  send_heartbeat(7, [](Heartbeat& heartbeat) { heartbeat.running->rate = 2'000; });
+  // The third peer has no rate yet, and counts as the upper median of the known rates.
+  BOOST_TEST(feeder.lookahead(now) == 1 + 0.5 + 2 + 2);
+  send_heartbeat(12, [](Heartbeat& heartbeat) { heartbeat.rows = RowState::kNone; });
+  BOOST_TEST(feeder.lookahead(now) == 1 + 0.5 + 2);
+}
+
+BOOST_FIXTURE_TEST_CASE(the_applied_updates_correct_a_lookahead_from_old_heartbeats, Cluster) {
+  add_members({3, 7, 12});
+  feeder.start(now);
+  for (const PeerId id : std::vector<PeerId>{3, 7, 12})
+    send_heartbeat(id, [](Heartbeat& heartbeat) { heartbeat.running->rate = 10; });
+  PendingDelta work(run.spec().layout());
+  for (int i = 0; i <= 10; ++i) {
+    work.add_scalar(SumsLayout::kUpdatesCell, 100);
+    mode->publish_rest(work, now + i * 100ms, out);
+    PendingDelta work_of_others(run.spec().layout());
+    work_of_others.add_scalar(SumsLayout::kUpdatesCell, 200);
+    std::vector<CellDelta> entries;
+    work_of_others.collect(run.replica().sums(), entries);
+    run.replica().publish(entries, out.broadcasts);
+  }
+  BOOST_TEST(feeder.lookahead(now) == 3.0);
+}
+
+BOOST_FIXTURE_TEST_CASE(a_member_has_at_most_its_share_of_rows_in_flight, Cluster) {
+  add_members({3, 7, 12});
+  start_workers();
+  RowQueue& queue = workers.queue;
+  // Trains on all rows that are released, publishes them, and returns their number.
+  const auto train_all = [&] {
+    std::int64_t rows = 0;
+    for (drive_workers(); queue.pushed() > queue.popped(); drive_workers()) {
+      PendingDelta& work = workers.pending;
+      while (const auto range = queue.pop())
+        work.add_scalar(SumsLayout::kUpdatesCell, range->count);
+      const std::int64_t more = work.unsent_scalar(SumsLayout::kUpdatesCell);
+      mode->publish_rest(work, now, out);
+      run.replica().sums().add({SumsLayout::kUpdatesCell, -more});  // the limit stays as it was
+      rows += more;
+    }
+    return rows;
+  };
+  const auto is_quarter_of = [&](std::int64_t rows, std::int64_t all) {
+    return rows <= all / 4 &&
+           rows + BlockSampler::rows_per_block(run.spec().constants.rows) > all / 4;
+  };
+  const auto acknowledge_all = [&] {
+    for (const PeerId id : {3, 7}) {
+      anti_entropy.on_ack(id, {kRun, run.replica().self(), run.replica().last_seq()}, now, out);
+    }
+  };
+  BOOST_TEST(is_quarter_of(train_all(), 1'000));
+  now += 1min;
+  for (const PeerId id : {3, 7, 12}) send_heartbeat(id);
+  BOOST_TEST(train_all() == 0);  // neither time nor other messages release rows
+  acknowledge_all();
+  BOOST_TEST(is_quarter_of(train_all(), 1'000));
+  // Later in the run, steps are shorter, so more rows may be in flight.
+  train(30, 1, 12'000);
+  acknowledge_all();
+  BOOST_TEST(is_quarter_of(train_all(), 1'500));
+}
+
+BOOST_AUTO_TEST_CASE(the_rate_limit_releases_rows_in_proportion_to_time) {
+  Cluster alone({}, {.settings = {}, .explicit_settings = {}, .rate_limit = 1'000});
+  alone.start_workers();
+  const auto tokens_after = [&](std::chrono::milliseconds time) {
+    alone.feeder.refill_tokens(64, alone.now + time);
+    return alone.feeder.tokens();
+  };
+  BOOST_TEST(tokens_after(0ms) == 0.0);
+  BOOST_TEST(tokens_after(100ms) == 100.0);
+  alone.now += 100ms;
+  alone.drive_workers();
+  const std::uint32_t rows = alone.workers.queue.pop().value().count;
+  BOOST_CHECK(!alone.workers.queue.pop());
+  BOOST_TEST(tokens_after(0ms) == 100.0 - rows);
+  BOOST_TEST(tokens_after(10s) == 264.0);  // a pause causes no burst
+}
+
+BOOST_FIXTURE_TEST_CASE(a_late_joiner_is_limited_only_while_all_other_trainers_are, Cluster) {
+  add_members({7, 8, 9});
+  send_heartbeat(7, [](Heartbeat& heartbeat) { heartbeat.running->rate_limit = 100; });
+  send_heartbeat(8, [](Heartbeat& heartbeat) { heartbeat.running->rate_limit = 300; });
+  BOOST_CHECK(!RowFeeder(run, /*is_late_joiner=*/true).rate_limit());
+
+  send_heartbeat(9, [](Heartbeat& heartbeat) { heartbeat.rows = RowState::kNone; });
+  BOOST_CHECK(!RowFeeder(run, /*is_late_joiner=*/false).rate_limit());
+  RowFeeder joiner(run, /*is_late_joiner=*/true);
+  joiner.start(now);
+  joiner.refill_tokens(1'000, now + 1s);
+  BOOST_TEST(joiner.tokens() == 300.0);
+
+  send_heartbeat(9);
+  joiner.refill_tokens(1'000, now + 1s);
+  BOOST_TEST(joiner.tokens() == std::numeric_limits<double>::infinity());
+}
+
+BOOST_AUTO_TEST_CASE(a_late_joiner_keeps_its_own_rate_limit) {
+  Cluster cluster({}, {.settings = {}, .explicit_settings = {}, .rate_limit = 50});
+  cluster.add_members({7});
+  RowFeeder joiner(cluster.run, /*is_late_joiner=*/true);
+  joiner.start(cluster.now);
+  joiner.refill_tokens(1'000, cluster.now + 1s);
+  BOOST_TEST(joiner.tokens() == 50.0);
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace hogwild::sgd
