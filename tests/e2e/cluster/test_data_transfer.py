@@ -18,7 +18,7 @@ def join(swarm, donor, *arguments):
     return swarm.start("joiner", "--join", donor.gossip, "--log-level", 2, "--rate", 4000, *arguments)
 
 
-def finish(swarm, *nodes, dead=()):
+def finish(swarm, *nodes):
     """Stops the run once the last node is training, and checks that all nodes have the same model."""
     nodes[-1].await_own_updates()
     nodes[0].await_updates(1500)
@@ -54,7 +54,7 @@ def test_a_joiner_takes_over_evaluation_when_its_donor_dies(swarm):
     joiner.await_own_updates()
     donor.signal(SIGKILL)
     joiner.await_status(lambda s: s["cluster"]["coordinator"]["name"] == "joiner", "the joiner is the coordinator")
-    finish(swarm, joiner, dead=[donor])
+    finish(swarm, joiner)
 
 
 def test_a_joiner_with_only_test_data_must_match_the_test_data_of_the_run(swarm):
@@ -71,7 +71,7 @@ def test_a_joiner_with_its_own_training_rows_keeps_the_test_rows_when_their_node
     joiner.await_log("event=data_fetched")
     joiner.await_own_updates()
     donor.signal(SIGKILL)
-    assert finish(swarm, joiner, dead=[donor])["result"]["test_loss"] > 0
+    assert finish(swarm, joiner)["result"]["test_loss"] > 0
 
 
 def test_fetched_data_is_kept_in_the_state_directory_for_the_next_start(swarm):

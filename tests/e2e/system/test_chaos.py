@@ -48,7 +48,6 @@ def run_chaos(swarm, mode, seconds, size, seed):
         members.append(swarm.start(name or f"node-{len(swarm.nodes)}", *join_options, *data, *options))
 
     paused = {}  # maps each paused node to the time at which it resumes
-    killed = set()
     while len(members) < size:
         join()
     members[0].await_training()
@@ -72,8 +71,6 @@ def run_chaos(swarm, mode, seconds, size, seed):
             victim.signal(SIGTERM if action == "leave" else SIGKILL)
             if action == "leave":
                 assert victim.end() == 143, victim.log[-3000:]
-            else:
-                killed.add(victim)
             if action == "restart":
                 join(victim.name)
     for node in paused:
@@ -81,6 +78,5 @@ def run_chaos(swarm, mode, seconds, size, seed):
     for node in members:
         node.await_status(lambda status: status["run"]["id"] is not None, "the node has joined the run")
     assert members[0].request("/v1/stop?reason=calm", method="POST")[0] == 202
-    # A killed node is indistinguishable from a partitioned node.
     report = swarm.assert_same_result(members, accuracy=0.8)
     assert report["result"]["stop_reason"] == "calm"
