@@ -207,8 +207,9 @@ void Bootstrap::track_expected_members(RunOutbox& out) {
 
 // A member that is refused, or whose input is unusable, was never one of the expected members.
 void Bootstrap::on_member_departed(PeerId id, const Peer& peer) {
+  if (!met_job_ || peer.heartbeat.job_key == hash_job(*met_job_)) return;
   for (const MemberView& member : local_.peers().gone()) {
-    if (member.id == id && member.has_failed && peer.heartbeat.job_key == 0) met_job_.reset();
+    if (member.id == id && member.has_failed) met_job_.reset();
   }
 }
 
