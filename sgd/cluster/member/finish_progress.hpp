@@ -22,7 +22,8 @@ class FinishProgress {
     const bool is_pass = request->kind == ReduceKind::kPass;
     if (!is_pass && !request->model->is_cancelled) save(request);
     if (is_pass && last_ && last_->pass && request->pass->progress.accepted_pass == last_->passes())
-      save(last_);
+      save(std::make_shared<ReduceRequest>(
+          ReduceRequest{.pass = last_->pass, .steps = request->pass->steps}));
     last_ = std::move(request);
   }
   /// Saves `request`, unless it is null or the saved request is further on.

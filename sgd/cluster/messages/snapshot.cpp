@@ -200,6 +200,8 @@ static void code(Codec& codec, StateSnapshot& state, const RunSpec& spec) {
   codec.list(state.members, kMaxRunMembers);
   if (state.stop) code(codec, *state.stop);
   code_finish(codec, state.finish, spec);
+  if (state.finish)  // A writing Codec only reads the steps.
+    code(codec, const_cast<RecordedSteps&>(state.finish->steps), measure_problem(spec));
   if (state.final_record) code(codec, *state.final_record, spec);
   if (state.commit) code(codec, *state.commit);
   codec.check([&] {

@@ -47,11 +47,11 @@ class Conclusion {
     return answer_reduction(request, spec_, rule_, rows_, spec_.partitions(), options_.resources);
   }
 
-  /// Takes the current model, or that of `resume`, to the minimum. Returns null if neither this
+  /// Takes the current model, or that of `saved`, to the minimum. Returns null if neither this
   /// process nor an earlier leader has made a pass.
-  [[nodiscard]] std::shared_ptr<const Solution> fit(const PassRequest* resume) {
+  [[nodiscard]] std::shared_ptr<const Solution> fit(const ReduceRequest& saved) {
     const bool may_sum = !request_.skips_finish && !request_.lacks_memory;
-    if (!may_sum && resume == nullptr) return nullptr;
+    if (!may_sum && !saved.pass) return nullptr;
     const auto sum_pass = [&](const PassRequest& pass) -> PassFunction::result_type {
       report_.is_out_of_time = options_.is_out_of_time && options_.is_out_of_time();
       if (!may_sum || report_.is_out_of_time) return std::nullopt;
@@ -63,13 +63,14 @@ class Conclusion {
       if (!total) return std::nullopt;
       return std::move(total->pass);
     };
-    Solution solution = solve(make_problem(spec_, rule_), model_->weights, sum_pass, resume);
+    Solution solution =
+        solve(make_problem(spec_, rule_), model_->weights, sum_pass, saved.pass.get(), saved.steps);
     return solution.passes > 0 ? std::make_shared<const Solution>(std::move(solution)) : nullptr;
   }
 
   void finish() {
     const ReduceRequest saved = options_.resume != nullptr ? *options_.resume : ReduceRequest();
-    report_.solution = saved.model ? saved.model : fit(saved.pass.get());
+    report_.solution = saved.model ? saved.model : fit(saved);
     report_.lacks_memory = request_.lacks_memory && !is_finished();
     if (report_.solution) model_ = report_.solution;
   }

@@ -32,6 +32,8 @@ struct ReduceRequest {
   /// The model that kMetrics measures. It has no passes unless it comes from the finish.
   std::shared_ptr<const Solution> model{};
   SharedRecipe recipe{};  ///< For kStatistics, the recipe that replaces those proposed by shards.
+  RecordedSteps
+      steps{};  ///< In a saved request, the steps up to its parameters, if they are known.
 
   /// Returns the number of passes that the finish has requested so far.
   [[nodiscard]] std::uint64_t passes() const {

@@ -60,8 +60,12 @@ class MeanLoss {
   [[nodiscard]] ColumnMoments measure_columns(const Eigen::MatrixXd& directions,
                                               bool is_second_sample);
   [[nodiscard]] Census take_census();
-  /// Notes in all later requests that the parameters of the last pass are the best so far.
-  void accept_last_pass() { request_.progress.accepted_pass = request_.progress.passes; }
+  /// Notes in all later requests that the `steps` have led to the parameters of the last pass.
+  void accept_last_pass(RecordedSteps steps) {
+    request_.progress.accepted_pass = request_.progress.passes;
+    request_.steps = std::move(steps);
+  }
+  [[nodiscard]] SolverProgress& progress() const { return request_.progress; }
 
   [[nodiscard]] const PassRequest& request() const { return request_; }
 

@@ -17,7 +17,11 @@ Minimizer::Minimizer(const Problem& problem, MeanLoss& loss, double l2)
       outputs_(static_cast<Eigen::Index>(problem.size.outputs)),
       weights_(static_cast<Eigen::Index>(problem.size.parameters()) - outputs_),
       l2_(l2),
-      model_(problem.size, l2) {}
+      model_(problem.size, l2, loss.request().steps),
+      resumed_(loss.progress().descent) {
+  if (!problem.size.is_small() && model_.steps().empty())
+    missing_steps_ = std::min(resumed_.objectives.size(), problem.size.recorded_steps());
+}
 
 void Minimizer::restart(Eigen::VectorXd parameters) {
   model_.clear_steps();
@@ -31,11 +35,15 @@ void Minimizer::restart(Eigen::VectorXd parameters) {
 // on badly conditioned problems, that gain is about the error that remains.
 bool Minimizer::minimize(double min_gain, std::uint64_t max_passes) {
   constexpr double kMisleadingRatio = 50;
-  const std::uint64_t last_pass = passes() + max_passes;
+  const bool is_resumed = resumed_.min_gain == min_gain && resumed_.max_passes == max_passes;
+  Descent& descent = loss_.progress().descent;
+  descent = is_resumed ? std::exchange(resumed_, {}) : Descent{min_gain, max_passes, passes()};
+  const std::uint64_t last_pass = descent.first_pass + max_passes;
   const ProblemSize& size = problem_.size;
   const double max_gap = std::max(kGapTolerance, size.is_small() ? 0.0 : min_gain);
-  std::vector objectives{objective(point_)};  // At the start, and after each step.
-  for (double least_gain = std::numeric_limits<double>::infinity();;) {
+  std::vector<double>& objectives = descent.objectives;
+  objectives.push_back(objective(point_));
+  while (true) {
     const double unit = scale();
     const double relative_gap = gap() / unit;
     if (unit <= kNegligibleLoss || relative_gap <= max_gap) return true;
@@ -46,12 +54,14 @@ bool Minimizer::minimize(double min_gain, std::uint64_t max_passes) {
     const double change = linear_change(step);
     // A step to the minimum of a quadratic function gains half of what its slope promises.
     const double gain = -change / 2.0 / unit;
-    least_gain = std::min(least_gain, gain);
-    was_misled_ |= size.is_dense() &&
-                   gain > std::max(ProblemSize::kInvisibleGain, kMisleadingRatio * least_gain);
+    descent.least_gain = std::min(descent.least_gain, gain);
+    loss_.progress().was_misled |=
+        size.is_dense() &&
+        gain > std::max(ProblemSize::kInvisibleGain, kMisleadingRatio * descent.least_gain);
     const double recent_gain = (objectives[2 * objectives.size() / 3] - objectives.back()) / unit;
     const bool is_near = size.is_small() || relative_gap <= kNearGap || recent_gain <= kNearGap;
-    if (is_near && gain <= choose_tolerance(min_gain, relative_gap)) return true;
+    if (is_near && missing_steps_ == 0 && gain <= choose_tolerance(min_gain, relative_gap))
+      return true;
     if (passes() >= last_pass) return is_near && gain <= ProblemSize::kInvisibleGain;
     if (is_stale) {
       hessian_age_.reset();
@@ -67,7 +77,8 @@ bool Minimizer::minimize(double min_gain, std::uint64_t max_passes) {
 double Minimizer::choose_tolerance(double min_gain, double relative_gap) const {
   constexpr double kMaxHiddenGain = 0.25;
   if (problem_.size.is_small()) return min_gain;
-  if (was_misled_ && relative_gap > kMaxHiddenGain) return std::min(min_gain, kGapTolerance);
+  if (loss_.progress().was_misled && relative_gap > kMaxHiddenGain)
+    return std::min(min_gain, kGapTolerance);
   // Only a λ that hardly affects the objective allows the large weights that a difference needs.
   return std::min(min_gain, std::max(kGapTolerance, penalty_share() / 4.0));
 }
@@ -200,7 +211,8 @@ bool Minimizer::search_line(Eigen::VectorXd step, double promised) {
       if (hessian_age_) ++*hessian_age_;
       model_.add_step(point_, next);
       point_ = std::move(next);
-      loss_.accept_last_pass();
+      loss_.accept_last_pass(model_.steps());
+      if (missing_steps_ > 0) --missing_steps_;
       return true;
     }
     // The minimum of the parabola through both points. It is NaN after an overflow.

@@ -69,7 +69,9 @@ class Minimizer {
   std::optional<ColumnCovariance> covariance_;  ///< Only for dense rows, unless the model is small.
   std::optional<std::uint64_t> hessian_age_;    ///< The steps since the Hessian was measured.
   bool has_predicted_well_ = false;  ///< True if the last step gained what the model promised.
-  bool was_misled_ = false;          ///< True once a tiny promise was followed by a large one.
+  Descent resumed_;  ///< The call of minimize() in which an earlier solver was interrupted.
+  /// The steps that a resumed solver needs to know the curvature again, and to trust its promises.
+  std::size_t missing_steps_ = 0;
 };
 
 }  // namespace hogwild::sgd

@@ -9,6 +9,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <limits>
+#include <memory>
 #include <optional>
 #include <span>
 #include <vector>
@@ -36,6 +38,22 @@ enum class Validation : std::uint8_t {
   kByPosition,  ///< The same share of the rows, by a hash of their numbers.
 };
 
+/// The course of one call of Minimizer::minimize(), by which that call decides when to end.
+struct Descent {
+  double min_gain = 0.0;         ///< An argument, which identifies the call after a resume.
+  std::uint64_t max_passes = 0;  ///< The other argument.
+  std::uint64_t first_pass = 0;
+  std::vector<double> objectives{};                             ///< The objective before each step.
+  double least_gain = std::numeric_limits<double>::infinity();  ///< The smallest promise so far.
+};
+
+struct RecordedStep;
+/// The steps from which L-BFGS estimates the curvature. The newest one is last.
+using RecordedSteps = std::vector<std::shared_ptr<const RecordedStep>>;
+
+/// Encodes or decodes the `steps` of a problem of this `size`.
+void code(Codec& codec, RecordedSteps& steps, const ProblemSize& size);
+
 /// Holds the state of the solver, apart from the weights, that a resumed solver needs.
 struct SolverProgress {
   std::uint64_t passes = 0;         ///< The passes so far, including the requested one.
@@ -47,6 +65,8 @@ struct SolverProgress {
   std::vector<LambdaTrial> trials{};  ///< The results of the current search on validation rows.
   /// The results of earlier searches. Their number selects the current validation rows.
   std::vector<double> best_steps{};
+  Descent descent{};
+  bool was_misled = false;  ///< True once a tiny promise was followed by a large one.
 };
 
 /// The most searches for λ, each on other validation rows.
@@ -65,6 +85,7 @@ struct PassRequest {
   std::vector<double> directions{};  ///< (features, directions). Only for kCovariance.
   bool is_second_sample = false;     ///< True to sample the last rows in place of the first ones.
   SolverProgress progress{};
+  RecordedSteps steps{};  ///< Not encoded: they are large, and a solver can resume without them.
 };
 
 /// Encodes or decodes `request`. A decoded request must also pass is_valid().

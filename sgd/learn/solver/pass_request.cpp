@@ -15,13 +15,20 @@ static void code(Codec& codec, LambdaTrial& trial) {
   codec.flags(trial.is_overconfident, trial.may_hide_signal);
 }
 
+static void code(Codec& codec, Descent& descent) {
+  codec.fixed(descent.min_gain, descent.least_gain);
+  codec.counter(descent.max_passes, descent.first_pass);
+  codec.array(descent.objectives, Codec::kAnySize);
+}
+
 void code(Codec& codec, PassRequest& request) {
   SolverProgress& progress = request.progress;
   codec.bounded(request.kind, PassKind::kCensus);
   codec.bounded(request.validation, Validation::kByPosition);
   codec.bounded(request.loss, kLossNames.size() - 1);
   codec.flags(request.is_second_sample, progress.is_l2_final, progress.is_l2_at_bound,
-              progress.has_validated);
+              progress.has_validated, progress.was_misled);
+  code(codec, progress.descent);
   codec.fixed(request.width, progress.l2);
   codec.counter(progress.passes, progress.accepted_pass);
   codec.list(progress.trials, LambdaSearch::kMaxTrials);

@@ -113,10 +113,27 @@ void QuadraticModel::set_l2(double l2) {
   if (hessian_.head.size() > 0) factors_.compute(regularized_head());
 }
 
+static void code(Codec& codec, std::shared_ptr<const RecordedStep>& shared,
+                 std::size_t parameters) {
+  RecordedStep step = shared ? *shared : RecordedStep();
+  for (Eigen::VectorXf* change : {&step.parameters, &step.gradient}) {
+    std::vector<float> values(change->begin(), change->end());
+    codec.raw(values, parameters);
+    *change = Eigen::VectorXf::Map(values.data(), std::ssize(values));
+  }
+  codec.fixed(step.curvature, step.squared_length);
+  codec.check([&] { return step.curvature > 0.0; });
+  if (codec.is_reading()) shared = std::make_shared<RecordedStep>(std::move(step));
+}
+
+void code(Codec& codec, RecordedSteps& steps, const ProblemSize& size) {
+  codec.list(steps, size.recorded_steps(), size.parameters());
+}
+
 void QuadraticModel::add_step(const LossPoint& before, const LossPoint& after) {
-  if (steps_.size() == max_steps_) steps_.pop_front();
+  if (steps_.size() == max_steps_) steps_.erase(steps_.begin());
   const Eigen::Index size = after.parameters.size();
-  Step step{Eigen::VectorXf(size), Eigen::VectorXf(size)};
+  RecordedStep step{Eigen::VectorXf(size), Eigen::VectorXf(size)};
   for (Eigen::Index i = 0; i < size; ++i) {
     const double length = after.parameters.data()[i] - before.parameters.data()[i];
     const double change = after.gradient.data()[i] - before.gradient.data()[i];
@@ -125,11 +142,11 @@ void QuadraticModel::add_step(const LossPoint& before, const LossPoint& after) {
     step.curvature += length * change;
     if (i >= intercepts_) step.squared_length += length * length;
   }
-  if (step.curvature > 0.0) steps_.push_back(std::move(step));
+  if (step.curvature > 0.0) steps_.push_back(std::make_shared<RecordedStep>(std::move(step)));
 }
 
 // Adds `factor` times the change of the regularized gradient in `step` to `vector`.
-void QuadraticModel::add_gradient_change(const Step& step, double factor,
+void QuadraticModel::add_gradient_change(const RecordedStep& step, double factor,
                                          Eigen::VectorXd& vector) const {
   const float* const gradient = step.gradient.data();
   const float* const parameters = step.parameters.data();
@@ -141,7 +158,8 @@ void QuadraticModel::add_gradient_change(const Step& step, double factor,
 }
 
 // Returns the dot product of `vector` with the change of the regularized gradient in `step`.
-double QuadraticModel::dot_gradient_change(const Step& step, const Eigen::VectorXd& vector) const {
+double QuadraticModel::dot_gradient_change(const RecordedStep& step,
+                                           const Eigen::VectorXd& vector) const {
   double along_weights = dot_mixed(step.parameters, vector);
   for (Eigen::Index i = 0; i < intercepts_; ++i)
     along_weights -= double{step.parameters[i]} * vector[i];
@@ -171,27 +189,27 @@ Eigen::VectorXd QuadraticModel::precondition(Eigen::VectorXd vector) const {
 }
 
 Eigen::VectorXd QuadraticModel::find_step(Eigen::VectorXd gradient) const {
-  const auto curvature = [&](const Step& step) {
+  const auto curvature = [&](const RecordedStep& step) {
     return step.curvature + l2_ * step.squared_length;
   };
   Eigen::VectorXd direction = std::move(gradient);
   std::vector<double> amounts;
-  for (const Step& step : std::views::reverse(steps_)) {
-    amounts.push_back(dot_mixed(step.parameters, direction) / curvature(step));
-    add_gradient_change(step, -amounts.back(), direction);
+  for (const auto& step : std::views::reverse(steps_)) {
+    amounts.push_back(dot_mixed(step->parameters, direction) / curvature(*step));
+    add_gradient_change(*step, -amounts.back(), direction);
   }
   double scale = 1.0;
   if (!steps_.empty()) {
-    const Step& last = steps_.back();
+    const RecordedStep& last = *steps_.back();
     Eigen::VectorXd change = Eigen::VectorXd::Zero(direction.size());
     add_gradient_change(last, 1.0, change);
     scale = curvature(last) / dot_gradient_change(last, precondition(std::move(change)));
   }
   direction = precondition(std::move(direction));
   direction *= -scale;
-  for (const Step& step : steps_) {
-    const double amount = dot_gradient_change(step, direction) / curvature(step);
-    add_mixed(-amounts.back() - amount, step.parameters, direction);
+  for (const auto& step : steps_) {
+    const double amount = dot_gradient_change(*step, direction) / curvature(*step);
+    add_mixed(-amounts.back() - amount, step->parameters, direction);
     amounts.pop_back();
   }
   return direction;
@@ -216,13 +234,15 @@ QuadraticModel QuadraticModel::restrict_to(const Eigen::VectorXd& is_free, doubl
   hessian.centres.array() *= is_free.tail(hessian.centres.size()).array();
   model.set_l2(l2_);
   const Eigen::ArrayXf mask = is_free.cast<float>();
-  for (Step& step : model.steps_) {
+  for (const auto& whole : std::exchange(model.steps_, {})) {
+    RecordedStep step = *whole;
     step.parameters.array() *= mask;
     step.gradient.array() *= mask;
     step.curvature = step.parameters.dot(step.gradient);
     step.squared_length = step.parameters.tail(mask.size() - intercepts_).squaredNorm();
+    if (step.curvature > 0.0)
+      model.steps_.push_back(std::make_shared<RecordedStep>(std::move(step)));
   }
-  std::erase_if(model.steps_, [](const Step& step) { return !(step.curvature > 0.0); });
   return model;
 }
 

@@ -2,13 +2,20 @@
 
 #include <Eigen/Cholesky>
 #include <Eigen/Core>
-#include <deque>
 #include <optional>
 
 #include "sgd/learn/solver/kronecker_hessian.hpp"
 #include "sgd/learn/solver/mean_loss.hpp"
 
 namespace hogwild::sgd {
+
+/// One step of the solver. It only shapes the search direction, so single precision is enough.
+struct RecordedStep {
+  Eigen::VectorXf parameters;   ///< The change of the parameters.
+  Eigen::VectorXf gradient;     ///< The change of the gradient of the loss.
+  double curvature = 0.0;       ///< The dot product of both.
+  double squared_length = 0.0;  ///< Of the change of the weights.
+};
 
 /// The second-order model of the mean loss plus l2/2·‖w‖², from which the solver takes its steps.
 ///
@@ -18,10 +25,11 @@ namespace hogwild::sgd {
 class QuadraticModel {
  public:
   /// Creates a model without a Hessian. The intercepts are not regularized.
-  QuadraticModel(const ProblemSize& size, double l2)
+  QuadraticModel(const ProblemSize& size, double l2, RecordedSteps steps = {})
       : intercepts_(static_cast<Eigen::Index>(size.outputs)),
         max_steps_(size.recorded_steps()),
-        l2_(l2) {}
+        l2_(l2),
+        steps_(std::move(steps)) {}
 
   /// Replaces the Hessian. If `is_exact`, it supersedes all steps so far.
   void set_hessian(LossHessian hessian, bool is_exact);
@@ -33,6 +41,7 @@ class QuadraticModel {
   void add_step(const LossPoint& before, const LossPoint& after);
   /// Forgets all steps, because the loss function has changed.
   void clear_steps() { steps_.clear(); }
+  [[nodiscard]] const RecordedSteps& steps() const { return steps_; }
 
   /// Returns the step to the minimum of the model, for the regularized `gradient`.
   [[nodiscard]] Eigen::VectorXd find_step(Eigen::VectorXd gradient) const;
@@ -56,19 +65,12 @@ class QuadraticModel {
   [[nodiscard]] double trace() const;
 
  private:
-  /// Steps only shape the search direction, so single precision is enough.
-  struct Step {
-    Eigen::VectorXf parameters;   ///< The change of the parameters.
-    Eigen::VectorXf gradient;     ///< The change of the gradient of the loss.
-    double curvature = 0.0;       ///< The dot product of both.
-    double squared_length = 0.0;  ///< Of the change of the weights.
-  };
-
   [[nodiscard]] QuadraticModel restrict_to(const Eigen::VectorXd& is_free, double damping) const;
   [[nodiscard]] Eigen::MatrixXd regularized_head() const;
   [[nodiscard]] Eigen::VectorXd precondition(Eigen::VectorXd vector) const;
-  void add_gradient_change(const Step& step, double factor, Eigen::VectorXd& vector) const;
-  [[nodiscard]] double dot_gradient_change(const Step& step, const Eigen::VectorXd& vector) const;
+  void add_gradient_change(const RecordedStep& step, double factor, Eigen::VectorXd& vector) const;
+  [[nodiscard]] double dot_gradient_change(const RecordedStep& step,
+                                           const Eigen::VectorXd& vector) const;
 
   Eigen::Index intercepts_;
   std::size_t max_steps_;
@@ -76,7 +78,7 @@ class QuadraticModel {
   LossHessian hessian_;
   Eigen::LLT<Eigen::MatrixXd> factors_;        ///< Of regularized_head().
   std::optional<KroneckerHessian> kronecker_;  ///< If set, it replaces the two members above.
-  std::deque<Step> steps_;                     ///< The newest one is last.
+  RecordedSteps steps_;
 };
 
 }  // namespace hogwild::sgd

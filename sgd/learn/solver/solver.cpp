@@ -376,10 +376,11 @@ class Solver {
 }  // namespace
 
 Solution solve(const Problem& problem, const Weights& start, const PassFunction& sum,
-               const PassRequest* resume) {
+               const PassRequest* resume, RecordedSteps steps) {
   assert(problem.l1 == 0.0 || !problem.chooses_l2);
-  return Solver(problem, sum, resume != nullptr ? *resume : make_first_request(problem, start))
-      .run();
+  PassRequest request = resume != nullptr ? *resume : make_first_request(problem, start);
+  request.steps = std::move(steps);
+  return Solver(problem, sum, std::move(request)).run();
 }
 
 }  // namespace hogwild::sgd

@@ -29,10 +29,11 @@ inline constexpr double kGapTolerance = 1e-6;
 /// from no model if that is better. If `sum` cancels, it returns the model so far.
 ///
 /// If `resume` is not null, it continues from that request of an earlier call, which may have run
-/// on another node. The width of a Huber loss is set to 1.345 standard deviations of the residuals
+/// on another node, and from the `steps` that led there, if they are known.
+/// The width of a Huber loss is set to 1.345 standard deviations of the residuals
 /// (Huber 1964), and returned in Weights::unit. Memory: see estimate_solver_bytes().
 /// REQUIRES: `resume` passes is_valid().
 [[nodiscard]] Solution solve(const Problem& problem, const Weights& start, const PassFunction& sum,
-                             const PassRequest* resume = nullptr);
+                             const PassRequest* resume = nullptr, RecordedSteps steps = {});
 
 }  // namespace hogwild::sgd
