@@ -2,34 +2,18 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
+#include <cassert>
 #include <cerrno>
 #include <utility>
 
 #include "daemon/os/messages.hpp"
-#include "daemon/os/output_file.hpp"
 
 namespace hogwild::daemon {
 namespace {
 
 constexpr std::size_t kMaxBufferedBytes = 1U << 16U;  // The flush threshold of an open file.
-
-/// Returns true if `path` names the file that is open as `descriptor`.
-bool is_same_file(const std::filesystem::path& path, int descriptor) {
-  struct stat named {};
-  struct stat opened {};
-  return ::lstat(path.c_str(), &named) == 0 && ::fstat(descriptor, &opened) == 0 &&
-         named.st_dev == opened.st_dev && named.st_ino == opened.st_ino;
-}
-
-/// Opens `path` for appending. Does not follow a symlink, which another user who owns the directory
-/// could point at any of our files.
-int open_to_append(const std::filesystem::path& path, int extra_flags) {
-  return ::open(path.c_str(), O_RDWR | O_CREAT | O_APPEND | O_NOFOLLOW | O_CLOEXEC | extra_flags,
-                0666);
-}
 
 }  // namespace
 
@@ -39,14 +23,11 @@ LogFile::~LogFile() {
 }
 
 std::expected<void, std::string> LogFile::open(const std::filesystem::path& path) {
-  if (is_open()) {
-    flush();
-    ::close(descriptor_);
-    bytes_ = 0;
-    has_failed_ = false;
-  }
+  assert(!is_open());
   ::unlink(path.c_str());  // It may be a link to a file that must not be truncated.
-  descriptor_ = open_to_append(path, O_TRUNC);
+  // Another user who owns the directory could point a symlink at any of our files.
+  descriptor_ =
+      ::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0666);
   if (!is_open()) return file_error(path, "cannot open");
   path_ = path;
   dropped_lines_ += std::exchange(dropped_before_open_, 0);
@@ -61,27 +42,6 @@ std::expected<void, std::string> LogFile::finish() {
     return std::unexpected(fmt::format("{}: some lines could not be written", path_.string()));
   }
   if (::fsync(descriptor_) != 0) return file_error(path_, "cannot sync");
-  if (is_same_file(path_, descriptor_)) return {};
-  return restore();
-}
-
-std::expected<void, std::string> LogFile::restore() {
-  std::error_code error;
-  std::filesystem::create_directories(path_.parent_path(), error);
-  const auto copy = OutputFile::open(path_);
-  if (!copy) return std::unexpected(copy.error());
-  std::string chunk(kMaxBufferedBytes, '\0');
-  ssize_t count = 0;
-  for (off_t offset = 0; (count = ::pread(descriptor_, chunk.data(), chunk.size(), offset)) > 0;
-       offset += count) {
-    const std::string_view read(chunk.data(), static_cast<std::size_t>(count));
-    if (auto written = (*copy)->write(read); !written) return written;
-  }
-  if (count < 0) return file_error(path_, "cannot be copied");
-  if (auto committed = (*copy)->commit(); !committed) return committed;
-  const int reopened = open_to_append(path_, 0);
-  if (reopened < 0) return file_error(path_, "cannot open");
-  ::close(std::exchange(descriptor_, reopened));
   return {};
 }
 

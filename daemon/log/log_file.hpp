@@ -28,10 +28,9 @@ class LogFile {
   LogFile(const LogFile&) = delete;
   LogFile& operator=(const LogFile&) = delete;
 
-  /// Creates or replaces `path`, and writes the buffered lines to it. Closes any earlier file
-  /// first.
+  /// Creates or replaces `path`, and writes the buffered lines to it. REQUIRES: no file is open.
   [[nodiscard]] std::expected<void, std::string> open(const std::filesystem::path& path);
-  /// Syncs the file, and restores it if it was moved or deleted. Later lines are still appended,
+  /// Syncs the file. Later lines are still appended,
   /// and another call syncs them. Fails if a write failed, or if the file was never opened.
   [[nodiscard]] std::expected<void, std::string> finish();
 
@@ -44,8 +43,6 @@ class LogFile {
   [[nodiscard]] std::uint64_t dropped_lines() const { return dropped_lines_; }
 
  private:
-  /// Copies the open file back to its path, and continues with the copy.
-  [[nodiscard]] std::expected<void, std::string> restore();
   [[nodiscard]] bool is_open() const { return descriptor_ >= 0; }
   [[nodiscard]] bool has_capacity(LogLevel level, std::size_t bytes) const;
 

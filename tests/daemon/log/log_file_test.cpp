@@ -51,29 +51,6 @@ BOOST_AUTO_TEST_CASE(symlink_at_the_path_is_not_followed) {
   BOOST_TEST(read_file_to_string(precious) == "mine");
 }
 
-// A user who can move the directory can also put another one in its place.
-BOOST_AUTO_TEST_CASE(symlink_in_a_replaced_directory_is_not_followed,
-                     *privileged() * needs_root()) {
-  BOOST_TEST_REQUIRE(file.open(out / "log").has_value());
-  log("ours");
-  rename(out, path() / "moved");
-  create_directory(out);
-  create_symlink(precious, out / "log");
-  BOOST_TEST_REQUIRE(lchown((out / "log").c_str(), 65534, 65534) == 0);
-  BOOST_TEST(file.finish().has_value());
-  BOOST_TEST(read_file_to_string(out / "log") == "ours\n");
-  BOOST_TEST(read_file_to_string(precious) == "mine");
-}
-
-BOOST_AUTO_TEST_CASE(moved_directory_is_recreated_and_receives_later_lines) {
-  BOOST_TEST_REQUIRE(file.open(out / "log").has_value());
-  log("early");
-  rename(out, path() / "moved");
-  BOOST_TEST(file.finish().has_value());
-  log("late");
-  BOOST_TEST(read_file_to_string(out / "log") == "early\nlate\n");
-}
-
 BOOST_AUTO_TEST_CASE(traffic_lines_stop_at_the_limit_and_other_lines_at_twice_the_limit) {
   LogFile small(10);
   BOOST_TEST_REQUIRE(small.open(out / "log").has_value());

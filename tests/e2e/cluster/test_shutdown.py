@@ -151,8 +151,8 @@ def test_an_output_directory_is_locked_and_may_be_renamed_during_the_run(swarm):
     hogwild("stop", node.http)
     node.assert_ends()
     assert node.report()["result"]["stop_reason"] == "requested"
-    for name in ["model.bin", "all_logs.txt", "filtered_logs.txt"]:
-        assert (node.out / name).stat().st_size > 0, name
+    assert (node.out / "model.bin").stat().st_size > 0
+    assert "event=left " in (swarm.directory / "moved/all_logs.txt").read_text()
 
 
 @pytest.mark.parametrize("name", ["model.bin", "val_stats.csv", "report.json"])
